@@ -7,6 +7,7 @@ import {
   execute,
   expectMembers,
   expectSame,
+  handOver,
   idleCluster,
   later,
   numberOf,
@@ -16,6 +17,7 @@ import {
   threeNodes,
   write,
 } from "./cluster-fixture.ts";
+import { patient, raftTimeouts } from "./raft-timeouts.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
@@ -338,4 +340,24 @@ test("a node that joins names a leader only once it is ready", async () => {
   while (!(await second.view())?.leader) await later(1);
   expect((await ask(second, "/readyz")).status).toBe(200);
   await started;
+});
+
+test("a leader that is killed while it removes itself outlasts its failed joins, and gets the other node a leader", async () => {
+  const cluster = await startCluster(["node", "node"], patient);
+  const [other, leaver] = [cluster.node(1), cluster.node(2)];
+  await handOver(cluster, leaver);
+  await write(leaver, table, insert);
+  await other.kill();
+  const removal = ask(leaver, "/remove", { method: "DELETE", body: '{"id":"n2"}' }).catch(() => null);
+  await eventually(async () => expect((await leaver.view())?.members).toHaveLength(1));
+  // The status shows the entry before it is on the disk.
+  await later(300);
+  await leaver.kill();
+  await removal;
+
+  await leaver.launch([...raftTimeouts("1s"), "-join", other.raftAddress, "-join-attempts", "1"]);
+  await eventually(() => expect(leaver.server.said).toMatch(/may need its vote|clustering failure/));
+  expect(leaver.server.said).not.toContain("clustering failure");
+  await other.start(raftTimeouts("1s"));
+  await eventually(async () => expect(await numberOf(other, "SELECT count(*) FROM foo", "?level=strong")).toBe(1));
 });

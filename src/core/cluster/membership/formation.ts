@@ -222,13 +222,17 @@ export class Formation {
   }
 
   /**
-   * After a failed join, returns whether the log already lists this node at its current address. Its cluster may merely lack a leader, as
-   * after a restart of all nodes, and would never get one if the members gave up.
+   * After a failed join, returns whether to keep running. The cluster may merely lack a leader, as after a restart of all nodes, and would
+   * never get one if the members gave up. Any node with a part of the log may be needed for that: it may have moved, its removal may be
+   * uncommitted, or the entry that adds it may not have arrived. Such a node gives up only if it was refused.
    */
   #goOnAsMember(): boolean {
     const isMember = this.#joining.member?.address === this.#joining.self.address;
     if (isMember) this.#joining.log("this node is a member of its cluster already, and waits for a leader");
-    return isMember;
+    const mayBeNeeded = !isMember && !this.#joining.wasRefused && this.#node.cluster.configuration.members.length > 0;
+    if (mayBeNeeded)
+      this.#joining.log("this node's cluster may need its vote, so it waits for a leader and joins then");
+    return isMember || mayBeNeeded;
   }
 
   /** True if a cluster with a leader has this node as a member at its present address, or if this node leads. */

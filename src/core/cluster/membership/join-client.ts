@@ -57,6 +57,8 @@ export class JoinClient {
   readonly node: FormingNode;
   readonly config: Config;
   readonly signal: AbortSignal;
+  /** Whether a node refused the latest round of joins, as opposed to being unreachable or leaderless. */
+  wasRefused = false;
   readonly #ports: FormationPorts;
 
   constructor(node: FormingNode, config: Config, ports: FormationPorts, signal: AbortSignal) {
@@ -92,6 +94,7 @@ export class JoinClient {
     await joinAddresses.update();
     const others = joinAddresses.known.filter((address) => address !== this.self.address);
     let foreign = 0;
+    this.wasRefused = false;
     for (const address of others) {
       const fault = await this.joinThrough(address);
       if (this.signal.aborted) return { type: "not-joined" };
@@ -101,6 +104,7 @@ export class JoinClient {
       }
       if (fault.code === "other-protocol") return { type: "failed", reason: `join address ${fault.reason}` };
       if (fault.code === "other-cluster") foreign++;
+      this.wasRefused ||= fault.isRefusal === true;
       const isUnknown = fault.code === "unauthorized" && this.node.credentials.own === null;
       const hint = isUnknown ? " (did you forget to set -join-as?)" : "";
       if (isLogged) this.log(`failed to join via node at ${address}: ${fault.reason}${hint}`);
@@ -163,6 +167,7 @@ export class JoinClient {
 interface CallFault {
   readonly reason: string;
   readonly code?: ConnectionFault | CallError["type"] | undefined;
+  readonly isRefusal?: true;
 }
 
 /** Returns the reason why a call failed. */
@@ -176,10 +181,10 @@ export function faultOf<N extends CallName>(result: Exclude<CallResult<N>, { typ
     case "not-open":
       return { reason: "store not open", code: error.type };
     case "refused":
-      return { reason: error.message, code: error.code };
+      return { reason: error.message, code: error.code, isRefusal: true };
     case "unauthorized":
     case "unsupported":
     case "outdated":
-      return { reason: error.type, code: error.type };
+      return { reason: error.type, code: error.type, isRefusal: true };
   }
 }

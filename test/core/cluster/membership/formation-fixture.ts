@@ -71,6 +71,8 @@ export class Machine {
   readonly removed = new Set<string>();
   /** Number of next members that it removes before they hear that they have joined. */
   removesNext = 0;
+  /** The reason with which it refuses joins while it leads. */
+  refusal: string | null = null;
   clusterId: () => string | null = () => null;
   commitIndex = () => logIndex(1);
   isRestoring = () => false;
@@ -144,6 +146,7 @@ export class Machine {
     } else {
       const { role, id, leaderMember } = this.cluster;
       if (role !== "leader") return { type: "failed", error: { type: "not-leader", leader: leaderMember } };
+      if (this.refusal !== null) return { type: "failed", error: { type: "refused", message: this.refusal } };
       this.joined.push(args);
       if (this.removesNext-- > 0) return answered;
       const members = configuration([

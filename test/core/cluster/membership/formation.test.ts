@@ -159,6 +159,40 @@ describe("joining", () => {
   });
 });
 
+describe.each([
+  ["a leader whose own removal is not committed", [voter("n1")]],
+  ["a voter that has caught up, but lacks the entry that adds it", [voter("n1"), voter("n3")]],
+  ["a member at a new address", [voter("n1"), { ...voter("n2"), address: "former:4002" }]],
+])("%s", (_, members) => {
+  test.each(["-join n1:4002", "-join n1:4002,n2:4002 -bootstrap-expect 2 -bootstrap-expect-timeout 9s"])(
+    "outlasts failed joins, and joins once there is a leader: %s",
+    async (flags) => {
+      const machines = new Machines();
+      const n2 = await machines.add("n2", flags, { members });
+      n2.run();
+      await machines.world.run(60_000);
+      expect(n2.end).toEqual(formed);
+      const n1 = await machines.add("n1", "", { members });
+      await machines.world.run(10_000);
+      n1.cluster.setRole({ type: "tell-role", role: "leader", term: term(2), leader: nodeId("n1"), ticking: true });
+      await machines.world.run(10_000);
+      expect(n2.cluster).toMatchObject({ leader: "n1", own: { address: "n2:4002" } });
+      n2.stop.abort();
+    },
+  );
+
+  test("gives up if a leader refuses it", async () => {
+    const machines = new Machines();
+    const n1 = await machines.add("n1", "");
+    machines.lead(nodeId("n1"), { members: [voter("n1")] });
+    n1.refusal = "new voter did not catch up";
+    const n2 = await machines.add("n2", "-join n1:4002", { members });
+    n2.run();
+    await machines.world.run(60_000);
+    expect(n2.end).toMatchObject({ type: "failed" });
+  });
+});
+
 describe("founding together", () => {
   const flags = "-bootstrap-expect 3 -join n1:4002,n2:4002,n3:4002";
 
