@@ -194,6 +194,7 @@ export const table: Readonly<Record<string, Module>> = {
       "base",
       "base/streams",
       "ports",
+      "auth",
       "sql/sqlite",
       "sql/results",
       "sql/request",

@@ -1,5 +1,5 @@
 /** auth: users, permissions, certificates. */
-export { basicHeader } from "./basic-header.ts";
+export { basicHeader, readBasicHeader } from "./basic-header.ts";
 export { Certificates } from "./certificates.ts";
 export { type ClusterKeys, type DerivedKey, keyReader, openClusterKeys } from "./cluster-key.ts";
 export {

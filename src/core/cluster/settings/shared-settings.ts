@@ -136,9 +136,8 @@ export class SharedSettings implements SettingsService {
     const { term } = this.#context.host.cluster;
     const fault = await this.#serialized(async () => {
       const keysOff = current();
-      const { untilMs, databases } = this.keysOff ?? {};
-      const isSame = keysOff?.untilMs === untilMs && String(keysOff?.databases) === String(databases);
-      return isSame ? null : this.#change({ keysOff }, term);
+      const textOf = (one: KeysOff | null): string => JSON.stringify([one?.untilMs, one?.databases, one?.states]);
+      return textOf(keysOff) === textOf(this.keysOff) ? null : this.#change({ keysOff }, term);
     });
     if (fault !== null) this.#ports.log.log("store", `a client's PRAGMA foreign_keys is not replicated: ${fault}`);
   }

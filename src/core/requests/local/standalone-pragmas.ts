@@ -1,3 +1,4 @@
+import { readBasicHeader } from "../../auth/mod.ts";
 import type { Clock, Logger } from "../../ports/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import type { RequestSummary } from "../../sql/request/mod.ts";
@@ -19,17 +20,23 @@ const contestedMs = 10_000;
 const [databasesMax, sharedMax] = [1_024, 8];
 /** Maximum number of senders tracked per database. The oldest is evicted first. */
 const sendersMax = 8;
+const doubtersMax = 256;
 /** Longer forwarded requests contain more than a PRAGMA, so they are not worth parsing again. */
 const forwardedBytesMax = 4_096;
 
 /** A database in which foreign keys have been turned off. */
 interface Migration {
-  /** The senders' credentials. Null matches everybody, and is used when only a former leader saw them. */
+  /** The results of `senderOf`. Null matches everybody, and is used when a former leader has not recorded them. */
   senders: readonly string[] | null;
+  /** Senders of an `ON` that may have been meant to end this migration, or may have interrupted it. */
+  doubters: readonly string[];
   /** Unix time. */
   untilMs: number;
-  /** True from a CREATE TABLE until the next DROP TABLE. An `ON` in between is attributed to another application. */
-  isCopying: boolean;
+  /**
+   * True from a CREATE TABLE until the next DROP TABLE. An `ON` in between is attributed to another application.
+   * Null after an election, because the former leader may have failed to record a CREATE TABLE.
+   */
+  isCopying: boolean | null;
   /** `contested`: an `ON` arrived before any write, so it may come from another application that has just connected. */
   phase: "sent" | "used" | "contested";
 }
@@ -40,17 +47,33 @@ interface KeysOffSettings {
   shareKeysOff(current: () => KeysOff | null): Promise<void>;
 }
 
-/** Returns the FNV-1a hash of the database's name, which is short enough for the cluster's settings. */
-function databaseKey(name = ""): string {
+/** Returns the FNV-1a hash of a name, which is short enough for the cluster's settings. */
+function shortHash(name = ""): string {
   const add = (hash: number, letter: string): number => Math.imul(hash ^ letter.charCodeAt(0), 0x01000193);
   return ([...name].reduce(add, 0x811c9dc5) >>> 0).toString(36);
 }
 
-const isSender = ({ senders }: Migration, { authorization }: Caller): boolean =>
-  senders?.includes(authorization ?? "") ?? true;
+/** Identifies a user or a token. A password is left out, because its hash in the log could be cracked. */
+const senderOf = ({ authorization }: Caller): string =>
+  shortHash(readBasicHeader(authorization)?.username ?? authorization ?? "");
 
-const otherSenders = ({ senders }: Migration, { authorization }: Caller): readonly string[] =>
-  senders?.filter((sender) => sender !== (authorization ?? "")) ?? [];
+const isSender = ({ senders }: Migration, sender: string): boolean => senders?.includes(sender) ?? true;
+
+const without = (senders: readonly string[] | null, sender: string): readonly string[] =>
+  senders?.filter((other) => other !== sender) ?? [];
+
+/** Encodes a migration for `KeysOff.states`. */
+const stateOf = ({ isCopying, senders, doubters }: Migration): string =>
+  [isCopying === true ? "c" : "", senders?.join() ?? "*", doubters.join()].join(":");
+
+/** Reverses `stateOf`. Without a state, everybody may be the sender. */
+function migrationOf(untilMs: number, state = ":*:"): Migration {
+  const [copying, senders = [], doubters = []] = state
+    .split(":")
+    .map((list): readonly string[] => list.match(/[^,]+/g) ?? []);
+  const isCopying = copying?.length === 0 ? null : true;
+  return { senders: senders.includes("*") ? null : senders, doubters, untilMs, isCopying, phase: "used" };
+}
 
 /**
  * Handles PRAGMAs that can't have their usual effect, mainly connection settings sent in a request of their own. Applications send them
@@ -65,7 +88,7 @@ export class StandalonePragmas {
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #logged = new Set<string>();
-  /** Keyed by `databaseKey`. */
+  /** Keyed by the `shortHash` of the database's name. */
   readonly #migrations = new Map<string, Migration>();
   /** The term in which `#migrations` was read from the settings. */
   #term = 0;
@@ -96,19 +119,23 @@ export class StandalonePragmas {
     if (cluster.role !== "leader" || work.endpoint === "query" || work.direct !== undefined) return work;
     if (cluster.term !== this.#term) this.#inherit();
     const { database } = work.requestOptions.options;
-    const migration = this.#migrations.size === 0 ? undefined : this.#migrations.get(databaseKey(database));
+    const migration = this.#migrations.size === 0 ? undefined : this.#migrations.get(shortHash(database));
     const pending = migration !== undefined && this.#clock.nowMs() < migration.untilMs ? migration : null;
     const summary = known ?? (pending !== null || work.body.length <= forwardedBytesMax ? summaryOfWork(work) : null);
+    const sender = pending !== null || summary?.loneKeys === "off" ? senderOf(caller) : "";
     if (summary !== null && summary.loneKeys !== null) {
-      if (summary.loneKeys === "off") this.#turnOff(databaseKey(database), caller, pending);
-      else if (pending === null || pending.isCopying || !isSender(pending, caller)) return work;
-      else if (otherSenders(pending, caller).length > 0) pending.senders = otherSenders(pending, caller);
+      if (summary.loneKeys === "off") this.#turnOff(shortHash(database), sender, pending);
+      else if (pending === null || !isSender(pending, sender)) return work;
+      else if (pending.isCopying === true && pending.senders !== null) return work;
+      else if (pending.isCopying !== false)
+        pending.doubters = [...without(pending.doubters, sender), sender].slice(-doubtersMax);
+      else if (without(pending.senders, sender).length > 0) pending.senders = without(pending.senders, sender);
       else if (pending.phase === "used") pending.untilMs = 0;
       else Object.assign(pending, { phase: "contested", untilMs: this.#clock.nowMs() + contestedMs });
       return this.settings?.shareKeysOff(() => this.#shared()).then(() => work) ?? work;
     }
-    const earlierKeys = this.#earlierKeys(caller, pending);
-    if (pending !== null && summary !== null) this.#advance(pending, summary, earlierKeys);
+    const earlierKeys = this.#earlierKeys(sender, pending);
+    if (pending !== null && summary !== null) this.#advance(pending, sender, summary, earlierKeys);
     if (earlierKeys === null) return work;
     return {
       ...work,
@@ -118,32 +145,43 @@ export class StandalonePragmas {
 
   /** Forgets the PRAGMA of a database that was dropped or renamed, so that the next one with this name does not inherit it. */
   vacated(name: string): void {
-    if (this.#host.cluster.role !== "leader" || !this.#migrations.delete(databaseKey(name))) return;
+    if (this.#host.cluster.role !== "leader" || !this.#migrations.delete(shortHash(name))) return;
     void this.settings?.shareKeysOff(() => this.#shared());
   }
 
-  #earlierKeys(caller: Caller, pending: Migration | null): EarlierKeys | null {
-    if (pending !== null && pending.phase !== "contested" && isSender(pending, caller)) return "off";
+  #earlierKeys(sender: string, pending: Migration | null): EarlierKeys | null {
+    if (pending !== null && pending.phase !== "contested" && isSender(pending, sender))
+      return pending.doubters.includes(sender) ? "unknown" : "off";
     // Different credentials may be the sender's refreshed token.
     if (pending?.isCopying === true) return "unknown";
     return this.#doubtUntilMs > 0 && this.#clock.nowMs() < this.#doubtUntilMs ? "unknown" : null;
   }
 
-  #advance(pending: Migration, { writes, tableChange }: RequestSummary, earlierKeys: EarlierKeys | null): void {
+  #advance(
+    pending: Migration,
+    sender: string,
+    { writes, tableChange }: RequestSummary,
+    earlierKeys: EarlierKeys | null,
+  ): void {
+    const former = stateOf(pending);
     if (writes && pending.phase === "sent") pending.phase = "used";
-    if (tableChange === "drop") pending.isCopying &&= earlierKeys !== "off";
-    else if (tableChange !== null) pending.isCopying = true;
+    if (tableChange === "drop" && earlierKeys === "off") pending.isCopying = false;
+    else if (tableChange !== null && tableChange !== "drop") pending.isCopying = true;
+    // A known sender who begins a copy is still migrating.
+    if (tableChange === "create" && pending.senders !== null) pending.doubters = without(pending.doubters, sender);
     if (pending.isCopying && pending.phase === "contested" && earlierKeys === null) pending.untilMs += keysOffMs;
+    if (stateOf(pending) !== former) void this.settings?.shareKeysOff(() => this.#shared());
   }
 
-  #turnOff(key: string, caller: Caller, pending: Migration | null): void {
+  #turnOff(key: string, sender: string, pending: Migration | null): void {
     const nowMs = this.#clock.nowMs();
     for (const [each, { untilMs }] of this.#migrations) if (untilMs <= nowMs) this.#migrations.delete(each);
-    const others = pending === null || pending.phase === "contested" ? [] : otherSenders(pending, caller);
-    const senders = pending?.senders === null ? null : [...others, caller.authorization ?? ""].slice(-sendersMax);
-    const [untilMs, isCopying] = [nowMs + keysOffMs, pending?.isCopying === true];
+    const others = pending === null || pending.phase === "contested" ? [] : without(pending.senders, sender);
+    const senders = pending?.senders === null ? null : [...others, sender].slice(-sendersMax);
+    const [untilMs, isCopying] = [nowMs + keysOffMs, pending === null ? false : pending.isCopying];
+    const doubters = without(pending?.doubters ?? null, sender);
     if (pending === null && this.#migrations.size >= databasesMax) this.#doubtUntilMs = untilMs;
-    else this.#migrations.set(key, { senders, untilMs, isCopying, phase: "sent" });
+    else this.#migrations.set(key, { senders, doubters, untilMs, isCopying, phase: "sent" });
   }
 
   #shared(): KeysOff | null {
@@ -151,17 +189,21 @@ export class StandalonePragmas {
     const pending = [...this.#migrations].filter(([, { untilMs, phase }]) => nowMs < untilMs && phase !== "contested");
     const untilMs = Math.max(this.#doubtUntilMs, ...pending.map(([, migration]) => migration.untilMs));
     const isComplete = pending.length <= sharedMax && this.#doubtUntilMs <= nowMs;
-    return untilMs <= nowMs ? null : { databases: isComplete ? pending.map(([key]) => key) : null, untilMs };
+    if (untilMs <= nowMs) return null;
+    if (!isComplete) return { databases: null, untilMs };
+    return {
+      databases: pending.map(([key]) => key),
+      untilMs,
+      states: pending.map(([, migration]) => stateOf(migration)),
+    };
   }
 
   #inherit(): void {
-    const { databases, untilMs } = this.settings?.keysOff ?? { databases: [], untilMs: 0 };
+    const { databases, untilMs, states }: KeysOff = this.settings?.keysOff ?? { databases: [], untilMs: 0 };
     this.#term = this.#host.cluster.term;
     this.#doubtUntilMs = databases === null ? untilMs : 0;
     this.#migrations.clear();
-    // Applications that reconnect after an election send `ON`, which must not end a migration.
-    for (const key of databases ?? [])
-      this.#migrations.set(key, { senders: null, untilMs, isCopying: true, phase: "used" });
+    for (const [at, key] of (databases ?? []).entries()) this.#migrations.set(key, migrationOf(untilMs, states?.[at]));
   }
 }
 

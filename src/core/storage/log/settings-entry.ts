@@ -39,6 +39,8 @@ export interface KeysOff {
   readonly databases: readonly string[] | null;
   /** Unix time at which the last of these PRAGMAs expires. */
   readonly untilMs: number;
+  /** For each database, who sent the PRAGMA and how far the migration is. Missing if there was no room, or if 0.2.0 wrote the entry. */
+  readonly states?: readonly string[];
 }
 
 /** The newest entry whose changes the webhook's receiver has confirmed. */
@@ -83,7 +85,9 @@ export function encodeSettings(former: ClusterSettings, change: SettingsChange):
     erasure: change.erasure ?? former.erasure,
     keysOff: keysOff ? [Math.ceil(keysOff.untilMs), keysOff.databases] : undefined,
   };
-  return new TextEncoder().encode(JSON.stringify(value));
+  const encode = (json: object): Uint8Array<ArrayBuffer> => new TextEncoder().encode(JSON.stringify(json));
+  const whole = encode({ ...value, keysOffStates: keysOff?.states });
+  return whole.length <= settingsBytesMax ? whole : encode(value);
 }
 
 /** Returns the settings of an entry that was verified or made here. */
@@ -114,7 +118,7 @@ export function decodeSettings(index: LogIndex, body: Uint8Array): Outcome<Clust
     capture,
     webhook,
     ...(has(featureBits.tokens) && { tokens: true }),
-    ...parseKeysOff(parsed.value.keysOff),
+    ...parseKeysOff(parsed.value.keysOff, parsed.value.keysOffStates),
   };
   if (!has(featureBits.databases)) return done(common);
   const erasure = parsed.value.erasure === true ? index : parsed.value.erasure;
@@ -135,9 +139,11 @@ function parseWebhook(value: unknown): WebhookPosition | null | undefined {
   return { through: logIndex(value.through), timeMs: value.time };
 }
 
-function parseKeysOff(value: unknown): Pick<ClusterSettings, "keysOff"> {
+function parseKeysOff(value: unknown, states: unknown): Pick<ClusterSettings, "keysOff"> {
   const [untilMs, keys] = Array.isArray(value) ? value : [];
-  return isNatural(untilMs) ? { keysOff: { untilMs, databases: Array.isArray(keys) ? keys.map(String) : null } } : {};
+  if (!isNatural(untilMs)) return {};
+  const databases = Array.isArray(keys) ? keys.map(String) : null;
+  return { keysOff: { untilMs, databases, ...(Array.isArray(states) && { states: states.map(String) }) } };
 }
 
 const isNatural = (value: unknown): value is number => Number.isSafeInteger(value) && Number(value) >= 0;

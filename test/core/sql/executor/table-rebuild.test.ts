@@ -115,7 +115,55 @@ test("the OFF outlasts a restart, in its database only, and whatever the copy lo
   expect(await db.database("other").query("SELECT * FROM kids")).toEqual([]);
 });
 
-test("so does the ON", async () => {
+test("after restarts, the OFF still holds for its sender and for nobody else", async () => {
+  const dir = temporaryFolder();
+  const auth = join(temporaryFolder(), "users.json");
+  writeFileSync(auth, JSON.stringify(["ann", "bob"].map((username) => ({ username, password: "x", perms: ["all"] }))));
+  const session = async (user: string, ...statements: readonly string[]): Promise<number> => {
+    const db = await open({ dir, auth });
+    const headers = { authorization: `Basic ${btoa(`${user}:x`)}` };
+    try {
+      for (const sql of statements) {
+        const client = new StreamClient((path, init) => db.fetch(path, { ...init, headers }));
+        expect(await client.send(sql.startsWith("PRAGMA") ? execute(sql) : script(sql), close)).toEqual([]);
+      }
+      return (await db.query("SELECT * FROM kids")).length;
+    } finally {
+      await db.close();
+    }
+  };
+  const again = `DROP TABLE kids; ${schema.join(";")}; DROP TABLE IF EXISTS absent`;
+  await session("ann", schema.join(";"), off);
+  expect(await session("bob", on, "DROP TABLE parents")).toBe(0);
+  expect(await session("bob", again, "DROP TABLE parents")).toBe(0);
+  expect(await session("ann", again, "DROP TABLE parents")).toBe(1);
+});
+
+test("an ON with the sender's credentials after a restart is not overridden, and loses no rows", async () => {
+  const dir = temporaryFolder();
+  for (const statements of [[...schema, off], [on]]) {
+    const earlier = await open({ dir });
+    for (const sql of statements) await earlier.execute(sql);
+    await earlier.close();
+  }
+  const db = await open({ dir });
+  onTestFinished(() => db.close());
+  await db.execute("CREATE TABLE IF NOT EXISTS kids(parent)");
+  await expect(db.execute("DROP TABLE parents")).rejects.toThrow(refusal);
+  for (const sql of [off, "DROP TABLE parents"]) await db.execute(sql);
+  expect(await db.query("SELECT * FROM kids")).toHaveLength(1);
+});
+
+test("an ON after a restart doesn't interrupt a copy that has begun", async () => {
+  const [create = "", ...rest] = rebuild("copy");
+  const db = await restartedAfter(async (first) => {
+    for (const sql of [off, create]) await first.execute(sql);
+  });
+  for (const sql of [on, ...rest]) await db.execute(sql);
+  expect(await db.query("SELECT * FROM kids")).toHaveLength(1);
+});
+
+test("the ON outlasts a restart, too", async () => {
   const db = await restartedAfter(async (first) => {
     for (const sql of [off, ...rebuild("copy"), on]) await first.execute(sql);
   });
