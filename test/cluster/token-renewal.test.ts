@@ -11,7 +11,7 @@ import { later, startCluster } from "./cluster-fixture.ts";
 import { keyedFlags } from "./keyed-calls.ts";
 import { patient } from "./raft-timeouts.ts";
 
-const lifeSeconds = 2;
+const lifeSeconds = 4;
 /** Longer than any token lasts. */
 const expiryMs = 1_000 * (lifeSeconds + 1.5);
 
@@ -48,7 +48,9 @@ test("streams, locks, transactions and WebSockets outlive their tokens", { tags:
   onTestFinished(() => Promise.all([db.close(), quiet.close()]).then(() => undefined));
   const fixed = await open({ url, auth: token() });
   onTestFinished(() => fixed.close());
-  const refused = Array.fromAsync(fixed.changes()).catch((error) => error.code);
+  const refused = (async () => {
+    for await (const _ of fixed.changes());
+  })().catch((error) => error.code);
 
   const [changed, counts]: [unknown[], unknown[]] = [[], []];
   const changes = db.changes({ tables: ["t"] })[Symbol.asyncIterator]();
@@ -62,7 +64,7 @@ test("streams, locks, transactions and WebSockets outlive their tokens", { tags:
       for await (const [row] of db.live("SELECT count(*) AS n FROM t")) counts.push(row?.n);
     })(),
   ].map((stream) => stream.catch((error) => error.code));
-  const lock = await db.lock("job", { ttl: "6s" });
+  const lock = await db.lock("job", { ttl: "9s" });
 
   // This transaction makes no call while its token expires.
   let runs = 0;
@@ -88,8 +90,8 @@ test("streams, locks, transactions and WebSockets outlive their tokens", { tags:
   expect(lock.signal.aborted).toBe(false);
   const handshakes = sent.mock.calls.filter(([message]) => String(message).startsWith("Bearer "));
   expect(new Set(handshakes.flat()).size).toBeGreaterThan(1);
-  // A token is renewed after a second at the earliest.
-  expect(asked).toBeLessThan(4 + (Date.now() - startedMs) / 1_000);
+  // A token is renewed after two seconds at the earliest.
+  expect(asked).toBeLessThan(4 + (Date.now() - startedMs) / 2_000);
   isBanned = true;
   expect(await Promise.all(streams)).toEqual(["UNAUTHORIZED", "UNAUTHORIZED"]);
 });
