@@ -74,8 +74,8 @@ test.for(runtimesFor("node"))("%s follows a provider through new keys and an out
   // A subject has the rights of the user or the token that names it, and otherwise none.
   const [reports, billing] = [await tokenFor("reports"), await tokenFor("billing")];
   expect(await answer(reports)).toContain(rows);
-  expect(await write(reports)).toMatch(/^401/);
-  expect(await answer(await tokenFor("stranger"))).toMatch(/^401/);
+  expect(await write(reports)).toMatch(/^401.*subject "reports" lacks the permission execute/);
+  expect(await answer(await tokenFor("stranger"))).toMatch(/^401.*subject "stranger" lacks the permission query/);
   expect(await answer(await tokenFor("reports", "urn:mail"))).toMatch(/^401.*claim aud/);
   expect(await write(billing)).toMatch(/^401/);
   await createToken(node, "invoices", { subject: "billing", perms: ["query", "execute"] });

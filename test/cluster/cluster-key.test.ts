@@ -66,10 +66,16 @@ test.each(runtimeNames)(
         for (const secret of [load.key.adminSecret, token])
           load.answers.push((await send(node, secret, "/db/execute", ["INSERT INTO foo VALUES(NULL)"])).text);
     });
+    const keyStatus = async (node: MemberProcess): Promise<object> =>
+      JSON.parse((await asAdmin(node, load.key, "/status")).text).cluster_key;
     await changeKeys(voters, oldKey, nextKey);
     load.key = nextKey;
-    await changeKeys(voters, nextKey, oldKey);
+    await changeKeys(voters.slice(1), nextKey, oldKey);
+    const rotating = { fingerprint: nextKey.fingerprint, also_accepted: [oldKey.fingerprint] };
+    expect(await keyStatus(cluster.node(2))).toEqual({ ...rotating, tokens_to_reseal: 1 });
+    await changeKeys([leader], nextKey, oldKey);
     await logs(leader, new RegExp(`using cluster key ${nextKey.fingerprint}.*all tokens are sealed`, "s"));
+    expect(await keyStatus(leader)).toEqual({ ...rotating, tokens_to_reseal: 0 });
     await changeKeys(voters, nextKey);
     await logs(leader, `${stale.raftAddress} closed: its cluster key is no longer accepted`);
     await later(3_000);
@@ -105,7 +111,8 @@ test.each(runtimeNames)("%s refuses a node with another key or none, and both lo
   // This one trusts the member, so it is the member that has to refuse.
   expect((await refusedStart(stranger, [giveKeys(stranger, nextKey, oldKey), ...joining])).code).toBe(1);
   await logs(member, /refused: .*certificate/);
-  expect((await refusedStart(stranger, joining)).code).toBe(1);
+  stranger.wipe();
+  expect(await refusedStart(stranger, joining)).toEqual({ code: 1, said: expect.stringContaining("-cluster-key") });
 
   giveKeys(member, { text: oldKey.text.slice(0, -1) });
   await logs(member, /the last one stays in force: .* key 1 is malformed/);

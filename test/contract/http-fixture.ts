@@ -27,6 +27,8 @@ export interface Seen {
   readonly method: string;
   readonly url: string;
   readonly type: string | null;
+  readonly host: string | null;
+  readonly cookie: string | null;
   readonly remoteAddress: string;
 }
 
@@ -183,6 +185,8 @@ async function answer(request: HttpRequest, connection: ConnectionInfo): Promise
         method: request.method,
         url: request.url,
         type: request.headers.get("content-type"),
+        host: request.headers.get("host"),
+        cookie: request.headers.get("cookie"),
         remoteAddress: connection.remoteAddress,
       } satisfies Seen);
   }

@@ -4,13 +4,13 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { usesOldestRuntimes } from "../support/tier.ts";
 import { BusyClients } from "./busy-clients.ts";
 import { Child, type Runtime, runtimes } from "./child.ts";
-import type { Seen, Stats } from "./http-fixture.ts";
+import { httpCases, isRelayed, seen } from "./http-cases.ts";
+import type { Stats } from "./http-fixture.ts";
 import { ask, exchange, RawConnection, type RawResponse, readResponses, requestText, takenPieces } from "./raw-http.ts";
 import { probedInMs, showsTimers } from "./silence-probes.ts";
 import { hasIpv6 } from "./system-addresses.ts";
 
 const later = (delayMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delayMs));
-const seen = ({ body }: RawResponse): Seen => JSON.parse(body.toString());
 const mebibyte = 1024 * 1024;
 
 function sum(bytes: Uint8Array): number {
@@ -56,7 +56,6 @@ function upload(port: number, path: string, pieces: Iterable<Uint8Array>): Promi
   });
 }
 
-const isRelayed = Number(process.env.QUOLITE_HTTP_THREADS) > 0;
 /** A server's name, its runtime and the fixture's scheme. Deno before 2.8 has another server, and no serving threads. */
 const servers: readonly (readonly [name: string, runtime: Runtime, scheme: string])[] = [
   ...runtimes.map((runtime) => [runtime, runtime, "http"] as const),
@@ -88,14 +87,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect(await child.line(1)).toBe(`listen tcp localhost:${port}: bind: address already in use`);
   });
 
-  test.each([
-    ...["/db/execute/../query", "/db/./query", "/db/%2e%2E/query", "//db/query", "/db/query/", "/db%2Fquery"],
-    ...["/db/query?q=a;b&c=../d", "/db/query?q=SELECT%20'%zz'", "/%zz%", "/%00%ff", "/db/query#x?y", "/?"],
-  ])("the path %s reaches the app as it is", async (target) => {
-    const url = (await seen(await ask(port, target))).url;
-    // An old Deno drops the fragment, which a valid request never has.
-    expect(url.slice(url.indexOf("/", 8))).toBe(isShared ? target : target.split("#")[0]);
-  });
+  httpCases((...request) => ask(port, ...request), isShared, "1.1");
 
   test.each(["/db/\xe9", "/db/query?q=\xff", "/a b", "/db\\query", "*", ""])(
     "the bad target %j harms nobody",
@@ -115,54 +107,6 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect(seen(older as RawResponse).url).toMatch(/^http:\/\/[^/]+\/x\?y$/);
   });
 
-  test.each([
-    "example.com:4001",
-    "EXAMPLE.com",
-    "[::1]:4001",
-    "a_b-c.d",
-    "[0:0:0:0:0:0:0:1]:4001",
-    "localhost:",
-    "x:99999",
-  ])("Host: %s is not looked at", async (host) => {
-    const [response] = await exchange(port, `GET /db/query HTTP/1.1\r\nHost: ${host}\r\nConnection: close\r\n\r\n`);
-    expect(seen(response as RawResponse).url).toMatch(/\/db\/query$/);
-  });
-
-  test("methods, content type and the client's address reach the app", async () => {
-    for (const method of ["GET", "POST", "PUT", "DELETE", "PATCH", "OPTIONS"]) {
-      expect(seen(await ask(port, "/x", method, "Content-Type: a/b\r\n"))).toMatchObject({
-        method,
-        type: "a/b",
-        remoteAddress: "127.0.0.1",
-      });
-    }
-  });
-
-  test("HEAD is the app's own affair", async () => {
-    const response = await ask(port, "/none", "HEAD");
-    expect(response.status).toBe(404);
-    const found = await ask(port, "/x", "HEAD");
-    expect(found.status).toBe(200);
-    expect(found.body.length).toBe(0);
-  });
-
-  test("an answer has the app's headers, a date, a length, and nothing else", async () => {
-    for (const [target, extra] of [
-      ["/none", []],
-      ["/unicode", ["content-type"]],
-      ["/bytes?count=9", ["content-type"]],
-    ] as const) {
-      const { headers } = await ask(port, target);
-      const names = Object.keys(headers)
-        .filter((name) => !(extra as readonly string[]).includes(name) && (isShared || name !== "vary"))
-        .sort();
-      const length = headers["transfer-encoding"] === undefined ? "content-length" : "transfer-encoding";
-      const close = headers.connection === undefined ? [] : ["connection"];
-      expect(names).toEqual(["access-control-allow-methods", ...close, "date", "x-rqlite-version", length].sort());
-      expect(headers["x-rqlite-version"]).toBe("v1");
-    }
-  });
-
   test("a head is the same whether the connection goes on or ends", async () => {
     for (const target of ["/x", "/bytes?count=9", "/unicode", "/none", "/refuse", "/x?standard", "/none?standard"]) {
       const connection = new RawConnection(port).send(`GET ${target} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
@@ -175,25 +119,10 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     }
   });
 
-  test("an app that throws is a 500, and the server lives", async () => {
-    expect((await ask(port, "/throw")).status).toBe(500);
-    expect((await ask(port, "/x")).status).toBe(200);
-  });
-
   test.runIf(isShared && !isRelayed)("a header that can't be sent makes a 500, and cancels the body", async () => {
     const { cancels } = await stats();
     expect((await ask(port, "/bad-header")).status).toBe(500);
     expect((await until((now) => now.cancels > cancels)).cancels).toBe(cancels + 1);
-  });
-
-  test("bodies come out as they are", async () => {
-    for (const count of [0, 1, 256, 16_384, 16_385, 3 * mebibyte]) {
-      const { body, headers } = await ask(port, `/bytes?count=${count}`);
-      if (!isRelayed) expect(headers["content-length"]).toBe(String(count));
-      expect(body.length).toBe(count);
-      expect(body.every((byte, at) => byte === at % 256)).toBe(true);
-    }
-    expect((await ask(port, "/unicode")).body.toString()).toBe("grüße \u{1f600} \u0000");
   });
 
   test("bodies go in as they are, of a known length and chunked", async () => {
@@ -340,14 +269,6 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect(isShared ? [431] : [0, 414, 431]).toContain(beyond.status);
     expect((await ask(port, "/x", "GET", `X-Long: ${"b".repeat(90_000)}\r\n`)).status).not.toBe(200);
     expect((await ask(port, "/x")).status).toBe(200);
-  });
-
-  test("many connections at once", async () => {
-    const targets = Array.from({ length: 500 }, (_, i) => `/db/query?number=${i}`);
-    const responses = await Promise.all(
-      targets.map((target) => ask(port, target, "POST", "Content-Length: 3\r\n", "[1]")),
-    );
-    for (const [i, response] of responses.entries()) expect(seen(response).url.endsWith(targets[i] ?? "")).toBe(true);
   });
 
   test("an upload is taken no faster than it is read", async () => {

@@ -1,10 +1,12 @@
 // @module-tag gate
-import { type ClientHttp2Session, connect as connectH2 } from "node:http2";
+import { type ClientHttp2Session, connect as connectH2, constants } from "node:http2";
 import { Agent, request } from "node:https";
 import { connect } from "node:tls";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { Child, runtimes } from "./child.ts";
+import { httpCases } from "./http-cases.ts";
 import type { Seen, Stats } from "./http-fixture.ts";
+import { askH2 } from "./http2-client.ts";
 import { ask, takenPieces } from "./raw-http.ts";
 import { probedInMs, showsTimers } from "./silence-probes.ts";
 
@@ -33,27 +35,6 @@ function askH1(port: number, path: string, agent: Agent, body: Uint8Array | null
   });
 }
 
-/** Sends a request over HTTP/2. */
-function askH2(session: ClientHttp2Session, path: string, body: Uint8Array | null = null): Promise<Answer> {
-  return new Promise((resolve) => {
-    const stream = session.request({ ":path": path, ":method": body === null ? "GET" : "POST" });
-    const chunks: Buffer[] = [];
-    let status = 0;
-    let isWhole = true;
-    stream.on("response", (headers) => {
-      status = Number(headers[":status"]);
-    });
-    stream.on("data", (chunk: Buffer) => chunks.push(chunk));
-    stream.on("error", () => {
-      isWhole = false;
-    });
-    stream.on("close", () => {
-      resolve({ status, body: Buffer.concat(chunks), isWhole: isWhole && stream.rstCode === 0 });
-    });
-    stream.end(body ?? undefined);
-  });
-}
-
 describe.each(runtimes)("the HTTPS server on %s", (runtime) => {
   let child: Child;
   let port = 0;
@@ -77,7 +58,9 @@ describe.each(runtimes)("the HTTPS server on %s", (runtime) => {
 
   describe.each(["HTTP/1.1", "HTTP/2"])("over %s", (version) => {
     const say = (path: string, body: Uint8Array | null = null): Promise<Answer> =>
-      version === "HTTP/2" ? askH2(session, path, body) : askH1(port, path, agent, body);
+      version === "HTTP/2"
+        ? askH2(session, path, body === null ? "GET" : "POST", "", body ?? "")
+        : askH1(port, path, agent, body);
 
     test("requests reach the app as they are", async () => {
       const seen: Seen = JSON.parse((await say("/db/execute/../query?q=a;b%20'")).body.toString());
@@ -103,6 +86,16 @@ describe.each(runtimes)("the HTTPS server on %s", (runtime) => {
       expect([broken.status, broken.isWhole]).toEqual([200, false]);
       expect(broken.body.every((byte) => byte === 65)).toBe(true);
     });
+  });
+
+  describe("over HTTP/2, as over HTTP/1.1", () => httpCases((...request) => askH2(session, ...request), true, "2"));
+
+  test("an HTTP/2 client that cancels a request is noticed", async () => {
+    const before = await stats();
+    const streams = ["/wait", "/silent"].map((path) => session.request({ ":path": path }).on("error", () => undefined));
+    await until((now) => now.waiting > before.waiting);
+    for (const stream of streams) stream.close(constants.NGHTTP2_CANCEL);
+    await expect.poll(stats, { timeout: 15_000 }).toMatchObject({ gone: before.gone + 1, cancels: before.cancels + 1 });
   });
 
   test("requests of one HTTP/2 connection don't wait for one another", async () => {

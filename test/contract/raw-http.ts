@@ -124,7 +124,7 @@ export async function exchange(
 
 /** Returns the text of a request with `Connection: close`. */
 export const requestText = (target: string, method = "GET", headers = "", body = ""): string =>
-  `${method} ${target} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n${headers}\r\n${body}`;
+  `${method} ${target} HTTP/1.1\r\n${headers.startsWith("Host:") ? "" : "Host: localhost\r\n"}Connection: close\r\n${headers}\r\n${body}`;
 
 /** Sends such a request and returns the response. Its status is 0 if the connection closes without one. */
 export async function ask(port: number, target: string, method = "GET", headers = "", body = ""): Promise<RawResponse> {
