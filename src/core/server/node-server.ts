@@ -442,7 +442,9 @@ export class NodeServer {
   async #form(): Promise<void> {
     const services = present(this.#services, "the host was started");
     const { statementForwarder, leaderWatch, formation, reaper, maintenance, host, local, joinAddresses } = services;
-    if (services.tokens === null)
+    // On Bun, loading SQLite later would have to wait while a client's long read is being optimized.
+    if (services.tokens !== null) void host.shortReads.load(true);
+    else
       watchForTokens(host, () => {
         const failure = this.#lacksKey();
         if (failure === null) return;

@@ -179,9 +179,9 @@ export class ShortReads {
     if (this.#requests.length > 0) for (const request of this.#requests.splice(0)) this.schedule(request);
   };
 
-  /** Loads the reader for `query`. */
-  load(): Promise<void> {
-    if (this.#state === "unused" && !this.#parts.isForNodeOnly) this.#start();
+  /** Loads the reader for `query`, or for `urgentQuery`. */
+  load(isUrgent = false): Promise<void> {
+    if (this.#state === "unused" && (isUrgent || !this.#parts.isForNodeOnly)) this.#start();
     return this.#loaded;
   }
 
@@ -192,8 +192,7 @@ export class ShortReads {
 
   /** Runs a point read of the node itself, which must not wait for a reader thread. Returns null if it fails. */
   async urgentQuery(sql: string, values: readonly unknown[]): Promise<DirectRow[] | null> {
-    if (this.#state === "unused") this.#start();
-    await this.#loaded;
+    await this.load(true);
     return this.#query(sql, values, urgentMs, true);
   }
 
