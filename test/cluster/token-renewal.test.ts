@@ -74,9 +74,10 @@ test("streams, locks, transactions and WebSockets outlive their tokens", { tags:
     await later(expiryMs);
     return tx.query("SELECT 2 AS n");
   }, "readonly");
-  // These keep the WebSocket busy, and the first can't be replayed because of its random number.
+  // These go on until a WebSocket has had a renewed token. The first can't be replayed because of its random number.
   const [startedMs, written]: [number, number[]] = [Date.now(), []];
-  const isOver = (): boolean => Date.now() > startedMs + expiryMs;
+  const handshakes = () => new Set(sent.mock.calls.flat().filter((message) => String(message).startsWith("Bearer ")));
+  const isOver = (): boolean => Date.now() > startedMs + expiryMs && handshakes().size > 1;
   const reading = db.transaction(async (tx) => {
     while (!isOver()) await tx.query("SELECT random()").then(() => later(10));
   }, "readonly");
@@ -88,8 +89,6 @@ test("streams, locks, transactions and WebSockets outlive their tokens", { tags:
   await expect.poll(() => [changed, counts.at(-1)], { timeout: 20_000 }).toEqual([written, written.length]);
   await db.batch([lock.guard]);
   expect(lock.signal.aborted).toBe(false);
-  const handshakes = sent.mock.calls.filter(([message]) => String(message).startsWith("Bearer "));
-  expect(new Set(handshakes.flat()).size).toBeGreaterThan(1);
   // A token is renewed after two seconds at the earliest.
   expect(asked).toBeLessThan(4 + (Date.now() - startedMs) / 2_000);
   isBanned = true;

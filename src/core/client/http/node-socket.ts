@@ -57,6 +57,7 @@ export class NodeSocket {
     // A socket keeps the credentials of its handshake, so it is replaced once its requests have ended.
     if (this.#socket !== null && authorization !== this.#authorization) {
       if (this.#pending.size === 0) this.abort();
+      this.#retryAtMs = 0;
       return null;
     }
     this.#usedMs = this.#ports.clock.monotonicMs();
