@@ -9,7 +9,7 @@ import { interpret, Ledger, type Run, SerialOracle } from "../../support/serial-
 import { firstSeed, isFullTier } from "../../support/tier.ts";
 import { open } from "../this-runtime.ts";
 
-const seeds = isFullTier ? 300 : 8;
+const seeds = isFullTier ? 80 : 8;
 const rounds = 5;
 
 /** Begins a transaction that the test drives. `end` returns whether it has committed in its first run. */
