@@ -203,14 +203,14 @@ export class Ledger {
   }
 }
 
-/** Runs transactions one at a time in the runtime's own SQLite. */
+/** Runs transactions one at a time in the runtime's own SQLite. It enforces foreign keys, as libSQL's protocol and the library do. */
 export class SerialOracle {
   readonly #database: DatabaseSync;
   readonly #dump: readonly string[];
 
-  constructor({ schema, dump }: Ledger, foreignKeys: boolean) {
+  constructor({ schema, dump }: Ledger) {
     this.#database = new DatabaseSync(":memory:");
-    this.#database.exec(`PRAGMA foreign_keys=${foreignKeys}; ${schema.join(";")}`);
+    this.#database.exec(`PRAGMA foreign_keys=ON; ${schema.join(";")}`);
     this.#dump = dump;
   }
 

@@ -82,7 +82,7 @@ describe.each([
   async function play(seed: number, isIndependent: boolean): Promise<number> {
     const dice = new Dice(seed, place);
     const ledger = new Ledger(dice, `${++tables}`);
-    const oracle = new SerialOracle(ledger, true);
+    const oracle = new SerialOracle(ledger);
     await db.batch(ledger.schema);
     let commits = 0;
     for (let round = 0; round < rounds; round++) {

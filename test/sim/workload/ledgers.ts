@@ -30,7 +30,7 @@ export class Ledgers implements Workload {
     const dump = await client.statements("query", statementsOf(ledger.dump), "level=strong&transaction");
     if (hasWorked(dump)) {
       const stored = dump.results.map(({ values = [] }) => values);
-      const oracle = new SerialOracle(ledger, lab.options.foreignKeys);
+      const oracle = new SerialOracle(ledger);
       const isExplained = oracle.explains(runs, stored);
       oracle.close();
       lab.check(isExplained, "transactions do what plain SQLite does", JSON.stringify({ runs, stored }));
