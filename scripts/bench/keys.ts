@@ -15,20 +15,21 @@ const rows = [
   { name: "3 nodes, 16 writers through a follower", nodes: 3, writers: 16, tenants: 0 },
   { name: "200 tenants, created by the client", nodes: 1, writers: 16, tenants: 200 },
   { name: "200 tenants that had data before their first key", nodes: 1, writers: 16, tenants: 200, isLate: true },
-  { name: "The same tenants after VACUUM", nodes: 1, writers: 16, tenants: 200, isLate: true, isVacuumed: true },
 ];
 const [warmUpTurns, turns, writesPerTurn] = [5, 9, 1000];
 
 let hasKeys = false;
+let keyedCount = 0;
 const send = globalThis.fetch;
 globalThis.fetch = (url, init) => {
   const inner = typeof init?.body === "string" ? /^\{"once":.*?"request":(.*)\}$/s.exec(init.body)?.[1] : undefined;
+  if (hasKeys && inner !== undefined) keyedCount++;
   return send(url, hasKeys || inner === undefined ? init : { ...init, body: inner });
 };
 
 /** Starts a cluster, and returns a function that measures the milliseconds per write of its nodes, and of nodes and client. */
 async function prepare(
-  { nodes, writers, tenants, isLate = false, isVacuumed = false }: (typeof rows)[number],
+  { nodes, writers, tenants, isLate = false }: (typeof rows)[number],
   withKeys: boolean,
   stack: AsyncDisposableStack,
 ) {
@@ -46,12 +47,11 @@ async function prepare(
     await database.execute(`INSERT INTO events VALUES(1, zeroblob(${at * 1000}))`);
     hasKeys = withKeys;
     await database.execute("INSERT INTO events(name) VALUES('first')");
-    if (isVacuumed) await database.execute("VACUUM");
   }
   const nodesMs = (): number => cluster.up.reduce((sum, { server }) => sum + server.usage().cpuMs, 0);
   return async () => {
     hasKeys = withKeys;
-    const [beforeMs, before] = [nodesMs(), process.cpuUsage()];
+    const [beforeMs, before, keyedBefore] = [nodesMs(), process.cpuUsage(), keyedCount];
     let next = 0;
     const writer = async (): Promise<void> => {
       while (next++ < writesPerTurn)
@@ -59,8 +59,8 @@ async function prepare(
     };
     await Promise.all(Array.from({ length: writers }, writer));
     const [usedMs, { user, system }] = [nodesMs() - beforeMs, process.cpuUsage(before)];
-    const found = await databases[0]?.query("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_requests'");
-    if (found?.length !== Number(withKeys)) throw new Error("expected keys on exactly one side");
+    if (keyedCount - keyedBefore !== (withKeys ? writesPerTurn : 0))
+      throw new Error("expected keys on exactly one side");
     return { nodes: usedMs / writesPerTurn, all: (usedMs + (user + system) / 1000) / writesPerTurn };
   };
 }

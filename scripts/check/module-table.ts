@@ -61,7 +61,7 @@ export const table: Readonly<Record<string, Module>> = {
   "consensus/raft": { modules: ["base", "consensus/metadata"] },
   "consensus/node": { modules: ["base", "consensus/raft"] },
   "storage/pages": { modules: ["base"] },
-  "storage/log": { modules: ["base", "storage/pages"] },
+  "storage/log": { modules: ["base", "storage/pages"], types: ["sql/results"] },
   "storage/rows": { modules: ["base"] },
   "storage/ltx": { modules: ["base"] },
   "storage/files": {
@@ -333,7 +333,7 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["consensus/raft", "peers/wire", "service"],
   },
   "server/leases": {
-    modules: ["base", "sql/results", "sql/request", "peers/wire", "requests/local"],
+    modules: ["base", "sql/words", "sql/results", "sql/request", "peers/wire", "requests/local"],
     types: ["ports", "metrics", "service", "requests/forwarding", "cluster/host"],
   },
   "server/tokens": {

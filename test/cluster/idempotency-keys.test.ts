@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { beforeAll, describe, expect, test } from "vitest";
+import { wholeSchema } from "../../src/core/sql/words/mod.ts";
 import { workspace } from "../process/node-fixture.ts";
 import { ask, handOver, numberOf, sharedCluster, startCluster, write } from "./cluster-fixture.ts";
 
@@ -64,15 +65,17 @@ describe("Idempotency-Key", () => {
       ["/db/execute", [bump], numbered("4"), 409, "at least 5 for this idempotency key, found 4"],
       ["/db/execute", [bump], numbered("-1"), 400, "whole number"],
       ["/db/execute", [bump], { "idempotency-seq": "1" }, 400, "needs the header"],
-      ["/db/execute", [bump], "", 400, "1 to 255"],
-      ["/db/execute", [bump], "x".repeat(256), 400, "found 256"],
-      ["/db/execute", [bump], "é", 400, "ASCII"],
+      ["/db/execute", { once: [""], request: [bump] }, {}, 400, "1 to 255"],
+      [`/db/execute?tx=${tx}&seq=1`, { once: ["new"], request: [bump] }, {}, 400, "with tx"],
+      [
+        "/v2/pipeline",
+        { once: ["new"], request: { requests: [stmt(bump), stmt("BEGIN")] } },
+        {},
+        501,
+        "transaction open",
+      ],
+      ["/db/import?table=t&once=7", [], {}, 400, "expected"],
       ["/db/execute", { once: [7], request: [bump] }, {}, 400, "expected"],
-      ["/db/execute?queue", [bump], "new", 400, "with queue"],
-      [`/db/execute?tx=${tx}&seq=1`, [bump], "new", 400, "with tx"],
-      ["/db/load", [], "new", 400, "with /db/load"],
-      ["/db/import?table=t", [], "new", 400, "with /db/import"],
-      ["/v2/pipeline", { requests: [stmt(bump), stmt("BEGIN")] }, "new", 501, "leaves a transaction open"],
     ] as const)
       for (const node of [leader, follower])
         expect(await post(node, path, body, key), path).toMatchObject({
@@ -81,6 +84,115 @@ describe("Idempotency-Key", () => {
         });
     await post(leader, `/db/transaction/rollback?tx=${tx}&seq=1`, {});
     expect(await count()).toBe(before);
+  });
+
+  test("a request whose key can't take effect runs without it, and the response lacks the header", gate, async () => {
+    const { leader, follower } = await roles();
+    for (const node of [leader, follower]) {
+      const before = await count();
+      const { tx } = JSON.parse((await post(node, "/db/transaction", {})).text);
+      const inTransaction = await post(node, `/db/execute?tx=${tx}&seq=1`, [bump], "ignored");
+      await post(node, `/db/transaction/commit?tx=${tx}&seq=2`, {}, "ignored");
+      const load = await fetch(`${node.url}/db/load`, {
+        method: "POST",
+        headers: { "idempotency-key": "k" },
+        body: bump,
+      });
+      const temporary = [stmt(bump), stmt("CREATE TEMP TABLE s(x)"), { type: "close" }];
+      const answers = [
+        inTransaction,
+        { status: load.status, key: load.headers.get("idempotency-key") },
+        await post(node, "/db/execute", [bump], ""),
+        await post(node, "/db/execute", [bump], "x".repeat(4097)),
+        await post(node, "/db/execute?queue&wait", [bump], "ignored"),
+        await post(node, "/v2/pipeline", { requests: temporary }, "ignored"),
+      ];
+      for (const answer of answers) expect(answer).toMatchObject({ status: 200, key: null });
+      expect(await count()).toBe(before + answers.length);
+      expect(node.server.said).toContain("an idempotency key is ignored with queue");
+    }
+  });
+
+  test.each(["é", "x".repeat(300)])("an unusual key takes effect", gate, async (key) => {
+    const { follower } = await roles();
+    await post(follower, "/db/execute", [bump], key);
+    expect(await post(follower, "/db/execute", [bump], key)).toMatchObject({ isReplayed: true });
+  });
+
+  test.each([
+    ["small", 3],
+    ["staged", 5000],
+  ])("a %s import is stored once, and only its success is remembered", gate, async (table, rows) => {
+    const { leader, follower } = await roles();
+    const file = `n,text\n${Array.from({ length: rows }, (_, at) => `${at},${"x".repeat(1000)}\n`).join("")}`;
+    const send = async (node: { url: string }, body = file) => {
+      const init = { method: "POST", headers: { "idempotency-key": table }, body };
+      const response = await fetch(`${node.url}/db/import?db=acme&table=${table}`, init);
+      return { status: response.status, text: await response.text() };
+    };
+    await post(leader, "/db/execute?db=acme", [`CREATE TABLE ${table}(n CHECK(n < 0), text)`]);
+    expect(await send(follower, "n\n1\n")).toMatchObject({ status: 400 });
+    await post(leader, "/db/execute?db=acme", [`DROP TABLE ${table}`]);
+    const answers = [...(await Promise.all([send(leader), send(follower)])), await send(follower)];
+    for (const answer of answers) expect(answer).toEqual({ status: 200, text: answers[0]?.text });
+    expect(JSON.parse(String(answers[2]?.text))).toMatchObject({ created: true, rows });
+    expect(await send(leader, "n\n1\n")).toMatchObject({ status: 422 });
+    const left = `SELECT count(*) + (SELECT count(*) FROM sqlite_schema WHERE name GLOB 'quolite*') FROM ${table}`;
+    expect(await numberOf(leader, left, "?db=acme")).toBe(rows);
+  });
+
+  test("a write that a limit has stopped can be repeated with its key", gate, async () => {
+    const { leader, follower } = await roles();
+    await post(leader, "/databases/limited", { limits: { bytes_max: 65536, timeout_ms: 100 } });
+    await post(leader, "/db/execute?db=limited", ["CREATE TABLE t(x)"]);
+    const large = "INSERT INTO t VALUES(zeroblob(100000))";
+    const slow =
+      "INSERT INTO t WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r LIMIT 3e6) SELECT max(n) FROM r";
+    const small = "INSERT INTO t VALUES(1) RETURNING x";
+    const steps = ["BEGIN", small, large].map((sql) => ({ stmt: { sql } }));
+    const ended = [{ stmt: { sql: "COMMIT" }, condition: { type: "ok", step: 2 } }, { stmt: { sql: "ROLLBACK" } }];
+    const sendAll = async () => [
+      await post(follower, "/db/execute?db=limited", [large], "large"),
+      await post(follower, "/db/execute?db=limited", [slow], "slow"),
+      await post(follower, "/db/execute?db=limited&transaction", [small, large], "undone"),
+      await post(follower, "/dev/limited/v1/batch", { batch: { steps: [...steps, ...ended] } }, "batch"),
+      await post(follower, "/db/execute?db=limited", [small, large], "partial"),
+    ];
+    for (const { text } of await sendAll()) expect(text).toMatch(/is full|timeout/);
+    const limits = JSON.stringify({ limits: { bytes_max: 1e7, timeout_ms: 60_000 } });
+    await ask(leader, "/databases/limited", { method: "PATCH", body: limits });
+    expect((await sendAll()).map(({ isReplayed }) => isReplayed)).toEqual([false, false, false, false, true]);
+    expect(await numberOf(leader, "SELECT count(*) FROM t", "?db=limited")).toBe(7);
+  });
+
+  test.each([
+    ["a dump after the tables were dropped", "DROP TABLE t", "BEGIN; CREATE TABLE t(x); COMMIT;", false],
+    ["a dump that drops them", "", 'DROP TABLE IF EXISTS main."T"; CREATE TABLE t(x);', false],
+    ["a script that adds a table", "", "CREATE TABLE other(x); INSERT INTO t VALUES(2);", true],
+    ["a rebuild", "", "CREATE TABLE n AS SELECT * FROM t; DROP TABLE t; ALTER TABLE n RENAME TO t;", true],
+    ["a dump that fails", "", "BEGIN; DROP TABLE t; CREATE TABLE t(x; COMMIT;", true],
+  ])("after loading %s, keys vouch only for writes that are there", gate, async (_, before, body, isKept) => {
+    const { leader, follower } = await roles();
+    const db = crypto.randomUUID();
+    await post(leader, `/databases/${db}`, undefined);
+    await post(leader, `/db/execute?db=${db}`, ["CREATE TABLE t(x)"]);
+    const send = () => post(follower, `/db/execute?db=${db}`, ["INSERT INTO t VALUES(1)"], "key");
+    await send();
+    await post(leader, `/db/execute?db=${db}`, [before]);
+    await ask(follower, `/db/load?db=${db}`, { method: "POST", body });
+    expect(await send()).toMatchObject({ isReplayed: isKept });
+    expect(await numberOf(leader, "SELECT count(*) FROM t WHERE x = 1", `?db=${db}`)).toBe(1);
+  });
+
+  test("the schema of a backup, with the table of keys, can be loaded", gate, async () => {
+    const { leader } = await roles();
+    const path = join(workspace(), "backup.sqlite");
+    writeFileSync(path, Buffer.from(await (await fetch(`${leader.url}/db/backup`)).arrayBuffer()));
+    using file = new DatabaseSync(path);
+    const body = String(file.prepare("SELECT group_concat(sql, ';') AS text FROM sqlite_schema").get()?.text);
+    expect(body).toMatch(/sqlite_pages.*sqlite_requests/s);
+    await post(leader, "/databases/schema", undefined);
+    expect((await ask(leader, "/db/load?db=schema", { method: "POST", body })).text).not.toContain("error");
   });
 
   test("reads ignore it, and so do the requests of a libSQL transaction", gate, async () => {
@@ -109,7 +221,12 @@ describe("Idempotency-Key", () => {
         if (events.includes("last_change")) break;
       }
       expect(events).toMatch(/^(?!.*sqlite_requests).*UPDATE/s);
-      for (const path of ["/db/tables?", "/db/backup?fmt=sql&"])
+      for (const path of [
+        "/db/tables?",
+        "/db/backup?fmt=sql&",
+        "/db/query?q=SELECT+*+FROM+sqlite_master&",
+        "/db/query?q=PRAGMA+table_list&",
+      ])
         expect((await ask(leader, path + query)).text).toMatch(/^(?!.*sqlite_requests).*counter/s);
       for (const sql of ["DELETE FROM sqlite_requests", "DROP TABLE sqlite_requests"])
         expect((await post(leader, `/db/execute?${query}`, [sql])).text).toContain("may not be");
@@ -142,7 +259,7 @@ describe("Idempotency-Key", () => {
     const inEach = (path: string, sql: string, key?: string) =>
       Promise.all(tenants.map((name) => post(leader, `${path}?db=${name}`, [sql], key)));
     const schemaCount = async () =>
-      new Set((await inEach("/db/query", "SELECT * FROM sqlite_schema")).map(({ text }) => text)).size;
+      new Set((await inEach("/db/query", `SELECT * FROM ${wholeSchema}`)).map(({ text }) => text)).size;
     for (const [at, name] of tenants.entries()) {
       await post(leader, `/databases/${name}`, undefined);
       await post(leader, `/db/execute?db=${name}`, [`CREATE TABLE counter AS SELECT 0 n, zeroblob(${at * 9000}) b`]);

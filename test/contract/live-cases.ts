@@ -104,7 +104,7 @@ export const liveCases = (open: Open): Cases => ({
         };
         await assert.rejects(db.import("foo", new ReadableStream({ pull })), { code: "FILE_INVALID" });
       }
-      assert.deepEqual(await db.query("SELECT name FROM sqlite_schema WHERE name != 'sqlite_requests'"), []);
+      assert.deepEqual(await db.query("SELECT name FROM sqlite_schema"), []);
     }),
   "a database opens with its schema": async () => {
     const db = await open({ memory: true, schema: "CREATE TABLE foo(x); INSERT INTO foo VALUES(1)" });

@@ -134,8 +134,9 @@ export async function sendWithRetries<T>(path: string, request: Request = {}): P
   }
 }
 
-const slots = new KeySlots(() =>
-  Array.from(crypto.getRandomValues(new Uint32Array(4)), (n) => n.toString(16)).join(""),
+export const slots: KeySlots = new KeySlots(
+  () => Array.from(crypto.getRandomValues(new Uint32Array(4)), (n) => n.toString(16).padStart(8, "0")).join(""),
+  Date.now,
 );
 
 /** Sends statements with an idempotency key, and repeats them while nodes are away. Throws NoResponse if their outcome stays unknown. */

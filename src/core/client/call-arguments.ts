@@ -54,7 +54,7 @@ export function checkedOptions(options: CallOptions): CallOptions {
 /** Returns the options of a call that can't honor a key, and throws if they have one. */
 export function withoutKey<T extends Pick<CallOptions, "key">>(options: T): T {
   if (options.key === undefined) return options;
-  throw invalidArgument("an import, a transaction or a statement in one can't have a key: use batch()");
+  throw invalidArgument("a transaction or a statement in one can't have a key: use batch()");
 }
 
 /** Settles like `call`, but rejects with the reason of `signal` once it is aborted. */

@@ -224,7 +224,7 @@ export class ClientDatabase implements Database {
   async import(table: string, data: ImportData, options: ImportOptions = {}): Promise<ImportResult> {
     const signal = options.signal ?? null;
     try {
-      const path = importPath(table, data, withoutKey(options));
+      const path = importPath(table, data, options);
       const pragmas = pragmasParameter(this[rawCalls].settings());
       const sent = () => this.#link.run(() => this.#transport.import(path + pragmas, data, signal));
       return importResult(await untilAborted(signal, sent));

@@ -1,17 +1,20 @@
+import { checkedKey } from "./call-arguments.ts";
 import type { ImportData, ImportOptions, ImportResult } from "./database.ts";
 import { failure, refusalCode } from "./failure.ts";
+import { keyParameter } from "./protocol/mod.ts";
 import type { ImportResponse } from "./transport.ts";
 
 const codes: Readonly<Record<number, string>> = {
   400: "FILE_INVALID",
   401: "UNAUTHORIZED",
   403: "UNAUTHORIZED",
+  422: "IDEMPOTENCY_KEY_REUSED",
   500: "OUTCOME_UNKNOWN",
   503: "UNAVAILABLE",
 };
 
 /** Returns the path and query string of the request. Throws if an argument is invalid. */
-export function importPath(table: string, data: ImportData, { signal: _, ...choices }: ImportOptions): string {
+export function importPath(table: string, data: ImportData, { signal: _, key, ...choices }: ImportOptions): string {
   if (typeof table !== "string") throw failure("ARGS_INVALID", "the first argument must be the name of a table");
   // Reject a string that looks like a file path, which would be imported as a column name.
   const isText = typeof data === "string" && /[\r\n]|^\{|^\[\s*\{/.test(data);
@@ -20,7 +23,8 @@ export function importPath(table: string, data: ImportData, { signal: _, ...choi
   const query = new URLSearchParams({ table });
   for (const [name, value] of Object.entries(choices))
     if (value !== undefined) query.append(name, name === "columns" ? JSON.stringify(value) : String(value));
-  return `/db/import?${query}`;
+  checkedKey(key);
+  return `/db/import?${query}${key === undefined ? "" : `&${keyParameter([key])}`}`;
 }
 
 /** Returns the result in a response from `/db/import`, or throws its error. */

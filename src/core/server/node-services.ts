@@ -3,11 +3,11 @@ import type { Hasher } from "../base/mod.ts";
 import type { JoinAddresses } from "../cluster/discovery/mod.ts";
 import { type Identity, type NodeHost, type NodeSizes, raftSettings } from "../cluster/host/mod.ts";
 import {
+  CommonAbility,
   Formation,
   FullLeader,
   GracefulLeave,
   JoinGuard,
-  LogFormat,
   MajoritySpace,
   MemberReaper,
   Membership,
@@ -142,7 +142,14 @@ export class NodeServices {
     this.subscriptions = new Subscriptions(this, options.service, { clock, timers, log }, config);
     const fullLeader = new FullLeader(this, { clock, timers, log, signal: stopping });
     new MajoritySpace(host, timers, stopping);
-    new LogFormat(host, { timers, log, signal: stopping });
+    const asking = { timers, signal: stopping };
+    // Differences are never sent to peers, but during a rolling upgrade a node must be able to return to the release of the others.
+    new CommonAbility(host, "log-differences", asking, (isCommon) => {
+      host.keepDifferences(isCommon);
+      if (isCommon && host.cluster.others.length > 0)
+        log.log("store", "the log keeps differences of pages: all members know that format");
+    });
+    this.local.automaticKeys.members = new CommonAbility(host, "receipts", asking);
     this.probes = new NodeProbes(host, fullLeader, clock, timers, closing);
     const node = {
       cluster: host.cluster,

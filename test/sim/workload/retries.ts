@@ -1,4 +1,6 @@
+import { createHash } from "node:crypto";
 import { answerTooLong } from "../../../src/core/sql/results/mod.ts";
+import { wallStartMs } from "../world/simulated-node.ts";
 import { transactionBody, transactionResults } from "./hrana.ts";
 import { type Client, type Lab, type Reply, rowsOf, type Statement, type Workload } from "./lab.ts";
 
@@ -23,6 +25,9 @@ const plain = insert(token);
 const compareAndSwap = insert(`${token} WHERE ${isEven}`);
 const mayFail = insert(`iif(${isEven}, ${token}, NULL)`);
 
+const automaticKeyOf = (client: string, database: string | null): string =>
+  `quolite-at-${createHash("md5").update(`${client} ${database}`).digest("hex")}`;
+
 interface KeyedWrite {
   readonly number: number;
   readonly database: (typeof databases)[number];
@@ -33,8 +38,8 @@ interface KeyedWrite {
   readonly body: string;
   /** The first answer that any copy got, and the ID and token of each row that it reports. */
   answer: { readonly text: string; readonly rows: string } | null;
-  /** Whether a copy was refused because the database had no room for the key. */
-  lacksRoom: boolean;
+  /** Whether a copy was refused because the database had no room for the key, or the leader could not tell if it was new. */
+  isAbandoned: boolean;
   /** Whether the outcome of a copy is unknown. */
   isInDoubt: boolean;
 }
@@ -99,7 +104,7 @@ export class Retries implements Workload {
       const age = dice.below(dice.pick([1, 8, this.#writes.length]));
       await this.#send(client, this.#writes.at(-1 - age) ?? write);
     });
-    while (write.answer === null && !write.lacksRoom) {
+    while (write.answer === null && !write.isAbandoned) {
       await this.#send(client, write);
       await world.sleep(dice.random() * 200);
     }
@@ -122,8 +127,12 @@ export class Retries implements Workload {
     const number = this.#lab.fresh();
     const database = dice.pick([null, ...databases]);
     const statement: Statement = [dice.pick([plain, compareAndSwap, mayFail]), number, dice.pick([1, 100, 400])];
-    const identity = dice.chance(0.5) ? { key: name, seq: number } : { key: `write-${number}`, seq: null };
-    const write = { number, database, ...identity, answer: null, lacksRoom: false, isInDoubt: false };
+    const { world, options } = this.#lab;
+    // A node that has lost its receipts relies on its clock, so seeds with jumping clocks have no automatic keys.
+    const automatic = { key: automaticKeyOf(name, database), seq: Math.floor((wallStartMs + world.nowMs) * 1000) };
+    const explicit = dice.chance(0.5) ? { key: name, seq: number } : { key: `write-${number}`, seq: null };
+    const identity = dice.chance(0.5) && options.faults.clockMs === null ? automatic : explicit;
+    const write = { number, database, ...identity, answer: null, isAbandoned: false, isInDoubt: false };
     if (dice.chance(0.25)) {
       const target = `${database === null ? "" : `/dev/${database}`}/v3/pipeline`;
       return { ...write, isHrana: true, target, body: decoder.decode(transactionBody([statement])) };
@@ -165,6 +174,10 @@ export class Retries implements Workload {
   #isKeyRefused(write: KeyedWrite, text: string): boolean {
     const lab = this.#lab;
     const { number, database, key } = write;
+    if (text.includes("expected a sequence number close to")) {
+      write.isAbandoned = true;
+      return true;
+    }
     if (text.includes("expected a sequence number")) {
       const newest = this.#writes.findLast((other) => other.key === key && other.database === database);
       lab.check(newest !== write, answerProperty, `${number} is the newest write of its key, but got ${text}`);
@@ -172,7 +185,7 @@ export class Retries implements Workload {
       return true;
     }
     if (!text.includes("the idempotency key can't be stored")) return false;
-    write.lacksRoom = true;
+    write.isAbandoned = true;
     lab.world.coverage.hit("no room for a key");
     return true;
   }

@@ -38,7 +38,7 @@ export interface NodeEvents {
 }
 
 /** Wall-clock time at the start of every simulation. */
-const wallStartMs = Date.UTC(2026, 0, 1);
+export const wallStartMs = Date.UTC(2026, 0, 1);
 const lastWordsMax = 20;
 /** Lines that every process logs. */
 const everyStart = /: (?:launch command|connect using|visit the|simulator,|quolite starting)/;

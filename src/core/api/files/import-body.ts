@@ -1,3 +1,5 @@
+import { createHasher } from "../../base/mod.ts";
+import type { Once } from "../../sql/results/mod.ts";
 import {
   addedKey,
   type Choices,
@@ -16,6 +18,7 @@ import {
   type RouteContext,
   textError,
   unpack,
+  withImportKey,
   wrappedFileError,
 } from "../http/mod.ts";
 import { ImportBudget, ImportEnd } from "./import-budget.ts";
@@ -45,6 +48,7 @@ async function store(
   choices: Choices,
   context: RouteContext,
   budget: ImportBudget,
+  requests: ImportRequests,
 ): Promise<ApiResponse> {
   const { config, parameters } = context;
   const table = query.get("table") ?? "";
@@ -53,8 +57,7 @@ async function store(
   if (wrapped !== null) return textError(400, wrapped);
   const source = choices.isLossless ? file : await sourceOf(file, budget);
   const { page, remarks } = pageOf(source, query.get("sheet"));
-  const timeoutMs = query.has("timeout") ? parameters.timeoutMs : timeoutMsDefault;
-  const writer = new TableWriter(config, budget, new ImportRequests(context, budget, timeoutMs));
+  const writer = new TableWriter(config, budget, requests);
   const lengthMax = Math.floor(config.bodyBytesMax / linesInBodyLeast);
   async function guessTarget(): Promise<Target> {
     const start = file.subarray(0, guessedBytes);
@@ -73,12 +76,25 @@ async function store(
   const existing = await writer.columnsOf(table);
   const created = existing.length === 0;
   const plan = targetOf(reading, table, existing);
-  if (created || reading.rowCount > 0) await writer.store(plan, file.length, wasIdle);
   const types = new Map(existing.map(({ name, type }) => [name, type]));
   const all = [...(created ? addedKey(plan) : []), ...plan.columns];
   const columns = all.map(({ name, type }) => ({ name, type: types.get(name) ?? type }));
   const report = { table, created, rows: reading.rowCount, columns, warnings: [...remarks, ...plan.remarks] };
-  return jsonResponse(JSON.stringify(report, null, parameters.pretty ? 4 : 0));
+  const text = JSON.stringify(report, null, parameters.pretty ? 4 : 0);
+  if (created || reading.rowCount > 0) await writer.store(plan, file.length, wasIdle, text);
+  return jsonResponse(text);
+}
+
+/** Returns a hash of the file, and of the parameters that decide what is stored. */
+async function digestOf(file: ReceivedFile, query: URLSearchParams, budget: ImportBudget): Promise<string> {
+  const { hash64 } = await createHasher();
+  const choices = [...query].filter(([name]) => !/^(?:once|timeout|db_timeout|retries)$/.test(name));
+  let digest = hash64(new TextEncoder().encode(JSON.stringify(choices.sort())));
+  for (let at = 0; at < file.length; at += guessedBytes) {
+    digest = hash64(file.subarray(at, at + guessedBytes), digest);
+    if (budget.isPauseDue) await budget.pause();
+  }
+  return digest.toString(16);
 }
 
 async function receive(request: Request, context: RouteContext): Promise<ApiResponse> {
@@ -94,17 +110,25 @@ async function receive(request: Request, context: RouteContext): Promise<ApiResp
   try {
     budget.take(Math.min(piecesBytes, config.bodyBytesMax / 8));
     await file.receive(unpacked.value, budget);
-    return await store(file, query, choices, context, budget);
+    const timeoutMs = query.has("timeout") ? parameters.timeoutMs : timeoutMsDefault;
+    const run = async (once?: Once): Promise<ApiResponse> => {
+      const requests = new ImportRequests(context, budget, timeoutMs);
+      if (once !== undefined) await requests.useKey(once, await digestOf(file, query, budget));
+      return store(file, query, choices, context, budget, requests);
+    };
+    return await withImportKey(request, query.get("once"), context, (once) => run(once).catch(responseOf));
   } finally {
     file.close();
     budget.release();
   }
 }
 
+function responseOf(error: unknown): ApiResponse {
+  if (error instanceof ImportEnd) return error.response;
+  if (error instanceof InvalidFileError) return textError(400, error.message);
+  throw error;
+}
+
 /** Stores the file in a request's body in a table, all rows or none. */
 export const importBody = (request: Request, context: RouteContext): Promise<ApiResponse> =>
-  receive(request, context).catch((error: unknown) => {
-    if (error instanceof ImportEnd) return error.response;
-    if (error instanceof InvalidFileError) return textError(400, error.message);
-    throw error;
-  });
+  receive(request, context).catch(responseOf);

@@ -1,7 +1,7 @@
 import { freeBytes, joinBytes, plainMessage } from "../../base/mod.ts";
-import { type BodyFormat, choiceOf, plainOptions } from "../../sql/results/mod.ts";
+import { type BodyFormat, choiceOf, type Once, plainOptions, withKey } from "../../sql/results/mod.ts";
 import { InvalidFileError } from "../../tabular/reading/mod.ts";
-import { type Bytes, type RouteContext, refusalResponse, textError } from "../http/mod.ts";
+import { type Bytes, jsonResponse, type RouteContext, refusalResponse, replayed, textError } from "../http/mod.ts";
 import { type ImportBudget, ImportEnd } from "./import-budget.ts";
 
 const encoder = new TextEncoder();
@@ -31,6 +31,8 @@ export class ImportRequests {
   #spans: (Span | null)[] = [];
   /** Size of the statements that were added and not yet sent. */
   bytes = 0;
+  /** The idempotency key of the import, or undefined. */
+  #once: Once | undefined;
 
   constructor(context: RouteContext, budget: ImportBudget, timeoutMs: number) {
     this.#context = context;
@@ -66,6 +68,18 @@ export class ImportRequests {
     return result.rows.map((row) => row.map(({ value }) => value));
   }
 
+  /** Gives the import a key. `digest` identifies its file and parameters. Throws an `ImportEnd` if the key is known or refused. */
+  async useKey(once: Once, digest: string): Promise<void> {
+    this.#once = { ...once, outer: { digest, answer: "" } };
+    await this.#submit("json", encoder.encode('["SELECT 1"]'), false, this.#once);
+  }
+
+  /** Like `send`, for the transaction that completes the import. A repeated import gets `report` as its response. */
+  commit(report: string): Promise<Failure | null> {
+    const outer = this.#once?.outer;
+    return this.send(false, this.#once && outer && { ...this.#once, outer: { ...outer, answer: report } });
+  }
+
   /** Adds a statement to the next transaction. */
   add(sql: string, span: Span | null = null): void {
     if (this.#parts.length === 0)
@@ -89,12 +103,12 @@ export class ImportRequests {
   }
 
   /** Runs the added statements in one transaction, and returns null if it commits. With `isCleanup`, runs even after a disconnect. */
-  async send(isCleanup = false): Promise<Failure | null> {
+  async send(isCleanup = false, once?: Once): Promise<Failure | null> {
     if (this.#parts.length === 0) return null;
     const body = joinBytes([...this.#parts, encoder.encode("]")]);
     for (const part of this.#parts.splice(0)) freeBytes(part);
     try {
-      const { results } = await this.#submit<{ results: { error?: string }[] }>("json", body, isCleanup);
+      const { results } = await this.#submit<{ results: { error?: string }[] }>("json", body, isCleanup, once);
       const at = results.findIndex(({ error }) => error !== undefined);
       return at < 0 ? null : { span: this.#spans[at] ?? null, message: results[at]?.error ?? "" };
     } finally {
@@ -109,20 +123,22 @@ export class ImportRequests {
     return new ImportEnd(textError(409, `${message}: the rows exceed the bytes_max of database ${database}`));
   }
 
-  async #submit<T>(format: BodyFormat, body: Bytes, isCleanup = false): Promise<T> {
+  async #submit<T>(format: BodyFormat, body: Bytes, isCleanup = false, once?: Once): Promise<T> {
     const { service, parameters, caller: own } = this.#context;
     const { authorization, remoteAddress } = own;
     const caller = isCleanup ? { authorization, remoteAddress, isClosed: () => false } : own;
     const { execute } = parameters.requestOptions;
     const { dbTimeoutMs } = execute.options;
     const options = { ...plainOptions, ...choiceOf(execute.options), transaction: format === "json", dbTimeoutMs };
-    const requestOptions = { ...execute, options, timeoutMs: this.#timeoutMs };
+    const requestOptions = withKey({ ...execute, options, timeoutMs: this.#timeoutMs }, once);
     const reply = await service.submit({ endpoint: "execute", format, body, requestOptions }, caller);
     if (reply.type === "error") throw new ImportEnd(textError(500, reply.message));
     if (reply.type !== "json" && reply.type !== "stream")
       throw new ImportEnd(refusalResponse(reply, { status: 503, message: "store not open" }, this.#context));
-    const response = JSON.parse(await new Response(reply.body).text());
+    const text = await new Response(reply.body).text();
+    const response = JSON.parse(text);
     const error: string | undefined = response.error ?? response.message;
+    if (error === undefined && reply.isReplayed === true) throw new ImportEnd(replayed(jsonResponse(text)));
     if (error === undefined) return response;
     const message = plainMessage({ message: error });
     if (noSpace.test(message)) throw this.outOfSpace(message);

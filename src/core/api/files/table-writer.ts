@@ -103,7 +103,7 @@ export class TableWriter {
    * Stores all rows of a file, or none. Throws an `InvalidFileError` that names the line which SQLite refuses. `isIdle`: no other client is
    * writing. Only then a large file may go in one request, which is faster but keeps the writer busy for twice as long at a time.
    */
-  async store(plan: Target, fileBytes: number, isIdle: boolean): Promise<void> {
+  async store(plan: Target, fileBytes: number, isIdle: boolean, report: string): Promise<void> {
     const requests = this.#requests;
     const isLarge = fileBytes > this.#requestBytesMax;
     const { creation } = plan;
@@ -112,7 +112,7 @@ export class TableWriter {
     const mayFit = isDrafted || !isLarge || (isIdle && (await this.fitsSpareMemory(fileBytes)));
     if (!isDrafted && creation !== null) requests.add(creation);
     if (isDrafted || (mayFit && (await this.#addValues(plan, null, isLarge))))
-      return this.#commit(creation, async (suspects) => void (await this.#addValues(plan, suspects, isLarge)));
+      return this.#commit(creation, report, async (suspects) => void (await this.#addValues(plan, suspects, isLarge)));
     requests.clear();
     const tables: WaitingTable[] = [];
     try {
@@ -123,7 +123,7 @@ export class TableWriter {
       });
       if (creation !== null) requests.add(creation);
       this.#addCopies(tables, plan, null);
-      await this.#commit(creation, (suspects) => this.#addCopies(tables, plan, suspects));
+      await this.#commit(creation, report, (suspects) => this.#addCopies(tables, plan, suspects));
     } catch (error) {
       requests.clear();
       for (const { name } of tables) requests.add(`DROP TABLE IF EXISTS ${name}`);
@@ -200,8 +200,8 @@ export class TableWriter {
   }
 
   /** Sends the added statements. After a failure it reruns the rows without committing, to narrow the error down to one line. */
-  async #commit(creation: string | null, addRows: AddRows): Promise<void> {
-    let failure = await this.#requests.send();
+  async #commit(creation: string | null, report: string, addRows: AddRows): Promise<void> {
+    let failure = await this.#requests.commit(report);
     if (failure === null) return;
     while (failure.span !== null && failure.span[0] < failure.span[1] && isAboutRow(failure)) {
       const suspects: Span = failure.span;

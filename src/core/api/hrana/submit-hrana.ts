@@ -59,8 +59,14 @@ export async function submitHrana(
   if (!access.ok) return access.error;
   return useBody(request, config.bodyBytesMax, bodyMemory, access.value.parameters.database, (body) => {
     if (body.ok) {
+      // The writer takes the body over, and `withOnce` may have to send it again without the key.
       const respond = (once?: Once) =>
-        submit(format, body.value, once ? { once, ...access.value } : access.value, context);
+        submit(
+          format,
+          once?.seq === null ? body.value.slice() : body.value,
+          once ? { once, ...access.value } : access.value,
+          context,
+        );
       return withOnce(request, body.value, context, respond, errorResponse);
     }
     if (body.error === "no-memory") return errorResponse(503, "too many requests under way");

@@ -91,6 +91,7 @@ export const knownNames = [
   "noparse",
   "norwrandom",
   "norwtime",
+  "once",
   "patch",
   "pragmas",
   "prefix",

@@ -5,7 +5,7 @@ import { choiceOf, type HranaError, type Once, type StatementEndpoint, withKey }
 import { type Bytes, type InvalidBodyError, useBody } from "./body.ts";
 import type { HttpConfig } from "./config.ts";
 import type { RouteContext } from "./context.ts";
-import { markReplay, refusalOfKey, withOnce } from "./idempotency.ts";
+import { ignoreKey, markReplay, withOnce } from "./idempotency.ts";
 import { writeJson } from "./json-text.ts";
 import { type ApiResponse, refusalResponse, requestTimeout, servedBy, textError } from "./responses.ts";
 import { untilRevoked } from "./revocable-body.ts";
@@ -134,8 +134,7 @@ export function bodyFormat(request: HttpRequest): "json" | "text" {
 /** Queues the statements of a body (`/db/execute?queue`). They run later, batched with other queued writes. */
 export function enqueueBody(request: HttpRequest, context: RouteContext): ApiResponse | Promise<ApiResponse> {
   const { config, bodyMemory } = context;
-  const refusal = refusalOfKey(request, "queue");
-  if (refusal !== null) return refusal;
+  ignoreKey(request, config, "with queue");
   const startedMs = context.parameters.timings ? config.clock.monotonicMs() : 0;
   return useBody(request, config.bodyBytesMax, bodyMemory, context.parameters.database, (body) =>
     body.ok ? enqueue(body.value, startedMs, context) : invalidBodyResponse(body.error, config),

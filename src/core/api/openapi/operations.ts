@@ -170,9 +170,9 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
   files: {
     "POST /db/import": op("importFile", "Store a CSV, TSV, NDJSON or Excel file in a table", json("Import"), {
       note: "All rows are stored or none. The format is guessed, unless parameters state it.",
-      takes: ["table", "db", ...guesses, ...toLeader, "pretty"],
+      takes: ["table", "db", ...guesses, ...toLeader, "pretty", ...once, "once"],
       body: binary,
-      also: { 409: text, 507: text },
+      also: { 409: text, 422: text, 507: text },
     }),
     "GET /db/backup": op("backup", "Download a consistent copy of the database", backup, {
       takes: ["db", "fmt.backup", "tables", "vacuum", "compress", "noleader", ...toLeader],

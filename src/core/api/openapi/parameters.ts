@@ -94,8 +94,9 @@ export const parameters = {
   "Idempotency-Key": {
     in: "header",
     description: "Applies the write at most once, and gives a retry the first response.",
-    schema: { ...string, minLength: 1, maxLength: 255 },
+    schema: { ...string, minLength: 1, maxLength: 4096 },
   },
+  once: query(string, "The idempotency key of quolite's own clients, as the JSON `[KEY]` or `[KEY,SEQ]`."),
   "Idempotency-Seq": {
     in: "header",
     description: "A higher number lets the client use its key again.",

@@ -10,11 +10,11 @@ import {
   authorize,
   deniedResponse,
   headersFor,
+  ignoreKey,
   type Page,
   type Parameters,
   RequestCaller,
   type RouteContext,
-  refusalOfKey,
   revocableRequest,
   standardHeadersOf,
   strayDatabaseWord,
@@ -141,8 +141,8 @@ export class Exchange {
     const stray = strayDatabaseWord(parameters.value, this.#request.headers);
     if (stray !== null && /^\/(?:db|v\d[^/]*)\//.test(route) && this.#api.service.usesDatabases())
       return failed(textError(400, `"${stray}" names no database: use db=NAME, or the path /dev/NAME/ for libSQL`));
-    const keyRefusal = this.#endpoint.rules.refusesKeys ? refusalOfKey(this.#request, route) : null;
-    return keyRefusal === null ? parameters : failed(keyRefusal);
+    if (this.#endpoint.rules.ignoresKeys) ignoreKey(this.#request, this.#api.config, `with ${this.#endpoint.label}`);
+    return parameters;
   }
 
   #apply(decision: Decision, parameters: Parameters): Admission {

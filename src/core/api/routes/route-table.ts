@@ -21,7 +21,7 @@ import { createToken, dropToken, listTokens } from "./tokens.ts";
 
 const { json, text } = contentTypes;
 const isInDatabase = true;
-const refusesKeys = true;
+const ignoresKeys = true;
 const isAudited = true;
 
 const readable = (route: Route): RouteTable[string] => ({ GET: route, HEAD: route });
@@ -50,7 +50,7 @@ export const routeTable = (api: Api): RouteTable => ({
   "/db/transaction/commit": { POST: { type: json, ...commit } },
   "/db/transaction/rollback": { POST: { type: json, ...rollback } },
   "/db/sql": getOrPost({ type: json, counter: "sql_analyze", permissions: ["query"], isInDatabase, handler: sql }),
-  "/db/import": { POST: { type: json, permissions: ["execute"], isInDatabase, refusesKeys, handler: importFile } },
+  "/db/import": { POST: { type: json, permissions: ["execute"], isInDatabase, handler: importFile } },
   "/db/tables": { GET: { type: json, permissions: ["query"], isInDatabase, handler: tables } },
   "/db/watch": { GET: { permissions: ["query"], isInDatabase, handler: watch } },
   "/db/changes": { GET: { permissions: ["query"], isInDatabase, handler: changes } },
@@ -96,16 +96,16 @@ export const routeTable = (api: Api): RouteTable => ({
   // Tokens
   "/tokens": { GET: { type: json, permissions: ["all"], handler: listTokens } },
   "/tokens/*": {
-    POST: { type: json, permissions: ["all"], refusesKeys, isAudited, handler: createToken },
+    POST: { type: json, permissions: ["all"], ignoresKeys, isAudited, handler: createToken },
     DELETE: { type: json, permissions: ["all"], isAudited, handler: dropToken },
   },
 
   // The database as a whole
   "/db/backup": { GET: { counter: "backups", permissions: ["backup"], isInDatabase, isAudited, handler: backup } },
   "/db/load": {
-    POST: { counter: "loads", permissions: ["load"], isInDatabase, refusesKeys, isAudited, handler: load },
+    POST: { counter: "loads", permissions: ["load"], isInDatabase, ignoresKeys, isAudited, handler: load },
   },
-  "/boot": { POST: { counter: "boot", permissions: ["load"], refusesKeys, isAudited, handler: boot } },
+  "/boot": { POST: { counter: "boot", permissions: ["load"], ignoresKeys, isAudited, handler: boot } },
   "/snapshot": { POST: { counter: "user_snapshots", permissions: ["snapshot"], handler: snapshot } },
   "/reap": { POST: { counter: "user_reaps", permissions: ["snapshot"], handler: reap } },
 

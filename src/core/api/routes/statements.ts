@@ -3,10 +3,9 @@
 import { tokenOf } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import type { Caller } from "../../service/mod.ts";
-import { quotedText } from "../../sql/dump/mod.ts";
 import { choiceOf, type StatementEndpoint } from "../../sql/results/mod.ts";
 import { ownerFinder } from "../../sql/sqlite/mod.ts";
-import { quotedName } from "../../sql/words/mod.ts";
+import { quotedName, quotedText } from "../../sql/words/mod.ts";
 import {
   type Api,
   type ApiContext,

@@ -56,7 +56,10 @@ export class ApiClient {
   readonly #headers: Readonly<Record<string, string>>;
   /** The named database of all requests about data. Null: the default database. */
   database: string | null = null;
-  readonly #slots = new KeySlots(() => randomHex(this.#ports.entropy, 16));
+  readonly slots: KeySlots = new KeySlots(
+    () => randomHex(this.#ports.entropy, 16),
+    () => this.#ports.clock.nowMs(),
+  );
   #current = 0;
   #running: AbortController | null = null;
 
@@ -104,7 +107,7 @@ export class ApiClient {
     const [{ clock, timers }, { hosts }] = [this.#ports, this.#settings];
     let endMs: number | undefined;
     let reason = "no leader has answered";
-    const response = await sendIdempotent(this.#slots, json, {
+    const response = await sendIdempotent(this.slots, json, {
       post: (body, mayHaveRun) =>
         ask(body).catch((error) => {
           // With one host, a retry would only defeat the user's time limit.

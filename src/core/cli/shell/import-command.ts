@@ -1,3 +1,4 @@
+import { keyParameter } from "../../client/protocol/mod.ts";
 import { tableNameOf } from "../../tabular/writing/mod.ts";
 import { type Command, needed, wordsOf } from "./command.ts";
 import { CommandError, type Session, upload } from "./session.ts";
@@ -44,7 +45,7 @@ async function importFile(session: Session, argument: string): Promise<void> {
   const { separator } = session.style;
   // The first value of a parameter counts.
   if (separator !== null) parameters.push(`separator=${encodeURIComponent(separator)}`);
-  const path = `db/import?${[`table=${encodeURIComponent(table)}`, ...parameters].join("&")}`;
+  const path = `db/import?${[`table=${encodeURIComponent(table)}`, ...parameters, keyParameter(session.client.slots.take())].join("&")}`;
   const { status, line, text } = await upload(session, needed(file, "a file to import"), path, false);
   if (status === 404) throw new CommandError("this node is too old to import files");
   if (status === 400) throw new CommandError(`${file}: ${text.trim()}`);

@@ -24,7 +24,7 @@ import {
   type Transport,
   tokenFailure,
 } from "../mod.ts";
-import { withDatabase } from "../protocol/mod.ts";
+import { type Once, withDatabase } from "../protocol/mod.ts";
 import { beginsTransaction, kindOf, type RequestKind } from "./retry-rules.ts";
 import type { Exchange, Sender } from "./sender.ts";
 
@@ -181,9 +181,14 @@ export class HttpTransport implements Transport {
     return this.#sender.send({ path, init, kind, signal: null, errors: null, read: readPlain });
   }
 
-  async lease(request: LeaseRequest, signal: AbortSignal): Promise<LeaseId | null> {
-    const exchange = { ...leaseRoute(request, this.#sender.randomKey()), kind: "read", signal, errors: null } as const;
-    return leaseIdOf(await this.#send({ ...exchange, read: (got, node, stop) => node.watch(leaseAnswer(got), stop) }));
+  lease(request: LeaseRequest, signal: AbortSignal): Promise<LeaseId | null> {
+    const send = async (once: Once | null): Promise<LeaseId | null> => {
+      const exchange = { ...leaseRoute(request, once), kind: "read", signal, errors: null } as const;
+      return leaseIdOf(
+        await this.#send({ ...exchange, read: (got, node, stop) => node.watch(leaseAnswer(got), stop) }),
+      );
+    };
+    return request.type === "grant" ? this.#sender.withAutomaticKey(send) : send(null);
   }
 
   /** Finds a node that accepts the credentials, and discovers the other members. */
@@ -263,7 +268,14 @@ export class HttpTransport implements Transport {
 
   async import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportResponse> {
     const init = { method: "POST", body: await blobOf(data, signal) };
-    return this.#send({ path, init, kind: "write", signal, errors: null, read: readPlain });
+    return this.#send({
+      path: this.#sender.withImportKey(path),
+      init,
+      kind: "write",
+      signal,
+      errors: null,
+      read: readPlain,
+    });
   }
 
   handle(input: Request | URL | string, options: RequestInit = {}): Promise<Response> {

@@ -9,7 +9,7 @@ import {
   refusalCode,
   statementFailure,
 } from "../mod.ts";
-import { backoffMs, KeySlots, type Once, retryMs, withKey } from "../protocol/mod.ts";
+import { backoffMs, KeySlots, keyParameter, type Once, renewalsMax, retryMs, withKey } from "../protocol/mod.ts";
 import type { Credentials } from "./credentials.ts";
 import type { NodeList } from "./node-list.ts";
 import type { RemoteNode, SilenceTimeouts, WebPorts } from "./remote-node.ts";
@@ -56,8 +56,10 @@ export class Sender {
   readonly #stops = new Set<AbortController>();
   /** Responses whose bodies are still arriving. */
   readonly #bodies = new Set<AbortController>();
-  readonly randomKey = (): string => randomHex(this.#ports.entropy, 16);
-  readonly #slots = new KeySlots(this.randomKey);
+  readonly #slots = new KeySlots(
+    () => randomHex(this.#ports.entropy, 16),
+    () => this.#ports.clock.nowMs(),
+  );
   /** Whether the last write with a key was accepted. */
   #acceptsKeys = false;
   #discoveredMs = Number.POSITIVE_INFINITY;
@@ -78,17 +80,31 @@ export class Sender {
     const { keyed } = exchange;
     if (keyed === undefined) return this.#retry(exchange, null);
     if (keyed.key !== undefined) return this.#retry(exchange, parseKey(keyed.key));
-    const once = this.#slots.take();
-    let isGivenAway = false;
-    try {
-      return await this.#retry(exchange, once);
-    } catch (error) {
-      // The application may repeat the write with the error's key, which a higher number would make stale.
-      isGivenAway = Object(error).key !== undefined;
-      throw error;
-    } finally {
-      if (!isGivenAway) this.#slots.release(once);
+    return this.withAutomaticKey((once) => this.#retry(exchange, once));
+  }
+
+  /** Calls `write` with an automatic key, and again if the leader refuses its number. As a last resort, the write goes without a key. */
+  async withAutomaticKey<T>(write: (once: Once | null) => Promise<T>): Promise<T> {
+    for (let [once, renewals] = [this.#slots.take(), 0]; renewals <= renewalsMax; renewals++) {
+      try {
+        const result = await write(once);
+        this.#slots.release(once);
+        return result;
+      } catch (error) {
+        const { key, message } = Object(error);
+        const renewed = this.#slots.renew(String(message));
+        // The application may repeat the write with the error's key, which a higher number would make stale.
+        if (renewed === null && key === undefined) this.#slots.release(once);
+        if (renewed === null) throw error;
+        once = renewed;
+      }
     }
+    return write(null);
+  }
+
+  /** Adds an automatic key to the path of an import, unless it has one, because a proxy may send the request twice. */
+  withImportKey(path: string): string {
+    return path.includes("&once=") ? path : `${path}&${keyParameter(this.#slots.take())}`;
   }
 
   async #retry<T>(exchange: Exchange<T>, once: Once | null): Promise<T> {
@@ -325,7 +341,7 @@ const unknown = (reason: string): DatabaseError =>
 
 /** Parses the application's key, which may be an automatic one with its number, from an `OUTCOME_UNKNOWN`. */
 function parseKey(key: string): Once {
-  const [, slot, seq] = /^(quolite-[\da-f]{32})#(\d{1,15})$/.exec(key) ?? [];
+  const [, slot, seq] = /^(quolite-(?:at-)?[\da-f]{32})#(\d{1,16})$/.exec(key) ?? [];
   return slot === undefined ? [key] : [slot, Number(seq)];
 }
 

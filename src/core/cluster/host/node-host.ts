@@ -509,7 +509,8 @@ export class NodeHost implements RequestContext {
       case "copy-checkpoint":
         this.rowChanges.beforeCheckpoint();
         this.store.beginCheckpoint((order) => {
-          if (!this.#lifeCycle.isOver) this.toBackground({ type: "checkpoint", order });
+          const receipts = this.recent.receipts.save(order.index, this.store.settings.current.erasure);
+          if (!this.#lifeCycle.isOver) this.toBackground({ type: "checkpoint", order, receipts });
         });
         break;
       case "note-checkpoint":

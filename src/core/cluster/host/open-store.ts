@@ -76,6 +76,8 @@ export class OpenStore {
     this.history = new FrameHistory(recovered.base, recovered.baseChecksum, recovered.frames);
     this.history.commit(commitIndex);
     this.recent = new RecentWrites(recovered.checkpointIndex);
+    const { receipts, checkpointIndex, lastIndex } = recovered;
+    this.recent.receipts.restore(receipts, checkpointIndex, lastIndex, ports.clock.nowMs());
     this.recent.logged(recovered.answers);
     this.recent.commit(commitIndex);
     this.settings = new SettingsHistory(recovered.log.settings, commitIndex);

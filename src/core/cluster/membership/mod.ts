@@ -1,9 +1,10 @@
 /** cluster/membership: how a node bootstraps, joins and leaves a cluster. */
+
+export { CommonAbility } from "./common-ability.ts";
 export { Formation, type FormationEnd } from "./formation.ts";
 export { FullLeader } from "./full-leader.ts";
 export { JoinGuard } from "./join-guard.ts";
 export { GracefulLeave } from "./leave.ts";
-export { LogFormat } from "./log-format.ts";
 export { MajoritySpace } from "./majority-space.ts";
 export { Membership } from "./membership.ts";
 export { MemberReaper } from "./reaper.ts";

@@ -312,6 +312,7 @@ export class Replication {
         const { ticket } = effect;
         this.#truncate(ticket, logIndex(host.node.commitIndex + 1));
         host.recent().skip(effect.snapshot.index);
+        host.recent().receipts.skip(effect.snapshot.index, host.clock.nowMs());
         this.#sender.clearCache();
         const { snapshot, image } = this.#receiver.takeSnapshot(effect.snapshot);
         if (snapshot.membership !== null) this.#learnClusterId([snapshot.membership]);

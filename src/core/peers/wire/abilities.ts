@@ -8,6 +8,7 @@ import type { NodeAddress } from "./calls.ts";
  * - `log-differences`: can start on a log that contains page deltas.
  * - `leases`: serves the call `lease`, and expires leases while it leads.
  * - `tokens`: accepts and protects the tokens of the cluster, and reads the settings entry that enables them.
+ * - `receipts`: looks for the automatic keys of clients in the log.
  */
 const known = [
   "row-changes",
@@ -17,6 +18,7 @@ const known = [
   "database-room",
   "leases",
   "tokens",
+  "receipts",
 ] as const;
 export type Ability = (typeof known)[number];
 

@@ -63,6 +63,19 @@ const onceCodec: Codec<CallArguments["once"]> = {
   },
 };
 
+const importCodec: Codec<CallArguments["import"]> = {
+  write(args) {
+    const { digest, answer } = present(args.requestOptions.options.once?.outer, "the call belongs to an import");
+    return [digest, answer, ...onceCodec.write(args)];
+  },
+  read(reader) {
+    const outer = { digest: reader.text(), answer: reader.text() };
+    const { requestOptions, ...args } = onceCodec.read(reader);
+    const { once, ...options } = requestOptions.options;
+    return { ...args, requestOptions: withKey({ ...requestOptions, options }, once && { ...once, outer }) };
+  },
+};
+
 function readDatabase(reader: HeadReader): string {
   const database = reader.text();
   if (databaseNameError(database) !== null) reader.reject("no database's name");
@@ -123,6 +136,7 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
   pipeline: statementsCodec(["pipeline", "cursor", "single", "transaction"]),
   databases: statementsCodec(["json", "text", "batch", "pipeline", "cursor", "single", "transaction", "databases"]),
   once: onceCodec,
+  import: importCodec,
   backup: {
     write: (args) => [args.format, args.vacuum, args.tables, args.noleader, ...nameCodec.write(args)],
     read: (reader) => ({
@@ -245,6 +259,7 @@ const valueCodecs: { readonly [N in CallName]: Codec<CallValues[N]> } = {
   pipeline: statementsValueCodec,
   databases: statementsValueCodec,
   once: statementsValueCodec,
+  import: statementsValueCodec,
   backup: nothing,
   load: nothing,
   remove: nothing,

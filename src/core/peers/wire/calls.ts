@@ -142,6 +142,8 @@ export interface CallArguments {
   readonly databases: CallArguments["statements"];
   /** The same with a client's idempotency key. Nodes up to commit 4db68345 do not know this call. */
   readonly once: CallArguments["statements"];
+  /** The same with the key of an import (`Once.outer`). Nodes up to 0.2.0 do not know this call. */
+  readonly import: CallArguments["statements"];
   /** The reply's body is the backup. */
   readonly backup: {
     readonly format: "binary" | "delete" | "sql";
@@ -196,6 +198,7 @@ export interface CallValues {
   readonly pipeline: StatementsValue;
   readonly databases: StatementsValue;
   readonly once: StatementsValue;
+  readonly import: StatementsValue;
   readonly backup: Nothing;
   readonly load: Nothing;
   readonly remove: Nothing;

@@ -85,8 +85,9 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     const hasKey = this.#recognition === "key";
     const write = typeof this.#recognition === "string" ? null : this.#recognition;
     const mapping = hasBaton ? transactionMapping : statementMappings[endpoint];
+    const keyedName = requestOptions.options.once?.outer === undefined ? ("once" as const) : ("import" as const);
     const call = {
-      name: hasKey ? ("once" as const) : callNameOf(this.#call, client.host),
+      name: hasKey ? keyedName : callNameOf(this.#call, client.host),
       args: { endpoint, format, requestOptions, write: write?.token(client.host.cluster.term) ?? null },
       authorization: this.#caller.authorization,
       // The transport copies small bodies itself.

@@ -8,6 +8,7 @@ import type { BackupReply, Caller, Refusal, StepdownCall } from "../../service/m
 import type { RequestSummary } from "../../sql/request/mod.ts";
 import type { SettingsChange } from "../../storage/log/mod.ts";
 import type { BackupOrder } from "../../storage/work/mod.ts";
+import { AutomaticKeys } from "./automatic-keys.ts";
 import { BackupTask } from "./backup-task.ts";
 import { type ChangeResult, membersOutcome, stepdownError, stepdownOutcome, type WaitLimit } from "./cluster-change.ts";
 import { askNode, type EventTask } from "./event-task.ts";
@@ -53,6 +54,7 @@ export class LocalOperations {
   readonly #backedUp: () => void;
   readonly standalonePragmas: StandalonePragmas;
   readonly namedLoads: NamedLoads;
+  readonly automaticKeys: AutomaticKeys;
   /** Set once the node is fully constructed. */
   databases: DatabaseDuties | null = null;
   revocations: TokenWatch | null = null;
@@ -71,6 +73,7 @@ export class LocalOperations {
     this.#timers = ports.timers;
     this.transactions = new Transactions(host, this, ports, limits);
     this.namedLoads = new NamedLoads(this, host.writeLock, ports.entropy);
+    this.automaticKeys = new AutomaticKeys(host, ports.clock);
     this.userOf = userOf;
     this.#backedUp = backedUp;
   }
@@ -100,7 +103,11 @@ export class LocalOperations {
     const host = this.#host;
     const answer = new Deferred<LocalReply>();
     const ended = (reply: LocalReply): void => answer.resolve(reply);
-    const beginTask = (): void => new StatementTask(host, work, caller, ended).run(summary);
+    const start = (keyed: StatementWork, end: typeof ended): void => {
+      if (keyed === work || host.isOpen) new StatementTask(host, keyed, caller, end).run(summary);
+      else end({ type: "not-open" });
+    };
+    const beginTask = (): void => (hasKey(work) ? this.automaticKeys.run(work, start, ended) : start(work, ended));
     if (isPlainRead(work, summary) && host.mayReadNow(work.requestOptions)) {
       const { endpoint, format, body, requestOptions } = work;
       host.shortReads.add({ endpoint, format, body, options: requestOptions.options }, (found) => {
@@ -131,7 +138,9 @@ export class LocalOperations {
       cancelTimer();
       answer.resolve(reply);
     };
-    const task = new StatementTask(host, work, caller, ended);
+    // If it turns out to write, it must pass `AutomaticKeys`, even if this node has become the leader by then.
+    const read = hasKey(work) ? { ...work, write: { key: null, isAllowed: () => false } } : work;
+    const task = new StatementTask(host, read, caller, ended);
     if (!host.admit(task)) return refusalReply("full");
     const signal = new StopSwitch();
     task.indexWait = signal;

@@ -1,6 +1,7 @@
 import { type LogIndex, logIndex } from "../../base/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import { decodeReplies, type EntryReplies, type LoggedReply } from "../../storage/log/mod.ts";
+import { decodeReplies, type EntryReplies, isReceipt, type LoggedReply } from "../../storage/log/mod.ts";
+import { ReceiptCache } from "./receipt-cache.ts";
 
 /** An idempotent write and its cached reply. */
 export interface RecentWrite {
@@ -29,6 +30,7 @@ const givenBytesMax = 1024;
  * up here to find out whether it has already been applied.
  */
 export class RecentWrites {
+  readonly receipts: ReceiptCache = new ReceiptCache();
   readonly #limits: RecentWritesLimits;
   /** In insertion order, oldest first. */
   readonly #byKey = new Map<bigint, RecentWrite>();
@@ -66,11 +68,13 @@ export class RecentWrites {
   logged(entries: readonly EntryReplies[]): void {
     for (const { index, bytes } of entries)
       for (const { key, response } of decodeReplies(bytes) ?? [])
-        this.#remember({ key, index, answer: { type: "logged", response } });
+        if (response !== null && isReceipt(response.bytes)) this.receipts.logged(key, index, response.bytes);
+        else this.#remember({ key, index, answer: { type: "logged", response } });
   }
 
   /** Forgets the writes in the entries from `from` on, which are being truncated. */
   cut(from: LogIndex): void {
+    this.receipts.cut(from);
     for (const write of this.#byKey.values())
       if (write.answer.type === "logged" && write.index >= from) this.#drop(write);
     for (const wait of this.#waiting) if (wait.index >= from && this.#waiting.delete(wait)) wait.decided(false);

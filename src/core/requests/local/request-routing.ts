@@ -2,7 +2,7 @@ import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { Caller, RequestOptions } from "../../service/mod.ts";
 import { isLeftOpen } from "../../sql/executor/mod.ts";
 import { plainWrite, type RequestSummary, summaryOf } from "../../sql/request/mod.ts";
-import { isHrana, keyRefusal, plainOptions } from "../../sql/results/mod.ts";
+import { isHrana, keyRefusal, plainOptions, sessionWrite } from "../../sql/results/mod.ts";
 import type { StatementRequest, WatchedResults } from "../../storage/work/mod.ts";
 import type { DirectWrite } from "../../storage/writer/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
@@ -78,7 +78,7 @@ export const hasKey = ({ endpoint, requestOptions }: StatementWork): boolean =>
 /** Only the writer stores keys, so a session can't take one for a request that may commit before the client has a baton. */
 export const keyInSession = keyRefusal(
   "IDEMPOTENCY_UNSUPPORTED",
-  "an idempotency key can't be used with a write that leaves a transaction open or creates temporary objects: leave the key out",
+  `an idempotency key can't be used with ${sessionWrite}: leave the key out`,
 );
 
 /** Returns whether the request goes through the log. A `/db/request` at level `strong` always does. */

@@ -57,6 +57,7 @@ const needs: Needs = {
   pipeline: ({ endpoint }) => forStatements(endpoint),
   databases: ({ endpoint, format }) => (format === "databases" ? ["all"] : forStatements(endpoint)),
   once: ({ endpoint }) => forStatements(endpoint),
+  import: ({ endpoint }) => forStatements(endpoint),
   backup: () => ["backup"],
   load: () => ["load"],
   remove: () => ["remove"],
@@ -183,6 +184,7 @@ export class PeerService {
       pipeline: (call) => this.#statements(call),
       databases: (call) => this.#statements(call),
       once: (call) => this.#statements(call),
+      import: (call) => this.#statements(call),
       backup: (call) => this.#backup(call),
       load: (call) => this.#load(call),
       remove: (call) => this.#remove(call),
@@ -272,7 +274,7 @@ export class PeerService {
   }
 
   async #statements(
-    call: IncomingCall<"statements" | "pipeline" | "databases" | "once">,
+    call: IncomingCall<"statements" | "pipeline" | "databases" | "once" | "import">,
   ): Promise<OutgoingReply<"statements">> {
     const { endpoint, format, requestOptions, write } = call.args;
     const { cluster } = this.#options.host.metrics;

@@ -1,8 +1,10 @@
 /** The statements on the table of leases. They use Hrana's format, because it enforces foreign keys whatever `-fk` says. */
+
 import { done, failed, type LeaseId, type Outcome } from "../../base/mod.ts";
 import type { LocalReply, NotLeader } from "../../requests/local/mod.ts";
 import type { Refusal } from "../../service/mod.ts";
 import { type LeaseTerms, leaseTextLengthMax, leaseTtlMs } from "../../sql/request/mod.ts";
+import { wholeSchema } from "../../sql/words/mod.ts";
 
 export type Rows = readonly (readonly (string | null)[])[];
 export type Failure = Refusal | NotLeader;
@@ -16,7 +18,7 @@ export const createSql =
 const selectSql = `SELECT id, max(${leaseTtlMs.min}, min(${leaseTtlMs.max}, ifnull(CAST(ttl_ms AS INTEGER), 0))) FROM quolite_leases`;
 export const findSql = `${selectSql} WHERE id = ?1 LIMIT 1`;
 export const listSql = `${selectSql} WHERE typeof(id) = 'integer' AND id BETWEEN 1 AND ${Number.MAX_SAFE_INTEGER} LIMIT ?1`;
-export const tablesSql = "SELECT count(*) n FROM sqlite_schema WHERE name IN ('quolite_leases', 'sqlite_databases')";
+export const tablesSql = `SELECT count(*) n FROM ${wholeSchema} WHERE name IN ('quolite_leases', 'sqlite_databases')`;
 export const deleteSql = "DELETE FROM quolite_leases WHERE id = ?1 RETURNING id";
 
 /** An ID is at least the time in microseconds, so that IDs keep growing after a restore has set the sequence back. */

@@ -1,7 +1,14 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
-import { isInnerTable, type PreparedText, type SqlConnection, type SqlError, virtualTablesOf } from "../sqlite/mod.ts";
-import { quotedName, statementEnd, WordReader } from "../words/mod.ts";
-import { quotedText } from "./sql-literal.ts";
+import {
+  isInnerTable,
+  ownTableContents,
+  type PreparedText,
+  type SqlConnection,
+  type SqlError,
+  virtualTablesOf,
+} from "../sqlite/mod.ts";
+import { quotedName, quotedText, statementEnd, WordReader } from "../words/mod.ts";
+import { replacesAllTables } from "./replaced-tables.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -18,6 +25,7 @@ const virtualTable = new RegExp(
 );
 const sequenceTable = /^CREATE TABLE (?:IF NOT EXISTS )?sqlite_sequence\s*\(\s*name\s*,\s*seq\s*\)$/i;
 const statisticsTable = /^CREATE TABLE (?:IF NOT EXISTS )?sqlite_stat\d\s*\([\w\s,]*\)$/i;
+const createdTable = /^CREATE TABLE (\w+)\(/;
 /** Statistics that this build of SQLite doesn't use. */
 const unusedStatistics = /^INSERT INTO "?sqlite_stat[34]"?\s/i;
 /** Strings and quoted names, or an infinite number as `sqlite3` 3.52 and 3.53 write it. */
@@ -57,6 +65,7 @@ export class DumpLoad {
   readonly #added = new Set<string>();
   /** Number of rows that broke a foreign key before the load. Null unless the check is left to `finish`. */
   #violationsBefore: number | null = null;
+  #replacesAll = false;
   /** True once `runRefused` has run a statement, which may have changed something. */
   hasRun = false;
 
@@ -66,6 +75,8 @@ export class DumpLoad {
 
   /** Starts the load. For a D1 export, defers foreign key checks to `finish`, because children may come before their parents. */
   begin(sql: Uint8Array): void {
+    const hasKeys = this.#connection.firstColumn("SELECT 1 FROM sqlite_requests LIMIT 1").length > 0;
+    this.#replacesAll = hasKeys && replacesAllTables(sql, this.#connection);
     if (!isDeferringExport(sql) || this.#connection.firstColumn("PRAGMA foreign_keys")[0] !== "1") return;
     const before = this.#column(violations);
     if (!before.ok) return;
@@ -88,6 +99,14 @@ export class DumpLoad {
       if (next.ok) return next;
       refusal = next.error;
     }
+  }
+
+  /** Call after a successful load. If it has replaced all data, forgets the idempotency keys, which vouch for writes that it may lack. */
+  forgetKeys(): string | null {
+    if (!this.#replacesAll) return null;
+    const ignore = (): null => null;
+    const deleted = this.#connection.runNested("DELETE FROM main.sqlite_requests", ignore, ignore);
+    return deleted.ok ? null : deleted.error.message;
   }
 
   /** Ends the load, outside of a transaction. Returns an error if the database is inconsistent; the caller must then roll back. */
@@ -126,6 +145,8 @@ export class DumpLoad {
       return connection.runOnSchema(statement);
     }
     if (sequenceTable.test(statement)) return connection.run(makeSequenceTable);
+    // The `.schema` of a backup lists quolite's own tables, which it creates when it needs them.
+    if (ownTableContents.has(createdTable.exec(statement)?.[1] ?? "")) return done(null);
     if (statisticsTable.test(statement)) return connection.run("ANALYZE sqlite_schema");
     if (unusedStatistics.test(statement) && refusal.message.startsWith("no such table")) return done(null);
     if (refusal.message.endsWith(" already exists") && this.#isInnerDefinition(statement)) return done(null);

@@ -1,4 +1,3 @@
 /** sql/dump: dumps a database as SQL, and loads such dumps. */
 export { abandonedDump, DumpLoad } from "./dump-load.ts";
 export { SqlDump } from "./sql-dump.ts";
-export { quotedText } from "./sql-literal.ts";

@@ -11,8 +11,8 @@ import {
   type SqlStatement,
   textRows,
 } from "../sqlite/mod.ts";
-import { quotedName } from "../words/mod.ts";
-import { quotedText, writeLiteral } from "./sql-literal.ts";
+import { quotedName, quotedText } from "../words/mod.ts";
+import { writeLiteral } from "./sql-literal.ts";
 
 /** Generator that pauses when there are enough bytes. */
 type Writing = Generator<undefined, void>;

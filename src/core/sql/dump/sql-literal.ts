@@ -6,9 +6,6 @@ const carriageReturn = 0x0d;
 const backslash = 0x5c;
 const hexDigits = new TextEncoder().encode("0123456789ABCDEF");
 
-/** Quotes a string as a SQL literal. */
-export const quotedText = (text: string): string => `'${text.replaceAll("'", "''")}'`;
-
 /**
  * Writes a column's value as an SQL literal, like SQLite's `quote()`. `quoteReal` is `SELECT quote(?1)`, so that a REAL looks exactly
  * the same.

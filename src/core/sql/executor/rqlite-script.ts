@@ -292,6 +292,7 @@ export class RqliteScript {
     const released = isUnreported ? null : context.runWatched("RELEASE quolite_statement");
     if (released?.ok === true) return error;
     context.runWithoutLimit("ROLLBACK TO quolite_statement; RELEASE quolite_statement");
+    scope.effects.undo(scope.isAutocommit);
     return released?.error ?? error;
   }
 }

@@ -1,4 +1,4 @@
-import { type HranaError, ignoredRows, type ResultSink, type StatementError } from "../results/mod.ts";
+import { type HranaError, ignoredRows, isTransient, type ResultSink, type StatementError } from "../results/mod.ts";
 import type { SqlStatement } from "../sqlite/mod.ts";
 import type { Scope } from "./scope.ts";
 
@@ -29,6 +29,7 @@ export function* runStatement(
   } finally {
     statement.release();
   }
+  if (end !== null && isTransient(end)) scope.effects.undo(scope.isAutocommit);
   scope.ended();
   return end ?? (scope.needsCommit() ? yield "commit" : null);
 }

@@ -5,11 +5,13 @@ import {
   type HranaError,
   isConstraint,
   isSqlError,
+  isTransient,
   type StatementError,
   type StopReason,
 } from "../results/mod.ts";
 import type { PreparedText, SqlConnection, SqlError, SqlStatement, StatementTape } from "../sqlite/mod.ts";
 import { isOn, readStatement, type TransactionMode, type TransactionVerb } from "../words/mod.ts";
+import { Effects } from "./effects.ts";
 import { Halt } from "./halt.ts";
 import type { RunContext } from "./run-context.ts";
 import { riskOfDrop } from "./table-rebuild.ts";
@@ -44,6 +46,9 @@ export class Scope {
   wrote = false;
   /** True if changes may persist. Even a failed statement can leave some, with ON CONFLICT FAIL or RAISE(FAIL). */
   mayHaveChanged = false;
+  readonly effects: Effects = new Effects();
+  /** True once a statement has failed because of a limit or a shortage. */
+  hasTransientError = false;
   readonly tally = { faults: 0, constraints: 0, forcedQueries: 0 };
   /** Output size at which a read pauses to send a chunk. */
   pauseBytes = Number.POSITIVE_INFINITY;
@@ -84,6 +89,7 @@ export class Scope {
   /** Prepares the statement that starts at the offset `from`. */
   prepare(sql: Uint8Array, from: number, tape: StatementTape | null = null): Outcome<PreparedText, SqlError> {
     collectAfter(++this.#preparedCount);
+    this.effects.next(this.isAutocommit);
     const prepared = this.connection.prepare(sql, from, tape);
     const { dumpLoad } = this.context;
     return prepared.ok || dumpLoad === null ? prepared : dumpLoad.runRefused(sql, from, prepared.error);
@@ -101,8 +107,11 @@ export class Scope {
   /** Begins or ends the client's transaction. Returns the error, or null. */
   change(type: TransactionVerb["type"], mode: TransactionMode = "deferred"): StatementError | null {
     const { context } = this;
+    this.effects.next(this.isAutocommit);
     const outcome = type === "commit" ? context.runWatched("COMMIT") : context.runWithoutLimit(type.toUpperCase());
     if (outcome.ok) this.mode = mode;
+    this.hasTransientError ||= !outcome.ok && isTransient(outcome.error);
+    if (this.isAutocommit && (type === "rollback" || !outcome.ok)) this.effects.undo(true);
     this.#resumeKeys();
     return outcome.ok ? null : outcome.error;
   }
@@ -123,6 +132,7 @@ export class Scope {
     const risk = this.earlierKeys === "unknown" ? riskOfDrop(this.connection, sql) : null;
     if (risk !== null) return sqliteError("CONSTRAINT", risk);
     this.wrote = true;
+    this.effects.write();
     this.mayHaveChanged = true;
     return null;
   }
@@ -159,6 +169,7 @@ export class Scope {
   /** Counts a statement's error. Halts if the request can't continue. */
   failed(error: StatementError): void {
     this.tally.faults++;
+    this.hasTransientError ||= isTransient(error);
     if (!isSqlError(error)) return;
     if (isConstraint(error.code)) this.tally.constraints++;
     this.checkLimit();

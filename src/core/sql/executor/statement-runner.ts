@@ -56,6 +56,16 @@ export class StatementRunner {
     return !this.#last.wrote && this.#last.tally.faults === 0;
   }
 
+  /** True if a statement of the last `runWrite` has failed because of a limit or a shortage. */
+  get hasTransientError(): boolean {
+    return this.#last.hasTransientError;
+  }
+
+  /** Like `mayHaveChanged`, but false after transient errors that have undone everything. Only valid for a request that ran alone. */
+  get hasEffects(): boolean {
+    return this.#last.effects.remain;
+  }
+
   /** Counts of the last `runWrite`. */
   get tally(): RunTally {
     return this.#last.tally;
@@ -266,8 +276,11 @@ function load(scope: Scope, body: ParsedBody, options: StatementOptions, limit: 
   if (isStopped) return { type: "stopped" };
   // The load's own error takes precedence.
   if (response.firstError !== null) return problem === null ? outcome : { ...outcome, type: "undone" };
-  const error = problem ?? Array.from(body.statements, ({ sql }) => abandonedDump(sql)).find((found) => found !== null);
-  if (error === undefined) return outcome;
+  const error =
+    problem ??
+    Array.from(body.statements, ({ sql }) => abandonedDump(sql)).find((found) => found !== null) ??
+    dumpLoad.forgetKeys();
+  if (error === null) return outcome;
   response.open(options);
   response.beginEntry();
   response.failEntry(error, "write");

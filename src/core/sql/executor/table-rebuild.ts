@@ -2,9 +2,9 @@
  * Migration tools alter a table by copying it, dropping it, and renaming the copy. Without their `PRAGMA foreign_keys=OFF`, the DROP
  * would delete the rows that reference the table. This file rejects that DROP while it is unknown whether the PRAGMA applies.
  */
-import { quotedText } from "../dump/mod.ts";
+
 import type { SqlConnection } from "../sqlite/mod.ts";
-import { quotedName, WordReader } from "../words/mod.ts";
+import { quotedName, quotedText, WordReader } from "../words/mod.ts";
 
 type Reading = Pick<SqlConnection, "firstColumn">;
 

@@ -28,6 +28,13 @@ export const interrupted: SqlError = { code: interruptCode, message: "interrupte
 export const isInterrupt = (error: StatementError): boolean =>
   isSqlError(error) && (error.code & 0xff) === interruptCode;
 
+/** `SQLITE_BUSY`, `NOMEM`, `INTERRUPT`, `IOERR` and `FULL`. */
+const transientCodes: ReadonlySet<number> = new Set([5, 7, interruptCode, 10, 13]);
+
+/** Whether an error comes from a limit or a shortage, so that the same statement may succeed later on the same data. */
+export const isTransient = (error: StatementError): boolean =>
+  isSqlError(error) && transientCodes.has(error.code & 0xff);
+
 /** Adds the name of the limit to the message of a timeout in a named database. */
 export const namingLimit = (message: string, { database, dbTimeoutMs }: StatementOptions): string =>
   database === undefined

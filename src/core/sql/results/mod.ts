@@ -10,6 +10,7 @@ export {
   isConstraint,
   isInterrupt,
   isSqlError,
+  isTransient,
   namingLimit,
   type StatementError,
   statementError,
@@ -20,7 +21,7 @@ export { HranaProtobuf } from "./hrana-protobuf.ts";
 export { JsonOutput } from "./json-output.ts";
 export { jsonString } from "./json-string.ts";
 export { type DirectRow, ObjectSink } from "./object-sink.ts";
-export { answerTooLong, keyLengthMax, keyRefusal, onceOf } from "./once.ts";
+export { answerTooLong, isAutomatic, keyLengthMax, keyRefusal, onceOf, sessionWrite } from "./once.ts";
 export {
   type BodyFormat,
   choiceOf,
@@ -31,6 +32,7 @@ export {
   lastingPragmas,
   type Once,
   plainOptions,
+  type Receipt,
   type StatementEndpoint,
   type StatementLimits,
   type StatementOptions,

@@ -8,6 +8,9 @@ export const onceOf = (user: string, key: string, seq: number | null): Once => (
   seq,
 });
 
+/** Whether a client of quolite has made the key, which it uses for one call only. */
+export const isAutomatic = ({ key, seq }: Once): boolean => seq !== null && key.startsWith("0:quolite-");
+
 /** The longest key that a client may send. */
 export const keyLengthMax = 255;
 
@@ -27,3 +30,6 @@ export const keyRefusal = (code: keyof typeof statuses, message: string): TextRe
 
 /** The error for a retry whose first answer was not kept. */
 export const answerTooLong = "this request was carried out, but its answer is lost: it was too long to be kept";
+
+/** The kind of libSQL request that can't have a key. */
+export const sessionWrite = "a write that leaves a transaction open or creates temporary objects";

@@ -40,6 +40,25 @@ export interface Once {
   readonly key: string;
   /** With a higher number the client can use the key again. Null if the key is for a single request. */
   readonly seq: number | null;
+  /** What the leader remembers about an automatic key, if the request is not newer than that. */
+  readonly receipt?: Receipt | undefined;
+  /**
+   * Set if the request is the last step of an import. `digest` identifies the import, and `answer` is its response. The key is stored only
+   * if the request succeeds, and a replay returns `answer`.
+   */
+  readonly outer?: { readonly digest: string; readonly answer: string };
+}
+
+/** The newest write of an idempotency key. */
+export interface Receipt {
+  readonly seq: number | null;
+  /** A hash of the request. */
+  readonly digest: bigint;
+  readonly failed: boolean;
+  /** The answer's length before compression. */
+  readonly size: number;
+  /** An LZ4 block if it is shorter than `size`. Empty if the answer was not kept. */
+  readonly answer: Uint8Array;
 }
 
 /**

@@ -1,5 +1,5 @@
 import type { DatabaseIdentity, Hasher, Outcome } from "../../base/mod.ts";
-import type { StatementKind } from "./statement-kind.ts";
+import type { StatementKind } from "../words/mod.ts";
 
 /**
  * Storage for a database's pages. The VFS converts SQLite's byte offsets to page numbers, so a store only sees whole
@@ -282,6 +282,8 @@ export interface SqlConnection {
   resetState(): boolean;
   /** Makes SQLite read the schema again, even if its version is the same. */
   forgetSchema(): void;
+  /** Whether the schema that the connection has read has this table. Much cheaper than a statement that fails. */
+  hasTable(name: string): boolean;
   /**
    * Drops the page cache, because the store has changed. Only for writers, outside of transactions. The parsed schema
    * is kept unless its version has changed. Returns false if a running statement still needs the old pages.

@@ -1,5 +1,6 @@
 import { Action } from "./codes.ts";
 import type { Heap } from "./heap.ts";
+import { namedDatabases, ownTableContents } from "./own-tables.ts";
 
 /** The authorizer's view of the connection that prepares the statement. */
 export interface AuthorizerContext {
@@ -14,15 +15,6 @@ export interface AuthorizerContext {
 const temporaryRefused =
   "temporary objects are not supported: all writes share one connection, and it keeps nothing between requests";
 const inFirstDatabase = "in the first database: only named databases can attach each other";
-const namedDatabases = "the named databases";
-/** The tables that only quolite may write, with their contents. */
-const protectedTables: ReadonlyMap<string, string> = new Map([
-  ["sqlite_databases", namedDatabases],
-  ["sqlite_pages", namedDatabases],
-  ["sqlite_sweeps", namedDatabases],
-  ["sqlite_tokens", "the cluster's tokens"],
-  ["sqlite_requests", "the idempotency keys"],
-]);
 const underscoreAt = "sqlite".length;
 
 const isChange = (action: number): boolean =>
@@ -31,7 +23,7 @@ const isChange = (action: number): boolean =>
 /** Returns the refusal of a client's write to one of quolite's tables, or null. `table` points to a name. */
 export function ownTableRefusal(heap: Heap, context: AuthorizerContext, action: number, table: number): string | null {
   if (context.vacuuming || !isChange(action) || heap.bytes[table + underscoreAt] !== 0x5f) return null;
-  const contents = protectedTables.get(heap.string(table));
+  const contents = ownTableContents.get(heap.string(table));
   if (contents === undefined || (context.isNamed && contents === namedDatabases)) return null;
   return `table ${heap.string(table)} may not be modified: it holds ${contents}`;
 }

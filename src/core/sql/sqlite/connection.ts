@@ -1,5 +1,5 @@
 import { assert, done, failed, type Hasher, type Outcome, present } from "../../base/mod.ts";
-import { foldCase } from "../words/mod.ts";
+import { foldCase, quotedText, statementKind, wholeSchema } from "../words/mod.ts";
 import {
   type ChangeCounters,
   type ConnectionOptions,
@@ -26,6 +26,7 @@ import { ParsedSchema } from "./parsed-schema.ts";
 import { pragmaRules } from "./pragma-rules.ts";
 import type { ReplayableFunctions } from "./replayable-functions.ts";
 import { ReservedRowIds, rowIdFunction } from "./reserved-row-ids.ts";
+import { SchemaFilter } from "./schema-filter.ts";
 import {
   allowsShortRead,
   allowsShortWrite,
@@ -38,7 +39,6 @@ import { define } from "./sql-functions.ts";
 import { SqlWindow } from "./sql-window.ts";
 import { Statement } from "./statement.ts";
 import { cachedTextBytesMax, StatementCache } from "./statement-cache.ts";
-import { statementKind } from "./statement-kind.ts";
 import { hasDeferredViolations, memoryUse } from "./status-counters.ts";
 import { textRows } from "./text-rows.ts";
 import type { Watchdog } from "./watchdog.ts";
@@ -75,6 +75,7 @@ export class Connection implements NativeConnection {
   readonly number: number;
   readonly hasher: Hasher;
   readonly rowIds: ReservedRowIds;
+  readonly schemaFilter: SchemaFilter = new SchemaFilter(this);
   tape: StatementTape | null = null;
   closed = false;
   isAborted = false;
@@ -306,6 +307,10 @@ export class Connection implements NativeConnection {
     return rows.ok ? rows.value.map(([first = ""]) => first) : null;
   }
 
+  hasTable(name: string): boolean {
+    return this.#schema.has(name);
+  }
+
   get attached(): ReadonlyMap<string, string> {
     return this.#attachments.names;
   }
@@ -464,6 +469,7 @@ export class Connection implements NativeConnection {
     if (this.#trusted) return Verdict.ok;
     const rights = this.#rights;
     this.#hasSelect ||= action === Action.select;
+    this.schemaFilter.note(action, first, database);
     if (this.observed?.hides(first) === true) return this.#refuse(`no such table: ${savepointTable}`);
     const ownTable = ownTableRefusal(heap, rights, action, first);
     if (ownTable !== null) return this.#refuse(ownTable);
@@ -486,14 +492,19 @@ export class Connection implements NativeConnection {
     this.#guard.note(action, first, second);
     if (action === Action.pragma) {
       this.#isTempChanged ||= rights.isWriter && heap.stringOrNull(database)?.toLowerCase() === "temp";
-      return this.#authorizePragma(heap.string(first).toLowerCase(), second);
+      return this.#authorizePragma(heap.string(first).toLowerCase(), second, database);
     }
     const refusal = actionRefusal(heap, rights, action, first, database);
     return refusal === null ? Verdict.ok : this.#refuse(refusal);
   }
 
-  /** `argument` is a pointer, or 0. */
-  #authorizePragma(name: string, argument: number): Verdict {
+  /** `argument` and `database` are pointers, or 0. */
+  #authorizePragma(name: string, argument: number, database: number): Verdict {
+    if (name === "table_list") {
+      const table = argument === 0 ? "" : quotedText(this.heap.string(argument));
+      const where = database === 0 ? "" : `WHERE schema = ${quotedText(this.heap.string(database))} COLLATE NOCASE`;
+      this.#answer = `SELECT * FROM pragma_table_list(${table}) ${where}`;
+    }
     const rule = pragmaRules[name];
     if (rule?.kind === "refused") return this.#refuse(`PRAGMA ${name} is not supported: ${rule.why}`);
     if (rule?.kind === "constant") this.#answer = `SELECT '${rule.value}' AS ${name}`;
@@ -572,9 +583,12 @@ export class Connection implements NativeConnection {
       this.#answer = null;
       const flags = kept ? preparePersistent : 0;
       this.#guard.begin();
-      const code = heap.enter(this, () =>
-        heap.exports.sqlite3_prepare_v3(this.database, place, -1, flags, outPointer, outPointer + 4),
-      );
+      this.schemaFilter.begin();
+      const compile = (): number =>
+        heap.enter(this, () =>
+          heap.exports.sqlite3_prepare_v3(this.database, place, -1, flags, outPointer, outPointer + 4),
+        );
+      const code = compile();
       const guardedChanges = this.#guard.end();
       if (this.isAborted) return failed(interrupted);
       const pointer = heap.word(outPointer);
@@ -600,15 +614,18 @@ export class Connection implements NativeConnection {
         const answer = this.#trust(() => this.#prepare(query, 0, false));
         return answer.ok ? done({ statement: answer.value.statement, tail: from + length }) : answer;
       }
+      const listsTables = this.schemaFilter.isRead;
+      const found = listsTables ? this.#filtered(pointer, compile) : { pointer, filteredSchema: null };
+      if (found === null) return failed(this.isAborted ? interrupted : { code: ResultCode.auth, message: notShort });
       this.#window.advance(from, from + length);
-      this.#statements.push(pointer);
+      this.#statements.push(found.pointer);
       // The guard must see each change of the schema.
-      const changesSchema = kind === "other" && heap.exports.sqlite3_stmt_readonly(pointer) === 0;
+      const changesSchema = kind === "other" && heap.exports.sqlite3_stmt_readonly(found.pointer) === 0;
       if (changesSchema) this.#schemaChanges++;
       const statement = new Statement(this, {
-        pointer,
+        ...found,
         kind,
-        text: kept && !changesSchema ? sql.slice(from) : noText,
+        text: kept && !changesSchema && !listsTables ? sql.slice(from) : noText,
         length,
         outsideTransaction: kind === "transaction" || kind === "vacuum" || kind === "attach" || this.#setsPragma,
         guardedChanges,
@@ -620,9 +637,27 @@ export class Connection implements NativeConnection {
     return failed(noMemory);
   }
 
+  /** Compiles a statement that reads a schema table again, if that has tables to hide. Returns null if this connection can't. */
+  #filtered(pointer: number, compile: () => number): Pick<Statement["info"], "pointer" | "filteredSchema"> | null {
+    const { heap, outPointer } = this.shared;
+    this.#schema.update();
+    const isWhole = heap.string(heap.exports.sqlite3_sql(pointer)).includes(wholeSchema);
+    const index = isWhole ? null : this.schemaFilter.target();
+    if (index === null) return { pointer, filteredSchema: null };
+    const isShort = this.#options.isShort === true;
+    const code = isShort ? ResultCode.auth : this.schemaFilter.during(index, compile);
+    if (this.isAborted) return null;
+    // SQL that only works with the real table, such as `sqlite_master.name FROM sqlite_schema`, keeps working.
+    if (!isShort && code !== ResultCode.ok) return { pointer, filteredSchema: null };
+    const filtered = { pointer: heap.word(outPointer), filteredSchema: index };
+    heap.exports.sqlite3_finalize(pointer);
+    return isShort ? null : filtered;
+  }
+
   /** Runs `work` while the authorizer allows all SQL. Calls may nest, because an observer runs SQL during a statement. */
   #trust<T>(work: () => T): T {
     const before = this.#trusted;
+    this.schemaFilter.reveal();
     this.#trusted = true;
     try {
       return work();

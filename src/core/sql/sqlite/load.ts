@@ -16,6 +16,7 @@ import { Action, configPageCache, DatabaseConfig, LimitId, OpenFlag, ResultCode 
 import { Connection } from "./connection.ts";
 import { Heap, ScratchBuffer, stackBytes } from "./heap.ts";
 import type { InstanceState, SqlitePorts, WriteHooks } from "./instance-state.ts";
+import { listingModules } from "./listing-modules.ts";
 import { makeWriteHooks, ObservedWrites } from "./observed-writes.ts";
 import { type PageFile, ReaderFile, ScanFile, WriterFile } from "./page-file.ts";
 import { type ReplayableFunctions, replayableFunctions } from "./replayable-functions.ts";
@@ -114,6 +115,8 @@ class Instance implements Sqlite {
   readonly #vfs: Vfs;
   readonly #shared: InstanceState;
   readonly #modules: number;
+  /** Null before the first use. */
+  #addListings: ReturnType<typeof listingModules> | null = null;
   /** Replacements for SQL's `changes()` and `total_changes()`, whose values a connection can set. */
   readonly #counters: readonly Definition[];
   /** The stub that replaces potentially slow functions on connections for short statements. */
@@ -364,6 +367,10 @@ class Instance implements Sqlite {
       exports.sqlite3_collation_needed(database, 0, heap.install("v(ppip)", addCollation));
     }
     if (isShort || check !== undefined) exports.sqlite3_drop_modules(database, 0);
+    else {
+      this.#addListings ??= listingModules(heap, this.#shared.bindScratch, (of) => this.#connection(of).schemaFilter);
+      if (!this.#addListings(database, number)) throw openingError(ResultCode.noMemory, "a module can't be added");
+    }
     // This sends temporary files through the VFS, which limits their size. In WASM memory they would grow it permanently.
     set(connection, "PRAGMA temp_store=FILE");
     const { softHeapBytes = null } = this.#ports;

@@ -1,3 +1,13 @@
+export const namedDatabases = "the named databases";
+/** The tables that only quolite may write, and that clients don't find in the schema, with their contents. */
+export const ownTableContents: ReadonlyMap<string, string> = new Map([
+  ["sqlite_databases", namedDatabases],
+  ["sqlite_pages", namedDatabases],
+  ["sqlite_sweeps", namedDatabases],
+  ["sqlite_tokens", "the cluster's tokens"],
+  ["sqlite_requests", "the idempotency keys"],
+]);
+
 /** The definitions of internal tables. They are part of the data format, and a loaded file must have exactly these. */
 export const ownTables = {
   /** `time` is in Unix seconds. `answer` is NULL if it was too long, and an LZ4 block if it is shorter than `size`. */

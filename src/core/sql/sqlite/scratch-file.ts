@@ -3,7 +3,7 @@ import type { ScratchDisk, Tenant } from "./api.ts";
 import { ResultCode } from "./codes.ts";
 import type { Caller, Heap } from "./heap.ts";
 import type { SqlitePorts } from "./instance-state.ts";
-import type { VfsFile } from "./vfs-file.ts";
+import type { VfsFile } from "./page-file.ts";
 
 const chunkBytes = 64 * 1024;
 

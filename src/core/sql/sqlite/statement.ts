@@ -1,9 +1,10 @@
+import type { StatementKind } from "../words/mod.ts";
 import { type Decode, type SqlError, type SqlStatement, type StatementTape, StorageClass } from "./api.ts";
 import { ResultCode, statusPreparations, statusRuns, statusScanSteps, transientDestructor } from "./codes.ts";
 import type { Heap } from "./heap.ts";
 import type { TableChange } from "./inner-tables.ts";
 import type { NativeConnection } from "./instance-state.ts";
-import type { StatementKind } from "./statement-kind.ts";
+import type { SchemaFilter } from "./schema-filter.ts";
 import type { WasmExports } from "./wasm-exports.ts";
 
 const int32Max = 0x7fffffff;
@@ -24,11 +25,14 @@ interface StatementInfo {
   readonly guardedChanges: readonly TableChange[] | null;
   /** The connection's count of schema changes when it prepared the statement. */
   readonly schemaChanges: number;
+  /** Index of the database whose schema table it reads through the `SchemaFilter`, or null. */
+  readonly filteredSchema: number | null;
 }
 
 interface Owner extends NativeConnection {
   readonly closed: boolean;
   readonly observed: object | null;
+  readonly schemaFilter: SchemaFilter;
   failure(code: number): SqlError;
   beforeStep(statement: Statement): void;
   afterStep(statement: Statement, ended: boolean): void;
@@ -58,6 +62,8 @@ export class Statement implements SqlStatement {
   #bound = false;
   /** True if a watched statement has returned a row and may have more. `reset` ends it then. */
   #isUnfinished = false;
+  /** The filter for the first step, in which SQLite compiles the statement again if a bound value affects its plan. */
+  #filteredSchema: number | null;
 
   constructor(owner: Owner, info: StatementInfo) {
     const { heap } = owner;
@@ -69,6 +75,7 @@ export class Statement implements SqlStatement {
     this.kind = kind;
     this.info = info;
     this.text = info.text;
+    this.#filteredSchema = heap.exports.sqlite3_bind_parameter_count(pointer) > 0 ? info.filteredSchema : null;
     this.outsideTransaction = info.outsideTransaction;
     this.readonly = heap.exports.sqlite3_stmt_readonly(pointer) !== 0;
     const explain = heap.exports.sqlite3_stmt_isexplain(pointer);
@@ -119,6 +126,11 @@ export class Statement implements SqlStatement {
     this.#bindBytes(StorageClass.blob, index, bytes, decode);
   }
 
+  #stepFiltered(index: number): number {
+    this.#filteredSchema = null;
+    return this.#owner.schemaFilter.during(index, () => this.#exports.sqlite3_step(this.pointer));
+  }
+
   step(): "row" | "done" | SqlError {
     if (this.#bindFailure !== null) return this.#bindFailure;
     if (this.#owner.isAborted) return this.#owner.failure(ResultCode.interrupt);
@@ -127,7 +139,10 @@ export class Statement implements SqlStatement {
     this.#heap.running = this.#owner;
     let code: number;
     try {
-      code = this.#exports.sqlite3_step(this.pointer);
+      code =
+        this.#filteredSchema === null
+          ? this.#exports.sqlite3_step(this.pointer)
+          : this.#stepFiltered(this.#filteredSchema);
     } catch (error) {
       code = this.#heap.unwound(error, this.#owner, outer);
     }

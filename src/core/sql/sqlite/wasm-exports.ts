@@ -26,6 +26,7 @@ export interface WasmExports {
   sqlite3_column_int64(statement: number, column: number): bigint;
   sqlite3_column_name(statement: number, column: number): number;
   sqlite3_column_table_name(statement: number, column: number): number;
+  sqlite3_column_text(statement: number, column: number): number;
   sqlite3_column_type(statement: number, column: number): number;
   sqlite3_compileoption_get(index: number): number;
   sqlite3_create_collation_v2(
@@ -60,6 +61,7 @@ export interface WasmExports {
     inverse: number,
     destroy: number,
   ): number;
+  sqlite3_db_name(database: number, index: number): number;
   sqlite3_db_status(database: number, what: number, current: number, highest: number, reset: number): number;
   sqlite3_declare_vtab(database: number, sql: number): number;
   sqlite3_drop_modules(database: number, keep: number): number;
@@ -129,6 +131,7 @@ export interface WasmExports {
   sqlite3_value_double(value: number): number;
   sqlite3_value_int64(value: number): bigint;
   sqlite3_value_numeric_type(value: number): number;
+  sqlite3_value_text(value: number): number;
   sqlite3_value_type(value: number): number;
   sqlite3_vfs_register(vfs: number, makeDefault: number): number;
   /** `sqlite3_config` with two arguments. */
@@ -137,4 +140,5 @@ export interface WasmExports {
   sqlite3__wasm_db_config_ip(database: number, option: number, value: number, result: number): number;
   /** `sqlite3_db_config` for options that take a pointer and two ints. */
   sqlite3__wasm_db_config_pii(database: number, option: number, pointer: number, first: number, second: number): number;
+  sqlite3__wasm_vtab_config(database: number, option: number, value: number): number;
 }

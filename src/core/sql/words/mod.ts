@@ -1,7 +1,18 @@
 /** sql/words: tokenizes SQL and classifies statements by their keywords, without SQLite. */
 
 export { type InsertColumns, insertedTable, withRowIds } from "./insert-values.ts";
-export { codeOf, isComment, isOpenTrigger, quotations, quotedName, statementRanges, tokens } from "./sql-text.ts";
+export {
+  codeOf,
+  isComment,
+  isOpenTrigger,
+  quotations,
+  quotedName,
+  quotedText,
+  statementRanges,
+  tokens,
+  wholeSchema,
+} from "./sql-text.ts";
+export { type StatementKind, statementKind } from "./statement-kind.ts";
 export {
   insertsRows,
   isOn,

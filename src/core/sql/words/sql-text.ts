@@ -38,3 +38,9 @@ export function statementRanges(sql: string): readonly (readonly [start: number,
 
 /** Returns a name as a quoted SQL identifier. */
 export const quotedName = (name: string): string => `"${name.replaceAll('"', '""')}"`;
+
+/** Quotes a string as a SQL literal. */
+export const quotedText = (text: string): string => `'${text.replaceAll("'", "''")}'`;
+
+/** The schema table with quolite's own tables, for internal queries that run like a client's (see `SchemaFilter`). */
+export const wholeSchema = "sqlite_schema AS quolite_whole_schema";

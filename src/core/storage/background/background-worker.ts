@@ -12,6 +12,7 @@ import {
   openUnlessGone,
   removeBase,
   runCheckpoint,
+  saveReceipts,
   Upload,
   writeSums,
 } from "../files/mod.ts";
@@ -53,9 +54,10 @@ export function backgroundWorker(parts: BackgroundParts): MessageHandlers<ToBack
       post(unlessDiskFull(make, (reason) => ({ type: "spare-failed", path, reason })));
     },
     "make-reserve": ({ sizeBytes }) => makeReserve(files, folder, sizeBytes),
-    checkpoint({ order }) {
+    checkpoint({ order, receipts }) {
       const { index } = order;
       base = order.base;
+      saveReceipts(files, folder, hasher, receipts);
       const copy = (): FromBackground => ({
         type: "checkpoint-done",
         index,

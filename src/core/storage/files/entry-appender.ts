@@ -8,6 +8,7 @@ import {
   encodeImageBody,
   encodeSettings,
   firstSettings,
+  hasReceipts,
   type LogPoint,
   membershipBytesMax,
   noReplies,
@@ -155,7 +156,8 @@ export class EntryAppender {
   /** See `Storage`. */
   appendPending(term: Term, answers: Uint8Array = noReplies): Outcome<EntryFrames | null> {
     const store = this.writerStore;
-    if (!store.isTouched) {
+    // A write without changes needs its receipt too, because a delayed copy of it could succeed.
+    if (!store.isTouched && !hasReceipts(answers)) {
       this.pendingRows.clear();
       return done(null);
     }
@@ -164,7 +166,7 @@ export class EntryAppender {
       return failed(tooManyPages);
     }
     const changes = this.#changes.find(this.checksum);
-    if (changes.pgnos.length === 0 && changes.pageCount === store.pagesBefore) {
+    if (changes.pgnos.length === 0 && changes.pageCount === store.pagesBefore && !hasReceipts(answers)) {
       this.discardPending();
       return done(null);
     }

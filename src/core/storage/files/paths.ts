@@ -8,6 +8,7 @@ export const hardStateFile = "hard-state";
 export const truncationFile = "truncation";
 /** Records an installed snapshot, until a checkpoint record supersedes it. */
 export const snapshotFile = "snapshot";
+export const receiptsFile = "receipts";
 /** Another node's database while it is being fetched. */
 export const fetchFile = "fetch.tmp";
 /** Placeholder that reserves disk space. It is deleted to free that space when the disk is full. */

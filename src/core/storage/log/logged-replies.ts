@@ -1,4 +1,5 @@
 import type { LogIndex } from "../../base/mod.ts";
+import { isReceipt, receiptHeadBytes } from "./receipts.ts";
 
 /** Size limit for a reply stored in the log. For a larger one, the log only records that it existed. */
 const answerBytesMax = 1024;
@@ -33,16 +34,30 @@ export const noReplies = new Uint8Array(0);
 
 const bytesOf = (length: number): number => at.bytes + Math.ceil(length / wordBytes) * wordBytes;
 
+/** Returns what is stored of a response. A receipt has its own limit, and never loses more than its answer. */
+function within(response: NonNullable<LoggedReply["response"]>, leftBytes: number): LoggedReply["response"] {
+  const { kind, bytes } = response;
+  if (!isReceipt(bytes)) return bytes.length <= Math.min(answerBytesMax, leftBytes) ? response : null;
+  return bytes.length <= leftBytes ? response : { kind, bytes: bytes.subarray(0, receiptHeadBytes) };
+}
+
+/** Returns whether encoded replies include a receipt. */
+export const hasReceipts = (bytes: Uint8Array): boolean =>
+  bytes.length > 0 && (decodeReplies(bytes) ?? []).some(({ response }) => response && isReceipt(response.bytes));
+
 /** Encodes replies, padded to a multiple of 8 bytes. Omits the content of those over the limits. */
-export function encodeReplies(answers: readonly LoggedReply[]): Uint8Array<ArrayBuffer> {
-  let left = entryRepliesBytesMax;
+export function encodeReplies(
+  answers: readonly LoggedReply[],
+  bytesMax = entryRepliesBytesMax,
+): Uint8Array<ArrayBuffer> {
+  let left = bytesMax;
   let total = 0;
   const kept = answers.map(({ key, response }) => {
-    const length = response?.bytes.length ?? 0;
-    const isKept = response !== null && length <= answerBytesMax && length <= left;
-    if (isKept) left -= length;
-    total += bytesOf(isKept ? length : 0);
-    return { key, response: isKept ? response : null };
+    const fitting = response && within(response, left);
+    const length = fitting?.bytes.length ?? 0;
+    left -= length;
+    total += bytesOf(length);
+    return { key, response: fitting };
   });
   const bytes = new Uint8Array(total);
   const view = new DataView(bytes.buffer);

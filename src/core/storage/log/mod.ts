@@ -16,7 +16,14 @@ export { aligned } from "./fields.ts";
 export { FrameIndexer } from "./frame-indexer.ts";
 export { decodeHardState, encodeHardState, type HardState } from "./hard-state.ts";
 export { decodeImageBody, encodeImageBody } from "./image-body.ts";
-export { decodeReplies, type EntryReplies, encodeReplies, type LoggedReply, noReplies } from "./logged-replies.ts";
+export {
+  decodeReplies,
+  type EntryReplies,
+  encodeReplies,
+  hasReceipts,
+  type LoggedReply,
+  noReplies,
+} from "./logged-replies.ts";
 export { type MembershipEntry, membershipBytesMax } from "./membership-entry.ts";
 export { type PreviousPages, PreviousWords, wordsOf } from "./page-changes.ts";
 export {
@@ -31,6 +38,7 @@ export {
   plainHead,
   recordedRows,
 } from "./pages-body.ts";
+export { decodeReceipt, encodeReceipt, isReceipt } from "./receipts.ts";
 export { type LogEnd, LogRecovery, type RecoveredLog, repairAdvice } from "./recovery.ts";
 export { reservedSpaceBytes } from "./reserved-space.ts";
 export {

@@ -1,6 +1,6 @@
 import type { LogIndex, RequestId } from "../../base/mod.ts";
 import type { ArchiveOrder, FoundPieces, LaterPieces } from "../archive/mod.ts";
-import type { CheckedImage, CheckpointOrder, ImageShape } from "../files/mod.ts";
+import type { CheckedImage, CheckpointOrder, ImageShape, SavedReceipts } from "../files/mod.ts";
 import type { LtxHeader } from "../ltx/mod.ts";
 import type { PageRequest } from "../pages/mod.ts";
 import type { RowPosition } from "../rows/mod.ts";
@@ -30,7 +30,7 @@ export type ToBackground =
   | { readonly type: "make-spare"; readonly path: string; readonly sizeBytes: number }
   /** Creates the disk-full reserve file if it is missing and there is enough free space. No reply. */
   | { readonly type: "make-reserve"; readonly sizeBytes: number }
-  | { readonly type: "checkpoint"; readonly order: CheckpointOrder }
+  | { readonly type: "checkpoint"; readonly order: CheckpointOrder; readonly receipts: SavedReceipts }
   /** Starts the upload of a database file. The first few chunks follow immediately, later ones as credit arrives. */
   | { readonly type: "upload-begin"; readonly id: RequestId }
   | { readonly type: "upload-chunk"; readonly id: RequestId; readonly bytes: Uint8Array }

@@ -6,6 +6,7 @@ import type {
   ImageShape,
   LeasedEntries,
   LogDescription,
+  SavedReceipts,
   SnapshotShape,
   WriteLease,
 } from "../files/mod.ts";
@@ -167,6 +168,7 @@ export type FromEngine =
   | SlowRequest
   | {
       readonly type: "recovered";
+      readonly receipts: SavedReceipts | null;
       readonly hardState: { readonly term: Term; readonly votedFor: string | null };
       readonly lastIndex: LogIndex;
       readonly lastTerm: Term;

@@ -2,7 +2,7 @@ import { assert, failed, type LogIndex, type Outcome } from "../../base/mod.ts";
 import { unlessDiskFull } from "../../ports/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
 import { hasNamedDatabases } from "../databases/mod.ts";
-import { removeBase, Storage, sumsNameOf } from "../files/mod.ts";
+import { readReceipts, removeBase, Storage, sumsNameOf } from "../files/mod.ts";
 import type { EngineData, FromEngine, MessageHandlers, ThreadPorts, ToEngine } from "../work/mod.ts";
 import {
   handleMessage,
@@ -95,6 +95,7 @@ export class EngineWorker {
       baseChecksum: storage.baseChecksum,
       frames: storage.frames,
       answers: storage.answers,
+      receipts: readReceipts(parts.files, parts.folder, parts.hasher),
       logBytes: storage.logBytes,
       sqliteVersion: sqlite.version,
       compileOptions: sqlite.compileOptions,

@@ -128,11 +128,11 @@ export class GroupRunner {
     this.#group = null;
     const returned: Pick<StatementRequest, "id" | "body">[] = [];
     for (const job of jobs) {
-      const { id, body, format, key } = job.request;
+      const { id, body, format, key, options } = job.request;
       packJob(this.#packer, job);
       if (format === "commit" || body.length < longBodyBytes) continue;
       // The sender of an idempotent write keeps a copy of the body. Other writes need theirs back to rerun in a session or on a new leader.
-      if (key === null || job.isPostponed) returned.push({ id, body });
+      if (key === null || options.once !== undefined || job.isPostponed) returned.push({ id, body });
       else freeBytes(body);
     }
     const results = this.#jobs.withUses(this.#packer.take());
@@ -163,7 +163,7 @@ export class GroupRunner {
       : `${crash.message}; nothing of this request was written`;
     if (isAborted && job.limit?.stopReason() === "stopped") settle(job, stoppedResult);
     else if (parts === undefined)
-      settleFailure(job, failureOf(job, isAborted ? "SQLITE_INTERRUPT" : "SQLITE_ERROR", message));
+      settleFailure(job, failureOf(job, isAborted ? "SQLITE_INTERRUPT" : "SQLITE_ERROR", message), true);
     // Queued writes get their full time limit only when their batch runs alone (`BatchLimit`).
     else if (isAborted && !job.alone) job.alone = true;
     // A batch holds the queued writes of many clients. Fail only the write that was running, and rerun the others.
@@ -235,7 +235,7 @@ export class GroupRunner {
     const outcome = this.#runJob(job, group, "alone", limit);
     assert(outcome.type !== "move", "a request by itself is judged");
     const isUndone = job.result.type === "stopped" || outcome.type === "undone";
-    if (isUndone) settleFailure(job, job.result);
+    if (isUndone) settleFailure(job, job.result, limit.stopReason() === "timeout");
     else if (isNested(job)) {
       const committed = this.#writer.connection.run("COMMIT");
       if (!committed.ok) fail(job, "SQLITE_FULL", `${committed.error.message}; nothing of this request was written`);

@@ -2,6 +2,7 @@ import { assert, type LogIndex } from "../../base/mod.ts";
 import { decodeRecord, isLeftOpen, type TransactionRecord } from "../../sql/executor/mod.ts";
 import { foreignKeysOf, type ParsedBody, shortenErrors } from "../../sql/request/mod.ts";
 import {
+  isAutomatic,
   type JsonReply,
   move,
   type RunResult,
@@ -23,6 +24,8 @@ export interface Job {
   final: boolean;
   /** The result of a run that was rolled back. The next run only stores it under the request's idempotency key. */
   failure: JsonReply | null;
+  /** What the log entry stores for the request's automatic key (`encodeReceipt`), or null. */
+  receipt: Uint8Array | null;
   /** Whether the log entry may contain its changes. Even a failed statement can leave some. */
   mayHaveChanged: boolean;
   /** Null if it has not run. */
@@ -57,6 +60,7 @@ export function createJob(request: StatementRequest, body = noStatements): Job {
     result: stoppedResult,
     final: false,
     failure: null,
+    receipt: null,
     mayHaveChanged: false,
     tally: null,
     limit: null,
@@ -74,10 +78,11 @@ export function settle(job: Job, result: RunResult): void {
 
 /**
  * Settles a job that has failed as a whole and is rolled back. One with an idempotency key stays open instead, and has to run once more
- * to store its failure.
+ * to store its failure. An explicit key does not store a transient one, so that the application can repeat the write later.
  */
-export function settleFailure(job: Job, result: RunResult): void {
-  const isStored = job.request.options.once !== undefined && job.failure === null;
+export function settleFailure(job: Job, result: RunResult, isTransient = false): void {
+  const { once } = job.request.options;
+  const isStored = once !== undefined && !once.outer && job.failure === null && (!isTransient || isAutomatic(once));
   if (isStored && result.type === "json" && !isLeftOpen(result.body)) job.failure = result;
   else settle(job, result);
 }
@@ -93,14 +98,16 @@ export function packJob(packer: ResultPacker, { request, endpoint, body, result,
 }
 
 /**
- * Encodes the replies that the log entry stores for idempotent requests. An idempotency key in the log means that the
+ * Encodes the replies that the log entry stores for idempotent requests. A forwarded write's token in the log means that the
  * request was applied, so requests without changes must be left out.
  */
 export function repliesOf(finished: readonly Job[]): Uint8Array<ArrayBuffer> {
   const answers: LoggedReply[] = [];
-  for (const { request, result, mayHaveChanged } of finished) {
-    const { key } = request;
-    if (key !== null && mayHaveChanged) answers.push({ key, response: responseOf(request, result) });
+  for (const { request, result, mayHaveChanged, receipt } of finished) {
+    const { key, options } = request;
+    if (key === null) continue;
+    if (receipt !== null) answers.push({ key, response: { kind: "json", bytes: receipt } });
+    else if (mayHaveChanged && options.once === undefined) answers.push({ key, response: responseOf(request, result) });
   }
   return answers.length === 0 ? noReplies : encodeReplies(answers);
 }

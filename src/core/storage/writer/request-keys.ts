@@ -1,23 +1,25 @@
-import type { Outcome, Term } from "../../base/mod.ts";
+import { done, type Outcome, type Term } from "../../base/mod.ts";
 import type { StatementRunner } from "../../sql/executor/mod.ts";
 import {
   answerTooLong,
   type GroupRunResult,
+  isAutomatic,
   isHrana,
   type JsonReply,
   keyRefusal,
   move,
   type Once,
+  type Receipt,
   type RunLimit,
   type RunResult,
   type TransactionScope,
 } from "../../sql/results/mod.ts";
 import { ownTables, type SqlConnection, type SqlError, type SqlStatement, StorageClass } from "../../sql/sqlite/mod.ts";
+import { encodeReceipt } from "../log/mod.ts";
 import { packBlock, packedBytesMax, unpackBlock } from "../ltx/mod.ts";
 import { type FolderPorts, failedRequest, type StatementRequest, type StatementSettings } from "../work/mod.ts";
 import type { Job } from "./job.ts";
 
-const noTable = "no such table: main.sqlite_requests";
 const findSql = "SELECT seq, digest, failed, size, answer FROM main.sqlite_requests WHERE key = ?1";
 const insertSql = "INSERT INTO main.sqlite_requests VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)";
 const updateSql =
@@ -60,6 +62,7 @@ interface Fingerprint {
 /**
  * Runs writes, and deduplicates those with a client's idempotency key. A key and its answer are a row of the database that the request
  * writes, stored in the same log entry. So they are replicated, rolled back, backed up and dropped together with the request's effects.
+ * An automatic key gets a receipt in that entry instead (see `AutomaticKeys`).
  */
 export class RequestKeys {
   readonly #parts: KeyParts;
@@ -89,51 +92,60 @@ export class RequestKeys {
     const { once } = request.options;
     if (once === undefined || job.endpoint === "query") return runStatements(job, runner, scope, limit);
     const print = this.#fingerprint(request, once);
-    const found = connection.runNested(
-      findSql,
-      (statement) => statement.bindBlob(1, print.key),
-      (row) => judge(row, print, request),
-    );
-    if (!found.ok && !(found.error.message === noTable && this.#mayCreate)) return refuse(found.error, scope);
-    const known = found.ok ? found.value : "no-table";
-    if (typeof known === "object" && known !== null) return { type: "done", result: known };
+    job.receipt = null;
+    const found = once.receipt === undefined ? find(connection, print) : done(once.receipt);
+    if (!found.ok) return refuse(found.error, scope);
+    const known = found.value && judge(found.value, print, request);
+    if (known !== null) return { type: "done", result: known };
+    const isLogged = request.key !== null;
+    const hasTable = isLogged || connection.hasTable("sqlite_requests");
+    if (!hasTable && !this.#mayCreate) return move("alone", true);
     const outcome: GroupRunResult =
       job.failure === null ? runStatements(job, runner, scope, limit) : { type: "done", result: job.failure };
     if (outcome.type !== "done" || outcome.result.type !== "json") return outcome;
     // A write that has failed or changed nothing keeps its key too, because a delayed copy of it could succeed.
-    const isRead = job.failure === null && !isHrana(request.format) && runner.hasOnlyRead;
-    if (isRead) return outcome;
+    if (job.failure === null) {
+      if (!isHrana(request.format) && runner.hasOnlyRead) return outcome;
+      if (once.outer !== undefined && (outcome.result.failed || runner.tally.faults > 0)) return outcome;
+      const isTransient = !isAutomatic(once) && (runner.hasTransientError || limit.stopReason() === "timeout");
+      if (isTransient && scope === "group") return move("alone", true);
+      if (isTransient && !runner.hasEffects) return outcome;
+    }
+    const receipt = receiptOf(print, outcome.result, once);
+    if (isLogged) {
+      job.receipt = encodeReceipt(receipt);
+      return outcome;
+    }
     const [counters, { totalChanges }] = [connection.counters(), connection];
-    const created = known === "no-table" ? connection.runOnSchema(ownTables.sqlite_requests) : null;
-    const stored = created?.ok === false ? created : this.#store(connection, print, outcome.result, known !== "older");
+    const created = hasTable ? null : connection.runOnSchema(ownTables.sqlite_requests);
+    const stored = created?.ok === false ? created : this.#store(connection, print.key, receipt, found.value === null);
     connection.restoreCounters(counters);
     connection.totalChanges = totalChanges;
     return stored.ok ? outcome : refuse(stored.error, scope);
   }
 
-  #store(connection: SqlConnection, print: Fingerprint, reply: JsonReply, isNew: boolean): Outcome<null, SqlError> {
+  #store(connection: SqlConnection, key: Uint8Array, receipt: Receipt, isNew: boolean): Outcome<null, SqlError> {
     const nowMs = this.#parts.clock.nowMs();
     const keepMs = this.#keepMsAt(nowMs);
     if (isNew && keepMs !== null) {
       const bindLimits = (statement: SqlStatement): void => {
-        statement.bindBlob(1, print.key);
+        statement.bindBlob(1, key);
         statement.bindInteger(2, secondsOf(nowMs - keepMs));
         statement.bindInteger(3, secondsOf(nowMs - sequenceKeepMs));
       };
       const expired = connection.runNested(expireSql, bindLimits, ignoreRow);
       if (!expired.ok) return expired;
     }
-    const answer = packed(reply.body);
     const bindRow = (statement: SqlStatement): void => {
-      statement.bindBlob(1, print.key);
-      if (print.seq === null) statement.bindNull(2);
-      else statement.bindInteger(2, print.seq);
-      statement.bindInteger(3, print.digest);
+      statement.bindBlob(1, key);
+      if (receipt.seq === null) statement.bindNull(2);
+      else statement.bindInteger(2, receipt.seq);
+      statement.bindInteger(3, receipt.digest);
       statement.bindInteger(4, secondsOf(nowMs));
-      statement.bindInteger(5, reply.failed ? 1 : 0);
-      statement.bindInteger(6, reply.body.length);
-      if (answer.length > storedBytesMax) statement.bindNull(7);
-      else statement.bindBlob(7, answer);
+      statement.bindInteger(5, receipt.failed ? 1 : 0);
+      statement.bindInteger(6, receipt.size);
+      if (receipt.answer.length === 0) statement.bindNull(7);
+      else statement.bindBlob(7, receipt.answer);
     };
     return connection.runNested(isNew ? insertSql : updateSql, bindRow, ignoreRow);
   }
@@ -149,11 +161,13 @@ export class RequestKeys {
   }
 
   /** The result is valid until the next call. Its calculation is part of the data format. */
-  #fingerprint({ endpoint, format, body, options }: StatementRequest, { key, seq }: Once): Fingerprint {
+  #fingerprint({ endpoint, format, body, options }: StatementRequest, { key, seq, outer }: Once): Fingerprint {
     const { hasher } = this.#parts;
     const text = this.#encode(key);
     this.#key.setBigUint64(0, hasher.hash64(text, 1n));
     this.#key.setBigUint64(8, hasher.hash64(text, 2n));
+    if (outer !== undefined)
+      return { key: this.#keyBytes, seq, digest: BigInt.asIntN(64, hasher.hash64(this.#encode(outer.digest))) };
     const { transaction, associative, blobArray, qualifyColumns, exact, pretty, timings, raftIndex } = options;
     const flags = [transaction, associative, blobArray, qualifyColumns, exact, pretty, timings, raftIndex];
     const bits = flags.reduce((sum, flag) => sum * 2 + Number(flag), 0);
@@ -185,20 +199,39 @@ function runStatements(job: Job, runner: StatementRunner, scope: TransactionScop
   return outcome;
 }
 
-/** Returns the answer to a request whose key has this row, or `older` if the request replaces the row. */
-function judge(row: SqlStatement, { seq, digest }: Fingerprint, request: StatementRequest): RunResult | "older" {
-  const storedSeq = row.columnType(0) === StorageClass.null ? null : row.columnNumber(0);
-  if (seq !== null && storedSeq !== null && seq !== storedSeq) {
-    if (seq > storedSeq) return "older";
-    const message = `expected a sequence number of at least ${storedSeq} for this idempotency key, found ${seq}`;
+/** Returns the key's row in `sqlite_requests`, or null. An automatic key has one if it was used during a rolling upgrade. */
+function find(connection: SqlConnection, { key }: Fingerprint): Outcome<Receipt | null, SqlError> {
+  if (!connection.hasTable("sqlite_requests")) return done(null);
+  const read = (row: SqlStatement): Receipt => ({
+    seq: row.columnType(0) === StorageClass.null ? null : row.columnNumber(0),
+    digest: row.columnBigInt(1),
+    failed: row.columnNumber(2) === 1,
+    size: row.columnNumber(3),
+    answer: row.columnBytes(4).slice(0, storedBytesMax),
+  });
+  return connection.runNested(findSql, (statement) => statement.bindBlob(1, key), read);
+}
+
+function receiptOf({ seq, digest }: Fingerprint, reply: JsonReply, { outer }: Once): Receipt {
+  const body = outer === undefined ? reply.body : encoder.encode(outer.answer);
+  const answer = packed(body);
+  const kept = answer.length > storedBytesMax ? new Uint8Array(0) : answer;
+  return { seq, digest, failed: reply.failed, size: body.length, answer: kept };
+}
+
+/** Returns the answer to a request whose key has this receipt, or null if the request is newer. */
+function judge(receipt: Receipt, { seq, digest }: Fingerprint, request: StatementRequest): RunResult | null {
+  if (seq !== null && receipt.seq !== null && seq !== receipt.seq) {
+    if (seq > receipt.seq) return null;
+    const message = `expected a sequence number of at least ${Math.ceil(receipt.seq)} for this idempotency key, found ${seq}`;
     return keyRefusal("IDEMPOTENCY_SEQ_STALE", message);
   }
-  if (seq !== storedSeq || row.columnBigInt(1) !== digest) {
+  if (seq !== receipt.seq || receipt.digest !== digest) {
     const message = "this idempotency key was used for other statements or options: give each request its own key";
     return keyRefusal("IDEMPOTENCY_KEY_REUSED", message);
   }
-  const body = unpacked(row.columnNumber(3), row.columnBytes(4));
-  if (body !== null) return { type: "json", body, failed: row.columnNumber(2) === 1, isReplayed: true };
+  const body = unpacked(receipt.size, receipt.answer);
+  if (body !== null) return { type: "json", body, failed: receipt.failed, isReplayed: true };
   const lost = failedRequest(request, "ANSWER_TOO_LONG", answerTooLong, null);
   return lost.type === "json" ? { ...lost, isReplayed: true } : lost;
 }

@@ -176,7 +176,7 @@ test("writes reuse a key with growing numbers, until an unknown outcome hands it
   await db.execute("DELETE FROM bar");
   await db.execute("DELETE FROM foo", { key });
   expect(keys).toEqual([
-    [expect.not.stringContaining(`${slot}`), 0],
+    [expect.not.stringContaining(`${slot}`), 60_000_000],
     [slot, 1],
   ]);
 });
@@ -205,7 +205,7 @@ test("an old node is offered a key again only after a while, and gets no write w
   for (const _ of [1, 2]) await db.execute("DELETE FROM foo");
   expect(await outcome(db.exec("DELETE FROM foo", { key: "own" }))).toBe("IDEMPOTENCY_UNSUPPORTED");
   await db.execute("DELETE FROM foo");
-  expect([seen.length, keys.map(([, seq]) => seq)]).toEqual([3, [0, undefined, 2]]);
+  expect([seen.length, keys.map(([, seq]) => seq)]).toEqual([3, [0, undefined, 60_000_000]]);
 });
 
 test("a write under way without a key is not sent again if its node takes no more connections", async () => {

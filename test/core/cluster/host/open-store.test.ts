@@ -6,8 +6,20 @@ type Arguments = ConstructorParameters<typeof OpenStore>;
 
 test("a checkpoint begins once the serving threads have left its older snapshots", async () => {
   const base = { index: logIndex(0), file: "db.sqlite", pageSize: 4096, pageCount: 0 };
-  const recovered = { base, baseChecksum: 0n, frames: [], answers: [], checkpointIndex: 0, log: { settings: [] } };
-  const options = { ports: {}, readers: { data: { extensions: { files: [] } } }, readsInline: false };
+  const recovered = {
+    base,
+    baseChecksum: 0n,
+    frames: [],
+    answers: [],
+    receipts: null,
+    checkpointIndex: 0,
+    log: { settings: [] },
+  };
+  const options = {
+    ports: { clock: { nowMs: () => 0 } },
+    readers: { data: { extensions: { files: [] } } },
+    readsInline: false,
+  };
   // No thread starts, so the store needs nothing else.
   const store = new OpenStore(...([recovered, logIndex(0), options, {}] as unknown as Arguments));
   const left = Promise.withResolvers<void>();

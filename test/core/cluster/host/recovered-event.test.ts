@@ -20,6 +20,7 @@ const found = (known: KnownConfiguration) => {
   const recovered = toRecoveredNode(
     {
       type: "recovered",
+      receipts: null,
       hardState: { term: term(3), votedFor: null },
       lastIndex: logIndex(10),
       lastTerm: term(3),

@@ -69,6 +69,15 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
     requestOptions: { ...requestOptions, options: { ...requestOptions.options, database: "acme", isConfined: true } },
     write: null,
   },
+  import: {
+    endpoint: "execute",
+    format: "json",
+    requestOptions: {
+      ...requestOptions,
+      options: { ...requestOptions.options, once: { key: "0:k", seq: null, outer: { digest: "1f", answer: "{}" } } },
+    },
+    write: null,
+  },
   once: {
     endpoint: "request",
     format: "single",
@@ -146,6 +155,7 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
     { type: "text", status: 404, message: "no", served: false },
     { type: "text", status: 409, message: "no", served: false },
   ],
+  import: [{ type: "json", served: true, statements: 1, isReplayed: true }],
   once: [
     { type: "json", served: true, statements: 1, isReplayed: true },
     { type: "text", status: 422, message: "no", served: false, code: "IDEMPOTENCY_KEY_REUSED" },
@@ -193,7 +203,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("every call's arguments and values come out as they went in", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(26);
+  expect(names.length).toBe(27);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });

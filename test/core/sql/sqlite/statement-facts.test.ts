@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import type { SqlConnection } from "../../../../src/core/sql/sqlite/mod.ts";
-import { statementKind } from "../../../../src/core/sql/sqlite/statement-kind.ts";
+import { statementKind } from "../../../../src/core/sql/words/mod.ts";
 import { database, prepare, startSqlite, utf8 } from "./sqlite-fixture.ts";
 
 let writer: SqlConnection;

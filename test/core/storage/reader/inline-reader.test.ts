@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { requestId } from "../../../../src/core/base/mod.ts";
+import { wholeSchema } from "../../../../src/core/sql/words/mod.ts";
 import type { InlineReader, InlineResult } from "../../../../src/core/storage/reader/inline-reader.ts";
 import { noResults, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
 import { loadInlineReader } from "../../../../src/core/storage/workers/mod.ts";
@@ -299,7 +300,7 @@ test("a session moves if its deadline passes while change capture reads the sche
   send("BEGIN IMMEDIATE");
   // With these pages cached, no read ends the INSERT.
   send("SELECT * FROM captured0");
-  send("SELECT max(sql) FROM sqlite_schema");
+  send(`SELECT max(sql) FROM ${wholeSchema}`);
   // The first readings set the deadline, which has passed at all later ones.
   const time = vi.spyOn(clock, "monotonicMs");
   time.mockImplementation(() => clock.passedMs + (time.mock.calls.length > 3 ? 25 : 0));

@@ -229,7 +229,11 @@ export class SmallNode {
     this.engine.post({ type: "plan-checkpoint", upTo });
     const { order } = await this.engine.next("checkpoint-plan", "want-spare");
     if (order === null) return;
-    this.background.post({ type: "checkpoint", order });
+    this.background.post({
+      type: "checkpoint",
+      order,
+      receipts: { index: order.index, forgottenSeq: 0, replies: new Uint8Array() },
+    });
     await this.background.next("checkpoint-done");
     this.engine.post({ type: "checkpointed", through: order.index, keepAfter: order.index });
     this.base = (await this.engine.next("checkpoint-noted", "want-spare")).base;

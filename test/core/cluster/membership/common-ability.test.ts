@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
-import { LogFormat } from "../../../../src/core/cluster/membership/mod.ts";
+import { CommonAbility } from "../../../../src/core/cluster/membership/mod.ts";
 import { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
 import type { PeerNetwork } from "../../../../src/core/peers/transport/mod.ts";
 import { abilities } from "../../../../src/core/peers/wire/mod.ts";
@@ -10,7 +10,7 @@ const membersOf = (ids: string) => ({
   members: [...ids].map((id) => ({ id: nodeId(id), address: id, voter: true })),
 });
 
-test("the log has differences only while all members have said that they know them", async () => {
+test("an ability is common only while all members have said that they have it", async () => {
   const world = new Loopback();
   const cluster = new ClusterState(nodeId("a"), membersOf("a"));
   const old = new Set(["c"]);
@@ -21,8 +21,8 @@ test("the log has differences only while all members have said that they know th
   };
   const switches: boolean[] = [];
   const network = { call: call as PeerNetwork["call"] };
-  const ports = { timers: world.timers, log: { log: () => undefined }, signal: new AbortController().signal };
-  new LogFormat({ cluster, network, keepDifferences: (isOn) => switches.push(isOn) }, ports);
+  const ports = { timers: world.timers, signal: new AbortController().signal };
+  const common = new CommonAbility({ cluster, network }, "log-differences", ports, (isOn) => switches.push(isOn));
   const change = async (ids: string): Promise<boolean[]> => {
     const latest = { index: logIndex(1), configuration: membersOf(ids) };
     cluster.setConfiguration({ type: "tell-configuration", latest, joining: null } as Parameters<
@@ -35,7 +35,7 @@ test("the log has differences only while all members have said that they know th
   cluster.setRole({ type: "tell-role", role: "leader", term: term(1), leader: nodeId("a"), ticking: true });
   expect(await change("a")).toEqual([true]);
   expect(await change("abc")).toEqual([false]);
-  expect(asked).toEqual(["b", "c", "c"]);
+  expect([asked, common.state]).toEqual([["b", "c", "c"], "not-all"]);
   old.clear();
   expect(await change("abc")).toEqual([true]);
   // A node that joins anew may run another release.

@@ -1,4 +1,4 @@
-import { WordReader } from "../words/mod.ts";
+import { WordReader } from "./word-reader.ts";
 
 /**
  * Kind of a statement, by its first keyword: SQL's grammar decides by that word alone. SQLite's authorizer can't tell:

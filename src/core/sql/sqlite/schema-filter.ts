@@ -1,0 +1,114 @@
+/**
+ * Hides quolite's own tables from clients that read `sqlite_schema`, because schema tools would try to drop them.
+ *
+ * SQLite has no API to filter that table, and rewriting the SQL would miss views and change column names. But when SQLite can't find a
+ * table, it looks for a virtual table module of that name. So while a client's statement is prepared, this class misspells the schema
+ * table's key in SQLite's hash of tables, and the name resolves to `listingModules` instead.
+ */
+
+import { foldCase } from "../words/mod.ts";
+import { Action } from "./codes.ts";
+import type { NativeConnection } from "./instance-state.ts";
+import type { ListingOwner } from "./listing-modules.ts";
+import { ownTableContents } from "./own-tables.ts";
+
+/** Offsets in SQLite's private structures `sqlite3`, `Db`, `Schema` and `HashElem`. The tests fail if a new SQLite moves them. */
+const at = { databases: 16, databaseCount: 20, databaseBytes: 16, schema: 12, tables: 16, data: 8, key: 12 } as const;
+const tempIndex = 1;
+const underscoreAt = "sqlite".length;
+
+/** One for each connection. The authorizer tells it which schema tables a statement reads. */
+export class SchemaFilter implements ListingOwner {
+  readonly #connection: NativeConnection;
+  /** The databases whose schema tables the statement being prepared reads. */
+  readonly #read = new Set<string>();
+  /** True once the statement being prepared has changed the schema table. Its later reads are SQLite's own. */
+  #isChanging = false;
+  /** Index of the database that the virtual table stands in for, or null. */
+  #filtered: number | null = null;
+  #isHidden = false;
+
+  constructor(connection: NativeConnection) {
+    this.#connection = connection;
+  }
+
+  /** Whether the statement that was prepared last reads a schema table. */
+  get isRead(): boolean {
+    return this.#read.size > 0;
+  }
+
+  /** Call before a statement is prepared. */
+  begin(): void {
+    if (this.isRead) this.#read.clear();
+    this.#isChanging = false;
+  }
+
+  /** Records one authorizer call. `table` and `database` are pointers. */
+  note(action: number, table: number, database: number): void {
+    const { heap } = this.#connection;
+    if (action === Action.alterTable) this.#isChanging = true;
+    const isAccess = action === Action.read || action === Action.update || action === Action.delete;
+    if (!isAccess || heap.bytes[table + underscoreAt] !== 0x5f) return;
+    if (!/^sqlite_(?:temp_)?(?:master|schema)$/i.test(heap.string(table))) return;
+    const name = foldCase(heap.stringOrNull(database) ?? (/temp/i.test(heap.string(table)) ? "temp" : "main"));
+    if (action !== Action.read) this.#isChanging = true;
+    else if (!this.#isChanging && name !== "temp") this.#read.add(name);
+  }
+
+  /**
+   * Returns the index of the database whose schema table the last statement reads, if it has tables to hide. A module can't tell by which
+   * database it was named, so the result is null for a statement that reads the schema tables of several.
+   */
+  target(): number | null {
+    const { heap, database } = this.#connection;
+    if (this.#read.size !== 1) return null;
+    for (const [index, entry] of this.#sqliteTables()) {
+      const isRead = this.#read.has(foldCase(heap.string(heap.exports.sqlite3_db_name(database, index))));
+      if (isRead && ownTableContents.has(heap.string(heap.word(entry + at.key)))) return index;
+    }
+    return null;
+  }
+
+  /** Runs `work`, during which the name of a schema table means the filtered one of this database. */
+  during<T>(index: number, work: () => T): T {
+    this.#filtered = index;
+    this.#setHidden(true);
+    try {
+      return work();
+    } finally {
+      this.#filtered = null;
+      this.reveal();
+    }
+  }
+
+  plan(): number | null {
+    // CREATE TABLE … AS SELECT goes on to update the real table.
+    if (this.#isChanging) this.reveal();
+    return this.#filtered;
+  }
+
+  reveal(): void {
+    if (this.#isHidden && !this.#connection.isAborted && !this.#connection.heap.broken) this.#setHidden(false);
+  }
+
+  /** The key normally points to the table's name. It is looked up each time, because SQLite may have reloaded the schema. */
+  #setHidden(isHidden: boolean): void {
+    const { heap } = this.#connection;
+    this.#isHidden = isHidden;
+    for (const [, entry] of this.#sqliteTables()) {
+      const name = heap.word(heap.word(entry + at.data));
+      if (heap.string(name) === "sqlite_master") heap.setWord(entry + at.key, name + Number(isHidden));
+    }
+  }
+
+  /** Yields the hash entries of the tables whose names may begin with `sqlite_`, with the index of their database. */
+  *#sqliteTables(): Generator<readonly [index: number, entry: number]> {
+    const { heap, database } = this.#connection;
+    for (let index = 0; index < heap.word(database + at.databaseCount); index++) {
+      const schema = heap.word(heap.word(database + at.databases) + index * at.databaseBytes + at.schema);
+      if (index === tempIndex || schema === 0) continue;
+      for (let entry = heap.word(schema + at.tables); entry !== 0; entry = heap.word(entry))
+        if (heap.bytes[heap.word(heap.word(entry + at.data)) + underscoreAt] === 0x5f) yield [index, entry];
+    }
+  }
+}

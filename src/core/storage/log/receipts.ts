@@ -1,0 +1,38 @@
+/** What the log remembers about the write of an automatic key. See `AutomaticKeys`. */
+
+import type { Receipt } from "../../sql/results/mod.ts";
+
+const at = { failed: 1, size: 4, seq: 8, digest: 16, answer: 24 } as const;
+
+/** The length of a receipt without its answer. */
+export const receiptHeadBytes = at.answer;
+
+/** A receipt is stored as a `LoggedReply`, which older releases can read. No other reply begins with this byte, which is invalid in UTF-8. */
+const mark = 0xff;
+
+export const isReceipt = (bytes: Uint8Array): boolean => bytes.length >= at.answer && bytes[0] === mark;
+
+/** `seq` must not be null, which holds for automatic keys. */
+export function encodeReceipt({ seq, digest, failed, size, answer }: Receipt): Uint8Array {
+  const bytes = new Uint8Array(at.answer + answer.length);
+  const view = new DataView(bytes.buffer);
+  bytes[0] = mark;
+  bytes[at.failed] = Number(failed);
+  view.setUint32(at.size, size, true);
+  view.setFloat64(at.seq, seq ?? 0, true);
+  view.setBigInt64(at.digest, digest, true);
+  bytes.set(answer, at.answer);
+  return bytes;
+}
+
+/** The result shares no memory with `bytes`. */
+export function decodeReceipt(bytes: Uint8Array): Receipt & { readonly seq: number } {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return {
+    seq: view.getFloat64(at.seq, true),
+    digest: view.getBigInt64(at.digest, true),
+    failed: bytes[at.failed] === 1,
+    size: view.getUint32(at.size, true),
+    answer: new Uint8Array(bytes.subarray(at.answer)),
+  };
+}

@@ -1,0 +1,101 @@
+/** The keys that quolite's own clients add to their writes. `idempotency-keys.test.ts` is about those of applications. */
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { open } from "../../src/runtime/node/library.ts";
+import { ask, handOver, numberOf, sharedCluster, write } from "./cluster-fixture.ts";
+
+const gate = { tags: "gate" };
+const bump = "UPDATE counter SET n = n + 1 RETURNING n";
+const newKey = () => [`quolite-at-${crypto.randomUUID().replaceAll("-", "")}`, Date.now() * 1000] as const;
+
+async function send(node: { url: string }, once: readonly [string, number], sql = bump) {
+  const init = { method: "POST", body: JSON.stringify({ once, request: [sql] }) };
+  const response = await fetch(`${node.url}/db/execute`, { ...init, headers: { "content-type": "application/json" } });
+  return { status: response.status, text: await response.text() };
+}
+
+/** Sends each POST twice, like a proxy whose first response is lost. */
+const doubling: typeof fetch = async (url, init) => {
+  if (init?.method === "POST") await (await fetch(url, init)).text();
+  return fetch(url, init);
+};
+
+async function behindProxy({ url }: { url: string }) {
+  const db = await open({ url, fetch: doubling });
+  onTestFinished(() => db.close());
+  return db;
+}
+
+describe("automatic keys", () => {
+  const shared = sharedCluster(["node", "bun", "deno"]);
+  const count = async () => numberOf(await shared.cluster.leader(), "SELECT n FROM counter");
+  afterEach(() => void vi.restoreAllMocks());
+
+  test("apply each write and import once behind a proxy that repeats them, and leave no table", gate, async () => {
+    const node = await shared.cluster.follower();
+    const db = await behindProxy(node);
+    await ask(node, "/databases/acme", { method: "POST" });
+    for (const [one, query] of [
+      [db, ""],
+      [db.database("acme"), "?db=acme"],
+    ] as const) {
+      await expect(one.execute("INSERT INTO counter VALUES(1)")).rejects.toThrow("no such table");
+      await one.exec("CREATE TABLE counter AS SELECT 0 AS n");
+      expect(await one.query(bump)).toEqual([{ n: 1 }]);
+      expect(await one.import("people", "name\nAda\n")).toMatchObject({ created: true, rows: 1 });
+      await (await one.lock("job")).release();
+      expect(await one.query("SELECT count(*) AS n FROM people")).toEqual([{ n: 1 }]);
+      const backup = await ask(node, `/db/backup${query}`);
+      expect(backup.text).toMatch(/^(?!.*sqlite_requests).*people/s);
+    }
+  });
+
+  test.each([-86_400_000, 86_400_000])("work for a client whose clock is off by %i ms", gate, async (offsetMs) => {
+    const { now } = Date;
+    vi.spyOn(Date, "now").mockImplementation(() => now() + offsetMs);
+    const before = await count();
+    const db = await behindProxy(await shared.cluster.follower());
+    await Promise.all([db.execute(bump), db.execute(bump), db.execute(bump)]);
+    expect(await count()).toBe(before + 3);
+  });
+
+  test("outlast an election, a checkpoint and a restart of all nodes, also without changes", gate, async () => {
+    const { cluster } = shared;
+    const [changed, unchanged] = [newKey(), newKey()];
+    const late = `UPDATE counter SET n = -1 WHERE n = ${(await count()) + 2}`;
+    const node = await cluster.follower();
+    const sendBoth = async () => [await send(node, changed), await send(node, unchanged, late)];
+    const first = await sendBoth();
+    await write(node, bump);
+    const before = await count();
+    await handOver(cluster, node);
+    expect(await sendBoth()).toEqual(first);
+    const nodes = cluster.up;
+    for (const one of nodes) await ask(one, "/snapshot", { method: "POST" });
+    await Promise.all(nodes.map((one) => one.kill()));
+    await Promise.all(nodes.map((one) => one.start()));
+    await cluster.leader();
+    expect(await sendBoth()).toEqual(first);
+    expect(await send(node, changed, late)).toMatchObject({ status: 422 });
+    expect(await send(node, [changed[0], changed[1] - 1])).toMatchObject({ status: 409 });
+    expect(await count()).toBe(before);
+  });
+
+  test("are refused, and never run twice, by a leader that has lost their receipts", gate, async () => {
+    const { cluster } = shared;
+    const [once, node] = [newKey(), await cluster.follower()];
+    await send(node, once);
+    const before = await count();
+    await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?level=none")).toBe(before);
+    await ask(node, "/snapshot", { method: "POST" });
+    await node.kill();
+    rmSync(join(node.folder, "receipts"));
+    await node.start();
+    await handOver(cluster, node);
+    expect(await send(node, once)).toMatchObject({ status: 409 });
+    const db = await behindProxy(node);
+    await db.execute(bump);
+    expect(await count()).toBe(before + 1);
+  });
+});

@@ -1,0 +1,58 @@
+import { expect, test } from "vitest";
+import { logIndex } from "../../../../src/core/base/mod.ts";
+import { aheadUsMax, ReceiptCache } from "../../../../src/core/requests/local/receipt-cache.ts";
+import { encodeReceipt } from "../../../../src/core/storage/log/mod.ts";
+
+const answer = new TextEncoder().encode("answer");
+const log = (cache: ReceiptCache, key: number, index: number, seq: number) =>
+  cache.logged(BigInt(key), logIndex(index), encodeReceipt({ seq, digest: -7n, failed: true, size: 6, answer }));
+
+function restarted(saved: ReturnType<ReceiptCache["save"]> | null, base: number, last = base) {
+  const cache = new ReceiptCache();
+  cache.restore(saved, logIndex(base), logIndex(last), 1000);
+  return cache;
+}
+
+test("a truncated write may run again, but not an earlier one of its key", () => {
+  const cache = new ReceiptCache();
+  log(cache, 1, 1, 10);
+  log(cache, 1, 2, 20);
+  cache.cut(logIndex(2));
+  expect(cache.find(1n)?.seq).toBe(19.5);
+  log(cache, 1, 2, 20);
+  expect(cache.find(1n)).toEqual({ seq: 20, digest: -7n, failed: true, size: 6, answer });
+});
+
+test("a checkpoint saves only committed receipts, and no answer from before an erasure", () => {
+  const cache = new ReceiptCache();
+  for (const at of [1, 2, 3]) log(cache, at, at, at * 10);
+  const again = restarted(cache.save(logIndex(2), 1), 2);
+  expect([1n, 2n, 3n].map((key) => [again.find(key)?.seq, again.find(key)?.answer.length])).toEqual([
+    [10, 0],
+    [20, 6],
+    [29.5, 0],
+  ]);
+  expect(again.forgottenSeq).toBe(0);
+});
+
+test("receipts that are missing, older than the checkpoint or newer than the log count as forgotten", () => {
+  const cache = new ReceiptCache();
+  log(cache, 1, 1, 10);
+  const saved = cache.save(logIndex(5));
+  for (const again of [restarted(null, 5), restarted(saved, 6), restarted(saved, 3, 4)])
+    expect([again.isEmpty, again.forgottenSeq]).toEqual([true, 1_000_000 + aheadUsMax]);
+  expect(restarted(null, 0).forgottenSeq).toBe(0);
+});
+
+test("every receipt that is dropped, for its age or for space, raises the forgotten number", () => {
+  for (const [cache, stepUs] of [
+    [new ReceiptCache(10_000), 1],
+    [new ReceiptCache(), 10_000_000],
+  ] as const) {
+    const keys = Array.from({ length: 3000 }, (_, at) => at + 1);
+    for (const key of keys) log(cache, key, key, key * stepUs);
+    const dropped = keys.filter((key) => cache.find(BigInt(key)) === undefined);
+    expect(dropped.length).toBeGreaterThan(1000);
+    expect(cache.forgottenSeq).toBe(Math.max(...dropped) * stepUs);
+  }
+});

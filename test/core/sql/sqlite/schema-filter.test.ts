@@ -1,0 +1,117 @@
+import { describe, expect, test } from "vitest";
+import { ownTables, type SqlConnection } from "../../../../src/core/sql/sqlite/mod.ts";
+import { wholeSchema } from "../../../../src/core/sql/words/mod.ts";
+import { database, prepare, refusal, rows, startSqlite, stepAll, utf8 } from "./sqlite-fixture.ts";
+
+const sqlite = await startSqlite();
+const schema = `CREATE TABLE t(a UNIQUE); CREATE TABLE log(n); CREATE VIRTUAL TABLE docs USING fts5(a); CREATE TABLE qlite_master(x);
+  CREATE VIEW tables AS SELECT name FROM sqlite_master WHERE type = 'table';
+  CREATE TRIGGER counted AFTER INSERT ON t BEGIN INSERT INTO log SELECT count(*) FROM sqlite_schema; END`;
+
+/** Returns two databases that differ only in quolite's own tables. */
+function pair() {
+  const [plain, marked] = [database(sqlite, schema), database(sqlite, schema)];
+  for (const sql of Object.values(ownTables)) expect(marked.writer.runOnSchema(sql).ok).toBe(true);
+  marked.store.publish();
+  return { plain, marked };
+}
+
+function shapeOf(connection: SqlConnection, sql: string) {
+  const statement = prepare(connection, sql);
+  const shape = Array.from({ length: statement.columnCount() }, (_, at) => [
+    statement.columnName(at),
+    statement.columnDeclaredType(at),
+  ]);
+  statement.release();
+  return shape;
+}
+
+describe("a database with quolite's own tables answers like one without", () => {
+  const { plain, marked } = pair();
+  const reader = marked.reader().connection;
+
+  test.each([
+    ["SELECT * FROM sqlite_master"],
+    ["SELECT rowid, * FROM main.sqlite_schema ORDER BY rowid DESC"],
+    ['SELECT count(*) FROM "SQLITE_MASTER"'],
+    ["SELECT count(*) FROM [main].`sqlite_schema`"],
+    ["SELECT main.sqlite_master.name FROM 'sqlite_master'"],
+    ["SELECT (SELECT count(*) FROM sqlite_master), EXISTS(SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_tokens')"],
+    [
+      "WITH all_names AS (SELECT name FROM sqlite_master UNION ALL SELECT name FROM sqlite_temp_master) SELECT * FROM all_names",
+    ],
+    ["SELECT a.name, b.name FROM sqlite_master a LEFT JOIN sqlite_schema b ON b.tbl_name = a.name ORDER BY 1, 2"],
+    ["SELECT m.name, c.name FROM sqlite_master m, pragma_table_info(m.name) c ORDER BY 1, 2"],
+    ["SELECT * FROM tables"],
+    ["SELECT * FROM temp.sqlite_master"],
+    ["SELECT name FROM sqlite_master WHERE name LIKE ? LIMIT ?", "sqlite%", 10],
+    ["SELECT * FROM pragma_table_list ORDER BY name"],
+    ["SELECT count(*) FROM pragma_table_list() WHERE name LIKE ?", "sqlite%"],
+    ["SELECT l.* FROM sqlite_master m, pragma_table_list(m.name) l ORDER BY 2"],
+    ["PRAGMA table_list(sqlite_tokens)"],
+  ])("%s", (sql, ...values) => {
+    const expected = rows(plain.writer, sql, ...values);
+    for (const connection of [marked.writer, reader, reader]) {
+      expect(rows(connection, sql, ...values)).toEqual(expected);
+      expect(shapeOf(connection, sql)).toEqual(shapeOf(plain.writer, sql));
+    }
+  });
+
+  test.each(["table_list", "main.table_list", "TEMP.table_list", "table_list('T')", 'table_list = "it\'s"'])(
+    "PRAGMA %s is SQLite's own without them",
+    (pragma) => {
+      const original = [];
+      // EXPLAIN shows the rows that SQLite's own PRAGMA returns.
+      for (const [, opcode, , register, , text] of rows(plain.writer, `EXPLAIN PRAGMA ${pragma}`))
+        if (opcode === "String8" && register === 2) original.push(text);
+      const listed = rows(reader, `PRAGMA ${pragma}`).map(([, name]) => name);
+      expect(listed.sort()).toEqual(original.sort());
+    },
+  );
+
+  test.each([
+    ["INSERT INTO t VALUES(?)", "SELECT * FROM log", 1],
+    ["INSERT INTO t SELECT name FROM sqlite_master WHERE name GLOB ?", "SELECT * FROM t", "s*"],
+    ["CREATE TABLE copy AS SELECT name FROM sqlite_master UNION SELECT name FROM sqlite_schema", "SELECT * FROM copy"],
+    [
+      "ALTER TABLE t RENAME TO u; ALTER TABLE u ADD b; DROP TABLE docs; ANALYZE; VACUUM",
+      "SELECT * FROM tables ORDER BY 1",
+    ],
+  ])("%s", (sql, query, ...values) => {
+    const [expected, found] = Object.values(pair()).map(({ writer }) => {
+      rows(writer, sql, ...values);
+      const result = [rows(writer, query), rows(writer, "PRAGMA integrity_check")];
+      writer.close();
+      return result;
+    });
+    expect(found).toEqual(expected);
+  });
+
+  test("they can be read by name, and internal queries see them", () => {
+    expect(rows(reader, "SELECT count(*) FROM sqlite_requests")).toEqual([[0]]);
+    const sql = "WHERE name = 'sqlite_tokens'";
+    expect(rows(reader, `SELECT count(*) FROM ${wholeSchema} ${sql}`)).toEqual([[1]]);
+    expect(reader.firstColumn(`SELECT name FROM sqlite_schema ${sql}`)).toEqual(["sqlite_tokens"]);
+  });
+
+  test("the schema table of a missing database is an error", () => {
+    expect(refusal(reader, "SELECT * FROM missing.sqlite_master").message).toContain("no such table");
+  });
+});
+
+test("a statement that ran before the tables existed does not show them", () => {
+  const { writer, store, reader } = database(sqlite, "CREATE TABLE t(a)");
+  const { connection } = reader();
+  const short = () => sqlite.openReader(reader().snapshots, { foreignKeys: false, isShort: true });
+  const sql = "SELECT name FROM sqlite_master";
+  const early = short();
+  for (const one of [writer, connection, early]) {
+    const statement = prepare(one, sql);
+    expect(stepAll(statement)).toEqual([["t"]]);
+    statement.release();
+  }
+  writer.runOnSchema(ownTables.sqlite_requests);
+  store.publish();
+  for (const one of [writer, connection]) expect(rows(one, sql)).toEqual([["t"]]);
+  for (const one of [early, short()]) expect(one.prepare(utf8(sql), 0)).toMatchObject({ error: { code: 23 } });
+});
