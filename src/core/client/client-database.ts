@@ -120,13 +120,13 @@ export class ClientDatabase implements Database {
   }
 
   /** The baton with which a call begins, to carry the kept PRAGMAs. */
-  get #baton(): string | null {
-    return this.#pragmas.batonOf(this.#named?.name);
+  #baton(sql?: string): string | null {
+    return this.#pragmas.batonOf(this.#named?.name, sql);
   }
 
   /** Direct calls share their connection, so they can't have PRAGMAs. */
-  get #direct(): Transport["direct"] {
-    return this.#baton === null ? this.#transport.direct : null;
+  #direct(sql: string): Transport["direct"] {
+    return this.#baton(sql) === null ? this.#transport.direct : null;
   }
 
   async execute(sql: string | Sql<object>, ...parameters: CallParameters): Promise<Execution> {
@@ -140,7 +140,7 @@ export class ClientDatabase implements Database {
 
   async #execute({ text, values, signal, key }: Call): Promise<Execution> {
     this.#link.requireOpen();
-    const direct = key === undefined ? (this.#direct?.write(text, values, signal) ?? null) : null;
+    const direct = key === undefined ? (this.#direct(text)?.write(text, values, signal) ?? null) : null;
     if (direct !== null) return this.#link.run(() => direct);
     return executionOf(await this.#run(encodeStatement(text, values, false), signal, key));
   }
@@ -155,14 +155,14 @@ export class ClientDatabase implements Database {
   }
 
   async #query(sql: string, values: SqlParameters, signal: AbortSignal | null, key?: string): Promise<Row[]> {
-    const direct = this.#direct;
+    const direct = this.#direct(sql);
     const rows = direct === null ? null : await this.#link.run(() => direct.query(sql, values));
     return rows ?? rowsOf(await this.#run(encodeStatement(sql, values, true), signal, key));
   }
 
   async *iterate<T extends object = Row>(sql: string | Sql<T>, ...parameters: CallParameters): AsyncGenerator<T, void> {
     const { text, values, signal, key } = splitCall(sql, parameters);
-    const request = encodeCursor(this.#baton, encodeStatement(text, values, true));
+    const request = encodeCursor(this.#baton(text), encodeStatement(text, values, true));
     const body = await untilAborted(signal, () =>
       this.#link.run(() => this.#transport.stream(request, signal, checkedKey(key))),
     );
@@ -249,7 +249,12 @@ export class ClientDatabase implements Database {
     stream: BatonHolder | null,
   ): Promise<T> {
     const run = async (): Promise<T> => {
-      const transaction = new ClientTransaction(this.#link, attempt, stream ?? { baton: this.#baton }, stream !== null);
+      const transaction = new ClientTransaction(
+        this.#link,
+        attempt,
+        stream ?? { baton: this.#baton() },
+        stream !== null,
+      );
       const sets = [this.#open, this.#root.#open];
       for (const open of sets) open.add(transaction);
       return this.#transaction(transaction, work).finally(() => {
@@ -323,7 +328,7 @@ export class ClientDatabase implements Database {
   }
 
   #send<T>(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<T> {
-    const baton = this.#baton;
+    const baton = this.#baton("stmt" in request ? request.stmt.sql : "");
     return this.#link.send(baton === null ? request : { baton, ...request }, signal, key);
   }
 

@@ -31,10 +31,13 @@ export class KeptPragmas {
     return names.length === 0 ? newStream.settings : turnedOn(names);
   }
 
-  /** Returns the baton of a new stream with the PRAGMAs, or null if none is on. */
-  batonOf(database?: string): string | null {
+  /** Returns the baton of a new stream with the PRAGMAs, or null if none matters. `sql` is the stream's only statement, if known. */
+  batonOf(database?: string, sql = ""): string | null {
     const settings = this.of(database);
-    return settings === newStream.settings ? null : encodeBaton({ ...newStream, settings });
+    if (settings === newStream.settings) return null;
+    // The other two affect only writes, and a read without PRAGMAs is many times faster.
+    const isUnaffected = !("case_sensitive_like" in settings) && /^\s*select\b/i.test(sql) && !/pragma/i.test(sql);
+    return isUnaffected ? null : encodeBaton({ ...newStream, settings });
   }
 
   /** Follows a database that was renamed, or dropped if `newName` is missing. */

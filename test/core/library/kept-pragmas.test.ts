@@ -104,6 +104,7 @@ describe.each(["embedded", "remote"])("%s", (way) => {
   test("legacy_alter_table leaves views as they are", async () => {
     const { db } = await opened();
     await db.exec("PRAGMA legacy_alter_table = ON");
+    expect(await db.query("SELECT * FROM pragma_legacy_alter_table")).toEqual([{ legacy_alter_table: 1 }]);
     await db.execute("CREATE VIEW v AS SELECT * FROM words");
     await db.execute("ALTER TABLE words RENAME TO old");
     await expect(db.query("SELECT * FROM v")).rejects.toThrow("no such table");
@@ -138,4 +139,18 @@ test("the parameter pragmas takes only these PRAGMAs", async () => {
   onTestFinished(() => db.close());
   const response = await db.fetch("/db/watch?q=SELECT+1&pragmas=writable_schema");
   expect([response.status, await response.text()]).toEqual([400, expect.stringContaining("case_sensitive_like")]);
+});
+
+test("a read carries only PRAGMAs that can affect it, so that it keeps the fast path", async () => {
+  const node = await open({ memory: true });
+  const bodies: string[] = [];
+  const fetch = (url: string, init: RequestInit): Promise<Response> => {
+    bodies.push(String(init.body));
+    return node.fetch(url, init);
+  };
+  const db = await open({ url: "http://localhost:4001", fetch });
+  onTestFinished(() => db.close().then(() => node.close()));
+  await db.execute("PRAGMA recursive_triggers = ON");
+  await db.query("SELECT 1");
+  expect(bodies.at(-1)).not.toContain("baton");
 });
