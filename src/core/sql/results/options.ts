@@ -85,7 +85,7 @@ export const turnedOn = (names: readonly string[]): Readonly<Record<string, stri
   Object.fromEntries(names.map((name) => [name, "1"]));
 
 /** Options of a request without a query string. */
-export const plainOptions: StatementOptions = Object.freeze({
+export const plainOptions: StatementOptions = /* @__PURE__ */ Object.freeze({
   transaction: false,
   associative: false,
   blobArray: false,
