@@ -21,7 +21,7 @@ export function markSecured(files: Files, config: Config, log: Logger): void {
 
 export const isMarkedSecured = (files: Files, config: Config): boolean => files.exists(markOf(config));
 
-/** Calls `found` once the log shows that the cluster has tokens. That covers folders without the mark: those of 0.2.0, and wiped ones. */
+/** Calls `found` once the log shows that the cluster has tokens. That covers folders without the mark, such as those of 0.2.0. */
 export function watchForTokens({ store: { settings } }: NodeHost, found: () => void): void {
   const check = (): void => {
     if (!settings.mayHaveTokens) return;

@@ -59,7 +59,8 @@ export const boundText = ({ database }: Binding): string =>
 
 /** Error messages for rejected tokens. */
 export const tokenErrors: Readonly<Record<TokenRejection | "elsewhere", string>> = {
-  invalid: "unauthorized: the token is damaged, or its claim db, sub, a, id, p, exp or nbf has an impossible value",
+  invalid:
+    "unauthorized: the token is damaged, or not signed with a key of -auth-jwt-key, or its claim db, sub, a, id, p, exp or nbf has an impossible value",
   algorithm:
     "unauthorized: the token's algorithm must be RS256, ES256 or EdDSA for -auth-jwks, and EdDSA for -auth-jwt-key",
   type: "unauthorized: the token's header typ must be JWT or at+jwt: send an access token",

@@ -8,7 +8,6 @@ import type { Bytes } from "./body.ts";
 import type { HttpConfig } from "./config.ts";
 import type { RouteContext } from "./context.ts";
 import { type ApiResponse, textError } from "./responses.ts";
-import { exposedHeaders } from "./standard-headers.ts";
 
 /** A key as the client has sent it. */
 interface SentKey extends Once {
@@ -80,7 +79,7 @@ export function withOnce(
   const sent = isWrapped ? unwrap(body) : readHeaders(request, context.config);
   if (!sent.ok) return refuse(400, sent.error);
   const isDispensable = sent.value?.isHeader === true && sent.value.seq === null;
-  return respondTo(sent.value, context, respond, ({ status, body: text }) =>
+  return respondTo(request, sent.value, context, respond, ({ status, body: text }) =>
     isDispensable && status === 501 && String(text).includes(sessionWrite) ? `with ${sessionWrite}` : null,
   );
 }
@@ -98,7 +97,7 @@ export function withImportKey(
       : unwrap(encoder.encode(`{"once":${parameter},"request":}`));
   if (!sent.ok) return textError(400, sent.error);
   const isDispensable = sent.value !== null && sent.value.isHeader === (sent.value.seq === null);
-  return respondTo(sent.value, context, respond, ({ body }) => {
+  return respondTo(request, sent.value, context, respond, ({ body }) => {
     const refusal = isDispensable
       ? /^(?:no idempotency keys yet|expected a sequence number close)/.exec(String(body))
       : null;
@@ -108,6 +107,7 @@ export function withImportKey(
 
 /** `excuseOf` returns why the request has to run without its key after this response, or null if the response stands. */
 function respondTo(
+  request: Pick<HttpRequest, "headers">,
   sent: SentKey | null,
   { config, caller }: KeyContext,
   respond: Respond,
@@ -123,7 +123,11 @@ function respondTo(
     if (excuse !== null) warn(config, excuse);
     if (excuse !== null) return respond();
     if (!isHeader) return response;
-    const echo = { "Idempotency-Key": key.replace(/[^ -~]/g, "?"), "Access-Control-Expose-Headers": exposedHeaders };
+    // The standard headers already expose these two, and more, to a page of another origin.
+    const exposed = request.headers.get("origin") === null && {
+      "Access-Control-Expose-Headers": "Idempotency-Key, Idempotency-Replayed",
+    };
+    const echo = { "Idempotency-Key": key.replace(/[^ -~]/g, "?"), ...exposed };
     return { ...response, headers: { ...response.headers, ...echo } };
   });
 }

@@ -3,13 +3,11 @@ import type { HttpConfig } from "./config.ts";
 import { hasLoginPage } from "./logins.ts";
 import type { Page } from "./page-guard.ts";
 
-/** A browser hides other response headers from a page of another origin. */
-export const exposedHeaders =
-  "X-Rqlite-Version, X-Rqlite-Served-By, X-Quolite-Warning, Retry-After, Idempotency-Key, Idempotency-Replayed";
-
 const forOtherOrigins = {
   "Access-Control-Allow-Methods": "OPTIONS, GET, POST, PATCH, DELETE",
-  "Access-Control-Expose-Headers": exposedHeaders,
+  // A browser hides other response headers from the page.
+  "Access-Control-Expose-Headers":
+    "X-Rqlite-Version, X-Rqlite-Served-By, X-Quolite-Warning, Retry-After, Idempotency-Key, Idempotency-Replayed",
 };
 
 /** Returns the headers of every response: version, CORS, and the realm if authentication is enabled. */

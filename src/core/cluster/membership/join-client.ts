@@ -105,8 +105,7 @@ export class JoinClient {
       if (fault.code === "other-protocol") return { type: "failed", reason: `join address ${fault.reason}` };
       if (fault.code === "other-cluster") foreign++;
       this.wasRefused ||= fault.isRefusal === true;
-      const isUnknown = fault.code === "unauthorized" && this.node.credentials.own === null;
-      const hint = isUnknown ? " (did you forget to set -join-as?)" : "";
+      const hint = this.node.credentials.own === null ? credentialsHint(fault) : "";
       if (isLogged) this.log(`failed to join via node at ${address}: ${fault.reason}${hint}`);
     }
     if (foreign > 0 && foreign === others.length)
@@ -187,4 +186,10 @@ export function faultOf<N extends CallName>(result: Exclude<CallResult<N>, { typ
     case "outdated":
       return { reason: error.type, code: error.type, isRefusal: true };
   }
+}
+
+/** For a node without credentials. Node's TLS server sends no alert to a client without TLS, and only closes the connection. */
+function credentialsHint({ code, reason }: CallFault): string {
+  if (code === "unauthorized") return " (did you forget to set -join-as?)";
+  return reason.endsWith("closed by the other side") ? " (if it uses TLS, set -cluster-key or -node-cert)" : "";
 }
