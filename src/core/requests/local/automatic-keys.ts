@@ -57,7 +57,7 @@ export class AutomaticKeys {
     const isLogged = state === "all" || (state === "unknown" && !receipts.isEmpty);
     const [receipt, seq] = [receipts.find(key), once.seq ?? 0];
     const isRepeated = receipt !== undefined && receipt.seq >= seq;
-    const refusal = isLogged && !isRepeated ? this.#refusalOf(seq, receipt === undefined) : null;
+    const refusal = isRepeated ? null : this.#refusalOf(seq, receipt === undefined);
     if (refusal !== null) return void ended(refusal);
     const { term } = host.cluster;
     const options = { ...work.requestOptions.options, once: { ...once, receipt } };

@@ -1,0 +1,59 @@
+import { expect, test } from "vitest";
+import { logIndex } from "../../../../src/core/base/mod.ts";
+import { AutomaticKeys, type MemberSupport } from "../../../../src/core/requests/local/automatic-keys.ts";
+import { internalOptions, RecentWrites } from "../../../../src/core/requests/local/mod.ts";
+import type { RequestContext } from "../../../../src/core/requests/local/request-context.ts";
+import { onceOf, plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import { encodeReceipt } from "../../../../src/core/storage/log/mod.ts";
+
+const nowMs = 1_000_000;
+
+function leader(state: MemberSupport["state"]) {
+  const recent = new RecentWrites(logIndex(0));
+  const host = { recent, cluster: { role: "leader", term: 1 } } as unknown as RequestContext;
+  const keys = new AutomaticKeys(host, { nowMs: () => nowMs, monotonicMs: () => 0 });
+  keys.members = { state, asking: null };
+  /** Returns where the write's key goes, or that it is refused. */
+  function send(seq = nowMs * 1000): string {
+    const requestOptions = internalOptions("weak", {
+      ...plainOptions,
+      once: onceOf("", `quolite-at-${"a".repeat(32)}`, seq),
+    });
+    let outcome = "refused";
+    keys.run(
+      { endpoint: "execute", format: "json", body: new Uint8Array(), requestOptions },
+      ({ write }, ended) => {
+        outcome = write?.key === null ? "table" : "log";
+        ended({ type: "not-open" });
+      },
+      () => undefined,
+    );
+    return outcome;
+  }
+  return { receipts: recent.receipts, send };
+}
+
+test.each([
+  ["all", "log", "log"],
+  ["unknown", "table", "log"],
+  ["not-all", "table", "table"],
+] as const)(
+  "if %s members know receipts, keys go to the %s, and after the first receipt to the %s",
+  (state, ...places) => {
+    const { receipts, send } = leader(state);
+    const first = send();
+    receipts.logged(
+      7n,
+      logIndex(1),
+      encodeReceipt({ seq: 1, digest: 0n, failed: false, size: 0, answer: new Uint8Array() }),
+    );
+    expect([first, send()]).toEqual(places);
+  },
+);
+
+test.each(["all", "unknown", "not-all"] as const)("after a snapshot, an earlier write is refused (%s)", (state) => {
+  const { receipts, send } = leader(state);
+  receipts.skip(logIndex(9), nowMs);
+  expect(send()).toBe("refused");
+  expect(send(receipts.forgottenSeq + 1)).not.toBe("refused");
+});
