@@ -45,10 +45,10 @@ const keys: readonly HttpCase[] = [
   ...[1, 2].map(() => withKey("order-3", pipeline("INSERT INTO t(n) VALUES(1)"))),
   ...[1, 1, 2, 1].map((seq) => withKey("slot", insert(), seq)),
   ...[1, 1, 2].map(envelope),
-  withHeaders("a long key", { "idempotency-key": "k".repeat(256) }, insert()),
   count(),
   count("&db=acme"),
   read("SELECT count(*) FROM sqlite_requests WHERE seq IS NULL"),
+  withHeaders("a long key", { "idempotency-key": "k".repeat(256) }, post("/db/execute", ["DELETE FROM t WHERE 0"])),
 ];
 
 const lease = { keep: { LEASE: /"id":(\d+)/ } };
