@@ -2,7 +2,8 @@ import { interpret, Ledger, type Run, SerialOracle } from "../../support/serial-
 import { type Action, type Client, never, type Reply, type Result, type Statement, type Workload } from "./lab.ts";
 import { type Steps, writingMode } from "./open-transaction.ts";
 
-const transactionsPerRound = 4;
+const wavesPerRound = 6;
+const transactionsPerWave = 4;
 
 const statementsOf = (texts: readonly string[]): readonly Statement[] => texts.map((sql) => [sql]);
 const hasWorked = (reply: Reply): reply is Reply & { readonly outcome: "done" } =>
@@ -12,7 +13,7 @@ const rowsOrError = ({ error, values = [] }: Result) => (error === undefined ? v
 /** Overlapping transactions on tables of their own, whose results and data must be those of a serial run in plain SQLite. */
 export class Ledgers implements Workload {
   readonly audits = [];
-  readonly actions: readonly Action[] = [{ name: "ledger round", weight: 2, run: (client) => this.#round(client) }];
+  readonly actions: readonly Action[] = [{ name: "ledger round", weight: 1, run: (client) => this.#round(client) }];
 
   setup(): readonly string[] {
     return [];
@@ -24,19 +25,28 @@ export class Ledgers implements Workload {
     const { dice, lab } = client;
     const ledger = new Ledger(dice, `_${lab.fresh()}`);
     if (!hasWorked(await client.statements("execute", statementsOf(ledger.schema), "transaction"))) return;
-    const outcomes = await Promise.all(Array.from({ length: transactionsPerRound }, () => this.#run(client, ledger)));
+    const oracle = new SerialOracle(ledger);
+    for (let left = wavesPerRound; left > 0 && (await this.#wave(client, ledger, oracle)); left--);
+    oracle.close();
+    await client.statements("execute", statementsOf(ledger.removal), "transaction");
+  }
+
+  /** Runs and checks some transactions. Returns whether the oracle still knows the data. */
+  async #wave(client: Client, ledger: Ledger, oracle: SerialOracle): Promise<boolean> {
+    const { lab } = client;
+    const outcomes = await Promise.all(Array.from({ length: transactionsPerWave }, () => this.#run(client, ledger)));
     const runs = outcomes.filter((run) => run !== null);
     // This fails if a load has replaced the database in the meantime.
     const dump = await client.statements("query", statementsOf(ledger.dump), "level=strong&transaction");
-    if (hasWorked(dump)) {
-      const stored = dump.results.map(({ values = [] }) => values);
-      const oracle = new SerialOracle(ledger);
-      const isExplained = oracle.explains(runs, stored);
-      oracle.close();
-      lab.check(isExplained, "transactions do what plain SQLite does", JSON.stringify({ runs, stored }));
-      lab.world.coverage.hit("serial order found");
-    }
-    await client.statements("execute", statementsOf(ledger.removal), "transaction");
+    if (!hasWorked(dump)) return false;
+    const stored = dump.results.map(({ values = [] }) => values);
+    lab.check(
+      oracle.explains(runs, stored),
+      "transactions do what plain SQLite does",
+      JSON.stringify({ runs, stored }),
+    );
+    lab.world.coverage.hit("serial order found");
+    return runs.every(({ returnedAt }) => returnedAt !== never);
   }
 
   /** Returns null if the transaction has certainly not committed. */
@@ -52,7 +62,7 @@ export class Ledgers implements Workload {
     }
     const calledAt = lab.tick();
     const mode = dice.chance(0.6) ? "PARALLEL" : writingMode(client);
-    const { outcome } = await client.interact({ mode, steps: steps() });
+    const { outcome } = await client.interact({ mode, steps: steps(), isCalm: dice.chance(0.9) });
     if (outcome === "refused") return null;
     return { statements, told, calledAt, returnedAt: outcome === "done" ? lab.tick() : never };
   }
