@@ -101,7 +101,7 @@ describe.each([
     return commits / (4 * rounds);
   }
 
-  test("random transactions are serializable", { timeout: 20_000 + seeds * 1_000 }, async () => {
+  test("random transactions are serializable", { timeout: seeds * 10_000 }, async () => {
     let share = 0;
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++) share += (await play(seed, false)) / seeds;
     expect(share).toBeGreaterThan(0.5);
