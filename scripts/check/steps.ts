@@ -104,6 +104,8 @@ const Report = z.object({
     z.object({
       name: z.string(),
       status: z.string(),
+      startTime: z.number().default(0),
+      endTime: z.number().default(0),
       message: z.string().optional(),
       assertionResults: z.array(
         z.object({ status: z.string(), fullName: z.string(), failureMessages: z.array(z.string()).nullish() }),
@@ -112,8 +114,16 @@ const Report = z.object({
   ),
 });
 
+function printSlowest({ testResults }: z.infer<typeof Report>): void {
+  const times = testResults.map(({ name, startTime, endTime }) => [endTime - startTime, relative(root, name)] as const);
+  console.log("The slowest files:");
+  for (const [ms, file] of times.sort(([one], [other]) => other - one).slice(0, 20))
+    console.log(`${(ms / 1000).toFixed(1).padStart(7)} s  ${file}`);
+}
+
 function readReport(json: string): Result {
   const report = Report.parse(JSON.parse(json));
+  printSlowest(report);
   const failures = report.testResults.flatMap(({ name, status, message, assertionResults }) => {
     const file = relative(root, name);
     const failed = assertionResults.filter((test) => test.status === "failed");
