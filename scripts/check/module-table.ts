@@ -369,7 +369,7 @@ export const table: Readonly<Record<string, Module>> = {
       "server/tokens",
     ],
   },
-  "server/tls": { modules: ["base"], types: ["ports", "auth"], packages: ["@noble/hashes"] },
+  "server/tls": { modules: ["base"], types: ["ports", "auth"], packages: ["@noble/curves"] },
   "server/guard": { modules: ["base"], types: ["ports"] },
   "server/serving": {
     modules: [

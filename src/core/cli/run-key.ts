@@ -42,5 +42,5 @@ async function outputOf(ports: RuntimePorts, args: readonly string[]): Promise<O
   if (!keys.ok) return keys;
   if (values.admin) return done(`${keys.value[0].adminSecret}\n`);
   const { authorityCertificates } = await import("../server/tls/mod.ts");
-  return done(await authorityCertificates(keys.value, "https"));
+  return done(await authorityCertificates(keys.value, "https", true));
 }

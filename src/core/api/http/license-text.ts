@@ -43,6 +43,7 @@ the texts of their licences. An executable also contains its runtime, Bun or Den
 @lezer/highlight                            MIT           Copyright (C) 2018 by Marijn Haverbeke
 @lezer/lr                                   MIT           Copyright (C) 2018 by Marijn Haverbeke
 @marijn/find-cluster-break                  MIT           Copyright (C) 2024 by Marijn Haverbeke
+@noble/curves                               MIT           Copyright (c) 2022 Paul Miller
 @noble/hashes                               MIT           Copyright (c) 2022 Paul Miller
 @opentelemetry/api                          Apache-2.0
 @opentelemetry/api-logs                     Apache-2.0

@@ -1,7 +1,7 @@
 import type { ClusterKeys, DerivedKey } from "../../auth/mod.ts";
 import { messageOf } from "../../base/mod.ts";
 import type { Entropy, Logger } from "../../ports/mod.ts";
-import { authorityCertificate, hostCertificate, type Subject, subjectOf } from "./x509.ts";
+import { authorityCertificate, hostCertificate, type Subject, signRepeatably, subjectOf } from "./x509.ts";
 
 type Purpose = keyof DerivedKey["authoritySeeds"];
 
@@ -15,9 +15,16 @@ export interface Issued {
 const authorityOf = ({ fingerprint, authoritySeeds }: DerivedKey, purpose: Purpose): Promise<Subject> =>
   subjectOf(`quolite ${purpose} CA ${fingerprint}`, authoritySeeds[purpose]);
 
-/** Returns one CA certificate for each key, as PEM. */
-export async function authorityCertificates(keys: readonly DerivedKey[], purpose: Purpose): Promise<string> {
-  return (await Promise.all(keys.map((key) => authorityOf(key, purpose).then(authorityCertificate)))).join("");
+/** Returns one CA certificate for each key, as PEM. With `isRepeatable` the bytes never change, for tools that compare them. */
+export async function authorityCertificates(
+  keys: readonly DerivedKey[],
+  purpose: Purpose,
+  isRepeatable = false,
+): Promise<string> {
+  const sign = isRepeatable ? signRepeatably : undefined;
+  return (await Promise.all(keys.map(async (key) => authorityCertificate(await authorityOf(key, purpose), sign)))).join(
+    "",
+  );
 }
 
 /** Issues this node's certificates. They all have the same key pair, which exists only in memory. */

@@ -1,7 +1,5 @@
-/** Encodes X.509 certificates (RFC 5280) for P-256 keys. Web Crypto does the arithmetic on the curve. */
-import { hmac } from "@noble/hashes/hmac.js";
-import { sha256, sha512 } from "@noble/hashes/sha2.js";
-import { hexOf, joinBytes } from "../../base/mod.ts";
+/** Encodes X.509 certificates (RFC 5280) for P-256 keys. Web Crypto does the cryptography. */
+import { joinBytes } from "../../base/mod.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -69,15 +67,10 @@ function pem(label: string, bytes: Uint8Array): string {
 }
 
 /** Returns the subject whose private key follows from 32 secret bytes. */
-export const subjectOf = (name: string, seed: Uint8Array): Promise<Subject> =>
-  // Without its highest bit, the scalar is always less than the order of the curve.
-  subjectWith(
-    name,
-    seed.map((byte, at) => (at === 0 ? byte & 127 : byte)),
-  );
-
-async function subjectWith(name: string, scalar: Uint8Array): Promise<Subject> {
+export async function subjectOf(name: string, seed: Uint8Array): Promise<Subject> {
   const { subtle } = crypto;
+  // Without its highest bit, the scalar is always less than the order of the curve.
+  const scalar = seed.map((byte, at) => (at === 0 ? byte & 127 : byte));
   const ecPrivateKey = sequence(integer(hex("01")), der(tags.octets, scalar));
   const pkcs8 = sequence(integer(hex("00")), sequence(oids.ecPublicKey, oids.p256), der(tags.octets, ecPrivateKey));
   // Web Crypto reveals the public half of a private key only in a JWK.
@@ -91,31 +84,22 @@ async function subjectWith(name: string, scalar: Uint8Array): Promise<Subject> {
   return { name, scalar, privateKey, publicKeyInfo, keyId, privateKeyPem };
 }
 
-const curveOrder = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n;
-const numberOf = (bytes: Uint8Array): bigint => BigInt(`0x${hexOf(bytes)}`);
-const bytesOf = (value: bigint): Bytes => hex(value.toString(16).padStart(64, "0"));
+/** Returns an ECDSA signature as the two numbers r and s. */
+type Sign = (issuer: Subject, message: Bytes) => Promise<Uint8Array>;
 
-/** Returns the inverse modulo the curve's order, by Fermat's little theorem. */
-const inverseOf = (value: bigint): bigint =>
-  [...(curveOrder - 2n).toString(2)].reduce(
-    (power, bit) => (power * power * (bit === "1" ? value : 1n)) % curveOrder,
-    1n,
-  );
+const signRandomly: Sign = async ({ privateKey }, message) =>
+  new Uint8Array(await crypto.subtle.sign(ecdsa, privateKey, message));
 
-/**
- * ECDSA whose nonce is an HMAC of the message, so that the signature is always the same. It is not constant-time, so use it only for a
- * fixed message.
- */
-async function signRepeatably({ scalar }: Subject, message: Bytes): Promise<Uint8Array> {
-  const nonce = (numberOf(hmac(sha512, scalar, message)) % (curveOrder - 1n)) + 1n;
-  // The nonce's point on the curve is its public key, which ends with the coordinates x and y.
-  const { publicKeyInfo } = await subjectWith("", bytesOf(nonce));
-  const r = numberOf(publicKeyInfo.subarray(-64, -32)) % curveOrder;
-  const s = (inverseOf(nonce) * (numberOf(sha256(message)) + r * numberOf(scalar))) % curveOrder;
-  return joinBytes([bytesOf(r), bytesOf(s)]);
-}
+/** Always returns the same signature (RFC 6979), which Web Crypto can't. It is much slower to load and to run. */
+export const signRepeatably: Sign = async ({ scalar }, message) =>
+  (await import("@noble/curves/nist.js")).p256.sign(message, scalar);
 
-async function certify(subject: Subject, issuer: Subject, extensions: readonly Bytes[]): Promise<string> {
+async function certify(
+  subject: Subject,
+  issuer: Subject,
+  extensions: readonly Bytes[],
+  sign = signRandomly,
+): Promise<string> {
   const algorithm = sequence(oids.ecdsaWithSha256);
   const keyIds = [
     extension(oids.subjectKeyId, der(tags.octets, subject.keyId)),
@@ -131,21 +115,22 @@ async function certify(subject: Subject, issuer: Subject, extensions: readonly B
     subject.publicKeyInfo,
     der(fieldTags.extensions, sequence(...keyIds, ...extensions)),
   );
-  // Deployment tools compare the output of `quolite key -ca`, so an authority's certificate must not change.
-  const raw =
-    subject === issuer
-      ? await signRepeatably(issuer, signed)
-      : new Uint8Array(await crypto.subtle.sign(ecdsa, issuer.privateKey, signed));
+  const raw = await sign(issuer, signed);
   const signature = sequence(integer(raw.subarray(0, 32)), integer(raw.subarray(32)));
   return pem("CERTIFICATE", sequence(signed, algorithm, der(tags.bits, hex("00"), signature)));
 }
 
 /** Returns the self-signed certificate of an authority that allows no intermediate ones, as PEM. */
-export const authorityCertificate = (authority: Subject): Promise<string> =>
-  certify(authority, authority, [
-    criticalExtension(oids.basicConstraints, sequence(derTrue, integer(hex("00")))),
-    criticalExtension(oids.keyUsage, keyUsages.keyCertSign),
-  ]);
+export const authorityCertificate = (authority: Subject, sign?: Sign): Promise<string> =>
+  certify(
+    authority,
+    authority,
+    [
+      criticalExtension(oids.basicConstraints, sequence(derTrue, integer(hex("00")))),
+      criticalExtension(oids.keyUsage, keyUsages.keyCertSign),
+    ],
+    sign,
+  );
 
 /** Returns a certificate for host names and IP addresses, as PEM. */
 export const hostCertificate = (subject: Subject, issuer: Subject, hosts: readonly string[]): Promise<string> =>

@@ -1,6 +1,11 @@
 import { createHash, createPrivateKey, X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
-import { authorityCertificate, hostCertificate, subjectOf } from "../../../../src/core/server/tls/x509.ts";
+import {
+  authorityCertificate,
+  hostCertificate,
+  signRepeatably,
+  subjectOf,
+} from "../../../../src/core/server/tls/x509.ts";
 
 const authority = await subjectOf("authority", new Uint8Array(32).fill(255));
 const ca = new X509Certificate(await authorityCertificate(authority));
@@ -18,7 +23,7 @@ test("OpenSSL verifies certificates whatever bytes their numbers begin with", as
 test("an authority's certificate is always the same, and OpenSSL verifies its signature", async () => {
   for (let turn = 0; turn < 100; turn++) {
     const seed = createHash("sha256").update(String(turn)).digest();
-    const issue = async (): Promise<string> => authorityCertificate(await subjectOf("authority", seed));
+    const issue = async (): Promise<string> => authorityCertificate(await subjectOf("authority", seed), signRepeatably);
     const certificate = new X509Certificate(await issue());
     expect(certificate.verify(certificate.publicKey)).toBe(true);
     expect(await issue()).toBe(certificate.toString());
