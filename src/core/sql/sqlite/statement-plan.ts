@@ -12,19 +12,21 @@ export interface StatementPlan {
 }
 
 const explainedBytesMax = 128 * 1024;
+/** Views and triggers can expand a short statement into millions of instructions. */
+const instructionsMax = 32_768;
 const opening = ["OpenRead", "OpenWrite", "ReopenIdx"];
 /** The opcodes of LIMIT and scalar subqueries, of descending scans and of window functions. */
 const ordering = ["DecrJumpZero", "IfNotZero", "Prev", "OpenDup"];
 const unorderedAggregate = /^(?:count|sum|total|avg)\(/;
 const decoder = new TextDecoder();
 
-/** Returns the address, the opcode and the operands of each instruction, or null on failure. */
+/** Returns the address, the opcode and the operands of each instruction, or null if that fails or there are too many. */
 function bytecode(connection: SqlConnection, sql: string): readonly (readonly string[])[] | null {
   // Explaining a write resets `changes()`.
   const counters = connection.counters();
-  const rows = textRows(connection, `EXPLAIN ${sql}`);
+  const rows = textRows(connection, `EXPLAIN ${sql}`, instructionsMax + 1);
   connection.restoreCounters(counters);
-  return rows.ok ? rows.value : null;
+  return rows.ok && rows.value.length <= instructionsMax ? rows.value : null;
 }
 
 /** Returns null if it is unknown which tables the statement depends on. */

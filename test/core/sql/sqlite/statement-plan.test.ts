@@ -1,0 +1,16 @@
+import { expect, test } from "vitest";
+import { planOf } from "../../../../src/core/sql/sqlite/statement-plan.ts";
+import { database, startSqlite, utf8 } from "./sqlite-fixture.ts";
+
+const sqlite = await startSqlite();
+
+test("a short statement that views expand into a huge program has no plan", () => {
+  const views = Array.from(
+    { length: 9 },
+    (_, at) => `CREATE VIEW v${at + 1}(a) AS SELECT (SELECT a FROM v${at}) + (SELECT a FROM v${at})`,
+  );
+  const first = `CREATE VIEW v0(a) AS SELECT ${Array(30).fill("abs(a)").join(" + ")} FROM t`;
+  const { writer } = database(sqlite, ["CREATE TABLE t(a)", first, ...views].join(";"));
+  expect(planOf(writer, utf8("SELECT * FROM v2"))).toEqual({ tables: new Set(["t"]), ordered: ["t"] });
+  expect(planOf(writer, utf8("SELECT * FROM v9"))).toBeNull();
+});
