@@ -5,7 +5,7 @@ import type { HttpRequest } from "../../ports/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import { choiceOf, type StatementEndpoint } from "../../sql/results/mod.ts";
 import { ownerFinder } from "../../sql/sqlite/mod.ts";
-import { quotedName, quotedText } from "../../sql/words/mod.ts";
+import { quotedName, quotedText, wholeSchema } from "../../sql/words/mod.ts";
 import {
   type Api,
   type ApiContext,
@@ -167,9 +167,9 @@ const countsMsMax = 2_000;
 /** Minimum size of a row with its cell pointer. It caps the estimate if row IDs have gaps. */
 const rowBytesLeast = 6;
 
-/** Lists names and types, and the definitions of virtual tables. */
-const listSql = `SELECT name, list.type, iif(list.type = 'virtual', sql, NULL) FROM pragma_table_list AS list JOIN sqlite_schema USING (name)
-  WHERE schema = 'main' AND sqlite_schema.type <> 'trigger' AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY name COLLATE NOCASE`;
+/** Lists names and types, and the definitions of virtual tables. A join with the filtered schema would take quadratic time. */
+const listSql = `SELECT name, list.type, iif(list.type = 'virtual', sql, NULL) FROM pragma_table_list AS list JOIN ${wholeSchema} USING (name)
+  WHERE schema = 'main' AND quolite_whole_schema.type <> 'trigger' AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY name COLLATE NOCASE`;
 
 /** `/db/tables`: tables and views with their numbers of rows, and with `bytes` their sizes. */
 export const tables: ApiHandler = async (c) => {

@@ -84,6 +84,8 @@ export type Verdict = (typeof Verdict)[keyof typeof Verdict];
 
 /** The authorizer actions that this module handles (sqlite.org/c3ref/c_alter_table.html). */
 export const Action = {
+  createTable: 2,
+  createTempTable: 4,
   delete: 9,
   dropTable: 11,
   insert: 18,

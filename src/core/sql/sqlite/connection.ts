@@ -503,7 +503,9 @@ export class Connection implements NativeConnection {
     if (name === "table_list") {
       const table = argument === 0 ? "" : quotedText(this.heap.string(argument));
       const where = database === 0 ? "" : `WHERE schema = ${quotedText(this.heap.string(database))} COLLATE NOCASE`;
-      this.#answer = `SELECT * FROM pragma_table_list(${table}) ${where}`;
+      // A PRAGMA's columns belong to no table, and neither do these expressions.
+      const columns = ["schema", "name", "type", "ncol", "wr", "strict"].map((column) => `+${column} AS ${column}`);
+      this.#answer = `SELECT ${columns} FROM pragma_table_list(${table}) ${where}`;
     }
     const rule = pragmaRules[name];
     if (rule?.kind === "refused") return this.#refuse(`PRAGMA ${name} is not supported: ${rule.why}`);

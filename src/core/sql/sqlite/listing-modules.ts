@@ -50,6 +50,7 @@ export function listingModules(
     return pointer;
   };
   const statementOf = (at: number): number => heap.word(at + cursor.statement);
+  // The keys are the positions of the methods in `sqlite3_module`: xDisconnect, xOpen, xClose, xEof, xColumn and xRowid.
   const shared = {
     4: callback("i(p)", exports.sqlite3_free),
     6: callback("i(pp)", (_: number, out: number) => (create(cursor.bytes, out) ? null : ResultCode.noMemory)),
@@ -105,14 +106,10 @@ export function listingModules(
       const code = exports.sqlite3_prepare_v3(heap.word(own + table.database), sql, -1, 0, at + cursor.statement, 0);
       return code === ResultCode.ok ? next(at) : code;
     };
-    const bestIndex = (own: number, info: number): number => {
-      heap.setDouble(info + plan.cost, 1000);
-      return choose(own, info);
-    };
     const module = heap.permanentWords(moduleWords, {
       ...shared,
       2: callback("i(ppippp)", connect),
-      3: callback("i(pp)", bestIndex),
+      3: callback("i(pp)", choose),
       8: callback("i(pipip)", filter),
       9: callback("i(p)", next),
     });
@@ -122,6 +119,7 @@ export function listingModules(
   const chooseSchema = (own: number, info: number): number => {
     const index = ownerOf(heap.word(own + table.owner)).plan();
     heap.setWord(info + plan.number, index ?? 0);
+    heap.setDouble(info + plan.cost, 1000);
     if (index !== null) return ResultCode.ok;
     // SQLite also looks for a module if the name is qualified by a database that doesn't exist. It frees the message.
     heap.setWord(own + table.error, heap.permanentString("no such table: sqlite_master of that database"));
@@ -141,6 +139,8 @@ export function listingModules(
       heap.setWord(info + plan.number, 1);
       break;
     }
+    // With the original's costs, a join runs the whole PRAGMA once instead of for each row.
+    heap.setDouble(info + plan.cost, heap.word(info + plan.number) === 1 ? 20 : 0x7fffffff);
     return ResultCode.ok;
   };
   const listQuery = (_: number, hasArgument: number, values: number): string => {

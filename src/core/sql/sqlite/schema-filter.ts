@@ -47,6 +47,8 @@ export class SchemaFilter implements ListingOwner {
   note(action: number, table: number, database: number): void {
     const { heap } = this.#connection;
     if (action === Action.alterTable) this.#isChanging = true;
+    const isCreation = action === Action.createTable || action === Action.createTempTable;
+    if (isCreation && this.#filtered !== null) this.#setHidden(true);
     const isAccess = action === Action.read || action === Action.update || action === Action.delete;
     if (!isAccess || heap.bytes[table + underscoreAt] !== 0x5f) return;
     if (!/^sqlite_(?:temp_)?(?:master|schema)$/i.test(heap.string(table))) return;
@@ -69,10 +71,13 @@ export class SchemaFilter implements ListingOwner {
     return null;
   }
 
-  /** Runs `work`, during which the name of a schema table means the filtered one of this database. */
-  during<T>(index: number, work: () => T): T {
+  /**
+   * Runs `work`, during which the name of a schema table means the filtered one of this database. A running CREATE TABLE … AS SELECT
+   * needs the real table, so with `isCreating` that begins only if SQLite compiles the statement again.
+   */
+  during<T>(index: number, work: () => T, isCreating = false): T {
     this.#filtered = index;
-    this.#setHidden(true);
+    this.#setHidden(!isCreating);
     try {
       return work();
     } finally {

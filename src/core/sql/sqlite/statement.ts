@@ -128,7 +128,8 @@ export class Statement implements SqlStatement {
 
   #stepFiltered(index: number): number {
     this.#filteredSchema = null;
-    return this.#owner.schemaFilter.during(index, () => this.#exports.sqlite3_step(this.pointer));
+    const isCreating = !this.readonly && !this.countsChanges;
+    return this.#owner.schemaFilter.during(index, () => this.#exports.sqlite3_step(this.pointer), isCreating);
   }
 
   step(): "row" | "done" | SqlError {
@@ -208,7 +209,9 @@ export class Statement implements SqlStatement {
   }
 
   columnTableName(column: number): string | null {
-    return this.#heap.stringOrNull(this.#exports.sqlite3_column_table_name(this.pointer, column));
+    const name = this.#heap.stringOrNull(this.#exports.sqlite3_column_table_name(this.pointer, column));
+    // SQLite reports the schema table by its legacy name, but its filtered stand-in by the name in the SQL.
+    return name === "sqlite_schema" ? "sqlite_master" : name;
   }
 
   columnType(column: number): number {

@@ -21,6 +21,7 @@ function shapeOf(connection: SqlConnection, sql: string) {
   const shape = Array.from({ length: statement.columnCount() }, (_, at) => [
     statement.columnName(at),
     statement.columnDeclaredType(at),
+    statement.columnTableName(at),
   ]);
   statement.release();
   return shape;
@@ -66,6 +67,7 @@ describe("a database with quolite's own tables answers like one without", () => 
         if (opcode === "String8" && register === 2) original.push(text);
       const listed = rows(reader, `PRAGMA ${pragma}`).map(([, name]) => name);
       expect(listed.sort()).toEqual(original.sort());
+      for (const [, type, table] of shapeOf(reader, `PRAGMA ${pragma}`)) expect([type, table]).toEqual([null, null]);
     },
   );
 
@@ -73,6 +75,8 @@ describe("a database with quolite's own tables answers like one without", () => 
     ["INSERT INTO t VALUES(?)", "SELECT * FROM log", 1],
     ["INSERT INTO t SELECT name FROM sqlite_master WHERE name GLOB ?", "SELECT * FROM t", "s*"],
     ["CREATE TABLE copy AS SELECT name FROM sqlite_master UNION SELECT name FROM sqlite_schema", "SELECT * FROM copy"],
+    ["CREATE TABLE copy AS SELECT name FROM sqlite_master WHERE ?", "SELECT * FROM copy", 0],
+    ["CREATE TABLE copy AS SELECT name FROM sqlite_master WHERE name LIKE ? LIMIT ?", "SELECT * FROM copy", "s%", 9],
     [
       "ALTER TABLE t RENAME TO u; ALTER TABLE u ADD b; DROP TABLE docs; ANALYZE; VACUUM",
       "SELECT * FROM tables ORDER BY 1",
@@ -85,6 +89,11 @@ describe("a database with quolite's own tables answers like one without", () => 
       return result;
     });
     expect(found).toEqual(expected);
+  });
+
+  test("a join lists the tables once, not for each row of the other table", () => {
+    const sql = "EXPLAIN QUERY PLAN SELECT * FROM sqlite_schema s JOIN pragma_table_list l USING (name)";
+    for (const { writer } of [plain, marked]) expect(rows(writer, sql)[0]?.[3]).toMatch(/^SCAN l /);
   });
 
   test("they can be read by name, and internal queries see them", () => {
