@@ -78,6 +78,7 @@ export function withOnce(
   if (hasBaton) return respond();
   const sent = isWrapped ? unwrap(body) : readHeaders(request, context.config);
   if (!sent.ok) return refuse(400, sent.error);
+  // A proxy may have added a plain header, so a request that can't have a key runs without it.
   const isDispensable = sent.value?.isHeader === true && sent.value.seq === null;
   return respondTo(request, sent.value, context, respond, ({ status, body: text }) =>
     isDispensable && status === 501 && String(text).includes(sessionWrite) ? `with ${sessionWrite}` : null,
@@ -96,6 +97,7 @@ export function withImportKey(
       ? readHeaders(request, context.config)
       : unwrap(encoder.encode(`{"once":${parameter},"request":}`));
   if (!sent.ok) return textError(400, sent.error);
+  // The import may run without a plain header or an automatic key, but not without a key that an application has given to our client.
   const isDispensable = sent.value !== null && sent.value.isHeader === (sent.value.seq === null);
   return respondTo(request, sent.value, context, respond, ({ body }) => {
     const refusal = isDispensable

@@ -26,5 +26,5 @@ export const wordsOf = (argument: string): readonly string[] =>
     (double ?? single ?? plain).replace(/^\\t$/, "\t"),
   );
 
-/** The schema without the table of idempotency keys, which the shell's own writes create. */
+/** The schema without the table of idempotency keys, which nodes of 0.2.0 list. */
 export const userSchema = "(SELECT rowid, * FROM sqlite_master WHERE name != 'sqlite_requests')";

@@ -13,7 +13,10 @@ const bytesMaxDefault = 8 * 1024 * 1024;
 const overheadBytes = 320;
 const noAnswer = new Uint8Array(0);
 
-/** Stands for a write that has not happened, but whose number shows that its client is done with all earlier ones. */
+/**
+ * Replaces the receipt of a write that is not committed. Its number lies between that write's and all earlier ones, so the write can still
+ * run, while delayed copies of the client's earlier writes are refused.
+ */
 const before = (receipt: Receipt): Receipt => ({ ...receipt, seq: receipt.seq - 0.5, answer: noAnswer });
 
 /** The newest receipt of each automatic key in this node's log, and in the entries that checkpoints have replaced. */

@@ -1,4 +1,4 @@
-/** Tracks whether a request has changed anything that remains. In doubt, it has. */
+/** Tracks whether any change of a request survives its errors. If none does, a retry with the same key may run it again, so doubt counts as a change. */
 export class Effects {
   #isCommitted = false;
   /** Whether there are changes that may still be rolled back, with and without those of the running statement. */
