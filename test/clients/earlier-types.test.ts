@@ -52,14 +52,15 @@ const programs = {
     };`,
   today: `
     const renewing: RemoteOptions<import("quolite").AuthFunction> = { url: "", auth: async () => "" };
-    await Promise.all([open(renewing), connect(renewing), open({ url: "", auth: () => "" })]);
-    // @ts-expect-error An embedded database takes the path of a file.
-    await open({ dir: "", auth: () => "" });
-    // @ts-expect-error The function must return the token itself.
-    await connect({ url: "", auth: () => ({ token: "" }) });
-    // @ts-expect-error There is no such mode.
-    await drizzle(db).transaction(async () => 1, { behavior: "fast" });`,
+    await Promise.all([open(renewing), connect(renewing), open({ url: "", auth: () => "" })]);`,
 };
+
+/** Each line is an error. */
+const mistakes = [
+  'await open({ dir: "", auth: () => "" });',
+  'await connect({ url: "", auth: () => ({ token: "" }) });',
+  'await drizzle(db).transaction(async () => 1, { behavior: "fast" });',
+];
 
 test("programs for each release compile", { tags: "gate" }, async ({ skip }) => {
   const home = await application(["drizzle-orm@0.45.4"], "links").catch((error) =>
@@ -68,8 +69,11 @@ test("programs for each release compile", { tags: "gate" }, async ({ skip }) => 
   onTestFinished(() => rmSync(home, { recursive: true, force: true }));
   for (const [release, text] of Object.entries(programs)) writeFileSync(join(home, `${release}.ts`), head + text);
   const strict = "--noEmit --strict --exactOptionalPropertyTypes --noUncheckedIndexedAccess --skipLibCheck";
-  const files = Object.keys(programs).map((release) => `${release}.ts`);
+  for (const [at, text] of mistakes.entries()) writeFileSync(join(home, `mistake-${at}.ts`), head + text);
+  const wrong = mistakes.map((_, at) => `mistake-${at}.ts`);
+  const files = [...Object.keys(programs).map((release) => `${release}.ts`), ...wrong];
   const tsc = join(import.meta.dirname, "../../node_modules/.bin/tsc");
   const options = [...strict.split(" "), "--target", "es2024", "--module", "nodenext", ...files];
-  expect(spawnSync(tsc, options, { cwd: home, encoding: "utf8" })).toMatchObject({ status: 0, stdout: "" });
+  const { stdout } = spawnSync(tsc, options, { cwd: home, encoding: "utf8" });
+  expect([...new Set(stdout.match(/^\S.*?(?=\(|$)/gm))], stdout).toEqual(wrong);
 });

@@ -258,7 +258,6 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
         db.transaction((tx) => tx.execute(insert, { key: "k" })),
         { code: "ARGS_INVALID" },
       );
-      await assert.rejects(db.import("foo", "n\n1\n", { key: "k" }), { code: "ARGS_INVALID" });
       assert.deepEqual(await db.query("SELECT count(*) || :key AS n FROM foo", { key: " rows" }), [{ n: "6 rows" }]);
     }),
   "a program may begin more transactions at a time than the node keeps open": () =>

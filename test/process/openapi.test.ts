@@ -150,7 +150,9 @@ async function runFiles(api: DescribedClient): Promise<void> {
   const guesses = "header=true&separator=comma&decimal=point&dates=keep&encoding=utf-8&types=text&sheet=one";
   await api.call("importFile", `table=pets&${guesses}`, { body: Buffer.from("name\nRex\n") });
   const layout = `skip=1&footer=keep&lossless&columns=${encodeURIComponent('["name",null]')}`;
-  await api.call("importFile", `table=pets&${layout}`, { body: Buffer.from('Pets\n"pet","age"\n"Tom",3\n') });
+  await api.call("importFile", `table=pets&${layout}&once=["pets"]&pragmas=recursive_triggers`, {
+    body: Buffer.from('Pets\n"pet","age"\n"Tom",3\n'),
+  });
   await api.call("backup", "fmt=sql&compress");
   const body = await api.call("backup", "vacuum");
   await api.call("load", "timings", { body });

@@ -12,9 +12,6 @@ const codeOf = (call: Promise<unknown>): Promise<unknown> =>
     ({ code }) => code,
   );
 
-/** A remote client sends idempotency keys, whose table takes a page. */
-const keysBytes = 4096;
-
 async function listOf<T>(items: AsyncIterable<T>): Promise<T[]> {
   const list: T[] = [];
   for await (const item of items) list.push(item);
@@ -56,11 +53,14 @@ test.each(["here", "over HTTP"] as const)("every call of a named database runs i
   expect(await listOf(acme.iterate("SELECT text FROM notes"))).toHaveLength(all.length);
 
   await acme.databases.create("copy", { from: "acme" });
+  const imported = () => acme.import("once", "n\n1\n", { key: "an import" });
+  expect(await imported()).toEqual(await imported());
+  expect(await acme.query("SELECT n FROM once")).toEqual([{ n: 1 }]);
   await db.databases.rename("copy", "zeta");
   await db.databases.setLimits("zeta", { writerShare: 0.5 });
   expect(await texts(acme.database("zeta"))).toEqual(all);
   expect(await listOf(db.databases.list({ prefix: "z" }))).toEqual([
-    { name: "zeta", bytes: way === "here" ? 8192 : 8192 + keysBytes, limits: { bytesMax: 1e6, writerShare: 0.5 } },
+    { name: "zeta", bytes: 8192, limits: { bytesMax: 1e6, writerShare: 0.5 } },
   ]);
   await db.databases.drop("zeta");
 

@@ -170,7 +170,7 @@ const files: readonly HttpCase[] = [
     name: "an import with skip and columns",
   }),
   post("/db/import?table=sheets&lossless&footer=keep", '"a"\n12\n', { name: "a lossless import" }),
-  post("/db/import?table=sheets&pragmas=recursive_triggers", "a\n", { name: "an import with pragmas" }),
+  post("/db/import?table=sheets&pragmas=recursive_triggers&once=[%22k%22]", "a\n", { name: "an import with pragmas" }),
   post("/db/import", "a\n1\n"),
   post(
     "/db/query",

@@ -189,7 +189,7 @@ let hasExtension = false;
 interface PrismaClient {
   /** Missing inside a transaction. */
   readonly $connect?: unknown;
-  readonly _engineConfig?: { readonly transactionOptions?: { readonly timeout?: number } };
+  readonly _engineConfig?: { readonly transactionOptions?: Readonly<Partial<Record<"timeout", number>>> };
   $extends(extension: object): object;
   $transaction(work: unknown, options?: { isolationLevel?: string | undefined; maxWait?: number }): Promise<unknown>;
 }
