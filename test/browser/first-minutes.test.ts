@@ -68,7 +68,7 @@ describe.skipIf(!hasChromium)("the console", () => {
 
   test.each([
     ["the mouse", mouse, ["node", "deno", "bun"]],
-    ["keys only", keys, ["deno", "bun", "bun"]],
+    ...(isFullTier ? ([["keys only", keys, ["deno", "bun", "bun"]]] as const) : []),
   ] as const)("leads through the first five minutes with %s", { tags: "gate" }, async (_, hands, runtimes) => {
     const cluster = await startCluster(runtimes);
     const home = await cluster.leader();

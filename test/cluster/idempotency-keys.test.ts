@@ -4,6 +4,7 @@ import { DatabaseSync } from "node:sqlite";
 import { beforeAll, describe, expect, test } from "vitest";
 import { wholeSchema } from "../../src/core/sql/words/mod.ts";
 import { workspace } from "../process/node-fixture.ts";
+import { isFullTier } from "../support/tier.ts";
 import { ask, handOver, numberOf, sharedCluster, startCluster, write } from "./cluster-fixture.ts";
 
 const bump = "UPDATE counter SET n = n + 1 RETURNING n";
@@ -119,35 +120,36 @@ describe("Idempotency-Key", () => {
     expect(await post(follower, "/db/execute", [bump], key)).toMatchObject({ isReplayed: true });
   });
 
-  test.each([
-    ["small", 3],
-    ["staged", 5000],
-  ])("a %s import is stored once, and only its success is remembered", gate, async (table, rows) => {
-    const { leader, follower } = await roles();
-    const file = `n,text\n${Array.from({ length: rows }, (_, at) => `${at},${"x".repeat(1000)}\n`).join("")}`;
-    const send = async (node: { url: string }, body = file) => {
-      const init = { method: "POST", headers: { "idempotency-key": table }, body };
-      const response = await fetch(`${node.url}/db/import?db=acme&table=${table}`, init);
-      return { status: response.status, text: await response.text() };
-    };
-    await post(leader, "/db/execute?db=acme", [`CREATE TABLE ${table}(n CHECK(n < 0), text)`]);
-    expect(await send(follower, "n\n1\n")).toMatchObject({ status: 400 });
-    await post(leader, "/db/execute?db=acme", [`DROP TABLE ${table}`]);
-    const answers = [...(await Promise.all([send(leader), send(follower)])), await send(follower)];
-    for (const answer of answers) expect(answer).toEqual({ status: 200, text: answers[0]?.text });
-    expect(JSON.parse(String(answers[2]?.text))).toMatchObject({ created: true, rows });
-    expect(await send(leader, "n\n1\n")).toMatchObject({ status: 422 });
-    const left = `SELECT count(*) + (SELECT count(*) FROM sqlite_schema WHERE name GLOB 'quolite*') FROM ${table}`;
-    expect(await numberOf(leader, left, "?db=acme")).toBe(rows);
-  });
+  test.each([["small", 3], ...(isFullTier ? [["staged", 5000] as [string, number]] : [])])(
+    "a %s import is stored once, and only its success is remembered",
+    gate,
+    async (table, rows) => {
+      const { leader, follower } = await roles();
+      const file = `n,text\n${Array.from({ length: rows }, (_, at) => `${at},${"x".repeat(1000)}\n`).join("")}`;
+      const send = async (node: { url: string }, body = file) => {
+        const init = { method: "POST", headers: { "idempotency-key": table }, body };
+        const response = await fetch(`${node.url}/db/import?db=acme&table=${table}`, init);
+        return { status: response.status, text: await response.text() };
+      };
+      await post(leader, "/db/execute?db=acme", [`CREATE TABLE ${table}(n CHECK(n < 0), text)`]);
+      expect(await send(follower, "n\n1\n")).toMatchObject({ status: 400 });
+      await post(leader, "/db/execute?db=acme", [`DROP TABLE ${table}`]);
+      const answers = [...(await Promise.all([send(leader), send(follower)])), await send(follower)];
+      for (const answer of answers) expect(answer).toEqual({ status: 200, text: answers[0]?.text });
+      expect(JSON.parse(String(answers[2]?.text))).toMatchObject({ created: true, rows });
+      expect(await send(leader, "n\n1\n")).toMatchObject({ status: 422 });
+      const left = `SELECT count(*) + (SELECT count(*) FROM sqlite_schema WHERE name GLOB 'quolite*') FROM ${table}`;
+      expect(await numberOf(leader, left, "?db=acme")).toBe(rows);
+    },
+  );
 
   test("a write that a limit has stopped can be repeated with its key", gate, async () => {
     const { leader, follower } = await roles();
-    await post(leader, "/databases/limited", { limits: { bytes_max: 65536, timeout_ms: 100 } });
+    await post(leader, "/databases/limited", { limits: { bytes_max: 65536, timeout_ms: 50 } });
     await post(leader, "/db/execute?db=limited", ["CREATE TABLE t(x)"]);
     const large = "INSERT INTO t VALUES(zeroblob(100000))";
     const slow =
-      "INSERT INTO t WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r LIMIT 3e6) SELECT max(n) FROM r";
+      "INSERT INTO t WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r LIMIT 1e6) SELECT max(n) FROM r";
     const small = "INSERT INTO t VALUES(1) RETURNING x";
     const steps = ["BEGIN", small, large].map((sql) => ({ stmt: { sql } }));
     const ended = [{ stmt: { sql: "COMMIT" }, condition: { type: "ok", step: 2 } }, { stmt: { sql: "ROLLBACK" } }];

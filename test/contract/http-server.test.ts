@@ -1,9 +1,10 @@
 // @module-tag gate
+
 import { request } from "node:http";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { usesOldestRuntimes } from "../support/tier.ts";
+import { runtimesFor, usesOldestRuntimes } from "../support/tier.ts";
 import { BusyClients } from "./busy-clients.ts";
-import { Child, type Runtime, runtimes } from "./child.ts";
+import { Child, type Runtime } from "./child.ts";
 import { httpCases, isRelayed, seen } from "./http-cases.ts";
 import type { Stats } from "./http-fixture.ts";
 import { ask, exchange, RawConnection, type RawResponse, readResponses, requestText, takenPieces } from "./raw-http.ts";
@@ -58,7 +59,7 @@ function upload(port: number, path: string, pieces: Iterable<Uint8Array>): Promi
 
 /** A server's name, its runtime and the fixture's scheme. Deno before 2.8 has another server, and no serving threads. */
 const servers: readonly (readonly [name: string, runtime: Runtime, scheme: string])[] = [
-  ...runtimes.map((runtime) => [runtime, runtime, "http"] as const),
+  ...runtimesFor("bun").map((runtime) => [runtime, runtime, "http"] as const),
   ...(isRelayed || !usesOldestRuntimes ? [] : [["an old deno", "deno", "old"] as const]),
 ];
 

@@ -1,9 +1,11 @@
 // @module-tag gate
+
 import { type ClientHttp2Session, connect as connectH2, constants } from "node:http2";
 import { Agent, request } from "node:https";
 import { connect } from "node:tls";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { Child, runtimes } from "./child.ts";
+import { runtimesFor } from "../support/tier.ts";
+import { Child } from "./child.ts";
 import { httpCases } from "./http-cases.ts";
 import type { Seen, Stats } from "./http-fixture.ts";
 import { askH2 } from "./http2-client.ts";
@@ -35,7 +37,7 @@ function askH1(port: number, path: string, agent: Agent, body: Uint8Array | null
   });
 }
 
-describe.each(runtimes)("the HTTPS server on %s", (runtime) => {
+describe.each(runtimesFor("deno"))("the HTTPS server on %s", (runtime) => {
   let child: Child;
   let port = 0;
   let session: ClientHttp2Session;

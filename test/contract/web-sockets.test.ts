@@ -1,9 +1,10 @@
 // @module-tag gate
+
 import { type AddressInfo, createServer } from "node:net";
 import { connect } from "node:tls";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { usesOldestRuntimes } from "../support/tier.ts";
-import { Child, runtimes } from "./child.ts";
+import { runtimesFor, usesOldestRuntimes } from "../support/tier.ts";
+import { Child } from "./child.ts";
 import type { Stats } from "./http-fixture.ts";
 import { ask, RawConnection } from "./raw-http.ts";
 
@@ -74,7 +75,7 @@ const flood = "\x81\x85\0\0\0\0flood";
 /** The fixture's schemes. Deno before 2.8 has another server, `old`. */
 const schemes = ["http", "https"];
 
-describe.each(runtimes)("WebSockets on %s", (runtime) => {
+describe.each(runtimesFor("node"))("WebSockets on %s", (runtime) => {
   describe.each(runtime === "deno" && usesOldestRuntimes ? [...schemes, "old"] : schemes)("over %s", (scheme) => {
     let child: Child;
     let port = 0;

@@ -3,6 +3,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { ask, RawConnection, readResponses } from "../contract/raw-http.ts";
 import { freePort } from "../support/free-port.ts";
 import { commandFor, type RuntimeName, ServerProcess } from "../support/server-process.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 
 const pause = (delayMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delayMs));
@@ -17,7 +18,7 @@ const limits = [
   "-sql-memory-max=16777216",
 ];
 
-describe.each(runtimes)("the limits of a node on %s", (runtime) => {
+describe.each(runtimesFor("node"))("the limits of a node on %s", (runtime) => {
   test("bodies, heads, statements, answers, and clients that fall silent", { tags: "gate" }, async () => {
     const { port, url } = await startNode(runtime, undefined, limits);
     const tooLong = await ask(port, "/db/query", "POST", "Content-Length: 20001\r\n", `["${"x".repeat(19_997)}"]`);

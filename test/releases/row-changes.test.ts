@@ -27,9 +27,7 @@ async function firstChange({ url }: MemberProcess): Promise<{ readonly status: n
   return { status, text: new TextDecoder().decode(first?.value) };
 }
 
-test("row changes are recorded once all nodes are upgraded, and no earlier release joins any more", {
-  tags: "gate",
-}, async (context) => {
+test("row changes are recorded once all nodes are upgraded, and no earlier release joins any more", async (context) => {
   const checkout = checkoutFor(context);
   const cluster = await idleCluster(["node", "node", "node"], patient);
   const [node, oldNode, late] = [cluster.node(1), cluster.node(2), cluster.node(3)];
