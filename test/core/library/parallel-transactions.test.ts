@@ -129,6 +129,9 @@ describe.each([
     ["it refers to the largest ID", [insert, "UPDATE c SET v = (SELECT max(id) FROM t)"], [insert]],
     ["both point to their row", [insert, point], [insert, point]],
     ["both copy a counter", copy, copy],
+    ["the other counts the earlier rows", [insert], [insert, "INSERT INTO c SELECT count(*) FROM t WHERE id < 3"]],
+    ["the other updates the earlier rows", [insert], [insert, "UPDATE t SET v = 0 WHERE id < last_insert_rowid()"]],
+    ["the other deletes a range", [insert], [insert, "DELETE FROM t WHERE id BETWEEN 1 AND last_insert_rowid() - 1"]],
   ])("an older ID does not commit after a newer one if %s", async (_, own, other) => {
     await table();
     const { tx, end } = await begin(db);

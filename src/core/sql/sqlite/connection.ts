@@ -105,7 +105,7 @@ export class Connection implements NativeConnection {
   #refusal: string | null = null;
   /** True if the statement being prepared sets a PRAGMA of the connection. */
   #setsPragma = false;
-  #hasSelect = false;
+  #searchesRows = false;
   /** True if a PRAGMA may have changed the writer's `temp` database, which all requests share. */
   #isTempChanged = false;
   /** A query to run in place of the PRAGMA being prepared, which the authorizer has turned into a no-op. Null for none. */
@@ -468,7 +468,7 @@ export class Connection implements NativeConnection {
       return this.#refuse(`table ${heap.string(first)} has a foreign key to an internal table`);
     if (this.#trusted) return Verdict.ok;
     const rights = this.#rights;
-    this.#hasSelect ||= action === Action.select;
+    this.#searchesRows ||= action === Action.select || action === Action.update || action === Action.delete;
     this.schemaFilter.note(action, first, database);
     if (this.observed?.hides(first) === true) return this.#refuse(`no such table: ${savepointTable}`);
     const ownTable = ownTableRefusal(heap, rights, action, first);
@@ -581,7 +581,7 @@ export class Connection implements NativeConnection {
     let previousError = "";
     for (let place = this.#window.place(sql, from); place !== 0; place = this.#window.grow(sql, from)) {
       this.#refusal = null;
-      this.#setsPragma = this.#hasSelect = false;
+      this.#setsPragma = this.#searchesRows = false;
       this.#answer = null;
       const flags = kept ? preparePersistent : 0;
       this.#guard.begin();
@@ -633,7 +633,7 @@ export class Connection implements NativeConnection {
         guardedChanges,
         schemaChanges: this.#schemaChanges,
       });
-      if (this.#hasSelect && this.#role !== "reader") this.rowIds.queries.add(statement);
+      if (this.#searchesRows && this.#role !== "reader") this.rowIds.queries.add(statement);
       return done({ statement, tail: from + length });
     }
     return failed(noMemory);

@@ -58,7 +58,7 @@ interface Insert {
 export class ReservedRowIds implements RowIds {
   source: RowIds["source"] = "sqlite";
   insert: Insert | null = null;
-  /** The statements that contain a query, also in a trigger. No others can depend on the order of rows. */
+  /** The statements that select, update or delete, also in a trigger. No others can depend on the order of rows. */
   readonly queries = new WeakSet<Statement>();
   readonly #connection: Owner;
   readonly #schema: ParsedSchema;

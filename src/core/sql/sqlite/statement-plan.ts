@@ -15,8 +15,8 @@ const explainedBytesMax = 128 * 1024;
 /** Views and triggers can expand a short statement into millions of instructions. */
 const instructionsMax = 32_768;
 const opening = ["OpenRead", "OpenWrite", "ReopenIdx"];
-/** The opcodes of LIMIT and scalar subqueries, of descending scans and of window functions. */
-const ordering = ["DecrJumpZero", "IfNotZero", "Prev", "OpenDup"];
+/** The opcodes of LIMIT and scalar subqueries, of descending scans, of window functions and of inequalities. */
+const ordering = /^(?:DecrJumpZero|IfNotZero|Prev|OpenDup|[LG][te]|Seek[LG][TE])$/;
 const unorderedAggregate = /^(?:count|sum|total|avg)\(/;
 const decoder = new TextDecoder();
 
@@ -46,7 +46,9 @@ export function planOf(connection: SqlConnection, bytes: Uint8Array): StatementP
       rootOf.set(p1, p2);
     } else if (opcode.startsWith("Open")) rootOf.delete(p1);
     else if (opcode === "Next" || opcode === "Prev") scanned.add(rootOf.get(p1));
-    isOrdered ||= ordering.includes(opcode) || (opcode === "AggStep" && !unorderedAggregate.test(p4));
+    // A search for equal keys in an index is a range whose end directly follows its start.
+    const isEquality = opcode === "SeekGE" && program[at + 1]?.[1] === "IdxGT" && program[at + 1]?.[5] === p4;
+    isOrdered ||= (ordering.test(opcode) && !isEquality) || (opcode === "AggStep" && !unorderedAggregate.test(p4));
   }
   const trees = textRows(connection, `SELECT rootpage, tbl_name FROM sqlite_schema WHERE rootpage IN (${[...opened]})`);
   if (!trees.ok) return null;
