@@ -1,6 +1,6 @@
 /** Virtual tables that stand in for `sqlite_schema` and `pragma_table_list`. They scan the original and skip quolite's own tables. */
 
-import { quotedName } from "../words/mod.ts";
+import { foldCase, quotedName } from "../words/mod.ts";
 import { StorageClass } from "./api.ts";
 import { ResultCode, transientDestructor } from "./codes.ts";
 import type { Heap, ScratchBuffer } from "./heap.ts";
@@ -25,6 +25,8 @@ const tableListing = {
   tableColumn: 1,
 };
 const [rowIdColumn, argumentColumn] = [5, 6];
+/** The columns of the schema table by which a join can look rows up. Its plan's number is the column times this, plus the database. */
+const [keyColumns, columnFactor] = [[1, 2], 256];
 
 /** Offsets of the fields that we append to `sqlite3_vtab` and `sqlite3_vtab_cursor`, and of the public ones in `sqlite3_index_info`. */
 const table = { error: 8, owner: 12, database: 16, bytes: 20 } as const;
@@ -50,11 +52,17 @@ export function listingModules(
     return pointer;
   };
   const statementOf = (at: number): number => heap.word(at + cursor.statement);
+  /** Row IDs by key, under a cursor's address plus the key's column. SQLite builds no automatic index on a virtual table. */
+  const indexes = new Map<number, ReadonlyMap<string, readonly bigint[]>>();
+  const dropIndexes = (at: number): void => {
+    for (const column of keyColumns) indexes.delete(at + column);
+  };
   // The keys are the positions of the methods in `sqlite3_module`: xDisconnect, xOpen, xClose, xEof, xColumn and xRowid.
   const shared = {
     4: callback("i(p)", exports.sqlite3_free),
     6: callback("i(pp)", (_: number, out: number) => (create(cursor.bytes, out) ? null : ResultCode.noMemory)),
     7: callback("i(p)", (at: number) => {
+      dropIndexes(at);
       exports.sqlite3_finalize(statementOf(at));
       exports.sqlite3_free(at);
     }),
@@ -76,7 +84,7 @@ export function listingModules(
   function define(
     { names, columns, tableColumn }: typeof schemaListing,
     choose: (own: number, info: number) => number,
-    queryOf: (own: number, chosen: number, values: number) => string,
+    queryOf: (at: number, chosen: number, values: number) => string,
   ): (readonly [name: number, module: number])[] {
     const declaration = heap.permanentString(`CREATE TABLE x(${columns})`);
     const next = (at: number): number => {
@@ -100,7 +108,7 @@ export function listingModules(
     const filter = (at: number, chosen: number, _text: number, _count: number, values: number): number => {
       const own = heap.word(at + cursor.table);
       ownerOf(heap.word(own + table.owner)).reveal();
-      const sql = scratch.takeText(encoder.encode(queryOf(own, chosen, values)));
+      const sql = scratch.takeText(encoder.encode(queryOf(at, chosen, values)));
       if (sql === 0) return ResultCode.noMemory;
       exports.sqlite3_finalize(statementOf(at));
       const code = exports.sqlite3_prepare_v3(heap.word(own + table.database), sql, -1, 0, at + cursor.statement, 0);
@@ -116,29 +124,68 @@ export function listingModules(
     return names.map((name) => [heap.permanentString(name), module]);
   }
 
+  /** Returns the constraints with `=` of a plan. `use` points to the place for the decision about one. */
+  const equalities = (info: number) =>
+    Array.from({ length: heap.word(info + plan.count) }, (_, at) => {
+      const constraint = heap.word(info + plan.constraints) + at * plan.constraintBytes;
+      const [operator, usable] = heap.view(constraint + 4, 2);
+      const use = heap.word(info + plan.uses) + at * plan.useBytes;
+      return { at, column: heap.word(constraint), operator, isUsable: usable !== 0, use };
+    }).filter(({ operator }) => operator === equals);
   const chooseSchema = (own: number, info: number): number => {
     const index = ownerOf(heap.word(own + table.owner)).plan();
-    heap.setWord(info + plan.number, index ?? 0);
-    heap.setDouble(info + plan.cost, 1000);
+    const key = equalities(info).find(
+      ({ at, column, isUsable }) =>
+        isUsable &&
+        keyColumns.includes(column) &&
+        /^(?:binary|nocase)$/i.test(heap.string(exports.sqlite3_vtab_collation(info, at))),
+    );
+    // SQLite checks the constraint again, so the lookup may ignore case.
+    if (key !== undefined) heap.setWord(key.use, 1);
+    heap.setWord(info + plan.number, (key?.column ?? 0) * columnFactor + (index ?? 0));
+    heap.setDouble(info + plan.cost, key === undefined ? 1000 : 10);
     if (index !== null) return ResultCode.ok;
     // SQLite also looks for a module if the name is qualified by a database that doesn't exist. It frees the message.
     heap.setWord(own + table.error, heap.permanentString("no such table: sqlite_master of that database"));
     return ResultCode.error;
   };
-  const schemaQuery = (own: number, index: number): string => {
-    const database = heap.string(exports.sqlite3_db_name(heap.word(own + table.database), index));
-    return `SELECT *, rowid FROM ${quotedName(database)}.sqlite_master`;
+  /** Returns null if the scan fails. */
+  function indexOf(database: number, scan: string, column: number): ReadonlyMap<string, readonly bigint[]> | null {
+    // The first word of the buffer receives the statement.
+    const out = scratch.takeText(encoder.encode(`    ${scan}`));
+    if (out === 0 || exports.sqlite3_prepare_v3(database, out + 4, -1, 0, out, 0) !== ResultCode.ok) return null;
+    const statement = heap.word(out);
+    const index = new Map<string, bigint[]>();
+    while (exports.sqlite3_step(statement) === ResultCode.row) {
+      const key = foldCase(heap.stringOrNull(exports.sqlite3_column_text(statement, column)) ?? "");
+      const id = exports.sqlite3_column_int64(statement, rowIdColumn);
+      if (index.get(key)?.push(id) === undefined) index.set(key, [id]);
+    }
+    return exports.sqlite3_finalize(statement) === ResultCode.ok ? index : null;
+  }
+  const schemaQuery = (at: number, chosen: number, values: number): string => {
+    const database = heap.word(heap.word(at + cursor.table) + table.database);
+    const name = heap.string(exports.sqlite3_db_name(database, chosen % columnFactor));
+    const [scan, column] = [
+      `SELECT *, rowid FROM ${quotedName(name)}.sqlite_master`,
+      Math.floor(chosen / columnFactor),
+    ];
+    // An index pays from a cursor's second lookup on.
+    if (statementOf(at) === 0) dropIndexes(at);
+    if (statementOf(at) === 0 || column === 0 || exports.sqlite3_value_type(heap.word(values)) !== StorageClass.text)
+      return scan;
+    const index = indexes.get(at + column) ?? indexOf(database, scan, column);
+    if (index === null) return scan;
+    indexes.set(at + column, index);
+    const key = foldCase(heap.stringOrNull(exports.sqlite3_value_text(heap.word(values))) ?? "");
+    return `${scan} WHERE rowid IN (${index.get(key) ?? ""})`;
   };
   const chooseArgument = (_: number, info: number): number => {
-    for (let at = 0; at < heap.word(info + plan.count); at++) {
-      const constraint = heap.word(info + plan.constraints) + at * plan.constraintBytes;
-      if (heap.word(constraint) !== argumentColumn || heap.bytes[constraint + 4] !== equals) continue;
-      if (heap.bytes[constraint + 5] === 0) return unusablePlan;
-      // The constraint becomes the first argument of `xFilter`, and SQLite doesn't check it again.
-      for (const field of [0, 4]) heap.setWord(heap.word(info + plan.uses) + at * plan.useBytes + field, 1);
-      heap.setWord(info + plan.number, 1);
-      break;
-    }
+    const argument = equalities(info).find(({ column }) => column === argumentColumn);
+    if (argument?.isUsable === false) return unusablePlan;
+    // The constraint becomes the first argument of `xFilter`, and SQLite doesn't check it again.
+    if (argument !== undefined)
+      for (const field of [argument.use, argument.use + 4, info + plan.number]) heap.setWord(field, 1);
     // With the original's costs, a join runs the whole PRAGMA once instead of for each row.
     heap.setDouble(info + plan.cost, heap.word(info + plan.number) === 1 ? 20 : 0x7fffffff);
     return ResultCode.ok;

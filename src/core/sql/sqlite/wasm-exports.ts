@@ -133,6 +133,7 @@ export interface WasmExports {
   sqlite3_value_numeric_type(value: number): number;
   sqlite3_value_text(value: number): number;
   sqlite3_value_type(value: number): number;
+  sqlite3_vtab_collation(plan: number, constraint: number): number;
   sqlite3_vfs_register(vfs: number, makeDefault: number): number;
   /** `sqlite3_config` with two arguments. */
   sqlite3__wasm_config_ii(option: number, first: number, second: number): number;

@@ -43,6 +43,18 @@ describe("a database with quolite's own tables answers like one without", () => 
     ],
     ["SELECT a.name, b.name FROM sqlite_master a LEFT JOIN sqlite_schema b ON b.tbl_name = a.name ORDER BY 1, 2"],
     ["SELECT m.name, c.name FROM sqlite_master m, pragma_table_info(m.name) c ORDER BY 1, 2"],
+    [
+      "SELECT a.name, b.name FROM sqlite_master a JOIN sqlite_master b ON b.name = upper(a.name) COLLATE NOCASE ORDER BY 1",
+    ],
+    [
+      "SELECT name FROM sqlite_master WHERE name = 't  ' COLLATE RTRIM OR tbl_name IN ('log', 'sqlite_tokens', 7, NULL) ORDER BY 1",
+    ],
+    [
+      "SELECT name FROM sqlite_master WHERE name IN ('docs', 'log', 'x') OR tbl_name IN ('t', 'tables', 'y') ORDER BY 1",
+    ],
+    [
+      "SELECT a.name, b.name FROM sqlite_master a LEFT JOIN sqlite_master b ON b.name = a.name OR b.tbl_name = a.name ORDER BY 1, 2",
+    ],
     ["SELECT * FROM tables"],
     ["SELECT * FROM temp.sqlite_master"],
     ["SELECT name FROM sqlite_master WHERE name LIKE ? LIMIT ?", "sqlite%", 10],
@@ -123,4 +135,15 @@ test("a statement that ran before the tables existed does not show them", () => 
   store.publish();
   for (const one of [writer, connection]) expect(rows(one, sql)).toEqual([["t"]]);
   for (const one of [early, short()]) expect(one.prepare(utf8(sql), 0)).toMatchObject({ error: { code: 23 } });
+});
+
+test("a join on a name does not scan the schema for each row", () => {
+  const tables = Array.from({ length: 300 }, (_, at) => `CREATE TABLE t${at}(a)`);
+  const { writer } = database(sqlite, `BEGIN; ${tables.join(";")}; COMMIT`);
+  writer.runOnSchema(ownTables.sqlite_requests);
+  let checks = 0;
+  // There is a check every 2,000 steps, and 300 scans would take half a million.
+  writer.setInterrupt(() => ++checks > 50);
+  const sql = "SELECT count(*) FROM sqlite_master a LEFT JOIN sqlite_master b ON b.tbl_name = a.name";
+  expect(rows(writer, sql)).toEqual([[300]]);
 });
