@@ -3,14 +3,17 @@
  * With `--await-input`, the tests with real processes begin once the standard input has ended. CI holds it open while it installs
  * their tools. The last line of the output is `N passed, N failed`.
  */
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { parseArgs } from "node:util";
+import { isFresh } from "../../test/process/compiled-program.ts";
 import {
   builds,
   chosenNames,
   lint,
   perform,
   type Result,
+  root,
   type Step,
   script,
   smokeTests,
@@ -35,9 +38,12 @@ const afterInstall: Step = {
   },
 };
 
+/** `npm ci` builds the package too. */
+const isBuilt = values.only === undefined && isFresh(join(root, "dist/npm/start.js"));
+
 /** The lanes of a phase run side by side, and the steps of a lane one after another. */
 const phases: readonly (readonly (readonly Step[])[])[] = [
-  [sourceChecks, [lint, ...builds]],
+  [sourceChecks, [lint, ...builds.filter(({ name }) => name !== "build" || !isBuilt)]],
   [[tests("quick tests", "node", ...vitest, "--project=quick"), afterInstall]],
   [
     [script("nemesis", "stress/nemesis", "--runtime", "mixed", "--minutes", "0.5", "--seed", "1")],

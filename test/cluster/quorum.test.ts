@@ -38,7 +38,7 @@ async function fill(node: MemberProcess): Promise<void> {
 }
 
 describe("losing nodes", () => {
-  test("losing a minority: the rest goes on, and who comes back catches up", { tags: "gate" }, async () => {
+  test("losing a minority: the rest goes on, and who comes back catches up", async () => {
     const cluster = await startCluster(threeNodes, rather);
     await fill(await cluster.leader());
     const follower = await cluster.follower();
