@@ -27,6 +27,8 @@ interface S3Options {
   readonly endpoint: string | null;
   /** Whether the bucket's name goes in the path instead of the host name. */
   readonly forcePathStyle: boolean;
+  /** Headers that request server-side encryption for each new object. */
+  readonly encryption?: Readonly<Record<string, string>>;
   readonly credentials: {
     current(region: string, signal: AbortSignal): Promise<AwsKeys>;
     forget(): void;
@@ -75,11 +77,12 @@ export class S3Store implements ObjectStore {
     const metadata = Object.fromEntries(
       Object.entries(metadataOf(options)).map(([name, value]) => [`${metadataPrefix}${name}`, value]),
     );
+    const headers = { ...metadata, ...this.#options.encryption };
     const parts = new PartReader(body);
     try {
       const { bytes: first, isLast } = await parts.next();
       const next = isLast ? null : () => parts.next();
-      return await this.#uploader.put({ key, ifAbsent: options.ifAbsent === true, metadata, first, next }, signal);
+      return await this.#uploader.put({ key, ifAbsent: options.ifAbsent === true, headers, first, next }, signal);
     } catch (error) {
       parts.cancel();
       throw error;
@@ -87,7 +90,14 @@ export class S3Store implements ObjectStore {
   }
 
   async conditionError(key: string, signal: AbortSignal): Promise<ConditionError | null> {
-    const upload = { key, ifAbsent: true, metadata: {}, first: new Uint8Array(1), next: null };
+    // A bucket's policy may reject every unencrypted object, including this one.
+    const upload = {
+      key,
+      ifAbsent: true,
+      headers: { ...this.#options.encryption },
+      first: new Uint8Array(1),
+      next: null,
+    };
     try {
       await this.#uploader.put(upload, signal);
     } catch (error) {

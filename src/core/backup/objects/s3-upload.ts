@@ -43,7 +43,8 @@ interface Bucket {
 interface S3Upload {
   readonly key: string;
   readonly ifAbsent: boolean;
-  readonly metadata: Headers;
+  /** The object's metadata and encryption. S3 takes them when a multipart upload begins, and rejects them on its parts. */
+  readonly headers: Headers;
   readonly first: Part["bytes"];
   /** Reads the next part. Null if `first` is the whole object, which then needs only one request. */
   readonly next: (() => Promise<Part | null>) | null;
@@ -90,13 +91,13 @@ export class S3Uploader {
   }
 
   async #attempt(upload: S3Upload, sendsChecksums: boolean, signal: AbortSignal): Promise<UploadEnd> {
-    const { key, metadata, first, next } = upload;
+    const { key, first, next } = upload;
     if (next === null) {
-      const headers = { ...conditionOf(upload), ...metadata };
+      const headers = { ...conditionOf(upload), ...upload.headers };
       const call = await withChecksum({ method: "PUT", key, headers }, first, sendsChecksums);
       return (await this.#bucket.send(call, signal, [412])).status === 412 ? "exists" : "stored";
     }
-    const headers = sendsChecksums ? { ...metadata, "x-amz-checksum-algorithm": "SHA256" } : metadata;
+    const headers = sendsChecksums ? { ...upload.headers, "x-amz-checksum-algorithm": "SHA256" } : upload.headers;
     const begun = await this.#bucket.send({ method: "POST", key, query: { uploads: "" }, headers }, signal);
     const uploadId = xmlText(begun.text, "UploadId");
     if (uploadId === null) throw new Error(`the store has not begun the upload of ${key} in parts`);

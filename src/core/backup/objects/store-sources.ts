@@ -41,6 +41,20 @@ export interface S3Settings {
   readonly forcePathStyle: boolean | null;
   /** Null to use the environment's keys. */
   readonly keys: AwsKeys | null;
+  /** The algorithm of server-side encryption. Empty for the bucket's default, or for `aws:kms` if there is a key ID. */
+  readonly sse: string;
+  /** ID, alias or ARN of a KMS key. Empty for the key that AWS manages. */
+  readonly kmsKeyId: string;
+}
+
+/** Returns the headers that request server-side encryption. */
+function encryptionOf({ sse, kmsKeyId }: S3Settings): Outcome<Readonly<Record<string, string>>> {
+  const header = "x-amz-server-side-encryption";
+  if (!["", "AES256", "aws:kms"].includes(sse)) return failed(`sse must be AES256 or aws:kms, not "${sse}"`);
+  if (kmsKeyId === "") return done(sse === "" ? {} : { [header]: sse });
+  if (sse === "AES256") return failed("a KMS key ID needs sse to be aws:kms, not AES256");
+  if (!/^[!-~]+$/.test(kmsKeyId)) return failed("the KMS key ID must be an ID, alias or ARN in ASCII, without spaces");
+  return done({ [header]: "aws:kms", [`${header}-aws-kms-key-id`]: kmsKeyId });
 }
 
 /** Opens a bucket of Amazon S3 or of a compatible store, without sending any request. */
@@ -50,10 +64,19 @@ export function openS3(settings: S3Settings, { ports, aws, env }: StoreSources):
   const region = settings.region || env("AWS_REGION") || env("AWS_DEFAULT_REGION") || "us-east-1";
   const fault = endpointError(endpoint) ?? objectError("bucket", bucket);
   if (fault !== null) return failed(fault);
+  const encryption = encryptionOf(settings);
+  if (!encryption.ok) return encryption;
   const credentials =
     keys === null ? new AwsCredentials(ports, aws) : { current: () => Promise.resolve(keys), forget: () => undefined };
   const forcePathStyle = settings.forcePathStyle ?? endpoint !== null;
-  const store = new S3Store(ports, { bucket, region, endpoint, forcePathStyle, credentials });
+  const store = new S3Store(ports, {
+    bucket,
+    region,
+    endpoint,
+    forcePathStyle,
+    encryption: encryption.value,
+    credentials,
+  });
   return done({ store, name: endpoint === null ? `s3://${bucket}` : `${endpoint}/${bucket}` });
 }
 

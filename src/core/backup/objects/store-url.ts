@@ -60,7 +60,7 @@ const schemes: ReadonlyMap<string, Scheme> = new Map<string, Scheme>([
     "s3",
     {
       form: "s3://BUCKET/PREFIX",
-      parameters: ["endpoint", "region", "forcePathStyle"],
+      parameters: ["endpoint", "region", "forcePathStyle", "sse", "sseKmsKeyId"],
       hasPort: (host) => storeInHost(host, null) !== null,
       open: openS3Replica,
     },
@@ -155,6 +155,8 @@ function openS3Replica({ host, port, path, query }: Parts, sources: StoreSources
     region: query.get("region") ?? named?.region ?? "",
     forcePathStyle: style.value,
     keys: null,
+    sse: query.get("sse") ?? "",
+    kmsKeyId: query.get("ssekmskeyid") ?? "",
   };
   return placeIn(openS3(settings, sources), path, (level) => String(level).padStart(4, "0"));
 }

@@ -34,6 +34,8 @@ const s3Fields = {
   endpoint: string,
   region: string,
   force_path_style: flag,
+  sse: string,
+  sse_kms_key_id: string,
 };
 const gcsFields = { name: string, bucket: string, endpoint: string, credentials_path: string };
 const fileFields = { dir: string, name: string };
@@ -56,7 +58,8 @@ function openS3Object(sub: Parsed<typeof s3Fields>, sources: StoreSources): Outc
   const { bucket, endpoint, region, access_key_id: accessKeyId, secret_access_key: secretAccessKey } = sub;
   const keys =
     accessKeyId === "" || secretAccessKey === "" ? null : { accessKeyId, secretAccessKey, sessionToken: null };
-  const opened = openS3({ bucket, endpoint, region, forcePathStyle: sub.force_path_style, keys }, sources);
+  const { force_path_style: forcePathStyle, sse, sse_kms_key_id: kmsKeyId } = sub;
+  const opened = openS3({ bucket, endpoint, region, forcePathStyle, keys, sse, kmsKeyId }, sources);
   return placeIn(opened, "path", sub.path, "x-rqlite-auto-backup-id");
 }
 

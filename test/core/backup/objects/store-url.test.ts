@@ -71,7 +71,13 @@ test.each([
   ["s3://b/p%zz", "invalid URL (it must be s3://BUCKET/PREFIX, with special characters as %XX)"],
   ["s3://b/p#x", "invalid URL (it must be s3://BUCKET/PREFIX, with special characters as %XX)"],
   ["s3://AK:SK@b/p", "a URL s3://BUCKET/PREFIX must have no user, password or port"],
-  ["s3://b/p?regoin=x", 'unknown parameter "regoin" in the URL (known: endpoint, region, forcePathStyle)'],
+  [
+    "s3://b/p?regoin=x",
+    'unknown parameter "regoin" in the URL (known: endpoint, region, forcePathStyle, sse, sseKmsKeyId)',
+  ],
+  ["s3://b/p?sse=kms", 'sse must be AES256 or aws:kms, not "kms"'],
+  ["s3://b/p?sse=AES256&sseKmsKeyId=k", "a KMS key ID needs sse to be aws:kms, not AES256"],
+  ["s3://b/p?sseKmsKeyId=a%0Ab", "the KMS key ID must be an ID, alias or ARN in ASCII, without spaces"],
   ["s3://b/p?forcePathStyle=maybe", 'forcePathStyle must be true or false, not "maybe"'],
   ["s3://b/p?endpoint=http://AK:SK@h", "invalid endpoint: http://h (must be a URL without a path)"],
   ["s3://b/a%2F..%2Fp", "invalid prefix: a/../p (must have no parts . and ..)"],
@@ -95,3 +101,27 @@ test("no message and no name contains a password, however it is written", () => 
     { numRuns: 500 },
   );
 });
+
+test.each([
+  ["", []],
+  ["sse=AES256", ["AES256"]],
+  ["sse=aws:kms", ["aws:kms"]],
+  ["sse=aws:kms&sseKmsKeyId=alias/k", ["aws:kms", "alias/k"]],
+  ["sse-kms-key-id=k", ["aws:kms", "k"]],
+])(
+  "with ?%s, each request that creates an object asks for the encryption %j, and no other does",
+  async (query, values) => {
+    const begun = { body: "<UploadId>u</UploadId>" };
+    const world = new StoreWorld([{}, begun, {}, {}, {}, {}, begun, {}, { status: 412 }, {}, {}]);
+    const { store } = opened(`s3://b/p?${query}`, world);
+    await store.put("small", new Uint8Array(1), {}, never);
+    await store.put("large", new Blob([new Uint8Array(9_000_000)]).stream(), {}, never);
+    await store.conditionError?.("probe", never);
+    await store.head("small", never);
+    expect(world.isOver).toBe(true);
+    for (const { line, headers } of world.asked) {
+      const sent = Object.entries(headers).flatMap(([name, value]) => (name.includes("encryption") ? [value] : []));
+      expect(sent, line).toEqual(/^PUT [^?]*$|\?uploads/.test(line) ? values : []);
+    }
+  },
+);

@@ -19,6 +19,10 @@ test.each([
     "invalid file parameter: ../n (must be a simple filename without path separators)",
   ],
   [{ type: "s3", interval: "5s", sub: { bucket: "b" } }, '"path" is missing'],
+  [
+    { type: "s3", interval: "5s", sub: { bucket: "b", path: "p", sse: "on" } },
+    'sse must be AES256 or aws:kms, not "on"',
+  ],
   [{ type: "s3", interval: "5s", sub: { bucket: 5, path: "p" } }, 'sub: "bucket": expected a string, found a number'],
   [
     { type: "s3", interval: "5s", sub: { endpoint: "http://h/p", bucket: "b", path: "p" } },
