@@ -466,7 +466,17 @@ export const table: Readonly<Record<string, Module>> = {
   },
   "cli/manual": { modules: ["base", "config"] },
   "cli/restore": {
-    modules: ["base", "ports", "config", "storage/ltx", "storage/background", "backup/objects", "backup/log", "server"],
+    modules: [
+      "base",
+      "ports",
+      "config",
+      "storage/ltx",
+      "storage/background",
+      "backup/objects",
+      "backup/log",
+      "backup/scheduled",
+      "server",
+    ],
   },
   "cli/shell": {
     modules: ["base", "ports", "auth", "sql/words", "tabular/writing", "client/protocol"],

@@ -2,7 +2,9 @@ import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { expect, test } from "vitest";
+import { gunzipSync, gzipSync } from "node:zlib";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { parse } from "yaml";
 import { eventually, idleCluster, numberOf, threeNodes } from "../cluster/cluster-fixture.ts";
 import { expectedStates } from "../core/backup/log/replica-world.ts";
 import { ltxFiles, replicas } from "../core/storage/ltx/ltx-fixtures.ts";
@@ -75,7 +77,68 @@ test("quolite restore leaves no file behind if the replica is damaged or missing
     status: 1,
     stderr: `fatal: file://${home}/none: no LTX files were found\n`,
   });
+  expect(restore("node", "-verify", `file://${home}/replica`)).toMatchObject({ status: 1, stderr: damaged.stderr });
+  expect(restore("node", "-verify", `file://${home}/none`)).toMatchObject({ status: 1, stderr: missing.stderr });
   expect(readdirSync(home)).toEqual(["replica"]);
+});
+
+test.each(runtimesFor("bun"))("verifying a backup: the CronJob's command, on %s", { tags: "gate" }, (runtime) => {
+  const { spec } = parse(readFileSync(join(import.meta.dirname, "../../deploy/backup-drill.yaml"), "utf8"));
+  const { command }: { command: string[] } = spec.jobTemplate.spec.template.spec.containers[0];
+  expect(command.slice(0, 2)).toEqual(["quolite", "restore"]);
+  expect(restore(runtime, ...command.slice(2, -1), url)).toMatchObject({
+    status: 0,
+    stdout: expect.stringMatching(`state ${newest}.: 4.1 kB, 0 named databases, restore point .*Z, age -?\\d.*s\n$`),
+    stderr: "",
+  });
+});
+
+test("-verify checks both kinds of backup with their named databases, and leaves no file behind", async () => {
+  const [home, scratch] = [workspace(), workspace()];
+  const [plan, folder, replica] = [join(home, "backup.json"), join(home, "backups"), `file://${home}/replica`];
+  const sub = { dir: folder, name: "db.gz" };
+  writeFileSync(plan, JSON.stringify({ type: "file", interval: "200ms", timestamp: true, sub }));
+  const server = await startNode("bun", undefined, ["-auto-backup", plan, "-replicate", replica]);
+  vi.stubEnv("TMPDIR", scratch);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const verify = (source: string) => restore("node", "-verify", source);
+  expect(verify(plan)).toMatchObject({ status: 1, stderr: expect.stringContaining("there is no such backup") });
+  for (const database of ["acme", "zeta"]) {
+    expect((await fetch(`${server.url}/databases/${database}`, { method: "POST" })).ok).toBe(true);
+    await post(server.url, `/db/execute?db=${database}`, ["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]);
+  }
+  const whole = Buffer.from(await (await fetch(`${server.url}/db/backup`)).arrayBuffer());
+  const newestPath = (): string => join(folder, readdirSync(folder).findLast((one) => one.endsWith("_db.gz")) ?? "");
+  await eventually(() => expect(gunzipSync(readFileSync(newestPath())).equals(whole)).toBe(true));
+  await server.end("SIGTERM");
+  for (const source of [plan, replica])
+    expect(verify(source)).toMatchObject({
+      status: 0,
+      stdout: expect.stringMatching(/^verified .*, 2 named databases, restore point .*Z, age \d+s\n$/),
+    });
+
+  // The rows that hold a named database's pages are intact for SQLite, whatever they contain.
+  const copy = join(home, "copy.db");
+  writeFileSync(copy, whole);
+  const database = new DatabaseSync(copy, { defensive: false });
+  database.exec(`PRAGMA writable_schema=ON;
+    UPDATE sqlite_pages SET data = x'000100086f' WHERE id = (SELECT max(id) FROM sqlite_pages)`);
+  database.close();
+  for (const [bytes, reason] of [
+    [gzipSync(readFileSync(copy)), "in the database zeta: "],
+    [gzipSync(whole).subarray(0, -4), "its gzip data is corrupt or incomplete"],
+    [whole.subarray(0, -100), ""],
+    [Buffer.alloc(0), "the file is shorter than a database header"],
+  ] as const) {
+    writeFileSync(join(folder, "29990101000000_db.gz"), bytes);
+    const stderr = expect.stringContaining(`(29990101000000_db.gz) is damaged: ${reason}`);
+    expect(verify(plan)).toMatchObject({ status: 1, stdout: "", stderr });
+  }
+  expect(verify(copy)).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining("not a valid file for -auto-backup"),
+  });
+  expect(readdirSync(scratch).filter((one) => one.startsWith("quolite"))).toEqual([]);
 });
 
 test("restoring a replica into a new cluster: a new node has the state, and keeps its data later", async () => {

@@ -60,8 +60,8 @@ export const commands = {
     run: async (ports, args) => (await import("./inspect/mod.ts")).runPeers(ports, args),
   },
   restore: {
-    usage: "[-timestamp TIME | -txid TXID] -o FILE URL",
-    sentence: "Write a database file from a replica. quolite restore -list URL shows its states.",
+    usage: "[-timestamp TIME | -txid TXID] (-o FILE | -verify) URL",
+    sentence: "Write a database file from a replica, or check a backup. quolite restore -list URL shows its states.",
     options: async () => listFlags((await import("./restore/mod.ts")).restoreOptions),
     run: async (ports, args) => (await import("./restore/mod.ts")).runRestore(ports, args),
   },

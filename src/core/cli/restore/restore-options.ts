@@ -11,30 +11,40 @@ export const restoreOptions = {
   o: string("", "FILE", "File to write."),
   timestamp: string("", "TIME", "Restore the newest state before this time, such as 2026-01-31T09:30:00Z."),
   txid: string("", "TXID", "Restore the state with this number of 16 hexadecimal digits. -list shows them."),
+  verify: bool(false, "Only check that the backup can be restored. URL may also be the file of -auto-backup."),
 };
 
 /** The order of one command line. */
 export interface RestoreOrder {
   readonly url: string;
   readonly target: RestoreTarget;
-  /** Path of the new file. Null: only list the states. */
+  /** Path of the new file. Null: only list the states, or verify one. */
   readonly output: string | null;
   readonly replaces: boolean;
   /** Absent: the whole file, with all named databases. */
   readonly database?: string;
+  /** Whether to restore into a temporary file and check it. `url` may then be the path of an `-auto-backup` file. */
+  readonly verifies: boolean;
 }
+
+/** Tells a replica's URL from the path of a file. */
+export const isUrl = (source: string): boolean => source.includes("://");
 
 /** Checks the flags against each other. */
 export function restoreOrder({ values, rest }: ParsedFlags<typeof restoreOptions>): Outcome<RestoreOrder> {
   const [url, ...excess] = rest;
-  const { force: replaces, list, o, timestamp, txid } = values;
+  const { force: replaces, list, o, timestamp, txid, verify: verifies } = values;
   const d = values.database || values.d;
   if (url === undefined)
     return failed("the replica's URL is missing: s3://BUCKET/PREFIX, gs://…, sftp://… or file:///DIR");
   if (excess.length > 0) return failed(`expected the URL to come last, found more arguments: ${excess.join(" ")}`);
   if (timestamp !== "" && txid !== "") return failed("-timestamp and -txid can't be used together");
   if (list && o !== "") return failed("-list writes no file, so it can't be used with -o");
-  if (!list && o === "") return failed("-o FILE is missing");
+  if (verifies && (list || o !== "" || d !== ""))
+    return failed("-verify checks all databases and keeps no file, so it can't be used with -o, -d or -list");
+  if (verifies && !isUrl(url) && (timestamp || txid) !== "")
+    return failed("-timestamp and -txid need a replica's URL, not the file of -auto-backup");
+  if (!list && !verifies && o === "") return failed("-o FILE is missing");
   if (list && d !== "") return failed("-list shows the states of all databases, so it can't be used with -d");
   const nameError = d === "" ? null : databaseNameError(d);
   if (nameError !== null) return failed(nameError);
@@ -46,5 +56,12 @@ export function restoreOrder({ values, rest }: ParsedFlags<typeof restoreOptions
     return failed(
       `"${text}" is a ${target.value.type === "time" ? "time" : "TXID"}: use ${type === "txid" ? "-timestamp" : "-txid"}`,
     );
-  return done({ url, target: target.value, output: list ? null : o, replaces, ...(d === "" ? {} : { database: d }) });
+  return done({
+    url,
+    target: target.value,
+    output: o || null,
+    replaces,
+    verifies,
+    ...(d === "" ? {} : { database: d }),
+  });
 }

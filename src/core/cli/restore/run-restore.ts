@@ -7,6 +7,7 @@ import { storeSources } from "../../server/mod.ts";
 import { importFileChecks, type VerifiedFile } from "../../storage/background/mod.ts";
 import { txidText } from "../../storage/ltx/mod.ts";
 import { type RestoreOrder, restoreOptions, restoreOrder } from "./restore-options.ts";
+import { verifyBackup } from "./verify-backup.ts";
 
 /** Endings of files that SQLite would take for parts of the database. */
 const companions = ["-wal", "-shm", "-journal"] as const;
@@ -64,7 +65,7 @@ const terminalIntervalMs = 200;
 const lineIntervalMs = 10_000;
 const eraseLine = "\r\u001b[K";
 
-/** Writes a database file from a replica, or lists the replica's states. Returns the exit code. */
+/** Writes a database file from a replica, lists the replica's states, or verifies a backup. Returns the exit code. */
 export async function runRestore(ports: RuntimePorts, args: readonly string[]): Promise<number> {
   const { process: system } = ports;
   const parsed = parseFlags(restoreOptions, args);
@@ -88,13 +89,15 @@ export async function runRestore(ports: RuntimePorts, args: readonly string[]): 
 /** Returns the text for the output. Rejects if the store or the disk fails. */
 async function carryOut(
   ports: RuntimePorts,
-  { url, target, output, replaces, database }: RestoreOrder,
+  { url, target, output, replaces, database, verifies }: RestoreOrder,
 ): Promise<Outcome<string>> {
   const { process: system, timers } = ports;
-  const place = openStoreUrl(url, storeSources(ports, blockingFiles(ports.files)));
-  if (!place.ok) return place;
+  const sources = storeSources(ports, blockingFiles(ports.files));
   const stopping = new AbortController();
   system.onSignal(() => stopping.abort(new Error("interrupted")));
+  if (verifies) return verifyBackup(url, target, { ports, sources, signal: stopping.signal });
+  const place = openStoreUrl(url, sources);
+  if (!place.ok) return place;
   const reader = new ReplicaReader(place.value, await createHasher(), timers, stopping.signal);
   if (output === null) return listStates(reader, place.value.name);
   const path = system.resolvePath(output);

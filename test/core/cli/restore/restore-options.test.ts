@@ -10,7 +10,14 @@ function read(line: string): unknown {
 }
 
 test("a command line names a state, a file and a replica", () => {
-  expect(read("-o a u")).toEqual({ url: "u", target: { type: "newest" }, output: "a", replaces: false });
+  expect(read("-o a u")).toEqual({
+    url: "u",
+    target: { type: "newest" },
+    output: "a",
+    replaces: false,
+    verifies: false,
+  });
+  expect(read("-verify backup.json")).toMatchObject({ url: "backup.json", output: null, verifies: true });
   expect(read("-force -txid 000000000000000a -o a u")).toMatchObject({
     target: { type: "txid", txid: 10 },
     replaces: true,
@@ -24,6 +31,10 @@ test.each([
   ["", "the replica's URL is missing"],
   ["u -o a", "expected the URL to come last, found more arguments: -o a"],
   ["u", "-o FILE is missing"],
+  ["-verify -o a u", "can't be used with -o, -d or -list"],
+  ["-verify -d a u", "can't be used with -o, -d or -list"],
+  ["-verify -list u", "can't be used with -o, -d or -list"],
+  ["-verify -txid 000000000000000a backup.json", "need a replica's URL"],
   ["-list -o a u", "-list writes no file"],
   ["-txid 000000000000000a -timestamp 2026-01-31T09:30:00Z -o a u", "can't be used together"],
   ["-txid 10 -o a u", 'found "10"'],

@@ -1,0 +1,107 @@
+import { ReplicaReader, RestoreProgress, type RestoreTarget } from "../../backup/log/mod.ts";
+import { openStoreUrl, type StoreSources } from "../../backup/objects/mod.ts";
+import { createHasher, done, failed, friendlySize, goDuration, hexOf, type Outcome } from "../../base/mod.ts";
+import { readNamedFile } from "../../config/mod.ts";
+import type { FileHandle, RuntimePorts } from "../../ports/mod.ts";
+import { importFileChecks } from "../../storage/background/mod.ts";
+import { txidText } from "../../storage/ltx/mod.ts";
+import { isUrl } from "./restore-options.ts";
+
+/** A backup that has been written to a file. */
+interface RestorePoint {
+  /** Its store and its name there. */
+  readonly name: string;
+  /** Unix time of a replica's last change, or of a scheduled backup's upload. */
+  readonly timeMs: number;
+}
+
+/** What one drill works with. */
+interface Drill {
+  readonly ports: RuntimePorts;
+  readonly sources: StoreSources;
+  readonly signal: AbortSignal;
+}
+
+const progressIntervalMs = 10_000;
+
+/**
+ * Restores a backup into a temporary file, checks it, and removes the file. `source` is a replica's URL or the path of an `-auto-backup`
+ * file. Returns the text for the output. Rejects if the store or the disk fails.
+ */
+export async function verifyBackup(source: string, target: RestoreTarget, drill: Drill): Promise<Outcome<string>> {
+  const { process: system, files, clock, entropy } = drill.ports;
+  const folder = system.resolvePath(system.env("TMPDIR") || system.env("TEMP") || "/tmp");
+  if (!files.exists(folder)) return failed(`there is no folder ${folder} for the temporary file: set TMPDIR`);
+  // Other users of a shared directory must not be able to guess the name.
+  const random = new Uint8Array(12);
+  entropy.fill(random);
+  const path = `${folder}/quolite-verify-${hexOf(random)}.sqlite`;
+  const file = files.open(path, "create");
+  try {
+    const point = await (isUrl(source)
+      ? fetchReplica(source, target, file, drill)
+      : fetchScheduled(source, file, drill));
+    if (!point.ok) return point;
+    const { name, timeMs } = point.value;
+    const { verifyAllDatabases } = await importFileChecks();
+    const named = await verifyAllDatabases(file, await system.loadWasm(), { clock, entropy });
+    if (!named.ok) return failed(`${name} is damaged: ${named.error}`);
+    const age = goDuration(Math.round((clock.nowMs() - timeMs) / 1000) * 1000);
+    const content = `${friendlySize(file.sizeBytes())}, ${named.value} named database${named.value === 1 ? "" : "s"}`;
+    return done(`verified ${name}: ${content}, restore point ${new Date(timeMs).toISOString()}, age ${age}\n`);
+  } finally {
+    file.close();
+    files.remove(path);
+  }
+}
+
+async function fetchReplica(
+  url: string,
+  target: RestoreTarget,
+  file: FileHandle,
+  { ports, sources, signal }: Drill,
+): Promise<Outcome<RestorePoint>> {
+  const place = openStoreUrl(url, sources);
+  if (!place.ok) return place;
+  const { name } = place.value;
+  const reader = new ReplicaReader(place.value, await createHasher(), ports.timers, signal);
+  const progress = new RestoreProgress(ports.clock, progressIntervalMs, (text) =>
+    ports.process.writeError(`${text}\n`),
+  );
+  const restored = await reader.restore(target, file, progress);
+  if (!restored.ok) return failed(`${name}: ${restored.error}`);
+  return done({ name: `${name} (state ${txidText(restored.value.last)})`, timeMs: restored.value.timeMs });
+}
+
+/** Downloads the backup that `-auto-restore` would choose. */
+async function fetchScheduled(
+  path: string,
+  file: FileHandle,
+  { ports, sources, signal }: Drill,
+): Promise<Outcome<RestorePoint>> {
+  const text = readNamedFile(ports.files, path);
+  if (!text.ok) return failed(`expected a replica's URL or the file of -auto-backup: ${text.error}`);
+  const { openBackup, parseRestorePlan, unpacked } = await import("../../backup/scheduled/mod.ts");
+  const plan = parseRestorePlan(text.value, sources);
+  if (!plan.ok) return failed(`${path} is not a valid file for -auto-backup: ${plan.error}`);
+  const { place, isTimestamped } = plan.value;
+  const backup = await openBackup(place, isTimestamped, signal);
+  const head = backup === null ? null : await place.store.head(backup.key, signal);
+  if (backup === null || head === null) return failed(`${place.name}: there is no such backup`);
+  const name = backup.key === place.key ? place.name : `${place.name} (${backup.key})`;
+  let isDamaged = false;
+  const body = unpacked(backup.body, () => {
+    isDamaged = true;
+  });
+  try {
+    let position = 0;
+    for await (const chunk of body) {
+      file.writeAt(chunk, position);
+      position += chunk.length;
+    }
+  } catch (error) {
+    if (isDamaged) return failed(`${name} is damaged: its gzip data is corrupt or incomplete`);
+    throw error;
+  }
+  return done({ name, timeMs: head.modifiedMs });
+}
