@@ -64,10 +64,9 @@ async function fetchReplica(
   const place = openStoreUrl(url, sources);
   if (!place.ok) return place;
   const { name } = place.value;
-  const reader = new ReplicaReader(place.value, await createHasher(), ports.timers, signal);
-  const progress = new RestoreProgress(ports.clock, progressIntervalMs, (text) =>
-    ports.process.writeError(`${text}\n`),
-  );
+  const { process: system, clock, timers } = ports;
+  const reader = new ReplicaReader(place.value, await createHasher(), timers, signal);
+  const progress = new RestoreProgress(clock, progressIntervalMs, (text) => system.writeError(`${text}\n`));
   const restored = await reader.restore(target, file, progress);
   if (!restored.ok) return failed(`${name}: ${restored.error}`);
   return done({ name: `${name} (state ${txidText(restored.value.last)})`, timeMs: restored.value.timeMs });
