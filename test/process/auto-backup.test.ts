@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -74,6 +74,41 @@ test("an unchanged database is not uploaded again, also after a restart", async 
   await post(second.url, "/db/execute", ["INSERT INTO t VALUES (1)"]);
   await eventually(async () => expect((await varsOf(second.url)).num_uploads_ok).toBe(1));
   expect(readFileSync(join(folder, "db.gz")).subarray(0, 13).toString()).toBe("SQLite format");
+});
+
+test("an old copy of the data directory replaces no backup, until it is recovered with peers.json", async () => {
+  const { file, folder } = folderPlan();
+  const home = workspace();
+  const [data, copy] = [join(home, "data"), join(home, "copy")];
+  const flags = ["-node-id", "a", "-auto-backup", file, "-replicate", `file://${home}/replica`];
+  const statusOf = async (url: string, key: string): Promise<unknown> =>
+    (await fetch(`${url}/status?key=${key}`)).json();
+  for (const table of ["old", "new"]) {
+    const server = await startNode("bun", data, flags);
+    await post(server.url, "/db/execute", [`CREATE TABLE ${table} (a)`]);
+    await eventually(async () => expect((await varsOf(server.url)).num_uploads_ok).toBe(1));
+    await server.end("SIGTERM");
+    if (table === "old") cpSync(data, copy, { recursive: true });
+  }
+  const stored = (): unknown => [readFileSync(join(folder, "db.gz")), namesIn(join(home, "replica/ltx/0"))];
+  const before = stored();
+  for (const reason of ["is behind the backup", "has diverged from the backup"]) {
+    const server = await startNode("bun", copy, flags);
+    for (const key of ["auto_backups", "replication"])
+      await eventually(async () =>
+        expect(await statusOf(server.url, key)).toMatchObject({ error: expect.stringContaining(reason) }),
+      );
+    expect(server.said).toContain(reason);
+    for (let row = 0; row < 9; row++) await post(server.url, "/db/execute", [`INSERT INTO old VALUES (${row})`]);
+    await server.end("SIGTERM");
+    expect(stored()).toEqual(before);
+  }
+  writeFileSync(join(copy, "raft/peers.json"), JSON.stringify([{ id: "a", address: "localhost:4002" }]));
+  const { url } = await startNode("bun", copy, flags);
+  await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
+  expect(await statusOf(url, "replication")).toMatchObject({
+    error: expect.stringContaining("this recovered cluster continues it"),
+  });
 });
 
 test("timestamp and keep: the newest backups stay", async () => {

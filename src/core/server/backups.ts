@@ -1,4 +1,4 @@
-import type { BackedUpNode, BackupPlan, ScheduledBackup } from "../backup/scheduled/mod.ts";
+import type { BackupPlan, ScheduledBackup } from "../backup/scheduled/mod.ts";
 import { done, failed, type Outcome } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import { type Config, readNamedFile } from "../config/mod.ts";
@@ -7,8 +7,12 @@ import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import type { LocalOperations } from "../requests/local/mod.ts";
 import type { PlainObject, Service } from "../service/mod.ts";
 import { AutoRestore } from "./auto-restore.ts";
+import { backupWriter } from "./backup-writer.ts";
 import { Shipping } from "./shipping.ts";
 import { storeSources } from "./store-sources.ts";
+
+/** Memory for the recent states, with which the newest backup is compared: enough for about 100,000 entries. */
+const historyBytesMax = 1024 * 1024;
 
 /** Backups by `-auto-backup`. Their code is loaded only with that flag. */
 class AutoBackup {
@@ -36,10 +40,19 @@ class AutoBackup {
   }
 
   /** Starts the backups if a file was loaded. `signal` is aborted when the node begins to stop. */
-  async start(node: BackedUpNode, signal: AbortSignal): Promise<void> {
+  async start(
+    host: NodeHost,
+    local: LocalOperations,
+    service: Service,
+    dataFolder: string,
+    signal: AbortSignal,
+  ): Promise<void> {
     if (this.#plan === null) return;
     const { ScheduledBackup } = await import("../backup/scheduled/mod.ts");
-    const { clock, timers } = this.#ports;
+    const { Lineage } = await import("../backup/log/mod.ts");
+    const { clock, timers, files } = this.#ports;
+    const writer = backupWriter(host, local, files, { flag: "auto-backup", name: this.#plan.place.name, dataFolder });
+    const node = { service, writer, lineage: new Lineage(writer, historyBytesMax, this.#ports) };
     const ports = { clock, timers, log: this.#log, counters: this.#counters, signal };
     this.#scheduled = new ScheduledBackup(this.#plan, node, ports);
     this.#scheduled.start();
@@ -61,6 +74,7 @@ export class Backups {
   readonly #scheduled: AutoBackup;
   readonly #shipping: Shipping;
   readonly #restore: AutoRestore;
+  #dataFolder = "";
 
   constructor(ports: RuntimePorts, log: Logger, metrics: Metrics, registry: Registry) {
     this.#scheduled = new AutoBackup(ports, log, metrics.uploader);
@@ -71,6 +85,7 @@ export class Backups {
   /** Validates the configuration. An error is fatal. */
   async load(config: Config): Promise<Outcome<null>> {
     const { autoBackupFile } = config;
+    this.#dataFolder = config.dataFolder;
     const shipping = await this.#shipping.load(config);
     if (!shipping.ok) return failed(`failed to start replicating: ${shipping.error}`);
     const scheduled = autoBackupFile === null ? done(null) : await this.#scheduled.load(autoBackupFile);
@@ -92,9 +107,8 @@ export class Backups {
   async start(host: NodeHost, local: LocalOperations, service: Service, signal: AbortSignal): Promise<void> {
     await this.#restore.finish();
     if (signal.aborted) return;
-    const isLeader = (): boolean => host.isOpen && host.cluster.role === "leader";
-    await this.#shipping.start(host, local, this.#restore.restoredFrom);
-    await this.#scheduled.start({ service, snapshots: host.snapshots, isLeader }, signal);
+    await this.#shipping.start(host, local, this.#dataFolder, this.#restore.restoredFrom);
+    await this.#scheduled.start(host, local, service, this.#dataFolder, signal);
   }
 
   /** Ships the last changes. Call once no client can write any more. */

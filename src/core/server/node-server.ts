@@ -20,6 +20,7 @@ import {
   type NodeSizes,
   type NodeThreads,
   nodeSizes,
+  recordRecovery,
   settlePeers,
 } from "../cluster/host/mod.ts";
 import type { FormationEnd } from "../cluster/membership/mod.ts";
@@ -407,6 +408,9 @@ export class NodeServer {
       registry: this.#monitoring.registry,
       log,
       opened: () => {
+        const recovery = { timeMs: ports.clock.nowMs(), clusterId: identity.clusterId };
+        if (identity.forced !== null)
+          recordRecovery(ports.files, config.dataFolder, recovery, host.store.recovered.log.memberships);
         this.#form().catch((error) => this.#breakOff(error));
       },
       failed: (reason, inOpening) =>

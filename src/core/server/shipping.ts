@@ -1,12 +1,13 @@
-import type { LogShipper, ShippedNode, ShippingOptions } from "../backup/log/mod.ts";
+import type { LogShipper, ShippingOptions } from "../backup/log/mod.ts";
 import type { ReplicaPlace } from "../backup/objects/mod.ts";
-import { done, memoryShare, type Outcome, present } from "../base/mod.ts";
+import { done, memoryShare, type Outcome } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
 import type { Registry, Sample } from "../metrics/mod.ts";
 import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import type { LocalOperations } from "../requests/local/mod.ts";
 import type { PlainObject } from "../service/mod.ts";
+import { backupWriter } from "./backup-writer.ts";
 import { storeSources } from "./store-sources.ts";
 
 /** Grace period for shipping the last changes at shutdown. */
@@ -43,23 +44,13 @@ export class Shipping {
   }
 
   /** Ships whenever this node leads. Call once it is in its cluster. `restoredFrom` names the backup just restored, if any. */
-  async start(host: NodeHost, local: LocalOperations, restoredFrom: string | null): Promise<void> {
+  async start(host: NodeHost, local: LocalOperations, dataFolder: string, restoredFrom: string | null): Promise<void> {
     if (this.#plan === null) return;
     const { place, options } = this.#plan;
     const isRestored = restoredFrom === place.name;
     const { LogShipper, BackupReplica } = await import("../backup/log/mod.ts");
-    const { clock, timers } = this.#ports;
-    const caller = { isClosed: () => false, remoteAddress: "this node" };
-    const node: ShippedNode = {
-      committedLog: host.committedLog,
-      snapshots: host.snapshots,
-      packer: host.packer,
-      get clusterId() {
-        return present(host.clusterId, "a leader knows its cluster");
-      },
-      isLeader: () => host.isOpen && host.cluster.role === "leader",
-      confirmLeadership: async () => (await local.readIndex(null, caller)).type === "index",
-    };
+    const { clock, timers, files } = this.#ports;
+    const node = backupWriter(host, local, files, { flag: "replicate", name: place.name, dataFolder });
     const ports = { clock, timers, log: this.#log };
     this.#shipper = new LogShipper(new BackupReplica(place), node, { ...options, isRestored }, ports);
     this.#shipper.start();

@@ -13,10 +13,17 @@ interface TimedVersion extends DatabaseVersion {
   readonly timeMs: number | null;
 }
 
+/** Identifies the state that a backup contains. */
+export interface StateMark {
+  readonly index: number;
+  readonly checksum: bigint;
+}
+
 /** A few seconds of entries: the database's checksum after each, and the union of the pages that they changed. */
 class Period {
   readonly beganMs: number;
   readonly pages = new PageSet();
+  lastIndex = 0;
   #checksums = new BigUint64Array(16);
   #length = 0;
 
@@ -38,7 +45,8 @@ class Period {
     return this.#checksums[this.#length - 1] ?? 0n;
   }
 
-  add({ checksum, pages }: CommittedEntry): void {
+  add({ index, checksum, pages }: CommittedEntry): void {
+    this.lastIndex = index;
     if (this.#length === this.#checksums.length)
       this.#checksums = widen(this.#checksums, new BigUint64Array(2 * this.#length));
     this.#checksums[this.#length++] = checksum;
@@ -60,13 +68,20 @@ export class ChangeHistory {
   readonly #memoryBytesMax: number;
   /** The database's checksum before the first period. */
   #startChecksum: bigint;
+  #startIndex: number;
   #newest: TimedVersion;
   #periods: Period[] = [];
 
   constructor(start: DatabaseVersion, memoryBytesMax: number) {
     this.#startChecksum = start.checksum;
+    this.#startIndex = start.index;
     this.#newest = { ...start, timeMs: null };
     this.#memoryBytesMax = memoryBytesMax;
+  }
+
+  /** The history has the state after this entry, and after every later one. */
+  get startIndex(): number {
+    return this.#startIndex;
   }
 
   /** The database after the last entry. */
@@ -106,6 +121,7 @@ export class ChangeHistory {
       if (memoryBytes <= this.#memoryBytesMax) break;
       memoryBytes -= period.memoryBytes;
       this.#startChecksum = period.lastChecksum;
+      this.#startIndex = period.lastIndex;
       count++;
     }
     this.#periods.splice(0, count);

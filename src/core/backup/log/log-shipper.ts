@@ -1,26 +1,25 @@
 import { goDuration, goTime } from "../../base/mod.ts";
 import { type Clock, delay, type Logger, type Timers } from "../../ports/mod.ts";
-import type { CommittedEntry, CommittedLog, PlainObject, Snapshots } from "../../service/mod.ts";
+import type { CommittedEntry, PlainObject } from "../../service/mod.ts";
 import type { LtxHeader } from "../../storage/ltx/mod.ts";
 import { ArchivePlan } from "./archive-plan.ts";
-import { ChangeHistory } from "./change-history.ts";
 import type { FilePacker } from "./file-body.ts";
+import { Lineage, type LineageNode } from "./lineage.ts";
 import type { BackupReplica } from "./replica.ts";
 import { newestOf, snapshotLevel } from "./replica-files.ts";
 import { ShippingReport } from "./shipping-report.ts";
 import { ShippingSession } from "./shipping-session.ts";
+import { type ClaimState, type Recovery, Succession } from "./succession.ts";
 import { type Takeover, takeOver } from "./takeover.ts";
 
 /** The node whose commits are shipped. */
-export interface ShippedNode {
-  readonly committedLog: CommittedLog;
-  readonly snapshots: Snapshots;
+export interface ShippedNode extends LineageNode {
   readonly packer: FilePacker;
   /** Read this only on the leader, because a node that has just joined still has to learn the ID from the log. */
   readonly clusterId: string;
+  /** Null unless this node was recovered with `raft/peers.json`. */
+  readonly recovery: Recovery | null;
   isLeader(): boolean;
-  /** Confirms leadership with a majority. Afterwards the node has everything committed before the call. */
-  confirmLeadership(): Promise<boolean>;
 }
 
 export interface ShippingOptions {
@@ -67,7 +66,8 @@ export class LogShipper {
   /** The two stages of shutdown: the first signal starts the final upload, and the second cancels all calls. */
   readonly #finishing = new AbortController();
   readonly #closing = new AbortController();
-  #history: ChangeHistory;
+  readonly #lineage: Lineage;
+  readonly #succession: Succession;
   /** Null unless this node is the leader and has read the backup replica's position. */
   #session: ShippingSession | null = null;
   #isProbed = false;
@@ -85,7 +85,13 @@ export class LogShipper {
     this.#options = options;
     this.#ports = ports;
     this.#report = new ShippingReport(replica.name, ports.clock, ports.log);
-    this.#history = this.#follow();
+    this.#succession = new Succession(replica, ports.clock, this.#closing.signal);
+    this.#lineage = new Lineage(node, options.historyBytesMax, ports, {
+      committed: (entry) => this.#committed(entry),
+      compacted: () => {
+        this.#session = null;
+      },
+    });
   }
 
   start(): void {
@@ -105,27 +111,10 @@ export class LogShipper {
       this.#report.say(`${this.#replica.name} lacks the changes since ${goTime(this.#oldestMs)}, and this node stops`);
   }
 
-  /** Starts tracking committed entries. */
-  #follow(): ChangeHistory {
-    const { committedLog } = this.#node;
-    const { start } = committedLog;
-    const history = new ChangeHistory(start, this.#options.historyBytesMax);
-    committedLog.follow(start.index, {
-      committed: (entry) => this.#committed(history, entry),
-      compacted: () => {
-        this.#history = this.#follow();
-        this.#session = null;
-      },
-    });
-    return history;
-  }
-
-  #committed(history: ChangeHistory, entry: CommittedEntry): void {
-    const { clock } = this.#ports;
-    history.add(entry, clock.monotonicMs());
+  #committed(entry: CommittedEntry): void {
     if (this.#session === null) return;
     this.#session.committed(entry);
-    this.#oldestMs ??= clock.nowMs();
+    this.#oldestMs ??= this.#ports.clock.nowMs();
   }
 
   async #run(): Promise<void> {
@@ -147,12 +136,14 @@ export class LogShipper {
     if (!this.#node.isLeader()) {
       this.#session = null;
       this.#oldestMs = null;
-    } else if (this.#session === null && this.#history.newest.pageCount > 0) this.#oldestMs ??= nowMs;
+    } else if (this.#session === null && this.#lineage.history.newest.pageCount > 0) this.#oldestMs ??= nowMs;
     const cancel = this.#ports.timers.after(slowMs, () => this.#slow());
     try {
       // Followers probe too, so that an unusable store is noticed now rather than after a failover.
       this.#isProbed ||= await this.#probe();
       if (!this.#isProbed) return intervalMs;
+      // Followers claim too, because the leader may be a node that started empty and knows nothing of the predecessor.
+      if (this.#node.recovery !== null) await this.#succession.claim(this.#node.recovery);
       if (this.#node.isLeader()) {
         const session = this.#session ?? (await this.#takeOver());
         if (typeof session === "number") return session;
@@ -161,6 +152,10 @@ export class LogShipper {
           return 0;
         }
         this.#oldestMs = session.isComplete ? null : nowMs;
+        if (!(await this.#succession.defend(this.#node.clusterId))) {
+          this.#session = null;
+          return 0;
+        }
       }
       this.#failures = 0;
       this.#report.worked();
@@ -201,50 +196,61 @@ export class LogShipper {
     const snapshot = newestOf(files, snapshotLevel);
     const header = file === null ? null : await replica.header(file, signal);
     const snapshotHeader = snapshot === null ? null : await replica.header(snapshot, signal);
-    const isSuccessor = this.#options.isRestored || owner.successorId === clusterId;
-    const decide = (isConfirmed: boolean): Takeover =>
-      takeOver(
-        {
-          owner: owner.clusterId,
-          newest: file === null || header === null ? null : { header, modifiedMs: file.modifiedMs },
-        },
-        {
-          clusterId,
-          mayReplace: this.#options.mayReplace || isSuccessor,
-          isConfirmed,
-          history: this.#history,
-          nowMs: this.#ports.clock.nowMs(),
-        },
-      );
-    let decision = decide(false);
-    if (decision.type === "behind" && (await this.#node.confirmLeadership())) {
-      await delay(this.#ports.timers, 0);
-      decision = decide(true);
-    }
-    // Record the claim in the backup replica, because this node may restart before the other cluster counts as silent.
+    const isOwn = owner.clusterId === clusterId;
+    const mark = isOwn && header?.last !== owner.inheritedTxid ? (header?.entry ?? null) : null;
+    const verdict = mark === null ? null : await this.#lineage.check(mark);
+    if (verdict?.type === "unsure") return this.#options.intervalMs;
+    const conflict = verdict?.type === "conflict" ? verdict.reason : null;
+    const isContested = !isOwn || conflict !== null;
+    const claim = isContested ? await this.#succession.stateOf(clusterId, isOwn ? header : null) : "none";
+    const isSuccessor = !isOwn && (this.#options.isRestored || owner.successorId === clusterId);
+    const decision = takeOver(
+      {
+        owner: owner.clusterId,
+        newest: file === null || header === null ? null : { header, modifiedMs: file.modifiedMs },
+      },
+      {
+        clusterId,
+        mayReplace: this.#options.mayReplace || isSuccessor || claim === "granted",
+        isInConflict: conflict !== null,
+        history: this.#lineage.history,
+        nowMs: this.#ports.clock.nowMs(),
+      },
+    );
+    // Record the successor in the backup replica, because this node may restart before the other cluster counts as silent.
     if (decision.type === "busy" && isSuccessor && owner.successorId !== clusterId)
       await replica.setOwner({ ...owner, successorId: clusterId }, owner, signal);
-    if (decision.type !== "ship") return this.#wait(decision.type, owner.clusterId);
-    if (owner.clusterId !== clusterId) {
-      await replica.setOwner({ clusterId, successorId: null }, owner, signal);
+    if (decision.type === "own") {
+      await replica.setOwner({ clusterId, successorId: null, inheritedTxid: file?.last ?? 0 }, owner, signal);
       return 0;
     }
+    if (decision.type !== "ship") return this.#wait(decision.type, owner.clusterId, conflict, claim);
+    this.#lineage.continued();
     const isBroken = snapshotHeader !== null && snapshotHeader.pageSize !== header?.pageSize;
     return this.#begin(decision, header, new ArchivePlan(files, isBroken, this.#options, this.#ports.clock.nowMs()));
   }
 
   /** Logs why this node is not shipping, and returns the delay until the next check. */
-  #wait(reason: Exclude<Takeover["type"], "ship">, owner: string | null): number {
-    if (reason === "behind") return this.#options.intervalMs;
+  #wait(type: "foreign" | "busy", owner: string | null, conflict: string | null, claim: ClaimState): number {
     const writer = owner === null ? "another program" : `the cluster ${owner}`;
+    const stop = (reason: string, pauseMs: number): number => {
+      this.#report.stopped(reason, this.#oldestMs);
+      return pauseMs;
+    };
+    if (type === "busy")
+      return stop(
+        `${writer} has written to it within the last minute. This one goes on there after a minute of silence`,
+        busyPauseMs,
+      );
+    if (claim === "pending")
+      return stop(
+        `this recovered cluster continues it within about a minute, unless ${writer} is still running`,
+        busyPauseMs,
+      );
     const ways = "Use another URL, restore from this one by -restore-from, or replace it by -replicate-takeover";
-    this.#report.stopped(
-      reason === "busy"
-        ? `${writer} has written to it within the last minute. This one goes on there after a minute of silence`
-        : `it belongs to ${writer}, and this is the cluster ${this.#node.clusterId}. ${ways}`,
-      this.#oldestMs,
-    );
-    return reason === "busy" ? busyPauseMs : foreignPauseMs;
+    const alive = claim === "refused" ? ", which was still running after this recovery" : "";
+    const reason = conflict ?? `it belongs to ${writer}${alive}, and this is the cluster ${this.#node.clusterId}`;
+    return stop(`${reason}. ${ways}`, foreignPauseMs);
   }
 
   /** Starts the shipping session, which receives every committed entry from now on. */
@@ -261,7 +267,7 @@ export class LogShipper {
         snapshots,
         packer,
         clusterId,
-        history: this.#history,
+        history: this.#lineage.history,
         report: this.#report,
         clock,
         timers,
@@ -282,7 +288,9 @@ export class LogShipper {
   /** Number of unshipped entries. Null if another node is shipping, or this one has not taken over yet. */
   get lagEntries(): number | null {
     if (this.#session === null) return null;
-    return this.#session.isComplete ? 0 : this.#history.newest.index - (this.#session.newest?.entry?.index ?? 0);
+    return this.#session.isComplete
+      ? 0
+      : this.#lineage.history.newest.index - (this.#session.newest?.entry?.index ?? 0);
   }
 
   /** Files and bytes that this node has stored, by level. */

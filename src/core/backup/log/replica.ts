@@ -13,6 +13,7 @@ import { PageSet } from "./page-set.ts";
 import { allLevels, chainOf, type ReplicaFile } from "./replica-files.ts";
 
 const ownerFile = "quolite-cluster";
+const claimFile = "quolite-claim";
 const probeFile = "quolite-probe";
 /** Bytes read from the end of a file to get its page index, enough for a few hundred pages. */
 const tailBytesMin = 4096;
@@ -25,6 +26,17 @@ interface ReplicaOwner {
   readonly clusterId: string | null;
   /** ID of a cluster that was restored from there and takes over once the owner is silent, or null. */
   readonly successorId: string | null;
+  /** The last TXID from before the owner took over, or 0. That file's entry belongs to another log. */
+  readonly inheritedTxid: number;
+}
+
+/** A recovered cluster's request to continue the backup replica. */
+interface ReplicaClaim {
+  readonly clusterId: string;
+  /** Unix time of the recovery. */
+  readonly recoveredMs: number;
+  /** Any leader that ships there closes the claim, which uses it up if it is the claimant and otherwise refuses it. */
+  readonly isOpen: boolean;
 }
 
 /** Identifies a file within a backup replica. */
@@ -60,18 +72,24 @@ export class BackupReplica {
   }
 
   async owner(signal: AbortSignal): Promise<ReplicaOwner> {
-    const { store, layout } = this.#place;
-    const body = await store.get(layout.ownKey(ownerFile), null, signal);
-    const [clusterId, successorId] = body === null ? [] : (await new Response(body).text()).split("\n");
-    return { clusterId: clusterId || null, successorId: successorId || null };
+    const [clusterId, successorId, inherited] = await this.#readLines(ownerFile, signal);
+    return { clusterId: clusterId || null, successorId: successorId || null, inheritedTxid: Number(inherited) || 0 };
   }
 
   /** Replaces the IDs in `before`. Does nothing if there were none and another node has just set them. */
-  async setOwner({ clusterId, successorId }: ReplicaOwner, before: ReplicaOwner, signal: AbortSignal): Promise<void> {
-    const { store, layout } = this.#place;
-    const text = `${clusterId ?? ""}\n${successorId ?? ""}\n`;
+  setOwner(owner: ReplicaOwner, before: ReplicaOwner, signal: AbortSignal): Promise<void> {
     const ifAbsent = before.clusterId === null && before.successorId === null;
-    await store.put(layout.ownKey(ownerFile), new TextEncoder().encode(text), { ifAbsent }, signal);
+    const lines = [owner.clusterId ?? "", owner.successorId ?? "", owner.inheritedTxid];
+    return this.#writeLines(ownerFile, lines, ifAbsent, signal);
+  }
+
+  async claim(signal: AbortSignal): Promise<ReplicaClaim | null> {
+    const [clusterId, recovered, state] = await this.#readLines(claimFile, signal);
+    return clusterId ? { clusterId, recoveredMs: Number(recovered), isOpen: state === "open" } : null;
+  }
+
+  setClaim({ clusterId, recoveredMs, isOpen }: ReplicaClaim, signal: AbortSignal): Promise<void> {
+    return this.#writeLines(claimFile, [clusterId, recoveredMs, isOpen ? "open" : "closed"], false, signal);
   }
 
   /** Lists the files of all levels, or of one. */
@@ -125,6 +143,22 @@ export class BackupReplica {
       files.map(({ key }) => key),
       signal,
     );
+  }
+
+  async #readLines(name: string, signal: AbortSignal): Promise<readonly string[]> {
+    const { store, layout } = this.#place;
+    const body = await store.get(layout.ownKey(name), null, signal);
+    return body === null ? [] : (await new Response(body).text()).split("\n");
+  }
+
+  async #writeLines(
+    name: string,
+    lines: readonly (string | number)[],
+    ifAbsent: boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { store, layout } = this.#place;
+    await store.put(layout.ownKey(name), new TextEncoder().encode(`${lines.join("\n")}\n`), { ifAbsent }, signal);
   }
 
   async #pagesOf({ key, sizeBytes }: ReplicaFile, signal: AbortSignal): Promise<Uint32Array> {

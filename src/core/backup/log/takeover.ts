@@ -1,4 +1,4 @@
-import type { LtxHeader, Txid } from "../../storage/ltx/mod.ts";
+import type { LtxHeader } from "../../storage/ltx/mod.ts";
 import type { ChangeHistory } from "./change-history.ts";
 import { PageSet } from "./page-set.ts";
 
@@ -17,23 +17,23 @@ interface FoundReplica {
 /** The node that is about to ship. */
 interface NewShipper {
   readonly clusterId: string;
-  /** Whether it may take over from another cluster, because the operator allows it or it was restored from there. */
+  /** Whether it may replace another writer, because the operator allows it, or it was restored or recovered from there. */
   readonly mayReplace: boolean;
-  /** Whether a majority confirmed this node's leadership after the backup replica was read. */
-  readonly isConfirmed: boolean;
+  /** Whether the backup replica has changes that were made under this cluster's ID, but that this node lacks. */
+  readonly isInConflict: boolean;
   readonly history: ChangeHistory;
   /** Unix time. */
   readonly nowMs: number;
 }
 
 export type Takeover =
+  /** The replica was another writer's, so this cluster first records itself as the owner. */
+  | { readonly type: "own" }
   /** Ship these pages next. `isFresh` means all pages, because the next state can't build on the existing files. */
-  | { readonly type: "ship"; readonly after: Txid | 0; readonly changed: PageSet; readonly isFresh: boolean }
-  /** The backup replica is ahead of this node, which must confirm its leadership with a majority. */
-  | { readonly type: "behind" }
-  /** The replica belongs to another cluster. */
+  | { readonly type: "ship"; readonly changed: PageSet; readonly isFresh: boolean }
+  /** The replica belongs to another cluster, or to another copy of this one. */
   | { readonly type: "foreign" }
-  /** Another cluster has shipped there within the last minute. */
+  /** Another writer has shipped there within the last minute. */
   | { readonly type: "busy" };
 
 /** Another cluster's backup replica counts as abandoned after this long without an upload. */
@@ -41,20 +41,17 @@ const silenceMsMin = 60_000;
 
 /** Decides how a leader continues a backup replica. */
 export function takeOver({ owner, newest }: FoundReplica, shipper: NewShipper): Takeover {
-  const { clusterId, mayReplace, isConfirmed, history, nowMs } = shipper;
+  const { clusterId, mayReplace, isInConflict, history, nowMs } = shipper;
   const entry = newest?.header.entry ?? null;
   const changed = entry === null ? null : history.since(entry.checksum);
   // The file with the owner's name may have been removed.
-  const isForeign = owner === null ? newest !== null && changed === null : owner !== clusterId;
+  const isForeign = owner === null ? newest !== null && changed === null : owner !== clusterId || isInConflict;
   if (isForeign && !mayReplace) return { type: "foreign" };
   if (isForeign && newest !== null && nowMs - newest.modifiedMs < silenceMsMin) return { type: "busy" };
+  if (isForeign || owner === null) return { type: "own" };
+  if (changed !== null && newest?.header.pageSize === history.newest.pageSize)
+    return { type: "ship", changed, isFresh: changed.isAll };
   const all = new PageSet();
   all.add("all");
-  if (newest === null) return { type: "ship", after: 0, changed: all, isFresh: true };
-  const { last: after, pageSize } = newest.header;
-  if (changed !== null && pageSize === history.newest.pageSize)
-    return { type: "ship", after, changed, isFresh: changed.isAll };
-  const isNewer = !isForeign && entry !== null && entry.index > history.newest.index;
-  if (isNewer && !isConfirmed) return { type: "behind" };
-  return { type: "ship", after, changed: all, isFresh: true };
+  return { type: "ship", changed: all, isFresh: true };
 }

@@ -5,13 +5,28 @@ import type { Clock, Logger, Timers } from "../../ports/mod.ts";
 import type { BackupReply, PlainObject, Service, Snapshots } from "../../service/mod.ts";
 import { observed } from "./body-streams.ts";
 import type { BackupPlan } from "./plans.ts";
-import { type BackedUpState, StoredBackups } from "./stored-backups.ts";
+import { type BackedUpState, StoredBackups, type StoredState } from "./stored-backups.ts";
 
 /** The node whose database is backed up. */
 export interface BackedUpNode {
   readonly service: Pick<Service, "backup">;
-  readonly snapshots: Snapshots;
-  isLeader(): boolean;
+  readonly writer: {
+    readonly snapshots: Snapshots;
+    /** Read this only on the leader. */
+    readonly clusterId: string;
+    /** The node's last recovery with `raft/peers.json`, at a Unix time, or null. */
+    readonly recovery: { readonly timeMs: number } | null;
+    /** Whether the last comparison found changes in the backup that this node lacks. */
+    readonly conflict: { readonly isKnown: boolean };
+    isLeader(): boolean;
+  };
+  /** Compares the node's state with a backup's; see `Lineage`. */
+  readonly lineage: {
+    check(
+      state: BackedUpState,
+    ): Promise<{ readonly type: "descends" | "unsure" } | { readonly type: "conflict"; readonly reason: string }>;
+    continued(): void;
+  };
 }
 
 interface ScheduledBackupPorts {
@@ -39,6 +54,8 @@ export class ScheduledBackup {
   #last: BackedUpState | null = null;
   #lastTimeMs = 0;
   #lastTookMs = 0;
+  /** Why the last attempt uploaded nothing, or null if it worked. */
+  #error: string | null = null;
 
   constructor(plan: BackupPlan, node: BackedUpNode, ports: ScheduledBackupPorts) {
     this.#plan = plan;
@@ -67,6 +84,7 @@ export class ScheduledBackup {
       last_upload_time: goTime(this.#lastTimeMs),
       upload_destination: this.#plan.place.name,
       upload_interval: goDuration(this.#plan.intervalMs),
+      ...(this.#error === null ? {} : { error: this.#error }),
     };
   }
 
@@ -75,7 +93,7 @@ export class ScheduledBackup {
     timers.after(this.#plan.intervalMs, () => {
       if (signal.aborted) return;
       this.#schedule();
-      if (!this.#node.isLeader()) return;
+      if (!this.#node.writer.isLeader()) return;
       this.#running ??= this.#backUp().finally(() => {
         this.#running = null;
       });
@@ -86,7 +104,7 @@ export class ScheduledBackup {
     const { counters, log, signal } = this.#ports;
     const { place, keep } = this.#plan;
     // The backup contains at least this state.
-    const state = this.#node.snapshots.open();
+    const state = this.#node.writer.snapshots.open();
     state?.release();
     // An empty database must not overwrite a backup, because the cluster may be about to be restored from it.
     if (state === null || state.pageCount === 0 || state.checksum === this.#last?.checksum) {
@@ -94,16 +112,20 @@ export class ScheduledBackup {
       return;
     }
     try {
-      if (await this.#isStored(state)) {
+      const newest = await this.#newest();
+      // Another leader may already have uploaded this state, or this node may have before it restarted.
+      if (newest?.checksum === state.checksum) {
         counters.num_uploads_skipped_id++;
-        this.#last = state;
+        this.#stored(state);
         return;
       }
+      if (newest !== null) await this.#checkDescent(newest);
       await this.#upload(state);
       if (keep > 0) await this.#prune(keep);
     } catch (error) {
       if (signal.aborted) return;
       counters.num_uploads_fail++;
+      this.#error = messageOf(error);
       log.log(module, `failed to upload to ${place.name}: ${messageOf(error)}`);
     }
   }
@@ -115,21 +137,42 @@ export class ScheduledBackup {
     });
   }
 
-  /** Another leader may already have uploaded this state, or this node may have before it restarted. */
-  async #isStored(state: BackedUpState): Promise<boolean> {
+  /** Throws if the newest backup has changes that were made under this cluster's ID, but that this node lacks. */
+  async #checkDescent(newest: StoredState): Promise<void> {
+    const { writer, lineage } = this.#node;
+    // A recovery accepts the loss of changes, and keeps the ID if it has the same members as the one before.
+    if (newest.clusterId !== writer.clusterId || newest.timeMs < (writer.recovery?.timeMs ?? 0)) return;
+    const verdict = await lineage.check(newest);
+    if (verdict.type === "unsure")
+      throw new Error("this node could not confirm that it has the cluster's newest state");
+    if (verdict.type === "conflict")
+      throw new Error(`${verdict.reason}. Use another destination, or move the backups that are there away`);
+  }
+
+  #stored(state: BackedUpState): void {
+    this.#last = state;
+    this.#error = null;
+    this.#node.lineage.continued();
+  }
+
+  /** Resolves to null if the store can't be read and no conflict is known, because credentials may allow nothing but uploads. */
+  async #newest(): Promise<StoredState | null> {
     const { counters, log, signal } = this.#ports;
     try {
-      return await this.#backups.has(state, signal);
+      return await this.#backups.newest(signal);
     } catch (error) {
       counters.num_sum_get_fail++;
+      if (this.#node.writer.conflict.isKnown) throw error;
       log.log(module, `failed to get the ID of the last backup from ${this.#plan.place.name}: ${messageOf(error)}`);
-      return false;
+      return null;
     }
   }
 
   async #upload(state: BackedUpState): Promise<void> {
     const { clock, counters, log, signal } = this.#ports;
     const { place, vacuums: vacuum, compresses } = this.#plan;
+    const { index, checksum } = state;
+    const { clusterId } = this.#node.writer;
     const beganMs = clock.monotonicMs();
     const call = {
       format: "binary",
@@ -148,8 +191,8 @@ export class ScheduledBackup {
         sizeBytes += bytes;
       },
     });
-    await this.#backups.add(body, state, clock.nowMs(), signal);
-    this.#last = state;
+    await this.#backups.add(body, { index, checksum, clusterId, timeMs: clock.nowMs() }, signal);
+    this.#stored(state);
     this.#lastTimeMs = clock.nowMs();
     this.#lastTookMs = clock.monotonicMs() - beganMs;
     counters.num_uploads_ok++;

@@ -10,8 +10,17 @@ export interface BackedUpState {
   readonly checksum: bigint;
 }
 
+/** What is recorded about a stored backup. */
+export interface StoredState extends BackedUpState {
+  /** Null if version 0.2.0 or older uploaded it. */
+  readonly clusterId: string | null;
+  /** Unix time of the upload. */
+  readonly timeMs: number;
+}
+
 const idFile = "METADATA.json";
 const checksumName = "quolite-checksum";
+const clusterName = "quolite-cluster";
 
 /** The backups of one configuration file in their store. */
 export class StoredBackups {
@@ -23,32 +32,44 @@ export class StoredBackups {
     this.#isTimestamped = isTimestamped;
   }
 
-  /** Tells whether the newest backup has this state. */
-  async has({ checksum }: BackedUpState, signal: AbortSignal): Promise<boolean> {
+  /** Returns the state of the newest backup, or null if there is none or quolite did not upload it. */
+  async newest(signal: AbortSignal): Promise<StoredState | null> {
     const { store, key, id } = this.#place;
-    const checksumText = checksum.toString(16);
     if (id.type === "metadata") {
       const newest = this.#isTimestamped ? (await timestampedKeys(this.#place, signal)).at(-1) : key;
-      const metadata = newest === undefined ? undefined : (await store.head(newest, signal))?.metadata;
-      return metadata?.get(checksumName) === checksumText;
+      const head = newest === undefined ? null : await store.head(newest, signal);
+      if (head === null) return null;
+      const { metadata, modifiedMs } = head;
+      return parseState(metadata.get(id.name), metadata.get(checksumName), metadata.get(clusterName), modifiedMs);
     }
     const body = await store.get(idFile, null, signal);
     const parsed = parseJson(body === null ? "" : await new Response(body).text());
-    if (!parsed.ok || !isJsonObject(parsed.value) || parsed.value.checksum !== checksumText) return false;
-    const name = String(parsed.value.name);
-    return (await store.head(name.slice(name.lastIndexOf("/") + 1), signal)) !== null;
+    if (!parsed.ok || !isJsonObject(parsed.value)) return null;
+    const about = parsed.value;
+    const name = String(about.name).replace(/^.*\//, "");
+    // All backups in a directory share the file.
+    const isOurs = name === key || name.replace(timestamp, "") === key;
+    const head = isOurs ? await store.head(name, signal) : null;
+    return head === null ? null : parseState(about.id, about.checksum, about.cluster, Number(about.timestamp));
   }
 
-  /** Stores a backup with its ID. `timeMs` is a Unix time. */
-  async add(body: ObjectBody, { index, checksum }: BackedUpState, timeMs: number, signal: AbortSignal): Promise<void> {
+  /** Stores a backup with its ID. */
+  async add(body: ObjectBody, state: StoredState & { readonly clusterId: string }, signal: AbortSignal): Promise<void> {
+    const { index, checksum, clusterId, timeMs } = state;
     const { store, key, id } = this.#place;
     const name = this.#isTimestamped ? timestampedKey(key, timeMs) : key;
     const checksumText = checksum.toString(16);
     const metadata: Readonly<Record<string, string>> =
-      id.type === "file" ? {} : { [id.name]: String(index), [checksumName]: checksumText };
+      id.type === "file" ? {} : { [id.name]: String(index), [checksumName]: checksumText, [clusterName]: clusterId };
     await store.put(name, body, { metadata }, signal);
     if (id.type === "metadata") return;
-    const about = { id: String(index), timestamp: timeMs, name: `${id.folder}/${name}`, checksum: checksumText };
+    const about = {
+      id: String(index),
+      timestamp: timeMs,
+      name: `${id.folder}/${name}`,
+      checksum: checksumText,
+      cluster: clusterId,
+    };
     await store.put(idFile, new TextEncoder().encode(JSON.stringify(about)), {}, signal);
   }
 
@@ -57,6 +78,12 @@ export class StoredBackups {
     const keys = await timestampedKeys(this.#place, signal);
     await this.#place.store.remove(keys.slice(0, Math.max(0, keys.length - keep)), signal);
   }
+}
+
+function parseState(index: unknown, checksum: unknown, cluster: unknown, timeMs: number): StoredState | null {
+  if (typeof checksum !== "string" || !/^[0-9a-f]+$/.test(checksum)) return null;
+  const clusterId = typeof cluster === "string" ? cluster : null;
+  return { index: Number(index), checksum: BigInt(`0x${checksum}`), clusterId, timeMs };
 }
 
 /**

@@ -15,3 +15,4 @@ export { NodeHost, type NodeHostOptions, type NodeThreads } from "./node-host.ts
 export { type NodeSizes, nodeSizes } from "./node-limits.ts";
 export type { OtherReaders } from "./open-store.ts";
 export { type RaftSettings, raftSettings } from "./raft-settings.ts";
+export { readRecovery, recordRecovery } from "./recovery-record.ts";

@@ -193,20 +193,134 @@ test("an old leader that lags behind the replica ships nothing", async () => {
   await end();
 });
 
-test("a cluster that has lost its newest entries ships everything anew", async () => {
-  const { store, log, leader, end } = await shippedCluster();
-  await end();
-  leader.isLeading = false;
-  const other = new ModelLog();
-  write(other, [1], 20);
-  const node = leaderOf(other);
+/** Returns the leader of a cluster that starts from the state at `index`, and then makes some changes of its own. */
+function copyOf(log: ModelLog, index: number, changes: number, clusterId = "one") {
+  const own = log.copy(index);
+  const node = leaderOf(own, 0, clusterId);
+  for (let change = 0; change < changes; change++) write(own, [20 + change], 50);
   node.catchUp();
-  const { shipper } = ship(store, node);
-  await time.pass(3_000);
-  expect(restore(store, 3)).toEqual(other.states[1]);
-  expect(restore(store, 2)).toEqual(log.states[2]);
-  expect(store.names("ltx/9/")).toHaveLength(2);
-  await shipper.finish(0);
+  return { own, node };
+}
+
+describe("a copy of a data directory", () => {
+  test.each([
+    [0, "this cluster is behind the backup, which has entry 2 while the last change here is entry 1"],
+    [1, "this cluster has diverged from the backup, whose entry 2 it never had"],
+    [5, "this cluster has diverged from the backup, whose entry 2 it never had"],
+  ])("with %i changes of its own uploads nothing, and says why", async (changes, reason) => {
+    const { store, log, end } = await shippedCluster();
+    await end();
+    const before = new Map(store.objects);
+    const { shipper, lines } = ship(store, copyOf(log, 1, changes).node);
+    await time.pass(200_000);
+    expect(shipper.status).toMatchObject({ shipping: false, error: expect.stringContaining(reason) });
+    expect(lines.filter((line) => line.includes(reason))).toHaveLength(1);
+    await shipper.finish(5_000);
+    expect(store.objects).toEqual(before);
+  });
+
+  test("stays out after a restart, when its history no longer reaches back to the replica", async () => {
+    const { store, log, end } = await shippedCluster();
+    await end();
+    const { own, node } = copyOf(log, 1, 5);
+    const first = ship(store, node).shipper;
+    await time.pass(2_000);
+    await first.finish(0);
+    const again = Object.assign(leaderOf(own, 6), { conflict: node.conflict });
+    const { shipper } = ship(store, again);
+    await time.pass(2_000);
+    expect(shipper.status).toMatchObject({ shipping: false, error: expect.stringContaining("has diverged") });
+    await shipper.finish(0);
+  });
+
+  test("ships everything anew if its operator wants it, and the earlier states stay", async () => {
+    const { store, log, end } = await shippedCluster();
+    await end();
+    const { own, node } = copyOf(log, 1, 0);
+    const { shipper } = ship(store, node, { mayReplace: true });
+    await time.pass(30_000);
+    expect(store.names("ltx/0/")).toHaveLength(2);
+    await time.pass(40_000);
+    expect([restore(store, 2), restore(store, 3)]).toEqual([log.states[2], own.states[1]]);
+    expect(store.names("ltx/9/")).toHaveLength(2);
+    expect(node.conflict.isKnown).toBe(false);
+    await shipper.finish(0);
+  });
+});
+
+describe("a recovered cluster", () => {
+  function recovered(log: ModelLog, index: number, changes: number, clusterIds: readonly string[]) {
+    const clusterId = clusterIds.at(-1) ?? "";
+    const copy = copyOf(log, index, changes, clusterId);
+    copy.node.recovery = { timeMs: time.nowMs, clusterId, clusterIds };
+    return copy;
+  }
+
+  test.each([
+    ["has the replica's state", 2, 1, ["one", "two"]],
+    ["is behind the replica", 1, 0, ["one", "two"]],
+    ["was recovered twice", 1, 3, ["one", "two", "three"]],
+    ["has kept its ID and is behind the replica", 1, 0, ["zero", "one"]],
+  ])("that %s continues it, and the earlier states stay", async (_, index, changes, clusterIds) => {
+    const { store, log, end } = await shippedCluster();
+    await end();
+    const { own, node } = recovered(log, index, changes, clusterIds);
+    const { shipper } = ship(store, node);
+    await time.pass(5_000);
+    expect(shipper.status).toMatchObject({ error: expect.stringContaining("this recovered cluster continues it") });
+    await time.pass(55_000);
+    expect([restore(store, 2), restore(store, 3)]).toEqual([log.states[2], own.newest]);
+    expect(shipper.status).not.toHaveProperty("error");
+    await shipper.finish(0);
+  });
+
+  test("continues it although its leader started empty, and so does the next one recovered from that node", async () => {
+    const { store, log, end } = await shippedCluster();
+    await end();
+    const survivor = recovered(log, 2, 0, ["one", "two"]).node;
+    survivor.isLeading = false;
+    const first = ship(store, survivor).shipper;
+    await time.pass(2_000);
+    await first.finish(0);
+    const second = recovered(log, 2, 1, ["two", "three"]);
+    second.node.isLeading = false;
+    const shippers = [ship(store, second.node).shipper];
+    await time.pass(1_000);
+    shippers.push(ship(store, copyOf(log, 2, 1, "three").node).shipper);
+    await time.pass(60_000);
+    expect(restore(store, 3)).toEqual(second.own.newest);
+    for (const shipper of shippers) await shipper.finish(0);
+  });
+
+  test("leaves it to a predecessor that still runs, however idle, even once that has stopped", async () => {
+    const { store, log, end } = await shippedCluster();
+    await time.pass(100_000);
+    const { node } = recovered(log, 1, 1, ["one", "two"]);
+    const first = ship(store, node).shipper;
+    await time.pass(100_000);
+    await end();
+    await first.finish(0);
+    const { shipper } = ship(store, node);
+    await time.pass(150_000);
+    expect(checkReplica(store, log)).toEqual([1, 2]);
+    expect(shipper.status).toMatchObject({ error: expect.stringContaining("still running after this recovery") });
+    await shipper.finish(0);
+  });
+
+  test.each([
+    ["of an unrelated cluster", ["other", "two"], 0, "it belongs to the cluster one"],
+    ["that another copy has written since the recovery", ["zero", "one"], 60_000, "is behind the backup"],
+  ])("leaves alone a replica %s", async (_, clusterIds, agoMs, reason) => {
+    const { store, log, end } = await shippedCluster();
+    await end();
+    const { node } = recovered(log, 1, 0, clusterIds);
+    node.recovery &&= { ...node.recovery, timeMs: time.nowMs - agoMs };
+    const { shipper } = ship(store, node);
+    await time.pass(150_000);
+    expect(checkReplica(store, log)).toEqual([1, 2]);
+    expect(shipper.status).toMatchObject({ error: expect.stringContaining(reason) });
+    await shipper.finish(0);
+  });
 });
 
 describe("the replica of another cluster", () => {
@@ -231,7 +345,7 @@ describe("the replica of another cluster", () => {
 
   test("is taken over if its operator wants it, but not while that cluster writes", async () => {
     const { store, log, leader, end } = await shippedCluster();
-    const other = new ModelLog();
+    const other = log.copy(0);
     write(other, [1], 5);
     const node = leaderOf(other, 0, "two");
     node.catchUp();

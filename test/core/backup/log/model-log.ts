@@ -26,12 +26,26 @@ export interface ModelChange {
 }
 
 const empty: ModelState = { pageSize: 512, pages: [] };
-const checksumOf = (index: number): bigint => BigInt.asUintN(64, BigInt(index) * 0x9e3779b97f4a7c15n);
 
 /** The committed log of a cluster, and the states of its database. */
 export class ModelLog {
   readonly frames: EntryFrames[] = [];
   readonly states: ModelState[] = [empty];
+  /** After this index, the states differ from those of other logs with the same entries. */
+  #forkIndex = Number.POSITIVE_INFINITY;
+
+  /** Returns the log of a copy of a data directory that was taken at this index. */
+  copy(index: number): ModelLog {
+    const copy = new ModelLog();
+    copy.frames.push(...this.frames.slice(0, index));
+    copy.states.push(...this.states.slice(1, index + 1));
+    copy.#forkIndex = index;
+    return copy;
+  }
+
+  checksumAt(index: number): bigint {
+    return BigInt.asUintN(64, BigInt(index) * 0x9e3779b97f4a7c15n + (index > this.#forkIndex ? 1n : 0n));
+  }
 
   get newest(): ModelState {
     return this.states.at(-1) ?? empty;
@@ -53,7 +67,7 @@ export class ModelLog {
       term: term(1),
       pageSize: pageSize ?? sizeBefore,
       pageCount,
-      checksum: checksumOf(index),
+      checksum: this.checksumAt(index),
       leaderTimeMs: isImage ? null : timeMs,
       pgnos: isImage ? new Uint32Array(0) : Uint32Array.from(changed),
       segments: new Uint32Array(0),
@@ -93,6 +107,8 @@ export class ModelNode implements ShippedNode {
   readonly committedLog: LogFeed;
   readonly packer = packer;
   readonly clusterId: string;
+  readonly conflict = { isKnown: false };
+  recovery: ShippedNode["recovery"] = null;
   isLeading = false;
   /** Snapshots that are open. */
   opened = 0;
@@ -107,7 +123,7 @@ export class ModelNode implements ShippedNode {
     this.clusterId = clusterId;
     this.#log = log;
     this.#index = index;
-    this.#history = new FrameHistory(base, checksumOf(index), []);
+    this.#history = new FrameHistory(base, log.checksumAt(index), []);
     const history = (): FrameHistory => this.#history;
     this.committedLog = new LogFeed({ history, log: (text) => expectNothing(text) }, 2 ** 20);
   }
@@ -139,7 +155,7 @@ export class ModelNode implements ShippedNode {
         index: logIndex(this.#index),
         pageSize,
         pageCount: pages.length,
-        checksum: checksumOf(this.#index),
+        checksum: this.#log.checksumAt(this.#index),
         read: async (pgnos) =>
           isOpen ? new Uint8Array(Buffer.concat([...pgnos].map((pgno) => pageOf(pgno, pageSize, pages)))) : null,
         release: () => {
