@@ -1,4 +1,4 @@
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { MemberProcess } from "../support/cluster-process.ts";
@@ -150,6 +150,28 @@ describe("getting a quorum back with raft/peers.json", () => {
     await expectSame(cluster, survivors.map(({ id }) => id).sort());
     leader.wipe();
     await leader.start(["-join", next.raftAddress]);
+    await expectSame(cluster, ["n1", "n2", "n3"]);
+  });
+
+  test("two empty nodes with the same list wait for the survivor, also after a restart", async () => {
+    const cluster = await startCluster(threeNodes, rather);
+    const survivor = await cluster.leader();
+    await fill(survivor);
+    const lost = await cluster.followers();
+    await cluster.end();
+    for (const node of lost) {
+      node.wipe();
+      mkdirSync(join(node.folder, "raft"), { recursive: true });
+    }
+    for (const node of cluster.nodes) recover(node, cluster.nodes);
+    for (let starts = 0; starts < 2; starts++) {
+      await cluster.end();
+      await Promise.all(lost.map((node) => node.start()));
+      await later(6_000);
+      for (const node of lost) expect((await ask(node, "/readyz")).status).toBe(503);
+    }
+    await survivor.start();
+    expect(await numberOf(await cluster.leader(), count, "?level=strong")).toBe(20);
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 

@@ -13,7 +13,7 @@ import {
   type Snapshot,
 } from "../../../src/core/consensus/raft/mod.ts";
 import { type ChainOf, ModelEngine } from "./model-engine.ts";
-import { type ModelEntry, type ModelLog, summaryOf } from "./model-log.ts";
+import { lastOfLog, type ModelEntry, type ModelLog, summaryOf } from "./model-log.ts";
 
 /** A message in transit, with the bodies of its entries. */
 export interface Letter {
@@ -82,10 +82,12 @@ export class SimulatedNode {
     return this.#fetching?.snapshot ?? null;
   }
 
-  start(entropy: number): void {
+  /** `forcedIndex` is where the log ended when its configuration was forced, if it was. */
+  start(entropy: number, forcedIndex?: number): void {
     this.#raft = new Raft(this.#options);
     const { log, hardState } = this.engine;
-    this.step({ type: "start", hardState, log: summaryOf(log), commitIndex: log.base.index, entropy });
+    const isForced = lastOfLog(log).index === forcedIndex;
+    this.step({ type: "start", hardState, log: summaryOf(log), commitIndex: log.base.index, entropy, isForced });
   }
 
   crash(choose: (count: number) => number): void {

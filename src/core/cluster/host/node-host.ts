@@ -51,7 +51,7 @@ import {
 import { type NodeTimerEvent, NodeTimers } from "./node-timers.ts";
 import { OpenStore, type RecoveredStore } from "./open-store.ts";
 import { raftSettings } from "./raft-settings.ts";
-import { toRecoveredNode } from "./recovered-event.ts";
+import { firstElectionNotice, leftOutReason, toRecoveredNode } from "./recovered-event.ts";
 import { uploadHandlers } from "./upload-messages.ts";
 
 /**
@@ -333,7 +333,9 @@ export class NodeHost implements RequestContext {
   /** Handles a Raft message from a peer. */
   receive(message: Message, batch: EntryPayload | null): void {
     this.#lifeCycle.guard(() => {
-      if (this.#store !== null && !this.cluster.isShutDown) this.#replication.receive(message, batch);
+      if (this.#store === null || this.cluster.isShutDown) return;
+      if (this.node.isContradictedBy(message)) this.#lifeCycle.fail(leftOutReason(message.from));
+      else this.#replication.receive(message, batch);
     });
   }
 
@@ -439,6 +441,7 @@ export class NodeHost implements RequestContext {
       return null;
     }
     this.#replication.setFirstMembership(known);
+    if (node.value.event.isForced) this.#options.log.log("store", firstElectionNotice(recovered.lastIndex));
     if (isForced) {
       this.metrics.store.num_recoveries++;
       this.#options.peersForced(recovered.lastIndex);

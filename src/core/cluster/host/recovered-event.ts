@@ -1,4 +1,4 @@
-import { done, type LogIndex, logIndex, nodeId, type Outcome, term } from "../../base/mod.ts";
+import { done, type LogIndex, logIndex, type NodeId, nodeId, type Outcome, term } from "../../base/mod.ts";
 import type { Recovered } from "../../consensus/node/mod.ts";
 import {
   type Configuration,
@@ -62,9 +62,21 @@ export function toRecoveredNode(
     pagesIndex: frames[frames.length - 1]?.index ?? checkpointIndex,
     logBytes,
     entropy,
+    // Also true after a restart, when `peers.json` is gone but no leader has added an entry yet.
+    isForced: known.configuration.members.length > 1 && lastIndex === known.index,
   };
   return done({ event, clusterId });
 }
+
+/** Tells the operator why a cluster that was recovered with `peers.json` may not elect a leader at once. */
+export const firstElectionNotice = (lastIndex: LogIndex): string =>
+  lastIndex === 0
+    ? "this node has no data, so it waits for the other nodes of peers.json: start all of them, or list only those that are left"
+    : `this node has data through entry ${lastIndex}, and waits for the other nodes of peers.json to find the newest`;
+
+/** Explains why a survivor stops instead of following `leader`. */
+export const leftOutReason = (leader: NodeId): string =>
+  `node ${leader} leads the recovered cluster without entries that this node has. This node's data is unchanged: to keep it, recover again from this node alone; to discard it, start with an empty folder and -join`;
 
 /** Hides the entries through `index` from Raft. They predate the forced membership, so other nodes get a snapshot instead. */
 function withoutEntries(summary: LogSummary, index: LogIndex): LogSummary {

@@ -1,6 +1,6 @@
 import { assert, type LogIndex, type RequestId } from "../../base/mod.ts";
 import {
-  type AppendEntries,
+  type AppendEntries, type Message,
   type Message,
   Raft,
   type RaftInput,
@@ -125,6 +125,11 @@ export class ClusterNode {
   /** Returns whether the message passes Raft's consistency check against this node's log. */
   continuesLog(message: AppendEntries): boolean {
     return this.#raft.continuesLog(message);
+  }
+
+  /** See `Raft.isContradictedBy`. */
+  isContradictedBy(message: Message): boolean {
+    return this.#raft.isContradictedBy(message);
   }
 
   get raftStatus(): RaftStatus {
@@ -274,10 +279,10 @@ export class ClusterNode {
   #recovered(event: Recovered): void {
     assert(!this.#isRecovered, "a log is recovered once");
     this.#isRecovered = true;
-    const { hardState, log, entropy, checkpointIndex, commitIndex, logBytes } = event;
+    const { hardState, log, entropy, checkpointIndex, commitIndex, logBytes, isForced = false } = event;
     this.#log.recovered(event);
     this.#checkpoints.recovered(checkpointIndex, commitIndex, logBytes);
-    this.#step({ type: "start", hardState, log, commitIndex, entropy });
+    this.#step({ type: "start", hardState, log, commitIndex, entropy, isForced });
   }
 
   #acceptsWrite(request: RequestId): boolean {

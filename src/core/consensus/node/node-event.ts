@@ -27,6 +27,8 @@ export interface Recovered {
   readonly logBytes: number;
   /** 32 random bits. */
   readonly entropy: number;
+  /** True if the log has no entries after a forced configuration. */
+  readonly isForced?: boolean;
 }
 
 /** A request that passes through the log. */

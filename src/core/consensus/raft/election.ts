@@ -1,6 +1,6 @@
 /** Leader election (§5.2 and §5.4.1), with the PreVote phase (thesis §9.6). */
 import { assert, type LogIndex, type NodeId, type Term, term } from "../../base/mod.ts";
-import { isOnlyVoter } from "../metadata/mod.ts";
+import { type EntryId, isOnlyVoter } from "../metadata/mod.ts";
 import { becomeFollower } from "./follower.ts";
 import { becomeLeader } from "./leader.ts";
 import type { PreVote, PreVoteResponse, RequestVote, RequestVoteResponse } from "./messages.ts";
@@ -15,13 +15,25 @@ export function becomePreCandidate(server: Server): void {
     becomeCandidate(server, false);
     return;
   }
-  server.role = { name: "pre-candidate", votes: new Map([[server.id, true]]) };
+  server.role = { name: "pre-candidate", votes: new Map() };
+  if (maySupport(server, { index: server.log.lastIndex, term: server.log.lastTerm })) server.role.votes.set(server.id, true);
   server.leader = null;
+  requestPreVotes(server);
+}
+
+/** Sends PreVote to the other voters, and restarts the election timer. */
+export function requestPreVotes(server: Server): void {
   server.resetElectionTimer(server.options.candidateTimeoutTicks);
   const { lastIndex: lastLogIndex, lastTerm: lastLogTerm } = server.log;
   for (const voter of server.voters) {
     if (voter !== server.id) server.send(voter, { type: "pre-vote", lastLogIndex, lastLogTerm });
   }
+}
+
+/** Applies `FirstElection` to a candidate's log. Non-voters can't lead, so their logs count only against an empty one. */
+function maySupport({ firstElection, configuration, voters, nowTick }: Server, end: EntryId): boolean {
+  if (firstElection === null) return true;
+  return firstElection.supports(end, end.index === 0 ? configuration.members.map(({ id }) => id) : voters, nowTick);
 }
 
 /**
@@ -108,7 +120,9 @@ function isUpToDate(server: Server, message: { readonly lastLogIndex: LogIndex; 
 /** Tells the sender whether this server would vote for it. A pre-vote is not binding and changes no state (thesis §9.6). */
 export function receivePreVote(server: Server, message: PreVote): void {
   const proposedTerm = term(message.term + 1);
-  const voteGranted = proposedTerm > server.currentTerm && isUpToDate(server, message);
+  const end = { index: message.lastLogIndex, term: message.lastLogTerm };
+  server.firstElection?.recordLog(message.from, end);
+  const voteGranted = proposedTerm > server.currentTerm && isUpToDate(server, message) && maySupport(server, end);
   server.send(message.from, { type: "pre-vote-response", proposedTerm, voteGranted });
 }
 

@@ -130,6 +130,8 @@ export type RaftInput =
       readonly commitIndex: LogIndex;
       /** 32 random bits that seed this server's random number generator. */
       readonly entropy: number;
+      /** True if the log has no entries after a forced configuration. */
+      readonly isForced?: boolean;
     }
   /** One unit of time has passed. */
   | { readonly type: "tick" }

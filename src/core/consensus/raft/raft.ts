@@ -25,6 +25,7 @@ import {
   receiveRequestVote,
   receiveRequestVoteResponse,
   receiveTimeoutNow,
+  requestPreVotes,
 } from "./election.ts";
 import { becomeFollower, leaderGone } from "./follower.ts";
 import {
@@ -195,8 +196,12 @@ function tick(server: Server): void {
   if (server.role.name === "leader") tickLeader(server, server.role);
   else if (waited && server.bootstrapping === null) {
     if (server.mayLead) becomePreCandidate(server);
-    // A server that can't be a candidate just forgets the leader.
-    else server.leader = null;
+    else {
+      // A server that can't be a candidate just forgets the leader.
+      server.leader = null;
+      // It may hold the only data, which the voters learn from its request.
+      if (server.firstElection !== null) requestPreVotes(server);
+    }
   }
 }
 
@@ -244,7 +249,7 @@ export class Raft {
   step(input: RaftInput): readonly RaftOutput[] {
     if (input.type === "start") {
       assert(this.#server === null, "start comes once");
-      const server = new Server(this.#options, input.hardState, input.log, input.commitIndex, input.entropy);
+      const server = new Server(this.#options, input);
       this.#server = server;
       if (isOnlyVoter(server.configuration, server.id)) becomePreCandidate(server);
       return this.#flush(server);
@@ -286,6 +291,11 @@ export class Raft {
   /** Returns whether the message passes the consistency check on prevLogIndex and prevLogTerm (§5.3). */
   continuesLog({ prevLogIndex, prevLogTerm }: AppendEntries): boolean {
     return this.#started.log.isSameUpTo(prevLogIndex, prevLogTerm);
+  }
+
+  /** See `FirstElection.isContradictedBy`. The host must not deliver such a message, because Raft can't reconcile the two logs. */
+  isContradictedBy(message: Message): boolean {
+    return this.#started.firstElection?.isContradictedBy(message) ?? false;
   }
 
   get status(): RaftStatus {

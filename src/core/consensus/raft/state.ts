@@ -6,15 +6,16 @@ import {
   type IndexedConfiguration,
   isVoter,
   LogMetadata,
-  type LogSummary,
   type Member,
   type Snapshot,
   votersOf,
 } from "../metadata/mod.ts";
+import { FirstElection } from "./first-election.ts";
 import {
   type Epoch,
   type HardState,
   Outbox,
+  type RaftInput,
   type RaftOptions,
   type Refusal,
   type RoleName,
@@ -122,8 +123,10 @@ export class Server {
   #votersFrom: Configuration | null = null;
   #voters: readonly NodeId[] = [];
   readonly #random: Prng;
+  readonly #firstElection: FirstElection | null;
 
-  constructor(options: RaftOptions, hardState: HardState, log: LogSummary, commitIndex: LogIndex, entropy: number) {
+  constructor(options: RaftOptions, start: Extract<RaftInput, { type: "start" }>) {
+    const { hardState, log, commitIndex, entropy, isForced } = start;
     this.options = options;
     this.id = options.id;
     this.#currentTerm = hardState.term;
@@ -132,6 +135,7 @@ export class Server {
     this.durableIndex = this.log.lastIndex;
     this.#commitIndex = commitIndex;
     this.#random = new Prng(entropy);
+    this.#firstElection = isForced ? new FirstElection(this.id, log.base, options.electionTimeoutTicks) : null;
     this.resetElectionTimer(options.electionTimeoutTicks);
   }
 
@@ -182,6 +186,11 @@ export class Server {
    */
   get mayLead(): boolean {
     return this.log.someConfiguration(this.#commitIndex, (configuration) => isVoter(configuration, this.id));
+  }
+
+  /** Non-null while the log still ends where its configuration was forced. */
+  get firstElection(): FirstElection | null {
+    return this.#firstElection?.end.index === this.log.lastIndex ? this.#firstElection : null;
   }
 
   /** True for a leader that has committed an entry in its own term, so that its commit index is up to date (thesis §6.4). */

@@ -1,0 +1,55 @@
+/** The first election after a forced configuration (`raft/peers.json`). */
+import type { NodeId } from "../../base/mod.ts";
+import type { EntryId } from "../metadata/mod.ts";
+import type { Message } from "./messages.ts";
+
+/** Election timeouts for which a server waits for voters that it hasn't heard from. Without data, it has less reason to trust a majority. */
+const patienceTimeouts = { withData: 10, withoutData: 30 };
+
+const isBehind = (log: EntryId, other: EntryId): boolean =>
+  log.term < other.term || (log.term === other.term && log.index < other.index);
+
+/**
+ * Raft elects a leader with all committed entries only because a majority has stored them, which is no longer true after a loss of quorum.
+ * So until its log grows, a server learns the others' logs from their PreVote requests, and supports only the newest. This only withholds
+ * pre-votes, which is always safe.
+ */
+export class FirstElection {
+  /** The last entry of this server's log when the configuration was forced. */
+  readonly end: EntryId;
+  readonly #patienceTicks: number;
+  readonly #logEnds = new Map<NodeId, EntryId>();
+
+  constructor(id: NodeId, end: EntryId, electionTimeoutTicks: number) {
+    this.end = end;
+    this.#patienceTicks = electionTimeoutTicks * patienceTimeouts[end.index === 0 ? "withoutData" : "withData"];
+    this.#logEnds.set(id, end);
+  }
+
+  recordLog(id: NodeId, end: EntryId): void {
+    this.#logEnds.set(id, end);
+  }
+
+  /** Returns whether no rival has a newer log than `end`. An empty log never gets the benefit of the doubt about a silent rival. */
+  supports(end: EntryId, rivals: readonly NodeId[], nowTick: number): boolean {
+    const mayIgnoreSilent = end.index > 0 && nowTick >= this.#patienceTicks;
+    return rivals.every((id) => {
+      const other = this.#logEnds.get(id);
+      return other === undefined ? mayIgnoreSilent : !isBehind(end, other);
+    });
+  }
+
+  /** Returns whether the message proves that its sender leads without entries that this server treats as committed. */
+  isContradictedBy(message: Message): boolean {
+    const { end } = this;
+    const conflicts = ({ index, term }: EntryId): boolean =>
+      index === end.index ? term !== end.term : index < end.index && term > end.term;
+    if (message.type === "install-snapshot") return message.term < end.term || conflicts(message.snapshot);
+    if (message.type !== "append-entries") return false;
+    return (
+      message.term < end.term ||
+      conflicts({ index: message.prevLogIndex, term: message.prevLogTerm }) ||
+      message.entries.runs.some(({ first, term }) => conflicts({ index: first, term }))
+    );
+  }
+}
