@@ -61,6 +61,20 @@ spec:
         fsGroup: 1000
         seccompProfile:
           type: RuntimeDefault
+      # Two pods on one machine or in one zone would lose the quorum together.
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: quolite
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: quolite
       containers:
         - name: quolite
           image: quolite

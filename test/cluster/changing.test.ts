@@ -296,6 +296,18 @@ describe("shrinking a cluster", () => {
     expect(await numberOf(last, count)).toBe(2);
   });
 
+  test("a node that has left on shutdown is ready only once it is a member again", async () => {
+    const cluster = await startCluster(threeNodes, [...patient, "-raft-cluster-remove-shutdown"]);
+    const leader = await cluster.leader();
+    const follower = await cluster.follower();
+    await write(leader, table);
+    expect(await follower.stop()).toBe(0);
+    for (let row = 0; row < 30; row++) await write(leader, "INSERT INTO foo(name) VALUES(hex(randomblob(500000)))");
+    await follower.start(["-join", leader.raftAddress]);
+    expect(Object.keys(JSON.parse((await ask(leader, "/nodes")).text))).toContain(follower.id);
+    expect(await numberOf(follower, count, "?level=none")).toBe(30);
+  });
+
   test("removing unreachable nodes automatically: -raft-reap-node-timeout", async () => {
     const flags = [...patient, "-raft-reap-node-timeout", "4s", "-raft-reap-read-only-node-timeout", "4s"];
     const cluster = await startCluster(threeNodes, flags);

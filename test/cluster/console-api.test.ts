@@ -99,6 +99,8 @@ describe("a cluster", () => {
       lag: 0,
       pid: expect.any(Number),
     });
+    // The nodes share one clock, so only the time of the call, less than 900 ms, can show as an offset.
+    for (const { clock_offset_ms } of nodes) expect(Math.abs(clock_offset_ms ?? Number.NaN)).toBeLessThan(900);
     expect(nodes.reduce((sum: number, { writes }: Event) => sum + Number(writes), 0)).toBeGreaterThanOrEqual(4);
     await leader.kill();
     const { headers } = await fetch(`${node.url}/status`, { headers: { origin: leader.url } });

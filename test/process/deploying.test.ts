@@ -45,6 +45,14 @@ test("the service never gives up, and the pods are fit for restricted namespaces
   expect(read("deploy/kubernetes.yaml")).toMatch(/^ {8}seccompProfile:\n {10}type: RuntimeDefault$/m);
 });
 
+test("the pods spread over machines, and the manual's key file is the one that the service loads", () => {
+  expect(read("deploy/kubernetes.yaml")).toMatch(
+    /^ {6}topologySpreadConstraints:\n {8}- topologyKey: kubernetes.io\/hostname$/m,
+  );
+  const [credential = "none"] = /LoadCredential=.*/.exec(read("deploy/quolite.service")) ?? [];
+  expect(read("docs/deploying.md")).toContain(credential);
+});
+
 const namespaces = ["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
 const canUnshare = spawnSync("unshare", [...namespaces, "ip", "link"]).status === 0;
 

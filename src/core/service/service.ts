@@ -295,6 +295,8 @@ export type Readiness =
   | { readonly type: "no-leader" }
   | { readonly type: "leader-not-contactable"; readonly reason: string }
   | { readonly type: "store-not-ready" }
+  /** This node is joining, and has received `percent` of the leader's database. */
+  | { readonly type: "copying"; readonly percent: number }
   /** This node leads, its disk is full, and no other node can take over. `isAlone` means that there is no other member. */
   | { readonly type: "disk-full"; readonly isAlone: boolean }
   /** The writer has been busy with one group of writes for `busyMs`. */

@@ -1,5 +1,5 @@
-import { assert, logIndex, present, Prng, term } from "../../../src/core/base/mod.ts";
-import { configuration, type Ticket, type Epoch } from "../../../src/core/consensus/raft/mod.ts";
+import { assert, logIndex, Prng, present, term } from "../../../src/core/base/mod.ts";
+import { configuration, type Epoch, type Ticket } from "../../../src/core/consensus/raft/mod.ts";
 import { nameOf } from "./model-engine.ts";
 import { chainAt } from "./model-log.ts";
 import { PostOffice } from "./post-office.ts";
@@ -31,7 +31,9 @@ export class RecoveringCluster {
     this.#dice = new Prng(seed);
     this.#post = new PostOffice(this.#dice, 400);
     this.#post.faults = { lost: 5, doubled: 5, overtaking: 5 };
-    const forced = configuration(remains.map(({ isReplica }, at) => ({ id: nameOf(at), address: "", voter: !isReplica })));
+    const forced = configuration(
+      remains.map(({ isReplica }, at) => ({ id: nameOf(at), address: "", voter: !isReplica })),
+    );
     assert(forced.ok, "a configuration");
     this.nodes = remains.map((left, at) => {
       const node = new SimulatedNode(drawOptions(this.#dice, nameOf(at), electionTimeoutTicks), forced.value, {
@@ -88,7 +90,9 @@ export class RecoveringCluster {
 
   /** Before the first election, the chain names the survivor's last entry. Afterwards, snapshots come from a leader's log. */
   #chainOf(index: number): string {
-    const chains = [...this.leaders].map((at) => chainAt(present(this.nodes[at], "a node").engine.log, logIndex(index)));
+    const chains = [...this.leaders].map((at) =>
+      chainAt(present(this.nodes[at], "a node").engine.log, logIndex(index)),
+    );
     return chains.findLast((chain) => chain !== null) ?? `through ${index}`;
   }
 }

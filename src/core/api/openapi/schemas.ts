@@ -169,6 +169,10 @@ const administration: Members = {
     database_bytes: count,
     memory_bytes: count,
     started_at: nullable(epochMs),
+    clock_offset_ms: described(
+      count,
+      "How far the node's clock is ahead of the responding node's; negative if it is behind.",
+    ),
     pid: count,
   }),
   MemberEvent: object({

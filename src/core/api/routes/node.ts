@@ -86,6 +86,8 @@ function readinessLines(readiness: Readiness, sync: boolean): readonly string[] 
       return [node, `[+]leader not contactable: ${readiness.reason}`];
     case "store-not-ready":
       return [node, leader, "[+]store not ready"];
+    case "copying":
+      return [node, leader, `[+]store not ready: copying the database from the leader, ${readiness.percent}% done`];
     case "disk-full":
       return [node, leader, store, "[+]disk full: the database can't grow, and no other node can take over"];
     case "writer-stalled":

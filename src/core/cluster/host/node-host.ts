@@ -292,6 +292,16 @@ export class NodeHost implements RequestContext {
     return this.#replication.clusterId;
   }
 
+  /** Progress of a copy of the database from the leader, or null if there is none. */
+  get downloadPercent(): number | null {
+    return this.#replication.downloadPercent;
+  }
+
+  /** Whether this node removes itself from the cluster when it stops. */
+  get leavesOnShutdown(): boolean {
+    return this.#options.config.clusterRemoveShutdown;
+  }
+
   get committedLog(): LogFeed {
     return this.#replication.committedLog;
   }

@@ -11,6 +11,8 @@ interface ImageJob {
   /** Receives the complete file, verified and synced. */
   fetched(image: CheckedImage): void;
   failed(reason: string): void;
+  /** Called periodically during a long download. */
+  progressed(percent: number): void;
 }
 
 type BackgroundMessage = Extract<FromBackground, { type: `fetch-${string}` }>;
@@ -26,15 +28,17 @@ const diskPauseMsMax = 1_000;
 const retryMs = 200;
 /** The download fails after this long without a chunk. The next attempt reuses the pages that have arrived. */
 const idleMsMax = 20_000;
+const progressIntervalMs = 5_000;
 
 /** Downloads database images from peers, one at a time and in chunks, resuming an earlier attempt where possible. */
 export class ImageDownload {
   readonly #ports: { readonly clock: Clock; readonly timers: Timers };
   readonly #toBackground: (message: ToBackground, transfer?: readonly ArrayBuffer[]) => void;
-  #current: { readonly id: number; readonly job: ImageJob; lastChunkMs: number } | null = null;
+  #current: { readonly id: number; readonly job: ImageJob; lastChunkMs: number; percent: number } | null = null;
   #lastId = 0;
   /** No chunk is requested before this time, to spare the disk. */
   #pausedUntilMs = 0;
+  #progressedMs = 0;
 
   constructor(
     ports: { readonly clock: Clock; readonly timers: Timers },
@@ -44,11 +48,17 @@ export class ImageDownload {
     this.#toBackground = toBackground;
   }
 
+  /** How much of the database has arrived. Null if no download is in progress. */
+  get percent(): number | null {
+    return this.#current?.percent ?? null;
+  }
+
   /** Starts a download, failing any that is in progress. */
   begin(job: ImageJob): void {
     this.#current?.job.failed("another database takes its place");
     const id = ++this.#lastId;
-    this.#current = { id, job, lastChunkMs: this.#ports.clock.monotonicMs() };
+    this.#progressedMs = this.#ports.clock.monotonicMs();
+    this.#current = { id, job, lastChunkMs: this.#progressedMs, percent: 0 };
     this.#toBackground({ type: "fetch-begin", id, shape: job.shape });
   }
 
@@ -89,7 +99,14 @@ export class ImageDownload {
     if (bytes === null) return this.#retry(id, job, pages);
     await delay(timers, Math.min(requestPauses * (clock.monotonicMs() - requestedMs), pauseMsMax));
     if (this.#current?.id !== id) return;
-    this.#current.lastChunkMs = clock.monotonicMs();
+    const current = this.#current;
+    current.lastChunkMs = clock.monotonicMs();
+    // Chunks are requested in order, and only a few at a time.
+    current.percent = Math.max(current.percent, Math.floor((100 * (pages.first - 1)) / job.shape.pageCount));
+    if (current.lastChunkMs - this.#progressedMs >= progressIntervalMs) {
+      this.#progressedMs = current.lastChunkMs;
+      job.progressed(current.percent);
+    }
     this.#toBackground({ type: "fetch-chunk", id, ask: pages, bytes }, [bytes.buffer]);
   }
 

@@ -237,6 +237,11 @@ export class Replication {
     return this.#clusterId;
   }
 
+  /** See `ImageDownload.percent`. */
+  get downloadPercent(): number | null {
+    return this.#receiver.downloadPercent;
+  }
+
   /** Called with the ID from the recovered log, or with a new one before this node bootstraps a cluster. */
   setClusterId(clusterId: string): void {
     this.#clusterId = clusterId;

@@ -57,6 +57,11 @@ export class SnapshotReceiver {
     this.#download = new ImageDownload(ports, (message, transfer) => events.toBackground(message, transfer));
   }
 
+  /** See `ImageDownload.percent`. */
+  get downloadPercent(): number | null {
+    return this.#download.percent;
+  }
+
   receive(message: Extract<FromBackground, { type: `fetch-${string}` }>): void {
     this.#download.receive(message);
   }
@@ -115,6 +120,7 @@ export class SnapshotReceiver {
         this.#events.dispatch({ type: "snapshot-fetched", snapshot });
       },
       failed: missed,
+      progressed: (percent) => this.#events.log(`fetching snapshot of ${from} at index ${index}: ${percent}%`),
     });
   }
 
@@ -145,6 +151,7 @@ export class SnapshotReceiver {
         if (this.#entryImage === awaited) awaited.image = image;
         else this.#events.toBackground({ type: "image-drop", file: image.file });
       },
+      progressed: (percent) => this.#events.log(`fetching the database of entry ${entry.index}: ${percent}%`),
       failed: (reason) => {
         this.#events.log(`the database of entry ${entry.index} was not fetched: ${reason}`);
         if (this.#entryImage === awaited) this.#entryImage = null;

@@ -1,6 +1,6 @@
 import { assert, type LogIndex, type RequestId } from "../../base/mod.ts";
 import {
-  type AppendEntries, type Message,
+  type AppendEntries,
   type Message,
   Raft,
   type RaftInput,

@@ -16,7 +16,8 @@ export function becomePreCandidate(server: Server): void {
     return;
   }
   server.role = { name: "pre-candidate", votes: new Map() };
-  if (maySupport(server, { index: server.log.lastIndex, term: server.log.lastTerm })) server.role.votes.set(server.id, true);
+  if (maySupport(server, { index: server.log.lastIndex, term: server.log.lastTerm }))
+    server.role.votes.set(server.id, true);
   server.leader = null;
   requestPreVotes(server);
 }

@@ -17,6 +17,7 @@ const forMembers: ReadonlySet<CallName> = new Set([
   "disk-room",
   "database-room",
   "node-state",
+  "clock",
 ]);
 
 export const isForMembers = (name: CallName): boolean => forMembers.has(name);

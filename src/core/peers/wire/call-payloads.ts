@@ -118,6 +118,7 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
   },
   "disk-room": nothing,
   "database-room": nothing,
+  clock: nothing,
   "keep-capturing": nothing,
   "use-databases": nothing,
   erased: nothing,
@@ -246,6 +247,7 @@ const valueCodecs: { readonly [N in CallName]: Codec<CallValues[N]> } = {
   heartbeat: nothing,
   "disk-room": { write: ({ roomBytes }) => [roomBytes], read: (reader) => ({ roomBytes: reader.natural() }) },
   "database-room": { write: ({ bytesMax }) => [bytesMax], read: (reader) => ({ bytesMax: reader.natural() }) },
+  clock: { write: ({ nowMs }) => [nowMs], read: (reader) => ({ nowMs: reader.number() }) },
   "keep-capturing": { write: ({ since }) => [since], read: (reader) => ({ since: reader.index() }) },
   "use-databases": nothing,
   identity: {

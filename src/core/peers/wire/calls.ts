@@ -105,6 +105,8 @@ export interface CallArguments {
   readonly "disk-room": Nothing;
   /** Asks for the largest database that the node's disk can hold beside the log. Needs the ability of this name. */
   readonly "database-room": Nothing;
+  /** Asks for the node's wall clock. Nodes of 0.2.0 reply `unsupported`. */
+  readonly clock: Nothing;
   /** Asks the leader to record row changes for another hour at least. */
   readonly "keep-capturing": Nothing;
   /** Asks the leader to allow named databases. Needs the ability `databases`. */
@@ -184,6 +186,8 @@ export interface CallValues {
   readonly heartbeat: Nothing;
   readonly "disk-room": { readonly roomBytes: number };
   readonly "database-room": { readonly bytesMax: number };
+  /** Unix time. */
+  readonly clock: { readonly nowMs: number };
   /** Row changes are available after this index. */
   readonly "keep-capturing": { readonly since: LogIndex };
   readonly "use-databases": Nothing;

@@ -23,6 +23,8 @@ type Answer =
 
 /** Interval between checks of the commit index. */
 const pollIntervalMs = 20;
+/** Time within which a follower that keeps up learns the leader's commit index. */
+const commitLagMs = 500;
 
 /** Probes members for their address, version and leader. This node's own entry needs no network call. */
 export class NodeProbes {
@@ -31,6 +33,8 @@ export class NodeProbes {
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #closing: AbortSignal;
+  /** A node that removed itself never received that entry, so its log wrongly lists it until it has caught up once. */
+  #mayHaveLeft: boolean;
 
   constructor(host: NodeHost, fullLeader: FullLeader, clock: Clock, timers: Timers, closing: AbortSignal) {
     this.#host = host;
@@ -38,6 +42,7 @@ export class NodeProbes {
     this.#clock = clock;
     this.#timers = timers;
     this.#closing = closing;
+    this.#mayHaveLeft = host.leavesOnShutdown;
   }
 
   nodes({ nonvoters, ...call }: NodesCall): Promise<readonly NodeReport[]> {
@@ -64,21 +69,31 @@ export class NodeProbes {
   async readiness({ sync, timeoutMs, retries }: ReadinessCall): Promise<Readiness> {
     const { cluster, node, disk } = this.#host;
     const leader = cluster.leaderMember;
-    if (leader === null) return { type: "no-leader" };
+    const percent = this.#host.downloadPercent;
+    if (percent !== null && (cluster.own === null || this.#mayHaveLeft)) return { type: "copying", percent };
+    // A joining node hears from the leader before it knows the members.
+    if (leader === null) return { type: cluster.leader === null ? "no-leader" : "store-not-ready" };
     const answer = await this.#ask(leader, { timeoutMs, retries });
     if (answer.type === "silent") return { type: "leader-not-contactable", reason: answer.reason };
+    const index = Math.max(1, answer.meta.commitIndex);
+    if (this.#mayHaveLeft && (await this.#reaches(index, sync ? timeoutMs : commitLagMs)))
+      this.#mayHaveLeft &&= cluster.own === null || cluster.configurationIndex > node.commitIndex;
     // A joining node knows the leader before it is a member.
-    if (cluster.own === null || disk.isWaiting) return { type: "store-not-ready" };
+    if (cluster.own === null || this.#mayHaveLeft || disk.isWaiting) return { type: "store-not-ready" };
     if (this.#fullLeader.isStuck) return { type: "disk-full", isAlone: cluster.others.length === 0 };
     if (this.#host.writer.isStalled) return { type: "writer-stalled", busyMs: this.#host.writer.busyMs };
     if (!sync) return { type: "ready" };
-    const index = Math.max(1, answer.meta.commitIndex);
+    return (await this.#reaches(index, timeoutMs)) ? { type: "ready" } : { type: "sync-timeout" };
+  }
+
+  /** Returns whether this node commits entry `index` in time. */
+  async #reaches(index: number, timeoutMs: number): Promise<boolean> {
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs;
-    while (node.commitIndex < index) {
-      if (this.#clock.monotonicMs() >= deadlineMs || this.#closing.aborted) return { type: "sync-timeout" };
+    while (this.#host.node.commitIndex < index) {
+      if (this.#clock.monotonicMs() >= deadlineMs || this.#closing.aborted) return false;
       await delay(this.#timers, pollIntervalMs, this.#closing);
     }
-    return { type: "ready" };
+    return true;
   }
 
   async #ask({ id, address }: NodeAddress, { timeoutMs, retries }: ProbeCall): Promise<Answer> {

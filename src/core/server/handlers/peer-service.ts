@@ -47,6 +47,7 @@ const needs: Needs = {
   heartbeat: () => [],
   "disk-room": () => [],
   "database-room": () => [],
+  clock: () => [],
   "keep-capturing": () => [],
   "use-databases": () => [],
   erased: () => [],
@@ -164,6 +165,7 @@ export class PeerService {
         return answered(ownMeta(options.host));
       },
       "node-state": async ({ from, args }) => answered(options.clusterWatch.answer(from.id, args.apiUrl)),
+      clock: async () => answered({ nowMs: options.clusterWatch.nowMs }),
       abilities: async () => answered({ names: abilities }),
       heartbeat: (call) => this.#heartbeat(call),
       "disk-room": async () => answered({ roomBytes: options.host.roomBytes }),

@@ -13,7 +13,7 @@ type EventType = "leader" | "no-leader" | "joined" | "left" | "unreachable" | "r
 
 /** A member's last reply. Nodes up to commit 8fa2261 report only part of their state. */
 interface Known {
-  readonly state: Partial<NodeState>;
+  readonly state: Partial<NodeState> & { readonly clockOffsetMs?: number | null };
   readonly isReachable: boolean;
 }
 
@@ -52,6 +52,11 @@ export class ClusterWatch implements ClusterReports {
     return [...this.#known.values()].flatMap(({ state }) => state.apiUrl ?? []);
   }
 
+  /** This node's wall clock, which the call `clock` reports. */
+  get nowMs(): number {
+    return this.#options.clock.nowMs();
+  }
+
   onEvent(changed: () => void): () => void {
     this.#listeners.add(changed);
     return () => this.#listeners.delete(changed);
@@ -76,7 +81,7 @@ export class ClusterWatch implements ClusterReports {
 
   report(): PlainObject {
     const { id, leader, term, configuration } = this.#host.cluster;
-    const own: Known = { state: this.#ownState(), isReachable: true };
+    const own: Known = { state: { ...this.#ownState(), clockOffsetMs: 0 }, isReachable: true };
     const members = configuration.members
       .map((member) => ({ member, known: member.id === id ? own : this.#known.get(member.id) }))
       .sort((left, right) => (left.member.id < right.member.id ? -1 : 1));
@@ -101,6 +106,7 @@ export class ClusterWatch implements ClusterReports {
       database_bytes: state.databaseBytes ?? null,
       memory_bytes: state.memoryBytes ?? null,
       started_at: state.startedMs ?? null,
+      clock_offset_ms: state.clockOffsetMs ?? null,
       pid: this.#options.isOnLoopback ? (state.pid ?? null) : null,
     };
   }
@@ -126,19 +132,30 @@ export class ClusterWatch implements ClusterReports {
   async #ask({ id, address }: Member): Promise<void> {
     const { network, apiUrl } = this.#host;
     const limit = { timeoutMs: askMsMax };
-    const asked = await network.call(address, "node-state", { apiUrl }, limit);
+    const [asked, clockOffsetMs] = await Promise.all([
+      network.call(address, "node-state", { apiUrl }, limit),
+      this.#clockOffsetMs(address),
+    ]);
     const isOld = asked.type === "failed" && asked.error.type === "unsupported";
     const result = isOld ? await network.call(address, "node-meta", {}, limit) : asked;
     if (!this.#members.includes(id)) return;
     const before = this.#known.get(id);
     // Another node may have taken over the address.
-    const state: Known["state"] | null = result.type === "answered" && result.value.id === id ? result.value : null;
+    const state: Known["state"] | null =
+      result.type === "answered" && result.value.id === id ? { ...result.value, clockOffsetMs } : null;
     this.#setKnown(id, { state: state ?? before?.state ?? {}, isReachable: state !== null });
     const lastStartMs = before?.state.startedMs;
     if (state === null) {
       if (before?.isReachable !== false) this.#note("unreachable", id);
     } else if (lastStartMs !== undefined && lastStartMs !== state.startedMs) this.#note("started", id);
     else if (before?.isReachable === false) this.#note("reachable", id);
+  }
+
+  /** Returns how far a member's clock is ahead of this node's, to within half the round trip. Null if it doesn't tell. */
+  async #clockOffsetMs(address: string): Promise<number | null> {
+    const sentMs = this.nowMs;
+    const result = await this.#host.network.call(address, "clock", {}, { timeoutMs: askMsMax });
+    return result.type === "answered" ? Math.round(result.value.nowMs - (sentMs + this.nowMs) / 2) : null;
   }
 
   #clusterChanged(): void {

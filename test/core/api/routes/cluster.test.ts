@@ -157,6 +157,12 @@ describe("readyz", () => {
     ["", { type: "no-leader" }, 503, ["node ok", "leader does not exist"]],
     ["", { type: "leader-not-contactable", reason: "refused" }, 503, ["node ok", "leader not contactable: refused"]],
     ["", { type: "store-not-ready" }, 503, ["node ok", "leader ok", "store not ready"]],
+    [
+      "",
+      { type: "copying", percent: 42 },
+      503,
+      ["node ok", "leader ok", "store not ready: copying the database from the leader, 42% done"],
+    ],
     ...[true, false].map((isAlone): [string, Readiness, number, string[]] => [
       "",
       { type: "disk-full", isAlone },

@@ -7,6 +7,7 @@ import { VirtualTime } from "../../cdc/virtual-time.ts";
 function download(answer: (first: number, attempt: number) => number | null, damaged = new Set<number>()) {
   const time = new VirtualTime();
   const seen = { requested: [] as number[], taken: 0, failures: [] as string[] };
+  const progress: number[] = [];
   const open = new Set([1, 2, 3]);
   const askAll = (): void => {
     for (const first of open)
@@ -28,8 +29,9 @@ function download(answer: (first: number, attempt: number) => number | null, dam
     },
     fetched: () => undefined,
     failed: (reason) => seen.failures.push(reason),
+    progressed: (percent) => progress.push(percent),
   });
-  return { time, seen };
+  return { time, seen, images, progress };
 }
 
 test("a refused chunk is requested again, and those on their way are not", async () => {
@@ -50,4 +52,14 @@ test("a download fails once if no chunk comes for 20 seconds", async () => {
   expect(seen.failures).toEqual([]);
   await time.pass(5_000);
   expect(seen.failures).toEqual(["no pages came"]);
+});
+
+test("a long download reports its progress, at most every five seconds", async () => {
+  const { time, images, progress } = download((first) => [1_000, 6_000, 8_000][first - 1] ?? 0);
+  await time.pass(2_000);
+  expect([images.percent, progress]).toEqual([0, []]);
+  await time.pass(7_000);
+  expect([images.percent, progress]).toEqual([66, [33]]);
+  images.receive({ type: "fetch-failed", id: 1, reason: "disk full" });
+  expect(images.percent).toBeNull();
 });

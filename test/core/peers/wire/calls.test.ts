@@ -100,6 +100,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
   },
   "disk-room": {},
   "database-room": {},
+  clock: {},
   "keep-capturing": {},
   "use-databases": {},
   erased: {},
@@ -133,6 +134,7 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
   })),
   abilities: [{ names: [] }, { names: ["row-changes", "later"] }],
   heartbeat: [{}],
+  clock: [{ nowMs: 0 }, { nowMs: 1_800_000_000_000 }],
   "database-room": [{ bytesMax: 0 }, { bytesMax: Number.MAX_SAFE_INTEGER }],
   "disk-room": [{ roomBytes: 0 }, { roomBytes: Number.MAX_SAFE_INTEGER }],
   "use-databases": [{}],
@@ -203,7 +205,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("every call's arguments and values come out as they went in", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(27);
+  expect(names.length).toBe(28);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });
