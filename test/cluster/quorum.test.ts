@@ -166,7 +166,7 @@ describe("getting a quorum back with raft/peers.json", () => {
     for (const node of cluster.nodes) recover(node, cluster.nodes);
     for (let starts = 0; starts < 2; starts++) {
       await cluster.end();
-      await Promise.all(lost.map((node) => node.start()));
+      for (const node of lost) await (await node.launch()).ready("/readyz?noleader", 60_000);
       await later(6_000);
       for (const node of lost) expect((await ask(node, "/readyz")).status).toBe(503);
     }
