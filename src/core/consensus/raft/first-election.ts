@@ -4,7 +4,7 @@ import type { EntryId } from "../metadata/mod.ts";
 import type { Message } from "./messages.ts";
 
 /** Election timeouts for which a server waits for voters that it hasn't heard from. Without data, it has less reason to trust a majority. */
-const patienceTimeouts = { withData: 10, withoutData: 30 };
+const graceTimeouts = { withData: 10, withoutData: 30 };
 
 const isBehind = (log: EntryId, other: EntryId): boolean =>
   log.term < other.term || (log.term === other.term && log.index < other.index);
@@ -17,12 +17,12 @@ const isBehind = (log: EntryId, other: EntryId): boolean =>
 export class FirstElection {
   /** The last entry of this server's log when the configuration was forced. */
   readonly end: EntryId;
-  readonly #patienceTicks: number;
+  readonly #graceTicks: number;
   readonly #logEnds = new Map<NodeId, EntryId>();
 
   constructor(id: NodeId, end: EntryId, electionTimeoutTicks: number) {
     this.end = end;
-    this.#patienceTicks = electionTimeoutTicks * patienceTimeouts[end.index === 0 ? "withoutData" : "withData"];
+    this.#graceTicks = electionTimeoutTicks * graceTimeouts[end.index === 0 ? "withoutData" : "withData"];
     this.#logEnds.set(id, end);
   }
 
@@ -32,7 +32,7 @@ export class FirstElection {
 
   /** Returns whether no rival has a newer log than `end`. An empty log never gets the benefit of the doubt about a silent rival. */
   supports(end: EntryId, rivals: readonly NodeId[], nowTick: number): boolean {
-    const mayIgnoreSilent = end.index > 0 && nowTick >= this.#patienceTicks;
+    const mayIgnoreSilent = end.index > 0 && nowTick >= this.#graceTicks;
     return rivals.every((id) => {
       const other = this.#logEnds.get(id);
       return other === undefined ? mayIgnoreSilent : !isBehind(end, other);

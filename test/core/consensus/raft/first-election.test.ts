@@ -70,8 +70,8 @@ test("empty voters don't replace the data of a read replica, and an empty replic
 test.each<[string, Remains, number]>([
   ["another survivor", older, 10],
   ["an empty node", empty, 30],
-])("a survivor and %s go on without a node that never starts", (_name, second, patience) => {
-  const cluster = started([newest, second, empty], [0, 1], patience - 1);
+])("a survivor and %s go on without a node that never starts", (_name, second, grace) => {
+  const cluster = started([newest, second, empty], [0, 1], grace - 1);
   expect(cluster.leaders.size).toBe(0);
   cluster.pass(15);
   expectContinued(cluster, newest, [0, 1]);
