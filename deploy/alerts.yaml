@@ -71,6 +71,34 @@ groups:
           summary: "The replica of -replicate lacks the changes of {{ $value | humanizeDuration }}."
           description: "The log of {{ $labels.instance }} has the reason."
 
+      - alert: QuoliteReplicaUnconfirmed
+        expr: quolite_shipping_success_age_seconds > 300
+        labels: { severity: critical }
+        annotations:
+          summary: "The replica of -replicate was last complete and restorable {{ $value | humanizeDuration }} ago."
+          description: "The log of {{ $labels.instance }} has the reason."
+
+      - alert: QuoliteReplicaFails
+        expr: increase(quolite_shipping_failures_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: An upload of -replicate has failed, or files of the replica were missing.
+          description: "The log of {{ $labels.instance }} has the reason."
+
+      - alert: QuoliteAutoBackupOverdue
+        expr: quolite_auto_backup_success_age_seconds > 2 * quolite_auto_backup_interval_seconds + 300
+        labels: { severity: critical }
+        annotations:
+          summary: "-auto-backup has not succeeded for {{ $value | humanizeDuration }}."
+          description: "The log of {{ $labels.instance }} has the reason."
+
+      - alert: QuoliteAutoBackupFails
+        expr: increase(quolite_auto_backup_failures_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: An upload of -auto-backup has failed.
+          description: "The log of {{ $labels.instance }} has the reason."
+
       - alert: QuoliteWebhookBehind
         expr: quolite_webhook_lag_entries > 0 and delta(quolite_webhook_lag_entries[5m]) >= 0
         for: 10m

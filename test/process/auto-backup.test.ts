@@ -70,7 +70,7 @@ test("an unchanged database is not uploaded again, also after a restart", async 
   await first.end("SIGTERM");
   const second = await startNode("bun", data, flags);
   await eventually(async () => expect((await varsOf(second.url)).num_uploads_skipped_id).toBe(1));
-  rmSync(join(folder, "db.gz"));
+  writeFileSync(join(folder, "db.gz"), "");
   await post(second.url, "/db/execute", ["INSERT INTO t VALUES (1)"]);
   await eventually(async () => expect((await varsOf(second.url)).num_uploads_ok).toBe(1));
   expect(readFileSync(join(folder, "db.gz")).subarray(0, 13).toString()).toBe("SQLite format");
@@ -109,6 +109,27 @@ test("an old copy of the data directory replaces no backup, until it is recovere
   expect(await statusOf(url, "replication")).toMatchObject({
     error: expect.stringContaining("this recovered cluster continues it"),
   });
+});
+
+test("the metrics show failures and the last success, and a deleted backup of an idle database is replaced", async () => {
+  const { file, folder } = folderPlan();
+  const { url } = await startNode("bun", undefined, ["-auto-backup", file]);
+  const metric = async (name: string): Promise<number> => {
+    const text = await (await fetch(`${url}/metrics`)).text();
+    return Number(new RegExp(`^quolite_auto_backup_${name} (.*)$`, "m").exec(text)?.[1]);
+  };
+  await post(url, "/db/execute", ["CREATE TABLE t (a)"]);
+  await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
+  expect([await metric("failures_total"), await metric("interval_seconds")]).toEqual([0, 0.2]);
+  rmSync(join(folder, "db.gz"));
+  await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(2));
+  rmSync(folder, { recursive: true });
+  writeFileSync(folder, "");
+  await eventually(async () => expect(await metric("success_age_seconds")).toBeGreaterThan(1));
+  expect(await metric("failures_total")).toBeGreaterThan(0);
+  rmSync(folder);
+  await eventually(async () => expect(await metric("success_age_seconds")).toBeLessThan(1));
+  expect(namesIn(folder)).toContain("db.gz");
 });
 
 test("timestamp and keep: the newest backups stay", async () => {

@@ -1,5 +1,5 @@
 // @module-tag gate
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { eventually } from "../cluster/cluster-fixture.ts";
@@ -10,7 +10,10 @@ const page = readFileSync(join(docs, "monitoring.md"), "utf8");
 const dashboard = readFileSync(join(docs, "../deploy/grafana-dashboard.json"), "utf8");
 
 test("the page lists what /metrics prints, and the dashboard asks for no other labels", async () => {
-  const { url } = await startNode("node", undefined, ["-replicate", `file://${workspace()}`, "-cdc-config", "stdout"]);
+  const plan = join(workspace(), "backup.json");
+  writeFileSync(plan, JSON.stringify({ type: "file", interval: "1h", sub: { dir: workspace(), name: "db.gz" } }));
+  const backups = ["-replicate", `file://${workspace()}`, "-auto-backup", plan];
+  const { url } = await startNode("node", undefined, [...backups, "-cdc-config", "stdout"]);
   await post(url, "/db/execute", ["CREATE TABLE t (a)"]);
   await eventually(async () => expect(await (await fetch(`${url}/metrics`)).text()).toContain("shipping_lag_entries"));
   const text = await (await fetch(`${url}/metrics`)).text();

@@ -19,13 +19,15 @@ class AutoBackup {
   readonly #ports: RuntimePorts;
   readonly #log: Logger;
   readonly #counters: Metrics["uploader"];
+  readonly #registry: Registry;
   #plan: BackupPlan | null = null;
   #scheduled: ScheduledBackup | null = null;
 
-  constructor(ports: RuntimePorts, log: Logger, counters: Metrics["uploader"]) {
+  constructor(ports: RuntimePorts, log: Logger, counters: Metrics["uploader"], registry: Registry) {
     this.#ports = ports;
     this.#log = log;
     this.#counters = counters;
+    this.#registry = registry;
   }
 
   /** Reads the configuration file. An error is fatal. */
@@ -56,6 +58,25 @@ class AutoBackup {
     const ports = { clock, timers, log: this.#log, counters: this.#counters, signal };
     this.#scheduled = new ScheduledBackup(this.#plan, node, ports);
     this.#scheduled.start();
+    this.#addMetrics(this.#scheduled, this.#plan);
+  }
+
+  #addMetrics(scheduled: ScheduledBackup, { intervalMs }: BackupPlan): void {
+    const registry = this.#registry;
+    registry.counter(
+      "quolite_auto_backup_failures_total",
+      "Failed scheduled backups",
+      () => this.#counters.num_uploads_fail,
+    );
+    registry.gauge("quolite_auto_backup_interval_seconds", "Time between scheduled backups", () => intervalMs / 1000);
+    registry.gauge(
+      "quolite_auto_backup_success_age_seconds",
+      "On the leader: time since a scheduled backup was last uploaded or found to be current",
+      () => {
+        const ageMs = scheduled.successAgeMs;
+        return ageMs === null ? null : ageMs / 1000;
+      },
+    );
   }
 
   /** Resolves once an upload interrupted by the shutdown has been cleaned up. */
@@ -77,7 +98,7 @@ export class Backups {
   #dataFolder = "";
 
   constructor(ports: RuntimePorts, log: Logger, metrics: Metrics, registry: Registry) {
-    this.#scheduled = new AutoBackup(ports, log, metrics.uploader);
+    this.#scheduled = new AutoBackup(ports, log, metrics.uploader, registry);
     this.#shipping = new Shipping(ports, log, registry);
     this.#restore = new AutoRestore(ports, log, metrics);
   }

@@ -79,6 +79,11 @@ function addMetrics(registry: Registry, shipper: LogShipper): void {
     "On the leader: entries not yet in the backup replica",
     () => shipper.lagEntries,
   );
+  registry.gauge(
+    "quolite_shipping_success_age_seconds",
+    "On the leader: time since the backup replica was last found complete and restorable",
+    () => shipper.successAgeMs && shipper.successAgeMs / 1000,
+  );
   const byLevel = (unit: "files" | "bytes") => (): readonly Sample[] =>
     Array.from(shipper.stored, ([level, counts]) => ({ labels: { level: String(level) }, value: counts[unit] }));
   registry.counter(

@@ -52,6 +52,8 @@ const foreignPauseMs = 60_000;
 const busyPauseMs = 10_000;
 /** Delay before rechecking an unsuitable store, which may have been upgraded. */
 const unfitPauseMs = 600_000;
+/** Time between checks that no file is missing. Each costs one request for each level. */
+const checkEveryMs = 30_000;
 
 /**
  * Ships committed changes to a backup replica in Litestream's format while this node is the leader. Every node tracks recent changes, so
@@ -77,6 +79,10 @@ export class LogShipper {
   #failures = 0;
   /** Unix time of the oldest unshipped change. Null if there is none, or if another node is shipping. */
   #oldestMs: number | null = null;
+  /** Monotonic time at which the backup replica was last found restorable, or at which this node last had nothing to ship. */
+  #confirmedMs: number;
+  /** Monotonic time of the next check. */
+  #checkFromMs = 0;
   #running: Promise<void> = Promise.resolve();
 
   constructor(replica: BackupReplica, node: ShippedNode, options: ShippingOptions, ports: ShippingPorts) {
@@ -84,6 +90,7 @@ export class LogShipper {
     this.#node = node;
     this.#options = options;
     this.#ports = ports;
+    this.#confirmedMs = ports.clock.monotonicMs();
     this.#report = new ShippingReport(replica.name, ports.clock, ports.log);
     this.#succession = new Succession(replica, ports.clock, this.#closing.signal);
     this.#lineage = new Lineage(node, options.historyBytesMax, ports, {
@@ -137,6 +144,8 @@ export class LogShipper {
       this.#session = null;
       this.#oldestMs = null;
     } else if (this.#session === null && this.#lineage.history.newest.pageCount > 0) this.#oldestMs ??= nowMs;
+    if (!this.#node.isLeader() || this.#lineage.history.newest.pageCount === 0)
+      this.#confirmedMs = this.#ports.clock.monotonicMs();
     const cancel = this.#ports.timers.after(slowMs, () => this.#slow());
     try {
       // Followers probe too, so that an unusable store is noticed now rather than after a failover.
@@ -152,7 +161,7 @@ export class LogShipper {
           return 0;
         }
         this.#oldestMs = session.isComplete ? null : nowMs;
-        if (!(await this.#succession.defend(this.#node.clusterId))) {
+        if (!(await this.#succession.defend(this.#node.clusterId)) || (await this.#lacksFiles(session))) {
           this.#session = null;
           return 0;
         }
@@ -166,6 +175,21 @@ export class LogShipper {
     } finally {
       cancel();
     }
+  }
+
+  /** Checks the backup replica if that is due. Taking it over again replaces missing files, unless it has another owner by then. */
+  async #lacksFiles(session: ShippingSession): Promise<boolean> {
+    const nowMs = this.#ports.clock.monotonicMs();
+    if (nowMs < this.#checkFromMs || this.#finishing.signal.aborted) return false;
+    const found = await session.check();
+    this.#checkFromMs = nowMs + checkEveryMs;
+    if (found === "restorable") this.#confirmedMs = nowMs;
+    if (found !== "damaged") return false;
+    this.#report.failures++;
+    this.#report.say(
+      `${this.#replica.name} can't be restored, because files that were stored there are missing; replacing them`,
+    );
+    return true;
   }
 
   /** Returns whether the store is suitable for a backup replica. */
@@ -261,6 +285,7 @@ export class LogShipper {
   ): ShippingSession {
     const { clock, timers } = this.#ports;
     const { snapshots, packer, clusterId } = this.#node;
+    this.#checkFromMs = clock.monotonicMs() + checkEveryMs;
     this.#session = new ShippingSession(
       {
         replica: this.#replica,
@@ -283,6 +308,12 @@ export class LogShipper {
   get lagMs(): number | null {
     if (!this.#node.isLeader()) return null;
     return this.#oldestMs === null ? 0 : Math.max(0, this.#ports.clock.nowMs() - this.#oldestMs);
+  }
+
+  /** Time since the backup replica was last known to be both complete and restorable, or null if another node is shipping. */
+  get successAgeMs(): number | null {
+    const { lagMs } = this;
+    return lagMs === null ? null : Math.max(lagMs, this.#ports.clock.monotonicMs() - this.#confirmedMs);
   }
 
   /** Number of unshipped entries. Null if another node is shipping, or this one has not taken over yet. */

@@ -7,7 +7,7 @@ import type { ChangeHistory } from "./change-history.ts";
 import { type FilePacker, fileBody } from "./file-body.ts";
 import { PageSet } from "./page-set.ts";
 import type { BackupReplica } from "./replica.ts";
-import { changesLevel, isRestorable, prunableFiles, snapshotLevel } from "./replica-files.ts";
+import { changesLevel, isRestorable, newestOf, prunableFiles, snapshotLevel } from "./replica-files.ts";
 import type { ShippingReport } from "./shipping-report.ts";
 
 /** The dependencies of a shipping session. */
@@ -113,6 +113,16 @@ export class ShippingSession {
     } finally {
       if (!isKept) snapshot.release();
     }
+  }
+
+  /** Lists the replica to find out whether its newest state can be restored. "pending" means that this session is still adding files. */
+  async check(): Promise<"restorable" | "pending" | "damaged"> {
+    const { clock, replica, signal } = this.#parts;
+    // A listing is not atomic, so it may also miss files while a task replaces them.
+    const isChanging = this.#archiving !== null || this.#plan.next(clock.nowMs())?.type === "snapshot";
+    const files = await replica.files(signal);
+    if (isRestorable(files) && (newestOf(files)?.last ?? 0) >= (this.#newest?.last ?? 0)) return "restorable";
+    return isChanging || this.#newest === null ? "pending" : "damaged";
   }
 
   /** Returns the next task for a level above 0, or null if none is due. */

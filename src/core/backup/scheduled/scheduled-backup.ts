@@ -54,6 +54,8 @@ export class ScheduledBackup {
   #last: BackedUpState | null = null;
   #lastTimeMs = 0;
   #lastTookMs = 0;
+  /** Monotonic time of the last interval that left nothing for this node to upload. */
+  #currentMs: number;
   /** Why the last attempt uploaded nothing, or null if it worked. */
   #error: string | null = null;
 
@@ -61,6 +63,7 @@ export class ScheduledBackup {
     this.#plan = plan;
     this.#node = node;
     this.#ports = ports;
+    this.#currentMs = ports.clock.monotonicMs();
     this.#backups = new StoredBackups(plan.place, plan.isTimestamped);
   }
 
@@ -74,6 +77,11 @@ export class ScheduledBackup {
   /** Resolves once no upload is in progress. Call after the signal has aborted. */
   async ended(): Promise<void> {
     await this.#running;
+  }
+
+  /** Time since a backup was last uploaded or found to be current, or null unless this node is the leader. */
+  get successAgeMs(): number | null {
+    return this.#node.writer.isLeader() ? this.#ports.clock.monotonicMs() - this.#currentMs : null;
   }
 
   /** The `auto_backups` section of `/status`. */
@@ -93,10 +101,11 @@ export class ScheduledBackup {
     timers.after(this.#plan.intervalMs, () => {
       if (signal.aborted) return;
       this.#schedule();
-      if (!this.#node.writer.isLeader()) return;
-      this.#running ??= this.#backUp().finally(() => {
-        this.#running = null;
-      });
+      if (!this.#node.writer.isLeader()) this.#currentMs = this.#ports.clock.monotonicMs();
+      else
+        this.#running ??= this.#backUp().finally(() => {
+          this.#running = null;
+        });
     });
   }
 
@@ -106,9 +115,11 @@ export class ScheduledBackup {
     // The backup contains at least this state.
     const state = this.#node.writer.snapshots.open();
     state?.release();
+    const isStored = state?.checksum === this.#last?.checksum && !(await this.#backups.isDeleted(signal));
     // An empty database must not overwrite a backup, because the cluster may be about to be restored from it.
-    if (state === null || state.pageCount === 0 || state.checksum === this.#last?.checksum) {
+    if (state === null || state.pageCount === 0 || isStored) {
       counters.num_uploads_skipped++;
+      if (state !== null) this.#currentMs = this.#ports.clock.monotonicMs();
       return;
     }
     try {
@@ -152,6 +163,7 @@ export class ScheduledBackup {
   #stored(state: BackedUpState): void {
     this.#last = state;
     this.#error = null;
+    this.#currentMs = this.#ports.clock.monotonicMs();
     this.#node.lineage.continued();
   }
 

@@ -26,6 +26,8 @@ const clusterName = "quolite-cluster";
 export class StoredBackups {
   readonly #place: BackupPlace;
   readonly #isTimestamped: boolean;
+  /** Key of the backup that was last added or found. */
+  #knownKey: string | null = null;
 
   constructor(place: BackupPlace, isTimestamped: boolean) {
     this.#place = place;
@@ -39,6 +41,7 @@ export class StoredBackups {
       const newest = this.#isTimestamped ? (await timestampedKeys(this.#place, signal)).at(-1) : key;
       const head = newest === undefined ? null : await store.head(newest, signal);
       if (head === null) return null;
+      this.#knownKey = head.key;
       const { metadata, modifiedMs } = head;
       return parseState(metadata.get(id.name), metadata.get(checksumName), metadata.get(clusterName), modifiedMs);
     }
@@ -50,6 +53,7 @@ export class StoredBackups {
     // All backups in a directory share the file.
     const isOurs = name === key || name.replace(timestamp, "") === key;
     const head = isOurs ? await store.head(name, signal) : null;
+    this.#knownKey = head?.key ?? this.#knownKey;
     return head === null ? null : parseState(about.id, about.checksum, about.cluster, Number(about.timestamp));
   }
 
@@ -62,6 +66,7 @@ export class StoredBackups {
     const metadata: Readonly<Record<string, string>> =
       id.type === "file" ? {} : { [id.name]: String(index), [checksumName]: checksumText, [clusterName]: clusterId };
     await store.put(name, body, { metadata }, signal);
+    this.#knownKey = name;
     if (id.type === "metadata") return;
     const about = {
       id: String(index),
@@ -71,6 +76,12 @@ export class StoredBackups {
       cluster: clusterId,
     };
     await store.put(idFile, new TextEncoder().encode(JSON.stringify(about)), {}, signal);
+  }
+
+  /** Tells whether the backup that was last added or found has been deleted. Credentials that only allow uploads can't tell. */
+  async isDeleted(signal: AbortSignal): Promise<boolean> {
+    if (this.#knownKey === null) return false;
+    return (await this.#place.store.head(this.#knownKey, signal).catch(() => "unknown")) === null;
   }
 
   /** Removes the oldest timestamped backups. */

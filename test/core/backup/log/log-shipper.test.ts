@@ -416,6 +416,63 @@ test("a replica that is removed while it is written begins anew", async () => {
   await shipper.finish(0);
 });
 
+describe("the replica of an idle database", () => {
+  async function idle() {
+    const [store, log] = [new MemoryStore(time.clock.nowMs), new ModelLog()];
+    const node = leaderOf(log);
+    const shipping = ship(store, node);
+    for (const pgno of [1, 2, 3]) {
+      write(log, [pgno], 5);
+      node.catchUp();
+      await time.pass(2_000);
+    }
+    await time.pass(40_000);
+    expect(shipping.shipper.successAgeMs).toBeLessThan(30_000);
+    expect(shipping.shipper.failures).toBe(0);
+    return { store, log, node, ...shipping };
+  }
+
+  test.each([
+    ["its snapshot", "ltx/9/", 0],
+    ["a file in the middle", "ltx/0/", 1],
+    ["its newest file", "ltx/0/", 2],
+  ])("is repaired within half a minute after it loses %s", async (_, level, at) => {
+    const { store, log, shipper, lines } = await idle();
+    store.objects.delete(`${level}${store.names(level)[at]}`);
+    await time.pass(32_000);
+    expect(lines.at(-1)).toContain("files that were stored there are missing");
+    expect(restore(store, 3)).toEqual(log.newest);
+    await time.pass(31_000);
+    expect(shipper.failures).toBe(1);
+    expect(shipper.successAgeMs).toBeLessThan(30_000);
+    await shipper.finish(0);
+  });
+
+  test("has no success while its store is away, which only the leader reports", async () => {
+    const { store, node, shipper } = await idle();
+    store.next = () => "refused";
+    await time.pass(60_000);
+    expect(shipper.successAgeMs).toBeGreaterThan(60_000);
+    expect(shipper.failures).toBeGreaterThan(0);
+    store.next = () => "answered";
+    await time.pass(11_000);
+    expect(shipper.successAgeMs).toBeLessThan(11_000);
+    node.isLeading = false;
+    expect(shipper.successAgeMs).toBeNull();
+    await shipper.finish(0);
+  });
+
+  test("is not repaired once it belongs to another cluster", async () => {
+    const { store, shipper } = await idle();
+    store.objects.clear();
+    await store.put("quolite-cluster", new TextEncoder().encode("two\n\n"), {});
+    await time.pass(60_000);
+    expect(store.names("")).toEqual(["quolite-cluster"]);
+    expect(shipper.status).toMatchObject({ error: expect.stringContaining("it belongs to the cluster two") });
+    await shipper.finish(0);
+  });
+});
+
 test("a store that ignores conditions is refused", async () => {
   const store = new MemoryStore(time.clock.nowMs);
   const put = store.put.bind(store);
