@@ -76,7 +76,7 @@ test("an unchanged database is not uploaded again, also after a restart", async 
   expect(readFileSync(join(folder, "db.gz")).subarray(0, 13).toString()).toBe("SQLite format");
 });
 
-test("an old copy of the data directory replaces no backup, until it is recovered with peers.json", async () => {
+test("copied and recovered data directories: an old copy replaces no backup until it is recovered", async () => {
   const { file, folder } = folderPlan();
   const home = workspace();
   const [data, copy] = [join(home, "data"), join(home, "copy")];
