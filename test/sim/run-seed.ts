@@ -225,10 +225,11 @@ class Run {
       loaded: (epoch, span, by) => this.#registers.loaded(epoch, span, by),
     });
     const tenantCounts = uses.includes("named databases") ? ([2, 3, 5] as const) : ([0, 0, 0, 2, 3, 5] as const);
-    this.#tenants = new Tenants(lab, inspector, world.dice("named databases").pick<number>(tenantCounts));
+    const tenantCount = world.dice("named databases").pick<number>(tenantCounts);
+    this.#tenants = new Tenants(lab, inspector, tenantCount);
     const wished = [
       ...(uses.includes("overtaken reads") ? [new OvertakenReads(lab)] : []),
-      ...(uses.includes("idempotency keys") ? [new Retries(lab)] : []),
+      ...(uses.includes("idempotency keys") ? [new Retries(lab, tenantCount > 0)] : []),
       ...(uses.includes("leases") ? [new Locks(lab)] : []),
     ];
     this.#workloads = [...content, this.#images, this.#tenants, ...wished];

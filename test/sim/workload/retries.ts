@@ -47,12 +47,15 @@ interface KeyedWrite {
 /** Clients that retry writes with idempotency keys through any node, while copies of the same and of earlier writes arrive. */
 export class Retries implements Workload {
   readonly #lab: Lab;
+  readonly #hasErasures: boolean;
   readonly #writes: KeyedWrite[] = [];
   readonly audits = [];
   readonly actions = [];
   readonly loops = Array.from({ length: retryingClients }, () => (client: Client) => this.#round(client));
 
-  constructor(lab: Lab) {
+  /** `hasErasures`: whether the seed drops databases. */
+  constructor(lab: Lab, hasErasures: boolean) {
+    this.#hasErasures = hasErasures;
     this.#lab = lab;
   }
 
@@ -192,6 +195,11 @@ export class Retries implements Workload {
 
   #record(write: KeyedWrite, reply: Reply, text: string): void {
     const lab = this.#lab;
+    // An erasure removes the answers of earlier automatic keys from the nodes' files.
+    if (this.#hasErasures && write.key.startsWith("quolite-at-") && text.includes(answerTooLong)) {
+      write.isInDoubt = write.isAbandoned = true;
+      return;
+    }
     lab.check(!text.includes(answerTooLong), answerProperty, `the short answer to ${write.number} was not kept`);
     write.isInDoubt ||= reply.outcome === "unknown";
     if (reply.outcome !== "done") return;
