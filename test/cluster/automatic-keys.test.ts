@@ -9,9 +9,12 @@ const gate = { tags: "gate" };
 const bump = "UPDATE counter SET n = n + 1 RETURNING n";
 const newKey = () => [`quolite-at-${crypto.randomUUID().replaceAll("-", "")}`, Date.now() * 1000] as const;
 
-async function send(node: { url: string }, once: readonly [string, number], sql = bump) {
+async function send(node: { url: string }, once: readonly [string, number], sql = bump, query = "") {
   const init = { method: "POST", body: JSON.stringify({ once, request: [sql] }) };
-  const response = await fetch(`${node.url}/db/execute`, { ...init, headers: { "content-type": "application/json" } });
+  const response = await fetch(`${node.url}/db/execute${query}`, {
+    ...init,
+    headers: { "content-type": "application/json" },
+  });
   return { status: response.status, text: await response.text() };
 }
 
@@ -48,6 +51,16 @@ describe("automatic keys", () => {
       expect(await one.query("SELECT count(*) AS n FROM people")).toEqual([{ n: 1 }]);
       const backup = await ask(node, `/db/backup${query}`);
       expect(backup.text).toMatch(/^(?!.*sqlite_requests).*people/s);
+    }
+  });
+
+  test("belong to one database", gate, async () => {
+    const [once, node] = [newKey(), await shared.cluster.follower()];
+    for (const name of ["ab", "ba"]) await ask(node, `/databases/${name}`, { method: "POST" });
+    const queries = ["", "?db=ab", "?db=ba"];
+    for (const query of [...queries, ...queries]) {
+      expect((await send(node, once, "CREATE TABLE own AS SELECT 1 AS n", query)).text).not.toContain("error");
+      expect(await numberOf(node, "SELECT n FROM own", query)).toBe(1);
     }
   });
 

@@ -143,13 +143,13 @@ export class NodeServices {
     const fullLeader = new FullLeader(this, { clock, timers, log, signal: stopping });
     new MajoritySpace(host, timers, stopping);
     const asking = { timers, signal: stopping };
-    // Differences are never sent to peers, but during a rolling upgrade a node must be able to return to the release of the others.
-    new CommonAbility(host, "log-differences", asking, (isCommon) => {
+    this.local.automaticKeys.members = new CommonAbility(host, asking, (ability, isCommon) => {
+      if (ability !== "log-differences") return;
+      // Differences are never sent to peers, but during a rolling upgrade a node must be able to return to the release of the others.
       host.keepDifferences(isCommon);
       if (isCommon && host.cluster.others.length > 0)
         log.log("store", "the log keeps differences of pages: all members know that format");
     });
-    this.local.automaticKeys.members = new CommonAbility(host, "receipts", asking);
     this.probes = new NodeProbes(host, fullLeader, clock, timers, closing);
     const node = {
       cluster: host.cluster,

@@ -4,9 +4,11 @@ import type { PeerNetwork } from "../../peers/transport/mod.ts";
 import type { Ability } from "../../peers/wire/mod.ts";
 import { delay, type Timers } from "../../ports/mod.ts";
 
-/** Interval at which a member is asked again, until it has the ability. */
+/** Interval at which a member is asked again, until it has the abilities. */
 const askIntervalMs = 5_000;
 const askMsMax = 2_000;
+const wanted = ["log-differences", "receipts"] as const satisfies readonly Ability[];
+type Wanted = (typeof wanted)[number];
 
 interface AskingNode {
   readonly cluster: ClusterState;
@@ -22,26 +24,27 @@ interface AskingPorts {
 /** What this node knows about another member. */
 interface Answer {
   /** Null until the member has answered. */
-  isAble: boolean | null;
+  names: readonly string[] | null;
   /** Null once the first question is over. */
   first: Promise<void> | null;
 }
 
 const keyOf = ({ id, address }: Member): string => `${id} ${address}`;
 
-/** Finds out whether all members have an ability. Every node asks, so that a new leader knows it although its predecessor is gone. */
+/** Finds out which abilities all members have. Every node asks, so that a new leader knows it although its predecessor is gone. */
 export class CommonAbility {
   /** `unknown`: no member lacks the ability, but some have not answered. */
-  state: "all" | "not-all" | "unknown" = "unknown";
+  readonly states: Record<Wanted, "all" | "not-all" | "unknown"> = {
+    "log-differences": "unknown",
+    receipts: "unknown",
+  };
   readonly #node: AskingNode;
-  readonly #ability: Ability;
   readonly #ports: AskingPorts;
-  readonly #changed: (isCommon: boolean) => void;
+  readonly #changed: (ability: Wanted, isCommon: boolean) => void;
   readonly #answers = new Map<string, Answer>();
 
-  constructor(node: AskingNode, ability: Ability, ports: AskingPorts, changed = (_isCommon: boolean): void => {}) {
+  constructor(node: AskingNode, ports: AskingPorts, changed: (ability: Wanted, isCommon: boolean) => void) {
     this.#node = node;
-    this.#ability = ability;
     this.#ports = ports;
     this.#changed = changed;
     node.cluster.watch(() => this.#update());
@@ -49,7 +52,7 @@ export class CommonAbility {
 
   /** Resolves when a member that was never asked has answered or failed to. Null if there is none. */
   get asking(): Promise<void> | null {
-    return this.state === "unknown" ? ([...this.#answers.values()].find(({ first }) => first)?.first ?? null) : null;
+    return [...this.#answers.values()].find(({ first }) => first)?.first ?? null;
   }
 
   #update(): void {
@@ -59,25 +62,31 @@ export class CommonAbility {
     const others = new Map(cluster.others.map((member) => [keyOf(member), member]));
     for (const key of this.#answers.keys()) if (!others.has(key)) this.#answers.delete(key);
     for (const [key, member] of others) if (!this.#answers.has(key)) void this.#follow(member);
-    const answers = Array.from(this.#answers.values(), ({ isAble }) => isAble);
-    const wasCommon = this.state === "all";
-    this.state = answers.includes(false) ? "not-all" : answers.includes(null) || !cluster.own ? "unknown" : "all";
-    if (wasCommon !== (this.state === "all")) this.#changed(!wasCommon);
+    for (const ability of wanted) {
+      const answers = Array.from(this.#answers.values(), ({ names }) => names?.includes(ability) ?? null);
+      const wasCommon = this.states[ability] === "all";
+      this.states[ability] = answers.includes(false)
+        ? "not-all"
+        : answers.includes(null) || !cluster.own
+          ? "unknown"
+          : "all";
+      if (wasCommon !== (this.states[ability] === "all")) this.#changed(ability, !wasCommon);
+    }
   }
 
   async #follow(member: Member): Promise<void> {
     const { timers, signal } = this.#ports;
-    const answer: Answer = { isAble: null, first: null };
+    const answer: Answer = { names: null, first: null };
     const ask = async (): Promise<void> => {
       const result = await this.#node.network.call(member.address, "abilities", {}, { timeoutMs: askMsMax, signal });
-      if (result.type === "answered") answer.isAble = result.value.names.includes(this.#ability);
+      if (result.type === "answered") answer.names = result.value.names;
       answer.first = null;
       this.#update();
     };
     this.#answers.set(keyOf(member), answer);
     answer.first = ask();
     await answer.first;
-    while (answer.isAble !== true) {
+    while (!wanted.every((ability) => answer.names?.includes(ability))) {
       await delay(timers, askIntervalMs, signal);
       if (signal.aborted || this.#answers.get(keyOf(member)) !== answer) return;
       await ask();

@@ -107,7 +107,8 @@ export class LocalOperations {
       if (keyed === work || host.isOpen) new StatementTask(host, keyed, caller, end).run(summary);
       else end({ type: "not-open" });
     };
-    const beginTask = (): void => (hasKey(work) ? this.automaticKeys.run(work, start, ended) : start(work, ended));
+    const beginTask = (): void =>
+      hasKey(work) ? this.automaticKeys.run(work, caller, start, ended) : start(work, ended);
     if (isPlainRead(work, summary) && host.mayReadNow(work.requestOptions)) {
       const { endpoint, format, body, requestOptions } = work;
       host.shortReads.add({ endpoint, format, body, options: requestOptions.options }, (found) => {

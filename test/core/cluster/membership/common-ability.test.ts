@@ -17,12 +17,16 @@ test("an ability is common only while all members have said that they have it", 
   const asked: string[] = [];
   const call = async (address: string) => {
     asked.push(address);
-    return { type: "answered", value: { names: old.has(address) ? ["row-changes"] : abilities }, body: null };
+    return { type: "answered", value: { names: old.has(address) ? ["log-differences"] : abilities }, body: null };
   };
   const switches: boolean[] = [];
   const network = { call: call as PeerNetwork["call"] };
   const ports = { timers: world.timers, signal: new AbortController().signal };
-  const common = new CommonAbility({ cluster, network }, "log-differences", ports, (isOn) => switches.push(isOn));
+  const common = new CommonAbility(
+    { cluster, network },
+    ports,
+    (ability, isOn) => ability === "receipts" && switches.push(isOn),
+  );
   const change = async (ids: string): Promise<boolean[]> => {
     const latest = { index: logIndex(1), configuration: membersOf(ids) };
     cluster.setConfiguration({ type: "tell-configuration", latest, joining: null } as Parameters<
@@ -35,7 +39,7 @@ test("an ability is common only while all members have said that they have it", 
   cluster.setRole({ type: "tell-role", role: "leader", term: term(1), leader: nodeId("a"), ticking: true });
   expect(await change("a")).toEqual([true]);
   expect(await change("abc")).toEqual([false]);
-  expect([asked, common.state]).toEqual([["b", "c", "c"], "not-all"]);
+  expect([asked, common.states]).toEqual([["b", "c", "c"], { "log-differences": "all", receipts: "not-all" }]);
   old.clear();
   expect(await change("abc")).toEqual([true]);
   // A node that joins anew may run another release.

@@ -7,21 +7,27 @@ import { onceOf, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { encodeReceipt } from "../../../../src/core/storage/log/mod.ts";
 
 const nowMs = 1_000_000;
+const caller = { isClosed: () => false, remoteAddress: "" };
 
-function leader(state: MemberSupport["state"]) {
+function workOf(seq: number) {
+  const requestOptions = internalOptions("weak", {
+    ...plainOptions,
+    once: onceOf("", `quolite-at-${"a".repeat(32)}`, seq),
+  });
+  return { endpoint: "execute", format: "json", body: new Uint8Array(), requestOptions } as const;
+}
+
+function leader(state: MemberSupport["states"]["receipts"]) {
   const recent = new RecentWrites(logIndex(0));
   const host = { recent, cluster: { role: "leader", term: 1 } } as unknown as RequestContext;
   const keys = new AutomaticKeys(host, { nowMs: () => nowMs, monotonicMs: () => 0 });
-  keys.members = { state, asking: null };
+  keys.members = { states: { receipts: state }, asking: null };
   /** Returns where the write's key goes, or that it is refused. */
   function send(seq = nowMs * 1000): string {
-    const requestOptions = internalOptions("weak", {
-      ...plainOptions,
-      once: onceOf("", `quolite-at-${"a".repeat(32)}`, seq),
-    });
     let outcome = "refused";
     keys.run(
-      { endpoint: "execute", format: "json", body: new Uint8Array(), requestOptions },
+      workOf(seq),
+      caller,
       ({ write }, ended) => {
         outcome = write?.key === null ? "table" : "log";
         ended({ type: "not-open" });
@@ -30,7 +36,7 @@ function leader(state: MemberSupport["state"]) {
     );
     return outcome;
   }
-  return { receipts: recent.receipts, send };
+  return { receipts: recent.receipts, keys, send };
 }
 
 test.each([
@@ -56,4 +62,18 @@ test.each(["all", "unknown", "not-all"] as const)("after a snapshot, an earlier 
   receipts.skip(logIndex(9), nowMs);
   expect(send()).toBe("refused");
   expect(send(receipts.forgottenSeq + 1)).not.toBe("refused");
+});
+
+test("a write does not start if its client has left while it waited for its key", async () => {
+  const { keys } = leader("all");
+  const work = workOf(nowMs * 1000);
+  keys.run(
+    work,
+    caller,
+    (_, ended) => queueMicrotask(() => ended({ type: "not-open" })),
+    () => undefined,
+  );
+  const gone = { ...caller, isClosed: () => true };
+  const outcome = await new Promise((resolve) => keys.run(work, gone, () => resolve("started"), resolve));
+  expect(outcome).toEqual({ type: "error", message: "context canceled" });
 });
