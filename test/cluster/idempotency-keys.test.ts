@@ -75,7 +75,6 @@ describe("Idempotency-Key", () => {
         501,
         "transaction open",
       ],
-      ["/db/import?table=t&once=7", [], {}, 400, "expected"],
       ["/db/execute", { once: [7], request: [bump] }, {}, 400, "expected"],
     ] as const)
       for (const node of [leader, follower])
@@ -172,6 +171,10 @@ describe("Idempotency-Key", () => {
     ["a dump that drops them", "", 'DROP TABLE IF EXISTS main."T"; CREATE TABLE t(x);', false],
     ["a script that adds a table", "", "CREATE TABLE other(x); INSERT INTO t VALUES(2);", true],
     ["a rebuild", "", "CREATE TABLE n AS SELECT * FROM t; DROP TABLE t; ALTER TABLE n RENAME TO t;", true],
+    ["a drop that is rolled back", "", "BEGIN; DROP TABLE t; ROLLBACK;", true],
+    ["a drop that a savepoint undoes", "", "SAVEPOINT s; DROP TABLE t; ROLLBACK TO s; RELEASE s;", true],
+    ["a drop that is never committed", "", "BEGIN; DROP TABLE t;", true],
+    ["a drop in another schema", "", "DROP TABLE IF EXISTS temp.t;", true],
     ["a dump that fails", "", "BEGIN; DROP TABLE t; CREATE TABLE t(x; COMMIT;", true],
   ])("after loading %s, keys vouch only for writes that are there", gate, async (_, before, body, isKept) => {
     const { leader, follower } = await roles();
@@ -184,6 +187,23 @@ describe("Idempotency-Key", () => {
     await ask(follower, `/db/load?db=${db}`, { method: "POST", body });
     expect(await send()).toMatchObject({ isReplayed: isKept });
     expect(await numberOf(leader, "SELECT count(*) FROM t WHERE x = 1", `?db=${db}`)).toBe(1);
+  });
+
+  test("a load that creates no table keeps the keys of a database without tables", gate, async () => {
+    const { leader } = await roles();
+    await post(leader, "/databases/bare", undefined);
+    const send = () => post(leader, "/db/execute?db=bare", ["CREATE VIEW v AS SELECT 1"], "key");
+    await send();
+    await ask(leader, "/db/load?db=bare", { method: "POST", body: "CREATE VIEW w AS SELECT 2" });
+    expect(await send()).toMatchObject({ isReplayed: true });
+  });
+
+  test("an import ignores a parameter once that is not a key, as 0.2.0 did", gate, async () => {
+    const { leader } = await roles();
+    const values = ["", "7", "true", '[""]', '["k",-1]'];
+    for (const value of values)
+      await ask(leader, `/db/import?table=unkeyed&once=${value}`, { method: "POST", body: "n\n1\n" });
+    expect(await numberOf(leader, "SELECT count(*) FROM unkeyed")).toBe(values.length);
   });
 
   test("the schema of a backup, with the table of keys, can be loaded", gate, async () => {

@@ -96,7 +96,11 @@ export function withImportKey(
     hasHeader(request) || parameter === null
       ? readHeaders(request, context.config)
       : unwrap(encoder.encode(`{"once":${parameter},"request":}`));
-  if (!sent.ok) return textError(400, sent.error);
+  if (!sent.ok) {
+    // Version 0.2.0 accepts such an import.
+    warn(context.config, "with an import if it is malformed");
+    return respond();
+  }
   // The import may run without a plain header or an automatic key, but not without a key that an application has given to our client.
   const isDispensable = sent.value !== null && sent.value.isHeader === (sent.value.seq === null);
   return respondTo(request, sent.value, context, respond, ({ body }) => {
