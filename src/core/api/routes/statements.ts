@@ -167,7 +167,7 @@ const countsMsMax = 2_000;
 /** Minimum size of a row with its cell pointer. It caps the estimate if row IDs have gaps. */
 const rowBytesLeast = 6;
 
-/** Lists names and types, and the definitions of virtual tables. A join with the filtered schema would take quadratic time. */
+/** Lists names and types, and the definitions of virtual tables. */
 const listSql = `SELECT name, list.type, iif(list.type = 'virtual', sql, NULL) FROM pragma_table_list AS list JOIN ${wholeSchema} USING (name)
   WHERE schema = 'main' AND quolite_whole_schema.type <> 'trigger' AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY name COLLATE NOCASE`;
 

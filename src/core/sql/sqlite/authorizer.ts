@@ -1,6 +1,6 @@
 import { Action } from "./codes.ts";
 import type { Heap } from "./heap.ts";
-import { namedDatabases, ownTableContents } from "./own-tables.ts";
+import { mayBeReserved, namedDatabases, ownTableContents } from "./own-tables.ts";
 
 /** The authorizer's view of the connection that prepares the statement. */
 export interface AuthorizerContext {
@@ -15,14 +15,13 @@ export interface AuthorizerContext {
 const temporaryRefused =
   "temporary objects are not supported: all writes share one connection, and it keeps nothing between requests";
 const inFirstDatabase = "in the first database: only named databases can attach each other";
-const underscoreAt = "sqlite".length;
 
 const isChange = (action: number): boolean =>
   action === Action.insert || action === Action.update || action === Action.delete;
 
 /** Returns the refusal of a client's write to one of quolite's tables, or null. `table` points to a name. */
 export function ownTableRefusal(heap: Heap, context: AuthorizerContext, action: number, table: number): string | null {
-  if (context.vacuuming || !isChange(action) || heap.bytes[table + underscoreAt] !== 0x5f) return null;
+  if (context.vacuuming || !isChange(action) || !mayBeReserved(heap, table)) return null;
   const contents = ownTableContents.get(heap.string(table));
   if (contents === undefined || (context.isNamed && contents === namedDatabases)) return null;
   return `table ${heap.string(table)} may not be modified: it holds ${contents}`;

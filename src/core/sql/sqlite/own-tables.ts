@@ -1,3 +1,8 @@
+import type { Heap } from "./heap.ts";
+
+/** Returns whether the name at a pointer has the underscore of `sqlite_`, which rules out most names without decoding them. */
+export const mayBeReserved = (heap: Heap, name: number): boolean => heap.bytes[name + "sqlite".length] === 0x5f;
+
 export const namedDatabases = "the named databases";
 /** The tables that only quolite may write, and that clients don't find in the schema, with their contents. */
 export const ownTableContents: ReadonlyMap<string, string> = new Map([

@@ -10,12 +10,11 @@ import { foldCase } from "../words/mod.ts";
 import { Action } from "./codes.ts";
 import type { NativeConnection } from "./instance-state.ts";
 import type { ListingOwner } from "./listing-modules.ts";
-import { ownTableContents } from "./own-tables.ts";
+import { mayBeReserved, ownTableContents } from "./own-tables.ts";
 
 /** Offsets in SQLite's private structures `sqlite3`, `Db`, `Schema` and `HashElem`. The tests fail if a new SQLite moves them. */
 const at = { databases: 16, databaseCount: 20, databaseBytes: 16, schema: 12, tables: 16, data: 8, key: 12 } as const;
 const tempIndex = 1;
-const underscoreAt = "sqlite".length;
 
 /** One for each connection. The authorizer tells it which schema tables a statement reads. */
 export class SchemaFilter implements ListingOwner {
@@ -50,7 +49,7 @@ export class SchemaFilter implements ListingOwner {
     const isCreation = action === Action.createTable || action === Action.createTempTable;
     if (isCreation && this.#filtered !== null) this.#setHidden(true);
     const isAccess = action === Action.read || action === Action.update || action === Action.delete;
-    if (!isAccess || heap.bytes[table + underscoreAt] !== 0x5f) return;
+    if (!isAccess || !mayBeReserved(heap, table)) return;
     if (!/^sqlite_(?:temp_)?(?:master|schema)$/i.test(heap.string(table))) return;
     const name = foldCase(heap.stringOrNull(database) ?? (/temp/i.test(heap.string(table)) ? "temp" : "main"));
     if (action !== Action.read) this.#isChanging = true;
@@ -113,7 +112,7 @@ export class SchemaFilter implements ListingOwner {
       const schema = heap.word(heap.word(database + at.databases) + index * at.databaseBytes + at.schema);
       if (index === tempIndex || schema === 0) continue;
       for (let entry = heap.word(schema + at.tables); entry !== 0; entry = heap.word(entry))
-        if (heap.bytes[heap.word(heap.word(entry + at.data)) + underscoreAt] === 0x5f) yield [index, entry];
+        if (mayBeReserved(heap, heap.word(heap.word(entry + at.data)))) yield [index, entry];
     }
   }
 }
