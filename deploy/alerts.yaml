@@ -16,7 +16,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: No node reports a leader, so writes fail.
-          description: A majority of the nodes is down or cut off. Start them again.
+          description: A majority of the nodes is down or cut off. See docs/troubleshooting.md#no-leader.
 
       - alert: QuoliteLeaderChangesOften
         expr: max by (job) (increase(quolite_raft_leader_changes_total[15m])) > 6
@@ -62,42 +62,42 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "A checkpoint of {{ $labels.instance }} has failed."
-          description: The disk is full, or nearly so.
+          description: The disk is full, or nearly so. See docs/troubleshooting.md#a-full-disk.
 
       - alert: QuoliteReplicaBehind
         expr: quolite_shipping_lag_seconds > 60
         labels: { severity: warning }
         annotations:
           summary: "The replica of -replicate lacks the changes of {{ $value | humanizeDuration }}."
-          description: "The log of {{ $labels.instance }} has the reason."
+          description: "The log of {{ $labels.instance }} has the reason. See docs/troubleshooting.md#a-stopped-backup."
 
       - alert: QuoliteReplicaUnconfirmed
         expr: quolite_shipping_success_age_seconds > 300
         labels: { severity: critical }
         annotations:
           summary: "The replica of -replicate was last complete and restorable {{ $value | humanizeDuration }} ago."
-          description: "The log of {{ $labels.instance }} has the reason."
+          description: "The log of {{ $labels.instance }} has the reason. See docs/troubleshooting.md#a-stopped-backup."
 
       - alert: QuoliteReplicaFails
         expr: increase(quolite_shipping_failures_total[15m]) > 0
         labels: { severity: warning }
         annotations:
           summary: An upload of -replicate has failed, or files of the replica were missing.
-          description: "The log of {{ $labels.instance }} has the reason."
+          description: "The log of {{ $labels.instance }} has the reason. See docs/troubleshooting.md#a-stopped-backup."
 
       - alert: QuoliteAutoBackupOverdue
         expr: quolite_auto_backup_success_age_seconds > 2 * quolite_auto_backup_interval_seconds + 300
         labels: { severity: critical }
         annotations:
           summary: "-auto-backup has not succeeded for {{ $value | humanizeDuration }}."
-          description: "The log of {{ $labels.instance }} has the reason."
+          description: "The log of {{ $labels.instance }} has the reason. See docs/troubleshooting.md#a-stopped-backup."
 
       - alert: QuoliteAutoBackupFails
         expr: increase(quolite_auto_backup_failures_total[1h]) > 0
         labels: { severity: warning }
         annotations:
           summary: An upload of -auto-backup has failed.
-          description: "The log of {{ $labels.instance }} has the reason."
+          description: "The log of {{ $labels.instance }} has the reason. See docs/troubleshooting.md#a-stopped-backup."
 
       - alert: QuoliteWebhookBehind
         expr: quolite_webhook_lag_entries > 0 and delta(quolite_webhook_lag_entries[5m]) >= 0

@@ -33,6 +33,11 @@ test.each(["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "examp
   },
 );
 
+test("the alerts lead to sections of the troubleshooting page", () => {
+  const anchors = textOf("deploy/alerts.yaml").match(/(?<=troubleshooting\.md#)[\w-]+/g) ?? ["none"];
+  expect(anchorsOf("docs/troubleshooting.md")).toEqual(expect.arrayContaining(anchors));
+});
+
 test("README.md leads to every page of the manual", () => {
   const linked = linksOf("README.md").map(([path]) => path);
   expect(docs.filter((page) => !linked.includes(page))).toEqual([]);

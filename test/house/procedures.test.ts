@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 const root = join(import.meta.dirname, "../..");
 
 test.each([
+  ["docs/troubleshooting.md", /^###? (?!Production checklist)(.+)$/gm, 10, "test/cluster"],
   ["docs/clustering.md", /^### (.+)$/gm, 16, "test/cluster"],
   ["docs/backup.md", /^## (.+)$/gm, 4, "test/process"],
   ["docs/deploying.md", /^## (?!Runtimes)(.+)$/gm, 7, "test/process"],
