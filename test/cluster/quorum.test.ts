@@ -1,5 +1,6 @@
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { describe, expect, test } from "vitest";
 import type { MemberProcess } from "../support/cluster-process.ts";
 import { freePort } from "../support/free-port.ts";
@@ -173,6 +174,41 @@ describe("getting a quorum back with raft/peers.json", () => {
     await survivor.start();
     expect(await numberOf(await cluster.leader(), count, "?level=strong")).toBe(20);
     await expectSame(cluster, ["n1", "n2", "n3"]);
+  });
+
+  test("a late survivor saves its database before a snapshot replaces it, and stops if it can't", async () => {
+    const cluster = await startCluster(threeNodes, raftTimeouts("1s"));
+    await fill(await cluster.leader());
+    await expectSame(cluster, ["n1", "n2", "n3"]);
+    await cluster.end();
+    const [late, early] = [cluster.node(1), [cluster.node(2), cluster.node(3)]];
+    recover(late, [late]);
+    await late.start();
+    await write(late, "INSERT INTO foo(name) VALUES(zeroblob(3000000))");
+    await late.stop();
+    for (const node of cluster.nodes) recover(node, cluster.nodes);
+    await Promise.all(early.map((node) => node.start()));
+    const leader = await cluster.leader();
+    for (let row = 0; row < 20; row++) await write(leader, insert);
+    // A checkpoint keeps no entries from before a load, not even for a follower that needs them.
+    const body = new Uint8Array(await (await fetch(`${leader.url}/db/backup`)).arrayBuffer());
+    expect((await ask(leader, "/db/load", { method: "POST", body })).status).toBe(200);
+    await write(leader, insert);
+    for (const node of early) await ask(node, "/snapshot", { method: "POST" });
+    const obstacle = join(late.folder, "before-recovery.new");
+    mkdirSync(obstacle);
+    expect((await refusedStart(late, [])).said).toContain("failed to save this node's database");
+    rmdirSync(obstacle);
+    await late.start();
+    await expectSame(cluster, ["n1", "n2", "n3"]);
+    const copiesOf = ({ folder }: MemberProcess): readonly string[] =>
+      readdirSync(folder).filter((name) => name.startsWith("before-recovery"));
+    expect(cluster.nodes.map((node) => copiesOf(node).length)).toEqual([1, 0, 0]);
+    const saved = new DatabaseSync(join(late.folder, ...copiesOf(late)));
+    expect(saved.prepare(`SELECT (${count}) AS n, * FROM pragma_integrity_check`).all()).toEqual([
+      { n: 21, integrity_check: "ok" },
+    ]);
+    saved.close();
   });
 
   test("a file that is wrong is refused with the reason, and nothing is changed", async () => {

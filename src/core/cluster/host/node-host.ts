@@ -1,4 +1,4 @@
-import { type LogIndex, type NodeId, present } from "../../base/mod.ts";
+import { type LogIndex, messageOf, type NodeId, present } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import { ClusterNode, ClusterState, type NodeEffect, type NodeEvent } from "../../consensus/node/mod.ts";
 import type { Message } from "../../consensus/raft/mod.ts";
@@ -52,6 +52,7 @@ import { type NodeTimerEvent, NodeTimers } from "./node-timers.ts";
 import { OpenStore, type RecoveredStore } from "./open-store.ts";
 import { raftSettings } from "./raft-settings.ts";
 import { firstElectionNotice, leftOutReason, toRecoveredNode } from "./recovered-event.ts";
+import { saveSurvivorCopy } from "./survivor-copy.ts";
 import { uploadHandlers } from "./upload-messages.ts";
 
 /**
@@ -110,6 +111,7 @@ export class NodeHost implements RequestContext {
   readonly #logged: PendingCommits;
   readonly #lifeCycle: LifeCycle;
   readonly #events: EventLoop;
+  #survivorCopy: "none" | "saving" | "saved" = "none";
   /** Null until the log is recovered. */
   #store: OpenStore | null = null;
 
@@ -345,8 +347,30 @@ export class NodeHost implements RequestContext {
     this.#lifeCycle.guard(() => {
       if (this.#store === null || this.cluster.isShutDown) return;
       if (this.node.isContradictedBy(message)) this.#lifeCycle.fail(leftOutReason(message.from));
-      else this.#replication.receive(message, batch);
+      else if (this.#survivorCopy === "saved" || !this.node.mayLoseEntriesTo(message))
+        this.#replication.receive(message, batch);
+      else if (this.#survivorCopy === "none" && this.isOpen) this.#receiveAfterCopy(message);
     });
+  }
+
+  async #receiveAfterCopy(offer: Message): Promise<void> {
+    const { ports, config, log } = this.#options;
+    const risk = `node ${offer.from} leads the recovered cluster, and may lack entries that this node has`;
+    this.#survivorCopy = "saving";
+    try {
+      const path = await saveSurvivorCopy(this.snapshots, ports.files, config.dataFolder);
+      log.log(
+        "store",
+        `${risk}. This node's database is saved as ${path}: check it for missing writes, then delete it`,
+      );
+      this.#survivorCopy = "saved";
+      this.receive(offer, null);
+    } catch (error) {
+      if (this.isOpen)
+        this.#lifeCycle.fail(
+          `failed to save this node's database: ${messageOf(error)}. It is unchanged, because ${risk}`,
+        );
+    }
   }
 
   /** Chooses whether the log may store page deltas, or only full pages. */

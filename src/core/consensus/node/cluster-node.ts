@@ -132,6 +132,11 @@ export class ClusterNode {
     return this.#raft.isContradictedBy(message);
   }
 
+  /** See `Raft.mayLoseEntriesTo`. */
+  mayLoseEntriesTo(message: Message): boolean {
+    return this.#raft.mayLoseEntriesTo(message);
+  }
+
   get raftStatus(): RaftStatus {
     return this.#raft.status;
   }

@@ -43,7 +43,7 @@ function maySupport({ firstElection, configuration, voters, nowTick }: Server, e
  */
 function becomeCandidate(server: Server, leadershipTransfer: boolean): void {
   assert(server.mayLead && server.role.name !== "leader", "only voters stand for election");
-  server.setHardState(term(server.currentTerm + 1), server.id);
+  server.setHardState(term(Math.max(server.currentTerm + 1, server.firstElection?.termMin ?? 0)), server.id);
   server.role = { name: "candidate", votes: new Map(), ticket: server.ticket };
   server.leader = null;
   server.resetElectionTimer(server.options.candidateTimeoutTicks);
@@ -74,7 +74,8 @@ function countVotes(server: Server): void {
   if (result === "lost") becomeFollower(server, server.currentTerm, null);
   if (result !== "won") return;
   if (role.name === "candidate") becomeLeader(server);
-  else becomeCandidate(server, false);
+  // A server that withholds its own pre-vote is still waiting for a newer survivor.
+  else if (role.votes.has(server.id)) becomeCandidate(server, false);
 }
 
 /** Grace period, on top of the heartbeat interval, for the winner of a contested election to send its first heartbeat. */

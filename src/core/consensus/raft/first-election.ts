@@ -6,6 +6,9 @@ import type { Message } from "./messages.ts";
 /** Election timeouts for which a server waits for voters that it hasn't heard from. Without data, it has less reason to trust a majority. */
 const graceTimeouts = { withData: 10, withoutData: 30 };
 
+/** Terms that the first leader skips. A silent survivor may have entries of the next few, which would pass for that leader's. */
+const skippedTerms = 1_000;
+
 const isBehind = (log: EntryId, other: EntryId): boolean =>
   log.term < other.term || (log.term === other.term && log.index < other.index);
 
@@ -26,6 +29,11 @@ export class FirstElection {
     this.#logEnds.set(id, end);
   }
 
+  /** The lowest term in which this server may lead. */
+  get termMin(): number {
+    return this.end.term + skippedTerms;
+  }
+
   recordLog(id: NodeId, end: EntryId): void {
     this.#logEnds.set(id, end);
   }
@@ -37,6 +45,14 @@ export class FirstElection {
       const other = this.#logEnds.get(id);
       return other === undefined ? mayIgnoreSilent : !isBehind(end, other);
     });
+  }
+
+  /** Returns whether the message offers a snapshot that would replace this server's entries, and is not known to contain them. */
+  mayLoseEntriesTo(message: Message): boolean {
+    const { end } = this;
+    if (message.type !== "install-snapshot" || end.index === 0 || message.snapshot.index <= end.index) return false;
+    const leader = this.#logEnds.get(message.from);
+    return leader?.term !== end.term || leader.index < end.index;
   }
 
   /** Returns whether the message proves that its sender leads without entries that this server treats as committed. */

@@ -298,6 +298,11 @@ export class Raft {
     return this.#started.firstElection?.isContradictedBy(message) ?? false;
   }
 
+  /** See `FirstElection.mayLoseEntriesTo`. The host saves its database before it delivers such a message. */
+  mayLoseEntriesTo(message: Message): boolean {
+    return this.#started.firstElection?.mayLoseEntriesTo(message) ?? false;
+  }
+
   get status(): RaftStatus {
     return statusOf(this.#started);
   }

@@ -77,6 +77,15 @@ test.each<[string, Remains, number]>([
   expectContinued(cluster, newest, [0, 1]);
 });
 
+test("empty nodes that have waited long don't cut short a survivor's grace period", () => {
+  const cluster = started([newest, older, empty, empty, empty], [2, 3, 4], 40);
+  cluster.start(1);
+  cluster.pass(6);
+  cluster.start(0);
+  cluster.pass(30);
+  expectContinued(cluster, newest, [0, 1, 2, 3, 4]);
+});
+
 test("a survivor that has been heard is waited for, however long it is down", () => {
   const cluster = started([newest, older, empty], [0, 2], 8);
   cluster.nodes[0]?.crash(() => 0);
@@ -87,6 +96,7 @@ test("a survivor that has been heard is waited for, however long it is down", ()
 
 test.each<[string, Remains, Remains]>([
   ["has more entries", newest, older],
+  ["has entries of the very next term", { index: 100, term: 4 }, older],
   ["has entries of a later term", { index: 100, term: 9 }, oldest],
   ["has uncommitted entries of an earlier term", { index: 120, term: 2 }, newest],
 ])("a late survivor that %s stops, and neither log changes", (_name, late, early) => {
