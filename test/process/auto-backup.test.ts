@@ -132,6 +132,26 @@ test("the metrics show failures and the last success, and a deleted backup of an
   expect(namesIn(folder)).toContain("db.gz");
 });
 
+test("a recovered copy uploads nothing while its predecessor does", async () => {
+  const { file } = folderPlan({ interval: "1s" });
+  const [data, copy] = [join(workspace(), "data"), join(workspace(), "copy")];
+  const flags = ["-node-id", "a", "-auto-backup", file];
+  const first = await startNode("bun", data, flags);
+  await post(first.url, "/db/execute", ["CREATE TABLE t (a)"]);
+  await first.end("SIGTERM");
+  cpSync(data, copy, { recursive: true });
+  writeFileSync(join(copy, "raft/peers.json"), JSON.stringify([{ id: "a", address: "localhost:4002" }]));
+  const production = await startNode("bun", data, flags);
+  const drill = await startNode("bun", copy, flags);
+  await eventually(async () => {
+    for (const { url } of [production, drill]) await post(url, "/db/execute", ["INSERT INTO t VALUES (random())"]);
+    expect(drill.said).toContain("is still uploading there");
+  });
+  const { num_uploads_ok: before = 0 } = await varsOf(drill.url);
+  await production.end("SIGTERM");
+  await eventually(async () => expect((await varsOf(drill.url)).num_uploads_ok).toBeGreaterThan(before));
+});
+
 test("timestamp and keep: the newest backups stay", async () => {
   const { file, folder } = folderPlan({ interval: "1s", timestamp: true, keep: 2 });
   mkdirSync(folder);

@@ -161,7 +161,7 @@ test("after the loss of all nodes a new cluster has every shipped write, and goe
   const shipping = ["-replicate", replica, "-replicate-interval", "100ms"];
   const first = await startNode("bun", join(home, "first"), shipping);
   await post(first.url, "/db/execute", ["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]);
-  await eventually(() => expect(readdirSync(join(home, "replica/ltx/0")).length).toBeGreaterThan(0));
+  await eventually(() => expect(readdirSync(join(home, "replica/ltx/9"))).toEqual([expect.stringMatching(/\.ltx$/)]));
   await first.end("SIGTERM");
   // Otherwise the new cluster waits for a minute, as the first one may still be there.
   const past = new Date(Date.now() - 120_000);

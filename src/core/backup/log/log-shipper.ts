@@ -231,6 +231,7 @@ export class LogShipper {
     const decision = takeOver(
       {
         owner: owner.clusterId,
+        mayBeInUse: isSuccessor && owner.clusterId !== null && (await this.#mustAwaitOwner(header)),
         newest: file === null || header === null ? null : { header, modifiedMs: file.modifiedMs },
       },
       {
@@ -254,6 +255,13 @@ export class LogShipper {
     return this.#begin(decision, header, new ArchivePlan(files, isBroken, this.#options, this.#ports.clock.nowMs()));
   }
 
+  /** Returns whether this restored cluster may be a drill beside an idle owner. */
+  async #mustAwaitOwner(newest: LtxHeader | null): Promise<boolean> {
+    const isUrgent =
+      this.#finishing.signal.aborted && newest?.entry?.checksum !== this.#lineage.history.newest.checksum;
+    return !this.#options.mayReplace && !(await this.#succession.isOwnerGone(this.#node.clusterId, isUrgent));
+  }
+
   /** Logs why this node is not shipping, and returns the delay until the next check. */
   #wait(type: "foreign" | "busy", owner: string | null, conflict: string | null, claim: ClaimState): number {
     const writer = owner === null ? "another program" : `the cluster ${owner}`;
@@ -263,7 +271,7 @@ export class LogShipper {
     };
     if (type === "busy")
       return stop(
-        `${writer} has written to it within the last minute. This one goes on there after a minute of silence`,
+        `${writer} has written to it within the last minute, or may still be running. This one goes on there after a minute of silence`,
         busyPauseMs,
       );
     if (claim === "pending")

@@ -20,7 +20,7 @@ const defendEveryMs = 10_000;
 const objectionMs = 3 * defendEveryMs;
 
 /**
- * Passes a backup replica on to a recovered cluster. A recovery looks just like a drill on a copy of a data directory, and an idle owner
+ * Passes a backup replica on to a recovered or restored cluster. A recovery looks just like a drill on a copy of a data directory, and an idle owner
  * uploads nothing. The recovered cluster therefore stores a claim, which an owner that is still running refuses.
  */
 export class Succession {
@@ -28,7 +28,8 @@ export class Succession {
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
   #hasClaimed = false;
-  /** The open claim of this cluster, and the monotonic time at which this node first saw it. */
+  #wasRefused = false;
+  /** The open claim, and the monotonic time at which this node first saw it. */
   #seen: { readonly recoveredMs: number; readonly atMs: number } | null = null;
   #defendFromMs = Number.NEGATIVE_INFINITY;
 
@@ -56,9 +57,27 @@ export class Succession {
     const claim = await this.#replica.claim(this.#signal);
     if (claim?.clusterId !== clusterId || (ownNewest !== null && ownNewest.timeMs > claim.recoveredMs)) return "none";
     if (!claim.isOpen) return "refused";
+    return this.#isUnopposed(claim.recoveredMs) ? "granted" : "pending";
+  }
+
+  /**
+   * Keeps a claim open for a restored cluster, whose operator may stop the owner later. A cluster that is stopping with changes of its own
+   * can't wait (`isUrgent`), and yields only to an owner that has already refused.
+   */
+  async isOwnerGone(clusterId: string, isUrgent: boolean): Promise<boolean> {
+    let claim = await this.#replica.claim(this.#signal);
+    if (!claim?.isOpen) {
+      this.#wasRefused ||= claim?.clusterId === clusterId;
+      claim = { clusterId, recoveredMs: this.#clock.nowMs(), isOpen: true };
+      await this.#replica.setClaim(claim, this.#signal);
+    }
+    return this.#isUnopposed(claim.recoveredMs) || (isUrgent && !this.#wasRefused);
+  }
+
+  #isUnopposed(recoveredMs: number): boolean {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#seen?.recoveredMs !== claim.recoveredMs) this.#seen = { recoveredMs: claim.recoveredMs, atMs: nowMs };
-    return nowMs - this.#seen.atMs >= objectionMs ? "granted" : "pending";
+    if (this.#seen?.recoveredMs !== recoveredMs) this.#seen = { recoveredMs, atMs: nowMs };
+    return nowMs - this.#seen.atMs >= objectionMs;
   }
 
   /** Closes an open claim. The shipping leader calls this at every step. Returns false if another cluster has become the owner. */

@@ -6,6 +6,8 @@ import { PageSet } from "./page-set.ts";
 interface FoundReplica {
   /** ID of the cluster that ships there, or null if none is recorded. */
   readonly owner: string | null;
+  /** Whether the owner may be running, even if it uploads nothing. */
+  readonly mayBeInUse: boolean;
   /** Null if there is no file with changes. */
   readonly newest: {
     readonly header: LtxHeader;
@@ -33,21 +35,21 @@ export type Takeover =
   | { readonly type: "ship"; readonly changed: PageSet; readonly isFresh: boolean }
   /** The replica belongs to another cluster, or to another copy of this one. */
   | { readonly type: "foreign" }
-  /** Another writer has shipped there within the last minute. */
+  /** Another writer has shipped there within the last minute, or may still be running. */
   | { readonly type: "busy" };
 
 /** Another cluster's backup replica counts as abandoned after this long without an upload. */
 const silenceMsMin = 60_000;
 
 /** Decides how a leader continues a backup replica. */
-export function takeOver({ owner, newest }: FoundReplica, shipper: NewShipper): Takeover {
+export function takeOver({ owner, mayBeInUse, newest }: FoundReplica, shipper: NewShipper): Takeover {
   const { clusterId, mayReplace, isInConflict, history, nowMs } = shipper;
   const entry = newest?.header.entry ?? null;
   const changed = entry === null ? null : history.since(entry.checksum);
   // The file with the owner's name may have been removed.
   const isForeign = owner === null ? newest !== null && changed === null : owner !== clusterId || isInConflict;
   if (isForeign && !mayReplace) return { type: "foreign" };
-  if (isForeign && newest !== null && nowMs - newest.modifiedMs < silenceMsMin) return { type: "busy" };
+  if (isForeign && newest !== null && (mayBeInUse || nowMs - newest.modifiedMs < silenceMsMin)) return { type: "busy" };
   if (isForeign || owner === null) return { type: "own" };
   if (changed !== null && newest?.header.pageSize === history.newest.pageSize)
     return { type: "ship", changed, isFresh: changed.isAll };

@@ -15,7 +15,7 @@ export interface BackedUpNode {
     /** Read this only on the leader. */
     readonly clusterId: string;
     /** The node's last recovery with `raft/peers.json`, at a Unix time, or null. */
-    readonly recovery: { readonly timeMs: number } | null;
+    readonly recovery: { readonly timeMs: number; readonly clusterIds: readonly string[] } | null;
     /** Whether the last comparison found changes in the backup that this node lacks. */
     readonly conflict: { readonly isKnown: boolean };
     isLeader(): boolean;
@@ -41,6 +41,8 @@ interface ScheduledBackupPorts {
 const module = "uploader";
 /** Timeout for starting a backup. */
 const beginMsMax = 30_000;
+/** The cluster that this one was recovered from counts as stopped after this many intervals without an upload. */
+const silentIntervalsMin = 3;
 
 /** Periodically uploads the database while this node is the leader, unless it is unchanged (`-auto-backup`). */
 export class ScheduledBackup {
@@ -148,11 +150,18 @@ export class ScheduledBackup {
     });
   }
 
-  /** Throws if the newest backup has changes that were made under this cluster's ID, but that this node lacks. */
+  /** Throws if the newest backup has changes that were made under this cluster's ID or by a running predecessor, but that this node lacks. */
   async #checkDescent(newest: StoredState): Promise<void> {
     const { writer, lineage } = this.#node;
     // A recovery accepts the loss of changes, and keeps the ID if it has the same members as the one before.
-    if (newest.clusterId !== writer.clusterId || newest.timeMs < (writer.recovery?.timeMs ?? 0)) return;
+    if (newest.clusterId === null || newest.timeMs < (writer.recovery?.timeMs ?? 0)) return;
+    if (newest.clusterId !== writer.clusterId) {
+      const isRecent = this.#ports.clock.nowMs() - newest.timeMs < silentIntervalsMin * this.#plan.intervalMs;
+      if (!isRecent || !writer.recovery?.clusterIds.includes(newest.clusterId)) return;
+      throw new Error(
+        `the cluster ${newest.clusterId}, from which this one was recovered, is still uploading there. Stop it, or use another destination`,
+      );
+    }
     const verdict = await lineage.check(newest);
     if (verdict.type === "unsure")
       throw new Error("this node could not confirm that it has the cluster's newest state");

@@ -395,6 +395,29 @@ test("a restored cluster goes on with its replica, though it starts again while 
   await other.shipper.finish(0);
 });
 
+test("a restored cluster leaves the replica to an idle owner, and continues it once that has stopped", async () => {
+  const { store, log, end } = await shippedCluster();
+  await time.pass(100_000);
+  for (const [changes, runMs] of [
+    [0, 500],
+    [1, 200_000],
+  ] as const) {
+    const drill = ship(store, copyOf(log, 2, changes, "two").node, { isRestored: true }).shipper;
+    await time.pass(runMs);
+    expect(drill.status).toMatchObject({ shipping: false });
+    await drill.finish(5_000);
+    expect(await new Response(await store.get("quolite-cluster", null)).text()).toMatch(/^one\n/);
+  }
+  const { own, node } = copyOf(log, 2, 1, "two");
+  const { shipper } = ship(store, node);
+  await time.pass(60_000);
+  expect(checkReplica(store, log)).toEqual([1, 2]);
+  await end();
+  await time.pass(60_000);
+  expect(restore(store, 3)).toEqual(own.newest);
+  await shipper.finish(0);
+});
+
 test("a replica that is removed while it is written begins anew", async () => {
   const { store, log, leader, end } = await shippedCluster();
   const change = async (pgno: number, passMs: number): Promise<void> => {
