@@ -101,6 +101,7 @@ const steps: readonly Step[] = [
   ...smokeTests,
   script("smoke on arm64", "check/smoke-arm64"),
   script("128 MB of memory", "stress/small-machine"),
+  script("encrypted backups in 128 MB", "stress/small-machine", "--encrypted"),
   script("greedy clients", "stress/greedy-clients"),
   script("nemesis", "stress/nemesis", "--runtime=mixed", "--minutes=2", `--seed=${seed}`),
   script("fuzzing", "stress/fuzz", "--minutes=1", `--seed=${seed}`),

@@ -1,12 +1,15 @@
 /**
  * Runs a node in little memory: 300,000 rows, 32 clients that insert, 32 that read, a GROUP BY without an index, a backup.
- * `npm run small-machine [-- --runtime compiled] [--memory 128] [--seconds 3] [--program dist/quolite]`
+ * `npm run small-machine [-- --runtime compiled] [--memory 128] [--seconds 3] [--program dist/quolite] [--encrypted]`
+ * With `--encrypted`, the node also makes both kinds of encrypted backup of more data than it has memory, and they are restored.
  * Exits with 1 if the system kills the node, or an answer is wrong. Needs Linux with cgroup v1, and root.
  */
-import { mkdtempSync, rmSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { generateIdentity, identityToRecipient } from "age-encryption";
 import { countBytes, execute, queryNumber } from "../../test/support/http-calls.ts";
 import { MemoryGroup } from "../../test/support/memory-group.ts";
 import { runtimeNamed, ServerProcess } from "../../test/support/server-process.ts";
@@ -18,6 +21,7 @@ const { values } = parseArgs({
     runtime: { type: "string", default: "compiled" },
     memory: { type: "string", default: "128" },
     seconds: { type: "string", default: "3" },
+    encrypted: { type: "boolean", default: false },
     program: { type: "string", default: "dist/quolite" },
   },
 });
@@ -29,11 +33,23 @@ const insertRows = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM
 const group = MemoryGroup.create(Number(values.memory) * 1024 * 1024);
 if (group === null) skip("this machine can't limit a group's memory, so nothing was tried");
 const home = mkdtempSync(join(tmpdir(), "quolite-small-"));
+const [replica, plan, identity] = [`file://${home}/replica`, join(home, "backup.json"), join(home, "key.txt")];
+
+async function encryptionFlags(): Promise<string[]> {
+  const [key, recipients] = [await generateIdentity(), join(home, "recipients.txt")];
+  writeFileSync(identity, key);
+  writeFileSync(recipients, await identityToRecipient(key));
+  writeFileSync(plan, JSON.stringify({ type: "file", interval: "5s", sub: { dir: home, name: "db.age" } }));
+  const snapshots = "-replicate-snapshot-interval=10s";
+  return ["-replicate", replica, snapshots, "-auto-backup", plan, "-backup-recipients", recipients];
+}
+
 const server = await ServerProcess.start({
   runtime,
   folder: join(home, "data"),
   binary: values.program,
   under: group.under,
+  flags: values.encrypted ? await encryptionFlags() : [],
 });
 const { url } = server;
 
@@ -63,6 +79,17 @@ const load = async (path: string, body: string): Promise<string> => {
   return `${Math.round(result.requests / result.seconds)} per second, ${eachUs} µs of processor each`;
 };
 
+async function encryptMore(): Promise<string> {
+  for (let batch = 0; batch < 150; batch++)
+    await execute(url, ["INSERT INTO small(text) SELECT randomblob(10000) FROM small LIMIT 100"]);
+  for (let waitedSeconds = 0; waitedSeconds < 300 && !server.isOver; waitedSeconds++) {
+    const upload = /completed auto upload of 1[5-9]\d[\d.]* MB/.exec(server.said);
+    if (upload !== null) return upload[0];
+    await new Promise((resolve) => setTimeout(resolve, 1_000));
+  }
+  throw new Error("no backup has all the data");
+}
+
 try {
   console.log(`${runtime} with ${values.memory} MB`);
   await phase("start", async () => {
@@ -81,6 +108,12 @@ try {
     return `${groups} groups`;
   });
   await phase("backup", async () => `${Math.round((await countBytes(`${url}/db/backup`)) / 1e6)} MB`);
+  if (values.encrypted) {
+    await phase("encrypt", encryptMore);
+    await server.end("SIGTERM");
+    const [shell = "", ...words] = [...group.under, values.program, "restore", "-verify", "-identity", identity];
+    for (const source of [replica, plan]) execFileSync(shell, [...words, source], { stdio: "inherit" });
+  }
   console.log("it lived");
 } catch (error) {
   console.log(`failed: ${error instanceof Error ? error.message : error}`);

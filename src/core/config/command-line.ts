@@ -322,6 +322,8 @@ function buildConfig(
     autoRestoreFile: values["auto-restore"] || null,
     webhook: values["cdc-config"] || null,
     replicate: replicate(values),
+    backupRecipientsFile: values["backup-recipients"] || null,
+    backupIdentityFile: values["backup-identity"] || null,
     restoreFrom:
       values["restore-from"] === "" ? null : { url: values["restore-from"], at: values["restore-at"] || null },
     systemBytesMax,

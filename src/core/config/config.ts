@@ -187,6 +187,11 @@ export interface Config {
   /** The replica that a new cluster begins with; null: none. `at` is a time or a TXID; null: the newest state. */
   readonly restoreFrom: { readonly url: string; readonly at: string | null } | null;
 
+  /** Path of the public keys for which backups are encrypted, or null. */
+  readonly backupRecipientsFile: string | null;
+  /** Path of the private keys for a restore, or null. */
+  readonly backupIdentityFile: string | null;
+
   /** Null: commits are not shipped. */
   readonly replicate: ReplicateConfig | null;
 

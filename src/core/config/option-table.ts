@@ -259,6 +259,12 @@ const backup = {
   "restore-at": string("", "TIME|TXID", "Restore point for -restore-from: the last before this time, or this TXID.", {
     ours: true,
   }),
+  "backup-recipients": string("", "FILE", "Encrypt -replicate and -auto-backup for the age public keys in this file.", {
+    ours: true,
+  }),
+  "backup-identity": string("", "FILE", "File with the age private keys for -restore-from and -auto-restore.", {
+    ours: true,
+  }),
   "cdc-config": string("", "URL|FILE", "Destination for change data capture, which sends every row change."),
   "cdc-keep": size(
     8_589_934_592n,

@@ -96,6 +96,10 @@ function clusterError(values: OptionValues, { raftAddress, raftAdvertised }: Ide
   if (!isEmpty(values["restore-from"]) && !isEmpty(values["auto-restore"]))
     return "-restore-from and -auto-restore cannot be used together";
   if (isEmpty(values["restore-from"]) && !isEmpty(values["restore-at"])) return "-restore-at needs -restore-from";
+  if (!isEmpty(values["backup-recipients"]) && isEmpty(values.replicate) && isEmpty(values["auto-backup"]))
+    return "-backup-recipients needs -replicate or -auto-backup";
+  if (!isEmpty(values["backup-identity"]) && isEmpty(values["restore-from"]) && isEmpty(values["auto-restore"]))
+    return "-backup-identity needs -restore-from or -auto-restore";
   if (!isEmpty(values.join) && !isEmpty(values["disco-mode"]))
     return "disco mode cannot be used when also explicitly joining a cluster";
   if (!isEmpty(values["cdc-config"]) && values["raft-non-voter"]) return "CDC cannot be enabled on non-voting nodes";

@@ -180,6 +180,10 @@ export interface NodeOptions {
   readonly restoreFrom?: string | undefined;
   /** `-restore-at`: Restore point for -restore-from: the last before this time, or this TXID. */
   readonly restoreAt?: string | undefined;
+  /** `-backup-recipients`: Encrypt -replicate and -auto-backup for the age public keys in this file. */
+  readonly backupRecipients?: string | undefined;
+  /** `-backup-identity`: File with the age private keys for -restore-from and -auto-restore. */
+  readonly backupIdentity?: string | undefined;
   /** `-cdc-config`: Destination for change data capture, which sends every row change. */
   readonly cdcConfig?: string | undefined;
   /** `-cdc-keep`: Maximum disk space for row changes that -cdc-config has not yet delivered; at most half of the free space. */

@@ -1,4 +1,4 @@
-import { messageOf } from "../base/mod.ts";
+import { freeBytes, messageOf } from "../base/mod.ts";
 import { AsyncFiles, type FileCall, fileCalls } from "./async-files.ts";
 import type { Timers } from "./clock.ts";
 import { FileError, type Files } from "./files.ts";
@@ -22,6 +22,7 @@ export function startFilesWorker(files: Files, post: (answer: FileReply) => void
     } catch (error) {
       post({ type: "refused", code: error instanceof FileError ? error.code : null, message: messageOf(error) });
     }
+    for (const copy of call.args) if (copy instanceof Uint8Array) freeBytes(copy);
   };
 }
 

@@ -1,9 +1,11 @@
+import type { Recipients } from "../backup/age/mod.ts";
+import type { StoreSources } from "../backup/objects/mod.ts";
 import type { BackupPlan, ScheduledBackup } from "../backup/scheduled/mod.ts";
 import { done, failed, type Outcome } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import { type Config, readNamedFile } from "../config/mod.ts";
 import type { Metrics, Registry } from "../metrics/mod.ts";
-import type { Logger, RuntimePorts } from "../ports/mod.ts";
+import type { Files, Logger, RuntimePorts } from "../ports/mod.ts";
 import type { LocalOperations } from "../requests/local/mod.ts";
 import type { PlainObject, Service } from "../service/mod.ts";
 import { AutoRestore } from "./auto-restore.ts";
@@ -13,6 +15,7 @@ import { storeSources } from "./store-sources.ts";
 
 /** Memory for the recent states, with which the newest backup is compared: enough for about 100,000 entries. */
 const historyBytesMax = 1024 * 1024;
+const smallNodeBytes = 128 * 1024 * 1024;
 
 /** Backups by `-auto-backup`. Their code is loaded only with that flag. */
 class AutoBackup {
@@ -21,6 +24,7 @@ class AutoBackup {
   readonly #counters: Metrics["uploader"];
   readonly #registry: Registry;
   #plan: BackupPlan | null = null;
+  #recipients: Recipients | null = null;
   #scheduled: ScheduledBackup | null = null;
 
   constructor(ports: RuntimePorts, log: Logger, counters: Metrics["uploader"], registry: Registry) {
@@ -31,13 +35,14 @@ class AutoBackup {
   }
 
   /** Reads the configuration file. An error is fatal. */
-  async load(path: string): Promise<Outcome<null>> {
+  async load(path: string, sources: StoreSources, recipients: Recipients | null): Promise<Outcome<null>> {
     const text = readNamedFile(this.#ports.files, path);
     if (!text.ok) return failed(`failed to read auto-backup file: ${text.error}`);
     const { parseBackupPlan } = await import("../backup/scheduled/mod.ts");
-    const plan = await parseBackupPlan(text.value, storeSources(this.#ports));
+    const plan = await parseBackupPlan(text.value, sources);
     if (!plan.ok) return failed(`failed to parse auto-backup file: ${plan.error}`);
     this.#plan = plan.value;
+    this.#recipients = recipients;
     return done(null);
   }
 
@@ -55,7 +60,7 @@ class AutoBackup {
     const { clock, timers, files } = this.#ports;
     const writer = backupWriter(host, local, files, { flag: "auto-backup", name: this.#plan.place.name, dataFolder });
     const node = { service, writer, lineage: new Lineage(writer, historyBytesMax, this.#ports) };
-    const ports = { clock, timers, log: this.#log, counters: this.#counters, signal };
+    const ports = { clock, timers, log: this.#log, counters: this.#counters, recipients: this.#recipients, signal };
     this.#scheduled = new ScheduledBackup(this.#plan, node, ports);
     this.#scheduled.start();
     this.#addMetrics(this.#scheduled, this.#plan);
@@ -90,14 +95,23 @@ class AutoBackup {
   }
 }
 
+async function readRecipients(files: Files, path: string | null): Promise<Outcome<Recipients | null>> {
+  if (path === null) return done(null);
+  const { Recipients } = await import("../backup/age/mod.ts");
+  const text = readNamedFile(files, path);
+  return text.ok ? Recipients.parse(text.value) : text;
+}
+
 /** Scheduled backups (`-auto-backup`), log shipping (`-replicate`), and the initial restore. */
 export class Backups {
   readonly #scheduled: AutoBackup;
   readonly #shipping: Shipping;
   readonly #restore: AutoRestore;
+  readonly #ports: RuntimePorts;
   #dataFolder = "";
 
   constructor(ports: RuntimePorts, log: Logger, metrics: Metrics, registry: Registry) {
+    this.#ports = ports;
     this.#scheduled = new AutoBackup(ports, log, metrics.uploader, registry);
     this.#shipping = new Shipping(ports, log, registry);
     this.#restore = new AutoRestore(ports, log, metrics);
@@ -107,9 +121,17 @@ export class Backups {
   async load(config: Config): Promise<Outcome<null>> {
     const { autoBackupFile } = config;
     this.#dataFolder = config.dataFolder;
-    const shipping = await this.#shipping.load(config);
+    const recipients = await readRecipients(this.#ports.files, config.backupRecipientsFile);
+    if (!recipients.ok) return failed(`failed to read the file of -backup-recipients: ${recipients.error}`);
+    // Each kind has its own thread for directories, so that a hung disk stops only one. A small node can't spare those 10 MB.
+    const sources = storeSources(this.#ports);
+    const scheduledSources = config.memoryBytesMax <= smallNodeBytes ? sources : storeSources(this.#ports);
+    const shipping = await this.#shipping.load(config, sources, recipients.value);
     if (!shipping.ok) return failed(`failed to start replicating: ${shipping.error}`);
-    const scheduled = autoBackupFile === null ? done(null) : await this.#scheduled.load(autoBackupFile);
+    const scheduled =
+      autoBackupFile === null
+        ? done(null)
+        : await this.#scheduled.load(autoBackupFile, scheduledSources, recipients.value);
     if (!scheduled.ok) return failed(`failed to start auto-backups: ${scheduled.error}`);
     return this.#restore.load(config);
   }

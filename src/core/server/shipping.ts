@@ -1,5 +1,6 @@
-import type { LogShipper, ShippingOptions } from "../backup/log/mod.ts";
-import type { ReplicaPlace } from "../backup/objects/mod.ts";
+import type { Recipients } from "../backup/age/mod.ts";
+import type { BackupReplica, LogShipper, ShippingOptions } from "../backup/log/mod.ts";
+import type { StoreSources } from "../backup/objects/mod.ts";
 import { done, memoryShare, type Outcome } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
@@ -8,7 +9,6 @@ import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import type { LocalOperations } from "../requests/local/mod.ts";
 import type { PlainObject } from "../service/mod.ts";
 import { backupWriter } from "./backup-writer.ts";
-import { storeSources } from "./store-sources.ts";
 
 /** Grace period for shipping the last changes at shutdown. */
 const finishMsMax = 5_000;
@@ -21,7 +21,7 @@ export class Shipping {
   readonly #ports: RuntimePorts;
   readonly #log: Logger;
   readonly #registry: Registry;
-  #plan: { readonly place: ReplicaPlace; readonly options: Omit<ShippingOptions, "isRestored"> } | null = null;
+  #plan: { readonly replica: BackupReplica; readonly options: Omit<ShippingOptions, "isRestored"> } | null = null;
   #shipper: LogShipper | null = null;
 
   constructor(ports: RuntimePorts, log: Logger, registry: Registry) {
@@ -31,28 +31,33 @@ export class Shipping {
   }
 
   /** Validates the URL without sending anything. An error is fatal. */
-  async load({ replicate, memoryBytesMax }: Config): Promise<Outcome<null>> {
+  async load(
+    { replicate, memoryBytesMax }: Config,
+    sources: StoreSources,
+    recipients: Recipients | null,
+  ): Promise<Outcome<null>> {
     if (replicate === null) return done(null);
     const { openStoreUrl } = await import("../backup/objects/mod.ts");
-    const place = openStoreUrl(replicate.url, storeSources(this.#ports));
+    const place = openStoreUrl(replicate.url, sources);
     if (!place.ok) return place;
     const { takesOver: mayReplace, intervalMs, snapshotIntervalMs, retentionMs } = replicate;
     const memoryBytes = memoryShare(memoryBytesMax, historyBytesMax, historyBytesLeast);
     const options = { intervalMs, snapshotIntervalMs, retentionMs, mayReplace, historyBytesMax: memoryBytes };
-    this.#plan = { place: place.value, options };
+    const { BackupReplica } = await import("../backup/log/mod.ts");
+    this.#plan = { replica: new BackupReplica(place.value, recipients), options };
     return done(null);
   }
 
   /** Ships whenever this node leads. Call once it is in its cluster. `restoredFrom` names the backup just restored, if any. */
   async start(host: NodeHost, local: LocalOperations, dataFolder: string, restoredFrom: string | null): Promise<void> {
     if (this.#plan === null) return;
-    const { place, options } = this.#plan;
-    const isRestored = restoredFrom === place.name;
-    const { LogShipper, BackupReplica } = await import("../backup/log/mod.ts");
+    const { replica, options } = this.#plan;
+    const isRestored = restoredFrom === replica.name;
+    const { LogShipper } = await import("../backup/log/mod.ts");
     const { clock, timers, files } = this.#ports;
-    const node = backupWriter(host, local, files, { flag: "replicate", name: place.name, dataFolder });
+    const node = backupWriter(host, local, files, { flag: "replicate", name: replica.name, dataFolder });
     const ports = { clock, timers, log: this.#log };
-    this.#shipper = new LogShipper(new BackupReplica(place), node, { ...options, isRestored }, ports);
+    this.#shipper = new LogShipper(replica, node, { ...options, isRestored }, ports);
     this.#shipper.start();
     addMetrics(this.#registry, this.#shipper);
   }

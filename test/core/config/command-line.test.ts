@@ -157,7 +157,7 @@ describe("help", () => {
   test("lists every flag once, in alphabetical order", () => {
     const listed = [...exitOf("-h", "quolite").error.matchAll(/^ {2}-([a-z-]+)/gm)].map(([, name]) => name);
     expect(listed).toEqual(Object.keys(optionTable).sort());
-    expect(listed).toHaveLength(105);
+    expect(listed).toHaveLength(107);
   });
   test("shows values, defaults and what is missing", () => {
     const { error } = exitOf("-h", "quolite");
@@ -233,6 +233,8 @@ describe("validation, in its order", () => {
     ["-join=r:1,x -auto-restore=f D", "x is an invalid join address"],
     ["-join=r:1,x -restore-from=u D", "x is an invalid join address"],
     ["-restore-from=u -auto-restore=f D", "-restore-from and -auto-restore cannot be used together"],
+    ["-backup-recipients=f D", "-backup-recipients needs -replicate or -auto-backup"],
+    ["-backup-identity=f D", "-backup-identity needs -restore-from or -auto-restore"],
     ["-restore-at=t D", "-restore-at needs -restore-from"],
     ["-replicate-interval=5s D", "-replicate-interval needs -replicate"],
     ["-replicate-takeover D", "-replicate-takeover needs -replicate"],
@@ -384,6 +386,8 @@ describe("the settings", () => {
       webhook: null,
       replicate: null,
       restoreFrom: null,
+      backupRecipientsFile: null,
+      backupIdentityFile: null,
       systemBytesMax: 2 ** 33,
       processBytesMax: 2 ** 33,
       memoryBytesMax: 2 ** 33,

@@ -43,8 +43,10 @@ the texts of their licences. An executable also contains its runtime, Bun or Den
 @lezer/highlight                            MIT           Copyright (C) 2018 by Marijn Haverbeke
 @lezer/lr                                   MIT           Copyright (C) 2018 by Marijn Haverbeke
 @marijn/find-cluster-break                  MIT           Copyright (C) 2024 by Marijn Haverbeke
+@noble/ciphers                              MIT           Copyright (c) 2022 Paul Miller
 @noble/curves                               MIT           Copyright (c) 2022 Paul Miller
 @noble/hashes                               MIT           Copyright (c) 2022 Paul Miller
+@noble/post-quantum                         MIT           Copyright (c) 2024 Paul Miller
 @opentelemetry/api                          Apache-2.0
 @opentelemetry/api-logs                     Apache-2.0
 @opentelemetry/core                         Apache-2.0
@@ -67,7 +69,9 @@ the texts of their licences. An executable also contains its runtime, Bun or Den
 @protobufjs/path                            BSD-3-Clause  Copyright (c) 2016, Daniel Wirtz
 @protobufjs/pool                            BSD-3-Clause  Copyright (c) 2016, Daniel Wirtz
 @protobufjs/utf8                            BSD-3-Clause  Copyright (c) 2016, Daniel Wirtz
+@scure/base                                 MIT           Copyright (c) 2022 Paul Miller
 @sqlite.org/sqlite-wasm                     Apache-2.0
+age-encryption                              BSD-3-Clause  Copyright 2023 The age Authors
 asn1                                        MIT           Copyright (c) 2011 Mark Cavage,
 bcrypt-pbkdf                                BSD-3-Clause  Copyright 1997 Niels Provos
 bcryptjs                                    BSD-3-Clause  Copyright (c) 2012 Nevins Bartolomeo

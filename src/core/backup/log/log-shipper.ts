@@ -220,6 +220,7 @@ export class LogShipper {
     const snapshot = newestOf(files, snapshotLevel);
     const header = file === null ? null : await replica.header(file, signal);
     const snapshotHeader = snapshot === null ? null : await replica.header(snapshot, signal);
+    const hasOtherKeys = replica.needsReencryption([header, snapshotHeader]);
     const isOwn = owner.clusterId === clusterId;
     const mark = isOwn && header?.last !== owner.inheritedTxid ? (header?.entry ?? null) : null;
     const verdict = mark === null ? null : await this.#lineage.check(mark);
@@ -251,8 +252,11 @@ export class LogShipper {
     }
     if (decision.type !== "ship") return this.#wait(decision.type, owner.clusterId, conflict, claim);
     this.#lineage.continued();
+    // Files are never overwritten, so a snapshot for the new keys needs a new state.
+    if (hasOtherKeys) decision.changed.add("all");
+    const start = { ...decision, isFresh: decision.isFresh || hasOtherKeys };
     const isBroken = snapshotHeader !== null && snapshotHeader.pageSize !== header?.pageSize;
-    return this.#begin(decision, header, new ArchivePlan(files, isBroken, this.#options, this.#ports.clock.nowMs()));
+    return this.#begin(start, header, new ArchivePlan(files, isBroken, this.#options, this.#ports.clock.nowMs()));
   }
 
   /** Returns whether this restored cluster may be a drill beside an idle owner. */

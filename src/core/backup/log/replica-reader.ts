@@ -1,6 +1,7 @@
 import { done, failed, type Hasher, type Outcome, present } from "../../base/mod.ts";
 import { endOfTurn, type FileHandle, type Timers } from "../../ports/mod.ts";
 import type { LtxHeader, Txid } from "../../storage/ltx/mod.ts";
+import type { IdentityFile } from "../age/mod.ts";
 import type { ReplicaPlace } from "../objects/mod.ts";
 import { DatabaseFile } from "./database-file.ts";
 import { BackupReplica, fileError } from "./replica.ts";
@@ -37,10 +38,11 @@ export interface RestoreEvents {
 /** A file's contents, either streamed or prefetched. */
 type Content = ReadableStream<Uint8Array> | readonly Uint8Array[];
 
-/** Restores databases from a backup replica. Calls reject if the store fails, and return an error if the files are invalid. */
+/** Restores databases from a backup replica. Calls reject if the store or decryption fails, and return an error if the files are invalid. */
 export class ReplicaReader {
   readonly #place: ReplicaPlace;
   readonly #replica: BackupReplica;
+  readonly #identity: IdentityFile;
   readonly #hasher: Hasher;
   readonly #timers: Pick<Timers, "soon">;
   readonly #signal: AbortSignal;
@@ -48,9 +50,16 @@ export class ReplicaReader {
   readonly #ahead = new Map<string, Promise<Content | null>>();
 
   /** Once `signal` aborts, calls reject with its reason. */
-  constructor(place: ReplicaPlace, hasher: Hasher, timers: Pick<Timers, "soon">, signal: AbortSignal) {
+  constructor(
+    place: ReplicaPlace,
+    identity: IdentityFile,
+    hasher: Hasher,
+    timers: Pick<Timers, "soon">,
+    signal: AbortSignal,
+  ) {
     this.#place = place;
     this.#replica = new BackupReplica(place);
+    this.#identity = identity;
     this.#hasher = hasher;
     this.#timers = timers;
     this.#signal = signal;
@@ -126,8 +135,9 @@ export class ReplicaReader {
     }
   }
 
-  #open(key: string): Promise<ReadableStream<Uint8Array> | null> {
-    return this.#place.store.get(key, null, this.#signal);
+  async #open(key: string): Promise<ReadableStream<Uint8Array> | null> {
+    const body = await this.#place.store.get(key, null, this.#signal);
+    return body === null ? null : this.#identity.decrypted(body, key);
   }
 
   /** Passes chunks on and yields to the event loop in between, because reading from a directory would never yield. */

@@ -37,9 +37,9 @@ export class ReplicaSource implements RestoreSource {
     this.#ports = ports;
   }
 
-  async download({ check, received, say }: Receiver, signal: AbortSignal): Promise<Outcome<CheckedFile>> {
+  async download({ identity, check, received, say }: Receiver, signal: AbortSignal): Promise<Outcome<CheckedFile>> {
     const { clock, timers } = this.#ports;
-    const reader = new ReplicaReader(this.#place, await createHasher(), timers, signal);
+    const reader = new ReplicaReader(this.#place, identity, await createHasher(), timers, signal);
     const progress = new RestoreProgress(clock, reportIntervalMs, say);
     say(`downloading ${this.name}`);
     const file = this.#ports.openTemporary();

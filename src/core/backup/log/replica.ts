@@ -1,5 +1,6 @@
-import type { Outcome } from "../../base/mod.ts";
+import { joinBytes, type Outcome } from "../../base/mod.ts";
 import {
+  encodeLtxHeader,
   type LtxHeader,
   ltxHeaderBytes,
   ltxName,
@@ -8,7 +9,8 @@ import {
   readPageIndex,
   type TxidRange,
 } from "../../storage/ltx/mod.ts";
-import type { ObjectBody, ReplicaPlace } from "../objects/mod.ts";
+import { beginsAsAge, labelEndAt, needsReencryption, parseLabel, type Recipients } from "../age/mod.ts";
+import type { ReplicaPlace } from "../objects/mod.ts";
 import { PageSet } from "./page-set.ts";
 import { allLevels, chainOf, type ReplicaFile } from "./replica-files.ts";
 
@@ -19,6 +21,14 @@ const probeFile = "quolite-probe";
 const tailBytesMin = 4096;
 /** Maximum number of page indexes read concurrently. */
 const readsMax = 8;
+/** The label of an encrypted file lists up to this many pages. A larger file counts as having changed all of them. */
+const labelPagesMax = 16_384;
+const pagesAt = ltxHeaderBytes + 4;
+
+interface StoredHeader extends LtxHeader {
+  /** Null if the file is not encrypted. */
+  readonly recipientsId: string | null;
+}
 
 /** The clusters recorded in a backup replica. */
 interface ReplicaOwner {
@@ -46,8 +56,11 @@ type FilePlace = Pick<ReplicaFile, "level" | "first" | "last">;
 export class BackupReplica {
   readonly name: string;
   readonly #place: ReplicaPlace;
+  readonly #recipients: Recipients | null;
 
-  constructor(place: ReplicaPlace) {
+  /** With `recipients`, new files are encrypted. */
+  constructor(place: ReplicaPlace, recipients: Recipients | null = null) {
+    this.#recipients = recipients;
     this.name = place.name;
     this.#place = place;
   }
@@ -107,10 +120,21 @@ export class BackupReplica {
   }
 
   /** Resolves to null if there is no such file. */
-  async header({ level, first, last }: FilePlace, signal: AbortSignal): Promise<LtxHeader | null> {
+  async header({ level, first, last }: FilePlace, signal: AbortSignal): Promise<StoredHeader | null> {
     const key = this.#place.layout.fileKey(level, ltxName(first, last));
     const bytes = await this.#read(key, 0, ltxHeaderBytes, signal);
-    return bytes === null ? null : checked(key, parseLtxHeader(bytes));
+    if (bytes === null) return null;
+    if (!beginsAsAge(bytes)) return { ...checked(key, parseLtxHeader(bytes)), recipientsId: null };
+    const head = await this.#read(key, 0, labelEndAt(ltxHeaderBytes), signal);
+    if (head === null) return null;
+    const label = parseLabel(head);
+    if (label === null) throw new Error(`the file ${key} was encrypted by another program. Decrypt it with age first`);
+    return { ...checked(key, parseLtxHeader(label.bytes)), recipientsId: label.recipientsId };
+  }
+
+  /** Tells whether any of these files is encrypted differently than new ones are. Throws if new ones would be plaintext. */
+  needsReencryption(headers: readonly (StoredHeader | null)[]): boolean {
+    return headers.some((header) => header !== null && needsReencryption(header.recipientsId, this.#recipients));
   }
 
   /** Returns the pages changed by these files, in level 0 or above, or null if a file is missing. */
@@ -121,20 +145,23 @@ export class BackupReplica {
     const waiting = [...chain];
     const read = async (): Promise<void> => {
       for (let file = waiting.pop(); file !== undefined; file = waiting.pop())
-        pages.add(await this.#pagesOf(file, signal));
+        pages.add(await (this.#recipients === null ? this.#pagesOf(file, signal) : this.#labelledPages(file, signal)));
     };
     await Promise.all(Array.from({ length: readsMax }, read));
     return pages;
   }
 
   /** Stores a file unless one with this name already exists. */
-  put(
+  async put(
     level: number,
-    { first, last, timeMs }: LtxHeader,
-    body: ObjectBody,
+    header: LtxHeader,
+    pages: PageSet,
+    plain: ReadableStream<Uint8Array>,
     signal: AbortSignal,
   ): Promise<"stored" | "exists"> {
     const { store, layout } = this.#place;
+    const { first, last, timeMs } = header;
+    const body = this.#recipients === null ? plain : await this.#recipients.encrypt(plain, labelOf(header, pages));
     return store.put(layout.fileKey(level, ltxName(first, last)), body, { ifAbsent: true, timeMs }, signal);
   }
 
@@ -171,10 +198,29 @@ export class BackupReplica {
     }
   }
 
+  async #labelledPages({ key, sizeBytes }: ReplicaFile, signal: AbortSignal): Promise<Uint32Array | "all"> {
+    const head = await this.#read(key, 0, Math.min(sizeBytes, labelEndAt(pagesAt + 4 * labelPagesMax)), signal);
+    if (head === null) throw new Error(`${key} has been removed`);
+    return pagesIn(parseLabel(head)?.bytes ?? new Uint8Array(0));
+  }
+
   async #read(key: string, from: number, to: number, signal: AbortSignal): Promise<Uint8Array | null> {
     const body = await this.#place.store.get(key, { from, to }, signal);
     return body === null ? null : new Uint8Array(await new Response(body).arrayBuffer());
   }
+}
+
+/** A label has the LTX header. If the pages are few, their count and their numbers follow, as little-endian 32-bit integers. */
+function labelOf(header: LtxHeader, pages: PageSet): Uint8Array {
+  const [pgnos = new Uint32Array(0), more] = pages.lists(header, labelPagesMax);
+  const lists = more === undefined ? [Uint32Array.of(pgnos.length), pgnos] : [];
+  return joinBytes([encodeLtxHeader(header), ...lists.map(({ buffer }) => new Uint8Array(buffer))]);
+}
+
+function pagesIn(label: Uint8Array): Uint32Array | "all" {
+  if (label.length < pagesAt || label.length % 4 !== 0) return "all";
+  const numbers = new Uint32Array(label.slice(ltxHeaderBytes).buffer);
+  return numbers[0] === numbers.length - 1 ? numbers.subarray(1) : "all";
 }
 
 /** Returns the error for an unusable file. `fault` completes the sentence "the file …". */

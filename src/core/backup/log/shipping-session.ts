@@ -213,7 +213,7 @@ export class ShippingSession {
         if (!isNeeded) snapshot.release();
       },
     });
-    const end = await replica.put(level, header, body, signal);
+    const end = await replica.put(level, header, pages, body, signal);
     if (end === "stored") report.added(level, bytes);
     return end;
   }

@@ -1,3 +1,4 @@
+import { freeBytes } from "../../base/mod.ts";
 import type { ObjectBody } from "./object-store.ts";
 
 /** Size of the parts in which streams are uploaded. S3 allows 10,000 parts of at least 5 MiB. */
@@ -53,6 +54,7 @@ export class PartReader {
     if (neededBytes <= this.#buffer.length) return;
     const grown = new Uint8Array(Math.min(partBytes, Math.max(64 * 1024, 2 * neededBytes)));
     grown.set(this.#buffer.subarray(0, length));
+    freeBytes(this.#buffer);
     this.#buffer = grown;
   }
 }

@@ -1,4 +1,5 @@
 import { failed, type Outcome } from "../../base/mod.ts";
+import { unlessAborted } from "../../ports/mod.ts";
 import { observed, unpacked } from "./body-streams.ts";
 import type { RestorePlan } from "./plans.ts";
 import type { CheckedFile, Receiver, RestoreSource } from "./restore.ts";
@@ -19,13 +20,14 @@ export class BackupSource implements RestoreSource {
     this.continuesOnFailure = plan.continuesOnFailure;
   }
 
-  async download({ check, received, say }: Receiver, signal: AbortSignal): Promise<Outcome<CheckedFile>> {
+  async download({ identity, check, received, say }: Receiver, signal: AbortSignal): Promise<Outcome<CheckedFile>> {
     const backup = await openBackup(this.#plan.place, this.#plan.isTimestamped, signal);
     if (backup === null) throw new Error("there is no such backup");
     say(`downloading ${backup.key}`);
     let interruption: { readonly error: unknown } | null = null;
     let isDamaged = false;
-    const body = observed(backup.body, signal, {
+    const decrypted = await unlessAborted(signal, identity.decrypted(backup.body, backup.key));
+    const body = observed(decrypted, signal, {
       passed: received,
       broken: (error) => {
         interruption = { error };

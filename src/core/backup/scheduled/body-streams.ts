@@ -1,5 +1,4 @@
-import { joinBytes } from "../../base/mod.ts";
-import { beginsAsGzip, gunzip } from "../../base/streams/mod.ts";
+import { beginsAsGzip, gunzip, peek, pulled } from "../../base/streams/mod.ts";
 import { unlessAborted } from "../../ports/mod.ts";
 
 type Body = ReadableStream<Uint8Array>;
@@ -40,42 +39,14 @@ export function unpacked(body: Body, damaged: () => void): Body {
   const reader = body.getReader();
   let rest: ReadableStreamDefaultReader<Uint8Array> | null = null;
   const begin = async (): Promise<ReadableStreamDefaultReader<Uint8Array>> => {
-    let head: Uint8Array = new Uint8Array(0);
-    while (head.length < 2) {
-      const { done, value } = await reader.read();
-      if (done) break;
-      head = joinBytes([head, value]);
-    }
-    const whole = beginningWith(head, reader);
+    const { head, whole } = await peek(reader, 2);
     return (beginsAsGzip(head) ? gunzip(whole, damaged) : whole).getReader();
   };
-  return new ReadableStream<Uint8Array>(
-    {
-      async pull(controller) {
-        rest ??= await begin();
-        const { done, value } = await rest.read();
-        if (done) controller.close();
-        else controller.enqueue(value);
-      },
-      cancel: (reason) => (rest ?? reader).cancel(reason),
+  return pulled(
+    async () => {
+      rest ??= await begin();
+      return rest.read();
     },
-    { highWaterMark: 0 },
-  );
-}
-
-/** Returns a stream of `head`, which was already read, followed by the rest of `reader`. */
-function beginningWith(head: Uint8Array, reader: ReadableStreamDefaultReader<Uint8Array>): Body {
-  let isBegun = false;
-  return new ReadableStream<Uint8Array>(
-    {
-      async pull(controller) {
-        const { done, value } = isBegun || head.length === 0 ? await reader.read() : { done: false, value: head };
-        isBegun = true;
-        if (done || value === undefined) controller.close();
-        else controller.enqueue(value);
-      },
-      cancel: (reason) => reader.cancel(reason),
-    },
-    { highWaterMark: 0 },
+    (reason) => (rest ?? reader).cancel(reason),
   );
 }

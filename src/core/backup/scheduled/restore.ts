@@ -1,6 +1,7 @@
 import { done, failed, messageOf, type Outcome } from "../../base/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
 import { type Clock, delay, type Logger, type Timers } from "../../ports/mod.ts";
+import { DecryptionError, type IdentityFile } from "../age/mod.ts";
 
 /** A checked database file that is not in the log yet. */
 export interface CheckedFile {
@@ -21,6 +22,7 @@ export interface RestoredNode {
 
 /** The part of a download that is the same for all sources. */
 export interface Receiver {
+  readonly identity: IdentityFile;
   readonly check: RestoredNode["check"];
   /** Called with the number of bytes that have arrived. */
   received(bytes: number): void;
@@ -42,6 +44,7 @@ export interface RestoreSource {
 }
 
 interface RestorePorts {
+  readonly identity: IdentityFile;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly log: Logger;
@@ -89,14 +92,16 @@ export class Restore {
     const limit = new AbortController();
     const cancel = timeoutMs === null ? () => undefined : timers.after(timeoutMs, () => limit.abort());
     const beganMs = clock.monotonicMs();
+    const invalid = (fault: string): Outcome<null> => failed(`failed to preload ${flag} data: ${name}: ${fault}`);
     try {
       const file = await this.#source.download(this.#receiver, AbortSignal.any([signal, limit.signal]));
-      if (!file.ok) return failed(`failed to preload ${flag} data: ${name}: ${file.error}`);
+      if (!file.ok) return invalid(file.error);
       this.#file = file.value;
       this.#followMsMax = timeoutMs ?? Math.max(followMsMin, 2 * (clock.monotonicMs() - beganMs));
       metrics.downloader.num_downloads_ok++;
       return done(null);
     } catch (error) {
+      if (error instanceof DecryptionError) return invalid(error.message);
       metrics.downloader.num_downloads_fail++;
       const reason = limit.signal.aborted ? `it took longer than ${(timeoutMs ?? 0) / 1000} s` : messageOf(error);
       const fault = `failed to download ${flag} file: ${name}: ${reason}`;
@@ -111,6 +116,7 @@ export class Restore {
   get #receiver(): Receiver {
     const { downloader } = this.#ports.metrics;
     return {
+      identity: this.#ports.identity,
       check: (body) => this.#node.check(body),
       received: (bytes) => {
         downloader.download_bytes += bytes;

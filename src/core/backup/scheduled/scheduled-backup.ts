@@ -3,6 +3,7 @@ import { gzip } from "../../base/streams/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
 import type { Clock, Logger, Timers } from "../../ports/mod.ts";
 import type { BackupReply, PlainObject, Service, Snapshots } from "../../service/mod.ts";
+import { needsReencryption, type Recipients } from "../age/mod.ts";
 import { observed } from "./body-streams.ts";
 import type { BackupPlan } from "./plans.ts";
 import { type BackedUpState, StoredBackups, type StoredState } from "./stored-backups.ts";
@@ -30,6 +31,8 @@ export interface BackedUpNode {
 }
 
 interface ScheduledBackupPorts {
+  /** Null if backups are not encrypted. */
+  readonly recipients: Recipients | null;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly log: Logger;
@@ -126,8 +129,9 @@ export class ScheduledBackup {
     }
     try {
       const newest = await this.#newest();
+      const hasOtherKeys = newest !== null && needsReencryption(newest.recipientsId, this.#ports.recipients);
       // Another leader may already have uploaded this state, or this node may have before it restarted.
-      if (newest?.checksum === state.checksum) {
+      if (newest?.checksum === state.checksum && !hasOtherKeys) {
         counters.num_uploads_skipped_id++;
         this.#stored(state);
         return;
@@ -190,7 +194,7 @@ export class ScheduledBackup {
   }
 
   async #upload(state: BackedUpState): Promise<void> {
-    const { clock, counters, log, signal } = this.#ports;
+    const { clock, counters, log, recipients, signal } = this.#ports;
     const { place, vacuums: vacuum, compresses } = this.#plan;
     const { index, checksum } = state;
     const { clusterId } = this.#node.writer;
@@ -207,12 +211,14 @@ export class ScheduledBackup {
     const reply = await this.#node.service.backup(call, caller);
     if (reply.type !== "stream") throw new Error(refusalText(reply));
     let sizeBytes = 0;
-    const body = observed(compresses ? gzip(reply.body) : reply.body, signal, {
+    const plain = compresses ? gzip(reply.body) : reply.body;
+    const body = observed((await recipients?.encrypt(plain)) ?? plain, signal, {
       passed: (bytes) => {
         sizeBytes += bytes;
       },
     });
-    await this.#backups.add(body, { index, checksum, clusterId, timeMs: clock.nowMs() }, signal);
+    const recipientsId = recipients?.id ?? null;
+    await this.#backups.add(body, { index, checksum, clusterId, recipientsId, timeMs: clock.nowMs() }, signal);
     this.#stored(state);
     this.#lastTimeMs = clock.nowMs();
     this.#lastTookMs = clock.monotonicMs() - beganMs;

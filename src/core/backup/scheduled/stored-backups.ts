@@ -1,4 +1,4 @@
-import { isJsonObject, parseJson } from "../../base/mod.ts";
+import { isJsonObject, type JsonObject, parseJson } from "../../base/mod.ts";
 import type { ObjectBody } from "../objects/mod.ts";
 import type { BackupPlace } from "./place.ts";
 
@@ -14,6 +14,8 @@ export interface BackedUpState {
 export interface StoredState extends BackedUpState {
   /** Null if version 0.2.0 or older uploaded it. */
   readonly clusterId: string | null;
+  /** Null if it is not encrypted. */
+  readonly recipientsId: string | null;
   /** Unix time of the upload. */
   readonly timeMs: number;
 }
@@ -21,6 +23,7 @@ export interface StoredState extends BackedUpState {
 const idFile = "METADATA.json";
 const checksumName = "quolite-checksum";
 const clusterName = "quolite-cluster";
+const recipientsName = "quolite-recipients";
 
 /** The backups of one configuration file in their store. */
 export class StoredBackups {
@@ -42,8 +45,9 @@ export class StoredBackups {
       const head = newest === undefined ? null : await store.head(newest, signal);
       if (head === null) return null;
       this.#knownKey = head.key;
-      const { metadata, modifiedMs } = head;
-      return parseState(metadata.get(id.name), metadata.get(checksumName), metadata.get(clusterName), modifiedMs);
+      const names = [id.name, checksumName, clusterName, recipientsName];
+      const [index, checksum, cluster, recipients] = names.map((name) => head.metadata.get(name));
+      return parseState({ id: index, checksum, cluster, recipients, timestamp: head.modifiedMs });
     }
     const body = await store.get(idFile, null, signal);
     const parsed = parseJson(body === null ? "" : await new Response(body).text());
@@ -54,17 +58,18 @@ export class StoredBackups {
     const isOurs = name === key || name.replace(timestamp, "") === key;
     const head = isOurs ? await store.head(name, signal) : null;
     this.#knownKey = head?.key ?? this.#knownKey;
-    return head === null ? null : parseState(about.id, about.checksum, about.cluster, Number(about.timestamp));
+    return head === null ? null : parseState(about);
   }
 
   /** Stores a backup with its ID. */
   async add(body: ObjectBody, state: StoredState & { readonly clusterId: string }, signal: AbortSignal): Promise<void> {
-    const { index, checksum, clusterId, timeMs } = state;
+    const { index, checksum, clusterId, recipientsId, timeMs } = state;
     const { store, key, id } = this.#place;
     const name = this.#isTimestamped ? timestampedKey(key, timeMs) : key;
     const checksumText = checksum.toString(16);
-    const metadata: Readonly<Record<string, string>> =
+    const metadata: Record<string, string> =
       id.type === "file" ? {} : { [id.name]: String(index), [checksumName]: checksumText, [clusterName]: clusterId };
+    if (recipientsId !== null) metadata[recipientsName] = recipientsId;
     await store.put(name, body, { metadata }, signal);
     this.#knownKey = name;
     if (id.type === "metadata") return;
@@ -74,6 +79,7 @@ export class StoredBackups {
       name: `${id.folder}/${name}`,
       checksum: checksumText,
       cluster: clusterId,
+      recipients: recipientsId ?? undefined,
     };
     await store.put(idFile, new TextEncoder().encode(JSON.stringify(about)), {}, signal);
   }
@@ -91,10 +97,11 @@ export class StoredBackups {
   }
 }
 
-function parseState(index: unknown, checksum: unknown, cluster: unknown, timeMs: number): StoredState | null {
+function parseState({ id, checksum, cluster, recipients, timestamp }: JsonObject): StoredState | null {
   if (typeof checksum !== "string" || !/^[0-9a-f]+$/.test(checksum)) return null;
   const clusterId = typeof cluster === "string" ? cluster : null;
-  return { index: Number(index), checksum: BigInt(`0x${checksum}`), clusterId, timeMs };
+  const recipientsId = typeof recipients === "string" ? recipients : null;
+  return { index: Number(id), checksum: BigInt(`0x${checksum}`), clusterId, recipientsId, timeMs: Number(timestamp) };
 }
 
 /**

@@ -7,6 +7,7 @@ export const restoreOptions = {
   d: string("", "NAME", "The same as -database."),
   database: string("", "NAME", "Restore only this named database, as an ordinary SQLite file."),
   force: bool(false, "Replace FILE if it exists."),
+  identity: string("", "FILE", "File with the age private keys for an encrypted backup."),
   list: bool(false, "Only list the states that can be restored."),
   o: string("", "FILE", "File to write."),
   timestamp: string("", "TIME", "Restore the newest state before this time, such as 2026-01-31T09:30:00Z."),
@@ -23,6 +24,8 @@ export interface RestoreOrder {
   readonly replaces: boolean;
   /** Absent: the whole file, with all named databases. */
   readonly database?: string;
+  /** Path of the private keys. */
+  readonly identityFile?: string;
   /** Whether to restore into a temporary file and check it. `url` may then be the path of an `-auto-backup` file. */
   readonly verifies: boolean;
 }
@@ -62,6 +65,7 @@ export function restoreOrder({ values, rest }: ParsedFlags<typeof restoreOptions
     output: o || null,
     replaces,
     verifies,
+    ...(values.identity === "" ? {} : { identityFile: values.identity }),
     ...(d === "" ? {} : { database: d }),
   });
 }

@@ -1,3 +1,4 @@
+import { IdentityFile } from "../../backup/age/mod.ts";
 import { ReplicaReader, RestoreProgress, type RestoreTarget } from "../../backup/log/mod.ts";
 import { openStoreUrl } from "../../backup/objects/mod.ts";
 import { createHasher, done, failed, friendlySize, messageOf, type Outcome } from "../../base/mod.ts";
@@ -89,16 +90,17 @@ export async function runRestore(ports: RuntimePorts, args: readonly string[]): 
 /** Returns the text for the output. Rejects if the store or the disk fails. */
 async function carryOut(
   ports: RuntimePorts,
-  { url, target, output, replaces, database, verifies }: RestoreOrder,
+  { url, target, output, replaces, database, identityFile, verifies }: RestoreOrder,
 ): Promise<Outcome<string>> {
   const { process: system, timers } = ports;
   const sources = storeSources(ports, blockingFiles(ports.files));
   const stopping = new AbortController();
   system.onSignal(() => stopping.abort(new Error("interrupted")));
-  if (verifies) return verifyBackup(url, target, { ports, sources, signal: stopping.signal });
+  const identity = new IdentityFile(ports.files, "-identity", identityFile ?? null);
+  if (verifies) return verifyBackup(url, target, { ports, sources, identity, signal: stopping.signal });
   const place = openStoreUrl(url, sources);
   if (!place.ok) return place;
-  const reader = new ReplicaReader(place.value, await createHasher(), timers, stopping.signal);
+  const reader = new ReplicaReader(place.value, identity, await createHasher(), timers, stopping.signal);
   if (output === null) return listStates(reader, place.value.name);
   const path = system.resolvePath(output);
   const fault = missingFolder(ports.files, path) ?? (replaces ? null : takenBy(ports.files, path));

@@ -1,8 +1,9 @@
+import type { IdentityFile } from "../../backup/age/mod.ts";
 import { ReplicaReader, RestoreProgress, type RestoreTarget } from "../../backup/log/mod.ts";
 import { openStoreUrl, type StoreSources } from "../../backup/objects/mod.ts";
-import { createHasher, done, failed, friendlySize, goDuration, hexOf, type Outcome } from "../../base/mod.ts";
+import { createHasher, done, failed, friendlySize, goDuration, type Outcome } from "../../base/mod.ts";
 import { readNamedFile } from "../../config/mod.ts";
-import type { FileHandle, RuntimePorts } from "../../ports/mod.ts";
+import { type FileHandle, type RuntimePorts, randomHex } from "../../ports/mod.ts";
 import { importFileChecks } from "../../storage/background/mod.ts";
 import { txidText } from "../../storage/ltx/mod.ts";
 import { isUrl } from "./restore-options.ts";
@@ -19,6 +20,7 @@ interface RestorePoint {
 interface Drill {
   readonly ports: RuntimePorts;
   readonly sources: StoreSources;
+  readonly identity: IdentityFile;
   readonly signal: AbortSignal;
 }
 
@@ -33,9 +35,7 @@ export async function verifyBackup(source: string, target: RestoreTarget, drill:
   const folder = system.resolvePath(system.env("TMPDIR") || system.env("TEMP") || "/tmp");
   if (!files.exists(folder)) return failed(`there is no folder ${folder} for the temporary file: set TMPDIR`);
   // Other users of a shared directory must not be able to guess the name.
-  const random = new Uint8Array(12);
-  entropy.fill(random);
-  const path = `${folder}/quolite-verify-${hexOf(random)}.sqlite`;
+  const path = `${folder}/quolite-verify-${randomHex(entropy, 12)}.sqlite`;
   const file = files.open(path, "create");
   try {
     const point = await (isUrl(source)
@@ -59,13 +59,13 @@ async function fetchReplica(
   url: string,
   target: RestoreTarget,
   file: FileHandle,
-  { ports, sources, signal }: Drill,
+  { ports, sources, identity, signal }: Drill,
 ): Promise<Outcome<RestorePoint>> {
   const place = openStoreUrl(url, sources);
   if (!place.ok) return place;
   const { name } = place.value;
   const { process: system, clock, timers } = ports;
-  const reader = new ReplicaReader(place.value, await createHasher(), timers, signal);
+  const reader = new ReplicaReader(place.value, identity, await createHasher(), timers, signal);
   const progress = new RestoreProgress(clock, progressIntervalMs, (text) => system.writeError(`${text}\n`));
   const restored = await reader.restore(target, file, progress);
   if (!restored.ok) return failed(`${name}: ${restored.error}`);
@@ -76,7 +76,7 @@ async function fetchReplica(
 async function fetchScheduled(
   path: string,
   file: FileHandle,
-  { ports, sources, signal }: Drill,
+  { ports, sources, identity, signal }: Drill,
 ): Promise<Outcome<RestorePoint>> {
   const text = readNamedFile(ports.files, path);
   if (!text.ok) return failed(`expected a replica's URL or the file of -auto-backup: ${text.error}`);
@@ -89,7 +89,7 @@ async function fetchScheduled(
   if (backup === null || head === null) return failed(`${place.name}: there is no such backup`);
   const name = backup.key === place.key ? place.name : `${place.name} (${backup.key})`;
   let isDamaged = false;
-  const body = unpacked(backup.body, () => {
+  const body = unpacked(await identity.decrypted(backup.body, name), () => {
     isDamaged = true;
   });
   try {

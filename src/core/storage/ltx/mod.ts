@@ -1,5 +1,6 @@
 /** storage/ltx: encodes and decodes LTX files, Litestream's format for changed pages. */
 export {
+  encodeLtxHeader,
   type LtxHeader,
   ltxHeaderBytes,
   ltxName,

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";
+import { IdentityFile } from "../../../../src/core/backup/age/mod.ts";
 import { parseRestoreTarget, ReplicaReader, type RestoreTarget } from "../../../../src/core/backup/log/mod.ts";
 import type { ReplicaPlace } from "../../../../src/core/backup/objects/mod.ts";
 import { createHasher, goTime } from "../../../../src/core/base/mod.ts";
@@ -11,7 +12,8 @@ import { expectedStates, ReplicaWorld } from "./replica-world.ts";
 const hasher = await createHasher();
 const { signal } = new AbortController();
 const timers = { soon: (run: () => void) => void setImmediate(run) };
-const readerOf = (place: ReplicaPlace): ReplicaReader => new ReplicaReader(place, hasher, timers, signal);
+const identity = new IdentityFile(new ReplicaWorld().files, "-identity", null);
+const readerOf = (place: ReplicaPlace): ReplicaReader => new ReplicaReader(place, identity, hasher, timers, signal);
 const newest: RestoreTarget = { type: "newest" };
 
 interface Restored {

@@ -1,0 +1,63 @@
+import type { Decrypter } from "age-encryption";
+import { peek, pulled } from "../../base/streams/mod.ts";
+import { readNamedFile } from "../../config/mod.ts";
+import type { Files } from "../../ports/mod.ts";
+import { parseKeys, privateKey } from "./key-lines.ts";
+import { ageMagic, beginsAsAge } from "./label.ts";
+
+type Body = ReadableStream<Uint8Array>;
+
+/** A backup can't be decrypted, so downloading it again would not help. */
+export class DecryptionError extends Error {}
+
+/** The private keys for a restore. The file is read when a backup needs it, so a node that has data starts without it. */
+export class IdentityFile {
+  readonly #files: Files;
+  readonly #flag: string;
+  readonly #path: string | null;
+  #decrypter: Promise<Decrypter> | null = null;
+
+  /** `flag` is the flag that gives the path, for error messages. */
+  constructor(files: Files, flag: string, path: string | null) {
+    this.#files = files;
+    this.#flag = flag;
+    this.#path = path;
+  }
+
+  /** Decrypts the file `name` if it is encrypted. Both the call and the stream fail with the error of `body`, or with `DecryptionError`. */
+  async decrypted(body: Body, name: string): Promise<Body> {
+    const { head, whole } = await peek(body.getReader(), ageMagic.length);
+    if (!beginsAsAge(head)) return whole;
+    const source = whole.getReader();
+    const cancel = (reason: unknown): Promise<void> => source.cancel(reason);
+    const fail = async (error: unknown): Promise<never> => {
+      // If the download has failed, this rejects with its error.
+      await cancel(error);
+      if (error instanceof DecryptionError) throw error;
+      throw new DecryptionError(
+        error === noMatch
+          ? `${name} is encrypted for other keys than those in ${this.#path}`
+          : `${name} is damaged: its encrypted data is corrupt or incomplete`,
+      );
+    };
+    this.#decrypter ??= this.#load();
+    const encrypted = pulled(() => source.read(), cancel);
+    const plain = (await this.#decrypter.then((keys) => keys.decrypt(encrypted)).catch(fail)).getReader();
+    return pulled(() => plain.read().catch(fail), cancel);
+  }
+
+  async #load(): Promise<Decrypter> {
+    const [flag, path] = [this.#flag, this.#path];
+    if (path === null) throw new DecryptionError(`the backup is encrypted: pass its private key with ${flag} FILE`);
+    const { Decrypter } = await import("age-encryption");
+    const decrypter = new Decrypter();
+    const text = readNamedFile(this.#files, path);
+    const keys = text.ok ? parseKeys(text.value, privateKey, (key) => decrypter.addIdentity(key)) : text;
+    if (!keys.ok) throw new DecryptionError(`failed to read the file of ${flag}: ${keys.error}`);
+    // Identities are tried in order, so this one tells a wrong key from a damaged file.
+    decrypter.addIdentity({ unwrapFileKey: () => Promise.reject(noMatch) });
+    return decrypter;
+  }
+}
+
+const noMatch = new Error("no identity matches");

@@ -1,0 +1,47 @@
+import { done, hexOf, type Outcome } from "../../base/mod.ts";
+import { parseKeys, publicKey } from "./key-lines.ts";
+import { labelType } from "./label.ts";
+
+/** The public keys for which backups are encrypted (`-backup-recipients`). */
+export class Recipients {
+  /** Identifies the set of keys, so that a rotation can be noticed. */
+  readonly id: string;
+  readonly #keys: readonly string[];
+
+  private constructor(id: string, keys: readonly string[]) {
+    this.id = id;
+    this.#keys = keys;
+  }
+
+  static async parse(text: string): Promise<Outcome<Recipients>> {
+    const { Encrypter } = await import("age-encryption");
+    const keys = parseKeys(text, publicKey, (key) => new Encrypter().addRecipient(key));
+    if (!keys.ok) return keys;
+    const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(keys.value.toSorted().join()));
+    return done(new Recipients(hexOf(new Uint8Array(hash, 0, 8)), keys.value));
+  }
+
+  /** Encrypts a stream. `label` stays readable without a key. */
+  async encrypt(
+    body: ReadableStream<Uint8Array>,
+    label: Uint8Array = new Uint8Array(0),
+  ): Promise<ReadableStream<Uint8Array>> {
+    const { Encrypter, Stanza } = await import("age-encryption");
+    const encrypter = new Encrypter();
+    encrypter.addRecipient({ wrapFileKey: () => [new Stanza([labelType, this.id], label)] });
+    for (const key of this.#keys) encrypter.addRecipient(key);
+    return encrypter.encrypt(body);
+  }
+}
+
+/**
+ * Tells whether a stored backup has to be replaced, because some of today's recipients may be unable to read it. `storedId` is null if it
+ * is not encrypted. Throws rather than let a node with a forgotten flag continue an encrypted backup in plaintext.
+ */
+export function needsReencryption(storedId: string | null, recipients: Recipients | null): boolean {
+  if (storedId !== null && recipients === null)
+    throw new Error(
+      "the backup there is encrypted, but this node has no -backup-recipients. Add the flag, or use another destination",
+    );
+  return storedId !== (recipients?.id ?? null);
+}
