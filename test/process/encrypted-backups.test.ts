@@ -1,6 +1,6 @@
 /** Client-side encryption, with the system's `age` as the maker of keys and as an independent reader. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { describe, expect, test, vi } from "vitest";
@@ -47,6 +47,7 @@ async function backedUp(runtime: "node" | "bun" | "deno") {
   const server = await startNode(runtime, data, [...backups.flags, ...key.flags]);
   await post(server.url, "/db/execute", [create]);
   await uploaded(server);
+  expect(server.said).toContain(`encrypting backups for ${readFileSync(key.recipients)}`);
   await post(server.url, "/db/execute", ["INSERT INTO t(a) VALUES ('the last row')"]);
   await server.end("SIGTERM");
   return { key, backups, data };
@@ -134,6 +135,18 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypted backups", () =
     await expect.poll(() => statusOf(server)).toMatchObject({ replication: refused, auto_backups: refused });
     await server.end("SIGTERM");
     expect(stored()).toEqual(before);
+  });
+
+  test("a restored cluster continues the replica once it gets the forgotten flag", async () => {
+    const [{ key, backups }, data] = [await backedUp("bun"), join(workspace(), "data")];
+    const past = new Date(Date.now() - 120_000);
+    for (const file of filesOf(backups.folder)) utimesSync(join(backups.folder, file.key), past, past);
+    const flags = ["-replicate", backups.url, "-restore-from", backups.url, "-backup-identity", key.identity];
+    const server = await startNode("bun", data, flags);
+    await expect.poll(() => server.said).toContain("this node has no -backup-recipients");
+    await server.end("SIGTERM");
+    const again = await startNode("bun", data, [...flags, ...key.flags]);
+    await expect.poll(() => statusOf(again)).toMatchObject({ replication: { shipping: true } });
   });
 
   test("a new leader continues the replica with the changed pages alone, without a private key", async () => {

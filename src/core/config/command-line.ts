@@ -147,7 +147,7 @@ export function parseCommandLine(
     const isAddress = /address not valid$/.test(identity.error);
     return fatal(`${identity.error}${hint(isAddress ? ": write HOST:PORT, such as localhost:4001" : "")}`);
   }
-  const fault = boundError(values) ?? missingError(parsed.value) ?? shippingError(parsed.value);
+  const fault = boundError(values) ?? missingError(parsed.value) ?? backupError(parsed.value);
   if (fault !== null) return fatal(fault);
   const timing = raftTiming(values);
   const timingError = raftTimingError(timing);
@@ -221,7 +221,10 @@ function missingError({ values, given }: NodeFlags): string | null {
 }
 
 /** Returns an error for a flag that has no effect without `-replicate`. */
-function shippingError({ values, given }: NodeFlags): string | null {
+function backupError({ values, given }: NodeFlags): string | null {
+  // An unset shell variable must not turn encryption off.
+  if (given.has("backup-recipients") && values["backup-recipients"] === "")
+    return "-backup-recipients must be the path of a file, but is empty";
   if (values.replicate !== "") return null;
   const name = shippingFlags.find((name) => given.has(name));
   return name === undefined ? null : `-${name} needs -replicate`;

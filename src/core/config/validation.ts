@@ -96,6 +96,8 @@ function clusterError(values: OptionValues, { raftAddress, raftAdvertised }: Ide
   if (!isEmpty(values["restore-from"]) && !isEmpty(values["auto-restore"]))
     return "-restore-from and -auto-restore cannot be used together";
   if (isEmpty(values["restore-from"]) && !isEmpty(values["restore-at"])) return "-restore-at needs -restore-from";
+  for (const name of ["backup-recipients", "backup-identity"] as const)
+    if (values[name].includes("AGE-SECRET-KEY-")) return `-${name} must be the path of a file, not a key`;
   if (!isEmpty(values["backup-recipients"]) && isEmpty(values.replicate) && isEmpty(values["auto-backup"]))
     return "-backup-recipients needs -replicate or -auto-backup";
   if (!isEmpty(values["backup-identity"]) && isEmpty(values["restore-from"]) && isEmpty(values["auto-restore"]))

@@ -108,10 +108,12 @@ export class Backups {
   readonly #shipping: Shipping;
   readonly #restore: AutoRestore;
   readonly #ports: RuntimePorts;
+  readonly #log: Logger;
   #dataFolder = "";
 
   constructor(ports: RuntimePorts, log: Logger, metrics: Metrics, registry: Registry) {
     this.#ports = ports;
+    this.#log = log;
     this.#scheduled = new AutoBackup(ports, log, metrics.uploader, registry);
     this.#shipping = new Shipping(ports, log, registry);
     this.#restore = new AutoRestore(ports, log, metrics);
@@ -123,6 +125,9 @@ export class Backups {
     this.#dataFolder = config.dataFolder;
     const recipients = await readRecipients(this.#ports.files, config.backupRecipientsFile);
     if (!recipients.ok) return failed(`failed to read the file of -backup-recipients: ${recipients.error}`);
+    // Post-quantum keys have about 2,000 characters.
+    for (const key of recipients.value?.keys ?? [])
+      this.#log.log("quolite", `encrypting backups for ${key.slice(0, 62)}`);
     // Each kind has its own thread for directories, so that a hung disk stops only one. A small node can't spare those 10 MB.
     const sources = storeSources(this.#ports);
     const scheduledSources = config.memoryBytesMax <= smallNodeBytes ? sources : storeSources(this.#ports);

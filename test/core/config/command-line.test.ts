@@ -235,6 +235,8 @@ describe("validation, in its order", () => {
     ["-restore-from=u -auto-restore=f D", "-restore-from and -auto-restore cannot be used together"],
     ["-backup-recipients=f D", "-backup-recipients needs -replicate or -auto-backup"],
     ["-backup-identity=f D", "-backup-identity needs -restore-from or -auto-restore"],
+    ["-backup-recipients= D", "-backup-recipients must be the path of a file, but is empty"],
+    ["-backup-identity=AGE-SECRET-KEY-1A D", "-backup-identity must be the path of a file, not a key"],
     ["-restore-at=t D", "-restore-at needs -restore-from"],
     ["-replicate-interval=5s D", "-replicate-interval needs -replicate"],
     ["-replicate-takeover D", "-replicate-takeover needs -replicate"],

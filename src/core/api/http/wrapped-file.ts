@@ -6,6 +6,7 @@ const wrappers: readonly (readonly [start: RegExp, name: string])[] = [
   [/^377abcaf271c/, "a 7z archive"],
   [/^fd377a585a00/, "compressed with xz"],
   [/^28b52ffd/, "compressed with zstd"],
+  [/^6167652d656e6372797074696f6e2e6f72672f76310a2d3e/, "encrypted with age"],
   [/^425a683.314159265359/, "compressed with bzip2"],
   [/^.{514}7573746172(?:00|202000)/, "a tar archive"],
 ];

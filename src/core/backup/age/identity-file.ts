@@ -37,7 +37,7 @@ export class IdentityFile {
       throw new DecryptionError(
         error === noMatch
           ? `${name} is encrypted for other keys than those in ${this.#path}`
-          : `${name} is damaged: its encrypted data is corrupt or incomplete`,
+          : `${name} is damaged: its encrypted data is corrupt or incomplete. Move it away, or choose an earlier backup`,
       );
     };
     this.#decrypter ??= this.#load();

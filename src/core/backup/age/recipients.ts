@@ -6,11 +6,11 @@ import { labelType } from "./label.ts";
 export class Recipients {
   /** Identifies the set of keys, so that a rotation can be noticed. */
   readonly id: string;
-  readonly #keys: readonly string[];
+  readonly keys: readonly string[];
 
   private constructor(id: string, keys: readonly string[]) {
     this.id = id;
-    this.#keys = keys;
+    this.keys = keys;
   }
 
   static async parse(text: string): Promise<Outcome<Recipients>> {
@@ -29,7 +29,7 @@ export class Recipients {
     const { Encrypter, Stanza } = await import("age-encryption");
     const encrypter = new Encrypter();
     encrypter.addRecipient({ wrapFileKey: () => [new Stanza([labelType, this.id], label)] });
-    for (const key of this.#keys) encrypter.addRecipient(key);
+    for (const key of this.keys) encrypter.addRecipient(key);
     return encrypter.encrypt(body);
   }
 }

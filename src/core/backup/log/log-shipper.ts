@@ -220,7 +220,6 @@ export class LogShipper {
     const snapshot = newestOf(files, snapshotLevel);
     const header = file === null ? null : await replica.header(file, signal);
     const snapshotHeader = snapshot === null ? null : await replica.header(snapshot, signal);
-    const hasOtherKeys = replica.needsReencryption([header, snapshotHeader]);
     const isOwn = owner.clusterId === clusterId;
     const mark = isOwn && header?.last !== owner.inheritedTxid ? (header?.entry ?? null) : null;
     const verdict = mark === null ? null : await this.#lineage.check(mark);
@@ -251,6 +250,7 @@ export class LogShipper {
       return 0;
     }
     if (decision.type !== "ship") return this.#wait(decision.type, owner.clusterId, conflict, claim);
+    const hasOtherKeys = replica.needsReencryption([header, snapshotHeader]);
     this.#lineage.continued();
     // Files are never overwritten, so a snapshot for the new keys needs a new state.
     if (hasOtherKeys) decision.changed.add("all");

@@ -128,7 +128,7 @@ export class BackupReplica {
     const head = await this.#read(key, 0, labelEndAt(ltxHeaderBytes), signal);
     if (head === null) return null;
     const label = parseLabel(head);
-    if (label === null) throw new Error(`the file ${key} was encrypted by another program. Decrypt it with age first`);
+    if (label === null) throw new Error(fileError(key, "is damaged, or was encrypted by another program"));
     return { ...checked(key, parseLtxHeader(label.bytes)), recipientsId: label.recipientsId };
   }
 

@@ -41,6 +41,7 @@ export function restoreOrder({ values, rest }: ParsedFlags<typeof restoreOptions
   if (url === undefined)
     return failed("the replica's URL is missing: s3://BUCKET/PREFIX, gs://…, sftp://… or file:///DIR");
   if (excess.length > 0) return failed(`expected the URL to come last, found more arguments: ${excess.join(" ")}`);
+  if (values.identity.includes("AGE-SECRET-KEY-")) return failed("-identity must be the path of a file, not a key");
   if (timestamp !== "" && txid !== "") return failed("-timestamp and -txid can't be used together");
   if (list && o !== "") return failed("-list writes no file, so it can't be used with -o");
   if (verifies && (list || o !== "" || d !== ""))

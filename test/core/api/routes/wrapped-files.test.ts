@@ -13,6 +13,7 @@ describe.each(["/boot", "/db/load"])("%s names what it can't unpack", (route) =>
     ["a zip archive", startingWith("PK\x03\x04")],
     ["a 7z archive", startingWith("7z\xbc\xaf\x27\x1c")],
     ["compressed with xz", startingWith("\xfd7zXZ")],
+    ["encrypted with age", startingWith("age-encryption.org/v1\n-> X25519")],
     ["compressed with zstd", startingWith("\x28\xb5\x2f\xfd")],
     ["compressed with bzip2", startingWith("BZh91AY&SY")],
     ["a tar archive", tar("ustar\0")],
