@@ -1,4 +1,5 @@
 /** The procedures of docs/troubleshooting.md, each on a cluster that combines the features of a production system. */
+import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -180,6 +181,32 @@ describe("a lost key", () => {
     expect((await site.send("GET /tokens")).match(/"invalid":true/g)).toHaveLength(owners.length);
     for (const owner of owners) await site.replaceToken(owner);
     await site.expectHealthy();
+  });
+
+  test("a lost backup identity, and later the loss of all nodes", async ({ skip }) => {
+    skip(spawnSync("age-keygen", ["--version"]).error !== undefined, "age is not installed");
+    const site = await ProductionCluster.idle();
+    const { home, nodes } = site.cluster;
+    const newIdentity = "age-keygen -o identity.txt; age-keygen -y identity.txt > recipients.txt";
+    const verify = quoted("quolite restore -identity identity.txt -verify s3://backups/prod");
+    const encryption = ["-backup-recipients", join(home, "recipients.txt")];
+    await site.shell(newIdentity);
+    await site.populate(...encryption);
+    await site.shell(`rm identity.txt; ${newIdentity}`);
+    await expect(site.shell(verify)).rejects.toThrow(quoted("is encrypted for other keys"));
+    const leader = await site.leader();
+    for (const node of [...nodes.filter((other) => other !== leader), leader]) {
+      await node.stop();
+      await site.start([node], ...encryption);
+    }
+    // An idle database must become restorable too.
+    await eventually(() => site.shell(verify));
+    await site.expectHealthy("-identity identity.txt");
+
+    await destroy(nodes);
+    const identity = [quoted("-backup-identity"), join(home, "identity.txt")];
+    await site.start(nodes, ...encryption, ...identity, "-restore-from", `file://${site.replicaFolder}`);
+    await site.expectHealthy("-identity identity.txt");
   });
 });
 
