@@ -53,7 +53,7 @@ async function backedUp(runtime: "node" | "bun" | "deno") {
   return { key, backups, data };
 }
 
-describe.skipIf(spawnSync("age", ["--version"]).error)("encrypted backups", () => {
+describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () => {
   test.each(runtimesFor("bun"))(
     "age and quolite restore decrypt both kinds, on %s",
     { tags: "gate" },
