@@ -85,7 +85,9 @@ describe("in S3", () => {
   }, 300_000);
   afterAll(() => services.close());
 
-  test("S3 encrypts both kinds of backup, in parts too, and they can be verified", async ({ skip }) => {
+  test("server-side encryption: S3 encrypts both kinds of backup, in parts too, and they can be verified", async ({
+    skip,
+  }) => {
     if (s3 === null) return skip("no S3 server");
     const [endpoint, bucket] = [s3.url, "backups"];
     vi.stubEnv("AWS_ACCESS_KEY_ID", s3.keys.accessKeyId);
