@@ -183,6 +183,15 @@ export const storageMutants: readonly Mutant[] = [
     seedsMax: 80,
   },
   {
+    name: "unchanged-group-needs-no-quorum",
+    about: "either writer of a deposed leader answers a write that changes nothing from stale data",
+    file: "src/core/storage/writer/log-tail.ts",
+    from: "isShared && table.lastIndex === before ?",
+    to: "isShared && table.lastIndex < before ?",
+    where: three,
+    seedsMax: 80,
+  },
+  {
     name: "main-writes-untold",
     about: "the engine writes over what main has written to the log",
     file: "src/core/storage/threads/inline-writes.ts",

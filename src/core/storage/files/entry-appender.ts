@@ -33,7 +33,7 @@ import { PendingPages } from "./pending-pages.ts";
 import { PendingRows } from "./pending-rows.ts";
 import type { CheckedImage } from "./shapes.ts";
 import { SnapshotPages } from "./snapshot-pages.ts";
-import type { TransactionChanges } from "./transaction-changes.ts";
+import { type TransactionChanges, writeChanges } from "./transaction-changes.ts";
 import { TransactionWriter } from "./transaction-writer.ts";
 import { WriterStore } from "./writer-store.ts";
 
@@ -100,7 +100,7 @@ type AppenderOptions = Pick<
 
 /**
  * Turns pending pages and replicated entries into log entries, and keeps the page index and rolling checksum up to
- * date. Used by whichever thread may append to the log. Throws FileError, which is fatal.
+ * date. Used by whichever thread may append to the log. Throws FileError, which is fatal. `Storage` documents the methods.
  */
 export class EntryAppender {
   readonly writerStore: WriterStore;
@@ -109,7 +109,7 @@ export class EntryAppender {
   readonly newRows = new NewRows();
   readonly #files: Files;
   readonly #hasher: Hasher;
-  readonly #log: EntryLog;
+  readonly log: EntryLog;
   readonly #versions: PageVersions;
   readonly #pending: PendingPages;
   readonly #changes: ChangeFinder;
@@ -126,7 +126,7 @@ export class EntryAppender {
     const { index } = versions;
     this.#files = files;
     this.#hasher = hasher;
-    this.#log = log;
+    this.log = log;
     this.#versions = versions;
     this.#pending = new PendingPages(
       files,
@@ -143,9 +143,8 @@ export class EntryAppender {
     this.currentTerm = currentTerm;
   }
 
-  /** See `Storage`. */
   get checksum(): bigint {
-    return this.#log.last.checksum;
+    return this.log.last.checksum;
   }
 
   /** Number of bytes that `appendPending` may append. */
@@ -153,7 +152,6 @@ export class EntryAppender {
     return this.#pending.bytesWritten + this.pendingRows.bytes;
   }
 
-  /** See `Storage`. */
   appendPending(term: Term, answers: Uint8Array = noReplies): Outcome<EntryFrames | null> {
     const store = this.writerStore;
     // A write without changes needs its receipt too, because a delayed copy of it could succeed.
@@ -182,25 +180,13 @@ export class EntryAppender {
     return done(entryFrames);
   }
 
-  /** See `Storage`. */
   takeTransaction(changes: TransactionChanges): TransactionRefusal | null {
     const store = this.writerStore;
     assert(!store.isTouched, "an open transaction commits between other transactions");
-    const { pgnos, pages, file, pageCount, rows } = changes;
+    const { pgnos, file, pageCount, rows } = changes;
     const { isOn } = this.pendingRows;
     if ((isOn && rows === null) || !this.#isCurrent(changes)) return "changed";
-    const { pageSize } = store;
-    const others = file === null ? null : this.#files.open(file, "read");
-    const buffer = new Uint8Array(pageSize);
-    let isWritten = true;
-    for (const [place, pgno] of pgnos.entries()) {
-      if (pgno === 0 || !isWritten) continue;
-      const at = place * pageSize;
-      if (at >= pages.length) others?.readAt(buffer, at - pages.length);
-      isWritten = store.writePage(pgno, at < pages.length ? pages.subarray(at, at + pageSize) : buffer);
-    }
-    others?.close();
-    if (!isWritten) return "disk full";
+    if (!writeChanges(changes, file === null ? null : this.#files.open(file, "read"), store)) return "disk full";
     // If this transaction has not written page 1, keep the current size, which other transactions may have changed.
     if (pgnos.includes(1)) store.truncate(pageCount);
     if (isOn && rows instanceof Uint8Array) this.pendingRows.replace(rows);
@@ -225,51 +211,46 @@ export class EntryAppender {
     return hasOnlyNewSizes(first, now);
   }
 
-  /** See `Storage`. */
   discardPending(): void {
     this.writerStore.restart();
   }
 
-  /** See `Storage`. */
   appendNoop(term: Term): Outcome<LogIndex> {
     return this.#appendBody(term, EntryKind.noop, new Uint8Array(0));
   }
 
-  /** See `Storage`. */
   appendMembership(term: Term, body: Uint8Array<ArrayBuffer>): Outcome<LogIndex> {
     assert(body.length <= membershipBytesMax, "a membership fits into the checkpoint's record");
     const appended = this.#appendBody(term, EntryKind.membership, body);
-    if (appended.ok) this.#log.memberships.add({ index: appended.value, term, body });
+    if (appended.ok) this.log.memberships.add({ index: appended.value, term, body });
     return appended;
   }
 
-  /** See `Storage`. */
   appendSettings(term: Term, change: SettingsChange): Outcome<SettingsEntry> {
-    const { newest } = this.#log.settings;
+    const { newest } = this.log.settings;
     const body = encodeSettings(newest === null ? firstSettings : settingsOf(newest), change);
     assert(body.length <= settingsBytesMax, "settings fit into the checkpoint's record");
     const appended = this.#appendBody(term, EntryKind.settings, body);
     if (!appended.ok) return appended;
     const entry = { index: appended.value, term, body };
-    this.#log.settings.add(entry);
+    this.log.settings.add(entry);
     return done(entry);
   }
 
   /** Appends an entry that does not change the database. */
   #appendBody(term: Term, kind: EntryKind, body: Uint8Array): Outcome<LogIndex> {
-    const room = this.#log.reserve([body.length]);
+    const room = this.log.reserve([body.length]);
     if (!room.ok) return room;
-    this.#log.begin(body.length).set(body);
+    this.log.begin(body.length).set(body);
     return done(this.#seal(term, kind, body.length, body.length, this.checksum).index);
   }
 
-  /** See `Storage`. */
   appendImage(term: Term, image: CheckedImage): Outcome<EntryFrames> {
     assert(!this.writerStore.isTouched, "an image comes between transactions");
     const body = encodeImageBody(image);
-    const room = this.#log.reserve([body.length]);
+    const room = this.log.reserve([body.length]);
     if (!room.ok) return room;
-    this.#log.begin(body.length).set(body);
+    this.log.begin(body.length).set(body);
     const { index } = this.#seal(term, EntryKind.image, body.length, body.length, image.checksum);
     const entryFrames = imageFrames(index, term, image);
     this.newRows.addLoad(index);
@@ -277,12 +258,11 @@ export class EntryAppender {
     return done(entryFrames);
   }
 
-  /** See `Storage`. */
   shareEntries(isOn: boolean): void {
-    this.#log.shareEntries(isOn ? this.writerStore : null);
+    this.log.shareEntries(isOn ? this.writerStore : null);
   }
 
-  /** See `Storage`. Appends nothing if the entries need more than `logBytesMax` bytes in the log. */
+  /** Appends nothing if the entries need more than `logBytesMax` bytes in the log. */
   appendEntries(
     bytes: Uint8Array,
     from: LogIndex,
@@ -294,9 +274,9 @@ export class EntryAppender {
     if (!incoming.ok) return incoming;
     if (incoming.value.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0) > logBytesMax)
       return failed(`entries from ${from} on are more than ${logBytesMax} bytes`);
-    if (from !== this.#log.table.lastIndex + 1)
-      return failed(`entry ${from} does not follow entry ${this.#log.table.lastIndex}`);
-    const room = this.#log.reserve(incoming.value.map(({ bodyBytes }) => bodyBytes));
+    if (from !== this.log.table.lastIndex + 1)
+      return failed(`entry ${from} does not follow entry ${this.log.table.lastIndex}`);
+    const room = this.log.reserve(incoming.value.map(({ bodyBytes }) => bodyBytes));
     if (!room.ok) return failed({ fullDisk: room.error });
     const frames: EntryFrames[] = [];
     const answers: EntryReplies[] = [];
@@ -349,7 +329,7 @@ export class EntryAppender {
     this.#assertTerm(entry.header.term);
     if (entry.kind === EntryKind.pages) this.#verifyChecksum(entry.header.index, entry.pages);
     if (entry.kind === EntryKind.image) this.forgetHashes();
-    const entryFrames = this.#log.appendIncoming(entry, body, this.#differences);
+    const entryFrames = this.log.appendIncoming(entry, body, this.#differences);
     if (entryFrames !== null) this.#add(entryFrames);
     return entryFrames;
   }
@@ -365,7 +345,7 @@ export class EntryAppender {
   }
 
   #verifyChecksum(index: LogIndex, pages: DecodedPages): void {
-    const parts = this.#log.frameIndexer.partsOf(pages);
+    const parts = this.log.frameIndexer.partsOf(pages);
     assert(parts.ok, `entry ${index} has all its parts before it`);
     const all = [...parts.value.map((part) => part.pages), pages];
     const checksum = this.#changes.checksumAfter(this.checksum, all, pages.pageCount);
@@ -379,11 +359,11 @@ export class EntryAppender {
   /** Completes the current entry. `checksum` is the database's checksum after it. */
   #seal(term: Term, kind: EntryKind, bodyBytes: number, checkedBytes: number, checksum: bigint): LogPoint {
     this.#assertTerm(term);
-    return this.#log.seal({ kind, term, bodyBytes, checkedBytes }, checksum);
+    return this.log.seal({ kind, term, bodyBytes, checkedBytes }, checksum);
   }
 
   #assertTerm(term: Term): void {
-    assert(term <= this.currentTerm && term >= this.#log.last.term, `entries of term ${term} may be appended`);
+    assert(term <= this.currentTerm && term >= this.log.last.term, `entries of term ${term} may be appended`);
   }
 }
 

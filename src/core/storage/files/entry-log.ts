@@ -140,7 +140,6 @@ export class EntryLog {
     return this.writer.reserve(bodyBytes.map((bytes) => this.writer.entryBytes(bytes)));
   }
 
-  /** See `LogWriter.begin`. */
   begin(bodyBytes: number): Uint8Array<ArrayBuffer> {
     return this.writer.begin(bodyBytes);
   }
@@ -194,12 +193,11 @@ export class EntryLog {
     this.writer.collector = past && new EntryCollector(this.#options.hasher, past);
   }
 
-  /** See `Storage`. */
   get isShared(): boolean {
     return this.writer.collector !== null;
   }
 
-  /** See `Storage`. */
+  /** Returns this node's own entries since the last call, in the wire format. Null if there are none or `isShared` is false. */
   takeShared(): EntryBatch | null {
     return this.writer.collector?.take() ?? null;
   }
@@ -238,7 +236,6 @@ export class EntryLog {
     return bytes;
   }
 
-  /** See `Storage.readEntries`. */
   read(from: LogIndex, through: LogIndex, bytesMax: number): EntryBatch | "compacted" {
     if (from <= this.table.start.index) return "compacted";
     const last = logIndex(Math.min(through, this.#flushedIndex));

@@ -2,7 +2,7 @@
 export { checksumOf, removeBase, SumsWriter, sumsChecksum, sumsNameOf, writeSums } from "./base-sums.ts";
 export { runCheckpoint } from "./checkpoint.ts";
 export { RecordFile } from "./checkpoint-file.ts";
-export { EntryAppender } from "./entry-appender.ts";
+export { type AppendedEntries, EntryAppender } from "./entry-appender.ts";
 export { EntryLog } from "./entry-log.ts";
 export { FilePages, openUnlessGone } from "./file-pages.ts";
 export { hasOnlyNewSizes, sizeFieldOffsets } from "./first-page.ts";
@@ -38,7 +38,7 @@ export { SnapshotFetch } from "./snapshot-fetch.ts";
 export { SnapshotPages } from "./snapshot-pages.ts";
 export { makeSpare, type SegmentSource } from "./spare-segments.ts";
 export { Storage } from "./storage.ts";
-export { decodeChanges } from "./transaction-changes.ts";
+export { decodeChanges, type TransactionChanges, writeChanges } from "./transaction-changes.ts";
 export { stampStep, TransactionPages } from "./transaction-pages.ts";
 export { Upload } from "./upload.ts";
 export type { LeasedEntries, WriteLease } from "./write-lease.ts";

@@ -14,14 +14,12 @@ import {
   type EntryReplies,
   encodeHardState,
   type HardState,
-  type MembershipEntry,
   noReplies,
   type SettingsChange,
   type SettingsEntry,
   settingsOf,
 } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
-import type { EntryRows } from "../rows/mod.ts";
 import { removeBase } from "./base-sums.ts";
 import { dropSnapshotSettings, RecordFile, renameBase, saveSnapshot } from "./checkpoint-file.ts";
 import { DiskSpaceGuard } from "./disk-space.ts";
@@ -41,7 +39,7 @@ import { freeDiskSpace, giveUpReserve, withReserve } from "./reserve.ts";
 import type { CheckedImage, CheckpointOrder, EntryBatch, ImageShape, LogDescription, SnapshotShape } from "./shapes.ts";
 import type { SlotFile } from "./slot-file.ts";
 import { Spares } from "./spare-segments.ts";
-import { decodeChanges } from "./transaction-changes.ts";
+import type { TransactionChanges } from "./transaction-changes.ts";
 import type { LeasedEntries, WriteLease } from "./write-lease.ts";
 import type { WriterStore } from "./writer-store.ts";
 
@@ -99,7 +97,6 @@ export class Storage {
   readonly #hardStateSlots: SlotFile;
   #hardState: HardState;
   readonly #spares: Spares;
-  readonly #log: EntryLog;
   readonly #appender: EntryAppender;
   #checkpointIndex: LogIndex;
   #readableFrom: LogIndex;
@@ -107,6 +104,12 @@ export class Storage {
   #followed: SettingsEntry | null = null;
   readonly #past: PastSegments;
 
+  readonly log: EntryLog;
+  /** The pages that the writer reads and changes. */
+  readonly writerStore: WriterStore;
+  /** The captured row changes for the next entry. */
+  readonly pendingRows: PendingRows;
+  readonly newRows: EntryAppender["newRows"];
   /** Checks free disk space for this node's transactions. */
   readonly room: DiskSpaceGuard;
   /** The page versions of all appended entries. */
@@ -134,14 +137,17 @@ export class Storage {
     this.cut = log.cut;
     this.#spares = new Spares(options);
     this.#past = new PastSegments(files, folder, this.#spares, record.segment);
-    this.#log = new EntryLog({ files, folder, hasher, entropy, spares: this.#spares }, log, record);
+    this.log = new EntryLog({ files, folder, hasher, entropy, spares: this.#spares }, log, record);
     const { index, pageSize, pageCount } = record;
     this.versions = new PageVersions(files, folder, options.hasher, { index, file: databaseFile, pageSize, pageCount });
     for (const entryFrames of log.frames) this.versions.index.add(entryFrames);
     const pendingPath = `${folder}/${pendingFile}`;
-    this.#appender = new EntryAppender({ ...options, pendingPath }, this.#log, this.versions, this.#hardState.term);
+    this.#appender = new EntryAppender({ ...options, pendingPath }, this.log, this.versions, this.#hardState.term);
+    this.writerStore = this.#appender.writerStore;
+    this.pendingRows = this.#appender.pendingRows;
+    this.newRows = this.#appender.newRows;
     this.room = new DiskSpaceGuard(options, {
-      writer: this.#log.writer,
+      writer: this.log.writer,
       spares: this.#spares,
       appender: this.#appender,
       versions: this.versions,
@@ -168,23 +174,13 @@ export class Storage {
     this.#appender.currentTerm = term;
   }
 
-  /** The pages that the writer reads and changes. */
-  get writerStore(): WriterStore {
-    return this.#appender.writerStore;
-  }
-
-  /** The captured row changes for the next entry. */
-  get pendingRows(): PendingRows {
-    return this.#appender.pendingRows;
-  }
-
   /** Index of the last appended entry, flushed or not. */
   get lastIndex(): LogIndex {
-    return this.#log.table.lastIndex;
+    return this.log.table.lastIndex;
   }
 
   get lastTerm(): Term {
-    return this.#log.last.term;
+    return this.log.last.term;
   }
 
   get checkpointIndex(): LogIndex {
@@ -193,7 +189,7 @@ export class Storage {
 
   /** Index of the entry before the log's first one. The checkpoint contains it. */
   get logStart(): LogIndex {
-    return this.#log.table.start.index;
+    return this.log.table.start.index;
   }
 
   /** The oldest readable snapshot, never below the base. A checkpoint to this index was planned, so it is committed. */
@@ -203,12 +199,12 @@ export class Storage {
 
   /** The database's rolling checksum after the last appended entry. */
   get checksum(): bigint {
-    return this.#log.last.checksum;
+    return this.log.last.checksum;
   }
 
   /** Size of the entries since the checkpoint. */
   get logBytes(): number {
-    return this.#log.table.bytes;
+    return this.log.table.bytes;
   }
 
   /**
@@ -229,8 +225,7 @@ export class Storage {
    * Validates a session's changes and makes them the pending pages. Nothing else may be pending, and the writer's cache
    * becomes stale. After a rejection some pages may be pending, and must be discarded.
    */
-  takeTransaction(changes: Uint8Array): TransactionRefusal | null {
-    const transaction = decodeChanges(changes);
+  takeTransaction(transaction: TransactionChanges): TransactionRefusal | null {
     // A snapshot loses its pin if its thread ends, and a checkpoint may then have overwritten it.
     return transaction.since < this.#readableFrom ? "changed" : this.#appender.takeTransaction(transaction);
   }
@@ -272,7 +267,7 @@ export class Storage {
 
   /** Turns change capture on or off according to the newest settings, committed or not. No pages may be pending. */
   #followSettings(): void {
-    const { newest } = this.#log.settings;
+    const { newest } = this.log.settings;
     if (newest === this.#followed) return;
     this.#followed = newest;
     this.pendingRows.capture(newest !== null && settingsOf(newest).capture !== null);
@@ -305,40 +300,25 @@ export class Storage {
     return appended;
   }
 
-  /** Starts or stops keeping copies of this node's own entries for `takeShared`. */
+  /** Starts or stops keeping copies of this node's own entries for `log.takeShared`. */
   shareEntries(isOn: boolean): void {
     this.#appender.shareEntries(isOn);
-  }
-
-  /** True if copies of entries are kept for other nodes. */
-  get isShared(): boolean {
-    return this.#log.isShared;
-  }
-
-  /** Returns the row changes of entries that were appended since the last call. */
-  takeRows(): readonly EntryRows[] {
-    return this.#appender.newRows.take();
   }
 
   /** Grants the write lease to another thread, or returns null if that is not possible now. */
   grantLease(counters: ChangeCounters | null): WriteLease | null {
     if (this.room.isTight) return null;
-    const last = this.#log.leasablePoint;
+    const last = this.log.leasablePoint;
     const { isOn: isCapturing } = this.pendingRows;
     const { keepsDifferences } = this.writerStore;
-    const { isShared } = this;
+    const { isShared } = this.log;
     return last && { last, currentTerm: this.#hardState.term, isShared, isCapturing, keepsDifferences, counters };
   }
 
   /** Ends the lease and indexes what the other thread has written. The writer's page cache must be invalidated. */
   endLease({ entries, pages }: LeasedEntries): void {
-    this.#log.addLeased(entries);
+    this.log.addLeased(entries);
     this.#appender.addLeased(pages);
-  }
-
-  /** Returns this node's own entries since the last call, in the wire format. Null if there are none or `isShared` is false. */
-  takeShared(): EntryBatch | null {
-    return this.#log.takeShared();
   }
 
   /**
@@ -348,7 +328,7 @@ export class Storage {
   truncateFrom(index: LogIndex): void {
     if (index <= this.lastIndex) {
       assert(index > this.#readableFrom, `entry ${index} is committed: snapshots begin at ${this.#readableFrom}`);
-      this.#withDiskSpace(() => this.#log.truncateFrom(index));
+      this.#withDiskSpace(() => this.log.truncateFrom(index));
       this.#appender.forgetHashes();
       this.#removeBases(this.versions.truncateFrom(index));
     }
@@ -363,17 +343,17 @@ export class Storage {
    */
   readEntries(from: LogIndex, through: LogIndex, bytesMax: number): EntryBatch | "compacted" {
     const image = this.versions.index.nextImage(from);
-    if (image === null || image > this.#readableFrom) return this.#log.read(from, through, bytesMax);
-    return image === from ? "compacted" : this.#log.read(from, logIndex(Math.min(through, image - 1)), bytesMax);
+    if (image === null || image > this.#readableFrom) return this.log.read(from, through, bytesMax);
+    return image === from ? "compacted" : this.log.read(from, logIndex(Math.min(through, image - 1)), bytesMax);
   }
 
   /** Describes the snapshot at `index`. Returns null if it is not available. */
   describeSnapshot(index: LogIndex): SnapshotShape | null {
-    const { table } = this.#log;
+    const { table } = this.log;
     if (index < this.#readableFrom || index > this.lastIndex || table.lastWholeIndex(index) !== index) return null;
     const { term, checksum } = table.at(index);
     const { pageSize, pageCount } = this.versions.index.shape(index);
-    return { index, term, pageSize, pageCount, checksum, ...this.#log.startAfter(index) };
+    return { index, term, pageSize, pageCount, checksum, ...this.log.startAfter(index) };
   }
 
   /**
@@ -387,13 +367,13 @@ export class Storage {
     assert(term <= this.#hardState.term, `a snapshot of term ${term} may be installed`);
     const { files, folder, hasher } = this.#options;
     const { file, pageSize, pageCount, checksum } = image;
-    this.#log.flush();
-    const end = { segment: this.#log.writer.unusedSegment, position: 0 };
+    this.log.flush();
+    const end = { segment: this.log.writer.unusedSegment, position: 0 };
     const start = { index, term, entryChecksum: 0n, checksum, ...end, membership, settings };
     const record = { ...start, pageSize, pageCount, target: index, base: file };
     this.#withDiskSpace(() => saveSnapshot(files, folder, hasher, record));
     if (this.versions.index.newest >= index) this.#removeBases(this.versions.truncateFrom(index));
-    this.#log.restart(start);
+    this.log.restart(start);
     this.#checkpointIndex = index;
     const entryFrames = imageFrames(index, term, image);
     this.#readableFrom = index;
@@ -402,19 +382,9 @@ export class Storage {
     return entryFrames;
   }
 
-  /** Returns the membership entries from `index` on. */
-  membershipsFrom(index: LogIndex): readonly MembershipEntry[] {
-    return this.#log.memberships.from(index);
-  }
-
-  /** Returns the settings entries from `index` on. */
-  settingsFrom(index: LogIndex): readonly SettingsEntry[] {
-    return this.#log.settings.from(index);
-  }
-
   /** Returns the log metadata with which Raft starts. */
   describeLog(): LogDescription {
-    const { table, memberships, settings } = this.#log;
+    const { table, memberships, settings } = this.log;
     const { index, term } = table.start;
     return {
       start: { index, term },
@@ -427,7 +397,7 @@ export class Storage {
 
   /** Writes and syncs the appended entries, with one sync per segment. Returns their size in bytes. */
   flush(): number {
-    return this.#log.flush();
+    return this.log.flush();
   }
 
   /**
@@ -437,14 +407,14 @@ export class Storage {
   planCheckpoint(upTo: LogIndex): CheckpointOrder | null {
     const { base: newest } = this.versions.index;
     if (upTo < this.checkpointIndex || upTo <= newest.index) return null;
-    const index = this.#log.table.lastWholeIndex(logIndex(Math.min(upTo, this.#log.flushedIndex)));
+    const index = this.log.table.lastWholeIndex(logIndex(Math.min(upTo, this.log.flushedIndex)));
     // An interrupted checkpoint may have overwritten pages of earlier snapshots, so it can only be followed by a later
     // one.
     if (index <= newest.index || index < this.#readableFrom) return null;
     this.#readableFrom = index;
     const { pageSize, pageCount, base } = this.versions.index.shape(index);
-    const shape = { pageSize, pageCount, base: base.file, ...this.#log.startAfter(index) };
-    return { ...this.#log.table.at(index), ...shape, ...this.versions.index.plan(index) };
+    const shape = { pageSize, pageCount, base: base.file, ...this.log.startAfter(index) };
+    return { ...this.log.table.at(index), ...shape, ...this.versions.index.plan(index) };
   }
 
   /** Records that `runCheckpoint` has completed. Entries after `keepAfter` stay in the log, up to `keptBytesMax`. */
@@ -456,8 +426,8 @@ export class Storage {
     this.#checkpointIndex = through;
     // An image that has become the base can't be fetched as an image any more.
     const wanted = logIndex(Math.max(this.logStart, image, Math.min(through, keepAfter)));
-    this.#log.dropThrough(this.#log.table.keepWithin(wanted, through, this.#options.keptBytesMax));
-    this.#past.checkpointed(through, this.#log.table.start.segment);
+    this.log.dropThrough(this.log.table.keepWithin(wanted, through, this.#options.keptBytesMax));
+    this.#past.checkpointed(through, this.log.table.start.segment);
   }
 
   /** Returns the index of the last image entry up to `through`, or 0 if there is none after the base. */
@@ -479,7 +449,7 @@ export class Storage {
   /** Erases all traces of the entries up to `through`. Returns false if the log or a reader still needs one of them. */
   eraseLog(through: LogIndex): boolean {
     if (Math.min(this.logStart, this.versions.index.base.index) < through || !this.#past.isEmpty) return false;
-    this.#log.eraseAroundEntries();
+    this.log.eraseAroundEntries();
     this.#spares.renew();
     return true;
   }
@@ -496,7 +466,7 @@ export class Storage {
 
   /** Closes everything, and renames the base file to `db.sqlite` if it was an image. No other thread may still be reading. */
   close(): void {
-    this.#log.close();
+    this.log.close();
     this.versions.close();
     this.#appender.close();
     this.#hardStateSlots.close();

@@ -1,4 +1,6 @@
 import { joinBytes, type LogIndex } from "../../base/mod.ts";
+import type { FileHandle } from "../../ports/mod.ts";
+import type { WritablePageStore } from "../../sql/sqlite/mod.ts";
 
 /** A session's read and write sets at its COMMIT, for the thread that writes the log. */
 export interface TransactionChanges {
@@ -15,6 +17,28 @@ export interface TransactionChanges {
   readonly file: string | null;
   /** Captured row changes, or a message saying why they are incomplete. Null if they were not captured. */
   readonly rows: Uint8Array | string | null;
+}
+
+type ChangedPages = Pick<TransactionChanges, "pgnos" | "pages">;
+
+/** Copies the changed pages into `store`, and closes their spill file. Returns false if the disk or the database is full. */
+export function writeChanges(
+  { pgnos, pages }: ChangedPages,
+  spill: FileHandle | null,
+  store: WritablePageStore,
+): boolean {
+  const { pageSize } = store;
+  const buffer = new Uint8Array(spill === null ? 0 : pageSize);
+  try {
+    return pgnos.every((pgno, place) => {
+      if (pgno === 0) return true;
+      const at = place * pageSize;
+      if (at >= pages.length) spill?.readAt(buffer, at - pages.length);
+      return store.writePage(pgno, at < pages.length ? pages.subarray(at, at + pageSize) : buffer);
+    });
+  } finally {
+    spill?.close();
+  }
 }
 
 /** The JSON header of the encoding: the scalar fields, and the lengths of the arrays. */

@@ -15,7 +15,7 @@ import {
 } from "../work/mod.ts";
 import { type GroupResult, GroupRunner } from "./group-runner.ts";
 import { withPresentTokens } from "./image-tokens.ts";
-import { LogReports, type Written } from "./log-reports.ts";
+import { LogTail, type Written } from "./log-tail.ts";
 import { RowCapture } from "./row-capture.ts";
 import { Writer } from "./writer.ts";
 
@@ -71,13 +71,13 @@ export class EngineWorker {
   #appends = 0;
   /** Messages queued while a crashed SQLite instance is being replaced. Null in normal operation. */
   #held: ToEngine[] | null = null;
-  readonly #reports: LogReports;
+  readonly #tail: LogTail;
 
   /** Posts the result of recovery to the main thread. Throws FileError. */
   constructor(sqlite: Sqlite, storage: Storage, parts: EngineParts) {
     this.#parts = parts;
     this.#storage = storage;
-    this.#reports = new LogReports(parts);
+    this.#tail = new LogTail(storage, parts);
     this.#writer = new Writer(sqlite, storage.writerStore, new RowCapture(storage.pendingRows), parts);
     this.#recycler = new SqliteRecycler(sqlite, parts.loadSqlite);
     this.#runner = new GroupRunner(this.#writer, storage, parts);
@@ -114,7 +114,7 @@ export class EngineWorker {
     if (this.#held !== null) this.#held.push(message);
     else if (this.#waiting.length > 0 && !passing.has(message.type)) this.#waiting.push(message);
     else {
-      if (message.type !== "append-entries") this.#reports.sync(this.#storage);
+      if (message.type !== "append-entries") this.#tail.sync();
       handleMessage(this.#handlers, message);
     }
     assert((this.#held?.length ?? 0) <= waitingMax, "SQLite is replaced before so many messages come");
@@ -255,20 +255,17 @@ export class EngineWorker {
   }
 
   #finishGroup({ ticket, term, lastIndex, wasFull }: BegunGroup, { frames, answers, results }: GroupResult): void {
-    const storage = this.#storage;
-    const { fullReason } = storage.room;
+    const { fullReason } = this.#storage.room;
     if (fullReason !== null && !wasFull) this.#parts.post({ type: "disk-full", reason: fullReason, isWaiting: false });
-    // A group without changes may have read stale data under a deposed leader. Committing a no-op proves that it has not.
-    if (storage.lastIndex === lastIndex && storage.isShared) mustAppend(storage.appendNoop(term));
+    mustAppend(this.#tail.finishGroup(term, lastIndex));
     this.#executed({ ticket, term, frames, results, answers });
     this.#recycler.check((sqlite) => this.#writer.renew(sqlite));
   }
 
   /** Syncs the new entries and reports them. */
   #executed(written: Written): void {
-    const storage = this.#storage;
-    this.#reports.executed(written, storage.lastIndex, storage.takeRows(), storage.takeShared());
-    this.#reports.sync(storage);
+    this.#tail.executed(written);
+    this.#tail.sync();
   }
 
   #end(): Pick<Storage, "lastIndex" | "lastTerm"> {
@@ -282,23 +279,20 @@ export class EngineWorker {
     const { post, appendsPosted } = this.#parts;
     this.#writer.close();
     if (truncateFrom !== null) {
-      this.#reports.sync(storage);
+      this.#tail.sync();
       storage.truncateFrom(truncateFrom);
     }
     const appended = storage.appendEntries(bytes, from, images);
     if (!appended.ok) {
-      this.#reports.sync(storage);
+      this.#tail.sync();
       const { error: reason } = appended;
       if (typeof reason === "string") post({ type: "append-refused", ticket, ...this.#end(), reason });
       else post(this.#waitForRoom(message, reason.fullDisk));
       return;
     }
-    const memberships = storage.membershipsFrom(from);
-    const settings = storage.settingsFrom(from);
-    const rows = storage.takeRows();
-    this.#reports.appended({ ticket, ...this.#end(), ...appended.value, memberships, settings, rows });
-    const waits = this.#reports.waiting < unsyncedMax && hasMoreAppends(appendsPosted, this.#appends);
-    if (!waits) this.#reports.sync(storage);
+    this.#tail.appended(ticket, from, appended.value);
+    const waits = this.#tail.waiting < unsyncedMax && hasMoreAppends(appendsPosted, this.#appends);
+    if (!waits) this.#tail.sync();
   }
 
   /** Deletes files left by an earlier process: incomplete uploads, vacuumed copies, and images that no log entry refers to. */
@@ -314,6 +308,6 @@ export class EngineWorker {
 }
 
 /** Throws if the append failed, because Raft needs these entries even when the disk is full. */
-function mustAppend(appended: Outcome<LogIndex>): void {
-  if (!appended.ok) throw new Error(`no entry can be written to the log: ${appended.error}`);
+function mustAppend(appended: Outcome<LogIndex> | null): void {
+  if (appended?.ok === false) throw new Error(`no entry can be written to the log: ${appended.error}`);
 }

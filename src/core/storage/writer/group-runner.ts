@@ -1,16 +1,9 @@
 import { assert, freeBytes, present, type Term } from "../../base/mod.ts";
 import type { ParsedBody } from "../../sql/request/mod.ts";
 import { encodeErrors, notBegun, parseBody, refusedBody } from "../../sql/request/mod.ts";
-import {
-  changedError,
-  commitResult,
-  type GroupRunResult,
-  namingLimit,
-  type RunResult,
-  type TransactionScope,
-} from "../../sql/results/mod.ts";
+import { type GroupRunResult, namingLimit, type RunResult, type TransactionScope } from "../../sql/results/mod.ts";
 import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash, StatementAborted } from "../../sql/sqlite/mod.ts";
-import type { Storage } from "../files/mod.ts";
+import { decodeChanges, type Storage } from "../files/mod.ts";
 import type { EntryReplies } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
 import type { LimitParts, PackedResults, SlowParts, StatementRequest, StatementSettings } from "../work/mod.ts";
@@ -27,7 +20,7 @@ import {
   withIndex,
 } from "./job.ts";
 import { JobRunner } from "./job-runner.ts";
-import { fullError } from "./named-commits.ts";
+import { commitPages } from "./log-tail.ts";
 import type { KeyParts } from "./request-keys.ts";
 import type { Writer } from "./writer.ts";
 
@@ -277,15 +270,7 @@ export class GroupRunner {
     group.before = this.#writer.counters ?? noCounters;
     // These pages bypass the writer's connection, so its page cache becomes stale.
     this.#writer.outdate(group.before);
-    const refusal = this.#storage.takeTransaction(job.request.body);
-    if (refusal !== null) {
-      this.#storage.discardPending();
-      settle(job, commitResult(refusal === "changed" ? changedError : fullError));
-      return;
-    }
-    job.result = commitResult(null);
-    job.mayHaveChanged = true;
-    this.#append([job], group);
+    if (commitPages(this.#storage, job, decodeChanges(job.request.body))) this.#append([job], group);
   }
 
   /** Commits the stretch's outer transaction. Returns false if it was rolled back instead, and the requests must run alone. */

@@ -2,7 +2,6 @@ import { AssertionError, assert, failed, type LogIndex, present, type Term } fro
 import { FileError } from "../../ports/mod.ts";
 import { DirectRunner, type DirectWrite } from "../../sql/executor/mod.ts";
 import { foreignKeysOf, type ParsedBody, parseBody } from "../../sql/request/mod.ts";
-import { commitResult } from "../../sql/results/mod.ts";
 import type { ChangeCounters, SqlConnection, Sqlite } from "../../sql/sqlite/mod.ts";
 import {
   decodeChanges,
@@ -25,7 +24,7 @@ import {
   StatementDeadline,
 } from "../work/mod.ts";
 import { createJob, type Job, packJob, repliesOf, settle, withIndex } from "./job.ts";
-import { LogReports } from "./log-reports.ts";
+import { commitPages, LogTail } from "./log-tail.ts";
 import { RequestKeys } from "./request-keys.ts";
 import { RowCapture } from "./row-capture.ts";
 import { TableCatalog } from "./table-catalog.ts";
@@ -63,6 +62,7 @@ interface LeaseState {
   readonly log: EntryLog;
   readonly known: KnownVersions;
   readonly appender: EntryAppender;
+  readonly tail: LogTail;
   writer: Writer | null;
   /** What clients can see of earlier statements, such as `last_insert_rowid()`. */
   counters: ChangeCounters | null;
@@ -108,11 +108,9 @@ export class InlineWriter {
   #state: LeaseState | null = null;
   /** The previous lease's page index. A new lease only adds newer entries, because indexing the whole log takes about 10 ms. */
   #known: KnownVersions | null = null;
-  readonly #reports: LogReports;
 
   constructor(parts: InlineWriterParts) {
     this.#parts = parts;
-    this.#reports = new LogReports(parts);
     this.#limit = new StatementDeadline(parts.clock);
     this.#keys = new RequestKeys(parts, false);
     this.#direct = new DirectRunner(parts.clock);
@@ -153,7 +151,8 @@ export class InlineWriter {
     appender.shareEntries(lease.isShared);
     appender.writerStore.keepsDifferences = lease.keepsDifferences;
     appender.pendingRows.capture(lease.isCapturing);
-    this.#state = { lease, log, known, appender, writer: null, counters: lease.counters };
+    const tail = new LogTail(appender, this.#parts);
+    this.#state = { lease, log, known, appender, tail, writer: null, counters: lease.counters };
   }
 
   /**
@@ -192,10 +191,10 @@ export class InlineWriter {
     // A new page 1 may mean a new schema, which a connection for short statements does not follow.
     if (changes.pgnos.includes(1)) this.#closeWriter(state);
     else state.writer?.outdate(state.counters);
-    const job = { ...createJob(request), result: commitResult(null), mayHaveChanged: true };
+    const job = createJob(request);
     const pack = (): void => packJob(this.#packer, job);
     const isDone =
-      appender.takeTransaction(changes) === null && this.#log(ticket, term, repliesOf([job]), changedBytesMax, pack);
+      commitPages(appender, job, changes) && this.#log(ticket, term, repliesOf([job]), changedBytesMax, pack);
     if (!isDone) appender.discardPending();
     return isDone;
   }
@@ -213,7 +212,6 @@ export class InlineWriter {
       for (const { sql } of writes) this.#direct.refuse(sql);
     };
     return this.#try(limitMs, refuse, ({ connection }) => {
-      // See `foreignKeysOf`.
       connection.setForeignKeys(true);
       // A single statement can use autocommit, except during change capture, which only sees explicit COMMITs.
       const isAlone = length === 1 && !appender.pendingRows.isOn;
@@ -244,22 +242,20 @@ export class InlineWriter {
     this.#closeWriter(state);
     state.counters = null;
     known.last = appended.value.frames.at(-1) ?? known.last;
-    const { index: lastIndex, term: lastTerm } = log.last;
-    const rows = appender.newRows.take();
-    this.#reports.appended({ ticket, lastIndex, lastTerm, ...appended.value, rows, memberships: [], settings: [] });
+    state.tail.appended(ticket, from, appended.value);
     return true;
   }
 
   /** Syncs everything written since the last call, and posts the reports for it. */
   sync(): void {
-    if (this.#state !== null) this.#reports.sync(this.#state.log);
+    this.#state?.tail.sync();
   }
 
   /** Ends the lease and returns what was written during it. Null if the engine thread has nothing to catch up on. */
   end(): LeasedEntries | null {
     const state = this.#leased;
     const { lease, log, known, appender, counters } = state;
-    assert(this.#reports.waiting === 0, "what goes back is on the disk");
+    assert(state.tail.waiting === 0, "a lease ends only after its entries are synced");
     this.#state = null;
     this.#closeWriter(state);
     appender.close();
@@ -272,7 +268,7 @@ export class InlineWriter {
   }
 
   get #leased(): LeaseState {
-    return present(this.#state, "the log's end is here");
+    return present(this.#state, "the write lease is held");
   }
 
   /** Returns a page index that covers `frames`, the entries after `base`. Reuses the previous index if possible. */
@@ -331,20 +327,18 @@ export class InlineWriter {
   /** Logs the committed changes. `pack` adds the results to the packer. Returns false if the engine thread must take over. */
   #log(ticket: number, term: Term, answers: Bytes, bytesMax: number, pack: (index: LogIndex) => void): boolean {
     const state = this.#leased;
-    const { log, appender, known, writer } = state;
+    const { log, appender, known, writer, tail } = state;
     if (appender.pendingBytes > bytesMax) return false;
+    const before = log.table.lastIndex;
     const appended = appender.appendPending(term, answers);
-    if (!appended.ok) return false;
+    if (!appended.ok || tail.finishGroup(term, before)?.ok === false) return false;
     const entryFrames = appended.value;
-    // In a cluster, a group without changes appends a no-op, because a deposed leader may have read stale data.
-    if (entryFrames === null && state.lease.isShared && !appender.appendNoop(term).ok) return false;
     state.counters = writer?.counters ?? state.counters;
     known.last = entryFrames ?? known.last;
-    pack(entryFrames?.index ?? log.last.index);
+    pack(log.table.lastIndex);
     const frames = entryFrames === null ? [] : [entryFrames];
     const kept = answers.length === 0 ? [] : frames.map(({ index }) => ({ index, bytes: answers }));
-    const written = { ticket, term, frames, answers: kept, results: this.#packer.take() };
-    this.#reports.executed(written, log.last.index, appender.newRows.take(), log.takeShared());
+    tail.executed({ ticket, term, frames, answers: kept, results: this.#packer.take() });
     return true;
   }
 

@@ -11,7 +11,7 @@ import {
   pagesOf,
   pgnoMax,
 } from "../databases/mod.ts";
-import { FilePages, hasOnlyNewSizes, openUnlessGone } from "../files/mod.ts";
+import { FilePages, hasOnlyNewSizes, openUnlessGone, writeChanges } from "../files/mod.ts";
 import { pageHash } from "../pages/mod.ts";
 import {
   type DatabaseChanges,
@@ -68,26 +68,14 @@ function isCurrent({ firstPage, read, hashes, pgnos }: DatabaseChanges, pages: D
 }
 
 function write(changes: DatabaseChanges, store: DatabasePages, files: Files): RunResult | null {
-  const { pgnos, pages, file, pageCount } = changes;
+  const { pgnos, file, pageCount } = changes;
   const others = file === null ? null : openUnlessGone(files, file);
   if (file !== null && others === null) return abandoned;
-  const { pageSize } = store;
-  const buffer = new Uint8Array(pageSize);
-  try {
-    store.pin();
-    for (const [place, pgno] of pgnos.entries()) {
-      if (pgno === 0) continue;
-      const at = place * pageSize;
-      if (at >= pages.length) others?.readAt(buffer, at - pages.length);
-      if (!store.writePage(pgno, at < pages.length ? pages.subarray(at, at + pageSize) : buffer))
-        return commitResult(fullError);
-    }
-    if (pgnos.includes(1) && pageCount < store.pageCount) store.truncate(pageCount);
-    store.clearTrunks();
-    return null;
-  } finally {
-    others?.close();
-  }
+  store.pin();
+  if (!writeChanges(changes, others, store)) return commitResult(fullError);
+  if (pgnos.includes(1) && pageCount < store.pageCount) store.truncate(pageCount);
+  store.clearTrunks();
+  return null;
 }
 
 /** Writes one chunk of a load. The last chunk replaces the database, whose copies keep the old pages. Returns the error or null. */

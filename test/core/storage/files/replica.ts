@@ -86,7 +86,7 @@ export class Replica {
   }
 
   #keepMade(): void {
-    const batch = this.storage.takeShared();
+    const batch = this.storage.log.takeShared();
     if (batch === null || batch.images.length > 0) return;
     let at = 0;
     for (const [nth, size] of batch.carriedSizes.entries()) {

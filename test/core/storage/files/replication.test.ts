@@ -137,14 +137,14 @@ test.each([
 test("own entries are kept as what they change, and become what is read back from the log", () => {
   const leader = nodeOf(1);
   const follower = nodeOf(2);
-  expect(leader.storage.takeShared()).toBe(null);
+  expect(leader.storage.log.takeShared()).toBe(null);
   leader.storage.shareEntries(true);
   mustDo(leader.storage.appendNoop(firstTerm));
   const version = write(leader.storage, [[1, 2], range(30), [5], [5, 1]]);
   const { image: loaded } = image(leader.files, "image-1.sqlite", 2);
   mustDo(leader.storage.appendImage(firstTerm, loaded));
   leader.storage.flush();
-  const shared = leader.storage.takeShared();
+  const shared = leader.storage.log.takeShared();
   const read = leader.storage.readEntries(logIndex(1), all, 1_000_000);
   if (shared === null || read === "compacted") throw new Error("there are entries");
   expect({ ...shared, carriedSizes: null, bytes: null }).toEqual({ ...read, carriedSizes: null, bytes: null });
@@ -157,10 +157,10 @@ test("own entries are kept as what they change, and become what is read back fro
     leader.storage.readEntries(logIndex(1), follower.storage.lastIndex, 1_000_000),
   );
   expectSame(follower, { ...version, index: follower.storage.lastIndex });
-  expect(leader.storage.takeShared()).toBe(null);
+  expect(leader.storage.log.takeShared()).toBe(null);
   leader.storage.shareEntries(false);
   mustDo(leader.storage.appendNoop(firstTerm));
-  expect(leader.storage.takeShared()).toBe(null);
+  expect(leader.storage.log.takeShared()).toBe(null);
 });
 
 test("what is kept of a big group ends at an entry, and the sizes go on", () => {
@@ -273,7 +273,7 @@ test("changes lead to the leader's page or to none: nothing of them can be wrong
   send(leader, follower, 1_000_000);
   leader.storage.shareEntries(true);
   write(leader.storage, [[2]], 3);
-  const { bytes } = present(leader.storage.takeShared(), "an entry was made");
+  const { bytes } = present(leader.storage.log.takeShared(), "an entry was made");
   const isTaken = (node: Node, sent: Uint8Array): boolean => {
     try {
       return node.storage.appendEntries(sent, logIndex(2), []).ok;

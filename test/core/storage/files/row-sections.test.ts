@@ -64,7 +64,7 @@ test("changes of rows come with their entry, in parts if they are long, to other
     leader.fillSpares();
     mustDo(leader.storage.appendPending(firstTerm));
     leader.storage.flush();
-    const shared = leader.storage.takeShared();
+    const shared = leader.storage.log.takeShared();
     if (shared === null) throw new Error("entries are shared");
     follower.fillSpares();
     mustDo(follower.storage.appendEntries(shared.bytes, shared.first, []));

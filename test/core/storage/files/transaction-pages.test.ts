@@ -52,7 +52,7 @@ test("a transaction that outlives its pin does not commit once a checkpoint pass
   // Another transaction changes the schema. The thread that had the snapshot has ended.
   write(1, 3);
   checkpoint();
-  expect(storage.takeTransaction(changes)).toBe("changed");
+  expect(storage.takeTransaction(decodeChanges(changes))).toBe("changed");
   storage.close();
 });
 
@@ -76,6 +76,6 @@ test("a transaction commits to a loaded database with smaller pages before its f
   );
   storage.writerStore.writePage(3, second);
   mustDo(storage.appendPending(firstTerm));
-  expect(storage.takeTransaction(changes)).toBe(null);
+  expect(storage.takeTransaction(decodeChanges(changes))).toBe(null);
   storage.close();
 });

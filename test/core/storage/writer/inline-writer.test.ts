@@ -18,19 +18,19 @@ const limitMs = 3;
 const hasher = await createHasher();
 
 let node: SmallNode;
-let quick: InlineWriter;
+let inline: InlineWriter;
 let said: FromEngine[];
 
-/** The engine lends the log's end; what is written until it goes back is known to the node. */
+/** Runs `write` under a write lease, and then hands the new entries to the engine. */
 async function during(write: () => void, isCapturing = false): Promise<void> {
   node.engine.post({ type: "request-write-lease" });
   const { lease } = await node.engine.next("write-lease", "want-spare");
   if (lease === null) throw new Error("the log can be lent");
   const saidBefore = said.length;
-  quick.begin({ ...lease, isCapturing }, node.base, node.frames);
+  inline.begin({ ...lease, isCapturing }, node.base, node.frames);
   write();
-  quick.sync();
-  const written = quick.end();
+  inline.sync();
+  const written = inline.end();
   for (const message of said.slice(saidBefore))
     if (message.type === "executed" || message.type === "appended") node.frames.push(...message.frames);
   if (written === null) return;
@@ -40,7 +40,7 @@ async function during(write: () => void, isCapturing = false): Promise<void> {
 }
 
 const run = (...asks: Ask[]): boolean =>
-  quick.run(
+  inline.run(
     7,
     term(1),
     asks.map((ask) => node.request(ask)),
@@ -67,8 +67,8 @@ async function start(segmentBytes: number): Promise<void> {
   node = await SmallNode.startInMemory(segmentBytes);
   const { files } = node;
   said = [];
-  quick = await loadInlineWriter(inlineData(segmentBytes), { files, clock, entropy }, (message) => said.push(message));
-  await quick.loadSqlite();
+  inline = await loadInlineWriter(inlineData(segmentBytes), { files, clock, entropy }, (message) => said.push(message));
+  await inline.loadSqlite();
   await node.execute({ sql: ["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT UNIQUE, n INT DEFAULT 1)"] });
 }
 
@@ -83,13 +83,28 @@ async function rows(): Promise<string> {
   return result === undefined ? "" : resultText(result);
 }
 
-describe("a quick writer", () => {
-  test("writes behind the engine, and the engine behind it", async () => {
+test.each(["engine", "inline writer"])(
+  "in a cluster, the %s appends a no-op for a group without changes",
+  async (writer) => {
+    const unchanged: Ask = { sql: ["UPDATE t SET n = 2 WHERE id = 7"] };
+    const lastIndex = node.committed + 1;
+    node.engine.post({ type: "share-entries", isOn: true });
+    if (writer === "engine") {
+      const requests = packRequests([node.request(unchanged)]).packed;
+      node.engine.post({ type: "run-group", ticket: 7, term: term(1), requests });
+      said.push(await node.engine.next("executed", "want-spare", "logged"));
+    } else await during(() => expect(run(unchanged)).toBe(true));
+    expect(said.at(-1)).toMatchObject({ type: "executed", lastIndex, frames: [] });
+  },
+);
+
+describe("the inline writer", () => {
+  test("takes turns with the engine in appending to the log", async () => {
     await node.execute(insert("a"));
     await during(() => {
       expect(run(insert("b"), insert("c"))).toBe(true);
       expect(answers()).toEqual([]);
-      quick.sync();
+      inline.sync();
       expect(run({ sql: ["UPDATE t SET n = n + 1 WHERE name = 'a'"], options: { raftIndex: true } })).toBe(true);
     });
     expect(answers()).toEqual([
@@ -97,35 +112,35 @@ describe("a quick writer", () => {
       '{"results":[{"last_insert_id":3,"rows_affected":1}]}',
       expect.stringMatching(/^{"results":\[{"last_insert_id":3,"rows_affected":1}\],"raft_index":\d+}$/),
     ]);
-    // The connection's past is that of one connection.
+    // Both writers share the counters, as if they were one connection.
     const [after] = await node.execute({ sql: ["UPDATE t SET n = n + 1 WHERE name = 'b'"] });
     expect(after && resultText(after)).toBe('{"results":[{"last_insert_id":3,"rows_affected":1}]}');
     expect(await rows()).toContain("[[3,5,3]]");
   });
 
-  test("goes on with another instance after a crash of SQLite", async () => {
+  test("continues with a new SQLite instance after a crash", async () => {
     let isBroken = true;
     const fill: Entropy["fill"] = (into) => {
       if (isBroken) throw new RangeError("a trap");
       entropy.fill(into);
     };
-    quick = await loadInlineWriter(inlineData(), { files: node.files, clock, entropy: { fill } }, (message) =>
+    inline = await loadInlineWriter(inlineData(), { files: node.files, clock, entropy: { fill } }, (message) =>
       said.push(message),
     );
-    await quick.loadSqlite();
+    await inline.loadSqlite();
     const random: Ask = { sql: ["INSERT INTO t(n) VALUES(random() * 0)"] };
-    await during(() => expect([run(random), quick.hasSqlite, run(insert("a"))]).toEqual([false, false, false]));
+    await during(() => expect([run(random), inline.hasSqlite, run(insert("a"))]).toEqual([false, false, false]));
     isBroken = false;
-    await quick.loadSqlite();
+    await inline.loadSqlite();
     // The same text might break this one, too.
     await during(() => expect([run(random), run(insert("a"))]).toEqual([false, true]));
     expect(await rows()).toContain("[[1,1,1]]");
   });
 
-  test("answers a broken constraint, and goes on", async () => {
+  test("reports a constraint violation and continues", async () => {
     await node.execute(insert("here"));
     const message = "UNIQUE constraint failed: t.name";
-    // As `INSERT … RETURNING` of a program comes.
+    // The embedded library sends `INSERT … RETURNING` in this form.
     const body = new TextEncoder().encode(
       JSON.stringify({ stmt: { sql: "INSERT INTO t(name) VALUES('here') RETURNING id" } }),
     );
@@ -134,7 +149,7 @@ describe("a quick writer", () => {
       expect(
         run(insert("a"), insert("here"), { sql: ["INSERT OR FAIL INTO t(name) VALUES('b'), ('here'), ('c')"] }),
       ).toBe(true);
-      expect(quick.run(8, term(1), [single], limitMs)).toBe(true);
+      expect(inline.run(8, term(1), [single], limitMs)).toBe(true);
       expect(run({ sql: ["INSERT OR ROLLBACK INTO t(name) VALUES('here')"] })).toBe(false);
     });
     expect(answers()).toEqual([
@@ -148,14 +163,14 @@ describe("a quick writer", () => {
 
   const write = (sql: string, ...values: readonly unknown[]): DirectWrite => ({ sql, values, bytes: 1, effect: null });
 
-  test("no write of the program breaks a foreign key that another one would mend", async () => {
+  test("each direct write must satisfy deferred foreign keys on its own", async () => {
     await node.execute({ sql: ["CREATE TABLE child(t REFERENCES t(id) DEFERRABLE INITIALLY DEFERRED)"] });
     const [child, parent] = [write("INSERT INTO child VALUES(1)"), write("INSERT INTO t(id) VALUES(1)")];
     await during(() => {
-      expect(quick.runDirect(7, term(1), [child, parent], limitMs)).toBe(false);
-      expect(quick.runDirect(8, term(1), [parent, child], limitMs)).toBe(true);
+      expect(inline.runDirect(7, term(1), [child, parent], limitMs)).toBe(false);
+      expect(inline.runDirect(8, term(1), [parent, child], limitMs)).toBe(true);
       const alone = write("INSERT INTO child VALUES(2)");
-      expect(quick.runDirect(9, term(1), [alone], limitMs)).toBe(true);
+      expect(inline.runDirect(9, term(1), [alone], limitMs)).toBe(true);
       expect(alone.effect).toEqual({
         type: "constraint",
         error: { code: 787, message: "FOREIGN KEY constraint failed" },
@@ -165,12 +180,12 @@ describe("a quick writer", () => {
     expect(children && resultText(children)).toContain("[[1]]");
   });
 
-  test("writes of the program itself get their effects, or nothing has happened", async () => {
+  test("a group of direct writes either gets its results or has no effect", async () => {
     const insertDirect = (name: string) => write("INSERT INTO t(name) VALUES(:name)", { name });
     await node.execute(insert("a"));
     await during(() => {
       const writes = [insertDirect("b"), insertDirect("c"), write("UPDATE t SET n = ? WHERE id > ?", 7, 1n)];
-      expect(quick.runDirect(7, term(1), writes, limitMs)).toBe(true);
+      expect(inline.runDirect(7, term(1), writes, limitMs)).toBe(true);
       expect(writes.map(({ effect }) => effect)).toEqual([
         { type: "done", changes: 1, lastInsertRowid: 2n },
         { type: "done", changes: 1, lastInsertRowid: 3n },
@@ -182,8 +197,8 @@ describe("a quick writer", () => {
         write("DELETE FROM t; DELETE FROM t"),
         write("DELETE FROM t WHERE id = ?"),
       ])
-        expect(quick.runDirect(8, term(1), [insertDirect("d"), wrong], limitMs), wrong.sql).toBe(false);
-      expect(quick.runDirect(9, term(1), [insertDirect("d")], limitMs)).toBe(true);
+        expect(inline.runDirect(8, term(1), [insertDirect("d"), wrong], limitMs), wrong.sql).toBe(false);
+      expect(inline.runDirect(9, term(1), [insertDirect("d")], limitMs)).toBe(true);
     });
     expect(await rows()).toContain("[[4,16,4]]");
     // Other clients see nothing of it.
@@ -191,7 +206,7 @@ describe("a quick writer", () => {
     expect(after && resultText(after)).toBe('{"results":[{"last_insert_id":1,"rows_affected":1}]}');
   });
 
-  test.each([false, true])("a broken constraint is the error of one write (capture %s)", async (isCapturing) => {
+  test.each([false, true])("a constraint violation fails only one write (capture %s)", async (isCapturing) => {
     await node.execute(insert("a"));
     const error = { code: 2067, message: "UNIQUE constraint failed: t.name" };
     await during(() => {
@@ -201,7 +216,7 @@ describe("a quick writer", () => {
         write("INSERT OR FAIL INTO t(name) VALUES('d'), ('a'), ('e')"),
         write("INSERT INTO t(name) VALUES('f')"),
       ];
-      expect(quick.runDirect(7, term(1), writes, limitMs)).toBe(true);
+      expect(inline.runDirect(7, term(1), writes, limitMs)).toBe(true);
       expect(writes.map(({ effect }) => effect)).toEqual([
         { type: "done", changes: 1, lastInsertRowid: 2n },
         { type: "constraint", error },
@@ -209,14 +224,14 @@ describe("a quick writer", () => {
         { type: "done", changes: 1, lastInsertRowid: 4n },
       ]);
       const alone = write("INSERT INTO t(name) VALUES('a')");
-      expect(quick.runDirect(8, term(1), [alone], limitMs)).toBe(true);
+      expect(inline.runDirect(8, term(1), [alone], limitMs)).toBe(true);
       expect(alone.effect).toEqual({ type: "constraint", error });
     }, isCapturing);
     const [names] = await node.execute({ endpoint: "request", sql: ["SELECT group_concat(name) FROM t"] });
     expect(names && resultText(names)).toContain('[["a,b,d,f"]]');
   });
 
-  test("what a statement says of the past is known to the engine, even if it has changed nothing", async () => {
+  test("hands the change counters to the engine even if no data has changed", async () => {
     await node.execute(insert("a"), insert("b"), { sql: ["CREATE TABLE past(changes)"] });
     await during(() => expect(run({ sql: ["UPDATE t SET n = 2 WHERE name = 'nobody'"] })).toBe(true));
     await node.execute({ sql: ["INSERT INTO past VALUES(changes())"] });
@@ -224,7 +239,7 @@ describe("a quick writer", () => {
     expect(past && resultText(past)).toContain("[[0]]");
   });
 
-  test("leaves tables alone in which a virtual one keeps what it holds", async () => {
+  test("rejects writes to the shadow tables of a virtual table", async () => {
     await node.execute({ sql: ["CREATE TABLE page_data(a)"] });
     const write: Ask = { sql: ["INSERT INTO page_data VALUES(1)"] };
     await during(() => expect(run(write)).toBe(true));
@@ -261,7 +276,7 @@ describe("a quick writer", () => {
     ]);
   });
 
-  test("what it has written is there after a crash", async () => {
+  test("its writes survive a crash", async () => {
     await during(() => expect(run(insert("a"), insert("b"))).toBe(true));
     const { cut } = await node.crash();
     expect(cut).toBeNull();
@@ -276,12 +291,12 @@ describe("a quick writer", () => {
     ["it has its own time limit", { ...insert("x"), options: { dbTimeoutMs: 1_000 } }],
     ["it holds more than one statement that fits", { sql: ["INSERT INTO t(name) VALUES('y')", "DROP TABLE t"] }],
     ["a value is long", { sql: [["INSERT INTO t(name) VALUES(?)", "x".repeat(100_000)]] }],
-  ])("leaves it where %s, and nothing of its group has happened", async (_, ask) => {
+  ])("rejects the whole group without any effect if %s", async (_, ask) => {
     await node.execute(insert("here"), { sql: ["CREATE TABLE watched(a)"] });
     await node.execute({ sql: ["CREATE TRIGGER r AFTER INSERT ON watched BEGIN DELETE FROM t; END"] });
     await during(() => {
       expect(run(insert("a"))).toBe(true);
-      quick.sync();
+      inline.sync();
       expect(run(insert("b"), ask)).toBe(false);
       expect(run(insert("c"))).toBe(true);
     });
@@ -289,7 +304,7 @@ describe("a quick writer", () => {
     expect(await rows()).toContain("[[3,3,3]]");
   });
 
-  test("leaves what takes too long", async () => {
+  test("rejects a write that takes too long", async () => {
     await node.execute({
       sql: [
         "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 5000) INSERT INTO t(name) SELECT n FROM c",
@@ -305,7 +320,7 @@ describe("a quick writer", () => {
     expect(await rows()).toContain("[[5002,5002,5002]]");
   });
 
-  test("leaves what brings many other tables with it, be it only to be prepared", async () => {
+  test("rejects a write whose preparation involves many other tables", async () => {
     const child = (number: number): string =>
       `CREATE TABLE child${number}(t REFERENCES t(id) ON DELETE CASCADE ON UPDATE SET NULL)`;
     await node.execute({ sql: Array.from({ length: 50 }, (_, at) => child(at)) });
@@ -317,11 +332,11 @@ describe("a quick writer", () => {
     });
   });
 
-  test("leaves what changes many pages", async () => {
+  test("rejects a write that changes many pages", async () => {
     const long = "x".repeat(3_500);
     for (let row = 0; row < 40; row++)
       await node.execute({ sql: [["INSERT INTO t(name) VALUES(?)", `${row}${long}`]] });
-    // Not all ends of segments have room for it.
+    // The current segment may be too full.
     for (let tries = 0; tries < 20; tries++) {
       await node.execute({ sql: ["UPDATE t SET n = 0 WHERE id < 10"] });
       await during(() => expect(run({ sql: ["UPDATE t SET n = n + 1 WHERE id <= 36"] })).toBe(false));
@@ -336,10 +351,10 @@ describe("a quick writer", () => {
       await node.execute({ sql: [["INSERT INTO t(name) VALUES(?)", `${row}${long}`]] });
     const writes = Array.from({ length: 40 }, (_, at) => write("UPDATE t SET n = 2 WHERE id = ?", at + 1));
     let isDone = false;
-    // Not all ends of segments have room for it. Then the engine begins the next one.
+    // The current segment may be too full. Then the engine begins the next one.
     for (let tries = 0; tries < 2 && !isDone; tries++) {
       await during(() => {
-        isDone = quick.runDirect(7, term(1), writes, limitMs);
+        isDone = inline.runDirect(7, term(1), writes, limitMs);
       });
       if (!isDone) await node.execute({ sql: ["UPDATE t SET n = 0"] });
     }
@@ -347,7 +362,7 @@ describe("a quick writer", () => {
     expect(await rows()).toContain("[[40,80,40]]");
   });
 
-  test("leaves what needs a new segment", async () => {
+  test("rejects a write that needs a new segment", async () => {
     let count = 0;
     await during(() => {
       while (run(insert(`${count}`))) count++;
@@ -358,8 +373,8 @@ describe("a quick writer", () => {
     expect(await rows()).toContain(`[[${count + 2},`);
   });
 
-  test("in any order with the engine, checkpoints and crashes the rows are those of one writer", async () => {
-    const step = fc.constantFrom("engine", "quick", "quick", "checkpoint", "crash");
+  test("loses no row when interleaved with the engine, checkpoints and crashes", async () => {
+    const step = fc.constantFrom("engine", "inline", "inline", "checkpoint", "crash");
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
         await node.execute({ sql: ["DELETE FROM t"] });
@@ -370,7 +385,7 @@ describe("a quick writer", () => {
           else if (what === "checkpoint") await node.checkpoint([]);
           else {
             let isWritten = false;
-            if (what === "quick")
+            if (what === "inline")
               await during(() => {
                 isWritten = run(insert(name));
               });
@@ -389,7 +404,7 @@ describe("a quick writer", () => {
     );
   });
 
-  test("stores entries of another node as the engine does, and leaves what doesn't fit", async () => {
+  test("appends the leader's entries, and rejects those that don't continue the log", async () => {
     const other = await SmallNode.startInMemory();
     await other.execute({ sql: ["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT UNIQUE, n INT DEFAULT 1)"] });
     other.engine.post({ type: "share-entries", isOn: true });
@@ -399,17 +414,17 @@ describe("a quick writer", () => {
     const message = { type: "append-entries", ticket: 3, truncateFrom: null, images: [] } as const;
     const from = entries.first;
     await during(() => {
-      expect(quick.append({ ...message, from: logIndex(from + 1), bytes: entries.bytes })).toBe(false);
-      expect(quick.append({ ...message, from, bytes: new Uint8Array(200) })).toBe(false);
-      expect(quick.append({ ...message, truncateFrom: from, from, bytes: entries.bytes })).toBe(false);
-      expect(quick.append({ ...message, from, bytes: entries.bytes })).toBe(true);
+      expect(inline.append({ ...message, from: logIndex(from + 1), bytes: entries.bytes })).toBe(false);
+      expect(inline.append({ ...message, from, bytes: new Uint8Array(200) })).toBe(false);
+      expect(inline.append({ ...message, truncateFrom: from, from, bytes: entries.bytes })).toBe(false);
+      expect(inline.append({ ...message, from, bytes: entries.bytes })).toBe(true);
       expect(said).toEqual([]);
     });
     expect(said).toEqual([expect.objectContaining({ type: "appended", ticket: 3, lastIndex: from, lastTerm: 1 })]);
     expect(await rows()).toContain("[[1,1,1]]");
   });
 
-  test("leaves entries that are short on their way and long in the log", async () => {
+  test("rejects entries that are small on the wire but large in the log", async () => {
     const other = await SmallNode.startInMemory(8 << 20);
     const many = `WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 5000)
       INSERT INTO t(name) SELECT printf('%040d', i) FROM c`;
@@ -425,6 +440,6 @@ describe("a quick writer", () => {
     expect(entries.bytes.length).toBeLessThan(16 * 1024);
     expect(entries.sizes[0]).toBeGreaterThan(128 * 1024);
     const message = { type: "append-entries", ticket: 3, truncateFrom: null, images: [] } as const;
-    await during(() => expect(quick.append({ ...message, from: entries.first, bytes: entries.bytes })).toBe(false));
+    await during(() => expect(inline.append({ ...message, from: entries.first, bytes: entries.bytes })).toBe(false));
   });
 });
