@@ -46,14 +46,10 @@ export interface DirectResult {
 interface KnownSql {
   readonly utf8: Uint8Array;
   readonly isInsert: boolean;
-  /** The statement is not retried before this time, because it failed to prepare, was too slow or crashed SQLite. */
-  refusedUntilMs: number;
 }
 
 /** Maximum number of SQL strings whose UTF-8 encoding is cached. */
 const textsMax = 256;
-/** A rejected statement is retried after this long, because the schema or the data may have changed. */
-const refusedMs = 10_000;
 const unsuitable = statementError("this statement needs a request");
 const encoder = new TextEncoder();
 
@@ -70,15 +66,6 @@ export class DirectRunner {
 
   constructor(clock: Clock) {
     this.#clock = clock;
-  }
-
-  /** Returns false for SQL that was rejected recently. */
-  mayRun(sql: string, nowMs: number): boolean {
-    return this.#textOf(sql).refusedUntilMs <= nowMs;
-  }
-
-  refuse(sql: string): void {
-    this.#textOf(sql).refusedUntilMs = this.#clock.monotonicMs() + refusedMs;
   }
 
   /** Returns null if the statement fails or is not a read. */
@@ -144,10 +131,7 @@ export class DirectRunner {
   #run(connection: SqlConnection, text: KnownSql, values: readonly unknown[], isRead: boolean): StatementError | null {
     const prepared = connection.prepare(text.utf8, 0);
     const { statement, tail } = prepared.ok ? prepared.value : { statement: null, tail: 0 };
-    if (statement === null) {
-      if (!isRead) text.refusedUntilMs = this.#clock.monotonicMs() + refusedMs;
-      return unsuitable;
-    }
+    if (statement === null) return unsuitable;
     const isOfKind = isRead ? statement.readonly && !statement.outsideTransaction : statement.countsChanges;
     if (!isOfKind || !isBlankFrom(text.utf8, tail) || !bindValues(statement, values))
       return refuse(statement, unsuitable);
@@ -170,7 +154,7 @@ export class DirectRunner {
     if (known !== undefined) return known;
     if (this.#texts.size >= textsMax) this.#texts.clear();
     const utf8 = encoder.encode(sql);
-    const text = { utf8, isInsert: insertsRows(utf8), refusedUntilMs: 0 };
+    const text = { utf8, isInsert: insertsRows(utf8) };
     this.#texts.set(sql, text);
     return text;
   }

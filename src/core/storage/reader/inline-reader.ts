@@ -6,18 +6,10 @@ import type { Sqlite } from "../../sql/sqlite/mod.ts";
 import { UnusableDatabase } from "../databases/mod.ts";
 import { PageVersions, SnapshotPages } from "../files/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
-import type { FolderPorts, InlineRequest, SqliteData, StatementSettings } from "../work/mod.ts";
-import { DeadlineExceeded, KnownSlowStatements, RunCounter, type RunCounts, StatementDeadline } from "../work/mod.ts";
+import type { FolderPorts, InlineRequest, RunCounts, SqliteData, StatementSettings } from "../work/mod.ts";
+import { DeadlineExceeded, inline, inlineRead, RefusedStatements, RunCounter, StatementDeadline } from "../work/mod.ts";
 import { SessionWorker } from "./session-worker.ts";
 import { ReaderView, type SnapshotConnection, SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
-
-const resultBytesMax = 64 * 1024;
-/** Time limit for a read that has to open the connection, which makes SQLite read the whole schema. */
-const openingMs = 20;
-/** A read that is overdue after fewer deadline checks than this still counts as short: the disk or the OS caused the delay. */
-const checksMin = 20;
-/** The first deadline checks never stop a direct read. This many correspond to a few milliseconds of work. */
-const directChecksMin = 200;
 
 export interface InlineReaderOptions extends StatementSettings {
   /** The statement counters that this reader increments. */
@@ -35,7 +27,9 @@ export type InlineResult = JsonReply | Move<"thread">;
 export class InlineReader extends ReaderView {
   readonly sessions: SessionWorker;
   readonly #limit: StatementDeadline;
-  readonly #refused = new KnownSlowStatements();
+  readonly #refused = new RefusedStatements();
+  /** Separate, because direct reads have more time. */
+  readonly #refusedDirect = new RefusedStatements();
   readonly #counter: RunCounter;
   readonly #direct: DirectRunner;
   readonly #connections: SnapshotConnections;
@@ -47,13 +41,14 @@ export class InlineReader extends ReaderView {
   readonly #unstopped: number;
 
   constructor(sqlite: Sqlite, parts: InlineReaderOptions & FolderPorts & Pick<SqliteData, "memory">, base: BaseShape) {
-    const bounds = { ...parts.bounds, resultBytesMax: Math.min(resultBytesMax, parts.bounds.resultBytesMax) };
+    const resultBytesMax = Math.min(inlineRead.resultBytesMax, parts.bounds.resultBytesMax);
+    const bounds = { ...parts.bounds, resultBytesMax };
     super(sqlite, { ...parts, bounds }, base);
     this.#counter = new RunCounter(parts.counts);
     this.#limit = new StatementDeadline(parts.clock);
     this.sessions = new SessionWorker(this, { ...parts, bounds }, { deadline: new StatementDeadline(parts.clock) });
     this.#direct = new DirectRunner(parts.clock);
-    this.#unstopped = parts.isPatient === true ? checksMin : 0;
+    this.#unstopped = parts.isPatient === true ? inline.checksMin : 0;
     const { onPageRead } = this.#limit;
     const cacheBytes = parts.memory.sizes.shortCacheBytes;
     this.#connections = new SnapshotConnections(this, SnapshotPages, 1, { cacheBytes, isShort: true, onPageRead });
@@ -82,7 +77,7 @@ export class InlineReader extends ReaderView {
     const { clock, slowMs } = this.parts;
     const beganMs = clock.monotonicMs();
     if (this.#refused.has(parsed.value, beganMs)) return move("thread");
-    this.#limit.begin(beganMs + openingMs, this.#unstopped);
+    this.#limit.begin(beganMs + inline.openingMs, this.#unstopped);
     let snapshot: SnapshotConnection | null = null;
     try {
       snapshot = this.#connections.take(at);
@@ -92,7 +87,7 @@ export class InlineReader extends ReaderView {
       this.#limit.begin(clock.monotonicMs() - beganMs + dueMs, this.#unstopped);
       const run = shown.runner.startRead(endpoint, parsed.value, options, this.#limit);
       if (!("to" in run)) {
-        const first = run.next(resultBytesMax);
+        const first = run.next(inlineRead.resultBytesMax);
         const { faults } = run.tally;
         run.close();
         const isSuccess = first.type === "json" && !first.failed && faults === 0;
@@ -111,7 +106,7 @@ export class InlineReader extends ReaderView {
       if (this.#limit.hasStopped) this.#connections.beginGeneration();
       if (snapshot !== null) this.#connections.give(snapshot);
     }
-    if (!this.#limit.hasStopped || this.#limit.checks >= checksMin) this.#refused.add(parsed.value, beganMs);
+    if (!this.#limit.hasStopped || this.#limit.checks >= inline.checksMin) this.#refused.add(parsed.value, beganMs);
     return move("thread", true);
   }
 
@@ -119,8 +114,8 @@ export class InlineReader extends ReaderView {
   query(at: LogIndex, sql: string, values: readonly unknown[], limitMs: number): DirectRow[] | null {
     const { clock, slowMs } = this.parts;
     const beganMs = clock.monotonicMs();
-    if (!this.#direct.mayRun(sql, beganMs)) return null;
-    this.#limit.begin(beganMs + Math.min(limitMs, slowMs), directChecksMin);
+    if (this.#refusedDirect.has(sql, beganMs)) return null;
+    this.#limit.begin(beganMs + Math.min(limitMs, slowMs), inlineRead.directChecksMin);
     let rows: DirectRow[] | null = null;
     try {
       const snapshot = this.#directOpen ?? this.#openDirect(at);
@@ -130,7 +125,7 @@ export class InlineReader extends ReaderView {
       if (!(error instanceof DeadlineExceeded)) throw error;
     }
     if (this.#limit.hasStopped) {
-      this.#direct.refuse(sql);
+      this.#refusedDirect.add(sql, clock.monotonicMs());
       // After an interrupt, SQLite may have loaded only part of the schema.
       this.#closeDirect();
     }

@@ -12,7 +12,14 @@ import { NoMemoryError, type Sqlite } from "../../sql/sqlite/mod.ts";
 import { orUnusable, timeoutMsOf } from "../databases/mod.ts";
 import { TransactionPages } from "../files/mod.ts";
 import type { FolderPorts, SessionOrder, SqliteData, StatementDeadline, StatementSettings } from "../work/mod.ts";
-import { beginCancelToken, DeadlineExceeded, MeasuredMemory, RequestLimit } from "../work/mod.ts";
+import {
+  beginCancelToken,
+  DeadlineExceeded,
+  inline,
+  inlineSession,
+  MeasuredMemory,
+  RequestLimit,
+} from "../work/mod.ts";
 import { NamedSession, noMemory } from "./named-session.ts";
 import { type SessionConnection, SessionConnections } from "./session-connections.ts";
 import { noSessionMemory, SessionMemory } from "./session-memory.ts";
@@ -24,12 +31,6 @@ type SessionParts = FolderPorts & StatementSettings & Pick<SqliteData, "memory">
 /** What stops a request: in a reader thread its cancel token, which is in `cells`, and on the main thread a deadline. */
 type SessionPlace = { readonly cells: Int32Array } | { readonly deadline: StatementDeadline };
 
-/** The time limit of an inline request, and for reading the whole schema, which opening a connection and change capture do. */
-const [inlineMs, openingMs] = [2, 20];
-/** See `StatementDeadline.begin`. */
-const checksMin = 40;
-/** An inline session moves once its record, or its lists of about 1,000 pages, are larger, so that moving and committing stay cheap. */
-const [inlineRecordBytesMax, inlineListBytesMax] = [128 * 1024, 32 * 1024];
 /** After a conflict, an older connection is closed. The cause may be an ANALYZE, after which the writer returns rows in another order. */
 const refusedAgeMsMax = 1_000;
 
@@ -59,7 +60,6 @@ export class SessionWorker {
   readonly #connections: SessionConnections;
   readonly #direct: DirectRunner;
   readonly #memory: SessionMemory;
-  /** See `SessionOrder`. */
   #isCapturing = false;
 
   constructor(view: ReaderView, parts: SessionParts, place: SessionPlace) {
@@ -114,8 +114,8 @@ export class SessionWorker {
   /** Sets the deadline of an inline request. Returns false if the session has outgrown the main thread. */
   #admitInline(open: OpenSession): boolean {
     const { session, taken } = open;
-    this.#allow(taken.isNew && taken.rows.isOn ? openingMs : inlineMs);
-    return session.textBytes <= inlineRecordBytesMax && taken.pages.listBytes <= inlineListBytesMax;
+    this.#allow(taken.isNew && taken.rows.isOn ? inline.openingMs : inlineSession.limitMs);
+    return session.textBytes <= inlineSession.recordBytesMax && taken.pages.listBytes <= inlineSession.listBytesMax;
   }
 
   /** Ends an inline session, and returns the state with which a reader thread can continue it. */
@@ -137,7 +137,7 @@ export class SessionWorker {
     const open = this.#sessions.get(id);
     const pages = open?.taken.pages;
     if (order.type !== "resume") this.#isCapturing = order.isCapturing;
-    this.#allow(order.type === "run" ? openingMs : Number.POSITIVE_INFINITY);
+    this.#allow(order.type === "run" ? inline.openingMs : Number.POSITIVE_INFINITY);
     // SQLite only compares schema version numbers, and the replacement database may have the same number.
     if (pages instanceof TransactionPages && pages.isReplacedAt(at)) open?.taken.connection.forgetSchema();
     const error = order.type === "locked" ? null : pages?.target(at);
@@ -165,7 +165,8 @@ export class SessionWorker {
 
   /** Sets the deadline of the main thread. */
   #allow(ms: number): void {
-    if ("deadline" in this.#place) this.#place.deadline.begin(this.#parts.clock.monotonicMs() + ms, checksMin);
+    if ("deadline" in this.#place)
+      this.#place.deadline.begin(this.#parts.clock.monotonicMs() + ms, inlineSession.checksMin);
   }
 
   #continue(open: OpenSession, at: LogIndex, order: Extract<SessionOrder, { type: "resume" | "locked" }>): SessionStep {

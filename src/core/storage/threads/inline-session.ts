@@ -1,12 +1,9 @@
 import type { LogIndex } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import type { DirectResult, DirectStatement } from "../../sql/executor/mod.ts";
-import type { SessionOrder } from "../work/mod.ts";
-import type { InlineBudget } from "./inline-budget.ts";
+import { type InlineBudget, inlineSession, type SessionOrder } from "../work/mod.ts";
 import { type ReaderSession, type SessionEvents, snapshotTooOld } from "./reader-thread.ts";
 import type { InlineReadWorker, ShortReads } from "./short-reads.ts";
-
-const bodyBytesMax = 8 * 1024;
 
 interface InlineSessionParts {
   readonly clock: Clock;
@@ -53,7 +50,6 @@ export class InlineSession implements ReaderSession {
     return this.#state === "open" ? reads.attempt(() => worker.runDirect(id, statement)) : null;
   }
 
-  /** See `ReaderThread`. */
   breakOlderThan(index: LogIndex): void {
     if (this.#parts.at < index && this.#state === "open") this.#parts.events.broken(snapshotTooOld);
   }
@@ -61,7 +57,8 @@ export class InlineSession implements ReaderSession {
   #run(order: SessionOrder): void {
     const { reads, clock, worker, id, at, events, budget } = this.#parts;
     const startedMs = clock.monotonicMs();
-    const mayRun = order.type !== "run" || (order.request.body.length <= bodyBytesMax && reads.isCurrent(worker));
+    const mayRun =
+      order.type !== "run" || (order.request.body.length <= inlineSession.bodyBytesMax && reads.isCurrent(worker));
     const step = mayRun ? reads.attempt(() => worker.receive(id, at, order)) : null;
     if (order.type !== "run") events.stepped(step ?? { type: "stopped" });
     else if (step === null || step.type === "stopped" || (step.type === "done" && step.reply.failed)) {

@@ -2,10 +2,9 @@ import type { Term } from "../../base/mod.ts";
 import type { Clock, Timers } from "../../ports/mod.ts";
 import type { WriteLease } from "../files/mod.ts";
 import type { FromEngine, StatementRequest, ToEngine } from "../work/mod.ts";
-import { mayBeShortWrite } from "../work/mod.ts";
+import { InlineBudget, inlineWrite, mayBeShortWrite } from "../work/mod.ts";
 import type { DirectWrite, InlineWriter } from "../writer/mod.ts";
 import type { FrameHistory } from "./frame-history.ts";
-import { InlineBudget } from "./inline-budget.ts";
 
 /** The part of `InlineWriter` that this file uses. */
 export type InlineWriteWorker = Pick<
@@ -34,30 +33,6 @@ export interface InlineWritesEvents {
   joined(base: FrameHistory["base"]["index"]): void;
   left(): void;
 }
-
-/** A group's time limit is `groupMs` plus `requestMs` per request, up to `groupMsMax`. */
-const groupMs = 3;
-const requestMs = 0.1;
-const groupMsMax = 25;
-/** Maximum requests in an inline group. Larger groups go to the engine thread, so that the main thread can read the next requests. */
-const requestsMax = 16;
-/** After a group fails inline, groups of that size go to the engine thread for this long. */
-const smallGroupsMs = 10_000;
-const entryBytesMax = 64 * 1024;
-/** Upper limit of `#writesBefore`. */
-const writesBeforeMax = 1024;
-/**
- * No lease is requested if the log has more page versions than this, which take about 10 ms to index at the start of a
- * lease. Checkpoints normally keep the log smaller, but without them it can grow without bound.
- */
-const indexedPagesMax = 40_000;
-/** A sync blocks the main thread, so inline writes stop when the average sync takes this long. */
-const syncMsMax = 4;
-const stallMs = 50;
-/** After a stalled sync, inline writes pause for this multiple of its duration. A busy machine causes stalls too. */
-const stallPauses = 10;
-/** Maximum average number of other requests per inline write, because they have to wait while the write syncs. */
-const otherRequestsMax = 2;
 
 /** A group of direct writes from the embedding application. */
 interface DirectGroup {
@@ -107,7 +82,7 @@ export class InlineWrites {
   readonly #writesBeforeMin: number;
   /** Consecutive short writes needed before a lease is requested. Doubles after each lease that was barely used. */
   #writesBefore: number;
-  #requestsMax = requestsMax;
+  #requestsMax = inlineWrite.requestsMax;
   #smallGroupsUntilMs = 0;
   /** Moving average of the sync time. */
   #syncMs = 0;
@@ -139,14 +114,14 @@ export class InlineWrites {
   /** Runs the group inline if it is short. Returns false, without any effect, if the engine thread has to run it. */
   run(ticket: number, term: Term, requests: readonly StatementRequest[]): boolean {
     const { length } = requests;
-    if (this.#requestsMax < requestsMax && this.#clock.monotonicMs() >= this.#smallGroupsUntilMs)
-      this.#requestsMax = requestsMax;
+    if (this.#requestsMax < inlineWrite.requestsMax && this.#clock.monotonicMs() >= this.#smallGroupsUntilMs)
+      this.#requestsMax = inlineWrite.requestsMax;
     const mayRun = !this.#isBusy(length) && length <= this.#requestsMax && requests.every(mayBeShortWrite);
     return this.#run(length, mayRun, (worker, limitMs) => {
       const isDone = worker.run(ticket, term, requests, limitMs);
       if (!isDone && length > 1) {
         this.#requestsMax = Math.ceil(length / 2);
-        this.#smallGroupsUntilMs = this.#clock.monotonicMs() + smallGroupsMs;
+        this.#smallGroupsUntilMs = this.#clock.monotonicMs() + inlineWrite.smallGroupsMs;
       }
       return isDone;
     });
@@ -166,7 +141,7 @@ export class InlineWrites {
   #runGroup({ ticket, term, writes }: DirectGroup): boolean {
     const { length } = writes;
     // Many of the other requests are just the same application's next groups.
-    const isBusy = this.#isBusy(length, Math.max(otherRequestsMax, length));
+    const isBusy = this.#isBusy(length, Math.max(inlineWrite.otherRequestsMax, length));
     return this.#run(length, !isBusy, (worker, limitMs) => worker.runDirect(ticket, term, writes, limitMs), length);
   }
 
@@ -193,7 +168,8 @@ export class InlineWrites {
     // One group is synced before the next begins, as in the engine thread.
     this.#orBreak(() => worker.sync());
     const startedMs = this.#clock.monotonicMs();
-    if (this.#orBreak(() => write(worker, Math.min(groupMs + requests * requestMs, groupMsMax)))) {
+    const limitMs = Math.min(inlineWrite.groupMs + requests * inlineWrite.requestMs, inlineWrite.groupMsMax);
+    if (this.#orBreak(() => write(worker, limitMs))) {
       this.#writesInLease += gain;
       this.#deliverMessages();
       // Wait two event loop iterations, so that the entry has been sent to the followers before the sync blocks.
@@ -214,7 +190,7 @@ export class InlineWrites {
    */
   intercept(message: ToEngine): boolean {
     if (message.type === "append-entries") {
-      if (this.#isBusy(0) || message.bytes.length > entryBytesMax) this.#shortWrites = 0;
+      if (this.#isBusy(0) || message.bytes.length > inlineWrite.entryBytesMax) this.#shortWrites = 0;
       else {
         this.#shortWrites++;
         this.#loadMore(false);
@@ -242,7 +218,7 @@ export class InlineWrites {
     const isReady = this.#worker !== null && (type === "append-entries" || this.#worker.hasSqlite);
     const isDiskFast = !this.#isDiskSlow(nowMs) && this.#heavyWork === 0;
     if (!isReady || !isDiskFast || this.#shortWrites < this.#writesBefore || this.#budget.isExceeded(nowMs)) return;
-    if (this.#history.pageVersions > indexedPagesMax) return;
+    if (this.#history.pageVersions > inlineWrite.indexedPagesMax) return;
     this.#lease = "requested";
     this.#leaseRequests++;
     this.#events.post({ type: "request-write-lease" });
@@ -252,7 +228,8 @@ export class InlineWrites {
   synced(syncMs: number): void {
     if (syncMs === 0) return;
     this.#syncMs += (syncMs - this.#syncMs) / 16;
-    if (syncMs >= stallMs) this.#slowDiskUntilMs = this.#clock.monotonicMs() + syncMs * stallPauses;
+    if (syncMs >= inlineWrite.stallMs)
+      this.#slowDiskUntilMs = this.#clock.monotonicMs() + syncMs * inlineWrite.stallPauses;
   }
 
   /** Called when the background thread starts (1) or finishes (-1) a disk-heavy job. */
@@ -307,7 +284,9 @@ export class InlineWrites {
     if (written !== null) this.#events.post({ type: "return-write-lease", ...written });
     // Taking a lease costs more than a few inline writes save, so back off if this one was barely used.
     const wasWorthIt = this.#writesInLease >= this.#writesBefore * 4;
-    this.#writesBefore = wasWorthIt ? this.#writesBeforeMin : Math.min(this.#writesBefore * 2, writesBeforeMax);
+    this.#writesBefore = wasWorthIt
+      ? this.#writesBeforeMin
+      : Math.min(this.#writesBefore * 2, inlineWrite.writesBeforeMax);
     if (!wasWorthIt) this.#shortWrites = 0;
     this.#events.left();
     this.#deliverMessages();
@@ -342,11 +321,11 @@ export class InlineWrites {
   }
 
   #isDiskSlow(nowMs: number): boolean {
-    return this.#syncMs >= syncMsMax || nowMs < this.#slowDiskUntilMs;
+    return this.#syncMs >= inlineWrite.syncMsMax || nowMs < this.#slowDiskUntilMs;
   }
 
   /** Whether, on average, more than `othersMax` other requests would have to wait for a write of `ownRequests` requests. */
-  #isBusy(ownRequests: number, othersMax = otherRequestsMax): boolean {
+  #isBusy(ownRequests: number, othersMax = inlineWrite.otherRequestsMax): boolean {
     const total = this.#events.requestsTotal();
     this.#otherRequests += (total - this.#requestsTotal - ownRequests - this.#otherRequests) / 8;
     this.#requestsTotal = total;

@@ -1,10 +1,9 @@
 import { type LogIndex, mayTakeMore, type RequestId, takeOut } from "../../base/mod.ts";
 import type { Clock, Timers, Workers } from "../../ports/mod.ts";
 import type { BaseShape, PageList, PageRequest } from "../pages/mod.ts";
-import { createSlowMarks, type SqlMemory } from "../work/mod.ts";
+import { createSlowMarks, InlineBudget, type SqlMemory } from "../work/mod.ts";
 import type { CancelTokenPool } from "./cancel-tokens.ts";
 import type { FrameHistory } from "./frame-history.ts";
-import { InlineBudget } from "./inline-budget.ts";
 import { InlineSession } from "./inline-session.ts";
 import {
   databaseOf,

@@ -3,9 +3,8 @@ import { failureText, type RuntimePorts } from "../../ports/mod.ts";
 import type { JsonReply } from "../../sql/results/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
 import type { DirectRow, InlineReader } from "../reader/mod.ts";
-import { type InlineRequest, mayBeShortRead } from "../work/mod.ts";
+import { InlineBudget, type InlineRequest, inlineRead, inlineSession, mayBeShortRead } from "../work/mod.ts";
 import type { FrameHistory } from "./frame-history.ts";
-import { InlineBudget } from "./inline-budget.ts";
 
 /** The part of `InlineReader` that this file uses. */
 export type InlineReadWorker = Pick<
@@ -34,21 +33,6 @@ export interface ShortReadsParts {
 /** Receives the result of a read, or null if a reader thread has to run it. */
 type Answered = (answer: JsonReply | null) => void;
 
-/** Time limit of one read. */
-const readMs = 1;
-/** The same for `urgentQuery`, which may have to read a large schema first. */
-const urgentMs = 1_000;
-/** Time for sessions in one event loop iteration. The more requests it has, the more responses share a write, and commits a group. */
-const sessionTurnMs = 5;
-/** The reader is loaded only after this many reads, because it costs about 40 ms and 5 to 10 MB, which a quiet node can save. */
-const readsBeforeLoad = 8;
-/** The number of reads needed grows by this factor after each crash. */
-const readsFactor = 8;
-/** Maximum pages of new commits to index before one read, which takes 1 to 2 ms. */
-const newPagesMax = 2_000;
-/** The same limit for a single commit, which takes a few ms. After a larger one, reads use threads until the next checkpoint. */
-const commitPagesMax = 20_000;
-
 /**
  * Runs short reads on the newest snapshot, in the thread that received the request. Such a read takes less time than
  * waking up another thread.
@@ -62,7 +46,7 @@ export class ShortReads {
   #reader: InlineReadWorker | null = null;
   /** Number of short reads that arrived before the reader was loaded. */
   #readsBefore = 0;
-  #readsNeeded = readsBeforeLoad;
+  #readsNeeded = inlineRead.readsBeforeLoad;
   /** The reader has the frames of all entries up to here. */
   #framesThrough: LogIndex;
   readonly #budget = new InlineBudget();
@@ -107,7 +91,7 @@ export class ShortReads {
     this.#leftMs = 0;
     try {
       if (!this.#addFrames(reader)) return null;
-      const result = reader.read(this.#framesThrough, work, startedMs + readMs);
+      const result = reader.read(this.#framesThrough, work, startedMs + inlineRead.limitMs);
       if (result.type === "json" || !result.touched) {
         this.#leftMs = leftMs - (clock.monotonicMs() - startedMs);
         return result.type === "json" ? result : null;
@@ -139,7 +123,7 @@ export class ShortReads {
   /** Runs a session's request now, or in a later event loop iteration if sessions have used up this one's time. */
   schedule(request: () => void): void {
     this.#beginIteration();
-    if (this.#sessionMs < sessionTurnMs && this.#requests.length === 0) request();
+    if (this.#sessionMs < inlineSession.turnMs && this.#requests.length === 0) request();
     else this.#requests.push(request);
   }
 
@@ -193,7 +177,7 @@ export class ShortReads {
   /** Runs a point read of the node itself, which must not wait for a reader thread. Returns null if it fails. */
   async urgentQuery(sql: string, values: readonly unknown[]): Promise<DirectRow[] | null> {
     await this.load(true);
-    return this.#query(sql, values, urgentMs, true);
+    return this.#query(sql, values, inlineRead.urgentMs, true);
   }
 
   #query(sql: string, values: readonly unknown[], limitMs: number, isUrgent: boolean): DirectRow[] | null {
@@ -251,7 +235,7 @@ export class ShortReads {
     let pages = 0;
     for (const { pgnos } of frames) {
       pages += pgnos.length;
-      if (!isUrgent && pages > (count === 0 ? commitPagesMax : newPagesMax)) break;
+      if (!isUrgent && pages > (count === 0 ? inlineRead.commitPagesMax : inlineRead.newPagesMax)) break;
       count++;
     }
     const added = frames.slice(0, count);
@@ -270,7 +254,7 @@ export class ShortReads {
     }
     this.#state = "unused";
     this.#readsBefore = 0;
-    this.#readsNeeded *= readsFactor;
+    this.#readsNeeded *= inlineRead.readsFactor;
     this.#parts.left();
   }
 }

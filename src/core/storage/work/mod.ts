@@ -39,6 +39,7 @@ export {
   transactionName,
   uploadName,
 } from "./file-names.ts";
+export * from "./inline-policy.ts";
 export { MeasuredMemory } from "./measured-memory.ts";
 export { handleMessage, type MessageHandlers } from "./message-handlers.ts";
 export {
@@ -63,15 +64,13 @@ export type { BackupOrder, FromReader, ReaderData, SessionOrder, ToReader } from
 export { type LimitParts, RequestLimit } from "./request-limit.ts";
 export { RunCounter, type RunCounts } from "./run-counts.ts";
 export { createCells } from "./shared-cells.ts";
-export { KnownSlowStatements, type SlowParts, type SlowRequest, SlowRequests } from "./slow-requests.ts";
+export { type SlowParts, type SlowRequest, SlowRequests } from "./slow-requests.ts";
 export { type MemoryShare, memorySizes, SqlMemory, ThreadMemory } from "./sql-memory.ts";
 export { SqliteRecycler } from "./sqlite-recycler.ts";
 export { DeadlineExceeded, StatementDeadline } from "./statement-deadline.ts";
 export {
   failedRequest,
   type InlineRequest,
-  mayBeShortRead,
-  mayBeShortWrite,
   type StatementRequest,
   type ThreadResult,
   type WatchedResult,

@@ -49,27 +49,3 @@ export class SlowRequests {
     this.#unreported = 0;
   }
 }
-
-const textsMax = 1_000;
-/** The remembered SQL expires after this long, because the schema may have changed. */
-const keptMs = 10_000;
-const decoder = new TextDecoder();
-
-const textOf = ({ statements }: ParsedBody): string =>
-  Array.from(statements, ({ sql }) => decoder.decode(sql)).join(";");
-
-/** Remembers SQL that was too slow to run inline, so that it is not tried again. */
-export class KnownSlowStatements {
-  readonly #texts = new Set<string>();
-  #untilMs = 0;
-
-  has(body: ParsedBody, nowMs: number): boolean {
-    if (this.#texts.size === textsMax || nowMs >= this.#untilMs) this.#texts.clear();
-    return this.#texts.size > 0 && this.#texts.has(textOf(body));
-  }
-
-  add(body: ParsedBody, nowMs: number): void {
-    if (this.#texts.size === 0) this.#untilMs = nowMs + keptMs;
-    this.#texts.add(textOf(body));
-  }
-}

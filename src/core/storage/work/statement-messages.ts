@@ -57,26 +57,8 @@ export type ThreadResult =
   | Move<"writer">
   | ({ readonly type: "watched" } & WatchedResults);
 
-const shortBytesMax = 4 * 1024;
-const shortCommitBytesMax = 128 * 1024;
-
 /** The parts of a request that affect its result. */
 export type InlineRequest = Pick<StatementRequest, "endpoint" | "format" | "body" | "options">;
-
-/** Whether a read may be attempted inline, judging without parsing it. The parsed statements may still rule that out. */
-export const mayBeShortRead = ({ format, body, options }: Omit<InlineRequest, "endpoint">): boolean =>
-  body.length <= shortBytesMax &&
-  format !== "batch" &&
-  format !== "commit" &&
-  format !== "record" &&
-  format !== "databases" &&
-  options.dbTimeoutMs === 0;
-
-/** Like `mayBeShortRead`, for an inline write. */
-export const mayBeShortWrite = (request: StatementRequest): boolean =>
-  (request.endpoint === "execute" || request.endpoint === "request") &&
-  request.options.database === undefined &&
-  (request.format === "commit" ? request.body.length <= shortCommitBytesMax : mayBeShortRead(request));
 
 /** Builds the reply for a request that has failed as a whole. Includes `elapsedMs` unless it is null. */
 export function failedRequest(

@@ -18,8 +18,10 @@ import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 import type { FromEngine, StatementRequest, StatementSettings, ThreadPorts, ToEngine } from "../work/mod.ts";
 import {
   DeadlineExceeded,
-  KnownSlowStatements,
+  inline,
+  inlineWrite,
   mayBeShortWrite,
+  RefusedStatements,
   ResultPacker,
   StatementDeadline,
 } from "../work/mod.ts";
@@ -36,14 +38,6 @@ type AppendEntries = Extract<ToEngine, { type: "append-entries" }>;
 const cacheBytes = 8 * 1024 * 1024;
 /** Small, because short transactions change few pages. */
 const transactionBytes = 4 * 1024 * 1024;
-/** Time limit for a group that has to open the connection, which makes SQLite read the whole schema. */
-const openingMs = 20;
-/** The first deadline checks never stop a group. This many correspond to a few tenths of a millisecond of work. */
-const checksMin = 20;
-/** Limit on the changed bytes of a group or of replicated entries. More would be slow to write, or even need several entries. */
-const changedBytesMax = 128 * 1024;
-/** A large group of direct writes may instead change this much per write. A random update changes one or two pages. */
-const directBytesMax = 8 * 1024;
 
 /** The kinds of replicated entries that the inline writer can append. */
 const ordinaryKinds: readonly EntryKind[] = [EntryKind.pages, EntryKind.changes, EntryKind.noop];
@@ -95,7 +89,7 @@ const noSegments: SegmentSource = {
 export class InlineWriter {
   readonly #parts: InlineWriterParts;
   readonly #limit: StatementDeadline;
-  readonly #refused = new KnownSlowStatements();
+  readonly #refused = new RefusedStatements();
   readonly #packer = new ResultPacker();
   readonly #direct: DirectRunner;
   readonly #keys: RequestKeys;
@@ -166,9 +160,6 @@ export class InlineWriter {
     const jobs = this.#admit(requests);
     if (jobs === null) return false;
     this.#keys.enter(term);
-    const refuse = (nowMs: number): void => {
-      for (const { body } of jobs) this.#refused.add(body, nowMs);
-    };
     const pack = (index: LogIndex): void => {
       for (const job of jobs) {
         settle(job, withIndex(job, index));
@@ -176,8 +167,8 @@ export class InlineWriter {
       }
     };
     const work = (writer: Writer): boolean =>
-      this.#attempt(writer, jobs) && this.#log(ticket, term, repliesOf(jobs), changedBytesMax, pack);
-    return this.#try(limitMs, refuse, work);
+      this.#attempt(writer, jobs) && this.#log(ticket, term, repliesOf(jobs), inlineWrite.changedBytesMax, pack);
+    return this.#try(limitMs, jobs, work);
   }
 
   /** Commits the changed pages of a session. The engine thread has to validate it if anything was written since its snapshot. */
@@ -194,7 +185,8 @@ export class InlineWriter {
     const job = createJob(request);
     const pack = (): void => packJob(this.#packer, job);
     const isDone =
-      commitPages(appender, job, changes) && this.#log(ticket, term, repliesOf([job]), changedBytesMax, pack);
+      commitPages(appender, job, changes) &&
+      this.#log(ticket, term, repliesOf([job]), inlineWrite.changedBytesMax, pack);
     if (!isDone) appender.discardPending();
     return isDone;
   }
@@ -207,11 +199,8 @@ export class InlineWriter {
     const { log, appender } = this.#leased;
     // Without this estimate, a full segment would only be noticed after all the work was done.
     this.#isFull = log.writer.roomBytes < this.#directBytes * length;
-    if (this.#isFull || !writes.every(({ sql }) => this.#direct.mayRun(sql, beganMs))) return false;
-    const refuse = (): void => {
-      for (const { sql } of writes) this.#direct.refuse(sql);
-    };
-    return this.#try(limitMs, refuse, ({ connection }) => {
+    if (this.#isFull || writes.some(({ sql }) => this.#refused.has(sql, beganMs))) return false;
+    return this.#try(limitMs, writes, ({ connection }) => {
       connection.setForeignKeys(true);
       // A single statement can use autocommit, except during change capture, which only sees explicit COMMITs.
       const isAlone = length === 1 && !appender.pendingRows.isOn;
@@ -219,10 +208,12 @@ export class InlineWriter {
       connection.setInterrupt(() => this.#limit.stopReason() !== null);
       const isDone = this.#direct.write(connection, writes);
       connection.setInterrupt(null);
+      const failedSql = isDone ? undefined : writes.find(({ effect }) => effect === null)?.sql;
+      if (failedSql !== undefined) this.#refuseIfInvalid(connection, failedSql);
       if (!isDone || clock.monotonicMs() - beganMs >= slowMs) return false;
       if (!isAlone && !connection.run("COMMIT").ok) return false;
       const faults = writes.filter(({ effect }) => effect?.type === "constraint").length;
-      const bytesMax = Math.max(changedBytesMax, length * directBytesMax);
+      const bytesMax = Math.max(inlineWrite.changedBytesMax, length * inlineWrite.directBytesMax);
       this.#directBytes += (appender.pendingBytes / length - this.#directBytes) / 8;
       return this.#log(ticket, term, noReplies, bytesMax, () => {
         this.#packer.counter.add("request", false, length);
@@ -237,7 +228,7 @@ export class InlineWriter {
     const { log, appender, known } = state;
     if (log.writer.hasTakenReserve || truncateFrom !== null || images.length > 0 || !this.#isOrdinary(bytes))
       return false;
-    const appended = appender.appendEntries(bytes, from, images, changedBytesMax);
+    const appended = appender.appendEntries(bytes, from, images, inlineWrite.changedBytesMax);
     if (!appended.ok) return false;
     this.#closeWriter(state);
     state.counters = null;
@@ -296,24 +287,24 @@ export class InlineWriter {
   }
 
   /**
-   * Runs `work` on the writer. If it returns false or exceeds `limitMs`, all its effects are discarded. Calls `refuse`
-   * if SQLite crashes, because the same statements might crash the next instance too.
+   * Runs `work` on the writer. If it returns false or exceeds `limitMs`, all its effects are discarded. Refuses `group`
+   * for a while if SQLite crashes, because the same statements might crash the next instance too.
    */
-  #try(limitMs: number, refuse: (nowMs: number) => void, work: (writer: Writer) => boolean): boolean {
+  #try(limitMs: number, group: readonly (Job | DirectWrite)[], work: (writer: Writer) => boolean): boolean {
     const sqlite = this.#sqlite;
     const state = this.#leased;
     if (sqlite === null || state.log.writer.hasTakenReserve) return false;
     try {
       // The first run has to open the connection.
-      const mayTakeMs = state.writer === null ? openingMs : limitMs;
+      const mayTakeMs = state.writer === null ? inline.openingMs : limitMs;
       const writer = this.#writerOf(state, sqlite);
-      this.#limit.begin(this.#parts.clock.monotonicMs() + mayTakeMs, checksMin);
+      this.#limit.begin(this.#parts.clock.monotonicMs() + mayTakeMs, inline.checksMin);
       if (work(writer)) return true;
     } catch (error) {
       if (error instanceof FileError || error instanceof AssertionError) throw error;
       if (!(error instanceof DeadlineExceeded)) {
         // The instance has crashed, and nothing has reached the log.
-        refuse(this.#parts.clock.monotonicMs());
+        for (const one of group) this.#refused.add("sql" in one ? one.sql : one.body, this.#parts.clock.monotonicMs());
         sqlite.abandon();
         this.#sqlite = null;
         state.writer = null;
@@ -363,13 +354,23 @@ export class InlineWriter {
             tally.faults === tally.constraints &&
             (!outcome.result.failed || tally.constraints > 0)));
       if (!isPlain || endedMs - beganMs >= slowMs) {
-        if (!this.#limit.hasStopped && !canBePrepared(connection, body)) this.#refused.add(body, endedMs);
+        this.#refuseIfInvalid(connection, body);
         return false;
       }
       beganMs = endedMs;
       job.result = outcome.result;
     }
     return connection.run("COMMIT").ok;
+  }
+
+  /** Remembers SQL that can't be prepared here, because it would fail whatever its parameters. */
+  #refuseIfInvalid(connection: SqlConnection, body: ParsedBody | string): void {
+    if (this.#limit.hasStopped) return;
+    for (const { sql } of typeof body === "string" ? [{ sql: new TextEncoder().encode(body) }] : body.statements) {
+      const prepared = connection.prepare(sql, 0);
+      if (prepared.ok) prepared.value.statement?.release();
+      else this.#refused.add(body, this.#parts.clock.monotonicMs());
+    }
   }
 
   /** Closes the write connection, discarding any uncommitted changes. */
@@ -383,7 +384,7 @@ export class InlineWriter {
   #writerOf(state: LeaseState, sqlite: Sqlite): Writer {
     if (state.writer !== null) return state.writer;
     const { writerStore, pendingRows } = state.appender;
-    this.#limit.begin(this.#parts.clock.monotonicMs() + openingMs, checksMin);
+    this.#limit.begin(this.#parts.clock.monotonicMs() + inline.openingMs, inline.checksMin);
     const options = { cacheBytes, isShort: true, onPageRead: this.#limit.onPageRead };
     state.writer = new Writer(sqlite, writerStore, new RowCapture(pendingRows, this.#catalog), this.#parts, options);
     if (state.counters !== null) state.writer.connection.restoreCounters(state.counters);
@@ -399,13 +400,4 @@ export class InlineWriter {
     }
     return true;
   }
-}
-
-/** Whether all statements can be prepared. If not, the body would fail whatever its parameters. */
-function canBePrepared(connection: SqlConnection, { statements }: ParsedBody): boolean {
-  return Array.from(statements).every(({ sql }) => {
-    const prepared = connection.prepare(sql, 0);
-    if (prepared.ok) prepared.value.statement?.release();
-    return prepared.ok;
-  });
 }
