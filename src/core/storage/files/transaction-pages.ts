@@ -1,5 +1,5 @@
 import { equalBytes, type LogIndex, logIndex } from "../../base/mod.ts";
-import type { TransactionStore } from "../../sql/sqlite/mod.ts";
+import type { ConnectionOptions, SqlConnection, Sqlite, TransactionStore } from "../../sql/sqlite/mod.ts";
 import { hasOnlyNewSizes } from "./first-page.ts";
 import { OverlaidPages } from "./overlaid-pages.ts";
 import type { PageVersions } from "./page-versions.ts";
@@ -46,9 +46,14 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     this.begin(versions.index.shape(at));
   }
 
-  /** Sets the index of the next pin. */
-  target(at: LogIndex): void {
+  connect(sqlite: Sqlite, options: ConnectionOptions): SqlConnection {
+    return sqlite.openSession(this, options);
+  }
+
+  /** Sets the index of the next pin, which can't fail in the default database. */
+  target(at: LogIndex): null {
     this.#snapshot.target(at);
+    return null;
   }
 
   /** Whether a load may have replaced the database between the last pin and `at`. */

@@ -1,9 +1,10 @@
 import { equalBytes, type Hasher, type LogIndex, present } from "../../base/mod.ts";
 import type { HranaError } from "../../sql/results/mod.ts";
-import { NoMemoryError, type SqlConnection } from "../../sql/sqlite/mod.ts";
+import { type ConnectionOptions, NoMemoryError, type SqlConnection, type Sqlite } from "../../sql/sqlite/mod.ts";
 import { attachedPages, type DatabasePages, pagesOf, StoredSchema } from "../databases/mod.ts";
 import type { PendingPages, PendingRows } from "../files/mod.ts";
 import { encodeNamedCommit } from "../work/mod.ts";
+import type { RowCapture } from "../writer/mod.ts";
 import { NamedSessionPages } from "./named-session-pages.ts";
 import type { SnapshotConnection, SnapshotConnections } from "./snapshot-connections.ts";
 
@@ -66,22 +67,24 @@ export class NamedSession {
     this.#at = at;
   }
 
-  /** Registers the connection that was opened on `main`. `forgetSchema` must make the session reload all schemas. */
-  connected(connection: Pick<SqlConnection, "attached" | "settings">, forgetSchema: () => void): void {
-    connection.settings.identity = this.main.identity;
+  connect(sqlite: Sqlite, options: ConnectionOptions, observer: RowCapture): SqlConnection {
+    const { main } = this;
+    const tenant = () => ({ name: main.name, tableBytesMax: main.limits.bytesMax });
+    const connection = sqlite.openSession(main, { ...options, tenant, attach: (name) => this.#attach(name) });
+    observer.enter(main.name);
+    connection.settings.identity = main.identity;
     this.#connection = connection;
-    this.#forgetSchema = forgetSchema;
+    this.#forgetSchema = () => {
+      connection.forgetSchema();
+      observer.restart();
+    };
+    return connection;
   }
 
-  /** See `ConnectionOptions.attach`. */
-  attach(name: string): NamedSessionPages | string {
+  #attach(name: string): NamedSessionPages | string {
     const { isConfined, openPending, hasher } = this.#parts;
-    const below = attachedPages(
-      present(this.#snapshot, "the session is open").named.rows,
-      name,
-      this.main.name,
-      isConfined,
-    );
+    const { rows } = present(this.#snapshot, "the session is open").named;
+    const below = attachedPages(rows, name, this.main.name, isConfined);
     if (typeof below === "string") return below;
     this.#closeDetached();
     const pages = new NamedSessionPages(name, below, openPending(++this.#attachments, below.pageSize), hasher);

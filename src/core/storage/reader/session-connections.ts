@@ -9,12 +9,18 @@ import { NamedSession } from "./named-session.ts";
 import type { SessionMemory } from "./session-memory.ts";
 import { type ReaderView, SnapshotConnections } from "./snapshot-connections.ts";
 
+/** A session's view of its database. The optional members exist only for named databases, or only for the default one. */
+interface SessionPages
+  extends Pick<NamedSession, keyof NamedSession & keyof TransactionPages>,
+    Partial<Pick<NamedSession, "main" | "attached" | "hasAllLocks">>,
+    Partial<Pick<TransactionPages, "isReplacedAt" | "hasOnlyNewSizesAt">> {}
+
 /** A connection that serves one session at a time, with its private pages and row changes. */
 export interface SessionConnection {
   readonly sqlite: Sqlite;
   readonly connection: SqlConnection;
   readonly context: RunContext;
-  readonly pages: TransactionPages | NamedSession;
+  readonly pages: SessionPages;
   readonly rows: PendingRows;
   readonly observer: RowCapture;
   readonly catalog: TableCatalog;
@@ -93,7 +99,6 @@ export class SessionConnections {
     for (const { connection } of this.#idle.splice(0)) connection.close();
   }
 
-  /** See `SnapshotConnections`. */
   beginGeneration(): void {
     this.#generation++;
     for (const { connection } of this.#idle.splice(0)) connection.close();
@@ -140,36 +145,15 @@ export class SessionConnections {
     }
   }
 
-  #connect(pages: SessionConnection["pages"], rows: PendingRows, reach: string): SessionConnection {
+  #connect(pages: SessionPages, rows: PendingRows, reach: string): SessionConnection {
     const { sqlite, parts } = this.#view;
     const { bounds, foreignKeys, clock } = parts;
     const catalog = new TableCatalog(this.#tables);
     const observer = new RowCapture(rows, catalog);
     // A small cache makes dirty pages spill early to `PendingPages`.
     const cacheBytes = this.#sizes.readerSoftHeapBytes / 8;
-    const options = {
-      foreignKeys,
-      sqlBytesMax: bounds.sqlBytesMax,
-      observer,
-      cacheBytes,
-      hasLookaside: false,
-      ...this.#options,
-    };
-    const isNamed = pages instanceof NamedSession;
-    const connection = isNamed
-      ? sqlite.openSession(pages.main, {
-          ...options,
-          attach: (name) => pages.attach(name),
-          tenant: () => ({ name: pages.main.name, tableBytesMax: pages.main.limits.bytesMax }),
-        })
-      : sqlite.openSession(pages, options);
-    if (isNamed) {
-      observer.enter(pages.main.name);
-      pages.connected(connection, () => {
-        connection.forgetSchema();
-        observer.restart();
-      });
-    }
+    const options = { foreignKeys, sqlBytesMax: bounds.sqlBytesMax, observer, cacheBytes, hasLookaside: false };
+    const connection = pages.connect(sqlite, { ...options, ...this.#options }, observer);
     const context = new RunContext(connection, clock, bounds.resultBytesMax);
     const age = { generation: this.#generation, openedMs: clock.monotonicMs(), isNew: true };
     return { sqlite, connection, context, observer, rows, pages, catalog, reach, ...age };

@@ -10,7 +10,6 @@ import {
 } from "../../sql/executor/mod.ts";
 import { NoMemoryError, type Sqlite } from "../../sql/sqlite/mod.ts";
 import { orUnusable, timeoutMsOf } from "../databases/mod.ts";
-import { TransactionPages } from "../files/mod.ts";
 import type { FolderPorts, SessionOrder, SqliteData, StatementDeadline, StatementSettings } from "../work/mod.ts";
 import {
   beginCancelToken,
@@ -20,7 +19,7 @@ import {
   MeasuredMemory,
   RequestLimit,
 } from "../work/mod.ts";
-import { NamedSession, noMemory } from "./named-session.ts";
+import { noMemory } from "./named-session.ts";
 import { type SessionConnection, SessionConnections } from "./session-connections.ts";
 import { noSessionMemory, SessionMemory } from "./session-memory.ts";
 import type { ReaderView } from "./snapshot-connections.ts";
@@ -139,7 +138,7 @@ export class SessionWorker {
     if (order.type !== "resume") this.#isCapturing = order.isCapturing;
     this.#allow(order.type === "run" ? inline.openingMs : Number.POSITIVE_INFINITY);
     // SQLite only compares schema version numbers, and the replacement database may have the same number.
-    if (pages instanceof TransactionPages && pages.isReplacedAt(at)) open?.taken.connection.forgetSchema();
+    if (pages?.isReplacedAt?.(at)) open?.taken.connection.forgetSchema();
     const error = order.type === "locked" ? null : pages?.target(at);
     if (error) return failedStep(error);
     if (order.type !== "run") return open === undefined ? null : this.#answer(open, this.#continue(open, at, order));
@@ -185,7 +184,7 @@ export class SessionWorker {
   /** Turns change capture (`PendingRows`) on or off. Call it between transactions or before the first change. */
   #capture({ pages, connection, rows }: SessionConnection, isOn: boolean, isOptional: boolean): void {
     // A named database's lock does not prevent the cluster from turning on change capture.
-    if (pages instanceof NamedSession) rows.capture(true, !this.#isCapturing);
+    if (pages.main !== undefined) rows.capture(true, !this.#isCapturing);
     else {
       connection.reportChanges(isOn);
       rows.clear();
@@ -196,12 +195,12 @@ export class SessionWorker {
   /** Like `#capture`, on a snapshot that may have another schema. */
   #recapture({ taken }: OpenSession, isOn: boolean, isOptional: boolean): void {
     this.#capture(taken, isOn, isOptional);
-    if (taken.pages instanceof TransactionPages) taken.observer.restart();
+    if (taken.pages.main === undefined) taken.observer.restart();
   }
 
   /** Rebases a default-database transaction if only the file size has changed, which named databases cause all the time. */
   #passesGrowth({ taken: { pages, connection }, session }: OpenSession, at: LogIndex): boolean {
-    if (pages instanceof NamedSession || !pages.hasOnlyNewSizesAt(at)) return false;
+    if (!pages.hasOnlyNewSizesAt?.(at)) return false;
     // This statement reads no page.
     const hasNamed = connection.run("SELECT 1 FROM main.sqlite_databases LIMIT 0").ok;
     return hasNamed && session.beginAgain(() => pages.target(at));
@@ -219,8 +218,7 @@ export class SessionWorker {
     }
     if (!beginCancelToken(place.cells, cancelToken)) return { type: "stopped" };
     // Apply the database's timeout, because sessions of other databases wait for this thread.
-    const timeoutMs =
-      pages instanceof NamedSession ? timeoutMsOf({ ...request.options, dbTimeoutMs: 0 }, pages.main.limits, true) : 0;
+    const timeoutMs = pages.main ? timeoutMsOf({ ...request.options, dbTimeoutMs: 0 }, pages.main.limits, true) : 0;
     open.limit = new RequestLimit({ cells: place.cells, clock: this.#parts.clock }, cancelToken, timeoutMs);
     return session.begin(request, hasLock, open.limit);
   }
@@ -233,10 +231,10 @@ export class SessionWorker {
     // Inline sessions are few and small.
     const continues = given.type === "done" && (given.isOpen || given.isResting === true) && "cells" in this.#place;
     const step = continues && !this.#mayKeep(open) ? failedStep(noSessionMemory) : given;
-    const isNamed = pages instanceof NamedSession;
+    const isNamed = pages.main !== undefined;
     if (step.type === "done" ? step.isResting === true : isNamed && step.type === "snapshot") pages.forgetReads();
-    const needsLocks = isNamed && (step.type === "lock" || step.type === "commit");
-    return needsLocks ? { ...step, attached: pages.attached } : step;
+    if (step.type !== "lock" && step.type !== "commit") return step;
+    return pages.attached === undefined ? step : { ...step, attached: pages.attached };
   }
 
   /** Reserves the memory that a session holds until its next request. Returns false if the session has to end instead. */
@@ -254,11 +252,10 @@ export class SessionWorker {
       const taken = this.#connections.take(id, at, request.options);
       if (taken === null) return { type: "missing" };
       const { pages, context } = taken;
-      const named = pages instanceof NamedSession ? pages : null;
       const isInline = "deadline" in this.#place;
       const { foreignKeys } = request.moved?.record ?? { foreignKeys: request.endpoint === "execute" ? null : true };
-      const timeoutMs = named?.main.limits.timeoutMs ?? 0;
-      const settings = { foreignKeys, isInline, timeoutMs, hasAllLocks: () => named?.hasAllLocks !== false };
+      const timeoutMs = pages.main?.limits.timeoutMs ?? 0;
+      const settings = { foreignKeys, isInline, timeoutMs, hasAllLocks: () => pages.hasAllLocks !== false };
       const session = new HranaSession(context, settings, () => pages.takeChanges(), this.#parts.bounds);
       // Without the lock, the cluster may turn on change capture before the session commits. Inline, the writer then replays it.
       this.#capture(taken, hasLock ? isCapturing : !isInline, !isCapturing);
