@@ -12,7 +12,8 @@ export interface Module {
 
 /** Allowed imports of each module. Add a new module here first, with as few imports as possible. */
 export const table: Readonly<Record<string, Module>> = {
-  base: { modules: [], packages: ["xxhash-wasm"] },
+  "base/protocol": { modules: [] },
+  base: { modules: ["base/protocol"], packages: ["xxhash-wasm"] },
   "base/schema": { modules: ["base"], packages: ["zod"] },
   "base/streams": { modules: ["base"] },
   ports: { modules: ["base"] },
@@ -85,8 +86,8 @@ export const table: Readonly<Record<string, Module>> = {
     ],
   },
   "storage/databases": {
-    modules: ["base", "sql/sqlite", "sql/request", "storage/files"],
-    types: ["sql/results", "sql/executor", "storage/pages"],
+    modules: ["base", "sql/sqlite", "sql/request", "storage/files", "sql/results"],
+    types: ["sql/executor", "storage/pages"],
   },
   "storage/writer": {
     modules: [
@@ -177,17 +178,8 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["ports", "storage/files"],
   },
   service: {
-    modules: [],
-    types: [
-      "base",
-      "ports",
-      "sql/results",
-      "sql/request",
-      "storage/log",
-      "storage/rows",
-      "storage/work",
-      "storage/writer",
-    ],
+    modules: ["sql/results", "base"],
+    types: ["ports", "sql/request", "storage/log", "storage/rows", "storage/work", "storage/writer"],
   },
   "requests/local": {
     modules: [
@@ -203,25 +195,17 @@ export const table: Readonly<Record<string, Module>> = {
       "storage/log",
       "storage/work",
       "peers/wire",
-    ],
-    types: [
-      "config",
-      "metrics",
-      "sql/words",
-      "consensus/node",
-      "storage/files",
-      "storage/writer",
-      "storage/threads",
       "service",
     ],
+    types: ["config", "metrics", "sql/words", "consensus/node", "storage/files", "storage/writer", "storage/threads"],
   },
   "requests/forwarding": {
     modules: ["base", "base/streams", "ports", "sql/results", "peers/wire", "peers/transport", "requests/local"],
     types: ["metrics", "consensus/raft", "consensus/node", "service"],
   },
   "requests/queue": {
-    modules: ["base", "ports", "sql/results", "sql/request", "requests/local"],
-    types: ["config", "metrics", "service", "requests/forwarding"],
+    modules: ["base", "ports", "sql/results", "sql/request", "requests/local", "service"],
+    types: ["config", "metrics", "requests/forwarding"],
   },
   "cluster/replication": {
     modules: ["base", "ports", "base/streams", "consensus/raft", "storage/log", "storage/rows"],
@@ -271,7 +255,7 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["config", "auth", "consensus/node", "storage/threads", "peers/transport", "service"],
   },
   "cluster/settings": {
-    modules: ["ports"],
+    modules: ["ports", "sql/results"],
     types: [
       "base",
       "consensus/node",
@@ -295,8 +279,7 @@ export const table: Readonly<Record<string, Module>> = {
   },
   cdc: { modules: ["base", "base/schema", "ports", "sql/results", "storage/rows"], types: ["service"] },
   "api/http": {
-    modules: ["base", "base/streams", "ports", "metrics", "auth", "sql/results"],
-    types: ["service"],
+    modules: ["base", "base/streams", "ports", "metrics", "auth", "sql/results", "service"],
     packages: ["hono"],
   },
   "api/hrana": {
@@ -304,8 +287,7 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["auth", "service"],
   },
   "api/files": {
-    modules: ["base", "ports", "sql/results", "tabular/writing", "tabular/reading", "api/http"],
-    types: ["service"],
+    modules: ["base", "ports", "sql/results", "tabular/writing", "tabular/reading", "api/http", "service"],
   },
   "api/console": { modules: [] },
   "api/openapi": { modules: ["base", "auth", "sql/request"] },
@@ -325,8 +307,9 @@ export const table: Readonly<Record<string, Module>> = {
       "sql/results",
       "sql/words",
       "sql/dump",
+      "service",
     ],
-    types: ["ports", "service"],
+    types: ["ports"],
     packages: ["hono"],
   },
   "server/monitoring": {
@@ -334,12 +317,21 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["consensus/raft", "peers/wire", "service"],
   },
   "server/leases": {
-    modules: ["base", "sql/words", "sql/results", "sql/request", "peers/wire", "requests/local"],
-    types: ["ports", "metrics", "service", "requests/forwarding", "cluster/host"],
+    modules: [
+      "base",
+      "sql/words",
+      "sql/results",
+      "sql/request",
+      "peers/wire",
+      "requests/local",
+      "service",
+      "requests/forwarding",
+    ],
+    types: ["ports", "metrics", "cluster/host"],
   },
   "server/tokens": {
-    modules: ["base", "ports", "auth", "sql/results", "sql/request", "requests/local"],
-    types: ["service", "cluster/host", "cluster/settings"],
+    modules: ["base", "ports", "auth", "sql/results", "sql/request", "requests/local", "service"],
+    types: ["cluster/host", "cluster/settings"],
     packages: ["@noble/hashes"],
   },
   "server/handlers": {
@@ -355,12 +347,12 @@ export const table: Readonly<Record<string, Module>> = {
       "requests/local",
       "requests/queue",
       "cdc",
+      "service",
     ],
     types: [
       "auth",
       "storage/work",
       "storage/reader",
-      "service",
       "requests/forwarding",
       "cluster/host",
       "cluster/membership",
@@ -418,8 +410,9 @@ export const table: Readonly<Record<string, Module>> = {
       "server/tokens",
       "server/serving",
       "server/tls",
+      "service",
     ],
-    types: ["metrics", "sql/extensions", "consensus/node", "service", "api/http"],
+    types: ["metrics", "sql/extensions", "consensus/node", "api/http"],
   },
   cli: {
     modules: [
@@ -436,7 +429,7 @@ export const table: Readonly<Record<string, Module>> = {
     ],
     types: ["ports"],
   },
-  "client/protocol": { modules: [] },
+  "client/protocol": { modules: ["base/protocol"] },
   client: {
     modules: ["client/protocol", "base", "ports", "sql/words", "sql/results", "sql/request"],
     types: ["sql/extensions", "sql/executor"],

@@ -82,6 +82,12 @@ const rules: readonly Rule[] = [
     message: "a duration needs its unit in its name: write timeoutMs, delayTicks, …",
   },
   {
+    pattern: /\bJSON\.parse\b|\b(?:decode|Response)\([\w.]*(?:reply|answer|result)[\w.]*\.body\)/g,
+    where: /^src\/core\/(?:server|requests)\//,
+    within: "code",
+    message: "don't read the text of a reply: use its failure, or run the SQL with OwnSql",
+  },
+  {
     pattern: /\bas unknown as\b/g,
     where: core,
     within: "code",

@@ -1,6 +1,7 @@
 import { mayTakeMore } from "../base/mod.ts";
 import type { Timers } from "../ports/mod.ts";
 import type { EventsReply } from "../service/mod.ts";
+import { unavailable } from "../sql/results/mod.ts";
 import { type EndReason, type EventSource, EventStream } from "./event-stream.ts";
 import type { EventFormat } from "./event-text.ts";
 
@@ -64,7 +65,7 @@ export class EventStreams {
 
   /** Returns a stream that ends immediately, because browsers never reconnect after an error status. */
   refuse(format: EventFormat, reason: EndReason, message?: string): EventsReply {
-    if (format === "ndjson") return { type: "text", status: 503, message: message ?? messages[reason] };
+    if (format === "ndjson") return unavailable(message ?? messages[reason]);
     const stream = new EventStream(format, silence, this.#timers);
     stream.end(reason, message);
     return { type: "stream", body: stream.body };

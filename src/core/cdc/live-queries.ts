@@ -9,6 +9,7 @@ import type {
   Snapshots,
   WatchCall,
 } from "../service/mod.ts";
+import { textReply } from "../sql/results/mod.ts";
 import { ChangedPages } from "./changed-pages.ts";
 import type { EventStream } from "./event-stream.ts";
 import type { EventStreams } from "./event-streams.ts";
@@ -88,7 +89,7 @@ export class LiveQueries {
     const refused = queries.find((query) => query.isRefused);
     if (refused === undefined) return { type: "stream", body: stream.body };
     await stream.body.cancel();
-    return { type: "text", status: 400, message: refused.result?.errorText ?? "" };
+    return textReply({ code: "INVALID_REQUEST", message: refused.result?.errorText ?? "" });
   }
 
   #isFullFor(database: string | null): boolean {

@@ -1,4 +1,4 @@
-import { plainMessage } from "../base/mod.ts";
+import { plainMessage, protocolTexts } from "../base/mod.ts";
 import type { DatabaseError } from "./database.ts";
 
 /** An error in Hrana, the protocol of libSQL's clients. */
@@ -32,15 +32,16 @@ export const statementFailure = ({ message, code, extended_code }: HranaFailure)
 
 /** Returns the error code for a plain-text error response. */
 export function refusalCode(status: number, message: string): string {
-  if (status === 404 && message.startsWith("no such database")) return "NO_SUCH_DATABASE";
+  if (status === 404 && message.startsWith(protocolTexts.noSuchDatabase)) return "NO_SUCH_DATABASE";
   return status === 503 ? "UNAVAILABLE" : "FAILED";
 }
 
 /** Returns whether a node has refused a request without any effect, because the leader is changing or overloaded. */
-export const lacksLeader = (message: string): boolean =>
-  /^(?:not leader|leader not found|store not open|raft is already shutdown|timed out enqueuing operation|failed to verify leader: [^;]*)\n?$/.test(
-    message,
-  );
+export function lacksLeader(message: string): boolean {
+  const { notLeader, noLeader, notOpen, stopping, enqueueTimeout, unverifiedLeader } = protocolTexts;
+  if (message.startsWith(unverifiedLeader)) return !message.includes(";");
+  return [notLeader, noLeader, notOpen, stopping, enqueueTimeout].some((text) => text === message.trimEnd());
+}
 
 /** Returns whether an error has this code. */
 export const hasCode = (error: unknown, code: string): boolean =>

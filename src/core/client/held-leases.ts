@@ -1,4 +1,4 @@
-import { isJsonObject, type LeaseId, messageOf, type Outcome } from "../base/mod.ts";
+import { isJsonObject, type LeaseId, messageOf, type Outcome, protocolTexts } from "../base/mod.ts";
 import { type Clock, delay, type Timers, unlessAborted, withTimeLimit } from "../ports/mod.ts";
 import { durationWithin, type LeaseRequest, type LeaseTerms, parseLeaseTerms } from "../sql/request/mod.ts";
 import type { Lease, LockOptions } from "./database.ts";
@@ -64,7 +64,8 @@ export class HeldLeases {
     // A standby must outlast an outage of the cluster. A limit or an old node needs the operator instead.
     const ask = (request: LeaseRequest): Promise<LeaseId | null> =>
       transport.lease(request, signal).catch((error) => {
-        const isOutage = hasCode(error, "UNAVAILABLE") && !/too many leases|upgrade it/.test(messageOf(error));
+        const lasting = [protocolTexts.tooManyLeases, protocolTexts.upgradeFirst];
+        const isOutage = hasCode(error, "UNAVAILABLE") && !lasting.some((text) => messageOf(error).includes(text));
         if (isOutage && terms.name !== null && clock.monotonicMs() < deadlineMs) return null;
         throw error;
       });

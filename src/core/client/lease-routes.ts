@@ -1,5 +1,5 @@
 /** The requests to `/db/leases`, and their answers. */
-import { type LeaseId, leaseId } from "../base/mod.ts";
+import { type LeaseId, leaseId, protocolTexts } from "../base/mod.ts";
 import type { LeaseRequest } from "../sql/request/mod.ts";
 import { failure, refusalCode } from "./failure.ts";
 import { type Once, withKey } from "./protocol/mod.ts";
@@ -27,13 +27,13 @@ export async function leaseAnswer(response: Response): Promise<Answer> {
   const { status } = response;
   const text = (await response.text()).trim();
   if (status === 404 && text === "") throw new Error("its version of quolite has no leases: upgrade it first");
-  if (status >= 500 && !text.startsWith("too many leases")) throw new Error(text);
+  if (status >= 500 && !text.startsWith(protocolTexts.tooManyLeases)) throw new Error(text);
   return { status, text };
 }
 
 /** See `Transport.lease`. */
 export function leaseIdOf({ status, text }: Answer): LeaseId | null {
   if (status < 300) return leaseId(JSON.parse(text).id);
-  if (text.startsWith(status === 409 ? "{" : "no such lease")) return null;
+  if (text.startsWith(status === 409 ? "{" : protocolTexts.noSuchLease)) return null;
   throw failure(status === 401 || status === 403 ? "UNAUTHORIZED" : refusalCode(status, text), text);
 }

@@ -1,3 +1,4 @@
+import { protocolTexts } from "../base/mod.ts";
 import type { DatabaseError, TokenInfo, TokenOptions, Tokens } from "./database.ts";
 import { failure, fromCall, refusalCode } from "./failure.ts";
 import type { TokenRequest } from "./transport.ts";
@@ -12,7 +13,7 @@ const codes: Readonly<Record<number, string>> = {
 /** Returns the error for a refused `TokenRequest`. */
 export const tokenFailure = (status: number, message: string): DatabaseError =>
   failure(
-    codes[status] ?? (message.startsWith("no such token") ? "NO_SUCH_TOKEN" : refusalCode(status, message)),
+    codes[status] ?? (message.startsWith(protocolTexts.noSuchToken) ? "NO_SUCH_TOKEN" : refusalCode(status, message)),
     message,
   );
 

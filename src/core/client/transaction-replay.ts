@@ -1,3 +1,4 @@
+import { protocolTexts } from "../base/mod.ts";
 import { hasOpenTransaction, isResting } from "../sql/request/mod.ts";
 import { readTransactionVerb, statementRanges } from "../sql/words/mod.ts";
 import { failure, hasCode, statementFailure } from "./failure.ts";
@@ -9,9 +10,11 @@ import type { PipelineResponse, StreamRequest } from "./values.ts";
 const journalLengthMax = 1_000_000;
 const replaysMax = 5;
 const encoder = new TextEncoder();
+const { leaderChanged, disconnected, notLeader, stopping } = protocolTexts;
 /** How a node reports that it, or the node in between, has failed or lost its role. */
-const failoverMessage =
-  /^(?:transaction rolled back: (?:the leader has changed|leadership-lost|shutdown|its client has disconnected)|not leader|raft is already shutdown)$/;
+const failoverMessage = new RegExp(
+  `^(?:${protocolTexts.rolledBack}(?:${leaderChanged}|leadership-lost|shutdown|${disconnected})|${notLeader}|${stopping})$`,
+);
 /** A request that fails as a whole with one of these codes has certainly not committed its transaction. */
 const rollbackCodes = /^(?:STREAM_EXPIRED|SQLITE_(?:BUSY|AUTH)|TRANSACTION_(?:TIMEOUT|BUSY)|ANSWER_TOO_LONG|FAILED)$/;
 const rolledBack = "the transaction was rolled back, because its leader has not answered";

@@ -161,7 +161,7 @@ export class NodeTransport implements Transport {
       () => ({ endpoint: "execute", format: "databases", body: encode(order), requestOptions }),
       null,
     );
-    this.#audit(`${order.type} database`, order.name, reply.type === "json" && !reply.failed);
+    this.#audit(`${order.type} database`, order.name, reply.type === "json" && reply.failure === null);
     if (reply.type === "text" && reply.status === 409) throw failure("DATABASE_EXISTS", reply.message);
     await textOf(reply);
   }
@@ -194,7 +194,7 @@ export class NodeTransport implements Transport {
       this.#callerUntil(signal),
     );
     if (reply.type === "done") return reply.id;
-    if (reply.type === "taken" || (reply.type === "text" && reply.message.startsWith("no such lease"))) return null;
+    if (reply.type === "taken" || (reply.type === "text" && reply.code === "NO_SUCH_LEASE")) return null;
     throw reply.type === "not-open" ? failure("UNAVAILABLE", this.#root.#closedReason) : failureOf(reply);
   }
 
@@ -224,7 +224,8 @@ export class NodeTransport implements Transport {
       signal?.throwIfAborted();
       const reply = await this.#node.service.submit(call(), this.#callerUntil(signal));
       if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#root.#closedReason);
-      const isRefused = "message" in reply && (reply.code === "UNAVAILABLE" || lacksLeader(reply.message));
+      const isRefused =
+        "message" in reply && ((reply.type === "error" && reply.code === "UNAVAILABLE") || lacksLeader(reply.message));
       if (!isRefused && reply.type !== "no-leader") return reply;
       endMs ||= clock.monotonicMs() + retryMs;
       if (clock.monotonicMs() >= endMs) return reply;
@@ -306,15 +307,13 @@ const isEmpty = (reply: Reply): boolean => reply.type === "json" && reply.body.l
 
 async function textOf(reply: Exclude<Reply, { type: "not-open" }>): Promise<string> {
   switch (reply.type) {
-    case "json": {
-      const text = decoder.decode(reply.body);
-      if (!reply.failed) return text;
-      throw statementFailure(JSON.parse(text));
-    }
+    case "json":
+      if (reply.failure === null) return decoder.decode(reply.body);
+      throw statementFailure({ ...reply.failure, extended_code: reply.failure.extendedCode });
     case "stream":
       return new Response(reply.body).text();
     case "error":
-      throw failure(reply.code ?? "FAILED", reply.message);
+      throw failure(reply.code, reply.message);
     default:
       throw failureOf(reply);
   }
@@ -322,5 +321,6 @@ async function textOf(reply: Exclude<Reply, { type: "not-open" }>): Promise<stri
 
 function failureOf(refusal: Exclude<Refusal, { type: "not-open" }>): DatabaseError {
   if (refusal.type !== "text") return failure("UNAVAILABLE", "the cluster has no leader");
-  return failure(refusal.code ?? refusalCode(refusal.status, refusal.message), refusal.message);
+  const { code, status, message } = refusal;
+  return failure(code.startsWith("IDEMPOTENCY_") ? code : refusalCode(status, message), message);
 }

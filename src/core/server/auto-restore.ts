@@ -135,9 +135,9 @@ function faultOf(end: UploadEnd): string | null {
     case "refused":
       return end.reason === "no-leader" ? "this node is no longer the leader" : refusalReply(end.reason).message;
     case "text":
+    case "error":
       return end.message;
     case "unsound":
-    case "failed":
       return end.reason;
   }
 }

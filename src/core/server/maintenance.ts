@@ -12,8 +12,6 @@ import {
   replaceText,
   type Timers,
 } from "../ports/mod.ts";
-import type { StatementWork } from "../requests/local/mod.ts";
-import { plainOptions } from "../sql/results/mod.ts";
 import type { VacuumTimes } from "./handlers/mod.ts";
 
 /** A statement that runs at intervals (`-auto-vacuum-int`, `-auto-optimize-int`). */
@@ -48,7 +46,7 @@ export interface MaintainedNode {
   /** Index of the last log entry. */
   readonly lastIndex: number;
   /** Returns the error, or null. */
-  run(work: StatementWork): Promise<string | null>;
+  run(sql: string): Promise<string | null>;
 }
 
 /** Times of a job, in Unix time. */
@@ -150,9 +148,7 @@ export class Maintenance {
     const { clock, log } = this.#ports;
     const [count, failed, durationMs] = job.counters;
     const beganMs = clock.monotonicMs();
-    const requestOptions = { options: plainOptions, level: "weak", freshnessMs: 0, freshnessStrict: false } as const;
-    const body = new TextEncoder().encode(job.sql);
-    const fault = await this.#node.run({ endpoint: "execute", format: "text", body, requestOptions });
+    const fault = await this.#node.run(job.sql);
     const tookMs = clock.monotonicMs() - beganMs;
     if (fault === null) {
       this.#store[count]++;

@@ -2,7 +2,8 @@
 import type { NodeHost } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { FileError, type Files, type Logger, replaceText } from "../ports/mod.ts";
-import { internalOptions, type LocalOperations, ownCaller } from "../requests/local/mod.ts";
+import { type LocalOperations, localSql } from "../requests/local/mod.ts";
+import { internalOptions } from "../service/mod.ts";
 
 /** A file of its own, which earlier releases ignore. */
 const markOf = ({ dataFolder }: Config): string => `${dataFolder}/raft/secured`;
@@ -43,9 +44,7 @@ export function missingKeyError(config: Config, log: Logger): string | null {
 
 /** Warns if a loaded backup has tokens. That is no error, because a copy for development needs no key. */
 export async function warnOfLoadedTokens(local: LocalOperations, log: Logger): Promise<void> {
-  const body = new TextEncoder().encode("SELECT 1 FROM sqlite_tokens LIMIT 1");
-  const requestOptions = internalOptions("none");
-  const reply = await local.statements({ endpoint: "query", format: "text", body, requestOptions }, ownCaller);
-  if (reply.type === "json" && new TextDecoder().decode(reply.body).includes('"values"'))
+  const rows = await localSql(local).query(["SELECT 1 FROM sqlite_tokens LIMIT 1"], internalOptions("none"));
+  if (rows.ok && rows.value.length > 0)
     log.log("auth", `warning: the loaded database has tokens, which neither work nor protect it until you ${cure}`);
 }

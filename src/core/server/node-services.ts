@@ -17,8 +17,8 @@ import { SharedSettings } from "../cluster/settings/mod.ts";
 import type { Config } from "../config/mod.ts";
 import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import { Forwarder, LeaderClient, LeaderWatch, StatementForwarder } from "../requests/forwarding/mod.ts";
-import { IdempotentWrites, LocalOperations } from "../requests/local/mod.ts";
-import type { Service } from "../service/mod.ts";
+import { IdempotentWrites, LocalOperations, localSql } from "../requests/local/mod.ts";
+import { internalOptions, type Service } from "../service/mod.ts";
 import { isLoopback } from "./bound-address.ts";
 import {
   DatabaseIdentities,
@@ -205,11 +205,9 @@ function maintained(host: NodeHost, local: LocalOperations, signal: AbortSignal)
     get lastIndex() {
       return host.node.lastIndex;
     },
-    run: async (work) => {
-      const reply = await local.statements(work, caller);
-      if (reply.type !== "json") return "message" in reply ? reply.message : "not leader";
-      const answer = new TextDecoder().decode(reply.body);
-      return answer.includes(`"error":`) ? answer : null;
+    run: async (sql) => {
+      const end = await localSql(local, caller).execute(sql, internalOptions("weak"));
+      return end.ok ? null : "message" in end.error ? end.error.message : "not leader";
     },
   };
 }

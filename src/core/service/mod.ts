@@ -21,6 +21,17 @@ export type {
   Snapshots,
   WebhookPosition,
 } from "./capabilities.ts";
+export {
+  catalogResultOf,
+  internalOptions,
+  type OwnFailure,
+  type OwnRow,
+  OwnSql,
+  type OwnStatement,
+  ownCaller,
+  refusalOf,
+  rowsOfEntry,
+} from "./own-sql.ts";
 export type { PlainObject, PlainStruct, PlainValue } from "./plain-value.ts";
 export type {
   ActionReply,

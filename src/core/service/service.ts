@@ -4,6 +4,7 @@ import type { LeaseRequest } from "../sql/request/mod.ts";
 import type {
   BodyFormat,
   DatabaseChoice,
+  ErrorReply,
   JsonReply,
   Once,
   StatementEndpoint,
@@ -247,15 +248,12 @@ export type Reply =
   | JsonReply
   /** The same, streamed. If the body cannot be completed, the stream errors and the connection is closed. */
   | (Omit<JsonReply, "type" | "body"> & { readonly type: "stream"; readonly body: ReadableStream<Uint8Array> })
-  /** The whole request failed: a 200 with `{"results":[],"error":…}`. It had no effect, unless `code` says otherwise. */
-  | { readonly type: "error"; readonly message: string; readonly code?: "OUTCOME_UNKNOWN" | "UNAVAILABLE" | undefined }
+  | ErrorReply
   | Refusal;
 
 export type QueueReply =
   /** `error` is the write's own error, if the request waited for it. */
-  | { readonly type: "queued"; readonly sequenceNumber: bigint; readonly error: string | null }
-  | { readonly type: "error"; readonly message: string }
-  | Refusal;
+  { readonly type: "queued"; readonly sequenceNumber: bigint; readonly error: string | null } | ErrorReply | Refusal;
 
 /** An event stream that lasts until the client disconnects or the node stops. */
 export type EventsReply = { readonly type: "stream"; readonly body: ReadableStream<Uint8Array> } | Refusal;

@@ -2,9 +2,8 @@ import { expect, test } from "vitest";
 import { done } from "../../../src/core/base/mod.ts";
 import { ClientDatabase, HeldLeases, rawCalls, TransactionQueue } from "../../../src/core/client/mod.ts";
 import { NodeTransport } from "../../../src/core/library/node-transport.ts";
-import { unknownReply } from "../../../src/core/requests/local/mod.ts";
 import type { Reply, StatementCall } from "../../../src/core/service/mod.ts";
-import { emptyResult } from "../../../src/core/sql/results/mod.ts";
+import { emptyResult, errorReply, unknownOutcome } from "../../../src/core/sql/results/mod.ts";
 import { VirtualTime } from "../cdc/virtual-time.ts";
 
 /** A database whose node only notes what it has to do. `committing` is called during a COMMIT. It loses the answer to `lost`, and begins with `refusals`. */
@@ -15,7 +14,7 @@ function openNoting(committing: () => void = () => undefined, lost = "", refusal
     const word: string = requests[0].stmt?.sql ?? requests[0].type;
     const refusal = refusals.shift();
     if (refusal !== undefined) return refusal;
-    if (word === lost) return unknownReply("leadership lost");
+    if (word === lost) return errorReply(unknownOutcome("leadership lost"));
     if (word === "COMMIT") {
       await new Promise(setImmediate);
       committing();
@@ -26,7 +25,7 @@ function openNoting(committing: () => void = () => undefined, lost = "", refusal
       baton: word === "COMMIT" ? "0.0.0.0" : "1.a",
       results: [{ type: "ok", response: { result: emptyResult } }],
     };
-    return { type: "json", body: new TextEncoder().encode(JSON.stringify(response)), failed: false, statements: 1 };
+    return { type: "json", body: new TextEncoder().encode(JSON.stringify(response)), failure: null, statements: 1 };
   };
   const unused = (): never => {
     throw new Error("nobody needs this");
@@ -114,7 +113,7 @@ test("the stack of an error begins with the program's call", async () => {
 
 test.for<Reply>([
   { type: "no-leader" },
-  { type: "error", message: "not leader" },
+  { type: "error", code: "FAILED", message: "not leader" },
   { type: "error", message: "connection refused", code: "UNAVAILABLE" },
 ])("a call that is refused with %j is retried, for 10 s", async (refusal) => {
   for (const [count, expected] of [

@@ -4,7 +4,6 @@ import { Maintenance } from "../../../src/core/server/maintenance.ts";
 import { FaultyFiles } from "../../sim/faulty-files.ts";
 import { configOf } from "../cluster/host/config-fixture.ts";
 import { Loopback } from "../peers/transport/loopback.ts";
-import { textOf } from "../peers/transport/network-world.ts";
 
 const minuteMs = 60_000;
 
@@ -29,8 +28,8 @@ class World extends Loopback {
       get lastIndex() {
         return world.isBusy ? ++world.#lastIndex : world.#lastIndex;
       },
-      run: async ({ body }: { readonly body: Uint8Array }) => {
-        this.done.push(`${textOf(body)} @${Math.floor(this.nowMs / minuteMs)}`);
+      run: async (sql: string) => {
+        this.done.push(`${sql} @${Math.floor(this.nowMs / minuteMs)}`);
         return this.fault;
       },
     };

@@ -196,11 +196,15 @@ export class Retries implements Workload {
   #record(write: KeyedWrite, reply: Reply, text: string): void {
     const lab = this.#lab;
     // An erasure removes the answers of earlier automatic keys from the nodes' files.
-    if (this.#hasErasures && write.key.startsWith("quolite-at-") && text.includes(answerTooLong)) {
+    if (this.#hasErasures && write.key.startsWith("quolite-at-") && text.includes(answerTooLong.message)) {
       write.isInDoubt = write.isAbandoned = true;
       return;
     }
-    lab.check(!text.includes(answerTooLong), answerProperty, `the short answer to ${write.number} was not kept`);
+    lab.check(
+      !text.includes(answerTooLong.message),
+      answerProperty,
+      `the short answer to ${write.number} was not kept`,
+    );
     write.isInDoubt ||= reply.outcome === "unknown";
     if (reply.outcome !== "done") return;
     const rows = reply.results.flatMap(({ values = [] }) => values);

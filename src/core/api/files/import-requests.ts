@@ -1,7 +1,16 @@
 import { freeBytes, joinBytes, plainMessage } from "../../base/mod.ts";
-import { type BodyFormat, choiceOf, type Once, plainOptions, withKey } from "../../sql/results/mod.ts";
+import { type OwnFailure, OwnSql, type RequestOptions } from "../../service/mod.ts";
+import { choiceOf, kindOf, type Once, plainOptions, withKey } from "../../sql/results/mod.ts";
 import { InvalidFileError } from "../../tabular/reading/mod.ts";
-import { type Bytes, jsonResponse, type RouteContext, refusalResponse, replayed, textError } from "../http/mod.ts";
+import {
+  type Bytes,
+  failureResponse,
+  jsonResponse,
+  type RouteContext,
+  refusalResponse,
+  replayed,
+  textError,
+} from "../http/mod.ts";
 import { type ImportBudget, ImportEnd } from "./import-budget.ts";
 
 const encoder = new TextEncoder();
@@ -10,7 +19,7 @@ const encoder = new TextEncoder();
 export type Span = readonly [first: number, last: number];
 
 /** A statement that SQLite has refused. */
-export interface Failure {
+export interface RefusedStatement {
   /** Null: the statement stores no lines. */
   readonly span: Span | null;
   readonly message: string;
@@ -63,19 +72,20 @@ export class ImportRequests {
 
   /** Returns the rows of a query whose values are all strings. */
   async read(sql: string): Promise<readonly (readonly string[])[]> {
-    const body = encoder.encode(JSON.stringify({ stmt: { sql } }));
-    const { result } = await this.#submit<{ result: { rows: { value: string }[][] } }>("single", body);
-    return result.rows.map((row) => row.map(({ value }) => value));
+    const { service, caller } = this.#context;
+    const rows = await new OwnSql(service, caller).batch("execute", [[sql]], this.#options(false));
+    if (!rows.ok) throw this.#errorOf(rows.error);
+    return rows.value.flat().map((row) => row.map((value) => value ?? ""));
   }
 
   /** Gives the import a key. `digest` identifies its file and parameters. Throws an `ImportEnd` if the key is known or refused. */
   async useKey(once: Once, digest: string): Promise<void> {
     this.#once = { ...once, outer: { digest, answer: "" } };
-    await this.#submit("json", encoder.encode('["SELECT 1"]'), false, this.#once);
+    await this.#execute("SELECT 1", false, this.#once);
   }
 
   /** Like `send`, for the transaction that completes the import. A repeated import gets `report` as its response. */
-  commit(report: string): Promise<Failure | null> {
+  commit(report: string): Promise<RefusedStatement | null> {
     const outer = this.#once?.outer;
     return this.send(false, this.#once && outer && { ...this.#once, outer: { ...outer, answer: report } });
   }
@@ -103,14 +113,12 @@ export class ImportRequests {
   }
 
   /** Runs the added statements in one transaction, and returns null if it commits. With `isCleanup`, runs even after a disconnect. */
-  async send(isCleanup = false, once?: Once): Promise<Failure | null> {
+  async send(isCleanup = false, once?: Once): Promise<RefusedStatement | null> {
     if (this.#parts.length === 0) return null;
     const body = joinBytes([...this.#parts, encoder.encode("]")]);
     for (const part of this.#parts.splice(0)) freeBytes(part);
     try {
-      const { results } = await this.#submit<{ results: { error?: string }[] }>("json", body, isCleanup, once);
-      const at = results.findIndex(({ error }) => error !== undefined);
-      return at < 0 ? null : { span: this.#spans[at] ?? null, message: results[at]?.error ?? "" };
+      return await this.#execute(body, isCleanup, once);
     } finally {
       this.clear();
     }
@@ -123,25 +131,31 @@ export class ImportRequests {
     return new ImportEnd(textError(409, `${message}: the rows exceed the bytes_max of database ${database}`));
   }
 
-  async #submit<T>(format: BodyFormat, body: Bytes, isCleanup = false, once?: Once): Promise<T> {
-    const { service, parameters, caller: own } = this.#context;
+  async #execute(sql: string | Bytes, isCleanup: boolean, once?: Once): Promise<RefusedStatement | null> {
+    const { service, caller: own } = this.#context;
     const { authorization, remoteAddress } = own;
     const caller = isCleanup ? { authorization, remoteAddress, isClosed: () => false } : own;
-    const { execute } = parameters.requestOptions;
+    const end = await new OwnSql(service, caller).execute(sql, withKey(this.#options(true), once));
+    if (end.ok && end.value.replayed !== null) throw new ImportEnd(replayed(jsonResponse(end.value.replayed)));
+    if (end.ok) return null;
+    if (end.error.type !== "statement") throw this.#errorOf(end.error);
+    return { span: this.#spans[end.error.at] ?? null, message: end.error.message };
+  }
+
+  #options(transaction: boolean): RequestOptions {
+    const { execute } = this.#context.parameters.requestOptions;
     const { dbTimeoutMs } = execute.options;
-    const options = { ...plainOptions, ...choiceOf(execute.options), transaction: format === "json", dbTimeoutMs };
-    const requestOptions = withKey({ ...execute, options, timeoutMs: this.#timeoutMs }, once);
-    const reply = await service.submit({ endpoint: "execute", format, body, requestOptions }, caller);
-    if (reply.type === "error") throw new ImportEnd(textError(500, reply.message));
-    if (reply.type !== "json" && reply.type !== "stream")
-      throw new ImportEnd(refusalResponse(reply, { status: 503, message: "store not open" }, this.#context));
-    const text = await new Response(reply.body).text();
-    const response = JSON.parse(text);
-    const error: string | undefined = response.error ?? response.message;
-    if (error === undefined && reply.isReplayed === true) throw new ImportEnd(replayed(jsonResponse(text)));
-    if (error === undefined) return response;
-    const message = plainMessage({ message: error });
-    if (noSpace.test(message)) throw this.outOfSpace(message);
-    throw /constraint failed/.test(message) ? new InvalidFileError(message) : new ImportEnd(textError(500, message));
+    const options = { ...plainOptions, ...choiceOf(execute.options), transaction, dbTimeoutMs };
+    return { ...execute, options, timeoutMs: this.#timeoutMs };
+  }
+
+  #errorOf(failure: OwnFailure): Error {
+    if (failure.type !== "error" && failure.type !== "statement")
+      return new ImportEnd(refusalResponse(failure, this.#context));
+    if (failure.type === "error" && kindOf(failure).effect !== "none")
+      return new ImportEnd(failureResponse(failure, 500));
+    const message = plainMessage(failure);
+    if (noSpace.test(message)) return this.outOfSpace(message);
+    return /constraint failed/.test(message) ? new InvalidFileError(message) : new ImportEnd(textError(500, message));
   }
 }

@@ -12,7 +12,7 @@ import {
 import { literal } from "../../tabular/writing/mod.ts";
 import { type HttpConfig, textError } from "../http/mod.ts";
 import { type ImportBudget, ImportEnd } from "./import-budget.ts";
-import { type Failure, type ImportRequests, noSpace, type Span } from "./import-requests.ts";
+import { type ImportRequests, noSpace, type RefusedStatement, type Span } from "./import-requests.ts";
 
 /** More errors that are not caused by a particular row. */
 const stopped = /^(?:execute timeout|interrupted|disk I\/O)/;
@@ -205,7 +205,7 @@ export class TableWriter {
     if (failure === null) return;
     while (failure.span !== null && failure.span[0] < failure.span[1] && isAboutRow(failure)) {
       const suspects: Span = failure.span;
-      const closer: Failure | null = await (async () => {
+      const closer: RefusedStatement | null = await (async () => {
         if (creation !== null) this.#requests.add(creation);
         await addRows(suspects);
         this.#requests.add(undoing);
@@ -222,9 +222,9 @@ export class TableWriter {
 /** Returns the names of a staging table's columns. */
 const placesOf = ({ columns }: Plan): string => columns.map((_, at) => `c${at}`).join();
 
-const isAboutRow = ({ message }: Failure): boolean => !noSpace.test(message) && !stopped.test(message);
+const isAboutRow = ({ message }: RefusedStatement): boolean => !noSpace.test(message) && !stopped.test(message);
 
-function importErrorOf(failure: Failure, requests: ImportRequests): InvalidFileError {
+function importErrorOf(failure: RefusedStatement, requests: ImportRequests): InvalidFileError {
   const { span, message } = failure;
   if (noSpace.test(message)) return requests.outOfSpace(message);
   if (span === null || !isAboutRow(failure)) return new InvalidFileError(message);

@@ -1,13 +1,13 @@
 import { freeBytes, joinBytes, type Reservation } from "../../base/mod.ts";
 import { hasOpenTransaction, summaryOf } from "../../sql/request/mod.ts";
-import type { HranaError } from "../../sql/results/mod.ts";
+import type { Failure } from "../../sql/results/mod.ts";
 import type { ApiResponse, Bytes } from "../http/mod.ts";
 
 /** The start of a cursor's last line after a successful run. */
 export const cursorEnd = '{"type":"replication_index"';
 
 /** Returns the error for a pipeline whose response could not be buffered. Its writes have still been applied. */
-export function responseTooLarge(pipeline: Bytes): HranaError {
+export function responseTooLarge(pipeline: Bytes): Failure {
   const { baton, commits, isPartial } = summaryOf("pipeline", pipeline);
   // Other writes are lost with their open transaction.
   const mayHaveCommitted = hasOpenTransaction(baton ?? "") ? commits === "explicitly" : commits !== "never";

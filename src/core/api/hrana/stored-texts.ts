@@ -1,9 +1,9 @@
 import type { Reservation } from "../../base/mod.ts";
 import { storeText } from "../../sql/request/mod.ts";
-import type { HranaError } from "../../sql/results/mod.ts";
+import type { Failure } from "../../sql/results/mod.ts";
 
 export const noTexts: ReadonlyMap<unknown, string> = new Map();
-const noMemory: HranaError = { code: "SQL_STORE_TOO_LARGE", message: "not enough memory to store more SQL texts" };
+const noMemory: Failure = { code: "SQL_STORE_TOO_LARGE", message: "not enough memory to store more SQL texts" };
 /** Characters that a WebSocket may always store. The limit on connections bounds their memory. */
 const unreservedLength = 8 * 1024;
 
@@ -19,7 +19,7 @@ export class SocketTexts {
     this.#memory = memory;
   }
 
-  store(id: unknown, sql: string): HranaError | null {
+  store(id: unknown, sql: string): Failure | null {
     this.close(id);
     const error = storeText(this.#byId, id, sql);
     if (error !== null) return error;

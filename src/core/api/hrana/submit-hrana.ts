@@ -1,7 +1,15 @@
-import { andThen, done, failed, isUnchecked, type Outcome, uncheckedTexts } from "../../base/mod.ts";
+import { andThen, done, failed, isUnchecked, type Outcome, protocolTexts, uncheckedTexts } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import { type HranaError, type HranaFormat, type Once, withKey } from "../../sql/results/mod.ts";
+import {
+  codeOfStatus,
+  type Failure,
+  type HranaFormat,
+  kindOf,
+  type Once,
+  type TextReply,
+  withKey,
+} from "../../sql/results/mod.ts";
 import {
   type ApiResponse,
   admit,
@@ -22,19 +30,7 @@ const jsonHeaders = { "Content-Type": "application/json" } as const;
 const linesHeaders = { "Content-Type": "text/plain; charset=utf-8" } as const;
 const retryHeaders = { ...jsonHeaders, "Retry-After": "1" } as const;
 
-/** Error codes by HTTP status. */
-const codes = {
-  400: "INVALID_REQUEST",
-  401: "AUTH_BASIC_REJECTED",
-  404: "NO_SUCH_DATABASE",
-  409: "INVALID_REQUEST",
-  422: "INVALID_REQUEST",
-  501: "FAILED",
-  503: "UNAVAILABLE",
-  500: "FAILED",
-} as const;
 const retryLater: ReadonlySet<string> = new Set(["TRANSACTION_TIMEOUT", "TRANSACTION_BUSY"]);
-const decoder = new TextDecoder();
 
 /** The parts of a `RouteContext` that requests need once their bodies are read. */
 export type HranaContext = Pick<RouteContext, "service" | "config" | "parameters" | "caller">;
@@ -131,24 +127,23 @@ function responseOf(reply: Reply, format: HranaFormat): ApiResponse {
   switch (reply.type) {
     case "json":
     case "stream":
-      if (reply.type === "json" && reply.failed) return failedResponse(reply.body, format);
+      if (reply.type === "json" && reply.failure !== null) return failedResponse(reply.body, reply.failure, format);
       return { status: 200, headers: format === "cursor" ? linesHeaders : jsonHeaders, body: reply.body };
     case "text":
-      return errorResponse(reply.status === 408 ? 503 : reply.status, reply.message, reply.code);
+      return errorResponse(reply.status, reply.message, reply.code);
     case "error":
       return errorResponse(500, reply.message, reply.code);
     case "no-leader":
     case "redirect":
-      return errorResponse(503, "leader not found");
+      return errorResponse(503, protocolTexts.noLeader);
     case "not-open":
-      return errorResponse(503, "store not open");
+      return errorResponse(503, protocolTexts.notOpen);
   }
 }
 
 /** Returns the response for a request that failed as a whole. If it had a stream to itself, the error may be its statement's. */
-function failedResponse(body: Bytes, format: HranaFormat): ApiResponse {
+function failedResponse(body: Bytes, { code, message }: Failure, format: HranaFormat): ApiResponse {
   if (format !== "single") return { status: 400, headers: jsonHeaders, body };
-  const { code, message }: HranaError = JSON.parse(decoder.decode(body));
   if (retryLater.has(code)) return { status: 503, headers: retryHeaders, body };
   // A status of 500 would invite retries of a write that exceeds its database's quota. A full disk has other messages.
   const isOverQuota = code === "SQLITE_FULL" && message.includes("database or disk is full");
@@ -163,11 +158,11 @@ function refusalCode(authorization: string | null): string {
   if (authorization === null) return "AUTH_HTTP_HEADER_MISSING";
   const [, scheme] = /^(\S+) +\S/.exec(authorization) ?? [];
   if (scheme === undefined) return "AUTH_HTTP_HEADER_INVALID";
-  return /^(?:basic|bearer)$/i.test(scheme) ? codes[401] : "AUTH_HTTP_HEADER_UNSUPPORTED_SCHEME";
+  return /^(?:basic|bearer)$/i.test(scheme) ? "UNAUTHORIZED" : "AUTH_HTTP_HEADER_UNSUPPORTED_SCHEME";
 }
 
 /** Returns an error response. Some clients read `error`, and others `message`. */
-export function errorResponse(status: keyof typeof codes, message: string, code: string = codes[status]): ApiResponse {
-  const body = JSON.stringify({ message, code, error: message });
+export function errorResponse(status: TextReply["status"], message: string, code = codeOfStatus(status)): ApiResponse {
+  const body = JSON.stringify({ message, code: kindOf({ code }).libsqlCode ?? code, error: message });
   return { status, headers: status === 503 ? retryHeaders : jsonHeaders, body };
 }

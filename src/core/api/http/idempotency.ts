@@ -3,11 +3,11 @@
 import { andThen, done, failed, type Outcome, parseJson } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import { keyLengthMax, type Once, onceOf, sessionWrite } from "../../sql/results/mod.ts";
+import { codeOfStatus, keyLengthMax, type Once, onceOf, sessionWrite } from "../../sql/results/mod.ts";
 import type { Bytes } from "./body.ts";
 import type { HttpConfig } from "./config.ts";
 import type { RouteContext } from "./context.ts";
-import { type ApiResponse, textError } from "./responses.ts";
+import { type ApiResponse, failureResponse } from "./responses.ts";
 
 /** A key as the client has sent it. */
 interface SentKey extends Once {
@@ -61,7 +61,8 @@ export function withOnce(
   body: Bytes,
   context: KeyContext,
   respond: Respond,
-  refuse = (status: 400 | 501, message: string, _code?: string): ApiResponse => textError(status, message),
+  refuse = (status: 400 | 501, message: string, code = codeOfStatus(status)): ApiResponse =>
+    failureResponse({ code, message }),
 ): ApiResponse | Promise<ApiResponse> {
   const isWrapped = envelopeStart.every((byte, at) => body[at] === byte);
   if (!isWrapped && !hasHeader(request)) return respond();

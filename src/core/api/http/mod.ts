@@ -28,13 +28,13 @@ export { compareByBytes, isObject, membersOf, writeJson, writeString } from "./j
 export { licenseText } from "./license-text.ts";
 export type { Logins } from "./logins.ts";
 export { nodeStruct } from "./node-report.ts";
-export { type NoResults, type OwnRow, ownQuery } from "./own-query.ts";
 export type { Page } from "./page-guard.ts";
 export { commaList, type Parameters } from "./parameters.ts";
 export {
   type ApiResponse,
   type ContentType,
   contentTypes,
+  failureResponse,
   fileWarning,
   internalError,
   jsonResponse,
@@ -53,6 +53,7 @@ export {
   emptyEnvelope,
   enqueueBody,
   invalidBodyResponse,
+  ownQuery,
   runVerb,
   statementResponse,
   submit,

@@ -1,7 +1,8 @@
 import type { StatusCode } from "hono/utils/http-status";
-import { withoutSecrets } from "../../base/mod.ts";
+import { protocolTexts, withoutSecrets } from "../../base/mod.ts";
 import type { HttpResponse } from "../../ports/mod.ts";
 import type { Refusal } from "../../service/mod.ts";
+import { codeOfStatus, type Failure, kindOf, unavailable } from "../../sql/results/mod.ts";
 import type { HttpConfig } from "./config.ts";
 import type { ApiContext, RouteContext } from "./context.ts";
 import { locationOf } from "./target.ts";
@@ -34,18 +35,28 @@ export function send(c: ApiContext, { status, headers, body, hasFailed = false }
   return c.newResponse(body, status, headers);
 }
 
+/** rqlite's bodies have no place for an error's code. */
+export const codeHeader = (code: string): Headers => ({ "X-Quolite-Error": code });
+
 /** Returns a plain-text error: the message and a newline. */
-export function textError(status: StatusCode, message: string, headers: Headers = {}): ApiResponse {
+export function textError(
+  status: StatusCode,
+  message: string,
+  headers: Headers = codeHeader(codeOfStatus(status)),
+): ApiResponse {
   const retry: Headers = status === 503 ? { "Retry-After": "1" } : {};
   const own: Headers = { "Content-Type": contentTypes.text, "X-Content-Type-Options": "nosniff", ...retry, ...headers };
   return { status, headers: own, body: `${withoutSecrets(message)}\n` };
 }
 
+export const failureResponse = (failure: Failure, status: StatusCode = kindOf(failure).status): ApiResponse =>
+  textError(status, failure.message, codeHeader(failure.code));
+
 /** For routes whose content type in the route table is already JSON. */
 export const jsonResponse = (text: string): ApiResponse => ({ status: 200, headers: noHeaders, body: text });
 
 /** The client did not finish sending its request in time, so its connection is closed. */
-export const requestTimeout = textError(408, "request timeout", { Connection: "close" });
+export const requestTimeout = textError(408, "request timeout", { Connection: "close", ...codeHeader("UNAVAILABLE") });
 
 const addressesMax = 64;
 const servedByHeaders = new Map<string, Headers>();
@@ -79,14 +90,23 @@ export interface NotOpen {
   readonly message: string;
 }
 
+const usualNotOpen: NotOpen = { status: 503, message: protocolTexts.notOpen };
+
 /** Returns the usual response to a refusal by the service. */
-export function refusalResponse(refusal: Refusal, notOpen: NotOpen, { target, config }: RouteContext): ApiResponse {
+export function refusalResponse(
+  refusal: Refusal,
+  { target, config }: RouteContext,
+  notOpen = usualNotOpen,
+): ApiResponse {
   switch (refusal.type) {
     case "text":
-      return textError(refusal.status, refusal.message, servedBy(refusal.servedBy ?? null));
+      return textError(refusal.status, refusal.message, {
+        ...servedBy(refusal.servedBy ?? null),
+        ...codeHeader(refusal.code),
+      });
     case "redirect":
       // rqlite also returns 500 here, not 503.
-      if (refusal.leaderUrl === null) return textError(500, "leader not found");
+      if (refusal.leaderUrl === null) return failureResponse(unavailable(protocolTexts.noLeader), 500);
       // Without `no-store`, browsers and proxies may keep a 301 for ever.
       return {
         status: 301,
@@ -95,18 +115,20 @@ export function refusalResponse(refusal: Refusal, notOpen: NotOpen, { target, co
       };
     case "no-leader":
       config.metrics.http.leader_not_found++;
-      return textError(503, "leader not found");
+      return textError(503, protocolTexts.noLeader);
     case "not-open":
-      return textError(notOpen.status, notOpen.message);
+      return failureResponse(unavailable(notOpen.message), notOpen.status);
   }
 }
 
 /** Sends the usual response to a refusal by the service. */
-export const refuse = (c: ApiContext, refusal: Refusal, notOpen: NotOpen): Response =>
-  send(c, refusalResponse(refusal, notOpen, c.var));
+export const refuse = (c: ApiContext, refusal: Refusal, notOpen?: NotOpen): Response =>
+  send(c, refusalResponse(refusal, c.var, notOpen));
+
+export const internalFailure: Failure = { code: "OUTCOME_UNKNOWN", message: "internal error" };
 
 /** Reports an error that a route has thrown, and returns the 500 response. */
 export function internalError(error: unknown, config: HttpConfig): ApiResponse {
   config.failed(error);
-  return textError(500, "internal error");
+  return failureResponse(internalFailure);
 }

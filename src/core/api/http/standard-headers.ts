@@ -7,7 +7,7 @@ const forOtherOrigins = {
   "Access-Control-Allow-Methods": "OPTIONS, GET, POST, PATCH, DELETE",
   // A browser hides other response headers from the page.
   "Access-Control-Expose-Headers":
-    "X-Rqlite-Version, X-Rqlite-Served-By, X-Quolite-Warning, Retry-After, Idempotency-Key, Idempotency-Replayed",
+    "X-Rqlite-Version, X-Rqlite-Served-By, X-Quolite-Warning, Retry-After, Idempotency-Key, Idempotency-Replayed, X-Quolite-Error",
 };
 
 /** Returns the headers of every response: version, CORS, and the realm if authentication is enabled. */

@@ -1,13 +1,47 @@
-import { andThen, done, encodeContinuation, failed, type Outcome, plainMessage } from "../../base/mod.ts";
+import {
+  andThen,
+  done,
+  encodeContinuation,
+  failed,
+  type Outcome,
+  plainMessage,
+  protocolTexts,
+} from "../../base/mod.ts";
 import { endOfTurn, type HttpRequest } from "../../ports/mod.ts";
-import type { PlainValue, Reply, StatementCall } from "../../service/mod.ts";
-import { choiceOf, type HranaError, type Once, type StatementEndpoint, withKey } from "../../sql/results/mod.ts";
+import {
+  type OwnRow,
+  OwnSql,
+  type PlainValue,
+  type Refusal,
+  type Reply,
+  refusalOf,
+  type StatementCall,
+} from "../../service/mod.ts";
+import {
+  choiceOf,
+  type Failure,
+  type Once,
+  plainOptions,
+  type StatementEndpoint,
+  unavailable,
+  withKey,
+} from "../../sql/results/mod.ts";
 import { type Bytes, type InvalidBodyError, useBody } from "./body.ts";
 import type { HttpConfig } from "./config.ts";
 import type { RouteContext } from "./context.ts";
 import { ignoreKey, markReplay, withOnce } from "./idempotency.ts";
 import { writeJson } from "./json-text.ts";
-import { type ApiResponse, refusalResponse, requestTimeout, servedBy, textError } from "./responses.ts";
+import {
+  type ApiResponse,
+  codeHeader,
+  failureResponse,
+  internalFailure,
+  jsonResponse,
+  refusalResponse,
+  requestTimeout,
+  servedBy,
+  textError,
+} from "./responses.ts";
 import { untilRevoked } from "./revocable-body.ts";
 
 /** Returns the JSON body of a response without results. Omits fields that are null or zero. */
@@ -74,11 +108,11 @@ export function submit(
   return andThen(service.submit(call, caller), (reply) => {
     if (endpoint !== "load" && (reply.type === "json" || reply.type === "stream"))
       config.metrics.http[`${endpoint}_stmts_rx`] += reply.statements ?? 0;
-    if (baton !== null && reply.type === "json" && reply.failed) return failedRequest(reply.body);
+    if (baton !== null && reply.type === "json" && reply.failure !== null) return transactionError(reply.failure);
     if (once === undefined) return statementResponse(reply, startedMs, context);
     // rqlite's status for these errors is 200, which no proxy or HTTP client retries.
-    if (reply.type === "not-open") return textError(503, "store not open");
-    if (reply.type === "error") return textError(500, reply.message);
+    if (reply.type === "not-open") return textError(503, protocolTexts.notOpen);
+    if (reply.type === "error") return failureResponse(reply, 500);
     return markReplay(reply, statementResponse(reply, startedMs, context));
   });
 }
@@ -89,24 +123,26 @@ export function statementResponse(reply: Reply, startedMs: number, context: Rout
     case "json":
     case "stream":
       // A response with a top-level `error` does not name a node that served it.
-      if (reply.failed) return { status: 200, headers: {}, body: reply.body, hasFailed: true };
+      if (reply.failure !== null)
+        return { status: 200, headers: codeHeader(reply.failure.code), body: reply.body, hasFailed: true };
       return {
         status: 200,
         headers: servedBy(reply.servedBy ?? context.config.servedBy),
         body: reply.type === "stream" ? untilRevoked(reply.body, context) : reply.body,
       };
     case "not-open":
-      return error("store not open");
+      return error(unavailable(protocolTexts.notOpen));
     case "error":
-      return error(reply.message);
+      return error(reply);
     default:
-      return refusalResponse(reply, { status: 503, message: "store not open" }, context);
+      return refusalResponse(reply, context);
   }
 
-  function error(message: string): ApiResponse {
+  function error({ code, message }: Failure): ApiResponse {
     const { config, parameters } = context;
     const elapsedMs = parameters.timings ? config.clock.monotonicMs() - startedMs : null;
-    return { status: 200, headers: {}, body: emptyEnvelope(message, elapsedMs, parameters.pretty), hasFailed: true };
+    const body = emptyEnvelope(message, elapsedMs, parameters.pretty);
+    return { status: 200, headers: codeHeader(code), body, hasFailed: true };
   }
 }
 
@@ -151,16 +187,13 @@ async function enqueue(body: Bytes, startedMs: number, context: RouteContext): P
   const elapsedMs = timings ? config.clock.monotonicMs() - startedMs : null;
   switch (reply.type) {
     case "queued":
-      return envelope(emptyEnvelope(reply.error, elapsedMs, pretty, reply.sequenceNumber));
+      return jsonResponse(emptyEnvelope(reply.error, elapsedMs, pretty, reply.sequenceNumber));
     case "error":
-      return envelope(emptyEnvelope(reply.message, elapsedMs, pretty));
+      return { status: 200, headers: codeHeader(reply.code), body: emptyEnvelope(reply.message, elapsedMs, pretty) };
     default:
-      return refusalResponse(reply, { status: 503, message: "leader not found" }, context);
+      return refusalResponse(reply, context, { status: 503, message: protocolTexts.noLeader });
   }
 }
-
-const noHeaders = {};
-const envelope = (body: string): ApiResponse => ({ status: 200, headers: noHeaders, body });
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
@@ -170,23 +203,27 @@ const messages: Readonly<Record<string, string>> = {
   ANSWER_LOST: "the transaction was committed",
   INVALID_REQUEST: "seq is not the number of this transaction's next request",
 };
-/** Matches a transaction that was lost with its leader. That message is kept, because it states the cause. */
-const isRolledBack = /^transaction rolled back/;
-const retryLater: ReadonlySet<string> = new Set(["TRANSACTION_BUSY", "UNAVAILABLE"]);
-const unknownEnds: ReadonlySet<string> = new Set(["OUTCOME_UNKNOWN", "FAILED"]);
 
-function failureResponse({ code, message }: HranaError): ApiResponse {
-  const text = (isRolledBack.test(message) ? undefined : messages[code]) ?? plainMessage({ message });
-  if (code === "INVALID_BODY") return textError(400, text);
-  if (code === "SQLITE_AUTH") return textError(401, text);
-  if (retryLater.has(code)) return textError(503, text);
-  return textError(unknownEnds.has(code) ? 500 : 409, text);
+/** Returns the response for a request in an open transaction that has failed as a whole. */
+function transactionError({ code, message }: Failure): ApiResponse {
+  // A message that states the cause of a rollback is kept.
+  const text = (message.startsWith(protocolTexts.rolledBack) ? undefined : messages[code]) ?? plainMessage({ message });
+  // The session's thread may have failed during a COMMIT.
+  const failure = { code: code === "FAILED" ? "OUTCOME_UNKNOWN" : code, message: text };
+  return failureResponse(failure, code === "INVALID_REQUEST" ? 409 : undefined);
 }
 
-const errorIn = (body: Uint8Array): HranaError => JSON.parse(decoder.decode(body));
-
-/** Returns the response for a request in an open transaction that failed as a whole. */
-const failedRequest = (body: Uint8Array): ApiResponse => failureResponse(errorIn(body));
+/** Runs an internal query with the request's consistency level and database. If the query fails, the result is a 500. */
+export async function ownQuery(
+  sql: string,
+  dbTimeoutMs: number,
+  { service, parameters, caller }: RouteContext,
+): Promise<readonly OwnRow[] | Refusal> {
+  const { query } = parameters.requestOptions;
+  const options = { ...plainOptions, ...choiceOf(query.options), dbTimeoutMs };
+  const rows = await new OwnSql(service, caller).query([sql], { ...query, options });
+  return rows.ok ? rows.value : refusalOf(rows.error, "FAILED");
+}
 
 /** Runs BEGIN, COMMIT or ROLLBACK. Returns the next baton, or an error response. */
 export async function runVerb(
@@ -200,20 +237,16 @@ export async function runVerb(
   const reply: Reply = await service.submit({ endpoint, format: "pipeline", body, requestOptions }, caller);
   switch (reply.type) {
     case "json": {
-      if (reply.failed) {
-        const error = errorIn(reply.body);
-        return sql === "COMMIT" && error.code === "ANSWER_LOST" ? done(null) : failed(failureResponse(error));
-      }
+      if (sql === "COMMIT" && reply.failure?.code === "ANSWER_LOST") return done(null);
+      if (reply.failure !== null) return failed(transactionError(reply.failure));
       const { results, baton: next } = JSON.parse(decoder.decode(reply.body));
       const [result] = results;
-      return result.type === "error" ? failed(failureResponse(result.error)) : done(next);
+      return result.type === "error" ? failed(transactionError(result.error)) : done(next);
     }
     case "stream":
     case "error":
-      return failed(textError(500, reply.type === "error" ? reply.message : "internal error"));
-    default: {
-      const notOpen = { status: 503, message: "store not open" } as const;
-      return failed(refusalResponse(reply, notOpen, { service, parameters, caller, ...context }));
-    }
+      return failed(failureResponse(reply.type === "error" ? reply : internalFailure, 500));
+    default:
+      return failed(refusalResponse(reply, { service, parameters, caller, ...context }));
   }
 }

@@ -1,12 +1,15 @@
 /** Routes for the database as a whole: backups, loads and checkpoints. */
+
+import { protocolTexts } from "../../base/mod.ts";
 import { gzip } from "../../base/streams/mod.ts";
-import { choiceOf } from "../../sql/results/mod.ts";
+import { choiceOf, unavailable } from "../../sql/results/mod.ts";
 import {
   type ApiContext,
   type ApiHandler,
   beginsAsSqlite,
   contentTypes,
   emptyEnvelope,
+  failureResponse,
   fileWarning,
   invalidBodyResponse,
   refuse,
@@ -30,7 +33,7 @@ export const backup: ApiHandler = async (c) => {
   if (vacuum && format !== "binary") return send(c, textError(400, "invalid backup format"));
   const choice = choiceOf(parameters.requestOptions.query.options);
   const reply = await service.backup({ ...choice, format, vacuum, tables, noleader, timeoutMs, redirect }, caller);
-  if (reply.type !== "stream") return refuse(c, reply, { status: 500, message: "store not open" });
+  if (reply.type !== "stream") return refuse(c, reply, { status: 500, message: protocolTexts.notOpen });
   c.header("Content-Type", format === "sql" ? contentTypes.sql : contentTypes.binary);
   return c.body(untilRevoked(compress ? gzip(reply.body) : reply.body, c.var), 200, servedBy(reply.servedBy));
 };
@@ -92,9 +95,9 @@ async function loadFile(c: ApiContext, body: ReadableStream<Uint8Array>): Promis
     }
     case "no-leader":
       config.metrics.http.leader_not_found++;
-      return send(c, textError(500, "store not ready")); // 500 in rqlite too, not 503.
+      return send(c, failureResponse(unavailable("store not ready"), 500)); // 500 in rqlite too, not 503.
     default:
-      return refuse(c, reply, { status: 500, message: "store not open" });
+      return refuse(c, reply, { status: 500, message: protocolTexts.notOpen });
   }
 }
 
@@ -127,7 +130,7 @@ async function bootFile(c: ApiContext, { head, body }: Unpacked): Promise<Respon
   const reply = await service.boot(body, caller);
   if (reply.type === "done") return c.body(null, 200, fileWarning(reply.warning));
   if (reply.type === "no-leader") return send(c, textError(503, "not leader"));
-  return refuse(c, reply, { status: 503, message: "store not open" });
+  return refuse(c, reply);
 }
 
 /** `/snapshot`: takes a checkpoint and deletes old log segments. */
@@ -135,13 +138,13 @@ export const snapshot: ApiHandler = async (c) => {
   const reply = await c.var.service.snapshot();
   if (reply.type === "taken") return c.body(null);
   if (reply.type === "nothing-new") return c.body(null, 204);
-  return refuse(c, reply, { status: 503, message: "store not open" });
+  return refuse(c, reply);
 };
 
 /** `/reap`: merges old snapshots. Ignores `pretty`. */
 export const reap: ApiHandler = async (c) => {
   const reply = await c.var.service.reap();
-  if (reply.type !== "reaped") return refuse(c, reply, { status: 503, message: "store not open" });
+  if (reply.type !== "reaped") return refuse(c, reply);
   const counts = { snapshots_reaped: reply.snapshots, wals_checkpointed: reply.wals };
   return c.body(`${writeJson(counts, false)}\n`, 200, { "Content-Type": contentTypes.json });
 };

@@ -1,11 +1,12 @@
 /** Routes that show and change the members of the cluster. */
 
-import { done, failed, type Outcome } from "../../base/mod.ts";
+import { done, failed, type Outcome, protocolTexts } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import {
   type ApiHandler,
   type BodyMemoryLimit,
   compareByBytes,
+  failureResponse,
   jsonResponse,
   nodeStruct,
   parseJson,
@@ -27,7 +28,7 @@ export const nodes: FastPathRoute = {
     const { nonvoters, timeoutMs, retries, nodesAsArray, pretty } = context.parameters;
     const reply = await context.service.nodes({ nonvoters, timeoutMs, retries });
     if (reply.type !== "nodes")
-      return refusalResponse(reply, { status: 503, message: "store nodes: store not open" }, context);
+      return refusalResponse(reply, context, { status: 503, message: "store nodes: store not open" });
     const sorted = [...reply.nodes].sort((left, right) => compareByBytes(left.id, right.id));
     const report = nodesAsArray
       ? { nodes: sorted.map(nodeStruct) }
@@ -44,7 +45,7 @@ export const cluster: ApiHandler = async (c) => {
     return sendEvents(c, await service.followCluster(requestOptions, caller), requestOptions);
   }
   const reply = await service.cluster();
-  if (reply.type !== "cluster") return refuse(c, reply, { status: 503, message: "store not open" });
+  if (reply.type !== "cluster") return refuse(c, reply);
   return c.body(JSON.stringify(reply.report, null, parameters.pretty ? 4 : 0));
 };
 
@@ -54,7 +55,7 @@ const bodyBytesMax = 65_536;
 export const leader: ApiHandler = async (c) => {
   const { timeoutMs, retries, pretty } = c.var.parameters;
   const reply = await c.var.service.leader({ timeoutMs, retries });
-  if (reply.type !== "leader") return refuse(c, reply, { status: 503, message: "leader not found" });
+  if (reply.type !== "leader") return refuse(c, reply, { status: 503, message: protocolTexts.noLeader });
   return c.body(writeJson(nodeStruct(reply.node), pretty));
 };
 
@@ -69,7 +70,8 @@ export const stepDown: ApiHandler = async (c) => {
     c.header("Content-Type", undefined);
     return c.body(null, 200, servedBy(reply.servedBy));
   }
-  if (reply.type === "text" && reply.status === 500) return send(c, textError(500, `stepdown: ${reply.message}`));
+  if (reply.type === "text" && reply.status === 500)
+    return send(c, failureResponse({ ...reply, message: `stepdown: ${reply.message}` }));
   return refuse(c, reply, { status: 503, message: "stepdown: store not open" });
 };
 
@@ -99,7 +101,7 @@ export const remove: ApiHandler = async (c) => {
   const { timeoutMs, redirect } = parameters;
   const reply = await service.remove({ id, timeoutMs, redirect }, caller);
   if (reply.type === "done") return c.body(null, 200, servedBy(reply.servedBy));
-  return refuse(c, reply, { status: 500, message: "store not open" });
+  return refuse(c, reply, { status: 500, message: protocolTexts.notOpen });
 };
 
 /** Returns the ID of `{"id":"n1"}`, and null for everything else. An ID of `null` is empty. */

@@ -1,6 +1,6 @@
 import { databaseNameError, done, failed, isJsonObject, type JsonObject, type Outcome } from "../../base/mod.ts";
+import { OwnSql, type Refusal, refusalOf } from "../../service/mod.ts";
 import {
-  isListMissing,
   type ListedDatabase,
   type ListRange,
   limitRules,
@@ -13,7 +13,6 @@ import { plainOptions } from "../../sql/results/mod.ts";
 import {
   type ApiContext,
   type ApiHandler,
-  type NoResults,
   ownQuery,
   parseJson,
   readBody,
@@ -28,10 +27,9 @@ const pageLengthMax = 10_000;
 const bodyBytesMax = 8_192;
 const pathPrefix = "/databases/";
 
-async function list(range: ListRange, c: ApiContext): Promise<readonly ListedDatabase[] | NoResults> {
+async function list(range: ListRange, c: ApiContext): Promise<readonly ListedDatabase[] | Refusal> {
   const rows = await ownQuery(listQuery(range), 0, c.var);
-  if (!("type" in rows)) return rows.map(listedDatabase);
-  return rows.type === "text" && isListMissing(rows.message) ? [] : rows;
+  return "type" in rows ? rows : rows.map(listedDatabase);
 }
 
 const reportOf = (listed: ListedDatabase): object => ({ ...listed, limits: limitsOverHttp(listed.limits) });
@@ -39,10 +37,7 @@ const reportOf = (listed: ListedDatabase): object => ({ ...listed, limits: limit
 const report = (c: ApiContext, value: object): Response =>
   c.body(JSON.stringify(value, null, c.var.parameters.pretty ? 4 : 0));
 
-const refusal = (c: ApiContext, reply: NoResults): Response =>
-  reply.type === "error"
-    ? send(c, textError(reply.code === "OUTCOME_UNKNOWN" ? 500 : 503, reply.message))
-    : refuse(c, reply, { status: 503, message: "store not open" });
+const refusal = (c: ApiContext, reply: Refusal): Response => refuse(c, reply);
 
 const invalid = (c: ApiContext, message: string): Response => send(c, textError(400, message));
 const searchOf = (c: ApiContext): URLSearchParams => new URLSearchParams(c.var.target.rawQuery ?? "");
@@ -125,10 +120,8 @@ const order = (c: ApiContext, members: JsonObject, status: 200 | 201): Promise<R
 
 async function submit(c: ApiContext, members: JsonObject, response: object, status: 200 | 201): Promise<Response> {
   const { service, parameters, caller } = c.var;
-  const body = new TextEncoder().encode(JSON.stringify(members));
   const requestOptions = { ...parameters.requestOptions.execute, options: plainOptions };
-  const reply = await service.submit({ endpoint: "execute", format: "databases", body, requestOptions }, caller);
-  if (reply.type !== "json" && reply.type !== "stream") return refusal(c, reply);
-  if (reply.failed) return send(c, textError(500, JSON.parse(await new Response(reply.body).text()).error));
-  return c.body(JSON.stringify(response), status, servedBy(reply.servedBy ?? c.var.config.servedBy));
+  const end = await new OwnSql(service, caller).catalog({ unchecked: members }, requestOptions);
+  if (!end.ok) return refusal(c, refusalOf(end.error));
+  return c.body(JSON.stringify(response), status, servedBy(end.value.servedBy ?? c.var.config.servedBy));
 }

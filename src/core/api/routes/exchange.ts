@@ -3,12 +3,14 @@
 import { type Decision, isAboutData } from "../../auth/mod.ts";
 import { andThen, done, failed, type LogFields, type Outcome } from "../../base/mod.ts";
 import type { ConnectionInfo, HttpRequest, HttpResponse } from "../../ports/mod.ts";
+import { refusal } from "../../sql/results/mod.ts";
 import {
   type Api,
   type ApiResponse,
   admitted,
   authorize,
   deniedResponse,
+  failureResponse,
   headersFor,
   ignoreKey,
   type Page,
@@ -91,7 +93,9 @@ export class Exchange {
   checkPage(): ApiResponse | null {
     if (this.#page.type !== "foreign") return null;
     const isLink = this.#request.method === "GET" && this.#request.headers.get("sec-fetch-dest") === "document";
-    return isLink && consolePage.test(this.#target.path) ? null : textError(403, this.#page.message);
+    return isLink && consolePage.test(this.#target.path)
+      ? null
+      : failureResponse(refusal("UNAUTHORIZED", this.#page.message), 403);
   }
 
   /** Checks the page and the query, counts the request, and authorizes it. Synchronous unless the authorizer has to wait. */

@@ -55,5 +55,5 @@ async function serve(context: RouteContext, request: LeaseRequest, once?: Once):
   if (reply.type === "done") return json(request.type === "grant" ? 201 : 200, { id: reply.id, ttl_ms: reply.ttlMs });
   // The other lease's ID is left out, so that a script which ignores the status can't mistake it for its own.
   if (reply.type === "taken") return json(409, { error: "another lease has this name", holder: reply.holder });
-  return refusalResponse(reply, { status: 503, message: "store not open" }, context);
+  return refusalResponse(reply, context);
 }

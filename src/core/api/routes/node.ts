@@ -29,7 +29,7 @@ export const status: FastPathRoute = {
     const { key, pretty } = context.parameters;
     const reply = await context.service.status();
     if (reply.type !== "status")
-      return refusalResponse(reply, { status: 500, message: "store stats: store not open" }, context);
+      return refusalResponse(reply, context, { status: 500, message: "store stats: store not open" });
     // rqlite ignores `pretty` if there is a key.
     return jsonResponse(key === "" ? writeJson(reply.report, pretty) : writeJson(select(reply.report, key), false));
   },
@@ -175,7 +175,7 @@ export const pprof: ApiHandler = (c) => {
     case "/profile":
       return cpuProfile(c);
     default:
-      return send(c, textError(404, "Unknown profile"));
+      return send(c, textError(404, "Unknown profile", {}));
   }
 };
 

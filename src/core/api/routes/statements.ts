@@ -2,7 +2,7 @@
 
 import { tokenOf } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
-import type { Caller } from "../../service/mod.ts";
+import type { Caller, OwnRow } from "../../service/mod.ts";
 import { choiceOf, type StatementEndpoint } from "../../sql/results/mod.ts";
 import { ownerFinder } from "../../sql/sqlite/mod.ts";
 import { quotedName, quotedText, wholeSchema } from "../../sql/words/mod.ts";
@@ -19,7 +19,6 @@ import {
   invalidBodyResponse,
   ownQuery,
   type RouteContext,
-  type OwnRow as Row,
   refuse,
   runVerb,
   send,
@@ -175,18 +174,15 @@ const listSql = `SELECT name, list.type, iif(list.type = 'virtual', sql, NULL) F
 export const tables: ApiHandler = async (c) => {
   const { parameters, config, target, caller } = c.var;
   const listed = await ownQuery(listSql, 0, c.var);
-  if ("type" in listed) {
-    if (listed.type === "error") return send(c, textError(503, listed.message));
-    return refuse(c, listed, { status: 503, message: "store not open" });
-  }
+  if ("type" in listed) return refuse(c, listed);
   const asked = new Set(parameters.tables.map((name) => name.toLowerCase()));
   const withBytes = new URLSearchParams(target.rawQuery ?? "").has("bytes");
   const endMs = config.clock.monotonicMs() + countsMsMax;
-  const numberOf = async (sql: string): Promise<Row[number]> => {
+  const numberOf = async (sql: string): Promise<OwnRow[number]> => {
     const rows = caller.isClosed() ? [] : await ownQuery(sql, countMsMax, c.var);
     return "type" in rows ? null : (rows[0]?.[0] ?? null);
   };
-  const inTime = async (sql: string): Promise<Row[number]> =>
+  const inTime = async (sql: string): Promise<OwnRow[number]> =>
     config.clock.monotonicMs() < endMs ? numberOf(sql) : null;
   const reports: object[] = [];
   for (const { name, type, inner } of tablesOf(listed)) {
@@ -201,7 +197,9 @@ export const tables: ApiHandler = async (c) => {
 };
 
 /** Returns the user's tables, each with its shadow tables. SQLite mistakes some user tables for shadow tables because of their names. */
-function tablesOf(listed: readonly Row[]): readonly { name: string; type: Row[number]; inner: readonly string[] }[] {
+function tablesOf(
+  listed: readonly OwnRow[],
+): readonly { name: string; type: OwnRow[number]; inner: readonly string[] }[] {
   const suspects = listed.flatMap(([name, type]) => (type === "shadow" ? [String(name)] : []));
   const virtual = listed.flatMap(([name, type, sql]) =>
     type === "virtual" ? [{ name: String(name), sql: String(sql) }] : [],

@@ -1,9 +1,9 @@
 /** Routes that keep a response open and send events: live queries and change streams. */
 import type { Permission } from "../../auth/mod.ts";
-import { done, failed, type LogIndex, logIndex, type Outcome, parseGoDuration } from "../../base/mod.ts";
+import { done, failed, type LogIndex, logIndex, type Outcome, parseGoDuration, protocolTexts } from "../../base/mod.ts";
 import { interleave } from "../../base/streams/mod.ts";
 import type { EventsCall, EventsReply, WatchCall } from "../../service/mod.ts";
-import { choiceOf, turnedOn } from "../../sql/results/mod.ts";
+import { choiceOf, refusal, turnedOn } from "../../sql/results/mod.ts";
 import {
   type ApiContext,
   type ApiHandler,
@@ -52,7 +52,7 @@ export function sendEvents(c: ApiContext, reply: EventsReply, { format }: Events
 
 const denied = '"reason":"denied","message":"the token is no longer valid"';
 const deniedEvents = { sse: `event: end\ndata: {${denied}}\n\n`, ndjson: `{"type":"end",${denied}}\n` };
-const notOpen = "store not open";
+const notOpen = protocolTexts.notOpen;
 const endOf = (message: string): string =>
   `retry: 1000\n\nevent: end\ndata: ${JSON.stringify({ reason: "unavailable", message })}\n\n`;
 
@@ -73,7 +73,7 @@ async function watchQueries(
   requestOptions: EventsCall & Pick<WatchCall, "hasPositions">,
 ): Promise<EventsReply> {
   const { service, caller, target, parameters } = c.var;
-  const invalid = (message: string): EventsReply => ({ type: "text", status: 400, message });
+  const invalid = (message: string): EventsReply => refusal("INVALID_REQUEST", message);
   const search = new URLSearchParams(target.rawQuery ?? "");
   const queries = search.getAll("q");
   if (queries.length === 0) return invalid("the parameter q with a query is missing");

@@ -36,7 +36,7 @@ export const dropToken: ApiHandler = (c) => {
 async function serve(c: ApiContext, call: TokenCall): Promise<Response> {
   const { service, parameters, caller } = c.var;
   const reply = await service.tokens(call, caller);
-  if (reply.type !== "done") return refuse(c, reply, { status: 503, message: "store not open" });
+  if (reply.type !== "done") return refuse(c, reply);
   const text = JSON.stringify(reply.value, null, parameters.pretty ? 4 : 0);
   return c.body(text, call.type === "create" ? 201 : 200, { "Cache-Control": "no-store" });
 }

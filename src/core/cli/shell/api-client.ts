@@ -1,4 +1,5 @@
 import { basicHeader } from "../../auth/mod.ts";
+import { protocolTexts } from "../../base/mod.ts";
 import { backoffMs, KeySlots, nextNode, sendIdempotent, withDatabase } from "../../client/protocol/mod.ts";
 import {
   type ClientTls,
@@ -18,7 +19,7 @@ import type { ShellSettings } from "./shell-options.ts";
 const redirectsMax = 21;
 /** How long statements are retried after their first failure. */
 const retryMs = 10_000;
-const unknownEnding = "; whether this request was carried out is unknown";
+const { unknownEnding } = protocolTexts;
 /** After these faults the request may have been carried out. */
 const uncertainErrors: readonly string[] = ["reset", "timeout", "protocol"];
 

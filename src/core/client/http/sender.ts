@@ -1,4 +1,4 @@
-import { messageOf } from "../../base/mod.ts";
+import { messageOf, protocolTexts } from "../../base/mod.ts";
 import { randomHex, unlessAborted } from "../../ports/mod.ts";
 import {
   closedFailure,
@@ -347,7 +347,7 @@ function parseKey(key: string): Once {
 
 /** A node also ends a transaction whose token expires. Its retry fails again, but renews the token for a replay. */
 const isAboutCredentials = ({ code, message }: DatabaseError): boolean =>
-  code === "UNAUTHORIZED" || message === "transaction rolled back: its token is no longer valid";
+  code === "UNAUTHORIZED" || message === protocolTexts.rolledBack + protocolTexts.tokenEnded;
 
 const isPage = ({ headers }: Response): boolean => headers.get("content-type")?.startsWith("text/html") === true;
 

@@ -1,3 +1,4 @@
+import { protocolTexts } from "../../base/protocol/mod.ts";
 /** An idempotency key, with a sequence number if the client reuses it. */
 export type Once = readonly [key: string, seq?: number];
 
@@ -38,7 +39,7 @@ export class KeySlots {
 
   /** If a refusal asks for another number, corrects the clock and returns a new key for the write. Otherwise returns null. */
   renew(refusal: string): Once | null {
-    const [, advised] = /^expected a sequence number close to (\d+)/.exec(refusal) ?? [];
+    const [, advised] = new RegExp(`^${protocolTexts.wrongClock}(\\d+)`).exec(refusal) ?? [];
     if (advised === undefined) return null;
     this.#offsetUs = Number(advised) - this.#nowMs() * 1000;
     this.#free.length = 0;
@@ -70,9 +71,10 @@ export async function sendIdempotent<R extends TextResponse>(
       const response = await post(withKey(once, body), mayHaveRun);
       const { status, text } = response ?? { status: 502, text: "" };
       const error = status !== 200 || text.startsWith('{"results":[],"error":') ? text : null;
-      if (error === null || error.includes("its answer is lost")) return response;
+      if (error === null || error.includes(protocolTexts.answerTooLong)) return response;
       // A proxy may respond with 503 after the commit, and it does so with a page or with JSON.
-      mayHaveRun ||= status === 503 ? /^\s*[<{]/.test(text) : status > 501 || error.includes("carried out is unknown");
+      mayHaveRun ||=
+        status === 503 ? /^\s*[<{]/.test(text) : status > 501 || error.includes(protocolTexts.unknownEnding);
       const renewed = mayHaveRun || status !== 409 ? null : slots.renew(text);
       once = renewed ?? once;
       if (renewed !== null && renewals++ < renewalsMax) continue;

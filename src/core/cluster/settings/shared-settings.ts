@@ -4,6 +4,7 @@ import { type Clock, delay, type Logger, type Timers } from "../../ports/mod.ts"
 import type { CaptureReply, Forwarder } from "../../requests/forwarding/mod.ts";
 import type { LocalOperations, NotLeader } from "../../requests/local/mod.ts";
 import type { ClusterSettings, KeysOff, Refusal, SettingsService, WebhookPosition } from "../../service/mod.ts";
+import { unavailable } from "../../sql/results/mod.ts";
 import type { SettingsHistory } from "../../storage/threads/mod.ts";
 import type { NodeSizes } from "../host/mod.ts";
 import type { JoinGuard } from "../membership/mod.ts";
@@ -84,15 +85,13 @@ export class SharedSettings implements SettingsService {
   async useDatabases(): Promise<Refusal | null> {
     if (this.current.databases) return null;
     const fault = await this.#context.forwarder.useDatabases(leaderMsMax, () => this.useDatabasesHere());
-    return typeof fault === "string"
-      ? { type: "text", status: 503, message: `no named databases yet: ${fault}` }
-      : fault;
+    return typeof fault === "string" ? unavailable(`no named databases yet: ${fault}`) : fault;
   }
 
   /** On the leader, does the same for tokens. A follower leaves it to the leader to which it forwards the first token. */
   async useTokens(): Promise<Refusal | null> {
     const fault = this.current.tokens ? null : await this.#enable("tokens", "tokens");
-    return typeof fault === "string" ? { type: "text", status: 503, message: `no tokens yet: ${fault}` } : null;
+    return typeof fault === "string" ? unavailable(`no tokens yet: ${fault}`) : null;
   }
 
   /** Does the leader's part of `useDatabases`. */

@@ -1,3 +1,4 @@
+import { protocolTexts } from "../../base/mod.ts";
 import type { NodeAddress } from "./calls.ts";
 
 /**
@@ -26,4 +27,4 @@ export type Ability = (typeof known)[number];
 export const abilities: readonly string[] = known;
 
 export const lacksAbility = ({ id, address }: NodeAddress): string =>
-  `node ${id} at ${address} runs a version of quolite that is too old for this: upgrade it first`;
+  `node ${id} at ${address} runs a version of quolite that is too old for this: ${protocolTexts.upgradeFirst}`;

@@ -1,5 +1,12 @@
 import { databaseIdentity, databaseNameError, leaseId, type Outcome, present, resultLimitMax } from "../../base/mod.ts";
-import { type BodyFormat, type DatabaseChoice, type StatementOptions, withKey } from "../../sql/results/mod.ts";
+import {
+  type BodyFormat,
+  type DatabaseChoice,
+  errorReply,
+  failureOfText,
+  type StatementOptions,
+  withKey,
+} from "../../sql/results/mod.ts";
 import type { PageRequest } from "../../storage/pages/mod.ts";
 import type { RowPosition } from "../../storage/rows/mod.ts";
 import type {
@@ -194,7 +201,13 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
 const statementsValueCodec: Codec<StatementsValue> = {
   write(value) {
     if (value.type === "text")
-      return [value.type, value.status, value.message, value.served, ...(value.code ? [value.code] : [])];
+      return [
+        value.type,
+        value.status,
+        value.message,
+        value.served,
+        ...(value.code.startsWith("IDEMPOTENCY_") ? [value.code] : []),
+      ];
     if (value.type === "error") return [value.type, value.message];
     return [value.type, value.served, value.statements, ...(value.isReplayed ? [true] : [])];
   },
@@ -207,9 +220,9 @@ const statementsValueCodec: Codec<StatementsValue> = {
         statements: reader.natural(),
         ...(!reader.isAtEnd && { isReplayed: reader.flag() }),
       };
-    if (type === "error") return { type, message: reader.text() };
+    if (type === "error") return errorReply(failureOfText(reader.text()));
     const text = { type, status: readStatus(reader), message: reader.text(), served: reader.flag() };
-    return reader.isAtEnd ? text : { ...text, code: reader.text() };
+    return { ...text, code: reader.isAtEnd ? failureOfText(text.message, text.status).code : reader.text() };
   },
 };
 

@@ -1,6 +1,6 @@
 import type { DatabaseIdentity, LeaseId, LogIndex, NodeId, Term } from "../../base/mod.ts";
 import type { AppendEntries, Member } from "../../consensus/raft/mod.ts";
-import type { BodyFormat, StatementEndpoint, StatementOptions, TextReply } from "../../sql/results/mod.ts";
+import type { BodyFormat, ErrorReply, StatementEndpoint, StatementOptions, TextReply } from "../../sql/results/mod.ts";
 import type { SnapshotShape } from "../../storage/files/mod.ts";
 import type { PageRequest } from "../../storage/pages/mod.ts";
 import type { RowPosition } from "../../storage/rows/mod.ts";
@@ -70,14 +70,8 @@ export interface IdempotencyToken {
  */
 export type StatementsValue =
   | { readonly type: "json"; readonly served: boolean; readonly statements: number; readonly isReplayed?: boolean }
-  | {
-      readonly type: "text";
-      readonly status: TextReply["status"];
-      readonly code?: string;
-      readonly message: string;
-      readonly served: boolean;
-    }
-  | { readonly type: "error"; readonly message: string };
+  | (Omit<TextReply, "servedBy"> & { readonly served: boolean })
+  | ErrorReply;
 
 /** Row changes that a node has. `pieces`: all of them up to `end`. `later`: only those after entry `after`. */
 type RowsValue =

@@ -49,4 +49,11 @@ export {
   protocolCheckBytes,
 } from "./hello.ts";
 export { type DecodedMessage, decodeMessage, encodeMessage } from "./message-codec.ts";
-export { decodeReasonCode, encodeReasonCode, type ReasonCode, reasonTexts } from "./reasons.ts";
+export {
+  decodeReasonCode,
+  encodeReasonCode,
+  failureOfReason,
+  type ReasonCode,
+  reasonOfFailure,
+  reasonTexts,
+} from "./reasons.ts";

@@ -1,3 +1,4 @@
+import { type Failure, failureOfText, kindOf } from "../../sql/results/mod.ts";
 import { packHead, unpackHead } from "./head.ts";
 
 /** Codes of refusals and unknown outcomes that the other node acts upon. */
@@ -36,3 +37,13 @@ export function decodeReasonCode(tail: Uint8Array, text: string): ReasonCode | u
   const sent: unknown = unpacked.ok && Array.isArray(unpacked.value) ? unpacked.value[0] : null;
   return reasonCodes.find((code) => code === sent) ?? reasonCodes.find((code) => reasonTexts[code] === text);
 }
+
+const statuses: { readonly [Code in ReasonCode]?: number } = { "no-database": 404, conflict: 409, "unsound-file": 400 };
+
+/** Returns the failure that another node's refusal stands for. */
+export const failureOfReason = (message: string, code?: ReasonCode): Failure =>
+  failureOfText(message, code && statuses[code]);
+
+/** Returns the code under which an error about a named database travels. */
+export const reasonOfFailure = (failure: Failure): ReasonCode | undefined =>
+  (["no-database", "conflict"] as const).find((code) => statuses[code] === kindOf(failure).status);

@@ -13,15 +13,14 @@ import type {
   RemoveCall,
   StepdownCall,
 } from "../../service/mod.ts";
+import { type Failure, plainFailure, refusal, textReply, unknownOutcome } from "../../sql/results/mod.ts";
 import {
   type ChangeResult,
   type LocalOperations,
   type NotLeader,
   refusalReply,
   stepdownError,
-  textError,
   type UploadEnd,
-  unknownOutcome,
   unsoundReply,
 } from "../local/mod.ts";
 import { type ForwardingHost, fullReply, type LeaderCall, type LeaderClient, localAttempt } from "./leader-client.ts";
@@ -32,6 +31,7 @@ import {
   captureMapping,
   databasesMapping,
   leaseMapping,
+  leaseRefusal,
   loadMapping,
   type ReplyMapping,
 } from "./leader-replies.ts";
@@ -64,7 +64,7 @@ export class Forwarder {
     const args = { format, vacuum, tables, noleader: false, ...nameOf(call) };
     const there = this.#there({ name: "backup", args, authorization: caller.authorization }, backupMapping);
     const here = async () => localAttempt(await this.#local.backup(call, caller));
-    return this.#run({ here, there }, call.timeoutMs, caller, textError);
+    return this.#run({ here, there }, call.timeoutMs, caller, textReply);
   }
 
   async loadFile(call: LoadCall, file: ReadableStream<Uint8Array>, caller: Caller): Promise<LoadFileReply> {
@@ -79,10 +79,10 @@ export class Forwarder {
       there: async (leader, leftMs, signal) => {
         const attempt = await this.#there({ ...sent, body: body.open() }, loadMapping)(leader, leftMs, signal);
         const isOver = attempt.type === "refused" && body.isRead;
-        return isOver ? { type: "done", value: textError(attempt.reason) } : attempt;
+        return isOver ? { type: "done", value: refusal("FAILED", attempt.reason) } : attempt;
       },
     };
-    const reply = await this.#run(operation, call.timeoutMs, caller, textError);
+    const reply = await this.#run(operation, call.timeoutMs, caller, textReply);
     body.cancel();
     return reply;
   }
@@ -92,7 +92,7 @@ export class Forwarder {
     const there = this.#there({ name: "remove", args: { id: call.id }, authorization }, actionMapping("remove node"));
     const here = async (signal: StopSignal) =>
       this.#changeAttempt(await this.#local.remove(nodeId(call.id), { deadlineMs, signal }));
-    return this.#run({ here, there }, call.timeoutMs, null, textError);
+    return this.#run({ here, there }, call.timeoutMs, null, textReply);
   }
 
   async stepdown(call: StepdownCall, { authorization }: Caller): Promise<ActionReply> {
@@ -100,22 +100,32 @@ export class Forwarder {
     const { target, wait } = call;
     // Normally the leader validates the target, since it knows the members best. Without a leader, report what this node can tell.
     const fault = cluster.leader === null ? stepdownError(cluster, target) : null;
-    if (fault !== null) return textError(fault);
+    if (fault !== null) return refusal("FAILED", fault);
     const there = this.#there({ name: "stepdown", args: { target, wait }, authorization }, actionMapping("stepdown"));
     const here = async () => this.#changeAttempt(await this.#local.stepDown(call));
-    return this.#run({ here, there }, call.timeoutMs, null, textError);
+    return this.#run({ here, there }, call.timeoutMs, null, textReply);
   }
 
   /** Asks the leader to capture row changes. `here` is used if this node leads. */
   keepCapturing(timeoutMs: number, here: () => Promise<CaptureReply | NotLeader>): Promise<CaptureReply | Refusal> {
     const there = this.#there({ name: "keep-capturing", args: {}, authorization: null }, captureMapping);
-    return this.#run({ here: async () => localAttempt(await here()), there }, timeoutMs, null, (message) => message);
+    return this.#run(
+      { here: async () => localAttempt(await here()), there },
+      timeoutMs,
+      null,
+      ({ message }) => message,
+    );
   }
 
   /** Asks the leader to enable named databases. `here` is used if this node leads. A string result is the reason for failure. */
   useDatabases(timeoutMs: number, here: () => Promise<string | null | NotLeader>): Promise<string | null | Refusal> {
     const there = this.#there({ name: "use-databases", args: {}, authorization: null }, databasesMapping);
-    return this.#run({ here: async () => localAttempt(await here()), there }, timeoutMs, null, (message) => message);
+    return this.#run(
+      { here: async () => localAttempt(await here()), there },
+      timeoutMs,
+      null,
+      ({ message }) => message,
+    );
   }
 
   /** Asks the leader about a lease. `here` is used if this node leads. */
@@ -128,12 +138,7 @@ export class Forwarder {
     const task = this.#client.admit(caller, args.database);
     if (task === null) return fullReply;
     const there = this.#there({ name: "lease", args, authorization: caller.authorization }, leaseMapping);
-    return this.#client.run(
-      { here: async () => localAttempt(await here()), there },
-      task,
-      timeoutMs,
-      leaseMapping.refused,
-    );
+    return this.#client.run({ here: async () => localAttempt(await here()), there }, task, timeoutMs, leaseRefusal);
   }
 
   /** Returns the URL of the leader's API for a request with `redirect`, as the leader reports it. */
@@ -155,10 +160,10 @@ export class Forwarder {
     operation: LeaderOperation<T>,
     timeoutMs: number,
     caller: Caller | null,
-    errorReply: (message: string) => T,
+    replyOf: (failure: Failure) => T,
   ): Promise<T | Refusal> {
     const task = this.#client.admit(caller);
-    return task === null ? fullReply : this.#client.run(operation, task, timeoutMs, errorReply);
+    return task === null ? fullReply : this.#client.run(operation, task, timeoutMs, replyOf);
   }
 
   /** Returns a function that makes one attempt at a remote leader and counts it. */
@@ -175,8 +180,8 @@ export class Forwarder {
   #changeAttempt(outcome: ChangeResult): Attempt<ActionReply> {
     if (outcome.type === "not-leader") return notLeader;
     if (outcome.type === "done") return { type: "done", value: { type: "done", servedBy: this.#host.servedBy } };
-    const message = outcome.type === "refused" ? outcome.reason : unknownOutcome(outcome.reason);
-    return { type: "done", value: textError(message) };
+    const failure = outcome.type === "refused" ? plainFailure(outcome.reason) : unknownOutcome(outcome.reason);
+    return { type: "done", value: textReply(failure) };
   }
 
   #loadReply(end: UploadEnd): LoadFileReply {
@@ -189,8 +194,8 @@ export class Forwarder {
         return unsoundReply(end.reason);
       case "refused":
         return end.reason === "no-leader" ? { type: "no-leader" } : refusalReply(end.reason);
-      case "failed":
-        return textError(`error swapping databases: ${end.reason}`);
+      case "error":
+        return textReply({ ...end, message: `error swapping databases: ${end.message}` }, 500);
     }
   }
 }

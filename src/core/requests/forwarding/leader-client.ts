@@ -1,17 +1,11 @@
-import type { NodeId } from "../../base/mod.ts";
+import { type NodeId, protocolTexts } from "../../base/mod.ts";
 import { type StopSignal, StopSwitch } from "../../base/streams/mod.ts";
 import type { ClusterState } from "../../consensus/node/mod.ts";
 import type { CallBody, CallResult, Network } from "../../peers/transport/mod.ts";
 import type { CallArguments, CallName, NodeAddress } from "../../peers/wire/mod.ts";
 import type { Caller, ClusterSettings, Refusal } from "../../service/mod.ts";
-import {
-  EventTask,
-  type NotLeader,
-  type RequestContext,
-  refusalReply,
-  type Task,
-  unknownOutcome,
-} from "../local/mod.ts";
+import { type Failure, plainFailure, unknownOutcome } from "../../sql/results/mod.ts";
+import { canceled, EventTask, type NotLeader, type RequestContext, refusalReply, type Task } from "../local/mod.ts";
 import { attemptOf, type ReplyMapping } from "./leader-replies.ts";
 import {
   type Attempt,
@@ -77,11 +71,11 @@ export class LeaderClient {
     operation: LeaderOperation<T>,
     { task, signal }: ForwardTask,
     timeoutMs: number,
-    errorReply: ErrorReply<T>,
+    replyOf: (failure: Failure) => T,
     lost: Unanswered | null = null,
   ): Promise<T | Refusal> {
     const outcome = retryAtLeader(this.watch, operation, timeoutMs, signal, lost);
-    return outcomeReply(await outcome.finally(() => this.host.end(task)), errorReply);
+    return outcomeReply(await outcome.finally(() => this.host.end(task)), replyOf);
   }
 
   /** Makes one attempt. */
@@ -113,7 +107,7 @@ export class LeaderClient {
       this.#retryable.delete(call);
       signal.removeEventListener("abort", call.stop.stop);
       const isLost = result.type === "unsent" || result.type === "unanswered";
-      settle(isLost && call.stop.aborted && !signal.aborted ? { ...result, reason: "not leader" } : result);
+      settle(isLost && call.stop.aborted && !signal.aborted ? { ...result, reason: protocolTexts.notLeader } : result);
     };
     const { network } = this.host;
     const options = { timeoutMs, authorization, body, signal: call.stop };
@@ -125,15 +119,12 @@ export class LeaderClient {
   }
 }
 
-/** Turns an error message into a reply. */
-type ErrorReply<T> = (message: string) => T;
-
 /** Maps the final outcome of the retry loop to the client's reply. */
-export function outcomeReply<T>(outcome: LeaderResult<T>, errorReply: ErrorReply<T>): T | Refusal {
+export function outcomeReply<T>(outcome: LeaderResult<T>, replyOf: (failure: Failure) => T): T | Refusal {
   if (outcome.type === "done") return outcome.value;
   if (outcome.type === "no-leader") return outcome;
-  if (outcome.type === "gone") return errorReply("context canceled");
-  return errorReply(outcome.type === "unknown" ? unknownOutcome(outcome.reason) : outcome.reason);
+  if (outcome.type === "gone") return replyOf(canceled);
+  return replyOf(outcome.type === "unknown" ? unknownOutcome(outcome.reason) : plainFailure(outcome.reason));
 }
 
 const isNotLeader = <T>(reply: T | NotLeader): reply is NotLeader =>

@@ -1,3 +1,4 @@
+import { protocolTexts } from "../../base/mod.ts";
 import type { StopSignal } from "../../base/streams/mod.ts";
 import type { CallResult } from "../../peers/transport/mod.ts";
 import type { CallName, NodeAddress, ReasonCode } from "../../peers/wire/mod.ts";
@@ -14,7 +15,7 @@ export type Attempt<T> =
 
 /** Returns an attempt that has had no effect. */
 export const refusedAttempt = (reason: string): Attempt<never> => ({ type: "refused", reason, leader: null });
-export const notLeader = refusedAttempt("not leader");
+export const notLeader = refusedAttempt(protocolTexts.notLeader);
 
 /** An attempt that got no reply. `code` is present if the reason has one. */
 export interface Unanswered {

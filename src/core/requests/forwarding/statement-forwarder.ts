@@ -3,8 +3,8 @@ import { type StopSignal, StopSwitch } from "../../base/streams/mod.ts";
 import type { NodeAddress } from "../../peers/wire/mod.ts";
 import type { Entropy, Timers } from "../../ports/mod.ts";
 import type { Caller, Reply, StatementCall } from "../../service/mod.ts";
+import { errorReply, type Failure, kindOf, unavailable } from "../../sql/results/mod.ts";
 import {
-  errorReply,
   forSession,
   hasKey,
   impatient,
@@ -32,10 +32,8 @@ import { ReadIndexBatcher } from "./read-index-batcher.ts";
 type ReadIndex = LogIndex | null | Reply;
 
 /** Returns the reply after all attempts have failed. Unless the outcome is unknown, its code invites a retry. */
-function unreachedReply(message: string): Reply {
-  const reply = errorReply(message);
-  return reply.type === "error" ? { code: "UNAVAILABLE", ...reply } : reply;
-}
+const unreachedReply = (failure: Failure): Reply =>
+  errorReply(kindOf(failure).effect === "none" ? unavailable(failure.message) : failure);
 
 /** Runs statements on the leader, which may be this node. Linearizable reads run here, at an index from the leader. */
 export class StatementForwarder {

@@ -1,5 +1,6 @@
+import { protocolTexts } from "../../base/mod.ts";
 import type { Clock, ConnectionInfo } from "../../ports/mod.ts";
-import { keyRefusal } from "../../sql/results/mod.ts";
+import { refusal } from "../../sql/results/mod.ts";
 import { aheadUsMax } from "./receipt-cache.ts";
 import { canceled, type LocalReply } from "./refusal-reply.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
@@ -86,7 +87,7 @@ export class AutomaticKeys {
     const seqMax = Math.max(nowUs, forgottenSeq) + aheadUsMax;
     if (seq <= seqMax && (seq > forgottenSeq || !isUnknown)) return null;
     const advised = nowUs > forgottenSeq ? nowUs : Math.max(forgottenSeq + 1, nowUs + aheadUsMax);
-    const message = `expected a sequence number close to ${advised} for this idempotency key, found ${seq}`;
-    return keyRefusal("IDEMPOTENCY_SEQ_STALE", message);
+    const message = `${protocolTexts.wrongClock}${advised} for this idempotency key, found ${seq}`;
+    return refusal("IDEMPOTENCY_SEQ_STALE", message);
   }
 }

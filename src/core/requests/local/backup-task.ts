@@ -1,9 +1,10 @@
 import type { RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { BackupReply } from "../../service/mod.ts";
+import { refusal, textReply } from "../../sql/results/mod.ts";
 import type { BackupOrder, ThreadResult } from "../../storage/work/mod.ts";
 import { ReadTask } from "./read-task.ts";
-import { type NotLeader, refusalReply, textError } from "./refusal-reply.ts";
+import { type NotLeader, refusalReply } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
 
 /** A backup in progress: one long read. */
@@ -36,8 +37,8 @@ export class BackupTask extends ReadTask {
   override result(result: ThreadResult): void {
     if (result.type === "stream")
       this.#reply.resolve({ type: "stream", body: this.stream(result.body), servedBy: this.host.servedBy });
-    else if (result.type === "text" && result.status === 404) {
-      this.#reply.resolve({ type: "text", status: result.status, message: result.message });
+    else if (result.type === "text" && result.code === "NO_SUCH_DATABASE") {
+      this.#reply.resolve(textReply(result));
       this.host.end(this);
     } else this.broken(result.type === "text" ? result.message : "context canceled");
   }
@@ -63,6 +64,6 @@ export class BackupTask extends ReadTask {
   }
 
   protected fail(reason: string): void {
-    this.#reply.resolve(textError(reason));
+    this.#reply.resolve(refusal("FAILED", reason));
   }
 }

@@ -3,7 +3,15 @@ import { type IdempotencyToken, reasonTexts } from "../../peers/wire/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import { lostErrors, noSuchDatabase, shortenErrors } from "../../sql/request/mod.ts";
-import { answerTooLong, failedReply, isHrana, withRaftIndex } from "../../sql/results/mod.ts";
+import {
+  answerTooLong,
+  errorReply,
+  failedReply,
+  failureOfBody,
+  isHrana,
+  refusal,
+  withRaftIndex,
+} from "../../sql/results/mod.ts";
 import { notKept } from "./open-transaction.ts";
 import type { RecentWrite } from "./recent-writes.ts";
 import type { LocalReply } from "./refusal-reply.ts";
@@ -30,7 +38,6 @@ interface RunningWrite {
 
 type WriteEnd = readonly [LocalReply, Fate];
 
-const tooLong: Reply = { type: "error", message: answerTooLong };
 /** The write predates the remembered ones, so its outcome can't be looked up. */
 const forgotten: UnknownOutcome = { type: "unknown", reason: reasonTexts.forgotten, code: "forgotten" };
 
@@ -98,8 +105,8 @@ export class IdempotentWrites {
   }
 
   #replyOf({ index, answer }: RecentWrite, { format, requestOptions }: StatementWork): Reply {
-    let lost = isHrana(format) ? failedReply(notKept) : tooLong;
-    if (format === "batch") lost = { type: "json", body: lostErrors(), failed: false };
+    let lost: Reply = isHrana(format) ? failedReply(notKept) : errorReply(answerTooLong);
+    if (format === "batch") lost = { type: "json", body: lostErrors(), failure: null };
     if (answer.type === "given") return answer.reply ?? lost;
     const { response } = answer;
     if (response === null) return lost;
@@ -111,19 +118,19 @@ export class IdempotentWrites {
       const missing = noSuchDatabase(message.slice(message.lastIndexOf(" ") + 1));
       if (message === missing.message) return missing;
       return format === "databases"
-        ? { type: "text", status: 409, message }
-        : { type: "text", status: 500, message, servedBy: this.#host.servedBy };
+        ? refusal("CONFLICT", message)
+        : { ...refusal("FAILED", message), servedBy: this.#host.servedBy };
     }
-    if (kind === "json-failed") return { type: "json", body: bytes, failed: true };
+    if (kind === "json-failed") return { type: "json", body: bytes, failure: failureOfBody(bytes) };
     const { raftIndex, pretty } = requestOptions.options;
     const body = raftIndex ? withRaftIndex(bytes, pretty, index) : bytes;
-    return { type: "json", body, failed: false };
+    return { type: "json", body, failure: null };
   }
 }
 
 /** Shortens the reply to a batch for the cache, keeping the errors of its requests. */
 function shortened(reply: Reply, { format }: StatementWork): Reply {
-  const isErrors = format === "batch" && reply.type === "json" && !reply.failed;
+  const isErrors = format === "batch" && reply.type === "json" && reply.failure === null;
   return isErrors ? { ...reply, body: shortenErrors(reply.body) } : reply;
 }
 

@@ -1,6 +1,5 @@
-import type { LiveReads, WatchedResults } from "../../service/mod.ts";
+import { internalOptions, type LiveReads, ownCaller, type WatchedResults } from "../../service/mod.ts";
 import type { LocalOperations } from "./local-operations.ts";
-import { internalOptions, ownCaller } from "./request-routing.ts";
 
 /** Runs live queries on this node's reader threads. */
 export const localLiveReads = (local: LocalOperations): LiveReads => ({

@@ -6,6 +6,7 @@ import type { Configuration, ConfigurationChange, ReadRequester } from "../../co
 import { type ConnectionInfo, delay, type Logger, type RuntimePorts, type Timers } from "../../ports/mod.ts";
 import type { BackupReply, Caller, Refusal, StepdownCall } from "../../service/mod.ts";
 import type { RequestSummary } from "../../sql/request/mod.ts";
+import { errorReply } from "../../sql/results/mod.ts";
 import type { SettingsChange } from "../../storage/log/mod.ts";
 import type { BackupOrder } from "../../storage/work/mod.ts";
 import { AutomaticKeys } from "./automatic-keys.ts";
@@ -116,7 +117,7 @@ export class LocalOperations {
           host.cancelTokens.skip();
           ended(found);
         } else if (host.isOpen) beginTask();
-        else ended({ type: "error", message: refusalReply("stopping").message });
+        else ended(errorReply(refusalReply("stopping")));
       });
     } else beginTask();
     return answer.result();

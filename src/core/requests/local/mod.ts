@@ -8,16 +8,11 @@ export { LocalOperations } from "./local-operations.ts";
 export { PendingCommits } from "./pending-commits.ts";
 export { RecentWrites } from "./recent-writes.ts";
 export {
-  declinedCode,
-  declinedReply,
-  errorReply,
+  canceled,
   type LocalReply,
   type NotLeader,
   refusalReply,
-  textError,
   type UnknownOutcome,
-  unknownOutcome,
-  unknownReply,
   unsoundReply,
 } from "./refusal-reply.ts";
 export type { RequestContext } from "./request-context.ts";
@@ -26,16 +21,16 @@ export {
   forSession,
   hasKey,
   impatient,
-  internalOptions,
   isOfStream,
   isPlainRead,
   isRetryable,
   isTransactional,
   keyInSession,
+  localSql,
   mustMove,
   needsSession,
-  ownCaller,
   summaryOfWork,
+  withoutLeader,
 } from "./request-routing.ts";
 export { RequestTable } from "./request-table.ts";
 export { Task } from "./task.ts";

@@ -1,11 +1,11 @@
 import type { DatabaseIdentity } from "../../base/mod.ts";
 import { type ConnectionInfo, type Entropy, randomInteger } from "../../ports/mod.ts";
-import type { Caller } from "../../service/mod.ts";
+import { type Caller, internalOptions, ownCaller, refusalOf } from "../../service/mod.ts";
 import { fileTooLarge, listedDatabase, listedIdentity, listQuery, noSuchDatabase } from "../../sql/request/mod.ts";
-import { plainOptions } from "../../sql/results/mod.ts";
+import { errorReply, plainOptions } from "../../sql/results/mod.ts";
 import { encodeNamedCommit } from "../../storage/work/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
-import { internalOptions, ownCaller, type StatementWork } from "./request-routing.ts";
+import { localSql, type StatementWork } from "./request-routing.ts";
 import type { HeldUpload, UploadEnd } from "./upload-task.ts";
 import type { WriteLock } from "./write-lock.ts";
 
@@ -67,11 +67,9 @@ export class NamedLoads {
     file: ReadableStream<Uint8Array>,
     caller: ConnectionInfo,
   ): Promise<HeldLoad | UploadEnd> {
-    const body = new TextEncoder().encode(listQuery({ name }));
-    const query = { endpoint: "query", format: "text", body, requestOptions: internalOptions("weak") } as const;
-    const found = await this.#local.statements(query, ownCaller);
-    if (found.type !== "json") return endOf(found, null);
-    const row = JSON.parse(new TextDecoder().decode(found.body)).results[0]?.values?.[0];
+    const found = await localSql(this.#local).query([listQuery({ name })], internalOptions("weak"));
+    if (!found.ok) return endOf(found.error.type === "statement" ? refusalOf(found.error) : found.error, null);
+    const [row] = found.value;
     if (row === undefined) return noSuchDatabase(name);
     const { bytesMax = Number.POSITIVE_INFINITY } = listedDatabase(row).limits;
     let receivedBytes = 0;
@@ -121,15 +119,6 @@ export class NamedLoads {
 }
 
 function endOf(reply: LocalReply, warning: string | null): UploadEnd {
-  switch (reply.type) {
-    case "json":
-      if (!reply.failed) return { type: "installed", warning };
-      return { type: "failed", reason: JSON.parse(new TextDecoder().decode(reply.body)).message };
-    case "text":
-      return reply;
-    case "error":
-      return { type: "failed", reason: reply.message };
-    default:
-      return { type: "refused", reason: "no-leader" };
-  }
+  if (reply.type === "json") return reply.failure === null ? { type: "installed", warning } : errorReply(reply.failure);
+  return reply.type === "text" || reply.type === "error" ? reply : { type: "refused", reason: "no-leader" };
 }

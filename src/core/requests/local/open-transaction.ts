@@ -1,10 +1,10 @@
-import type { LogIndex } from "../../base/mod.ts";
+import { type LogIndex, protocolTexts } from "../../base/mod.ts";
 import type { TransactionLimits } from "../../config/mod.ts";
 import type { ConnectionInfo, Timers } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import type { DirectResult, DirectStatement, SessionOptions, SessionStep } from "../../sql/executor/mod.ts";
 import { noSuchDatabase, type RequestSummary } from "../../sql/request/mod.ts";
-import { changedError, failedReply, type HranaError } from "../../sql/results/mod.ts";
+import { changedError, type Failure, failedReply } from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
 import type { ReaderSession, SessionEvents } from "../../storage/threads/mod.ts";
 import type { SessionOrder } from "../../storage/work/mod.ts";
@@ -19,7 +19,7 @@ const lockCheckMs = 250;
 /** Grace period in which a client whose node has died can fail over to another node while other writes wait. */
 const moveMsMax = 1_000;
 
-export const failure = (message: string, code: string): HranaError => ({ message, code });
+export const failure = (message: string, code: string): Failure => ({ message, code });
 export const expired = failure("The stream has expired due to inactivity", "STREAM_EXPIRED");
 const tookTooLong = failure("the transaction took too long and was rolled back", "TRANSACTION_TIMEOUT");
 export const answerLost = failure("the transaction was committed, but its answer is lost", "ANSWER_LOST");
@@ -51,15 +51,15 @@ interface OpenTransactionParts {
   /** Null for the default database. */
   readonly database: string | null;
   /** Commits what a session has written. Returns the error, or null. */
-  commit(format: "commit" | "record", body: Uint8Array<ArrayBuffer>): Promise<HranaError | null>;
+  commit(format: "commit" | "record", body: Uint8Array<ArrayBuffer>): Promise<Failure | null>;
   /** Waits until this node can read everything committed before the call. Returns the error, or null. */
-  catchUp(caller: ConnectionInfo): Promise<HranaError | null>;
+  catchUp(caller: ConnectionInfo): Promise<Failure | null>;
   /** Whether the node that the client is connected to has not responded for an election timeout. */
   isNodeSilent(): boolean;
   /** Called when the transaction ends but its stream lives on. `next` is the new transaction's mode, or null if only temporary objects remain. */
   left(next: TransactionMode | null): void;
   /** Called when the stream ends. `error` is set if the server aborted it. */
-  closed(error: HranaError | null): void;
+  closed(error: Failure | null): void;
 }
 
 /**
@@ -90,7 +90,7 @@ export class OpenTransaction {
   /** True from the loss of the client's node until the next request. */
   #isClientNodeLost = false;
   /** Fails the pending wait for the lock. */
-  #lockRefused: ((error: HranaError) => void) | null = null;
+  #lockRefused: ((error: Failure) => void) | null = null;
   #cancelIdle: (() => void) | null = null;
   #cancelLock: () => void = () => undefined;
   #cancelNodeCheck: () => void = () => undefined;
@@ -105,9 +105,9 @@ export class OpenTransaction {
   /** True once a COMMIT has succeeded, even one without changes. */
   hasCommitted = false;
   /** Set if a COMMIT in the current request has an unknown outcome. */
-  #unknown: HranaError | null = null;
+  #unknown: Failure | null = null;
   #isBroken = false;
-  #error: HranaError | null = null;
+  #error: Failure | null = null;
 
   constructor(parts: OpenTransactionParts, since: LogIndex, user: string | null) {
     this.#parts = parts;
@@ -146,7 +146,7 @@ export class OpenTransaction {
   }
 
   /** The reason why the server aborted the transaction, or null. */
-  get error(): HranaError | null {
+  get error(): Failure | null {
     return this.#error;
   }
 
@@ -155,13 +155,13 @@ export class OpenTransaction {
   }
 
   /** Waits up to `waitMsMax` for the exclusive write lock. Returns the error, or null. */
-  acquireLock(waitMsMax = Number.POSITIVE_INFINITY, attached: readonly string[] = []): Promise<HranaError | null> {
+  acquireLock(waitMsMax = Number.POSITIVE_INFINITY, attached: readonly string[] = []): Promise<Failure | null> {
     if (this.#isOver) return Promise.resolve(this.#error ?? expired);
     const { host, timers, limits } = this.#parts;
     const names = this.#unlocked(attached);
     return new Promise((resolve) => {
       const cancelWait = timers.after(Math.min(waitMsMax, limits.waitMsMax), () => this.#lockRefused?.(lockTimeout));
-      const settle = (error: HranaError | null): void => {
+      const settle = (error: Failure | null): void => {
         cancelWait();
         this.#lockRefused = null;
         resolve(error);
@@ -280,7 +280,7 @@ export class OpenTransaction {
     } else if (step.isResting === true) this.#leave(null);
     else this.#close(null);
     // The request failed as a whole after a COMMIT, so the error must not suggest that nothing happened.
-    if (step.reply.failed && (wasCommitted || unknown !== null)) return failedReply(unknown ?? answerLost);
+    if (step.reply.failure !== null && (wasCommitted || unknown !== null)) return failedReply(unknown ?? answerLost);
     return step.reply;
   }
 
@@ -292,13 +292,13 @@ export class OpenTransaction {
   }
 
   /** Rolls back, and replies with the first error that caused the rollback. */
-  #fail(error: HranaError): Reply {
+  #fail(error: Failure): Reply {
     this.abort(error);
     return failedReply(this.#error ?? expired);
   }
 
   /** Rolls back. Later requests get the error. */
-  abort(error: HranaError): void {
+  abort(error: Failure): void {
     // After a COMMIT the rest of the request may still read, and can be aborted only if it wants the lock again.
     if (this.#isOver || this.#isCommitting || (this.#isCommitted && !this.#hasLock)) return;
     const reason = this.#unknown ?? error;
@@ -333,11 +333,7 @@ export class OpenTransaction {
     });
   }
 
-  async #commit({
-    body,
-    isRecord,
-    attached = [],
-  }: Extract<SessionStep, { type: "commit" }>): Promise<HranaError | null> {
+  async #commit({ body, isRecord, attached = [] }: Extract<SessionStep, { type: "commit" }>): Promise<Failure | null> {
     if (body === null || this.#isOver) {
       this.hasCommitted = !this.#isOver;
       return this.#error;
@@ -414,10 +410,10 @@ export class OpenTransaction {
   }
 
   #gone(event: TaskEvent): void {
-    const reason = event.type === "lost" ? event.reason : "its client has disconnected";
+    const reason = event.type === "lost" ? event.reason : protocolTexts.disconnected;
     // After a COMMIT the request may still be reading, and `abort` doesn't cancel that.
     if (this.#isCommitted && this.#task !== null) this.#parts.host.cancelTokens.stop(this.#task.cancelToken);
-    this.abort(failure(`transaction rolled back: ${reason}`, "SQLITE_BUSY"));
+    this.abort(failure(`${protocolTexts.rolledBack}${reason}`, "SQLITE_BUSY"));
   }
 
   #releaseNewest(): void {
@@ -435,7 +431,7 @@ export class OpenTransaction {
     for (const { turn } of this.#locks.splice(0)) turn?.leave();
   }
 
-  #close(error: HranaError | null): void {
+  #close(error: Failure | null): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#cancelIdle?.();

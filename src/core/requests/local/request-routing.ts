@@ -1,8 +1,8 @@
 import type { ConnectionInfo } from "../../ports/mod.ts";
-import type { Caller, RequestOptions } from "../../service/mod.ts";
+import { type Caller, OwnSql, ownCaller, type Reply, type RequestOptions } from "../../service/mod.ts";
 import { isLeftOpen } from "../../sql/executor/mod.ts";
 import { plainWrite, type RequestSummary, summaryOf } from "../../sql/request/mod.ts";
-import { isHrana, keyRefusal, plainOptions, sessionWrite } from "../../sql/results/mod.ts";
+import { isHrana, refusal, sessionWrite } from "../../sql/results/mod.ts";
 import type { StatementRequest, WatchedResults } from "../../storage/work/mod.ts";
 import type { DirectWrite } from "../../storage/writer/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
@@ -69,14 +69,14 @@ export const mayArriveAgain = (work: StatementWork, { commits }: RequestSummary)
   work.isForwarded === true && !isForSession(work) && commits !== "explicitly";
 
 /** Returns whether a stream request was rolled back because it left a transaction open, and must be rerun in a session. */
-export const mustMove = (reply: LocalReply): boolean => reply.type === "json" && reply.failed && isLeftOpen(reply.body);
+export const mustMove = (reply: LocalReply): boolean => reply.type === "json" && isLeftOpen(reply.failure);
 
 /** Returns whether a request may write, and has its client's idempotency key. */
 export const hasKey = ({ endpoint, requestOptions }: StatementWork): boolean =>
   requestOptions.options.once !== undefined && endpoint !== "query";
 
 /** Only the writer stores keys, so a session can't take one for a request that may commit before the client has a baton. */
-export const keyInSession = keyRefusal(
+export const keyInSession = refusal(
   "IDEMPOTENCY_UNSUPPORTED",
   `an idempotency key can't be used with ${sessionWrite}: leave the key out`,
 );
@@ -103,13 +103,13 @@ export const impatient = (client: ConnectionInfo): ConnectionInfo => ({
   remoteAddress: client.remoteAddress,
 });
 
-/** The caller of the node's internal requests. */
-export const ownCaller: Caller = { isClosed: () => false, remoteAddress: "this node", authorization: null };
+/** Returns a client for internal SQL that is never forwarded. What only a leader can run fails with `no-leader` on a follower. */
+export function localSql(
+  local: { statements(work: StatementWork, caller: Caller): LocalReply | Promise<LocalReply> },
+  caller = ownCaller,
+): OwnSql {
+  return new OwnSql({ submit: async (call) => withoutLeader(await local.statements(call, caller)) });
+}
 
-/** Returns the request options for an internal request. */
-export const internalOptions = (level: RequestOptions["level"], options = plainOptions) => ({
-  options,
-  level,
-  freshnessMs: 0,
-  freshnessStrict: false,
-});
+export const withoutLeader = (reply: LocalReply): Reply =>
+  reply.type === "not-leader" ? { type: "no-leader" } : reply;

@@ -4,7 +4,7 @@ import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import { type RequestSummary, writtenDatabases } from "../../sql/request/mod.ts";
-import { withRaftIndex } from "../../sql/results/mod.ts";
+import { errorReply, plainFailure, unknownOutcome, withRaftIndex } from "../../sql/results/mod.ts";
 import type { StatementRequest, ThreadResult } from "../../storage/work/mod.ts";
 import type { DirectWrite } from "../../storage/writer/mod.ts";
 import { ReadTask } from "./read-task.ts";
@@ -15,7 +15,6 @@ import {
   type NotLeader,
   refusalReply,
   type UnknownOutcome,
-  unknownReply,
 } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { StatementWork } from "./request-routing.ts";
@@ -231,7 +230,7 @@ export class StatementTask extends ReadTask {
       case "stream": {
         if (this.#raftIndex !== null) this.#tail = result.body;
         const body = this.stream(this.#tail === null ? result.body : null);
-        this.#ended({ ...result, body, failed: false }, null);
+        this.#ended({ ...result, body, failure: null }, null);
         break;
       }
     }
@@ -253,7 +252,7 @@ export class StatementTask extends ReadTask {
   }
 
   protected fail(message: string): void {
-    this.#replied({ type: "error", message });
+    this.#replied(errorReply(plainFailure(message)));
   }
 
   override refused(reason: RefusalReason): void {
@@ -263,7 +262,7 @@ export class StatementTask extends ReadTask {
     else if (reason === "gone" && this.#expiredError === null) this.#finish(canceled, "stopped");
     else if (reason === "full") this.#finish(refusalReply(reason), "refused");
     // Statement errors go into the JSON envelope, with status 200.
-    else this.#finish({ type: "error", message: this.#expiredError ?? refusalReply(reason).message }, "refused");
+    else this.#finish(errorReply(plainFailure(this.#expiredError ?? refusalReply(reason).message)), "refused");
   }
 
   /** Handles Raft's refusal of a read index. */
@@ -271,7 +270,7 @@ export class StatementTask extends ReadTask {
     const end = indexEnd(answer);
     if (end.type !== "refused") this.refused("no-leader");
     else if (answer.type === "decline" && answer.reason === "too many reads") this.refused("full");
-    else this.#finish({ type: "error", message: end.reason }, "refused");
+    else this.#finish(errorReply(plainFailure(end.reason)), "refused");
   }
 
   override outcomeUnknown(reason: LossReason): void {
@@ -306,7 +305,7 @@ export class StatementTask extends ReadTask {
   }
 
   #lose(reason: string, code?: UnknownOutcome["code"]): void {
-    this.#finish(unknownReply(reason), { type: "unknown", reason, code });
+    this.#finish(errorReply(unknownOutcome(reason)), { type: "unknown", reason, code });
   }
 
   #finish(reply: LocalReply, fate: Fate): void {
@@ -322,6 +321,6 @@ export class StatementTask extends ReadTask {
   }
 }
 
-const emptyReply: Reply = { type: "json", body: new Uint8Array(0), failed: false, statements: 1 };
+const emptyReply: Reply = { type: "json", body: new Uint8Array(0), failure: null, statements: 1 };
 /** Length of a body's closing brace with an optional line break. */
 const closingBytesMax = 2;

@@ -1,7 +1,8 @@
-import type { LogIndex } from "../../base/mod.ts";
+import { type LogIndex, protocolTexts } from "../../base/mod.ts";
 import type { CheckpointResult } from "../../consensus/node/mod.ts";
+import { unknownOutcome } from "../../sql/results/mod.ts";
 import type { TaskEvent } from "./event-task.ts";
-import { type NotLeader, refusalReply, unknownOutcome } from "./refusal-reply.ts";
+import { type NotLeader, refusalReply } from "./refusal-reply.ts";
 
 /** The outcome of a membership change, transfer or bootstrap. All outcomes but `undecided` are definite. */
 export type ClusterEnd =
@@ -31,20 +32,20 @@ export function indexEnd(event: TaskEvent): IndexEnd {
   if (event.type === "tell-index") return { type: "index", index: event.index };
   const reason = reasonOf(event);
   if (reason === "not leader" || reason === "leadership lost") return { type: "not-leader", isRead: true };
-  return { type: "refused", reason: event.type === "decline" ? `failed to verify leader: ${reason}` : reason };
+  return { type: "refused", reason: event.type === "decline" ? `${protocolTexts.unverifiedLeader}${reason}` : reason };
 }
 
 /** Maps the final event of a checkpoint request to its result. */
 export function checkpointEnd(event: TaskEvent): CheckpointResult {
   if (event.type === "answer-checkpoint") return event.result;
   if (event.type === "refused" && event.reason !== "full") return { type: "failed", reason: event.reason };
-  return { type: "failed", reason: event.type === "cancelled" ? "raft is already shutdown" : reasonOf(event) };
+  return { type: "failed", reason: event.type === "cancelled" ? protocolTexts.stopping : reasonOf(event) };
 }
 
 /** Returns why a settings change failed, or null if it is committed. */
 export function settingsError(event: TaskEvent): string | null {
   if (event.type === "completed") return null;
-  return event.type === "lost" ? unknownOutcome(event.reason) : reasonOf(event);
+  return event.type === "lost" ? unknownOutcome(event.reason).message : reasonOf(event);
 }
 
 function reasonOf(event: TaskEvent): string {

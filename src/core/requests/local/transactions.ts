@@ -1,17 +1,33 @@
-import { andThen, type LogIndex, logIndex, mayTakeMore, type NodeId, type Term } from "../../base/mod.ts";
+import {
+  andThen,
+  type LogIndex,
+  logIndex,
+  mayTakeMore,
+  type NodeId,
+  protocolTexts,
+  type Term,
+} from "../../base/mod.ts";
 import type { TransactionLimits } from "../../config/mod.ts";
 import { memberOf } from "../../consensus/raft/mod.ts";
 import { type ConnectionInfo, type RuntimePorts, randomHex } from "../../ports/mod.ts";
-import type { Caller } from "../../service/mod.ts";
+import { type Caller, internalOptions, ownCaller } from "../../service/mod.ts";
 import { committedResponse, type DirectResult, type DirectStatement } from "../../sql/executor/mod.ts";
 import { isResting, lostStream, type RequestSummary } from "../../sql/request/mod.ts";
-import { failedReply, type HranaError, plainOptions } from "../../sql/results/mod.ts";
+import {
+  errorReply,
+  type Failure,
+  failedReply,
+  kindOf,
+  plainFailure,
+  plainOptions,
+  unknownOutcome,
+} from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
 import { answerLost, expired, failure, notKept, OpenTransaction } from "./open-transaction.ts";
-import { type LocalReply, type NotLeader, unknownReply } from "./refusal-reply.ts";
+import type { LocalReply, NotLeader } from "./refusal-reply.ts";
 import { copyOf, ReplyCache } from "./reply-cache.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
-import { internalOptions, mayArriveAgain, ownCaller, type StatementWork } from "./request-routing.ts";
+import { mayArriveAgain, type StatementWork } from "./request-routing.ts";
 import type { IndexEnd } from "./task-ends.ts";
 
 /** Maximum number of errors remembered for clients whose transaction the server aborted. */
@@ -30,12 +46,12 @@ const notBegun: NotLeader = { type: "not-leader", isRead: false };
 const objectsLost = failure(lostStream("2."), "SQLITE_BUSY");
 const partlyLost = failure("the request was carried out, at least in part, but its answer is lost", "ANSWER_LOST");
 const notYours = failure("another user has begun this transaction", "SQLITE_AUTH");
-const revoked = failure("transaction rolled back: its token is no longer valid", "SQLITE_AUTH");
+const revoked = failure(protocolTexts.rolledBack + protocolTexts.tokenEnded, "SQLITE_AUTH");
 const elsewhere = failure(
   "this transaction belongs to another database: name the same one in each of its requests",
   "SQLITE_AUTH",
 );
-const unknownOutcome = failure("nobody knows whether this transaction was committed", "OUTCOME_UNKNOWN");
+const unknownCommit = failure("nobody knows whether this transaction was committed", "OUTCOME_UNKNOWN");
 
 /** Returns the idempotency key logged with a transaction's entry. A request that commits several times uses consecutive keys. */
 const keyOf = (id: string, place = 0): bigint =>
@@ -61,7 +77,7 @@ interface TransactionOperations {
   readIndex(requester: null, caller: ConnectionInfo): Promise<IndexEnd>;
 }
 
-function endOf(error: HranaError | null, hasCommitted: boolean) {
+function endOf(error: Failure | null, hasCommitted: boolean) {
   if (error === null) return hasCommitted ? "committed" : "rolled_back";
   return error.code === "TRANSACTION_TIMEOUT" || error.code === "STREAM_EXPIRED" ? "timed_out" : "broken_off";
 }
@@ -100,7 +116,7 @@ export class Transactions {
   readonly #limits: TransactionLimits;
   readonly #open = new Map<string, OpenStream>();
   readonly #answers = new ReplyCache();
-  readonly #ended = new Map<string, HranaError>();
+  readonly #ended = new Map<string, Failure>();
   /** The term in which this node last led, and its last log index when it took office. */
   #led: { readonly term: Term; readonly since: LogIndex } | null = null;
   /** Shutdowns and leadership transfers in progress. No transaction begins until they finish. */
@@ -179,7 +195,7 @@ export class Transactions {
 
   /** Rolls back the transactions that lock a dropped or renamed database, so that they don't block the next one with that name. */
   vacated(name: string): void {
-    const error = failure(`transaction rolled back: database ${name} was dropped or renamed`, "SQLITE_BUSY");
+    const error = failure(`${protocolTexts.rolledBack}database ${name} was dropped or renamed`, "SQLITE_BUSY");
     for (const { transaction } of [...this.#open.values()]) if (transaction.locks(name)) transaction.abort(error);
   }
 
@@ -229,7 +245,7 @@ export class Transactions {
         commit: async (format, body) => {
           const error = await this.#commit(keyOf(stream.id, stream.commits), stream, format, body);
           // After a definite error no entry has this key. Reuse it, so that the first entry always has the first key.
-          if (error === null || error.code === unknownOutcome.code) stream.commits++;
+          if (error === null || kindOf(error).effect === "unknown") stream.commits++;
           return error;
         },
         catchUp: async (client) => {
@@ -264,7 +280,7 @@ export class Transactions {
     const end = await this.#operations.readIndex(null, caller);
     if (end.type !== "index") {
       transaction.abort(leaderChanged);
-      return end.type === "not-leader" ? notBegun : { type: "error", message: end.reason };
+      return end.type === "not-leader" ? notBegun : errorReply(plainFailure(end.reason));
     }
     if (transaction.error === leaderChanged) return this.#postponed();
     if (!transaction.open()) transaction.abort(leaderChanged);
@@ -393,7 +409,7 @@ export class Transactions {
     stream.isCounted = true;
   }
 
-  #countEnd(stream: OpenStream, error: HranaError | null): void {
+  #countEnd(stream: OpenStream, error: Failure | null): void {
     if (!stream.isCounted) return;
     this.#host.metrics.transactions[endOf(error, stream.transaction.hasCommitted)]++;
     stream.isCounted = false;
@@ -407,19 +423,19 @@ export class Transactions {
     const [, id = "", , since] = baton.split(".");
     const end = await this.#operations.readIndex(null, caller);
     if (end.type === "not-leader") return { type: "not-leader", isRead: false };
-    if (end.type === "refused") return unknownReply(end.reason);
+    if (end.type === "refused") return errorReply(unknownOutcome(end.reason));
     const { recent } = this.#host;
     const known = recent.find(keyOf(id));
     if (known === null) {
       const isEarlier = this.#led !== null && Number(since) <= this.#led.since;
       const lost = isEarlier ? failure(lostStream(baton), expired.code) : expired;
-      return failedReply(recent.covers(logIndex(Number(since))) ? lost : unknownOutcome);
+      return failedReply(recent.covers(logIndex(Number(since))) ? lost : unknownCommit);
     }
     // An entry truncated from this log may survive in the next leader's.
-    if (!(await recent.isCommitted(known))) return failedReply(unknownOutcome);
+    if (!(await recent.isCommitted(known))) return failedReply(unknownCommit);
     if (isResting(baton)) return failedReply(partlyLost);
     const body = work.format === "pipeline" ? committedResponse(work.body) : null;
-    return body === null ? failedReply(answerLost) : { type: "json", body, failed: false, statements: 1 };
+    return body === null ? failedReply(answerLost) : { type: "json", body, failure: null, statements: 1 };
   }
 
   async #commit(
@@ -427,19 +443,19 @@ export class Transactions {
     { term, database }: OpenStream,
     format: "commit" | "record",
     body: Uint8Array<ArrayBuffer>,
-  ): Promise<HranaError | null> {
+  ): Promise<Failure | null> {
     const write = { key, isAllowed: () => leadsIn(this.#host, term) };
     const requestOptions = internalOptions("weak", database === null ? plainOptions : { ...plainOptions, database });
     const work = { endpoint: "request", format, body, requestOptions, write } as const;
     const reply = await this.#operations.statements(work, ownCaller);
-    if (reply.type === "json") return reply.failed ? JSON.parse(new TextDecoder().decode(reply.body)) : null;
+    if (reply.type === "json") return reply.failure;
     if (reply.type === "not-leader") return leaderChanged;
     // A `text` reply is a refusal before the commit started, so it is definite.
     const code = reply.type === "text" ? "TRANSACTION_BUSY" : "OUTCOME_UNKNOWN";
     return failure("message" in reply ? reply.message : "the node is not open", code);
   }
 
-  #closed(stream: OpenStream, error: HranaError | null): void {
+  #closed(stream: OpenStream, error: Failure | null): void {
     const { id } = stream;
     this.#open.delete(id);
     stream.watched?.stop();
@@ -448,7 +464,7 @@ export class Transactions {
     this.#countEnd(stream, error);
     if (this.#whenQuiet.size > 0 && this.#isQuiet) for (const done of this.#whenQuiet) done();
     // If a COMMIT may have happened, a client that retries gets the outcome from the log instead.
-    if (error === null || error.code === unknownOutcome.code || stream.transaction.hasCommitted) return;
+    if (error === null || kindOf(error).effect === "unknown" || stream.transaction.hasCommitted) return;
     this.#ended.set(id, error);
     const [oldest] = this.#ended.keys();
     if (this.#ended.size > endedMax && oldest !== undefined) this.#ended.delete(oldest);

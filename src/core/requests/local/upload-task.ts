@@ -1,10 +1,17 @@
 import { freeBytes } from "../../base/mod.ts";
 import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
-import type { TextReply } from "../../sql/results/mod.ts";
+import {
+  type ErrorReply,
+  errorReply,
+  plainFailure,
+  refusal,
+  type TextReply,
+  unknownOutcome,
+} from "../../sql/results/mod.ts";
 import type { CheckedImage } from "../../storage/files/mod.ts";
 import { type FromBackground, losesDatabases } from "../../storage/work/mod.ts";
-import { lossTexts, unknownOutcome } from "./refusal-reply.ts";
+import { lossTexts } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { NodeReply } from "./task.ts";
 import { Task } from "./task.ts";
@@ -19,7 +26,7 @@ export type UploadEnd =
   | { readonly type: "refused"; readonly reason: RefusalReason }
   /** An error about named databases. Nothing has changed. */
   | TextReply
-  | { readonly type: "failed"; readonly reason: string };
+  | ErrorReply;
 
 /** A verified database file that is not in the log yet. */
 export interface HeldUpload {
@@ -116,7 +123,11 @@ export class UploadTask extends Task {
         break;
       }
       case "upload-refused":
-        this.#end({ type: message.kind === "unsound" ? "unsound" : "failed", reason: message.reason });
+        this.#end(
+          message.kind === "unsound"
+            ? { type: "unsound", reason: message.reason }
+            : errorReply(plainFailure(message.reason)),
+        );
         break;
     }
   }
@@ -135,8 +146,8 @@ export class UploadTask extends Task {
 
   override answered(answer: NodeReply): void {
     if (!("reason" in answer)) this.#end({ type: "installed", warning: this.held?.warning ?? null });
-    else if (answer.reason === losesDatabases) this.#end({ type: "text", status: 409, message: losesDatabases });
-    else this.#end({ type: "failed", reason: answer.reason });
+    else if (answer.reason === losesDatabases) this.#end(refusal("CONFLICT", losesDatabases));
+    else this.#end(errorReply(plainFailure(answer.reason)));
   }
 
   override refused(reason: RefusalReason): void {
@@ -145,7 +156,7 @@ export class UploadTask extends Task {
   }
 
   override outcomeUnknown(reason: LossReason): void {
-    this.#end({ type: "failed", reason: unknownOutcome(lossTexts[reason]) });
+    this.#end(errorReply(unknownOutcome(lossTexts[reason])));
   }
 
   override cancel(): void {
@@ -160,7 +171,7 @@ export class UploadTask extends Task {
 
   override nodeFailed(reason: string): void {
     const isInLog = this.#step === "installing";
-    this.#end({ type: "failed", reason: isInLog ? unknownOutcome(reason) : reason });
+    this.#end(errorReply(isInLog ? unknownOutcome(reason) : plainFailure(reason)));
   }
 
   #end(end: UploadEnd): void {

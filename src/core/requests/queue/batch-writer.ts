@@ -1,10 +1,10 @@
+import { protocolTexts } from "../../base/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
 import type { Logger } from "../../ports/mod.ts";
-import type { Reply, StatementCall } from "../../service/mod.ts";
+import { internalOptions, type Reply, type StatementCall } from "../../service/mod.ts";
 import { type BatchErrors, decodeErrors, joinBatch, notBegun, splitBatch } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
 import type { LeaderResult, LeaderWatch, StatementForwarder } from "../forwarding/mod.ts";
-import { internalOptions } from "../local/mod.ts";
 
 /** Queued writes that are sent as one request. */
 export interface Batch extends DatabaseChoice {
@@ -71,7 +71,7 @@ export class BatchWriter {
     let pauseMs = pauseMsMin;
     for (;;) {
       const end = await this.#forwarder.write(call, write, batch.authorization, signal);
-      if (end.type === "done" && end.value.type === "json" && !end.value.failed) {
+      if (end.type === "done" && end.value.type === "json" && end.value.failure === null) {
         this.#counters.queued_executions_ok++;
         const faults = decodeErrors(end.value.body);
         return faults === null ? { type: "lost", reason: errorsLost } : { type: "written", faults };
@@ -97,7 +97,7 @@ export class BatchWriter {
 
 /** Returns the reason why a batch was not written, and the counter for that reason. */
 function failureOf(end: LeaderResult<Reply>): readonly [reason: string, counter: keyof Metrics["http"] | null] {
-  if (end.type === "no-leader") return ["leader not found", "queued_executions_no_leader"];
+  if (end.type === "no-leader") return [protocolTexts.noLeader, "queued_executions_no_leader"];
   if (end.type === "failed") return [end.reason, "queued_executions_not_leader"];
   if (end.type === "gone") return ["the node is stopping", null];
   if (end.type === "unknown" && end.code === "leadership-lost")
@@ -107,7 +107,7 @@ function failureOf(end: LeaderResult<Reply>): readonly [reason: string, counter:
 
 function reasonOf(reply: Reply): string {
   if (reply.type === "text" || reply.type === "error") return reply.message;
-  return reply.type === "json" ? new TextDecoder().decode(reply.body) : reply.type;
+  return (reply.type === "json" && reply.failure?.message) || reply.type;
 }
 
 const bodiesOf = ({ body }: Batch): readonly Uint8Array[] => splitBatch(body) ?? [];
@@ -118,10 +118,6 @@ function callOf(batch: Batch, positions: readonly number[] | undefined): Stateme
   const kept =
     positions && bodiesOf(batch).map((one, position) => (positions.includes(position) ? one : new Uint8Array(0)));
   const body = kept === undefined ? batch.body : joinBatch(kept);
-  const limits = { linearizableTimeoutMs: 0, timeoutMs: attemptsMsMax, redirect: false };
-  const requestOptions = {
-    ...internalOptions("weak", { ...plainOptions, ...choiceOf(batch), transaction }),
-    ...limits,
-  };
+  const requestOptions = internalOptions("weak", { ...plainOptions, ...choiceOf(batch), transaction }, attemptsMsMax);
   return { endpoint: "execute", format: "batch", body, requestOptions };
 }

@@ -1,7 +1,7 @@
-import type { Caller, QueueReply } from "../../service/mod.ts";
+import { type Caller, internalOptions, type QueueReply } from "../../service/mod.ts";
 import { disallowedPragma, parseBody, refusedBody } from "../../sql/request/mod.ts";
-import type { LocalOperations } from "../local/mod.ts";
-import { internalOptions } from "../local/mod.ts";
+import { errorReply, plainFailure } from "../../sql/results/mod.ts";
+import { canceled, type LocalOperations } from "../local/mod.ts";
 
 /**
  * Larger bodies are validated on a reader thread. Parsing this many bytes takes about 20 µs (a typical single statement under 1 µs), while
@@ -25,7 +25,7 @@ export function checkQueued(
   return parsed.value.disallowedPragma ? disallowed : parsed.value.statements.length;
 }
 
-const disallowed: QueueReply = { type: "error", message: disallowedPragma };
+const disallowed: QueueReply = errorReply(plainFailure(disallowedPragma));
 
 async function checkLong(
   body: Uint8Array<ArrayBuffer>,
@@ -36,8 +36,6 @@ async function checkLong(
     { endpoint: "check", format: "json", body, requestOptions: internalOptions("none") },
     caller,
   );
-  if (reply.type === "json") return reply.failed ? disallowed : (reply.statements ?? 0);
-  return reply.type === "stream" || reply.type === "not-leader"
-    ? { type: "error", message: "context canceled" }
-    : reply;
+  if (reply.type === "json") return reply.failure !== null ? disallowed : (reply.statements ?? 0);
+  return reply.type === "stream" || reply.type === "not-leader" ? canceled : reply;
 }

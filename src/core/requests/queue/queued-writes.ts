@@ -4,8 +4,15 @@ import type { Metrics } from "../../metrics/mod.ts";
 import { delay, type Logger, type RuntimePorts } from "../../ports/mod.ts";
 import type { Caller, QueueReply } from "../../service/mod.ts";
 import { type BatchErrors, joinBatch } from "../../sql/request/mod.ts";
-import { choiceOf, type DatabaseChoice } from "../../sql/results/mod.ts";
-import { unknownOutcome } from "../local/mod.ts";
+import {
+  choiceOf,
+  type DatabaseChoice,
+  errorReply,
+  refusal,
+  textReply,
+  unavailable,
+  unknownOutcome,
+} from "../../sql/results/mod.ts";
 import type { Batch, BatchEnd, BatchWriter } from "./batch-writer.ts";
 
 /** A write for the queue. Its body has been checked. */
@@ -81,8 +88,6 @@ const freedBytesMin = 1024 * 1024;
 /** Interval between log lines about failed writes. */
 const logIntervalMs = 1_000;
 
-const text = (status: 408 | 500 | 503, message: string): QueueReply => ({ type: "text", status, message });
-
 /**
  * This node's write queue. Clients get a response immediately, and the writes are applied in order, one batch at a time per database.
  * Databases don't wait for each other's batches. A full queue applies backpressure by making clients wait.
@@ -140,7 +145,7 @@ export class QueuedWrites {
   add(given: QueuedWrite, lookup?: Promise<DatabaseIdentity | undefined>): Promise<QueueReply> {
     const write: AddedWrite = { ...given, isHeld: lookup !== undefined };
     const { http, queue } = this.#metrics;
-    if (this.#state === "closed") return Promise.resolve(text(500, "queue is closed"));
+    if (this.#state === "closed") return Promise.resolve(refusal("FAILED", "queue is closed"));
     http.queued_executions++;
     http.queued_executions_num_stmts_rx += write.statements;
     queue.objects_rx += write.statements;
@@ -176,7 +181,7 @@ export class QueuedWrites {
     this.#stop.abort();
     const lost = [...this.#lanes.values()].flatMap(({ items }) => items.splice(0));
     if (lost.length > 0) this.#log.log("queue", `${lost.length} queued writes are lost: nobody took them`);
-    for (const { ended } of lost) ended?.(text(500, "queue is closed"));
+    for (const { ended } of lost) ended?.(refusal("FAILED", "queue is closed"));
   }
 
   /** Returns the space that a lane must leave free for others: as much as it uses. The default database may fill the queue if alone. */
@@ -222,7 +227,7 @@ export class QueuedWrites {
   #withinLimit({ timeoutMs }: QueuedWrite, reply: (reply: QueueReply) => void): QueueItem["ended"] {
     const cancel = this.#ports.timers.after(Math.max(0, timeoutMs), () => {
       this.#metrics.http.queued_executions_wait_timeout++;
-      reply(text(408, "queue wait timeout"));
+      reply(textReply({ code: "OUTCOME_UNKNOWN", message: "queue wait timeout" }, 408));
     });
     return (result) => {
       cancel();
@@ -231,7 +236,7 @@ export class QueuedWrites {
   }
 
   #waitForSpace(lane: Lane, write: AddedWrite): Promise<QueueReply> {
-    const full = text(503, "the write queue is full");
+    const full = unavailable("the write queue is full");
     const bytes = this.#bytesOf(write);
     const othersBytes = this.#used.waitingBytes + this.#reserveOf(lane).waitingBytes;
     if (othersBytes > 0 && othersBytes + bytes > this.#bodyBytesMax) return Promise.resolve(full);
@@ -356,7 +361,7 @@ export class QueuedWrites {
     if (end.type === "lost") {
       const numbers = `${taken[0]?.sequenceNumber} to ${taken.at(-1)?.sequenceNumber}`;
       this.#log.log("queue", `whether queued writes ${numbers} were carried out is unknown: ${end.reason}`);
-      for (const { ended } of taken) ended?.({ type: "error", message: unknownOutcome(end.reason) });
+      for (const { ended } of taken) ended?.(errorReply(unknownOutcome(end.reason)));
       return;
     }
     const faults: (string | undefined)[] = [];

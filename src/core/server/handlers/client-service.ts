@@ -4,59 +4,67 @@ import type { SharedSettings } from "../../cluster/settings/mod.ts";
 import { shownCommand } from "../../config/mod.ts";
 import { unlessAborted } from "../../ports/mod.ts";
 import type { Forwarder, LeaderWatch, StatementForwarder } from "../../requests/forwarding/mod.ts";
-import type { LocalOperations } from "../../requests/local/mod.ts";
 import {
-  internalOptions,
   isTransactional,
-  type LocalReply,
+  type LocalOperations,
   refusalReply,
   type StatementWork,
-  textError,
   type UploadEnd,
-  unknownOutcome,
   unsoundReply,
+  withoutLeader,
 } from "../../requests/local/mod.ts";
 import { checkQueued, isBarrier } from "../../requests/queue/mod.ts";
-import type {
-  ActionReply,
-  AnalyseCall,
-  BackupCall,
-  BackupReply,
-  BootReply,
-  Caller,
-  ChangesCall,
-  ClusterReply,
-  EventsCall,
-  EventsReply,
-  ForwardCall,
-  LeaderReply,
-  LeaseCall,
-  LeaseReply,
-  LoadCall,
-  LoadFileReply,
-  NodesCall,
-  NodesReply,
-  ProbeCall,
-  ProcessVars,
-  QueueCall,
-  QueueReply,
-  Readiness,
-  ReadinessCall,
-  ReapReply,
-  Refusal,
-  RemoveCall,
-  Reply,
-  Service,
-  SnapshotReply,
-  StatementCall,
-  StatusReply,
-  StepdownCall,
-  TokenCall,
-  TokenReply,
-  WatchCall,
+import {
+  type ActionReply,
+  type AnalyseCall,
+  type BackupCall,
+  type BackupReply,
+  type BootReply,
+  type Caller,
+  type ChangesCall,
+  type ClusterReply,
+  type EventsCall,
+  type EventsReply,
+  type ForwardCall,
+  internalOptions,
+  type LeaderReply,
+  type LeaseCall,
+  type LeaseReply,
+  type LoadCall,
+  type LoadFileReply,
+  type NodesCall,
+  type NodesReply,
+  type ProbeCall,
+  type ProcessVars,
+  type QueueCall,
+  type QueueReply,
+  type Readiness,
+  type ReadinessCall,
+  type ReapReply,
+  type Refusal,
+  type RemoveCall,
+  type Reply,
+  type Service,
+  type SnapshotReply,
+  type StatementCall,
+  type StatusReply,
+  type StepdownCall,
+  type TokenCall,
+  type TokenReply,
+  type WatchCall,
 } from "../../service/mod.ts";
 import { disallowedPragma, parseBody, refusedBody } from "../../sql/request/mod.ts";
-import { choiceOf, plainOptions } from "../../sql/results/mod.ts";
+import {
+  choiceOf,
+  errorReply,
+  plainFailure,
+  plainOptions,
+  refusal,
+  type TextReply,
+  textReply,
+  unavailable,
+  unknownOutcome,
+} from "../../sql/results/mod.ts";
 import type { Leases } from "../leases/mod.ts";
 import type { ClusterWatch } from "../monitoring/mod.ts";
 import type { Tokens } from "../tokens/mod.ts";
@@ -157,7 +165,7 @@ export class ClientService implements Service {
     const statements: StatementWork = { endpoint: "analyse", format, body, requestOptions };
     const services = this.#open;
     if (services === null) return unopened(statements);
-    return notLeaderless(await services.local.statements(statements, caller));
+    return withoutLeader(await services.local.statements(statements, caller));
   }
 
   async watch(call: WatchCall, caller: Caller): Promise<EventsReply> {
@@ -172,11 +180,7 @@ export class ClientService implements Service {
     const services = this.#open;
     if (services === null) return notOpen;
     if (services.tokens !== null) return untilClosed(services.tokens.serve(call, caller), services.closing);
-    return {
-      type: "text",
-      status: 501,
-      message: "tokens need -cluster-key on every node: create one with quolite key",
-    };
+    return refusal("UNSUPPORTED", "tokens need -cluster-key on every node: create one with quolite key");
   }
 
   async lease(call: LeaseCall, caller: Caller): Promise<LeaseReply> {
@@ -203,7 +207,7 @@ export class ClientService implements Service {
     if (host.cluster.configuration.members.length > 1) {
       const reason = host.cluster.role === "leader" ? "not single-node" : "not leader";
       const message = `${reason}: this node is in a cluster, so use /db/load, which replaces the database on all nodes`;
-      return { type: "text", status: 503, message };
+      return unavailable(message);
     }
     const end = await untilClosed(local.upload(body, caller), closing);
     if (end.type === "text") return end;
@@ -227,7 +231,7 @@ export class ClientService implements Service {
     const result = await local.checkpoint();
     if (result.type !== "failed") return result;
     host.metrics.store.num_user_snapshots_failed++;
-    return { type: "text", status: 500, message: `failed to start snapshot: ${result.reason}` };
+    return refusal("FAILED", `failed to start snapshot: ${result.reason}`);
   }
 
   /** Merges the log into the checkpoint. There is never more than one checkpoint. */
@@ -243,7 +247,7 @@ export class ClientService implements Service {
     snapshot.reap_execute_duration_ms = Math.round(host.nowMs() - startedMs);
     if (result.type === "failed") {
       snapshot.reap_errors++;
-      return textError(result.reason);
+      return refusal("FAILED", result.reason);
     }
     const isTaken = result.type === "taken";
     const [snapshots, wals] = [isTaken && hadCheckpoint ? 1 : 0, isTaken ? host.store.checkpointedSegments : 0];
@@ -357,10 +361,10 @@ function run(services: NodeServices, call: StatementCall, caller: Caller): Reply
 }
 
 /** Resolves with "outcome unknown" if the node closes first, because a call that waits for a retry would otherwise never settle. */
-function untilClosed<T>(reply: Promise<T>, closing: AbortSignal): Promise<T | ReturnType<typeof textError>> {
+function untilClosed<T>(reply: Promise<T>, closing: AbortSignal): Promise<T | TextReply> {
   return unlessAborted(closing, reply).catch((error) => {
     if (error !== closing.reason) throw error;
-    return textError(unknownOutcome("the node has stopped"));
+    return textReply(unknownOutcome("the node has stopped"));
   });
 }
 
@@ -371,9 +375,9 @@ function bootReply(end: Exclude<UploadEnd, { type: "text" }>): BootReply {
     case "unsound":
       return unsoundReply(end.reason);
     case "refused":
-      return end.reason === "no-leader" ? { type: "no-leader" } : { ...refusalReply(end.reason), status: 503 };
-    case "failed":
-      return { type: "text", status: 503, message: `error swapping database file: ${end.reason}` };
+      return end.reason === "no-leader" ? { type: "no-leader" } : textReply(refusalReply(end.reason), 503);
+    case "error":
+      return textReply({ ...end, message: `error swapping database file: ${end.message}` }, 503);
   }
 }
 
@@ -385,16 +389,11 @@ function knowsLeader(services: NodeServices | null): boolean | Promise<boolean> 
   return leaderWatch.leader(Number.POSITIVE_INFINITY, closing).then((leader) => leader !== null);
 }
 
-/** Narrows the reply type for a request that needs no leader, and so never gets `not-leader`. */
-function notLeaderless(reply: LocalReply): Reply {
-  return reply.type === "not-leader" ? { type: "no-leader" } : reply;
-}
-
 /** Replies while the store is not open. As in rqlite, an invalid body is still reported as such. */
 function unopened({ format, body }: StatementWork): Reply {
   // Only the log can tell what became of an open transaction.
   if (format === "databases" || isTransactional({ format, body })) return notOpen;
   const parsed = parseBody(format, body);
   if (!parsed.ok) return refusedBody(parsed.error);
-  return parsed.value.disallowedPragma ? { type: "error", message: disallowedPragma } : notOpen;
+  return parsed.value.disallowedPragma ? errorReply(plainFailure(disallowedPragma)) : notOpen;
 }

@@ -1,7 +1,8 @@
 import { type DatabaseIdentity, databaseIdentity } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
-import { internalOptions, type LocalOperations, ownCaller } from "../../requests/local/mod.ts";
-import { isListMissing, listedIdentity, listQuery } from "../../sql/request/mod.ts";
+import { type LocalOperations, localSql } from "../../requests/local/mod.ts";
+import { internalOptions } from "../../service/mod.ts";
+import { listedIdentity, listQuery } from "../../sql/request/mod.ts";
 
 /** A node that can't reach the leader falls back to its own copy after this time. */
 const askMsMax = 1_000;
@@ -34,12 +35,9 @@ export class DatabaseIdentities {
 
   /** Looks the name up in this node's catalog. Null if no database has it, undefined if the read failed. */
   async findHere(name: string, level: "none" | "weak"): Promise<DatabaseIdentity | null | undefined> {
-    const body = new TextEncoder().encode(listQuery({ name }));
-    const query = { endpoint: "query", format: "text", body, requestOptions: internalOptions(level) } as const;
-    const reply = await this.#local.statements(query, ownCaller);
-    if (reply.type !== "json" || reply.failed) return undefined;
-    const { values: [row] = [], error } = JSON.parse(new TextDecoder().decode(reply.body)).results[0];
-    if (error !== undefined && !isListMissing(error)) return undefined;
+    const rows = await localSql(this.#local).query([listQuery({ name })], internalOptions(level));
+    if (!rows.ok) return undefined;
+    const [row] = rows.value;
     return row === undefined ? null : listedIdentity(row);
   }
 

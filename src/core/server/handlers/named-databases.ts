@@ -3,10 +3,27 @@ import { failed } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { SharedSettings } from "../../cluster/settings/mod.ts";
 import { type Clock, delay, type Timers } from "../../ports/mod.ts";
-import { internalOptions, type LocalOperations, type LocalReply, ownCaller } from "../../requests/local/mod.ts";
-import type { Caller, Refusal, Reply, Service, StatementCall } from "../../service/mod.ts";
-import { type DatabaseOrder, type DatabaseOrderReply, isListMissing, parseOrder } from "../../sql/request/mod.ts";
-import { choiceOf, type DatabaseChoice, plainOptions, type StatementEndpoint } from "../../sql/results/mod.ts";
+import { type LocalOperations, localSql } from "../../requests/local/mod.ts";
+import {
+  type Caller,
+  catalogResultOf,
+  internalOptions,
+  OwnSql,
+  type Refusal,
+  type Reply,
+  refusalOf,
+  type Service,
+  type StatementCall,
+} from "../../service/mod.ts";
+import { type DatabaseOrder, type DatabaseOrderReply, parseOrder } from "../../sql/request/mod.ts";
+import {
+  choiceOf,
+  type DatabaseChoice,
+  plainOptions,
+  refusal,
+  type StatementEndpoint,
+  unavailable,
+} from "../../sql/results/mod.ts";
 import type { Leases } from "../leases/mod.ts";
 import type { Tokens } from "../tokens/mod.ts";
 import type { NodeErasure } from "./node-erasure.ts";
@@ -34,11 +51,9 @@ const knownMax = 10_000;
 const countMsMax = 250;
 const askMsMax = 30_000;
 
-const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
-
 /** See `storage/databases/erasure`. */
-const erasureQuery = "SELECT count(*) FROM sqlite_sweeps WHERE id >= 0";
-const nothingToErase: Reply = { type: "json", body: encoder.encode("{}"), failed: false };
+const erasureQuery = "SELECT 1 FROM sqlite_sweeps WHERE id >= 0 LIMIT 1";
+const nothingToErase: Reply = { type: "json", body: new TextEncoder().encode("{}"), failure: null };
 
 interface NamedContext {
   readonly host: Pick<NodeHost, "cluster" | "store" | "node" | "writerShares">;
@@ -84,25 +99,28 @@ export class NamedDatabases {
   /** Runs a client's catalog operation, such as a create or drop. `send` takes it to the leader. */
   async order(call: StatementCall, caller: Caller, send: () => Reply | Promise<Reply>): Promise<Reply> {
     const order = parseOrder(call.body);
-    if (!order.ok) return { type: "text", status: 400, message: order.error };
+    if (!order.ok) return refusal("INVALID_REQUEST", order.error);
     if ("token" in order.value) {
-      const refusal = await this.#prepareFor(order.value);
-      if (refusal !== null) return refusal;
+      const refused = await this.#prepareFor(order.value);
+      if (refused !== null) return refused;
     } else if (!this.#context.settings.current.databases) {
       if (order.value.type === "erase") return nothingToErase;
       // An operation that will fail anyway must not lock out older nodes.
       const database = order.value.type === "create" ? order.value.from : order.value.name;
       const missing = database === undefined ? null : await this.refusalOf({ database }, caller);
-      const refusal = missing ?? (await this.#context.settings.useDatabases());
-      if (refusal !== null) return refusal;
+      const refused = missing ?? (await this.#context.settings.useDatabases());
+      if (refused !== null) return refused;
     }
     const reply = await send();
     this.ordered(reply);
     if (order.value.type !== "erase") return reply;
     // The operation is valid, so only a leader of an earlier release can have rejected it.
     if (reply.type === "text" && reply.status === 400)
-      return { type: "text", status: 503, message: "the leader's version of quolite can't erase: upgrade it first" };
-    return (answerIn(reply) === null ? null : await this.#awaitErasure(call.requestOptions.timeoutMs, caller)) ?? reply;
+      return unavailable("the leader's version of quolite can't erase: upgrade it first");
+    return (
+      (catalogResultOf(reply) === null ? null : await this.#awaitErasure(call.requestOptions.timeoutMs, caller)) ??
+      reply
+    );
   }
 
   /** Waits until all members have erased everything dropped so far. Returns null, or an error on timeout. */
@@ -110,24 +128,17 @@ export class NamedDatabases {
     const { erasure, closing } = this.#context;
     const { clock, timers } = this.#ports;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
-    const requestOptions = {
-      ...internalOptions("linearizable"),
-      linearizableTimeoutMs: askMsMax,
-      timeoutMs,
-      redirect: false,
-    };
+    const options = { ...internalOptions("linearizable", plainOptions, askMsMax), timeoutMs };
     let isAnnounced = false;
     for (;;) {
       if (!isAnnounced) {
-        const body = encoder.encode(erasureQuery);
-        const reply = await this.#service.submit({ endpoint: "query", format: "text", body, requestOptions }, caller);
-        const { values, error = "" } = firstResultIn(reply);
-        isAnnounced = values?.[0]?.[0] === 0 || isListMissing(error);
+        const rows = await new OwnSql(this.#service, caller).query([erasureQuery], options);
+        isAnnounced = rows.ok && rows.value.length === 0;
       }
       const fault = isAnnounced ? await erasure.unfinished() : "the leader is still overwriting pages";
       if (fault === null) return null;
       if (clock.monotonicMs() >= deadlineMs || caller.isClosed() || closing.aborted)
-        return { type: "text", status: 503, message: `the erasure goes on, but is not complete yet: ${fault}` };
+        return unavailable(`the erasure goes on, but is not complete yet: ${fault}`);
       await delay(timers, erasurePollMs, closing);
     }
   }
@@ -135,7 +146,7 @@ export class NamedDatabases {
   /** Validates a catalog operation forwarded by a peer, and enables its feature. Returns the refusal, or null. */
   async refusalOfForwarded(endpoint: StatementEndpoint, body: Uint8Array): Promise<Refusal | null> {
     const order = endpoint === "execute" ? parseOrder(body) : failed("a change of databases is a write");
-    return order.ok ? this.#prepareFor(order.value) : { type: "text", status: 400, message: order.error };
+    return order.ok ? this.#prepareFor(order.value) : refusal("INVALID_REQUEST", order.error);
   }
 
   async #prepareFor(order: DatabaseOrder): Promise<Refusal | null> {
@@ -146,8 +157,8 @@ export class NamedDatabases {
   }
 
   /** Follows up on a catalog operation: clears the state of a freed name, and starts a sweep if needed. */
-  ordered(reply: LocalReply): void {
-    const { needsSweep, needsErasure, isUrgent, vacated, marked, hasNewToken } = answerIn(reply) ?? {};
+  ordered(reply: Reply): void {
+    const { needsSweep, needsErasure, isUrgent, vacated, marked, hasNewToken } = catalogResultOf(reply) ?? {};
     const { host, local, leases } = this.#context;
     if (hasNewToken) this.#context.tokens?.added();
     if (marked !== undefined) leases.keeper?.replaced(marked);
@@ -181,15 +192,12 @@ export class NamedDatabases {
       this.#knownSinceMs = nowMs;
     }
     if (database === undefined || this.#known.has(database)) return null;
-    const limits = { linearizableTimeoutMs: 0, timeoutMs: askMsMax, redirect: false };
-    const requestOptions = { ...internalOptions("none", { ...plainOptions, ...choiceOf(choice) }), ...limits };
-    const ask = (endpoint: "query" | "execute"): Reply | Promise<Reply> =>
-      this.#service.submit({ endpoint, format: "text", body: encoder.encode("SELECT 1"), requestOptions }, caller);
-    let reply = await ask("query");
+    const options = internalOptions("none", { ...plainOptions, ...choiceOf(choice) }, askMsMax);
+    const sql = new OwnSql(this.#service, caller);
     // This node may be behind the leader.
-    if (reply.type !== "json") reply = await ask("execute");
-    if (reply.type === "error") return { type: "text", status: 503, message: reply.message };
-    if (reply.type !== "json" && reply.type !== "stream") return reply;
+    const found = (await sql.query(["SELECT 1"], options)).ok ? null : await sql.execute("SELECT 1", options);
+    if (found?.ok === false)
+      return found.error.type === "error" ? unavailable(found.error.message) : refusalOf(found.error);
     this.#known.add(database);
     return null;
   }
@@ -207,12 +215,9 @@ export class NamedDatabases {
   }
 
   async #recount(): Promise<void> {
-    const body = encoder.encode("SELECT count(name) FROM sqlite_databases");
-    const reply = await this.#context.local.statements(
-      { endpoint: "query", format: "text", body, requestOptions: internalOptions("none") },
-      ownCaller,
-    );
-    if (reply.type === "json") this.#count = Number(firstResultIn(reply).values?.[0]?.[0] ?? 0);
+    const sql = "SELECT count(name) FROM sqlite_databases";
+    const rows = await localSql(this.#context.local).query([sql], internalOptions("none"));
+    if (rows.ok) this.#count = Number(rows.value[0]?.[0] ?? 0);
   }
 
   /** Incrementally frees the pages left behind by drops and copies, while this node leads. */
@@ -233,11 +238,9 @@ export class NamedDatabases {
     while (this.#needsSweep && host.cluster.role === "leader" && !closing.aborted) {
       this.#needsSweep = false;
       const startedMs = clock.monotonicMs();
-      const body = encoder.encode(
-        JSON.stringify({ type: "sweep", loads: local.namedLoads.keys, onlyFrees, isAnnounced } satisfies DatabaseOrder),
-      );
-      const work = { endpoint: "execute", format: "databases", body, requestOptions: internalOptions("weak") } as const;
-      const answer = answerIn(await local.statements(work, ownCaller));
+      const order: DatabaseOrder = { type: "sweep", loads: local.namedLoads.keys, onlyFrees, isAnnounced };
+      const swept = await localSql(local).catalog(order);
+      const answer: DatabaseOrderReply | null = swept.ok ? swept.value.body : null;
       const hasMore = answer?.needsSweep ?? null;
       const needsErasure = answer?.needsErasure === true;
       isAnnounced = needsErasure && hasMore === false && (await this.#announceErasure());
@@ -295,10 +298,3 @@ export class NamedDatabases {
     this.sweep();
   }
 }
-
-/** Returns null if the operation failed. */
-const answerIn = (reply: LocalReply): DatabaseOrderReply | null =>
-  reply.type !== "json" || reply.failed ? null : JSON.parse(decoder.decode(reply.body));
-
-const firstResultIn = (reply: LocalReply): { readonly values?: readonly unknown[][]; readonly error?: string } =>
-  (reply.type === "json" ? JSON.parse(decoder.decode(reply.body)).results[0] : null) ?? {};

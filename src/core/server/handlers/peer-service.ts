@@ -18,12 +18,12 @@ import {
   type CallName,
   type NodeAddress,
   type ReasonCode,
+  reasonOfFailure,
   reasonTexts,
 } from "../../peers/wire/mod.ts";
 import type { Logger } from "../../ports/mod.ts";
 import {
   type ChangeResult,
-  declinedCode,
   type IdempotentWrites,
   type LocalOperations,
   type NotLeader,
@@ -309,7 +309,7 @@ export class PeerService {
           type: "answered",
           value: {
             type: "json",
-            served: !reply.failed,
+            served: reply.failure === null,
             statements: reply.statements ?? 0,
             ...(reply.isReplayed && { isReplayed: true }),
           },
@@ -354,8 +354,8 @@ export class PeerService {
       case "refused":
         if (end.reason === "no-leader") return this.#notLeader();
         return failed({ type: "refused", message: refusalReply(end.reason).message });
-      case "failed":
-        return failed({ type: "refused", message: end.reason });
+      case "error":
+        return failed({ type: "refused", message: end.message });
     }
   }
 
@@ -401,7 +401,7 @@ export class PeerService {
   #refused(reply: Exclude<BackupReply | NotLeader, { type: "stream" }>): Failed {
     if (reply.type === "not-open") return failed(reply);
     if (reply.type !== "text") return this.#notLeader();
-    const code = declinedCode(reply);
+    const code = reasonOfFailure(reply);
     return failed({ type: "refused", message: reply.message, ...(code && { code }) });
   }
 

@@ -4,18 +4,20 @@ import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { Logger, RuntimePorts } from "../../ports/mod.ts";
 import { type LocalOperations, localLiveReads } from "../../requests/local/mod.ts";
-import type {
-  Caller,
-  ChangesCall,
-  ClusterReports,
-  EventsCall,
-  EventsReply,
-  Refusal,
-  Reply,
-  RequestOptions,
-  Service,
-  SettingsService,
-  WatchCall,
+import {
+  type Caller,
+  type ChangesCall,
+  type ClusterReports,
+  type EventsCall,
+  type EventsReply,
+  internalOptions,
+  type OwnFailure,
+  OwnSql,
+  type ReadLevel,
+  type Refusal,
+  type Service,
+  type SettingsService,
+  type WatchCall,
 } from "../../service/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions } from "../../sql/results/mod.ts";
 import type { DatabaseIdentities } from "./database-identities.ts";
@@ -116,10 +118,10 @@ export class Subscriptions {
    */
   async #refusalOf(choice: DatabaseChoice, caller: Caller): Promise<Refusal | null> {
     if (choice.database === undefined) return null;
-    let reply = await read(this.#service, "none", choice, caller);
+    let failure = await read(this.#service, "none", choice, caller);
     // This node may be behind the leader.
-    if (reply.type === "text") reply = await read(this.#service, "linearizable", choice, caller);
-    return reply.type === "text" && reply.status === 404 ? reply : null;
+    if (failure?.type === "text") failure = await read(this.#service, "linearizable", choice, caller);
+    return failure?.type === "text" && failure.code === "NO_SUCH_DATABASE" ? failure : null;
   }
 
   async cluster(call: EventsCall, caller: Caller): Promise<EventsReply> {
@@ -135,25 +137,16 @@ export class Subscriptions {
 
 /** Runs a linearizable read, after which this node has every earlier commit. */
 async function catchUp(service: Pick<Service, "submit">, caller: Caller): Promise<boolean> {
-  const reply = await read(service, "linearizable", {}, caller);
-  return reply.type === "json" && !new TextDecoder().decode(reply.body).includes('"error"');
+  return (await read(service, "linearizable", {}, caller)) === null;
 }
 
-function read(
+async function read(
   service: Pick<Service, "submit">,
-  level: RequestOptions["level"],
+  level: ReadLevel,
   choice: DatabaseChoice,
   caller: Caller,
-): Reply | Promise<Reply> {
-  const requestOptions: RequestOptions = {
-    options: { ...plainOptions, ...choiceOf(choice) },
-    level,
-    freshnessMs: 0,
-    freshnessStrict: false,
-    linearizableTimeoutMs: catchUpMsMax,
-    timeoutMs: catchUpMsMax,
-    redirect: false,
-  };
-  const body = new TextEncoder().encode('["SELECT 1"]');
-  return service.submit({ endpoint: "query", format: "json", body, requestOptions }, caller);
+): Promise<OwnFailure | null> {
+  const options = internalOptions(level, { ...plainOptions, ...choiceOf(choice) }, catchUpMsMax);
+  const rows = await new OwnSql(service, caller).query(["SELECT 1"], options);
+  return rows.ok ? null : rows.error;
 }

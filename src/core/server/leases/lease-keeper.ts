@@ -1,29 +1,42 @@
-import { done, failed, type LeaseId, leaseId, type Outcome, type Term, unreachable } from "../../base/mod.ts";
+import {
+  done,
+  failed,
+  type LeaseId,
+  leaseId,
+  type Outcome,
+  protocolTexts,
+  type Term,
+  unreachable,
+} from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import { type CallArguments, type CallValues, lacksAbility } from "../../peers/wire/mod.ts";
 import {
-  internalOptions,
   type LocalOperations,
   type LocalReply,
-  ownCaller,
+  localSql,
+  type NotLeader,
   type StatementWork,
 } from "../../requests/local/mod.ts";
-import { type DatabaseOrder, markedQuery } from "../../sql/request/mod.ts";
-import { plainOptions } from "../../sql/results/mod.ts";
 import {
-  bodyOf,
+  internalOptions,
+  type OwnFailure,
+  type OwnRow,
+  type OwnStatement,
+  ownCaller,
+  type Refusal,
+  rowsOfEntry,
+} from "../../service/mod.ts";
+import { markedQuery } from "../../sql/request/mod.ts";
+import { plainOptions, unavailable } from "../../sql/results/mod.ts";
+import {
   createSql,
   deleteSql,
-  type Failure,
   findSql,
   isMissing,
   lacksTable,
   listSql,
-  type Rows,
-  resultsOf,
-  type Statement,
+  refusalOfLease,
   tablesSql,
-  unavailable,
 } from "./lease-sql.ts";
 import { LeaseTimers, type TimePorts } from "./lease-timers.ts";
 
@@ -43,9 +56,11 @@ const dbTimeoutMs = 60_000;
 
 /** Undefined is the default database. */
 type DatabaseName = string | undefined;
-export type KeeperReply = CallValues["lease"] | Failure;
+export type KeeperReply = CallValues["lease"] | Refusal | NotLeader;
 const noLease: KeeperReply = { ttlMs: 0 };
-export const notLeader: Failure = { type: "not-leader", isRead: false };
+export const notLeader: NotLeader = { type: "not-leader", isRead: false };
+const replyOf = (failure: OwnFailure): KeeperReply =>
+  failure.type === "no-leader" ? notLeader : refusalOfLease(failure);
 
 /** A database whose table of leases the leader follows. */
 interface Followed {
@@ -68,6 +83,7 @@ export class LeaseKeeper {
   readonly #context: KeeperContext;
   readonly #ports: TimePorts;
   readonly #followed = new Map<DatabaseName, Followed>();
+  readonly #own = localSql({ statements: (work) => this.#run(work) });
   #isOver = false;
   #isUpgraded = false;
 
@@ -126,11 +142,11 @@ export class LeaseKeeper {
     const size = this.#followed.get(database)?.timers.size ?? 0;
     if (size >= leasesMax - this.#context.host.metrics.leases.active)
       return unavailable(
-        `too many leases: this database has ${size}, which is its share of the cluster's ${leasesMax}`,
+        `${protocolTexts.tooManyLeases}: this database has ${size}, which is its share of the cluster's ${leasesMax}`,
       );
     let table = await this.#sql("query", database, [listSql, 0]);
     if (!table.ok && lacksTable(table.error)) table = await this.#sql("execute", database, [createSql]);
-    if (!table.ok) return table.error;
+    if (!table.ok) return replyOf(table.error);
     return (await this.#ensureMark(database)) ? noLease : unavailable("the list of databases can't be written now");
   }
 
@@ -161,7 +177,7 @@ export class LeaseKeeper {
     const found = await this.#find(database, id);
     if ("type" in found || found.ttlMs === 0) return found;
     const deleted = await this.#sql("execute", database, [deleteSql, id]);
-    if (!deleted.ok) return deleted.error;
+    if (!deleted.ok) return replyOf(deleted.error);
     this.#followed.get(database)?.timers.remove(id);
     this.#context.host.metrics.leases.released += deleted.value.length;
     return found;
@@ -173,7 +189,7 @@ export class LeaseKeeper {
     const deleted = await this.#sql("execute", database, [deleteSql, id]);
     if (deleted.ok) leases.expired += deleted.value.length;
     if (deleted.ok || isMissing(deleted.error)) return true;
-    if (deleted.error.type !== "not-leader") leases.expiries_failed++;
+    if (deleted.error.type !== "no-leader") leases.expiries_failed++;
     return false;
   }
 
@@ -187,7 +203,7 @@ export class LeaseKeeper {
 
   async #find(database: DatabaseName, id: LeaseId): Promise<KeeperReply> {
     const rows = await this.#sql("query", database, [findSql, id]);
-    if (!rows.ok) return lacksTable(rows.error) ? noLease : rows.error;
+    if (!rows.ok) return lacksTable(rows.error) ? noLease : replyOf(rows.error);
     const ttlMs = Number(rows.value[0]?.[1] ?? 0);
     if (ttlMs > 0) this.#time(database, id, ttlMs);
     return { ttlMs };
@@ -238,17 +254,17 @@ export class LeaseKeeper {
   async #hasNoTables(): Promise<boolean> {
     const tables = await this.#context.readDirectly(tablesSql);
     if (tables !== null) return Object(tables[0]).n === 0;
-    let answer = "";
+    let isEmpty = false;
     await this.#run({
       endpoint: "watch",
       format: "json",
       body: new TextEncoder().encode(JSON.stringify([tablesSql])),
       requestOptions: internalOptions("linearizable"),
       watched: ({ results }) => {
-        answer = new TextDecoder().decode(results[0]?.entry);
+        isEmpty = results.some(({ entry }) => rowsOfEntry(entry)[0]?.[0] === 0);
       },
     });
-    return answer.includes('"values":[[0]]');
+    return isEmpty;
   }
 
   /** Makes the timers match the table. */
@@ -269,31 +285,18 @@ export class LeaseKeeper {
   }
 
   async #mark(database: DatabaseName, hasLeases: boolean): Promise<boolean> {
-    if (database === undefined) return true;
-    const body = new TextEncoder().encode(
-      JSON.stringify({ type: "mark", database, hasLeases } satisfies DatabaseOrder),
-    );
-    const reply = await this.#run({
-      endpoint: "execute",
-      format: "databases",
-      body,
-      requestOptions: internalOptions("weak"),
-    });
-    return reply.type === "json" && !reply.failed;
+    return database === undefined || (await this.#own.catalog({ type: "mark", database, hasLeases })).ok;
   }
 
   async #sql(
     endpoint: "query" | "execute",
     database: DatabaseName,
-    statement: Statement,
-  ): Promise<Outcome<Rows, Failure>> {
+    statement: OwnStatement,
+  ): Promise<Outcome<readonly OwnRow[], OwnFailure>> {
     // A tenant's triggers must not hold the writer for longer than the tenant's own writes may.
     const options = { ...plainOptions, dbTimeoutMs, ...(database !== undefined && { database, isConfined: true }) };
-    const requestOptions = internalOptions("linearizable", options);
-    const results = await resultsOf(
-      await this.#run({ endpoint, format: "single", body: bodyOf([statement]), requestOptions }),
-    );
-    if (this.#isOver) return failed(notLeader);
+    const results = await this.#own.batch(endpoint, [statement], internalOptions("linearizable", options));
+    if (this.#isOver) return failed({ type: "no-leader" });
     return results.ok ? done(results.value[0] ?? []) : results;
   }
 

@@ -1,12 +1,19 @@
-import { type LeaseId, leaseId } from "../../base/mod.ts";
+import { type LeaseId, leaseId, protocolTexts } from "../../base/mod.ts";
 import type { CallArguments, CallValues } from "../../peers/wire/mod.ts";
 import type { Forwarder } from "../../requests/forwarding/mod.ts";
-import { internalOptions } from "../../requests/local/mod.ts";
-import type { Caller, LeaseCall, LeaseReply, Refusal, Service } from "../../service/mod.ts";
+import {
+  type Caller,
+  internalOptions,
+  type LeaseCall,
+  type LeaseReply,
+  OwnSql,
+  type Refusal,
+  type Service,
+} from "../../service/mod.ts";
 import type { LeaseTerms } from "../../sql/request/mod.ts";
-import { choiceOf, plainOptions, withKey } from "../../sql/results/mod.ts";
+import { choiceOf, plainOptions, refusal, unavailable, withKey } from "../../sql/results/mod.ts";
 import { type KeeperContext, type KeeperReply, LeaseKeeper, notLeader } from "./lease-keeper.ts";
-import { bodyOf, grantStatements, resultsOf, unavailable } from "./lease-sql.ts";
+import { grantStatements, refusalOfLease } from "./lease-sql.ts";
 import type { TimePorts } from "./lease-timers.ts";
 
 interface LeasesContext extends KeeperContext {
@@ -72,20 +79,13 @@ export class Leases {
     if ("type" in prepared) return prepared;
     if (caller.isClosed()) return unavailable("context canceled");
     const options = { ...plainOptions, ...choiceOf(call) };
-    const limits = { linearizableTimeoutMs: 0, timeoutMs: call.timeoutMs, redirect: false };
-    const requestOptions = withKey({ ...internalOptions("weak", options), ...limits }, call.once);
-    const write = {
-      endpoint: "execute",
-      format: "single",
-      body: bodyOf(grantStatements(terms)),
-      requestOptions,
-    } as const;
-    const results = await resultsOf(await this.#service.submit(write, caller));
-    if (!results.ok) return results.error.type === "not-leader" ? { type: "no-leader" } : results.error;
+    const requestOptions = withKey(internalOptions("weak", options, call.timeoutMs), call.once);
+    const results = await new OwnSql(this.#service, caller).batch("execute", grantStatements(terms), requestOptions);
+    if (!results.ok) return refusalOfLease(results.error);
     const [inserted, other] = results.value.map((rows) => rows[0]);
     const id = Number((inserted ?? other)?.[0]);
     if (!Number.isSafeInteger(id) || id < 1)
-      return { type: "text", status: 409, message: "the IDs in quolite_leases must stay between 1 and 2^53 - 1" };
+      return refusal("CONFLICT", "the IDs in quolite_leases must stay between 1 and 2^53 - 1");
     if (inserted === undefined) return { type: "taken", id: leaseId(id), holder: other?.[1] ?? null };
     return this.#change("renew", leaseId(id), call, caller);
   }
@@ -94,7 +94,7 @@ export class Leases {
     const reply = await this.#ask(step, id, call, caller);
     if ("type" in reply) return reply;
     if (reply.ttlMs > 0) return { type: "done", id, ttlMs: reply.ttlMs };
-    return { type: "text", status: 404, message: `no such lease: ${id} has expired, was released, or never existed` };
+    return refusal("NO_SUCH_LEASE", `${protocolTexts.noSuchLease}: ${id} has expired, was released, or never existed`);
   }
 
   #ask(

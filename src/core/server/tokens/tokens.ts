@@ -1,23 +1,26 @@
 import { type ClusterKeys, hashOfSecret, hashOfSubject, type KeyedCredentials } from "../../auth/mod.ts";
-import { databaseNameError, done, failed, type Outcome, unreachable } from "../../base/mod.ts";
+import { databaseNameError, type Outcome, unreachable } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { SharedSettings } from "../../cluster/settings/mod.ts";
 import { delay, type Logger, type RuntimePorts, randomHex } from "../../ports/mod.ts";
-import { internalOptions, type LocalOperations, ownCaller } from "../../requests/local/mod.ts";
-import type {
-  Caller,
-  PlainObject,
-  ReadLevel,
-  Refusal,
-  Reply,
-  RequestOptions,
-  Service,
-  StatementCall,
-  TokenCall,
-  TokenReply,
+import { type LocalOperations, localSql } from "../../requests/local/mod.ts";
+import {
+  type Caller,
+  internalOptions,
+  type OwnFailure,
+  OwnSql,
+  type OwnStatement,
+  ownCaller,
+  type PlainObject,
+  type ReadLevel,
+  type Refusal,
+  refusalOf,
+  type Service,
+  type TokenCall,
+  type TokenReply,
 } from "../../service/mod.ts";
 import type { TokenOrder, TokenRow } from "../../sql/request/mod.ts";
-import { plainOptions, type TextReply } from "../../sql/results/mod.ts";
+import { plainOptions, refusal, unavailable } from "../../sql/results/mod.ts";
 import { shared, TokenCache } from "./token-cache.ts";
 import { isSealed, parseTerms, reportOf, sealOf, tokenNameError } from "./token-terms.ts";
 
@@ -28,7 +31,6 @@ const pageLength = { usual: 1_000, max: 10_000 } as const;
 const sealsPerWrite = 200;
 const readMsMax = 5_000;
 const retryMs = 1_000;
-const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const byName = { ...plainOptions, associative: true };
 
 interface TokensContext {
@@ -39,17 +41,7 @@ interface TokensContext {
 }
 
 type TokensPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy"> & { readonly log: Logger };
-type Query = readonly [sql: string, ...values: readonly (string | number)[]];
 type CallOf<Type> = Extract<TokenCall, { type: Type }>;
-
-const refusal = (status: TextReply["status"], message: string): TextReply => ({ type: "text", status, message });
-
-const requestOptionsOf = (level: ReadLevel, timeoutMs: number): RequestOptions => ({
-  ...internalOptions(level, byName),
-  timeoutMs,
-  linearizableTimeoutMs: readMsMax,
-  redirect: false,
-});
 
 /** Serves `/tokens` on a node with a cluster key. While the node leads, it keeps the tokens sealed with the first key. */
 export class Tokens {
@@ -80,9 +72,11 @@ export class Tokens {
       commitIndex: () => context.host.node.commitIndex,
       read: (condition, value) => this.#lookUp(`SELECT * FROM sqlite_tokens WHERE ${condition}`, value),
       catchUp: async () => {
-        const call = { ...queryOf(["SELECT 1"], "linearizable", readMsMax), isBarrier: true };
+        const requestOptions = internalOptions("linearizable", byName, readMsMax);
+        const body = new TextEncoder().encode("SELECT 1");
+        const call = { endpoint: "query", format: "text", body, requestOptions, isBarrier: true } as const;
         const reply = await service.submit(call, this.#nodeCaller);
-        return reply.type === "json" && !reply.failed;
+        return reply.type === "json" && reply.failure === null;
       },
     });
     credentials.useTokens({ find: (...wanted) => (context.host.isOpen ? this.#cache.find(...wanted) : "unavailable") });
@@ -116,7 +110,7 @@ export class Tokens {
     const db = call.type === "create" ? undefined : call.db;
     const error =
       (call.type === "list" ? null : tokenNameError(call.name)) ?? (db === undefined ? null : databaseNameError(db));
-    if (error !== null) return refusal(400, error);
+    if (error !== null) return refusal("INVALID_REQUEST", error);
     switch (call.type) {
       case "create":
         return this.#create(call, caller);
@@ -136,10 +130,10 @@ export class Tokens {
   async #create(call: CallOf<"create">, caller: Caller): Promise<TokenReply> {
     const { name } = call;
     const terms = parseTerms(call.body, this.#ports.clock.nowMs());
-    if (!terms.ok) return refusal(400, terms.error);
+    if (!terms.ok) return refusal("INVALID_REQUEST", terms.error);
     const { subject } = terms.value;
     const taken = this.#credentials.conflictOf(name, subject);
-    if (taken !== null) return refusal(409, taken);
+    if (taken !== null) return refusal("CONFLICT", taken);
     const secret = `qlt_${randomHex(this.#ports.entropy, secretBytes)}`;
     const row = { name, hash: subject === null ? hashOfSecret(secret) : hashOfSubject(subject), ...terms.value };
     const token = { ...row, seal: sealOf(this.#keys.current[0], row) };
@@ -152,12 +146,12 @@ export class Tokens {
     caller: Caller,
   ): Promise<TokenReply> {
     const error = after === "" ? null : tokenNameError(after);
-    if (error !== null) return refusal(400, error);
+    if (error !== null) return refusal("INVALID_REQUEST", error);
     if (!Number.isInteger(limit) || limit < 1 || limit > pageLength.max)
-      return refusal(400, `limit must be a number from 1 to ${pageLength.max}`);
+      return refusal("INVALID_REQUEST", `limit must be a number from 1 to ${pageLength.max}`);
     const sql = `SELECT * FROM sqlite_tokens WHERE ${db === undefined ? "" : "db = ?1 AND"} name > ?2 ORDER BY name LIMIT ?3`;
     const rows = await this.#read([sql, db ?? "", after, limit + 1], "linearizable", caller, timeoutMs);
-    if (!rows.ok) return rows.error;
+    if (!rows.ok) return refusalOf(rows.error);
     const next = rows.value.length > limit ? rows.value[limit - 1]?.name : null;
     const tokens = rows.value
       .slice(0, limit)
@@ -166,12 +160,12 @@ export class Tokens {
   }
 
   async #order(order: TokenOrder, { timeoutMs }: TokenCall, caller: Caller): Promise<Refusal | null> {
-    const reply = await this.#service.submit(writeOf(order, timeoutMs), caller);
+    const end = await new OwnSql(this.#service, caller).catalog(order, internalOptions("weak", byName, timeoutMs));
+    if (end.ok) return null;
     // The command is valid, so only a leader of an earlier release can have rejected it.
-    if (reply.type === "text" && reply.status === 400)
-      return refusal(503, "no tokens yet: the leader's version of quolite is too old, so upgrade it first");
-    if (reply.type !== "json") return refusalOf(reply);
-    return reply.failed ? refusal(500, JSON.parse(decoder.decode(reply.body)).error) : null;
+    if (end.error.type === "text" && end.error.code === "INVALID_REQUEST")
+      return unavailable("no tokens yet: the leader's version of quolite is too old, so upgrade it first");
+    return refusalOf(end.error);
   }
 
   get #nodeCaller(): Caller {
@@ -189,19 +183,13 @@ export class Tokens {
     return read.ok ? read.value : null;
   }
 
-  async #read<Row = TokenRow>(
-    query: Query,
+  #read<Row = TokenRow>(
+    query: OwnStatement,
     level: ReadLevel,
     caller = this.#nodeCaller,
     timeoutMs = readMsMax,
-  ): Promise<Outcome<readonly Row[], Refusal>> {
-    const reply = await this.#service.submit(queryOf(query, level, timeoutMs), caller);
-    if (reply.type !== "json" && reply.type !== "stream") return failed(refusalOf(reply));
-    const text =
-      reply.type === "json" ? decoder.decode(reply.body) : await new Response(reply.body).text().catch(() => "{}");
-    const response = JSON.parse(text);
-    const { rows = [], error } = response.results?.[0] ?? { error: response.error ?? "the result has ended early" };
-    return error === undefined || error === "no such table: sqlite_tokens" ? done(rows) : failed(refusal(503, error));
+  ): Promise<Outcome<readonly Row[], OwnFailure>> {
+    return new OwnSql(this.#service, caller).query(query, { ...internalOptions(level, byName, readMsMax), timeoutMs });
   }
 
   readonly #maintain = shared(async () => {
@@ -236,7 +224,7 @@ export class Tokens {
     const prefix = key.fingerprint;
     const sql = "SELECT * FROM sqlite_tokens WHERE name > ? AND seal NOT GLOB ? ORDER BY name LIMIT ?";
     for (let after: string | undefined = ""; after !== undefined; ) {
-      const rows: Outcome<readonly TokenRow[], Refusal> = await this.#read(
+      const rows: Outcome<readonly TokenRow[], OwnFailure> = await this.#read(
         [sql, after, `${prefix}*`, sealsPerWrite],
         "linearizable",
       );
@@ -244,9 +232,8 @@ export class Tokens {
       const seals = rows.value
         .filter((row) => isSealed(this.#keys, row))
         .map((row) => [row.name, row.seal, sealOf(key, row)] as const);
-      const write = writeOf({ type: "seal-tokens", seals }, readMsMax);
-      const reply = seals.length === 0 ? null : await this.#context.local.statements(write, ownCaller);
-      if (reply !== null && (reply.type !== "json" || reply.failed)) return false;
+      if (seals.length > 0 && !(await localSql(this.#context.local).catalog({ type: "seal-tokens", seals })).ok)
+        return false;
       after = rows.value.at(-1)?.name;
     }
     if (prefix !== this.#announced)
@@ -254,23 +241,4 @@ export class Tokens {
     this.#announced = prefix;
     return true;
   }
-}
-
-const queryOf = (query: Query, level: ReadLevel, timeoutMs: number): StatementCall => ({
-  endpoint: "query",
-  format: "json",
-  body: encoder.encode(JSON.stringify([query])),
-  requestOptions: requestOptionsOf(level, timeoutMs),
-});
-
-const writeOf = (order: TokenOrder, timeoutMs: number): StatementCall => ({
-  endpoint: "execute",
-  format: "databases",
-  body: encoder.encode(JSON.stringify(order)),
-  requestOptions: requestOptionsOf("weak", timeoutMs),
-});
-
-function refusalOf(reply: Exclude<Reply, { type: "json" }>): Refusal {
-  if (reply.type === "stream") return refusal(500, "internal error");
-  return reply.type === "error" ? refusal(reply.code === "OUTCOME_UNKNOWN" ? 500 : 503, reply.message) : reply;
 }

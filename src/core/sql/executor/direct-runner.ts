@@ -7,8 +7,8 @@ import {
   isConstraint,
   isSqlError,
   ObjectSink,
+  plainFailure,
   type StatementError,
-  statementError,
 } from "../results/mod.ts";
 import { noCounters, type SqlConnection, type SqlError } from "../sqlite/mod.ts";
 import { insertsRows, isBlankFrom } from "../words/mod.ts";
@@ -50,7 +50,7 @@ interface KnownSql {
 
 /** Maximum number of SQL strings whose UTF-8 encoding is cached. */
 const textsMax = 256;
-const unsuitable = statementError("this statement needs a request");
+const unsuitable = plainFailure("this statement needs a request");
 const encoder = new TextEncoder();
 
 /**

@@ -1,5 +1,4 @@
-import { equalBytes } from "../../base/mod.ts";
-import { failedReply, type HranaError, noMemoryForResponse } from "../results/mod.ts";
+import { type Failure, noMemoryForResponse } from "../results/mod.ts";
 
 /** Thrown to abort a request before its last statement, and caught by the function that started the request. */
 export class Halt extends Error {
@@ -7,7 +6,7 @@ export class Halt extends Error {
    * `stopped`: the request was cancelled, and no client waits for it. `alone`: it needs its own transaction. An error:
    * the whole request fails, and its changes must be rolled back.
    */
-  readonly reason: "stopped" | "alone" | HranaError;
+  readonly reason: "stopped" | "alone" | Failure;
 
   constructor(reason: Halt["reason"]) {
     super();
@@ -22,18 +21,16 @@ export function reasonOf(thrown: unknown): Halt["reason"] {
 }
 
 /** The `Halt` reason for a response that does not fit into memory. */
-export const noMemoryForEntries: HranaError = { code: "RESPONSE_TOO_LARGE", message: noMemoryForResponse.message };
+export const noMemoryForEntries: Failure = { code: "RESPONSE_TOO_LARGE", message: noMemoryForResponse.message };
 
 /**
  * The error of a request that needed a session but ran without one, and was rolled back. The node retries a stream's
  * request in a session, so only other requests and clients of older nodes see this error.
  */
-export const leftOpenError: HranaError = {
+export const leftOpenError: Failure = {
   code: "TRANSACTION_UNSUPPORTED",
   message: "a transaction that stays open must begin with a BEGIN or SAVEPOINT of its own: it was rolled back",
 };
 
-const leftOpenBody = failedReply(leftOpenError).body;
-
-/** Whether the body of a failed request is `leftOpenError`. */
-export const isLeftOpen = (body: Uint8Array): boolean => equalBytes(body, leftOpenBody);
+/** Compares the message, because other failures have the same code. */
+export const isLeftOpen = (failure: Failure | null): boolean => failure?.message === leftOpenError.message;

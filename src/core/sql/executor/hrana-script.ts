@@ -3,8 +3,8 @@ import type { HranaBody, HranaCondition, HranaRequest, HranaStatement, HranaStep
 import { bindHrana, encodeBaton, stateOf } from "../request/mod.ts";
 import {
   entryBytes,
+  type Failure,
   failedReply,
-  type HranaError,
   type HranaJson,
   hranaSqlError,
   ignoredRows,
@@ -32,13 +32,13 @@ import type { Scope } from "./scope.ts";
 const authCode = 23;
 /** Estimated memory of a step's error besides its message: first its objects, then its JSON. */
 const keptErrorBytes = 256;
-const resultTooBig: HranaError = { code: "RESPONSE_TOO_LARGE", message: "the response is too big" };
-const otherDatabase: HranaError = {
+const resultTooBig: Failure = { code: "RESPONSE_TOO_LARGE", message: "the response is too big" };
+const otherDatabase: Failure = {
   code: "STREAM_EXPIRED",
   message: "The stream has expired: it began in another database, or in one that has lost this name",
 };
-const noStatement: HranaError = { code: "SQL_NO_STATEMENT", message: "the text has no SQL statement" };
-const manyStatements: HranaError = { code: "SQL_MANY_STATEMENTS", message: "the text has more than one SQL statement" };
+const noStatement: Failure = { code: "SQL_NO_STATEMENT", message: "the text has no SQL statement" };
+const manyStatements: Failure = { code: "SQL_MANY_STATEMENTS", message: "the text has more than one SQL statement" };
 
 /** Whether the writer rejected a temporary object, which only sessions support. */
 const isTemporaryRefused = ({ code, message }: SqlError): boolean =>
@@ -81,7 +81,7 @@ export class HranaScript implements ResultSink {
     sink.open(form);
     // A read's first chunk may be sent before it finishes. The baton is known already, because reads don't change the stream.
     if (form === "cursor" && scope.kind === "read") output.raw(sink.cursorHead(this.#baton()));
-    let error: HranaError | null = null;
+    let error: Failure | null = null;
     for (const request of requests) {
       scope.checkLimit();
       if (this.#mustPause(0)) yield "output";
@@ -97,7 +97,7 @@ export class HranaScript implements ResultSink {
     sink.close(form !== "pipeline" || isClosed ? null : this.#baton());
     const lacksHead = form === "cursor" && scope.kind !== "read";
     const body = lacksHead ? joinBytes([sink.cursorHead(this.#baton()), output.take()]) : output.take();
-    return { type: "json", body, failed: false };
+    return { type: "json", body, failure: null };
   }
 
   #baton(): string {
@@ -262,7 +262,7 @@ export class HranaScript implements ResultSink {
   }
 
   /** Counts an error and converts it to Hrana's format. Halts if the request can't continue. */
-  #counted(error: StatementError | null): HranaError | null {
+  #counted(error: StatementError | null): Failure | null {
     if (error === null) return null;
     // A read has nothing to undo.
     if (error === resultTooBig && this.#scope.kind !== "read") throw new Halt(resultTooBig);
@@ -283,7 +283,7 @@ export class HranaScript implements ResultSink {
     this.#sink.begin(statement);
   }
 
-  row(statement: SqlStatement): HranaError | null {
+  row(statement: SqlStatement): Failure | null {
     const isFirst = this.#rowCount++ === 0;
     return this.#step?.wantsRows !== true || this.#sink.row(statement, isFirst) ? null : resultTooBig;
   }

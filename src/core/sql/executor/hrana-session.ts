@@ -11,7 +11,7 @@ import {
   stateOf,
 } from "../request/mod.ts";
 import type { BodyFormat, JsonReply, RunLimit, StatementEndpoint, StatementOptions } from "../results/mod.ts";
-import { failedReply, type HranaError } from "../results/mod.ts";
+import { type Failure, failedReply } from "../results/mod.ts";
 import { readTransactionVerb } from "../words/mod.ts";
 import type { DirectResult, DirectRunner, DirectStatement } from "./direct-runner.ts";
 import { reasonOf } from "./halt.ts";
@@ -74,7 +74,7 @@ export type SessionStep =
   | { readonly type: "stopped" };
 
 const stopped: SessionStep = { type: "stopped" };
-const notMoved: HranaError = {
+const notMoved: Failure = {
   code: "TRANSACTION_BUSY",
   message: "transaction rolled back: no reader thread could continue it, so try again",
 };
@@ -87,7 +87,7 @@ function mayContinueAfterCommit({ requests, statements }: HranaBody): boolean {
   return false;
 }
 
-const abortedError: HranaError = {
+const abortedError: Failure = {
   code: "TRANSACTION_TIMEOUT",
   message: "transaction rolled back: a statement did not stop when the database's timeout_ms had passed",
 };
@@ -206,7 +206,7 @@ export class HranaSession {
   }
 
   /** Continues after a step that asked for a lock, commit or snapshot. `error` says why that failed, or is null. */
-  resume(error: HranaError | null): SessionStep {
+  resume(error: Failure | null): SessionStep {
     const isPageCommit = this.#pause === "commit" && this.#scope.toReplay === null;
     if (this.#pause !== null) this.#scope.resumed(this.#pause, error === null);
     // A virtual table may have cached what SQLite has committed and the engine has refused.
@@ -260,7 +260,7 @@ export class HranaSession {
     this.#steps = null;
     if (!isOpen) scope.connection.rowIds.release();
     const isResting = !isOpen && this.#mayRest && scope.keptBaton() !== null;
-    const reply: JsonReply = { type: "json", body, failed: false, statements: 1 };
+    const reply: JsonReply = { type: "json", body, failure: null, statements: 1 };
     return { type: "done", reply, isOpen, isNext: isOpen && scope.hasCommitted, isResting };
   }
 
@@ -276,7 +276,7 @@ export class HranaSession {
 }
 
 /** Returns the last step of a session whose request has failed as a whole. */
-export const failedStep = (error: HranaError): SessionStep => ({
+export const failedStep = (error: Failure): SessionStep => ({
   type: "done",
   reply: failedReply(error),
   isOpen: false,

@@ -21,12 +21,12 @@ import {
   isSqlError,
   type JsonReply,
   namingLimit,
+  plainFailure,
   type RunLimit,
   type StatementEndpoint,
   type StatementError,
   type StatementOptions,
   type StopReason,
-  statementError,
   type TransactionScope,
 } from "../results/mod.ts";
 import type { SqlStatement } from "../sqlite/mod.ts";
@@ -87,9 +87,9 @@ const leftOpen =
 const deadlineExceeded = "context deadline exceeded";
 /** rqlite's error at the end of a read transaction that timed out. */
 const endedEarly = "sql: transaction has already been committed or rolled back";
-const endedElsewhere = statementError("use /db/transaction/commit or /db/transaction/rollback to end the transaction");
-const severalStatements = statementError("each statement of an open transaction needs a text of its own");
-const rolledBack = statementError("an earlier error has rolled the transaction back");
+const endedElsewhere = plainFailure("use /db/transaction/commit or /db/transaction/rollback to end the transaction");
+const severalStatements = plainFailure("each statement of an open transaction needs a text of its own");
+const rolledBack = plainFailure("an earlier error has rolled the transaction back");
 
 /** Executes one body by rqlite's rules: each SQL string gets an entry in the response, and an error does not stop later ones. */
 export class RqliteScript {
@@ -142,7 +142,7 @@ export class RqliteScript {
       if (fault !== null && faults.get(fault)?.push(place) === undefined) faults.set(fault, [place]);
       if (!isGrouped) connection.resetState();
     }
-    return { type: "json", body: encodeErrors(faults), failed: false };
+    return { type: "json", body: encodeErrors(faults), failure: null };
   }
 
   /** Writes a response entry for each SQL string. If `refusal` is set, nothing runs and the request fails with that error. */
@@ -199,7 +199,7 @@ export class RqliteScript {
     if (isInterrupt(error)) this.#timeOut();
     const timeout = this.#kind === "rows" ? "query timeout" : "execute timeout";
     const message = isInterrupt(error) ? namingLimit(timeout, this.#options) : errorMessageOf(error);
-    if (isSent) throw new Halt(statementError(message));
+    if (isSent) throw new Halt(plainFailure(message));
     this.#context.response.failEntry(message, this.#kind);
   }
 
@@ -211,7 +211,7 @@ export class RqliteScript {
     const scope = this.#scope;
     const { response, rows } = this.#context;
     const isSession = scope.kind === "session";
-    if (nameError !== null) return statementError(nameError);
+    if (nameError !== null) return plainFailure(nameError);
     if (isSession && scope.isAutocommit) return rolledBack;
     if (isSession && readTransactionVerb(sql) !== null) return endedElsewhere;
     let isForRows = false;
@@ -232,11 +232,11 @@ export class RqliteScript {
       // Without a parameter list, rqlite runs some statements with NULLs instead of failing.
       const isCounted = parameters.length > 0 || (!isSession && (isForRows || this.#options.dbTimeoutMs > 0));
       if (isCounted && left < count)
-        return refuse(statement, statementError(notEnough(count, isForRows ? left : parameters.length)));
+        return refuse(statement, plainFailure(notEnough(count, isForRows ? left : parameters.length)));
       if (isForRows && !isLast) statement.release();
       else {
         const misspelt = bindParameters(statement, parameters, start, start === 0 && isLast);
-        const refusal = misspelt === null ? this.#refusal(statement) : statementError(misspelt);
+        const refusal = misspelt === null ? this.#refusal(statement) : plainFailure(misspelt);
         if (refusal !== null) return refuse(statement, refusal);
         this.#mayHaveCommitted ||= statement.outsideTransaction;
         const own = from === 0 ? sql : sql.subarray(from);

@@ -1,4 +1,4 @@
-import { type HranaError, ignoredRows, isTransient, type ResultSink, type StatementError } from "../results/mod.ts";
+import { type Failure, ignoredRows, isTransient, type ResultSink, type StatementError } from "../results/mod.ts";
 import type { SqlStatement } from "../sqlite/mod.ts";
 import type { Scope } from "./scope.ts";
 
@@ -6,7 +6,7 @@ import type { Scope } from "./scope.ts";
 export type Pause = "output" | "lock" | "commit" | "snapshot";
 
 /** A coroutine that can pause. It is resumed with null, or with an error if the session's lock, commit or snapshot failed. */
-export type Steps<T> = Generator<Pause, T, HranaError | null>;
+export type Steps<T> = Generator<Pause, T, Failure | null>;
 
 /**
  * Runs a bound statement, passes its rows to the sink, and releases it. Returns its error, or null. `sql` starts with

@@ -2,7 +2,7 @@ import type { Outcome } from "../../base/mod.ts";
 import {
   collectAfter,
   type EarlierKeys,
-  type HranaError,
+  type Failure,
   isConstraint,
   isSqlError,
   isTransient,
@@ -17,7 +17,7 @@ import type { RunContext } from "./run-context.ts";
 import { riskOfDrop } from "./table-rebuild.ts";
 
 /** Builds an error that looks like one of SQLite's own. */
-const sqliteError = (code: string, message: string): HranaError => ({
+const sqliteError = (code: string, message: string): Failure => ({
   code: `SQLITE_${code}`,
   message: `SQLite error: ${message}`,
 });
@@ -96,7 +96,7 @@ export class Scope {
   }
 
   /** Returns an error if the client's permissions or the transaction's mode forbid the statement, otherwise null. */
-  refusal(statement: SqlStatement): HranaError | null {
+  refusal(statement: SqlStatement): Failure | null {
     // An outermost SAVEPOINT begins a deferred transaction.
     if (this.mode !== "deferred" && this.isAutocommit) this.mode = "deferred";
     if (!isWrite(statement)) return null;
@@ -122,7 +122,7 @@ export class Scope {
   }
 
   /** Called before a statement's first step. Returns the reason why it can't run, or null. */
-  admit(statement: SqlStatement, sql: Uint8Array): HranaError | null {
+  admit(statement: SqlStatement, sql: Uint8Array): Failure | null {
     if (statement.outsideTransaction) this.#followKeysPragma(sql);
     if (!isWrite(statement)) return null;
     if (this.earlierKeys === "off") {
@@ -207,7 +207,7 @@ export class SnapshotScope extends Scope {
     return !this.#isOpen;
   }
 
-  override change(type: TransactionVerb["type"], mode: TransactionMode = "deferred"): HranaError | null {
+  override change(type: TransactionVerb["type"], mode: TransactionMode = "deferred"): Failure | null {
     const begins = type === "begin";
     if (begins && this.#isOpen) return sqliteError("UNKNOWN", "cannot start a transaction within a transaction");
     if (!begins && !this.#isOpen) return sqliteError("UNKNOWN", `cannot ${type} - no transaction is active`);
@@ -231,7 +231,7 @@ export class GroupScope extends SnapshotScope {
     throw new Halt("alone");
   }
 
-  override change(type: TransactionVerb["type"], mode?: TransactionMode): HranaError | null {
+  override change(type: TransactionVerb["type"], mode?: TransactionMode): Failure | null {
     const error = super.change(type, mode);
     if (error !== null) return error;
     // A real COMMIT would fail on these violations, but RELEASE would not.
@@ -242,7 +242,7 @@ export class GroupScope extends SnapshotScope {
   }
 
   /** Halts if foreign keys may have to be suspended, because that would affect other requests if this one were cancelled. */
-  override admit(statement: SqlStatement, sql: Uint8Array): HranaError | null {
+  override admit(statement: SqlStatement, sql: Uint8Array): Failure | null {
     if (this.earlierKeys === "off" && isWrite(statement) && !statement.countsChanges) throw new Halt("alone");
     return super.admit(statement, sql);
   }

@@ -1,6 +1,6 @@
 import type { Outcome } from "../../base/mod.ts";
 import { hasTemporaryObjects } from "../request/mod.ts";
-import { type HranaError, isConstraint, isInterrupt, isSqlError, type StatementError } from "../results/mod.ts";
+import { type Failure, isConstraint, isInterrupt, isSqlError, type StatementError } from "../results/mod.ts";
 import type { PreparedText, SqlConnection, SqlError, SqlStatement } from "../sqlite/mod.ts";
 import { isOptimistic, type TransactionMode, type TransactionVerb, WordReader } from "../words/mod.ts";
 import { Halt } from "./halt.ts";
@@ -38,7 +38,7 @@ export interface SessionSettings {
   hasAllLocks?(): boolean;
 }
 
-const outsideTransaction: HranaError = {
+const outsideTransaction: Failure = {
   code: "TRANSACTION_UNSUPPORTED",
   message: "a statement before the BEGIN or after the COMMIT of a transaction needs a request of its own",
 };
@@ -188,7 +188,7 @@ export class SessionScope extends Scope {
   }
 
   /** Also rejects a statement that would autocommit in a request that may be retried. */
-  override refusal(statement: SqlStatement): HranaError | null {
+  override refusal(statement: SqlStatement): Failure | null {
     const isOutside = this.#requestOptions.commitsOnce === true && !isPlainRead(statement) && this.isAutocommit;
     return isOutside && (this.hasCommitted || !statement.readonly) ? outsideTransaction : super.refusal(statement);
   }
@@ -232,7 +232,7 @@ export class SessionScope extends Scope {
     return super.change("begin", mode);
   }
 
-  override admit(statement: SqlStatement, sql: Uint8Array): HranaError | null {
+  override admit(statement: SqlStatement, sql: Uint8Array): Failure | null {
     this.#mayCommit = !statement.readonly || !this.isAutocommit;
     if (this.isAutocommit) this.#opening = [];
     if (isWrite(statement)) this.#opening = null;

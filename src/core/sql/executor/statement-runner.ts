@@ -13,6 +13,7 @@ import {
   type Move,
   move,
   noMemoryForResponse,
+  plainFailure,
   type ReadRun,
   type ReadStep,
   type RunLimit,
@@ -235,7 +236,7 @@ class Run implements ReadRun {
     this.#isClosed = true;
     const { connection, context, kind } = this.#scope;
     // A read that has paused still holds its statement.
-    if (this.#pausedAtMs !== null) this.#steps.return({ type: "json", body: new Uint8Array(0), failed: true });
+    if (this.#pausedAtMs !== null) this.#steps.return(failedReply(plainFailure("the read was closed")));
     context.setLimit(null);
     context.output.clear();
     if (kind !== "group") connection.resetState();

@@ -1,4 +1,4 @@
-import type { HranaError } from "../results/mod.ts";
+import type { Failure } from "../results/mod.ts";
 import { type SqlStatement, StorageClass } from "../sqlite/mod.ts";
 import type { Parameter } from "./parsed-body.ts";
 
@@ -79,13 +79,13 @@ function bindOne(statement: SqlStatement, index: number, parameter: Parameter | 
   }
 }
 
-const invalid = (message: string): HranaError => ({ code: "ARGS_INVALID", message });
+const invalid = (message: string): Failure => ({ code: "ARGS_INVALID", message });
 
 /**
  * Binds a Hrana statement's values, which must be all positional or all named. Each value must match a parameter, and
  * each parameter needs a value, except in EXPLAIN.
  */
-export function bindHrana(statement: SqlStatement, values: readonly Parameter[]): HranaError | null {
+export function bindHrana(statement: SqlStatement, values: readonly Parameter[]): Failure | null {
   const { parameterCount: count, explain } = statement;
   const named = values.filter(({ name }) => name !== null);
   if (named.length > 0) {
@@ -99,7 +99,7 @@ export function bindHrana(statement: SqlStatement, values: readonly Parameter[])
   return null;
 }
 
-function bindByName(statement: SqlStatement, values: readonly Parameter[]): HranaError | null {
+function bindByName(statement: SqlStatement, values: readonly Parameter[]): Failure | null {
   const byName = new Map(values.map((value) => [value.name, value]));
   const unused = new Set(byName.keys());
   statement.clearBindings();

@@ -1,5 +1,5 @@
 import { assert, done, failed, type Outcome } from "../../base/mod.ts";
-import { type BodyFormat, isHrana, notUtf8, toUtf8, utf16Of } from "../results/mod.ts";
+import { type BodyFormat, isHrana, notUtf8, refusal, type TextReply, toUtf8, utf16Of } from "../results/mod.ts";
 import { splitBatch } from "./batch.ts";
 import { BodyReader, InvalidBodyError, noMemory, type ParseMemory, refuse } from "./body-reader.ts";
 import { disallowedPragma, isDisallowedPragma } from "./disallowed-pragma.ts";
@@ -43,8 +43,8 @@ function quoted(text: string): string {
 const noParameters: readonly Parameter[] = [];
 
 /** Returns the reply to a body that `parseBody` has rejected. */
-export const refusedBody = (message: string) =>
-  ({ type: "text", status: message === noMemory ? 503 : 400, message }) as const;
+export const refusedBody = (message: string): TextReply =>
+  refusal(message === noMemory ? "UNAVAILABLE" : "INVALID_REQUEST", message);
 
 /**
  * Parses a request's body. The error is the first problem in reading order (see `refusedBody`). Strings and blobs may be views of

@@ -1,3 +1,5 @@
+import { protocolTexts } from "../../base/mod.ts";
+import { refusal, type TextReply } from "../results/mod.ts";
 /** Quotas of a named database. An absent one means unlimited. */
 export interface DatabaseLimits {
   /** Size beyond which a write fails with SQLITE_FULL. */
@@ -79,13 +81,9 @@ export interface DatabaseOrderReply {
 }
 
 /** Returns the error reply for an unknown database. */
-export const noSuchDatabase = (name: string) =>
-  ({ type: "text", status: 404, message: `no such database: ${name}` }) as const;
+export const noSuchDatabase = (name: string): TextReply =>
+  refusal("NO_SUCH_DATABASE", `${protocolTexts.noSuchDatabase}: ${name}`);
 
 /** Returns the error reply for a load that exceeds the database's size quota. */
-export const fileTooLarge = (name: string, bytesMax: number) =>
-  ({
-    type: "text",
-    status: 409,
-    message: `the file is larger than the ${bytesMax} bytes that database ${name} may have`,
-  }) as const;
+export const fileTooLarge = (name: string, bytesMax: number): TextReply =>
+  refusal("CONFLICT", `the file is larger than the ${bytesMax} bytes that database ${name} may have`);

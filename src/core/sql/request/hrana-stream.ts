@@ -1,5 +1,5 @@
-import { type DatabaseIdentity, databaseIdentity, done, failed, type Outcome } from "../../base/mod.ts";
-import type { HranaError } from "../results/mod.ts";
+import { type DatabaseIdentity, databaseIdentity, done, failed, type Outcome, protocolTexts } from "../../base/mod.ts";
+import type { Failure } from "../results/mod.ts";
 import type { ChangeCounters, ConnectionSettings, SqlConnection } from "../sqlite/mod.ts";
 
 /** The connection state that a Hrana stream keeps between requests. */
@@ -71,7 +71,7 @@ export const isResting = (baton: string): boolean => baton.startsWith("2.");
 export const lostStream = (baton: string): string =>
   isResting(baton)
     ? "the stream's temporary tables are lost: the leader has changed"
-    : "transaction rolled back: the leader has changed";
+    : protocolTexts.rolledBack + protocolTexts.leaderChanged;
 
 /** Whether a connection has temporary tables, views or triggers. */
 export const hasTemporaryObjects = (connection: SqlConnection): boolean =>
@@ -108,7 +108,7 @@ function listOf(json: string | undefined): readonly unknown[] {
 }
 
 /** Stores SQL under an ID chosen by the client, replacing any earlier SQL with that ID. Returns the error, or null. */
-export function storeText<Id>(texts: Map<Id, string>, id: Id, sql: string): HranaError | null {
+export function storeText<Id>(texts: Map<Id, string>, id: Id, sql: string): Failure | null {
   texts.delete(id);
   if (texts.size >= textsMax)
     return { code: "SQL_STORE_TOO_MANY", message: `more than ${textsMax} SQL texts are stored` };

@@ -1,4 +1,4 @@
-import type { HranaError, HranaFormat } from "../results/mod.ts";
+import type { Failure, HranaFormat } from "../results/mod.ts";
 import type { Decode, StorageClass } from "../sqlite/mod.ts";
 import type { HranaStream } from "./hrana-stream.ts";
 
@@ -90,7 +90,7 @@ export type HranaRequest =
   | { readonly type: "sequence" | "describe"; readonly sql: Uint8Array }
   | { readonly type: "get_autocommit" | "close" | "close_sql" }
   /** The error if the SQL could not be stored, or null. */
-  | { readonly type: "store_sql"; readonly error: HranaError | null };
+  | { readonly type: "store_sql"; readonly error: Failure | null };
 
 /** Requests of one libSQL client, which run in order on its stream. */
 export interface HranaBody {

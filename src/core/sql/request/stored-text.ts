@@ -1,4 +1,4 @@
-import type { HranaError } from "../results/mod.ts";
+import type { Failure } from "../results/mod.ts";
 import { storeText } from "./hrana-stream.ts";
 import { upToNul } from "./parsed-body.ts";
 
@@ -19,7 +19,7 @@ export class StoredTexts {
     return new StoredTexts(this.byId, this.#encoded);
   }
 
-  store(id: number, sql: string): HranaError | null {
+  store(id: number, sql: string): Failure | null {
     this.close(id);
     return storeText(this.byId, id, sql);
   }

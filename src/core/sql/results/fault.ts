@@ -1,17 +1,10 @@
 import { plainMessage } from "../../base/mod.ts";
 import type { SqlError } from "../sqlite/mod.ts";
+import { type Failure, plainFailure } from "./failure.ts";
 import type { StatementOptions } from "./options.ts";
 
-/** An error as libSQL's clients receive it. */
-export interface HranaError {
-  readonly message: string;
-  /** Applications match on this code. */
-  readonly code: string;
-  readonly extendedCode?: string | undefined;
-}
-
 /** Why a statement failed: an error from SQLite, or from quolite itself. */
-export type StatementError = SqlError | HranaError;
+export type StatementError = SqlError | Failure;
 
 const readonlyCode = 8;
 const interruptCode = 9;
@@ -41,11 +34,8 @@ export const namingLimit = (message: string, { database, dbTimeoutMs }: Statemen
     ? message
     : `${message}: ${dbTimeoutMs > 0 ? "the request's time or " : ""}the database's timeout_ms has passed`;
 
-/** Builds an error for rqlite's API, which has no error codes. */
-export const statementError = (message: string): HranaError => ({ code: "FAILED", message });
-
 /** rqlite's error for every write in a query. */
-export const changeByQuery = statementError("attempt to change database via query operation");
+export const changeByQuery = plainFailure("attempt to change database via query operation");
 
 /** Returns the message that rqlite has for an error. Most are SQLite's own. */
 export function errorMessageOf(error: StatementError): string {

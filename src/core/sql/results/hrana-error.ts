@@ -1,8 +1,9 @@
 import type { SqlError } from "../sqlite/mod.ts";
-import { type HranaError, isConstraint } from "./fault.ts";
+import type { Failure } from "./failure.ts";
+import { isConstraint } from "./fault.ts";
 
 /** The error of a transaction that conflicts with a concurrent write. */
-export const changedError: HranaError = {
+export const changedError: Failure = {
   code: "SQLITE_BUSY",
   message: "SQLite error: database is locked: what this transaction has read was changed",
   extendedCode: "SQLITE_BUSY_SNAPSHOT",
@@ -51,7 +52,7 @@ const constraints: Readonly<Record<number, string>> = {
 const generalCode = 1;
 
 /** Converts a SQLite error to Hrana's format. Keeps its message, because applications match on it. */
-export function hranaSqlError({ code, message, offset }: SqlError): HranaError {
+export function hranaSqlError({ code, message, offset }: SqlError): Failure {
   const primary = code & 0xff;
   if (primary === generalCode && offset !== undefined)
     return { message: `SQL input error: ${message} (at offset ${offset})`, code: "SQL_INPUT_ERROR" };

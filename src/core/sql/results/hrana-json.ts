@@ -1,6 +1,6 @@
 import { type SqlStatement, StorageClass } from "../sqlite/mod.ts";
 import { cachedByColumns } from "./column-shape.ts";
-import type { HranaError } from "./fault.ts";
+import type { Failure } from "./failure.ts";
 import { JsonOutput } from "./json-output.ts";
 import type { HranaFormat } from "./options.ts";
 
@@ -63,7 +63,7 @@ export class HranaJson {
   #stepStart = 0;
   #step = 0;
   /** The errors of the current batch's steps. Null for other requests. */
-  #stepErrors: (HranaError | null)[] | null = null;
+  #stepErrors: (Failure | null)[] | null = null;
 
   constructor(output: JsonOutput) {
     this.output = output;
@@ -145,7 +145,7 @@ export class HranaJson {
   }
 
   /** Ends a step of a batch. In a cursor the error follows the step's rows. */
-  endStep(hasRun: boolean, error: HranaError | null): void {
+  endStep(hasRun: boolean, error: Failure | null): void {
     if (this.isCursor) {
       if (error !== null) this.#error(`{"type":"step_error","step":${this.#step},"error":`, error, "}\n");
       return;
@@ -173,7 +173,7 @@ export class HranaJson {
     this.output.ascii(`,"is_autocommit":${isAutocommit}`);
   }
 
-  endRequest(error: HranaError | null): void {
+  endRequest(error: Failure | null): void {
     const { output } = this;
     if (this.isCursor) return;
     if (error !== null) {
@@ -200,7 +200,7 @@ export class HranaJson {
     output.ascii("}");
   }
 
-  #error(before: string, { message, code, extendedCode }: HranaError, after: string): void {
+  #error(before: string, { message, code, extendedCode }: Failure, after: string): void {
     const { output } = this;
     output.ascii(`${before}{"message":`);
     output.text(message);

@@ -3,9 +3,17 @@ export { base64Of, bytesOfBase64 } from "./base64.ts";
 export { ByteOutput } from "./byte-output.ts";
 export { beginEnvelope, endEnvelope, errorBody, withRaftIndex } from "./envelope.ts";
 export {
+  codeOfStatus,
+  type Failure,
+  failureOfBody,
+  failureOfText,
+  kindOf,
+  plainFailure,
+  unknownOutcome,
+} from "./failure.ts";
+export {
   changeByQuery,
   errorMessageOf,
-  type HranaError,
   interrupted,
   isConstraint,
   isInterrupt,
@@ -13,7 +21,6 @@ export {
   isTransient,
   namingLimit,
   type StatementError,
-  statementError,
 } from "./fault.ts";
 export { changedError, hranaSqlError } from "./hrana-error.ts";
 export { emptyResult, HranaJson } from "./hrana-json.ts";
@@ -21,7 +28,7 @@ export { HranaProtobuf } from "./hrana-protobuf.ts";
 export { JsonOutput } from "./json-output.ts";
 export { jsonString } from "./json-string.ts";
 export { type DirectRow, ObjectSink } from "./object-sink.ts";
-export { answerTooLong, isAutomatic, keyLengthMax, keyRefusal, onceOf, sessionWrite } from "./once.ts";
+export { answerTooLong, isAutomatic, keyLengthMax, onceOf, sessionWrite } from "./once.ts";
 export {
   type BodyFormat,
   choiceOf,
@@ -41,7 +48,17 @@ export {
 } from "./options.ts";
 export { ProtobufOutput } from "./protobuf-output.ts";
 export type { ReadRun, ReadStep } from "./read-step.ts";
-export { commitResult, failedReply, type JsonReply, type TextReply } from "./reply.ts";
+export {
+  commitResult,
+  type ErrorReply,
+  errorReply,
+  failedReply,
+  type JsonReply,
+  refusal,
+  type TextReply,
+  textReply,
+  unavailable,
+} from "./reply.ts";
 export { type EntryKind, ResponseWriter } from "./response-writer.ts";
 export { firstStepOnly, ignoredRows, type ResultSink } from "./result-sink.ts";
 export { RowsWriter } from "./rows-writer.ts";

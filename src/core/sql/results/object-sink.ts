@@ -1,6 +1,6 @@
 import { type SqlStatement, StorageClass } from "../sqlite/mod.ts";
 import { cachedByColumns } from "./column-shape.ts";
-import { type HranaError, statementError } from "./fault.ts";
+import { type Failure, plainFailure } from "./failure.ts";
 import type { ResultSink } from "./result-sink.ts";
 
 /** A value of a row. Integers beyond 2^53 are bigints. */
@@ -9,7 +9,7 @@ type DirectValue = null | number | bigint | string | Uint8Array;
 export type DirectRow = Record<string, DirectValue>;
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-const prototypeName = statementError("assigning to __proto__ would set the row's prototype");
+const prototypeName = plainFailure("assigning to __proto__ would set the row's prototype");
 
 const namesOf = (statement: SqlStatement): readonly string[] =>
   Array.from({ length: statement.columnCount() }, (_, column) => decoder.decode(statement.columnName(column)));
@@ -24,7 +24,7 @@ export class ObjectSink implements ResultSink {
     this.#names = this.#namesOf(statement);
   }
 
-  row(statement: SqlStatement): HranaError | null {
+  row(statement: SqlStatement): Failure | null {
     const names = this.#names;
     if (this.rows.length === 0 && names.includes("__proto__")) return prototypeName;
     const row: DirectRow = {};

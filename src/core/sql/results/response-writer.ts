@@ -1,6 +1,7 @@
 import type { Clock } from "../../ports/mod.ts";
 import { type ChangeCounters, noCounters, type SqlConnection } from "../sqlite/mod.ts";
 import { beginEnvelope, endEnvelope, writeTime } from "./envelope.ts";
+import { plainFailure } from "./failure.ts";
 import type { JsonOutput } from "./json-output.ts";
 import { plainOptions, type StatementOptions } from "./options.ts";
 import type { JsonReply } from "./reply.ts";
@@ -44,7 +45,7 @@ export class ResponseWriter implements ResultSink {
     this.firstError ??= error;
     if (error !== null && output.takes === this.#takesBefore) beginEnvelope(output, options.pretty);
     endEnvelope(output, error, options.timings ? this.#clock.monotonicMs() - this.#startedMs : null);
-    return { type: "json", body: output.take(), failed: error !== null };
+    return { type: "json", body: output.take(), failure: error === null ? null : plainFailure(error) };
   }
 
   /** Writes the whole entry, because rqlite reads the counters after a statement's first step. */

@@ -1,6 +1,6 @@
 import { outOfMemory, type SqlStatement, StorageClass } from "../sqlite/mod.ts";
 import { blobType, ColumnShape, type ColumnType, cachedByColumns, Encoding, textOrBlob } from "./column-shape.ts";
-import { type HranaError, statementError } from "./fault.ts";
+import { type Failure, plainFailure } from "./failure.ts";
 import { JsonOutput } from "./json-output.ts";
 import { jsonString } from "./json-string.ts";
 import { plainOptions } from "./options.ts";
@@ -10,10 +10,10 @@ import { characterStart, isUtf8 } from "./text-encoding.ts";
 import { formatTimeText, formatUnixTime } from "./time-text.ts";
 import { heldBytesMax, UntypedBlobs } from "./untyped-blobs.ts";
 
-const tooBig = statementError("string or blob too big");
-const resultTooBig = statementError("result too big");
-const noMemory = statementError(outOfMemory);
-const infinite = (value: number): HranaError => statementError(`json: unsupported value: ${value > 0 ? "+" : "-"}Inf`);
+const tooBig = plainFailure("string or blob too big");
+const resultTooBig = plainFailure("result too big");
+const noMemory = plainFailure(outOfMemory);
+const infinite = (value: number): Failure => plainFailure(`json: unsupported value: ${value > 0 ? "+" : "-"}Inf`);
 /** Initial size of the buffer for names and types. Most fit. */
 const headBytes = 256;
 const nothing = new Uint8Array(0);
@@ -68,7 +68,7 @@ export class RowsWriter implements ResultSink {
     if (hasRow) this.#openList();
   }
 
-  row(statement: SqlStatement): HranaError | "enough" | null {
+  row(statement: SqlStatement): Failure | "enough" | null {
     const output = this.#output;
     const { associative, rowsMax } = this.#options;
     if (++this.count > rowsMax && rowsMax > 0) return "enough";
@@ -195,7 +195,7 @@ export class RowsWriter implements ResultSink {
     this.#output.open("[");
   }
 
-  #value(statement: SqlStatement, column: number, encoding: number): HranaError | null {
+  #value(statement: SqlStatement, column: number, encoding: number): Failure | null {
     const output = this.#output;
     const { exact } = this.#options;
     switch (statement.columnType(column)) {
@@ -255,7 +255,7 @@ export class RowsWriter implements ResultSink {
   }
 
   /** Writes a value that exceeds `valueBytesMax` as its beginning and its full length. */
-  #start(type: "text" | "blob", bytes: Uint8Array): HranaError | null {
+  #start(type: "text" | "blob", bytes: Uint8Array): Failure | null {
     const output = this.#output;
     output.ascii(`{"${type}":`);
     const isWritten =
@@ -267,7 +267,7 @@ export class RowsWriter implements ResultSink {
   }
 
   /** Returns the reason why a value could not be written. */
-  get #sizeError(): HranaError {
+  get #sizeError(): Failure {
     return this.#output.isOutOfMemory ? noMemory : tooBig;
   }
 

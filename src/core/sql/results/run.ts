@@ -1,6 +1,6 @@
 /** Input and result of running one request's statements. */
 import { garbage } from "../../base/mod.ts";
-import type { JsonReply, TextReply } from "./reply.ts";
+import { type JsonReply, type TextReply, unavailable } from "./reply.ts";
 
 /** Why a run must stop: its `db_timeout` has expired, or it was cancelled because no client waits for it. */
 export type StopReason = "timeout" | "stopped";
@@ -41,11 +41,9 @@ export function collectAfter(count: number): void {
 export const entryBytes = 1024;
 
 /** The result of a request whose response doesn't fit into memory. The request has had no effect. */
-export const noMemoryForResponse = {
-  type: "text",
-  status: 503,
-  message: "not enough memory for the results of this request (-sql-memory-max): send fewer statements at a time",
-} as const satisfies TextReply;
+export const noMemoryForResponse = unavailable(
+  "not enough memory for the results of this request (-sql-memory-max): send fewer statements at a time",
+);
 
 /**
  * A redirect: the request has to be rerun elsewhere.

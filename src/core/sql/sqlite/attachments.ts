@@ -1,3 +1,4 @@
+import { protocolTexts } from "../../base/mod.ts";
 import { quotedName } from "../words/mod.ts";
 import type { ConnectionOptions, SqlConnection, TransactionStore } from "./api.ts";
 
@@ -24,7 +25,7 @@ export class Attachments {
   /** Returns the pages for an ATTACH, or an error message. Attaching a database twice would corrupt it through two page caches. */
   open(name: string): TransactionStore | string {
     if ([...this.#names.values()].includes(name)) return `database ${name} is already attached`;
-    return this.#attach?.(name) ?? `no such database: ${name}`;
+    return this.#attach?.(name) ?? `${protocolTexts.noSuchDatabase}: ${name}`;
   }
 
   /** Called after an ATTACH or DETACH. Returns false if memory is exhausted. */

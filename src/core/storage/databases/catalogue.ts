@@ -7,7 +7,7 @@ import {
   markedQuery,
   noSuchDatabase,
 } from "../../sql/request/mod.ts";
-import type { RunResult } from "../../sql/results/mod.ts";
+import { type RunResult, refusal } from "../../sql/results/mod.ts";
 import type { SqlConnection } from "../../sql/sqlite/mod.ts";
 import { type DatabaseRows, rowOf, rowsOf, unusable } from "./database-rows.ts";
 import { beginAnnouncement, endAnnouncement, erasureState, requestErasure, scrub } from "./erasure.ts";
@@ -38,7 +38,7 @@ const reservedBytes = 48;
 const vacuumBytesMax = 1024 ** 3;
 
 const encoder = new TextEncoder();
-const exists = (name: string): RunResult => ({ type: "text", status: 409, message: `database ${name} exists` });
+const exists = (name: string): RunResult => refusal("CONFLICT", `database ${name} exists`);
 /** Returns a SQL expression that applies the JSON patch `changes` to `settings`. */
 const patched = (settings: string, changes: string): string =>
   `nullif(json_patch(iif(json_valid(${settings}), ${settings}, '{}'), ${changes}), '{}')`;
@@ -50,7 +50,7 @@ const identify = (rows: DatabaseRows, id: number, sign: 1 | -1): void => {
 const answered = (answer: DatabaseOrderReply): RunResult => ({
   type: "json",
   body: encoder.encode(JSON.stringify(answer)),
-  failed: false,
+  failure: null,
 });
 
 /** Returns the name that a command frees, by a drop or a rename, if it succeeds. */

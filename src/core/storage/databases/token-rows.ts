@@ -1,7 +1,7 @@
 /** The table of the cluster's tokens in the default database, and the commands that change it. */
-import { unreachable } from "../../base/mod.ts";
+import { protocolTexts, unreachable } from "../../base/mod.ts";
 import { noSuchDatabase, type TokenOrder } from "../../sql/request/mod.ts";
-import type { TextReply } from "../../sql/results/mod.ts";
+import { refusal, type TextReply } from "../../sql/results/mod.ts";
 import { ownTables, StorageClass } from "../../sql/sqlite/mod.ts";
 import { type DatabaseRows, unusable } from "./database-rows.ts";
 
@@ -25,11 +25,7 @@ export function changeTokens(rows: DatabaseRows, order: TokenOrder): TextReply |
       const otherSql = "SELECT name FROM sqlite_tokens WHERE name = ?1 OR hash = ?2";
       const other = rows.first(otherSql, [name, hash], (row) => decoder.decode(row.columnBytes(0)));
       if (other !== null)
-        return {
-          type: "text",
-          status: 409,
-          message: `token ${other} ${other === name ? "exists" : "has this subject"}`,
-        };
+        return refusal("CONFLICT", `token ${other} ${other === name ? "exists" : "has this subject"}`);
       rows.run(insertSql, name, hash, db, perms, expires, subject, seal);
       return null;
     }
@@ -37,7 +33,7 @@ export function changeTokens(rows: DatabaseRows, order: TokenOrder): TextReply |
       const { token, db = null } = order;
       if (revoke(rows, "DELETE FROM sqlite_tokens WHERE name = ?1 AND (?2 IS NULL OR db = ?2)", token, db)) return null;
       const where = db === null ? "" : ` in the database ${db}`;
-      return { type: "text", status: 404, message: `no such token: ${token}${where}` };
+      return refusal("NO_SUCH_TOKEN", `${protocolTexts.noSuchToken}: ${token}${where}`);
     }
     case "seal-tokens":
       for (const [name, before, after] of order.seals)

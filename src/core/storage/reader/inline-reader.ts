@@ -90,7 +90,7 @@ export class InlineReader extends ReaderView {
         const first = run.next(inlineRead.resultBytesMax);
         const { faults } = run.tally;
         run.close();
-        const isSuccess = first.type === "json" && !first.failed && faults === 0;
+        const isSuccess = first.type === "json" && first.failure === null && faults === 0;
         if (isSuccess && !this.#limit.hasStopped && clock.monotonicMs() - beganMs < slowMs) {
           this.#counter.add(endpoint, options.transaction, statements.length);
           return { ...first, statements: statements.length };

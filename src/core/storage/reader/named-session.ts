@@ -1,5 +1,5 @@
-import { equalBytes, type Hasher, type LogIndex, present } from "../../base/mod.ts";
-import type { HranaError } from "../../sql/results/mod.ts";
+import { equalBytes, type Hasher, type LogIndex, present, protocolTexts } from "../../base/mod.ts";
+import type { Failure } from "../../sql/results/mod.ts";
 import { type ConnectionOptions, NoMemoryError, type SqlConnection, type Sqlite } from "../../sql/sqlite/mod.ts";
 import { attachedPages, type DatabasePages, pagesOf, StoredSchema } from "../databases/mod.ts";
 import type { PendingPages, PendingRows } from "../files/mod.ts";
@@ -24,10 +24,10 @@ interface NamedSessionParts {
 /** The header bytes for page size and reserved bytes per page, which can't change under an open connection. */
 const layoutOf = ({ firstPage }: Pick<DatabasePages, "firstPage">): Uint8Array => firstPage.subarray(16, 21);
 
-export const noMemory: HranaError = { code: "SQLITE_NOMEM", message: "SQLite error: out of memory (-sql-memory-max)" };
-const gone = (name: string): HranaError => ({
+export const noMemory: Failure = { code: "SQLITE_NOMEM", message: "SQLite error: out of memory (-sql-memory-max)" };
+const gone = (name: string): Failure => ({
   code: "SQLITE_BUSY",
-  message: `transaction rolled back: database ${name} was dropped or replaced`,
+  message: `${protocolTexts.rolledBack}database ${name} was dropped or replaced`,
 });
 
 /** A session's named database and the ones it has attached, all read from the same snapshot of the default database. */
@@ -107,7 +107,7 @@ export class NamedSession {
   }
 
   /** Restarts on the snapshot `at`, unless a transaction has already read. Returns an error if the session can't continue. */
-  target(at: LogIndex): HranaError | null {
+  target(at: LogIndex): Failure | null {
     const all = this.#all();
     if (all.some(({ isPinned }) => isPinned)) return null;
     if (at === this.#at && !all.some(({ isTouched }) => isTouched)) return null;
@@ -149,7 +149,7 @@ export class NamedSession {
   }
 
   /** Switches to another snapshot, or returns an error and changes nothing. Databases for which `isKept` is false restart. */
-  #move(at: LogIndex, isKept: (pages: NamedSessionPages, below: DatabasePages) => boolean): HranaError | null {
+  #move(at: LogIndex, isKept: (pages: NamedSessionPages, below: DatabasePages) => boolean): Failure | null {
     const { connections, rows } = this.#parts;
     const snapshot = begin(connections, at);
     if (snapshot === null) return noMemory;

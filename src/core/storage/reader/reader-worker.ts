@@ -1,7 +1,7 @@
 import { assert, type LogIndex } from "../../base/mod.ts";
 import { analyse } from "../../sql/executor/mod.ts";
-import { noSuchDatabase, parseBody, refusedBody } from "../../sql/request/mod.ts";
-import { noMemoryForResponse, type ReadStep, type RunLimit } from "../../sql/results/mod.ts";
+import { disallowedPragma, noSuchDatabase, parseBody, refusedBody } from "../../sql/request/mod.ts";
+import { noMemoryForResponse, plainFailure, type ReadStep, type RunLimit, refusal } from "../../sql/results/mod.ts";
 import { type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
 import { RecordedPages, SnapshotPages } from "../files/mod.ts";
@@ -167,13 +167,15 @@ export class ReaderWorker {
     const statements = parsed.value.statements.length;
     const shown = showDatabase(snapshot, options);
     if (shown === null) return noSuchDatabase(options.database ?? "");
-    if (endpoint === "check")
-      return { type: "json", body: new Uint8Array(0), failed: parsed.value.disallowedPragma, statements };
+    if (endpoint === "check") {
+      const failure = parsed.value.disallowedPragma ? plainFailure(disallowedPragma) : null;
+      return { type: "json", body: new Uint8Array(0), failure, statements };
+    }
     const limit = new RequestLimit(this.#parts, cancelToken, timeoutMsOf(options, shown.limits, false));
     if (endpoint === "analyse") {
       const body = analyse(shown.connection, this.#parts.clock, parsed.value, options, this.#flushingLimit(limit));
       if (limit.stopReason() === "stopped") return stopped;
-      return body === null ? noMemoryForResponse : { type: "json", body, failed: false, statements };
+      return body === null ? noMemoryForResponse : { type: "json", body, failure: null, statements };
     }
     const run = shown.runner.startRead(endpoint, parsed.value, options, this.#flushingLimit(limit));
     if ("to" in run) return run;
@@ -266,6 +268,6 @@ function readList(pages: SnapshotPages, { pgnos }: PageList): Uint8Array<ArrayBu
 
 const noMoreBytes = (): ReadStep => ({ type: "chunk", bytes: new Uint8Array(0), state: "done" });
 
-const textError = (message: string): ThreadResult => ({ type: "text", status: 500, message });
+const textError = (message: string): ThreadResult => refusal("FAILED", message);
 const tooManyStreams = textError("too many long answers are under way");
 const stopped: ThreadResult = { type: "stopped" };

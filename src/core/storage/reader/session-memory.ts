@@ -1,5 +1,5 @@
 import { Budget, modestBytes, type ProcessMemory, Reservation } from "../../base/mod.ts";
-import type { HranaError } from "../../sql/results/mod.ts";
+import type { Failure } from "../../sql/results/mod.ts";
 import type { SqlConnection } from "../../sql/sqlite/mod.ts";
 import type { MemoryShare } from "../work/mod.ts";
 
@@ -12,7 +12,7 @@ const ordinaryLargeBytes = ordinaryBytes / 2;
 /** Page cache that is part of `connectionBytes`. */
 const smallCacheBytes = 32 * 1024;
 
-export const noSessionMemory: HranaError = {
+export const noSessionMemory: Failure = {
   code: "TRANSACTION_BUSY",
   message: "not enough memory for this database's open transactions and temporary objects: end some, and try again",
 };

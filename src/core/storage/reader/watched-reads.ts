@@ -1,7 +1,7 @@
 import type { Hasher, LogIndex } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { noSuchDatabase, parseBody } from "../../sql/request/mod.ts";
-import { errorBody, type RunLimit } from "../../sql/results/mod.ts";
+import { type JsonReply, type RunLimit, refusal } from "../../sql/results/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
 import { type RecordedPages, sizeFieldOffsets } from "../files/mod.ts";
 import type { MemoryShare, StatementRequest, ThreadResult, WatchedResult } from "../work/mod.ts";
@@ -16,7 +16,7 @@ const noRoom = '{"error":"not enough memory for the results of live queries"}';
 const pagesMin = 1024;
 const pagesShareMax = 0.25;
 
-const noMemory: ThreadResult = { type: "text", status: 500, message: "there is no memory for live queries" };
+const noMemory: ThreadResult = refusal("FAILED", "there is no memory for live queries");
 const encoder = new TextEncoder();
 const tooLong = (): Uint8Array<ArrayBuffer> => encoder.encode(`{"error":"the result is longer than 1 MiB"}`);
 
@@ -45,7 +45,7 @@ export function runWatched(
       isRefused,
       tookMs: clock.monotonicMs() - beganMs,
     });
-    const refuse = (message: string): WatchedResult => finish(entryOf(errorBody(message, options, null)), true);
+    const refuse = (message: string): WatchedResult => finish(errorEntry(message), true);
     // Release the pin that the previous query's named database holds.
     showDatabase(snapshot, {});
     pages.begin();
@@ -62,7 +62,7 @@ export function runWatched(
       if ("to" in started) return finish(tooLong(), true);
       const first = started.next(resultBytesMax);
       started.close();
-      if (first.type === "json") return finish(entryOf(first.body), isRefused || first.failed);
+      if (first.type === "json") return finish(entryOf(first), isRefused || first.failure !== null);
       return first.type === "stream" ? finish(tooLong(), false) : null;
     };
     return orDamage(snapshot, run, refuse);
@@ -95,11 +95,9 @@ function steadyFirstPage(pages: RecordedPages): Uint8Array {
 }
 
 const entriesAt = `{"results":[`.length;
-const closingBracket = "]".charCodeAt(0);
+const errorEntry = (error: string): Uint8Array<ArrayBuffer> => encoder.encode(JSON.stringify({ error }));
 
 /** Extracts the only result from a response body. If the whole request failed, returns its error as a result. */
-function entryOf(body: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
-  if (body.at(-2) === closingBracket) return body.slice(entriesAt, -2);
-  const { error } = JSON.parse(new TextDecoder().decode(body));
-  return encoder.encode(JSON.stringify({ error }));
+function entryOf({ body, failure }: JsonReply): Uint8Array<ArrayBuffer> {
+  return failure === null ? body.slice(entriesAt, -2) : errorEntry(failure.message);
 }

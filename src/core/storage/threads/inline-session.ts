@@ -61,7 +61,7 @@ export class InlineSession implements ReaderSession {
       order.type !== "run" || (order.request.body.length <= inlineSession.bodyBytesMax && reads.isCurrent(worker));
     const step = mayRun ? reads.attempt(() => worker.receive(id, at, order)) : null;
     if (order.type !== "run") events.stepped(step ?? { type: "stopped" });
-    else if (step === null || step.type === "stopped" || (step.type === "done" && step.reply.failed)) {
+    else if (step === null || step.type === "stopped" || (step.type === "done" && step.reply.failure !== null)) {
       const moved = reads.attempt(() => worker.takeOut(id));
       budget.add(startedMs, clock.monotonicMs());
       this.#moved = moved && this.#parts.openInThread();

@@ -8,7 +8,7 @@ export interface PackedResults {
   readonly heads: Float64Array<ArrayBuffer>;
   /** All bodies, concatenated. The buffer is transferred. */
   readonly bytes: Uint8Array<ArrayBuffer>;
-  /** The rare results that are replayed or have no body, in order. */
+  /** The rare results that have failed, are replayed or have no body, in order. */
   readonly others: readonly ThreadResult[];
   /** Counters of the thread since its last message. */
   readonly counts: RunCounts;
@@ -27,7 +27,7 @@ export interface WriterUse {
   readonly share: number | undefined;
 }
 
-const kinds = { json: 0, failed: 1, stream: 2, other: 3 } as const;
+const kinds = { json: 0, stream: 1, other: 2 } as const;
 const headLength = 5;
 
 /** Whether a body owns its buffer, so that it can be transferred. A large one may have spare capacity (`ByteOutput.take`). */
@@ -48,12 +48,18 @@ export class ResultPacker {
 
   /** Adds a result. `statements`: number of the request's statements, used if the result lacks it. */
   add(id: RequestId, result: ThreadResult, statements = 0): void {
-    if (result.type !== "stream" && (result.type !== "json" || result.isReplayed === true)) {
-      this.#heads.push(id, kinds.other, this.#others.push(result) - 1, 0, 0);
+    if (result.type !== "stream" && (result.type !== "json" || result.isReplayed === true || result.failure !== null)) {
+      this.#heads.push(
+        id,
+        kinds.other,
+        this.#others.push(result.type === "json" && result.failure ? { statements, ...result } : result) - 1,
+        0,
+        0,
+      );
       return;
     }
     const { body } = result;
-    const kind = result.type === "json" && result.failed ? kinds.failed : kinds[result.type];
+    const kind = kinds[result.type];
     this.#heads.push(id, kind, this.#byteLength, this.#byteLength + body.length, result.statements ?? statements);
     this.#bodies.push(body);
     this.#byteLength += body.length;
@@ -97,7 +103,7 @@ export function unpackResults({ heads, bytes, others }: PackedResults): readonly
     if (kind === kinds.other)
       results.push({ ...present(others[heads[at + 2] ?? -1], "a packed result came along"), id });
     else if (kind === kinds.stream) results.push({ type: "stream", id, body, statements });
-    else results.push({ type: "json", id, body, failed: kind === kinds.failed, statements });
+    else results.push({ type: "json", id, body, failure: null, statements });
   }
   return results;
 }

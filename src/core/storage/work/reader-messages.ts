@@ -1,6 +1,6 @@
 import type { LogIndex, RequestId } from "../../base/mod.ts";
 import type { SessionRequest, SessionStep } from "../../sql/executor/mod.ts";
-import type { HranaError } from "../../sql/results/mod.ts";
+import type { Failure } from "../../sql/results/mod.ts";
 import type { BaseShape, EntryFrames, PageList, PageRequest } from "../pages/mod.ts";
 import type { CancelToken } from "./cancel-tokens.ts";
 import type { PackedRequests } from "./packed-requests.ts";
@@ -42,7 +42,7 @@ export type SessionOrder =
   /** Resumes after a `lock` step. The session now holds the lock. */
   | { readonly type: "locked"; readonly isCapturing: boolean }
   /** Resumes after any other pause, or after a failure to get the lock. `error` is null on success. */
-  | { readonly type: "resume"; readonly error: HranaError | null }
+  | { readonly type: "resume"; readonly error: Failure | null }
   | { readonly type: "end" };
 
 /** The snapshot that a message refers to, and the frames of committed entries that the reader still lacks, in order. */

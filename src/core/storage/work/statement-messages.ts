@@ -3,10 +3,12 @@ import {
   type BodyFormat,
   errorBody,
   failedReply,
+  failureOfText,
   isHrana,
   type JsonReply,
   type Move,
   type RunResult,
+  refusal,
   type StatementEndpoint,
   type StatementOptions,
   type TextReply,
@@ -67,7 +69,8 @@ export function failedRequest(
   message: string,
   elapsedMs: number | null,
 ): JsonReply | TextReply {
-  if (endpoint === "watch") return { type: "text", status: 500, message };
+  if (endpoint === "watch") return refusal("FAILED", message);
   if (isHrana(format) || format === "commit" || format === "record") return failedReply({ code, message });
-  return { type: "json", body: errorBody(message, options, elapsedMs), failed: true };
+  // rqlite's format has no codes, so derive the one that a forwarding node would.
+  return { type: "json", body: errorBody(message, options, elapsedMs), failure: failureOfText(message) };
 }

@@ -162,7 +162,7 @@ export class GroupRunner {
     // A batch holds the queued writes of many clients. Fail only the write that was running, and rerun the others.
     else if ((parts[place]?.statements.length ?? 0) > 0) job.body = withFailedPart(job.body, place, message);
     // The named database itself is at fault. Fail each write separately, because the queue would retry a batch that fails as a whole.
-    else settle(job, { type: "json", body: encodeErrors(new Map([[message, [...parts.keys()]]])), failed: false });
+    else settle(job, { type: "json", body: encodeErrors(new Map([[message, [...parts.keys()]]])), failure: null });
   }
 
   /** Parses a request into a job. The `groupSize` requests of the group share the memory limit for parsing. */

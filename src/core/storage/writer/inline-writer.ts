@@ -352,7 +352,7 @@ export class InlineWriter {
         (tally === null ||
           (outcome.result.type === "json" &&
             tally.faults === tally.constraints &&
-            (!outcome.result.failed || tally.constraints > 0)));
+            (outcome.result.failure === null || tally.constraints > 0)));
       if (!isPlain || endedMs - beganMs >= slowMs) {
         this.#refuseIfInvalid(connection, body);
         return false;

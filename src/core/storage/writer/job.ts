@@ -83,7 +83,7 @@ export function settle(job: Job, result: RunResult): void {
 export function settleFailure(job: Job, result: RunResult, isTransient = false): void {
   const { once } = job.request.options;
   const isStored = once !== undefined && !once.outer && job.failure === null && (!isTransient || isAutomatic(once));
-  if (isStored && result.type === "json" && !isLeftOpen(result.body)) job.failure = result;
+  if (isStored && result.type === "json" && !isLeftOpen(result.failure)) job.failure = result;
   else settle(job, result);
 }
 
@@ -117,12 +117,12 @@ const encoder = new TextEncoder();
 function responseOf({ format }: StatementRequest, result: RunResult): LoggedReply["response"] {
   assert(result.type !== "stopped", "what was stopped is undone");
   if (result.type === "text") return { kind: "text", bytes: encoder.encode(result.message) };
-  if (result.failed) return { kind: "json-failed", bytes: result.body };
+  if (result.failure !== null) return { kind: "json-failed", bytes: result.body };
   return { kind: "json", bytes: format === "batch" ? shortenErrors(result.body) : result.body };
 }
 
 /** Returns the job's result with the entry's Raft index added, if the client has asked for it. */
 export function withIndex({ request, result }: Job, index: LogIndex): RunResult {
-  if (!request.options.raftIndex || result.type !== "json" || result.failed || index === 0) return result;
+  if (!request.options.raftIndex || result.type !== "json" || result.failure !== null || index === 0) return result;
   return { ...result, body: withRaftIndex(result.body, request.options.pretty, index) };
 }

@@ -1,7 +1,7 @@
 import { equalBytes, type Hasher } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
 import { fileTooLarge, noSuchDatabase } from "../../sql/request/mod.ts";
-import { changedError, commitResult, type HranaError, type RunResult } from "../../sql/results/mod.ts";
+import { changedError, commitResult, type Failure, type RunResult, refusal } from "../../sql/results/mod.ts";
 import {
   type DatabasePages,
   type DatabaseRows,
@@ -32,14 +32,13 @@ interface CommitPlace extends FolderPorts {
   readonly capture: RowCapture | null;
 }
 
-export const fullError: HranaError = { code: "SQLITE_FULL", message: "SQLite error: database or disk is full" };
+export const fullError: Failure = { code: "SQLITE_FULL", message: "SQLite error: database or disk is full" };
 /** The main thread has abandoned the request and deleted its file. */
 const abandoned: RunResult = { type: "stopped" };
-const brokenOff: RunResult = {
-  type: "text",
-  status: 409,
-  message: "another leader or the load of all databases has broken this load off: nothing has changed",
-};
+const brokenOff: RunResult = refusal(
+  "CONFLICT",
+  "another leader or the load of all databases has broken this load off: nothing has changed",
+);
 
 /** Writes a session's pages, provided that no page it has read has changed since. Returns the error result, or null on success. */
 export function takeTransaction({ databases, rows }: NamedTransaction, place: CommitPlace): RunResult | null {

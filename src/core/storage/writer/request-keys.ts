@@ -2,16 +2,17 @@ import { done, type Outcome, type Term } from "../../base/mod.ts";
 import type { StatementRunner } from "../../sql/executor/mod.ts";
 import {
   answerTooLong,
+  failureOfBody,
   type GroupRunResult,
   isAutomatic,
   isHrana,
   type JsonReply,
-  keyRefusal,
   move,
   type Once,
   type Receipt,
   type RunLimit,
   type RunResult,
+  refusal,
   type TransactionScope,
 } from "../../sql/results/mod.ts";
 import { ownTables, type SqlConnection, type SqlError, type SqlStatement, StorageClass } from "../../sql/sqlite/mod.ts";
@@ -106,7 +107,7 @@ export class RequestKeys {
     // A write that has failed or changed nothing keeps its key too, because a delayed copy of it could succeed.
     if (job.failure === null) {
       if (!isHrana(request.format) && runner.hasOnlyRead) return outcome;
-      if (once.outer !== undefined && (outcome.result.failed || runner.tally.faults > 0)) return outcome;
+      if (once.outer !== undefined && (outcome.result.failure !== null || runner.tally.faults > 0)) return outcome;
       const isTransient = !isAutomatic(once) && (runner.hasTransientError || limit.stopReason() === "timeout");
       if (isTransient && scope === "group") return move("alone", true);
       if (isTransient && !runner.hasEffects) return outcome;
@@ -216,7 +217,7 @@ function receiptOf({ seq, digest }: Fingerprint, reply: JsonReply, { outer }: On
   const body = outer === undefined ? reply.body : encoder.encode(outer.answer);
   const answer = packed(body);
   const kept = answer.length > storedBytesMax ? new Uint8Array(0) : answer;
-  return { seq, digest, failed: reply.failed, size: body.length, answer: kept };
+  return { seq, digest, failed: reply.failure !== null, size: body.length, answer: kept };
 }
 
 /** Returns the answer to a request whose key has this receipt, or null if the request is newer. */
@@ -224,15 +225,16 @@ function judge(receipt: Receipt, { seq, digest }: Fingerprint, request: Statemen
   if (seq !== null && receipt.seq !== null && seq !== receipt.seq) {
     if (seq > receipt.seq) return null;
     const message = `expected a sequence number of at least ${Math.ceil(receipt.seq)} for this idempotency key, found ${seq}`;
-    return keyRefusal("IDEMPOTENCY_SEQ_STALE", message);
+    return refusal("IDEMPOTENCY_SEQ_STALE", message);
   }
   if (seq !== receipt.seq || receipt.digest !== digest) {
     const message = "this idempotency key was used for other statements or options: give each request its own key";
-    return keyRefusal("IDEMPOTENCY_KEY_REUSED", message);
+    return refusal("IDEMPOTENCY_KEY_REUSED", message);
   }
   const body = unpacked(receipt.size, receipt.answer);
-  if (body !== null) return { type: "json", body, failed: receipt.failed, isReplayed: true };
-  const lost = failedRequest(request, "ANSWER_TOO_LONG", answerTooLong, null);
+  if (body !== null)
+    return { type: "json", body, failure: receipt.failed ? failureOfBody(body) : null, isReplayed: true };
+  const lost = failedRequest(request, answerTooLong.code, answerTooLong.message, null);
   return lost.type === "json" ? { ...lost, isReplayed: true } : lost;
 }
 
@@ -240,7 +242,7 @@ function judge(receipt: Receipt, { seq, digest }: Fingerprint, request: Statemen
 function refuse({ message }: SqlError, scope: TransactionScope): GroupRunResult {
   if (scope === "group") return move("alone", true);
   const reason = `the idempotency key can't be stored, so nothing was written: ${message}`;
-  return { type: "undone", result: keyRefusal("IDEMPOTENCY_UNSUPPORTED", reason) };
+  return { type: "undone", result: refusal("IDEMPOTENCY_UNSUPPORTED", reason) };
 }
 
 function packed(answer: Uint8Array): Uint8Array {

@@ -4,7 +4,7 @@ import type { HttpConfig } from "../../../../src/core/api/http/mod.ts";
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
 import { bytesOf, FakeNode } from "../routes/fake-node.ts";
 
-const empty: Reply = { type: "json", body: bytesOf("{}"), failed: false, statements: 1 };
+const empty: Reply = { type: "json", body: bytesOf("{}"), failure: null, statements: 1 };
 
 /** Connects a client without credentials to a node whose requests run until the test answers them. */
 function connected(config: Partial<HttpConfig> = {}) {
@@ -79,7 +79,7 @@ test("a client that doesn't read gets no further part of a response, and runs no
   peer.unsentBytes = 2 * 1024 * 1024;
   calls[0]?.answer({
     type: "stream",
-    failed: false,
+    failure: null,
     body: new ReadableStream({ pull: (parts) => parts.enqueue(bytesOf("part")) }),
   });
   await say("2 \n{}");

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { Refusal, Reply } from "../../../../src/core/service/mod.ts";
+import { plainFailure } from "../../../../src/core/sql/results/mod.ts";
 import { bytesOf, FakeNode, streamOf } from "../routes/fake-node.ts";
 
 const json = "application/json; charset=utf-8";
@@ -83,7 +84,7 @@ describe("GET", () => {
     const node = new FakeNode({
       submit: async ({ body }) => {
         buffers.push(structuredClone(body.buffer, { transfer: [body.buffer] }));
-        return { type: "error", message: "x" };
+        return { type: "error", code: "FAILED", message: "x" };
       },
     });
     await node.get("/db/query?q=SELECT");
@@ -106,7 +107,7 @@ describe("replies of the service", () => {
     const node = answering({
       type: "stream",
       body: streamOf('{"results":', "[]}"),
-      failed: false,
+      failure: null,
       servedBy: "r:4002",
       statements: 1,
     });
@@ -122,19 +123,24 @@ describe("replies of the service", () => {
         cancelled = true;
       },
     });
-    const response = await answering({ type: "stream", body, failed: true, statements: 2 }).post("/db/query");
+    const response = await answering({ type: "stream", body, failure: plainFailure("no"), statements: 2 }).post(
+      "/db/query",
+    );
     await response.body?.cancel();
     expect(cancelled).toBe(true);
   });
   test("without an address there is no header", async () => {
-    const response = await answering({ type: "json", body: bytesOf("{}"), failed: true, statements: 1 }).post(
-      "/db/execute",
-    );
+    const response = await answering({
+      type: "json",
+      body: bytesOf("{}"),
+      failure: plainFailure("no"),
+      statements: 1,
+    }).post("/db/execute");
     expect(response.headers.has("x-rqlite-served-by")).toBe(false);
   });
 
   test.each(endpoints)("%s: a failure of the whole request is 200 with an error", async (_endpoint, path, type) => {
-    const response = await answering({ type: "error", message: "stale <read>" }).post(path, "x");
+    const response = await answering({ type: "error", code: "FAILED", message: "stale <read>" }).post(path, "x");
     expect(response.status).toBe(200);
     expect(response.headers.get("content-type")).toBe(type);
     expect(response.headers.has("x-rqlite-served-by")).toBe(false);
@@ -149,7 +155,7 @@ describe("replies of the service", () => {
     const node: FakeNode = new FakeNode({
       submit: async () => {
         node.monotonicMs += 250;
-        return { type: "error", message: "x" };
+        return { type: "error", code: "FAILED", message: "x" };
       },
     });
     expect(await (await node.post("/db/query?timings")).text()).toBe('{"results":[],"error":"x","time":0.25}');
@@ -159,14 +165,24 @@ describe("replies of the service", () => {
   });
 
   const refusals: readonly [string, Refusal, number, string][] = [
-    ["a bad body", { type: "text", status: 400, message: "no statements" }, 400, "no statements\n"],
+    [
+      "a bad body",
+      { type: "text", status: 400, code: "INVALID_REQUEST", message: "no statements" },
+      400,
+      "no statements\n",
+    ],
     [
       "no rights there",
-      { type: "text", status: 401, message: "remote query not authorized" },
+      { type: "text", status: 401, code: "UNAUTHORIZED", message: "remote query not authorized" },
       401,
       "remote query not authorized\n",
     ],
-    ["infinity", { type: "text", status: 500, message: "json: +Inf", servedBy: "here:4001" }, 500, "json: +Inf\n"],
+    [
+      "infinity",
+      { type: "text", status: 500, code: "FAILED", message: "json: +Inf", servedBy: "here:4001" },
+      500,
+      "json: +Inf\n",
+    ],
     ["no leader", { type: "no-leader" }, 503, "leader not found\n"],
     ["redirect to nobody", { type: "redirect", leaderUrl: null }, 500, "leader not found\n"],
   ];
@@ -237,8 +253,16 @@ describe("queued writes", () => {
   });
   test.each([
     [{ type: "queued", sequenceNumber: 7n, error: "no" }, 200, '{"results":[],"error":"no","sequence_number":7}'],
-    [{ type: "error", message: "disallowed pragma" }, 200, '{"results":[],"error":"disallowed pragma"}'],
-    [{ type: "text", status: 408, message: "queue wait timeout" }, 408, "queue wait timeout\n"],
+    [
+      { type: "error", code: "FAILED", message: "disallowed pragma" },
+      200,
+      '{"results":[],"error":"disallowed pragma"}',
+    ],
+    [
+      { type: "text", status: 408, code: "OUTCOME_UNKNOWN", message: "queue wait timeout" },
+      408,
+      "queue wait timeout\n",
+    ],
     [{ type: "no-leader" }, 503, "leader not found\n"],
     [{ type: "not-open" }, 503, "leader not found\n"],
   ] as const)("%o", async (reply, status, text) => {

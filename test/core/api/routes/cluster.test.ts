@@ -82,7 +82,7 @@ describe("nodes", () => {
   test("errors", async () => {
     await expectText(await refuse({ type: "not-open" }).get("/nodes"), 503, "store nodes: store not open\n");
     await expectText(
-      await refuse({ type: "text", status: 500, message: "leader: x" }).get("/nodes"),
+      await refuse({ type: "text", status: 500, code: "FAILED", message: "leader: x" }).get("/nodes"),
       500,
       "leader: x\n",
     );
@@ -140,11 +140,16 @@ describe("leader", () => {
     expect(node.asked).toMatchObject({ target: null, wait: false });
   });
   test("stepping down fails", async () => {
-    const unknown: Refusal = { type: "text", status: 500, message: "cannot find peer" };
+    const unknown: Refusal = { type: "text", status: 500, code: "FAILED", message: "cannot find peer" };
     await expectText(await refuse(unknown).post("/leader"), 500, "stepdown: cannot find peer\n");
     await expectText(await refuse({ type: "not-open" }).post("/leader"), 503, "stepdown: store not open\n");
     await expectText(await refuse({ type: "no-leader" }).post("/leader"), 503, "leader not found\n");
-    const denied: Refusal = { type: "text", status: 401, message: "remote stepdown not authorized" };
+    const denied: Refusal = {
+      type: "text",
+      status: 401,
+      code: "UNAUTHORIZED",
+      message: "remote stepdown not authorized",
+    };
     await expectText(await refuse(denied).post("/leader"), 401, "remote stepdown not authorized\n");
   });
 });
@@ -225,7 +230,12 @@ describe("remove", () => {
     const body = '{"id":"n2"}';
     await expectText(await remove(refuse({ type: "not-open" }), body), 500, "store not open\n");
     await expectText(await remove(refuse({ type: "no-leader" }), body), 503, "leader not found\n");
-    const last: Refusal = { type: "text", status: 500, message: "need at least one voter in configuration: {[]}" };
+    const last: Refusal = {
+      type: "text",
+      status: 500,
+      code: "FAILED",
+      message: "need at least one voter in configuration: {[]}",
+    };
     await expectText(await remove(refuse(last), body), 500, `${last.message}\n`);
     const redirect = await remove(refuse({ type: "redirect", leaderUrl: "https://l:1" }), body);
     expect([redirect.status, redirect.headers.get("location")]).toEqual([301, "https://l:1/remove?retries=1"]);
@@ -248,6 +258,10 @@ describe("snapshot and reap", () => {
   });
   test.each(["/snapshot", "/reap"])("%s fails", async (path) => {
     await expectText(await refuse({ type: "not-open" }).post(path), 503, "store not open\n");
-    await expectText(await refuse({ type: "text", status: 500, message: "busy" }).post(path), 500, "busy\n");
+    await expectText(
+      await refuse({ type: "text", status: 500, code: "FAILED", message: "busy" }).post(path),
+      500,
+      "busy\n",
+    );
   });
 });

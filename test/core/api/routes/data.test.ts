@@ -74,7 +74,7 @@ describe("backup", () => {
   test.each<[Refusal, number, string]>([
     [{ type: "not-open" }, 500, "store not open\n"],
     [{ type: "no-leader" }, 503, "leader not found\n"],
-    [{ type: "text", status: 500, message: "disk" }, 500, "disk\n"],
+    [{ type: "text", status: 500, code: "FAILED", message: "disk" }, 500, "disk\n"],
     [{ type: "redirect", leaderUrl: null }, 500, "leader not found\n"],
   ])("refused: %j", async (refusal, status, text) => {
     const response = await new FakeNode({ backup: async () => refusal }).get("/db/backup");
@@ -138,7 +138,7 @@ describe("load decides by content", () => {
   test.each<[Refusal, number, string]>([
     [{ type: "no-leader" }, 500, "store not ready\n"],
     [{ type: "not-open" }, 500, "store not open\n"],
-    [{ type: "text", status: 500, message: "bad file" }, 500, "bad file\n"],
+    [{ type: "text", status: 500, code: "FAILED", message: "bad file" }, 500, "bad file\n"],
     [{ type: "redirect", leaderUrl: null }, 500, "leader not found\n"],
   ])("a file refused: %j", async (refusal, status, text) => {
     const node = new FakeNode({ loadFile: async () => refusal });
@@ -151,7 +151,7 @@ describe("load decides by content", () => {
     const node = new FakeNode({
       loadFile: async (_call, stream) => {
         await textOf(stream).catch((error: unknown) => heard.push(error));
-        return { type: "text", status: 500, message: "unexpected EOF" };
+        return { type: "text", status: 500, code: "FAILED", message: "unexpected EOF" };
       },
     });
     expect((await node.post("/db/load", broken(file))).status).toBe(500);
@@ -199,7 +199,7 @@ describe("boot", () => {
   test.each<[Refusal, string]>([
     [{ type: "no-leader" }, "not leader\n"],
     [{ type: "not-open" }, "store not open\n"],
-    [{ type: "text", status: 503, message: "not single-node" }, "not single-node\n"],
+    [{ type: "text", status: 503, code: "UNAVAILABLE", message: "not single-node" }, "not single-node\n"],
   ])("refused: %j", async (refusal, text) => {
     const response = await new FakeNode({ boot: async () => refusal }).post("/boot", file);
     expect(response.status).toBe(503);

@@ -65,7 +65,9 @@ describe("status", () => {
     expect(await get(`/status?pretty&key=${key}`)).toBe(text);
   });
   test("fails", async () => {
-    const failing = new FakeNode({ status: async () => ({ type: "text", status: 500, message: "store stats: x" }) });
+    const failing = new FakeNode({
+      status: async () => ({ type: "text", status: 500, code: "FAILED", message: "store stats: x" }),
+    });
     const response = await failing.get("/status");
     expect(response.status).toBe(500);
     expect(await response.text()).toBe("store stats: x\n");

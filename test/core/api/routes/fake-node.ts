@@ -4,6 +4,7 @@ import { type Authorizer, Revocations } from "../../../../src/core/auth/mod.ts";
 import { createMetrics, Registry } from "../../../../src/core/metrics/mod.ts";
 import { answerRequest, FileError } from "../../../../src/core/ports/mod.ts";
 import type { Service } from "../../../../src/core/service/mod.ts";
+import { plainFailure } from "../../../../src/core/sql/results/mod.ts";
 
 /** A call of the service: the method's name and its first argument. */
 export interface Call {
@@ -44,9 +45,14 @@ export class FakeNode {
 
   constructor(answers: Partial<Service> = {}, config: Partial<HttpConfig> = {}) {
     const service: Service = {
-      submit: async () => ({ type: "json", body: bytesOf('{"results":[]}'), failed: false, statements: 0 }),
+      submit: async () => ({ type: "json", body: bytesOf('{"results":[]}'), failure: null, statements: 0 }),
       enqueue: async () => ({ type: "queued", sequenceNumber: 2n ** 60n, error: null }),
-      analyse: async () => ({ type: "json", body: bytesOf('{"results":[]}'), failed: true, statements: 0 }),
+      analyse: async () => ({
+        type: "json",
+        body: bytesOf('{"results":[]}'),
+        failure: plainFailure("no"),
+        statements: 0,
+      }),
       watch: async () => ({ type: "stream", body: streamOf("event: position\n") }),
       changes: async () => ({ type: "stream", body: streamOf("event: position\n") }),
       tokens: async () => ({ type: "no-leader" }),

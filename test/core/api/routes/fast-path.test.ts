@@ -4,6 +4,7 @@ import { routeTable } from "../../../../src/core/api/routes/route-table.ts";
 import type { Decision } from "../../../../src/core/auth/mod.ts";
 import { Registry } from "../../../../src/core/metrics/mod.ts";
 import type { Reply, Service } from "../../../../src/core/service/mod.ts";
+import { plainFailure } from "../../../../src/core/sql/results/mod.ts";
 import { bytesOf, FakeNode, streamOf } from "./fake-node.ts";
 
 const connection = { isClosed: () => false, remoteAddress: "127.0.0.1" };
@@ -35,12 +36,17 @@ const requests = [
 ] as const;
 
 const replies: Readonly<Record<string, () => Reply | Promise<Reply>>> = {
-  "results at once": () => ({ type: "json", body: bytesOf("{}"), failed: false, statements: 2 }),
-  "results later": async () => ({ type: "json", body: bytesOf("{}"), failed: false, statements: 2 }),
-  "a top-level error": () => ({ type: "json", body: bytesOf('{"error":"x"}'), failed: true, statements: 1 }),
-  "a stream": () => ({ type: "stream", body: streamOf("a", "b"), failed: false, statements: 1 }),
-  "an error": () => ({ type: "error", message: "stale read" }),
-  "a refusal": () => ({ type: "text", status: 500, message: "json: +Inf", servedBy: "here:4001" }),
+  "results at once": () => ({ type: "json", body: bytesOf("{}"), failure: null, statements: 2 }),
+  "results later": async () => ({ type: "json", body: bytesOf("{}"), failure: null, statements: 2 }),
+  "a top-level error": () => ({
+    type: "json",
+    body: bytesOf('{"error":"x"}'),
+    failure: plainFailure("no"),
+    statements: 1,
+  }),
+  "a stream": () => ({ type: "stream", body: streamOf("a", "b"), failure: null, statements: 1 }),
+  "an error": () => ({ type: "error", code: "FAILED", message: "stale read" }),
+  "a refusal": () => ({ type: "text", status: 500, code: "FAILED", message: "json: +Inf", servedBy: "here:4001" }),
   "a redirect": () => ({ type: "redirect", leaderUrl: "http://lead:4001" }),
   "no leader": () => ({ type: "no-leader" }),
   "an error thrown": () => {

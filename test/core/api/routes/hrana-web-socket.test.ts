@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import type { HttpConfig } from "../../../../src/core/api/http/mod.ts";
 import type { WebSocketListener } from "../../../../src/core/ports/mod.ts";
 import type { Reply, StatementCall } from "../../../../src/core/service/mod.ts";
+import { failureOfBody } from "../../../../src/core/sql/results/mod.ts";
 import { messageOf } from "../hrana/protobuf-library.ts";
 import { bytesOf, FakeNode, listAuthorizer, streamOf } from "./fake-node.ts";
 
@@ -17,13 +18,13 @@ const transaction = `1.${"a".repeat(32)}.1.5`;
 const ok = (baton: string | null, result = '{"type":"ok","response":{"type":"execute"}}'): Reply => ({
   type: "json",
   body: bytesOf(`{"base_url":null,"results":[${result}],"baton":${JSON.stringify(baton)}}`),
-  failed: false,
+  failure: null,
   statements: 1,
 });
 const refused = (code: string): Reply => ({
   type: "json",
   body: bytesOf(`{"message":"why","code":"${code}"}`),
-  failed: true,
+  failure: failureOfBody(bytesOf(`{"message":"why","code":"${code}"}`)),
   statements: 0,
 });
 
@@ -166,7 +167,7 @@ test("after a lost transaction nothing runs until the client has ended it, too",
 });
 
 test("a transaction is lost with a response for which there is no memory", async () => {
-  const long: Reply = { type: "stream", body: streamOf("x".repeat(200_000)), failed: false, statements: 1 };
+  const long: Reply = { type: "stream", body: streamOf("x".repeat(200_000)), failure: null, statements: 1 };
   const client = new Client([ok(transaction), long], { bodiesBytesMax: 100_000 }).say({ type: "hello" });
   client.ask(open, execute("BEGIN"), execute("a"), execute("b"), execute("ROLLBACK"), execute("c"));
   const codes = (await client.hears(7)).map(({ error }) => (error as Json | undefined)?.code);
@@ -197,7 +198,7 @@ test.each(["disconnect", "close the stream"])("clients that %s roll back", async
 
 test("a cursor gives its entries in parts", async () => {
   const lines = ['{"baton":"0.1.1"}\n{"type":"step_begin"}\n{"ty', 'pe":"row"}\n{"type":"replication_index"}\n'];
-  const client = new Client([{ type: "stream", body: streamOf(...lines), failed: false, statements: 1 }]);
+  const client = new Client([{ type: "stream", body: streamOf(...lines), failure: null, statements: 1 }]);
   const fetch = { type: "fetch_cursor", cursor_id: 1, max_count: 1 };
   const cursor = { stream_id: 7, cursor_id: 1 };
   client
@@ -222,7 +223,7 @@ test("a new cursor takes the place of the one that its stream has", async () => 
     },
   });
   const replies = [endless, streamOf('{"baton":"0.1.1"}\n{"type":"row"}\n')].map(
-    (body) => ({ type: "stream", body, failed: false, statements: 1 }) as const,
+    (body) => ({ type: "stream", body, failure: null, statements: 1 }) as const,
   );
   const openCursor = { type: "open_cursor", stream_id: 7, batch: { steps: [] } };
   const client = new Client(replies).say({ type: "hello" });
@@ -361,7 +362,7 @@ test("the best subprotocol is chosen, and foreign pages are refused", () => {
 });
 
 test("a write is not called failed if there is no memory for its response", async () => {
-  const long: Reply = { type: "stream", body: streamOf("x".repeat(200_000)), failed: false, statements: 1 };
+  const long: Reply = { type: "stream", body: streamOf("x".repeat(200_000)), failure: null, statements: 1 };
   const client = new Client([long], { bodiesBytesMax: 100_000 }).say({ type: "hello" });
   client.ask(open, execute("DELETE FROM t RETURNING *"));
   expect((await client.hears(3)).at(-1)).toMatchObject({ error: { code: "ANSWER_TOO_LONG" } });

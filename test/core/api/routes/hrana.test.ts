@@ -54,10 +54,10 @@ test("a user needs a permission, and without `execute` may only read", async () 
 });
 
 test.each([
-  [{ type: "json", body: bytesOf('{"code":"X"}'), failed: true, statements: 0 }, 400, "X"],
-  [{ type: "text", status: 400, message: "no" }, 400, "INVALID_REQUEST"],
-  [{ type: "text", status: 503, message: "full" }, 503, "UNAVAILABLE"],
-  [{ type: "error", message: "why" }, 500, "FAILED"],
+  [{ type: "json", body: bytesOf('{"code":"X"}'), failure: { code: "X", message: "" }, statements: 0 }, 400, "X"],
+  [{ type: "text", status: 400, code: "INVALID_REQUEST", message: "no" }, 400, "INVALID_REQUEST"],
+  [{ type: "text", status: 503, code: "UNAVAILABLE", message: "full" }, 503, "UNAVAILABLE"],
+  [{ type: "error", code: "FAILED", message: "why" }, 500, "FAILED"],
   [{ type: "error", message: "why", code: "OUTCOME_UNKNOWN" }, 500, "OUTCOME_UNKNOWN"],
   [{ type: "no-leader" }, 503, "UNAVAILABLE"],
   [{ type: "not-open" }, 503, "UNAVAILABLE"],
@@ -76,7 +76,12 @@ test.each([
   ["SQLITE_FULL", 500, "no room for the log: the disk is full"],
 ])("a statement on a stream of its own fails by %s with %i", async (code, status, message = "") => {
   const submit = () =>
-    ({ type: "json", body: bytesOf(JSON.stringify({ code, message })), failed: true, statements: 0 }) as const;
+    ({
+      type: "json",
+      body: bytesOf(JSON.stringify({ code, message })),
+      failure: { code, message },
+      statements: 0,
+    }) as const;
   const node = new FakeNode({ submit });
   expect((await node.post("/v1/execute", json)).status).toBe(status);
   expect((await node.post("/v2/pipeline", json)).status).toBe(400);
@@ -93,7 +98,7 @@ test.each([
 
 test("long results are streamed, and long bodies refused", async () => {
   const node = new FakeNode(
-    { submit: () => ({ type: "stream", body: streamOf("a", "b"), failed: false, statements: 1 }) },
+    { submit: () => ({ type: "stream", body: streamOf("a", "b"), failure: null, statements: 1 }) },
     { bodyBytesMax: 100 },
   );
   expect(await (await node.post("/v3/cursor", json)).text()).toBe("ab");
@@ -103,7 +108,7 @@ test("long results are streamed, and long bodies refused", async () => {
 
 test("a pipeline in protobuf is that in JSON", async () => {
   const reply = bytesOf('{"base_url":null,"results":[{"type":"ok","response":{"type":"close"}}],"baton":null}');
-  const node = new FakeNode({ submit: () => ({ type: "json", body: reply, failed: false, statements: 1 }) });
+  const node = new FakeNode({ submit: () => ({ type: "json", body: reply, failure: null, statements: 1 }) });
   const request = messageOf("PipelineReqBody").encode({
     baton: "0.1.1",
     requests: [{ execute: { stmt: { sql: "a" } } }],
@@ -125,7 +130,7 @@ test("long results in protobuf are encoded in pieces", async () => {
     { type: "ok", response: { type: "batch", result: { step_results: [null, result], step_errors: [null, null] } } },
   ];
   const body = bytesOf(JSON.stringify({ base_url: null, results, baton: null }));
-  const submit = () => ({ type: "json", body, failed: false, statements: 1 }) as const;
+  const submit = () => ({ type: "json", body, failure: null, statements: 1 }) as const;
   let pauses = 0;
   const after = (delayMs: number, run: () => void) => {
     if (delayMs === 0) {
@@ -153,7 +158,7 @@ test("a long response in protobuf needs a cursor", async () => {
     ...Array.from({ length: 12 }, () => row.repeat(100)),
     '{"type":"replication_index","replication_index":null}\n',
   ];
-  const submit = () => ({ type: "stream", body: streamOf(...lines), failed: false, statements: 1 }) as const;
+  const submit = () => ({ type: "stream", body: streamOf(...lines), failure: null, statements: 1 }) as const;
   const node = new FakeNode({ submit }, { bodiesBytesMax: 100_000_000 });
   const refused = await node.post("/v3-protobuf/pipeline", new Uint8Array(0));
   expect([refused.status, await refused.json()]).toMatchObject([400, { code: "RESPONSE_TOO_LARGE" }]);

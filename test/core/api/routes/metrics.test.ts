@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import type { Reply } from "../../../../src/core/service/mod.ts";
+import { plainFailure } from "../../../../src/core/sql/results/mod.ts";
 import { bytesOf, FakeNode } from "./fake-node.ts";
 
 /** Returns the number of requests in `/metrics`, by route and outcome. */
@@ -14,9 +15,14 @@ async function counted(node: FakeNode): Promise<Readonly<Record<string, number>>
 
 test("requests are timed by route and outcome", async () => {
   const replies: Reply[] = [
-    { type: "json", body: bytesOf("{}"), failed: false, statements: 1 },
-    { type: "json", body: bytesOf('{"results":[],"error":"disallowed pragma"}'), failed: true, statements: 1 },
-    { type: "error", message: "leadership lost while committing log" },
+    { type: "json", body: bytesOf("{}"), failure: null, statements: 1 },
+    {
+      type: "json",
+      body: bytesOf('{"results":[],"error":"disallowed pragma"}'),
+      failure: plainFailure("no"),
+      statements: 1,
+    },
+    { type: "error", code: "FAILED", message: "leadership lost while committing log" },
     { type: "no-leader" },
   ];
   const node = new FakeNode({
@@ -52,7 +58,7 @@ test("requests are timed until the answer begins", async () => {
   const node: FakeNode = new FakeNode({
     submit: async () => {
       node.monotonicMs += 30;
-      return { type: "json", body: bytesOf("{}"), failed: false, statements: 1 };
+      return { type: "json", body: bytesOf("{}"), failure: null, statements: 1 };
     },
   });
   await node.post("/db/request");

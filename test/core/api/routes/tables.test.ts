@@ -10,11 +10,11 @@ test("/db/tables lists a user's table that is named like an inner one, and count
   );
   const node = new FakeNode({
     async submit({ body }) {
-      const results = [{ values: rows(writer, new TextDecoder().decode(body)) }];
+      const results = [{ values: rows(writer, JSON.parse(new TextDecoder().decode(body))[0][0]) }];
       return {
         type: "json",
         body: new TextEncoder().encode(JSON.stringify({ results })),
-        failed: true,
+        failure: null,
         statements: 1,
       };
     },
@@ -29,7 +29,7 @@ test("/db/tables lists a user's table that is named like an inner one, and count
 });
 
 test("/db/tables asks for another try if its read has failed as a whole, as when the leader dies", async () => {
-  const node = new FakeNode({ submit: async () => ({ type: "error", message: "the leader is gone" }) });
+  const node = new FakeNode({ submit: async () => ({ type: "error", code: "FAILED", message: "the leader is gone" }) });
   const response = await node.get("/db/tables");
   expect([response.status, await response.text()]).toEqual([503, "the leader is gone\n"]);
 });

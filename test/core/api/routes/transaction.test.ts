@@ -1,16 +1,17 @@
 import { expect, test } from "vitest";
+import { failureOfBody } from "../../../../src/core/sql/results/mod.ts";
 import { bytesOf, FakeNode, listAuthorizer } from "./fake-node.ts";
 
 const id = "0123456789abcdef".repeat(2);
 const tx = `tx=${id}.7`;
 const failure = (code: string) => {
   const body = bytesOf(JSON.stringify({ code, message: "SQLite error: why" }));
-  return { type: "json", body, failed: true, statements: 0 } as const;
+  return { type: "json", body, failure: failureOfBody(body), statements: 0 } as const;
 };
 
 test("a token stands for the batons of a transaction", async () => {
   const begun = bytesOf(`{"baton":"1.${id}.1.7","results":[{"type":"ok"}]}`);
-  const node = new FakeNode({ submit: () => ({ type: "json", body: begun, failed: false, statements: 1 }) });
+  const node = new FakeNode({ submit: () => ({ type: "json", body: begun, failure: null, statements: 1 }) });
   const response = await node.post("/db/transaction?mode=IMMEDIATE", "");
   expect([response.status, await response.json()]).toEqual([200, { tx: `${id}.7` }]);
   const sent = { baton: null, requests: [{ type: "execute", stmt: { sql: "BEGIN IMMEDIATE TRANSACTION locked" } }] };

@@ -149,18 +149,27 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
   "read-index": [{ index: logIndex(9) }, { index: null }],
   statements: [
     { type: "json", served: true, statements: 1 },
-    { type: "text", status: 503, message: "no", served: false },
-    { type: "error", message: "why" },
+    { type: "text", status: 503, code: "UNAVAILABLE", message: "no", served: false },
+    { type: "error", code: "FAILED", message: "why" },
   ],
   pipeline: [{ type: "json", served: false, statements: 0 }],
   databases: [
-    { type: "text", status: 404, message: "no", served: false },
-    { type: "text", status: 409, message: "no", served: false },
+    { type: "text", status: 404, code: "NO_SUCH_DATABASE", message: "no", served: false },
+    { type: "text", status: 409, code: "CONFLICT", message: "no", served: false },
   ],
   import: [{ type: "json", served: true, statements: 1, isReplayed: true }],
   once: [
+    // These codes don't travel, and are recovered from the message.
+    { type: "error", code: "OUTCOME_UNKNOWN", message: "lost; whether this request was carried out is unknown" },
+    { type: "text", status: 404, code: "NO_SUCH_TOKEN", message: "no such token: app", served: false },
     { type: "json", served: true, statements: 1, isReplayed: true },
-    { type: "text", status: 422, message: "no", served: false, code: "IDEMPOTENCY_KEY_REUSED" },
+    {
+      type: "text",
+      status: 422,
+      message: "no",
+      served: false,
+      code: "IDEMPOTENCY_KEY_REUSED",
+    },
   ],
   backup: [{}],
   load: [{}],

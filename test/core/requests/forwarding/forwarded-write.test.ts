@@ -54,7 +54,7 @@ describe("a forwarded write", () => {
 
   test("has the same rules on its own node", () => {
     const write = newWrite();
-    const reply = { type: "error", message: "no" } as const;
+    const reply = { type: "error", code: "FAILED", message: "no" } as const;
     expect(write.localAttempt({ type: "not-leader", isRead: false }).type).toBe("refused");
     expect(write.localAttempt({ type: "unknown", reason: "lost" })).toEqual({ type: "unanswered", reason: "lost" });
     expect(write.token(term(1)).isRetry).toBe(true);

@@ -37,7 +37,7 @@ test("a token that the leader can't check yet gets 503", () => {
   for (const mapping of [write, read, transactionMapping])
     expect(attemptOf(failed({ type: "refused", message }), mapping, leader)).toEqual({
       type: "done",
-      value: { type: "text", status: 503, message },
+      value: { type: "text", status: 503, code: "UNAVAILABLE", message },
     });
 });
 
@@ -53,13 +53,13 @@ describe("unanswered calls", () => {
       });
     expect(attemptOf(result, actionMapping("remove node"), leader)).toEqual({
       type: "done",
-      value: { type: "text", status: 500, message },
+      value: { type: "text", status: 500, code: "OUTCOME_UNKNOWN", message },
     });
   });
 });
 
 test("no refusal of a transaction's repeated request says that an earlier attempt has failed", () => {
-  const refusal = { type: "text", status: 503, message: "too many requests under way" } as const;
+  const refusal = { type: "text", status: 503, code: "UNAVAILABLE", message: "too many requests under way" } as const;
   expect(afterLostAnswer({ type: "done", value: refusal })).toMatchObject({ value: { code: "OUTCOME_UNKNOWN" } });
   const denied = attemptOf(failed({ type: "unauthorized" }), transactionMapping, leader);
   expect(denied).toMatchObject({ value: { status: 401 } });
@@ -67,7 +67,7 @@ test("no refusal of a transaction's repeated request says that an earlier attemp
 });
 
 test("a long answer to a transaction's request is an answer", () => {
-  const value = { type: "stream", body: new ReadableStream<Uint8Array>(), failed: false, statements: 1 } as const;
+  const value = { type: "stream", body: new ReadableStream<Uint8Array>(), failure: null, statements: 1 } as const;
   expect(afterLostAnswer({ type: "done", value })).toEqual({ type: "done", value });
 });
 
@@ -89,11 +89,11 @@ describe("a refusal of the leader is the reply", () => {
     const refused = { type: "failed", error: { type: "refused", message: "not a database" } } as const;
     expect(attemptOf(refused, write, leader)).toEqual({
       type: "done",
-      value: { type: "error", message: "not a database" },
+      value: { type: "error", code: "FAILED", message: "not a database" },
     });
     expect(attemptOf(refused, loadMapping, leader)).toEqual({
       type: "done",
-      value: { type: "text", status: 500, message: "remote node failed to load: not a database" },
+      value: { type: "text", status: 500, code: "FAILED", message: "remote node failed to load: not a database" },
     });
   });
 });
@@ -109,36 +109,39 @@ describe("replies to statements", () => {
     expect(replyTo({ type: "answered", value: { type: "json", served: true, statements: 1 }, body })).toEqual({
       type: "json",
       body,
-      failed: false,
+      failure: null,
       servedBy: "n1:4002",
       statements: 1,
     });
     expect(replyTo({ type: "answered", value: { type: "json", served: false, statements: 1 }, body })).toMatchObject({
-      failed: true,
+      failure: expect.objectContaining({ code: "FAILED" }),
     });
-    const text = { type: "text", status: 500, message: "json: error", served: true } as const;
+    const text = { type: "text", status: 500, code: "FAILED", message: "json: error", served: true } as const;
     expect(replyTo({ type: "answered", value: text, body: null })).toEqual({
       type: "text",
       status: 500,
+      code: "FAILED",
       message: "json: error",
       servedBy: "n1:4002",
     });
-    expect(replyTo({ type: "answered", value: { ...text, status: 400, served: false }, body: null })).toEqual({
+    expect(
+      replyTo({
+        type: "answered",
+        value: { ...text, status: 400, code: "INVALID_REQUEST", served: false },
+        body: null,
+      }),
+    ).toEqual({
       type: "text",
       status: 400,
+      code: "INVALID_REQUEST",
       message: "json: error",
     });
-    const error = { type: "error", message: "stale read" } as const;
+    const error = { type: "error", code: "FAILED", message: "stale read" } as const;
     expect(replyTo({ type: "answered", value: error, body: null })).toEqual(error);
-  });
-  test("keep the code of an unknown outcome, which does not travel between nodes", () => {
-    const message = "leadership lost; whether this request was carried out is unknown";
-    const reply = replyTo({ type: "answered", value: { type: "error", message }, body: null });
-    expect(reply).toEqual({ type: "error", message, code: "OUTCOME_UNKNOWN" });
   });
   test("are streamed if they are long", () => {
     const stream = new ReadableStream<Uint8Array>();
     const answer = replyTo({ type: "answered", value: { type: "json", served: true, statements: 1 }, body: stream });
-    expect(answer).toEqual({ type: "stream", body: stream, failed: false, servedBy: "n1:4002", statements: 1 });
+    expect(answer).toEqual({ type: "stream", body: stream, failure: null, servedBy: "n1:4002", statements: 1 });
   });
 });

@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import { AutomaticKeys, type MemberSupport } from "../../../../src/core/requests/local/automatic-keys.ts";
-import { internalOptions, RecentWrites } from "../../../../src/core/requests/local/mod.ts";
+import { RecentWrites } from "../../../../src/core/requests/local/mod.ts";
 import type { RequestContext } from "../../../../src/core/requests/local/request-context.ts";
+import { internalOptions } from "../../../../src/core/service/mod.ts";
 import { onceOf, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { encodeReceipt } from "../../../../src/core/storage/log/mod.ts";
 
@@ -75,5 +76,5 @@ test("a write does not start if its client has left while it waited for its key"
   );
   const gone = { ...caller, isClosed: () => true };
   const outcome = await new Promise((resolve) => keys.run(work, gone, () => resolve("started"), resolve));
-  expect(outcome).toEqual({ type: "error", message: "context canceled" });
+  expect(outcome).toEqual({ type: "error", code: "FAILED", message: "context canceled" });
 });

@@ -63,8 +63,8 @@ test("a read on a follower is one request with one cancel token, from the questi
   expect(host.task).toBe(task);
   expect(host.cancelTokens.takenTotal).toBe(1);
   task.read(logIndex(0));
-  task.result({ type: "json", body: new Uint8Array(1), failed: false, statements: 1 });
-  expect(await reply).toMatchObject({ type: "json", failed: false });
+  task.result({ type: "json", body: new Uint8Array(1), failure: null, statements: 1 });
+  expect(await reply).toMatchObject({ type: "json", failure: null });
   expect(host.cancelTokens.inUse).toBe(0);
 });
 
@@ -78,7 +78,7 @@ test("a read without an index ends with the leader's answer", async () => {
 test("a read whose client disconnects ends at once, with or without an index", async () => {
   const first = begin();
   first.host.task.cancel();
-  expect(await first.reply).toEqual({ type: "error", message: "context canceled" });
+  expect(await first.reply).toEqual({ type: "error", code: "FAILED", message: "context canceled" });
   expect(first.host.tasks.size).toBe(0);
   expect(first.host.events).toEqual([]);
   const second = begin();
@@ -94,5 +94,5 @@ test("a read waits for its index to be committed only as long as its limit allow
   await settled();
   pass();
   host.task.refused("gone");
-  expect(await reply).toEqual({ type: "error", message: "index 12: timeout waiting for fsm" });
+  expect(await reply).toEqual({ type: "error", code: "FAILED", message: "index 12: timeout waiting for fsm" });
 });

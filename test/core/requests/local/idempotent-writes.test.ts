@@ -65,7 +65,7 @@ function executed(index: number | null, text = answerText): void {
     host.recent.logged([inEntry(index, 7n, text)]);
     host.commit(index);
   }
-  task.result({ type: "json", body: bytes(text), failed: false, statements: 1 });
+  task.result({ type: "json", body: bytes(text), failure: null, statements: 1 });
 }
 
 describe("a write that comes again", () => {

@@ -4,7 +4,7 @@ import { type StatementWork, summaryOfWork, Transactions } from "../../../../src
 import type { IndexEnd } from "../../../../src/core/requests/local/task-ends.ts";
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
 import type { SessionStep } from "../../../../src/core/sql/executor/mod.ts";
-import { type JsonReply, plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import { failureOfBody, type JsonReply, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { SessionOrder } from "../../../../src/core/storage/work/mod.ts";
 import { HostDouble, transactionLimits } from "./host-double.ts";
 
@@ -30,7 +30,7 @@ export function workOf(sql: string, baton: string | null = null): StatementWork 
 export const replyOf = (text: string, failed = false): JsonReply => ({
   type: "json",
   body: encoder.encode(text),
-  failed,
+  failure: failed ? failureOfBody(Buffer.from(text)) : null,
 });
 
 const batonIn = (order: SessionOrder): string => (order.type === "run" ? order.request.baton : "");
@@ -43,7 +43,7 @@ export class Leader {
   commitReply: Reply | Promise<Reply> = {
     type: "json",
     body: encoder.encode("{}"),
-    failed: false,
+    failure: null,
     statements: 0,
   };
   indexEnd: IndexEnd = { type: "index", index: logIndex(10) };

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import { RecentWrites } from "../../../../src/core/requests/local/recent-writes.ts";
+import { plainFailure } from "../../../../src/core/sql/results/mod.ts";
 import { type EntryReplies, encodeReplies } from "../../../../src/core/storage/log/mod.ts";
 
 /** An entry that keeps these keys, with answers of so many bytes. */
@@ -12,7 +13,7 @@ const entry = (index: number, keys: readonly number[], answerBytes = 2): EntryRe
 });
 
 const start = logIndex(10);
-const reply = { type: "error", message: "no such table: foo" } as const;
+const reply = { type: "error", code: "FAILED", message: "no such table: foo" } as const;
 
 /** Writes whose outcome is decided so far. */
 async function stateOf(recent: RecentWrites, key: number): Promise<"unknown" | "waiting" | "committed" | "cut"> {
@@ -92,7 +93,7 @@ describe("the last word on a write that is not in the log", () => {
   test("is remembered, unless it is short", async () => {
     const recent = new RecentWrites(start);
     recent.given(1n, reply);
-    recent.given(2n, { type: "json", body: new Uint8Array(1025), failed: true, statements: 1 });
+    recent.given(2n, { type: "json", body: new Uint8Array(1025), failure: plainFailure("no"), statements: 1 });
     expect(recent.find(1n)?.answer).toEqual({ type: "given", reply });
     expect(recent.find(2n)?.answer).toEqual({ type: "given", reply: null });
     // No cut takes away what was said.

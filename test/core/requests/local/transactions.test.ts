@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { encodeContinuation, nodeId, term } from "../../../../src/core/base/mod.ts";
 import { refusalReply } from "../../../../src/core/requests/local/refusal-reply.ts";
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
+import { codeOfStatus, failureOfBody } from "../../../../src/core/sql/results/mod.ts";
 import { beginCancelToken, type SessionOrder } from "../../../../src/core/storage/work/mod.ts";
 import { caller, Leader, replyOf, requestOptions } from "./leader-double.ts";
 
@@ -12,7 +13,7 @@ const encoder = new TextEncoder();
 const refusedCommit: Reply = {
   type: "json",
   body: encoder.encode('{"code":"SQLITE_BUSY"}'),
-  failed: true,
+  failure: failureOfBody(encoder.encode('{"code":"SQLITE_BUSY"}')),
   statements: 0,
 };
 
@@ -65,7 +66,7 @@ test("other transactions don't displace the answer of an open one", async () => 
 test("a COMMIT of unknown outcome is not called rolled back if the leader changes during the rest of its request", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
-  leader.commitReply = { type: "error", message: "leadership lost" };
+  leader.commitReply = { type: "error", code: "FAILED", message: "leadership lost" };
   leader.answer = (order) => {
     if (order.type === "run") return { type: "commit", body: new Uint8Array(1) };
     if (order.type === "resume") leader.depose();
@@ -74,7 +75,7 @@ test("a COMMIT of unknown outcome is not called rolled back if the leader change
   expect(await leader.send("COMMIT", baton)).toContain("OUTCOME_UNKNOWN");
   // It was committed after all, as the log shows to who asks again.
   Object.assign(leader.host.cluster, { role: "leader", term: term(9) });
-  leader.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", message: "" });
+  leader.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", code: "FAILED", message: "" });
   expect(await leader.send("COMMIT", baton)).toContain('"affected_row_count":0');
 });
 
@@ -97,7 +98,7 @@ test("a COMMIT is not called rolled back if the leader changes while the next tr
   leader.depose();
   expect(await first).toContain("ANSWER_LOST");
   Object.assign(leader.host.cluster, { role: "leader", term: term(9) });
-  leader.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", message: "" });
+  leader.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", code: "FAILED", message: "" });
   expect(await leader.send(sql, baton)).toContain("ANSWER_LOST");
 });
 
@@ -124,7 +125,7 @@ test("the next leader knows what was committed after a refused COMMIT of the sam
   };
   expect(await leader.send("COMMIT; DELETE FROM t", baton)).toBe("over");
   const next = new Leader();
-  next.host.recent.given(leader.commits.at(-1)?.write?.key ?? 0n, { type: "error", message: "" });
+  next.host.recent.given(leader.commits.at(-1)?.write?.key ?? 0n, { type: "error", code: "FAILED", message: "" });
   expect(await next.send("COMMIT; DELETE FROM t", baton)).toContain("ANSWER_LOST");
 });
 
@@ -441,7 +442,7 @@ test("a COMMIT that finds no room in the queue has certainly failed", async () =
   const baton = await leader.send("BEGIN IMMEDIATE");
   leader.answer = (order) => (order.type === "run" ? { type: "commit", body: encoder.encode("w") } : null);
   const { message, status } = refusalReply("full");
-  leader.commitReply = { type: "text", status, message };
+  leader.commitReply = { type: "text", code: codeOfStatus(status), status, message };
   void leader.send("COMMIT", baton);
   await expect
     .poll(() => leader.orders.at(-1))
@@ -468,7 +469,7 @@ test("the next leader knows from its log whether a transaction was committed", a
   void leader.send("COMMIT", committed);
   await expect.poll(() => leader.commits.length).toBe(1);
   const key = leader.commits[0]?.write?.key ?? 0n;
-  next.host.recent.given(key, { type: "error", message: "" });
+  next.host.recent.given(key, { type: "error", code: "FAILED", message: "" });
   expect(await next.send("COMMIT", committed)).toContain('"affected_row_count":0');
   expect(await next.send("SELECT 1", committed)).toContain("ANSWER_LOST");
   expect(JSON.parse(await next.send("COMMIT", open))).toMatchObject({
@@ -495,7 +496,7 @@ test("a client of rqlite's API hears that it has committed, whatever it sends ne
     return order.type === "end" ? null : { type: "done", reply: replyOf("{}"), isOpen: false };
   };
   await leader.send("COMMIT", baton);
-  leader.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", message: "" });
+  leader.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", code: "FAILED", message: "" });
   const body = encodeContinuation({ baton: baton.replace(".1.", ".3."), format: "json", body: encoder.encode("[]") });
   const reply = await leader.run({ endpoint: "execute", format: "transaction", body, requestOptions });
   expect(reply.type === "json" && new TextDecoder().decode(reply.body)).toContain("ANSWER_LOST");
@@ -510,7 +511,7 @@ test("a COMMIT that a node repeats after an election is no second use of its bat
   await expect.poll(() => leader.commits.length).toBe(2);
   leader.depose();
   Object.assign(leader.host.cluster, { role: "leader", term: term(9) });
-  leader.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", message: "" });
+  leader.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", code: "FAILED", message: "" });
   expect(await leader.send("COMMIT", committed)).toContain('"affected_row_count":0');
   expect(await leader.send("COMMIT", lost)).toContain("STREAM_EXPIRED");
 });
@@ -526,7 +527,7 @@ test("the next leader takes no COMMIT for one of an earlier transaction of the s
     return { type: "commit", body: encoder.encode("w") };
   };
   const second = await leader.send("COMMIT; BEGIN", first);
-  next.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", message: "" });
+  next.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", code: "FAILED", message: "" });
   expect(await next.send("COMMIT", first)).toContain('"affected_row_count":0');
   expect(await next.send("COMMIT", second)).toContain("STREAM_EXPIRED");
   await leader.send("COMMIT", second);

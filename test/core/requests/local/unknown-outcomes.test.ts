@@ -36,7 +36,7 @@ test("a COMMIT whose entry leaves this node's log is not called rolled back: ano
 test("a COMMIT of unknown outcome is not called failed if the rest of its request fails as a whole", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN");
-  leader.commitReply = { type: "error", message: "leadership lost" };
+  leader.commitReply = { type: "error", code: "FAILED", message: "leadership lost" };
   leader.answer = (order) => {
     if (order.type === "run") return { type: "commit", body: new Uint8Array(1) };
     return order.type === "end" ? null : { type: "done", reply: replyOf("too big", true), isOpen: false };

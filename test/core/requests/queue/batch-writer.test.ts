@@ -6,11 +6,12 @@ import type { LeaderResult } from "../../../../src/core/requests/forwarding/lead
 import { BatchWriter } from "../../../../src/core/requests/queue/batch-writer.ts";
 import type { Reply, StatementCall } from "../../../../src/core/service/mod.ts";
 import { joinBatch, notBegun, splitBatch } from "../../../../src/core/sql/request/mod.ts";
+import { failureOfBody } from "../../../../src/core/sql/results/mod.ts";
 import { bytesOf, textOf } from "../../peers/transport/network-world.ts";
 
 const json = (text: string, failed = false): LeaderResult<Reply> => ({
   type: "done",
-  value: { type: "json", body: bytesOf(text), failed },
+  value: { type: "json", body: bytesOf(text), failure: failed ? failureOfBody(bytesOf(text)) : null },
 });
 const written = json('[["no such table: t",[1]]]');
 
@@ -49,7 +50,7 @@ test("what may have been written is asked for again under the same key; what sur
     { type: "failed", reason: "not leader" },
     json('{"results":[],"error":"no room for the log: ENOSPC"}', true),
     json('{"results":[],"error":"no room for the log: ENOSPC"}', true),
-    { type: "done", value: { type: "text", status: 503, message: "too many requests under way" } },
+    { type: "done", value: { type: "text", status: 503, code: "UNAVAILABLE", message: "too many requests under way" } },
     written,
   );
   expect(end).toEqual({ type: "written", faults: new Map([["no such table: t", [1]]]) });
@@ -93,7 +94,7 @@ test("a batch that was carried out, but whose answer is lost, is not taken for o
 });
 
 test("a leader that will never take it is not asked again", async () => {
-  const value: Reply = { type: "text", status: 401, message: "remote Execute not authorized" };
+  const value: Reply = { type: "text", status: 401, code: "UNAUTHORIZED", message: "remote Execute not authorized" };
   const { end } = await write({ type: "done", value }, written);
   expect(end).toEqual({ type: "written", faults: new Map([["remote Execute not authorized", [0, 1, 2]]]) });
   const later = await write(json(JSON.stringify([[notBegun, [2]]])), { type: "done", value }, written);

@@ -158,7 +158,7 @@ describe("who waits", () => {
     const world = new World();
     const reply = world.add("a", { wait: true, timeoutMs: 10 });
     await world.run(11);
-    expect(await reply).toEqual({ type: "text", status: 408, message: "queue wait timeout" });
+    expect(await reply).toEqual({ type: "text", status: 408, code: "OUTCOME_UNKNOWN", message: "queue wait timeout" });
     await world.run(50);
     expect(world.batches).toEqual([["a"]]);
     expect(world.metrics.http.queued_executions_wait_timeout).toBe(1);
@@ -184,7 +184,12 @@ describe("when the queue is full", () => {
     const world = new World("-write-queue-capacity=0", "-write-queue-batch-size=1");
     const replies = [world.add("a"), world.add("b"), world.add("c", { timeoutMs: 100 }), world.add("d")];
     await world.run(101);
-    expect(await replies[2]).toEqual({ type: "text", status: 503, message: "the write queue is full" });
+    expect(await replies[2]).toEqual({
+      type: "text",
+      status: 503,
+      code: "UNAVAILABLE",
+      message: "the write queue is full",
+    });
     for (let left = 3; left > 0; left--) await world.written();
     expect(world.batches).toEqual([["a"], ["b"], ["d"]]);
   });
@@ -263,7 +268,7 @@ describe("at the end", () => {
     world.queue.close(5_000).then(() => {
       isClosed = true;
     });
-    expect(await world.add("late")).toEqual({ type: "text", status: 500, message: "queue is closed" });
+    expect(await world.add("late")).toEqual({ type: "text", status: 500, code: "FAILED", message: "queue is closed" });
     await world.written();
     expect([world.batches, isClosed]).toEqual([[["a", "b"], ["c"]], false]);
     await world.written();
@@ -276,8 +281,12 @@ describe("at the end", () => {
     await world.run(5_001);
     await closed;
     expect(await Promise.all(replies)).toMatchObject([
-      { type: "error", message: "the node is stopping; whether this request was carried out is unknown" },
-      { type: "text", status: 500, message: "queue is closed" },
+      {
+        type: "error",
+        code: "FAILED",
+        message: "the node is stopping; whether this request was carried out is unknown",
+      },
+      { type: "text", status: 500, code: "FAILED", message: "queue is closed" },
       { type: "queued" },
     ]);
     expect(world.log.join("\n")).toContain("2 queued writes are lost");

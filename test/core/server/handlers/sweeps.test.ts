@@ -4,15 +4,16 @@ import { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
 import { noConfiguration } from "../../../../src/core/consensus/raft/mod.ts";
 import type { LocalReply } from "../../../../src/core/requests/local/mod.ts";
 import { NamedDatabases } from "../../../../src/core/server/handlers/mod.ts";
+import type { Reply } from "../../../../src/core/service/mod.ts";
 import { encodeSettings, firstSettings } from "../../../../src/core/storage/log/mod.ts";
 import { SettingsHistory } from "../../../../src/core/storage/threads/mod.ts";
 import { VirtualTime } from "../../backup/log/virtual-time.ts";
 
 const self = nodeId("n1");
-const answer = (needsSweep: boolean, needsErasure = false): LocalReply => ({
+const answer = (needsSweep: boolean, needsErasure = false): Reply => ({
   type: "json",
   body: new TextEncoder().encode(JSON.stringify({ needsSweep, needsErasure })),
-  failed: false,
+  failure: null,
   statements: 0,
 });
 
@@ -71,7 +72,7 @@ test("a leader whose sweeps never end tells the nodes to erase every 20 s", asyn
 test("a leader sweeps until nothing is left: when it is elected, after an order, and again after a failure", async () => {
   const replies: LocalReply[] = [
     answer(true),
-    { type: "error", message: "the disk is full" },
+    { type: "error", code: "FAILED", message: "the disk is full" },
     ...[true, false, false].map((needsSweep) => answer(needsSweep)),
   ];
   const onlyFrees: boolean[] = [];

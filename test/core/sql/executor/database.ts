@@ -128,7 +128,10 @@ export class TestDatabase {
       else
         text += show({
           type: "done",
-          result: step.type === "broken" ? { type: "text", status: 500, message: `broken: ${step.reason}` } : step,
+          result:
+            step.type === "broken"
+              ? { type: "text", status: 500, code: "FAILED", message: `broken: ${step.reason}` }
+              : step,
         });
       if (step.type !== "stream" && !(step.type === "chunk" && step.state === "more")) break;
     }

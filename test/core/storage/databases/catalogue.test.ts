@@ -266,7 +266,7 @@ test("queued writes to a damaged database fail, and are not repeated", async () 
   damageFirstPage("a");
   const body = joinBatch([1, 2].map((rows) => new TextEncoder().encode(JSON.stringify([fill(rows)]))));
   const [result] = engine.runRequests([{ ...engine.request(ask("a")), endpoint: "execute", format: "batch", body }]);
-  const faults = result?.type === "json" && !result.failed ? decodeErrors(result.body) : null;
+  const faults = result?.type === "json" && result.failure === null ? decodeErrors(result.body) : null;
   expect([...(faults ?? [])]).toEqual([[expect.stringContaining("page 1 is damaged"), [0, 1]]]);
 });
 

@@ -3,7 +3,6 @@ import type { SessionStep } from "../../../../src/core/sql/executor/mod.ts";
 import { type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { SessionOrder } from "../../../../src/core/storage/work/mod.ts";
 import type { Reader, SmallNode } from "../workers/small-node.ts";
-import { resultText } from "../writer/group-fixture.ts";
 
 const decoder = new TextDecoder();
 let sessions = 0;
@@ -73,7 +72,7 @@ export class SessionClient {
     if (step.type !== "commit") throw new Error(step.type);
     const result = step.body === null ? undefined : await this.#node.commit(step.body, this.#choice, step.isRecord);
     if (result !== undefined && result.type !== "json") throw new Error(result.type);
-    return { type: "resume", error: result?.failed === true ? JSON.parse(resultText(result)) : null };
+    return { type: "resume", error: result?.failure ?? null };
   }
 
   #order(order: SessionOrder): Promise<SessionStep> {

@@ -106,7 +106,7 @@ export class ThreadDouble {
     const [first, ...rest] = this.#batch;
     if (first === undefined) return;
     const { id } = first;
-    const answer = { type: "json", id, body: text("{}"), failed: false, statements: 1 } as const;
+    const answer = { type: "json", id, body: text("{}"), failure: null, statements: 1 } as const;
     const result: UnpackedResult = this.isStopped(id) ? { type: "stopped", id } : answer;
     this.#batch = rest;
     this.answer([result], rest.length === 0);
@@ -117,7 +117,7 @@ export class ThreadDouble {
     const results = this.#batch.map(({ id, cancelToken }): UnpackedResult => {
       if (!beginCancelToken(this.#cells, cancelToken) && isStopped(this.#cells, cancelToken))
         return { type: "stopped", id };
-      return { type: "json", id, body: text(`answer ${id}`), failed: false, statements: 1 };
+      return { type: "json", id, body: text(`answer ${id}`), failure: null, statements: 1 };
     });
     this.answer(results, true);
   }

@@ -38,7 +38,7 @@ test("a session's snapshot stays pinned until the thread has ended it, which may
 });
 
 test.each<SessionStep>([
-  { type: "done", reply: { type: "json", body: new Uint8Array(0), failed: false }, isOpen: false, isResting: true },
+  { type: "done", reply: { type: "json", body: new Uint8Array(0), failure: null }, isOpen: false, isResting: true },
   { type: "snapshot" },
 ])("a session pins no snapshot between two transactions: $type", (step) => {
   const world = poolOf();
@@ -251,7 +251,7 @@ describe("stuck readers", () => {
       const answer = { id: long.id, body: bytes(2), statements: 1 };
       world
         .thread(0)
-        .answer([kind === "json" ? { type: "json", ...answer, failed: false } : { type: "stream", ...answer }], true);
+        .answer([kind === "json" ? { type: "json", ...answer, failure: null } : { type: "stream", ...answer }], true);
       expect(long.told).toEqual(kind === "json" ? ["json"] : []);
       if (kind === "stream") expect(world.thread(0).received).toContainEqual({ type: "cancel-stream", id: long.id });
     }
@@ -361,7 +361,7 @@ describe("functions of users", () => {
     world.pool.dispatch();
     const first = world.thread(0);
     for (const { id } of [done, stopped, begun]) first.begin(id);
-    first.answer([{ type: "json", id: done.id, body: bytes(2), failed: false, statements: 1 }], false);
+    first.answer([{ type: "json", id: done.id, body: bytes(2), failure: null, statements: 1 }], false);
     world.pool.stop(stopped);
     // The transaction may go on if the function returns within 5 seconds.
     first.calls?.run(7, () => world.pass(4000));

@@ -87,7 +87,7 @@ class World implements InlineReadWorker {
     this.nowMs += this.tookMs;
     if (this.end instanceof Error) throw this.end;
     if (this.end !== "answered") return { type: "move", to: "thread", touched: this.end === "wasted" };
-    return { type: "json", body: new Uint8Array(0), failed: false, statements: 1 };
+    return { type: "json", body: new Uint8Array(0), failure: null, statements: 1 };
   }
   query(at: number, sql: string): DirectRow[] {
     this.told.push(`${sql} at ${at}`);

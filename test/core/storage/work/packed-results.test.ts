@@ -1,15 +1,16 @@
 import { expect, test } from "vitest";
 import { requestId } from "../../../../src/core/base/mod.ts";
+import { plainFailure } from "../../../../src/core/sql/results/mod.ts";
 import { noResults, ResultPacker, type UnpackedResult, unpackResults } from "../../../../src/core/storage/work/mod.ts";
 
 const bytes = (text: string): Uint8Array<ArrayBuffer> => new TextEncoder().encode(text);
 
 const results: readonly UnpackedResult[] = [
-  { type: "json", id: requestId(1), body: bytes('{"results":[]}'), failed: false, statements: 3 },
-  { type: "json", id: requestId(2), body: bytes('{"error":"no"}'), failed: true, statements: 0 },
+  { type: "json", id: requestId(1), body: bytes('{"results":[]}'), failure: null, statements: 3 },
+  { type: "json", id: requestId(2), body: bytes('{"error":"no"}'), failure: plainFailure("no"), statements: 0 },
   { type: "stream", id: requestId(3), body: bytes('{"results":['), statements: 1 },
-  { type: "text", id: requestId(4), status: 400, message: "invalid request" },
-  { type: "text", id: requestId(5), status: 500, message: "Ungültig" },
+  { type: "text", id: requestId(4), status: 400, code: "INVALID_REQUEST", message: "invalid request" },
+  { type: "text", id: requestId(5), status: 500, code: "FAILED", message: "Ungültig" },
   { type: "move", to: "writer", touched: false, id: requestId(6) },
   { type: "stopped", id: requestId(Number.MAX_SAFE_INTEGER) },
 ];

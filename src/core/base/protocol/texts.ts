@@ -1,0 +1,21 @@
+/** Error texts that released clients or nodes match on, so they must never change (docs/versions.md). Most begin a longer message. */
+export const protocolTexts = {
+  unknownEnding: "; whether this request was carried out is unknown",
+  answerTooLong: "this request was carried out, but its answer is lost: it was too long to be kept",
+  noSuchDatabase: "no such database",
+  noSuchLease: "no such lease",
+  noSuchToken: "no such token",
+  tooManyLeases: "too many leases",
+  upgradeFirst: "upgrade it first",
+  wrongClock: "expected a sequence number close to ",
+  notLeader: "not leader",
+  noLeader: "leader not found",
+  notOpen: "store not open",
+  stopping: "raft is already shutdown",
+  enqueueTimeout: "timed out enqueuing operation",
+  unverifiedLeader: "failed to verify leader: ",
+  rolledBack: "transaction rolled back: ",
+  leaderChanged: "the leader has changed",
+  disconnected: "its client has disconnected",
+  tokenEnded: "its token is no longer valid",
+} as const;
