@@ -27,7 +27,9 @@ function builtFile(path: string, bytes: Uint8Array): BuiltFile {
   // Fonts are compressed already. Browsers accept Brotli only over HTTPS and from localhost.
   const isGzip = !path.endsWith(".woff2");
   const hash = createHash("sha256").update(bytes).digest("base64url").slice(0, 16);
-  return { type, hash, isGzip, base64: Buffer.from(isGzip ? gzipSync(bytes, { level: 9 }) : bytes).toString("base64") };
+  // A lower `memLevel` than the default makes shorter blocks, which compress these files slightly better.
+  const packed = isGzip ? gzipSync(bytes, { level: 9, memLevel: 6 }) : bytes;
+  return { type, hash, isGzip, base64: Buffer.from(packed).toString("base64") };
 }
 
 /** Builds the console. Returns a list of the files in its bundles. */

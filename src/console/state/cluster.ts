@@ -1,7 +1,7 @@
 /** The members of the cluster. The page asks for them in short requests, since its one stream is taken. */
 
 import { effect, signal } from "@preact/signals";
-import { protocolTexts } from "../../core/client/protocol/mod.ts";
+import { noLeader } from "../../core/client/protocol/mod.ts";
 import { apiUrl, homeUrl, Refusal, sendOnce, setMajority, setSpares } from "../client/connection.ts";
 import { may, session } from "../client/session.ts";
 import { isVisible } from "../client/stream.ts";
@@ -89,7 +89,7 @@ function take(fresh: Cluster): void {
 const probeLeader = (signal: AbortSignal): Promise<void> =>
   sendOnce("db/query?q=SELECT+1&timeout=2s", { signal }).then(
     () => setMajority(true),
-    (error) => void (error instanceof Refusal && error.message.includes(protocolTexts.noLeader) && setMajority(false)),
+    (error) => void (error instanceof Refusal && error.message.includes(noLeader) && setMajority(false)),
   );
 
 /** Keeps `cluster` up to date. Returns the function that ends this. */

@@ -44,7 +44,7 @@ export { type LogFields, logFields, logWord, withoutSecrets } from "./log-text.t
 export { nearest } from "./nearest.ts";
 export { isJsonObject, type JsonObject, parseJson } from "./parse-json.ts";
 export { Prng } from "./prng.ts";
-export { protocolTexts } from "./protocol/mod.ts";
+export * as protocolTexts from "./protocol/mod.ts";
 export { resultLimitMax } from "./result-limit.ts";
 export { batonOf, decodeContinuation, encodeContinuation, tokenOf } from "./transaction-token.ts";
 export { isUnchecked, type Unchecked, uncheckedTexts } from "./unchecked-password.ts";

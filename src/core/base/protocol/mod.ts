@@ -1,2 +1,21 @@
-/** base/protocol: what nodes and clients agree on. It has no imports, so that the console stays small. */
-export { protocolTexts } from "./texts.ts";
+/** base/protocol: error texts that released clients or nodes match on, so they must never change. Most begin a longer message. */
+export const outcomeUnknown = "carried out is unknown";
+export const unknownEnding = "; whether this request was carried out is unknown";
+export const answerLost = "its answer is lost";
+export const answerTooLong = "this request was carried out, but its answer is lost: it was too long to be kept";
+export const noSuchDatabase = "no such database";
+export const noSuchLease = "no such lease";
+export const noSuchToken = "no such token";
+export const tooManyLeases = "too many leases";
+export const upgradeFirst = "upgrade it first";
+export const wrongClock = "expected a sequence number close to ";
+export const notLeader = "not leader";
+export const noLeader = "leader not found";
+export const notOpen = "store not open";
+export const stopping = "raft is already shutdown";
+export const enqueueTimeout = "timed out enqueuing operation";
+export const unverifiedLeader = "failed to verify leader: ";
+export const rolledBack = "transaction rolled back: ";
+export const leaderChanged = "the leader has changed";
+export const disconnected = "its client has disconnected";
+export const tokenEnded = "its token is no longer valid";

@@ -1,4 +1,4 @@
-import { protocolTexts } from "../../base/protocol/mod.ts";
+import { answerLost, outcomeUnknown, wrongClock } from "../../base/protocol/mod.ts";
 /** An idempotency key, with a sequence number if the client reuses it. */
 export type Once = readonly [key: string, seq?: number];
 
@@ -39,7 +39,7 @@ export class KeySlots {
 
   /** If a refusal asks for another number, corrects the clock and returns a new key for the write. Otherwise returns null. */
   renew(refusal: string): Once | null {
-    const [, advised] = new RegExp(`^${protocolTexts.wrongClock}(\\d+)`).exec(refusal) ?? [];
+    const [, advised] = new RegExp(`^${wrongClock}(\\d+)`).exec(refusal) ?? [];
     if (advised === undefined) return null;
     this.#offsetUs = Number(advised) - this.#nowMs() * 1000;
     this.#free.length = 0;
@@ -71,10 +71,9 @@ export async function sendIdempotent<R extends TextResponse>(
       const response = await post(withKey(once, body), mayHaveRun);
       const { status, text } = response ?? { status: 502, text: "" };
       const error = status !== 200 || text.startsWith('{"results":[],"error":') ? text : null;
-      if (error === null || error.includes(protocolTexts.answerTooLong)) return response;
+      if (error === null || error.includes(answerLost)) return response;
       // A proxy may respond with 503 after the commit, and it does so with a page or with JSON.
-      mayHaveRun ||=
-        status === 503 ? /^\s*[<{]/.test(text) : status > 501 || error.includes(protocolTexts.unknownEnding);
+      mayHaveRun ||= status === 503 ? /^\s*[<{]/.test(text) : status > 501 || error.includes(outcomeUnknown);
       const renewed = mayHaveRun || status !== 409 ? null : slots.renew(text);
       once = renewed ?? once;
       if (renewed !== null && renewals++ < renewalsMax) continue;

@@ -283,7 +283,7 @@ describe("at the end", () => {
     expect(await Promise.all(replies)).toMatchObject([
       {
         type: "error",
-        code: "FAILED",
+        code: "OUTCOME_UNKNOWN",
         message: "the node is stopping; whether this request was carried out is unknown",
       },
       { type: "text", status: 500, code: "FAILED", message: "queue is closed" },

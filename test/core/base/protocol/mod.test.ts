@@ -3,6 +3,8 @@ import { protocolTexts } from "../../../../src/core/base/mod.ts";
 
 test("the texts that released clients and nodes match on never change", () => {
   expect(protocolTexts).toMatchObject({
+    outcomeUnknown: "carried out is unknown",
+    answerLost: "its answer is lost",
     unknownEnding: "; whether this request was carried out is unknown",
     answerTooLong: "this request was carried out, but its answer is lost: it was too long to be kept",
     noSuchDatabase: "no such database",
