@@ -112,3 +112,9 @@ export function broughtPackage({ name, contents, bring }: ClientPackage): Promis
   const digest = createHash("sha256").update(contents);
   return cachedFolder(`${name}-${digest.digest("hex").slice(0, 8)}`, bring);
 }
+
+/** Schema tools that change a column by dropping its table. */
+export const rebuildingTools: readonly ClientPackage[] = [
+  overWebSockets(fromNpm("knex@3.3.0", "knex.mjs", "@libsql/knex-libsql@0.1.0")),
+  fromPip("alembic==1.20.1", "alembic-batch.py", "sqlalchemy==2.0.44", "sqlalchemy-libsql==0.2.0"),
+];
