@@ -8,7 +8,7 @@ import { commandFor } from "../support/server-process.ts";
 
 const root = join(import.meta.dirname, "../..");
 
-/** A shell that runs one block of commands after another. Its children end with the test. */
+/** A shell that runs one block of commands after another, with this checkout as `quolite`. Its children end with the test. */
 export class PageShell {
   readonly #process: ChildProcess;
   #output = "";
@@ -20,6 +20,7 @@ export class PageShell {
         this.#output += bytes.toString();
       });
     this.#process = shell;
+    shell.stdin?.write(`quolite() { ${commandFor("node", "src/runtime/node/main.ts").join(" ")} "$@"; }\n`);
     onTestFinished(() => {
       if (shell.pid !== undefined) process.kill(-shell.pid, "SIGKILL");
     });

@@ -39,7 +39,7 @@ export const parameters = {
   freshness: duration("With `level=none`, fails unless the node has heard from the leader within this time."),
   freshness_strict: flag("The data must not be older than `freshness` either."),
   linearizable_timeout: duration("Limit for a linearizable read; 10 s by default."),
-  db_timeout: duration("Limit for each statement; none by default."),
+  db_timeout: duration("Limit for all statements of the request together; none by default."),
   timeout: duration("Limit for waiting on other nodes; 30 s by default, and 10 min for an import."),
   retries: query(integer, "Further attempts to reach another node."),
   redirect: flag("Responds with 301 instead of forwarding the request to the leader."),
