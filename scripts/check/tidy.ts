@@ -123,6 +123,12 @@ const rules: readonly Rule[] = [
     within: "code",
     message: "use the field's own term: connection draining, options, timeouts, summary",
   },
+  {
+    pattern: /\bformat(?: [!=]==|:) "(?:commit|record|databases)"/g,
+    where: /^src\/(?!core\/peers\/wire\/)/,
+    within: "text",
+    message: "only SQL has a format: tell other kinds of Work apart by their endpoint",
+  },
   { pattern: /[ \t]+$/gm, where: anywhere, within: "text", message: "white space at the end of a line" },
 ];
 

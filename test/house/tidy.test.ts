@@ -22,6 +22,7 @@ describe("banned, with what to use instead", () => {
     ["src/core/consensus/raft/a.ts", "const x = y as unknown as Z;", "type guard"],
     ["src/core/consensus/raft/a.ts", "interface A { timeout: number }", "needs its unit"],
     ["src/runtime/node/a.ts", "// @ts-ignore", "fix the type"],
+    ["src/core/server/a.ts", 'const a = call.format === "databases";', "only SQL has a format"],
     ["scripts/a.ts", "// TODO: later", "finish it now"],
     ["test/core/a.test.ts", "const folder = '/root/data/';", "no path of one machine"],
     ["src/core/consensus/raft/a.ts", "const a = 1; ", "white space"],

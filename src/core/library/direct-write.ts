@@ -1,6 +1,5 @@
-import { present } from "../base/mod.ts";
 import { type Execution, executionWith, failure, hasNames, ownParameters, type SqlParameters } from "../client/mod.ts";
-import type { DirectWrite } from "../service/mod.ts";
+import type { DirectEffect, DirectWrite } from "../service/mod.ts";
 import type { SqlInput } from "../sql/extensions/mod.ts";
 import { hranaSqlError } from "../sql/results/mod.ts";
 
@@ -9,12 +8,9 @@ const bytesMax = 4 * 1024;
 const write = /^\s*(?:insert|update|delete|replace)\b/i;
 
 /** Prepares a small write that skips JSON. Returns null for other statements, and for values that SQLite may reject. */
-export function directWrite(
-  sql: string,
-  parameters: SqlParameters,
-): (DirectWrite & { readonly values: SqlParameters }) | null {
+export function directWrite(sql: string, parameters: SqlParameters): DirectWrite | null {
   const bytes = write.test(sql) ? directBytes(sql, parameters) : null;
-  return bytes === null ? null : { sql, values: ownParameters(parameters), bytes, effect: null };
+  return bytes === null ? null : { sql, values: ownParameters(parameters), bytes };
 }
 
 /** Returns the approximate size of a statement, or null if it is too large for the main thread or SQLite may reject its values. */
@@ -46,8 +42,7 @@ function isPlain(value: SqlInput): boolean {
 }
 
 /** Returns the effect of a direct write, or throws its constraint violation. */
-export function executionOfDirect(write: DirectWrite): Execution {
-  const effect = present(write.effect, "a direct write has an effect");
+export function executionOfDirect(effect: DirectEffect): Execution {
   if (effect.type === "done") return executionWith(effect.changes, effect.lastInsertRowid);
   const { code, extendedCode } = hranaSqlError(effect.error);
   throw failure(code, effect.error.message, extendedCode);

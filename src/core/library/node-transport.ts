@@ -32,7 +32,7 @@ import type {
   Refusal,
   Reply,
   RequestOptions,
-  Service,
+  ServiceCall,
   StatementCall,
 } from "../service/mod.ts";
 import type { ClientOrder, LeaseRequest } from "../sql/request/mod.ts";
@@ -72,38 +72,21 @@ const liveIntervalMs = 100;
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const encode = (request: object): Uint8Array<ArrayBuffer> => encoder.encode(JSON.stringify(request));
 
-/** A write whose JSON body is encoded lazily. Spreading it doesn't copy `body`, which is a getter. */
-class DirectCall implements StatementCall {
-  readonly endpoint = "request";
-  readonly format = "single";
-  readonly direct: DirectWrite;
-  readonly requestOptions = requestOptions;
-  readonly #request: () => object;
-  #body: Uint8Array<ArrayBuffer> | null = null;
-
-  constructor(direct: DirectWrite, request: () => object) {
-    this.direct = direct;
-    this.#request = request;
-  }
-
-  get body(): Uint8Array<ArrayBuffer> {
-    this.#body ??= encode(this.#request());
-    return this.#body;
-  }
-
-  set body(returned: Uint8Array<ArrayBuffer>) {
-    this.#body = returned;
-  }
-}
+const directTerms = {
+  requestOptions,
+  encode: ({ sql, values }: DirectWrite) =>
+    callOf({ stmt: encodeStatement(sql, values as SqlParameters, false) }, requestOptions),
+};
 
 /** The parts of the node that the database uses. */
 export type DatabaseNode = Pick<
   NodeServer,
   "directReads" | "ownerAuthorization" | "ended" | "httpApp" | "runDirect" | "stop"
 > & {
-  readonly service: Pick<Service, "changes" | "lease" | "submit" | "tokens" | "watch">;
+  readonly service: Pick<NodeServer["service"], "writeValues" | "changes" | "lease" | "submit" | "tokens" | "watch">;
 };
 
+type OpenReply = Exclude<Reply, { type: "not-open" }>;
 type TransportPorts = Pick<RuntimePorts, "clock" | "timers"> & { readonly log: Logger };
 
 /** Sends requests to the node in this process. */
@@ -158,7 +141,7 @@ export class NodeTransport implements Transport {
 
   async order(order: ClientOrder): Promise<void> {
     const reply = await this.#reply(
-      () => ({ endpoint: "execute", format: "databases", body: encode(order), requestOptions }),
+      () => ({ endpoint: "catalog", format: null, body: encode(order), requestOptions }),
       null,
     );
     this.#audit(`${order.type} database`, order.name, reply.type === "json" && reply.failure === null);
@@ -208,21 +191,25 @@ export class NodeTransport implements Transport {
   }
 
   /** Runs a write, if possible without JSON. */
-  async #write(
-    write: DirectWrite & { readonly values: SqlParameters },
-    signal: AbortSignal | null,
-  ): Promise<Execution> {
-    const request = (): object => ({ stmt: encodeStatement(write.sql, write.values, false) });
-    const reply = await this.#reply(() => new DirectCall(write, request), signal);
-    return isEmpty(reply) ? executionOfDirect(write) : executionOf(JSON.parse(await textOf(reply)).result);
+  async #write(write: DirectWrite, signal: AbortSignal | null): Promise<Execution> {
+    signal?.throwIfAborted();
+    const first = await this.#node.service.writeValues(write, directTerms, this.#callerUntil(signal));
+    if (first?.type === "done" || first?.type === "constraint") return executionOfDirect(first);
+    const reply = await this.#reply(
+      () => directTerms.encode(write),
+      signal,
+      first?.type === "not-leader" ? null : first,
+    );
+    return executionOf(JSON.parse(await textOf(reply)).result);
   }
 
   /** Retries while the cluster lacks a leader. Each attempt needs a new call, because the node takes ownership of its body. */
-  async #reply(call: () => StatementCall, signal: AbortSignal | null): Promise<Exclude<Reply, { type: "not-open" }>> {
+  async #reply(call: () => ServiceCall, signal: AbortSignal | null, first: Reply | null = null): Promise<OpenReply> {
     const { clock, timers } = this.#ports;
     for (let failures = 0, endMs = 0; ; failures++) {
-      signal?.throwIfAborted();
-      const reply = await this.#node.service.submit(call(), this.#callerUntil(signal));
+      const given = failures === 0 ? first : null;
+      if (given === null) signal?.throwIfAborted();
+      const reply = given ?? (await this.#node.service.submit(call(), this.#callerUntil(signal)));
       if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#root.#closedReason);
       const isRefused =
         "message" in reply && ((reply.type === "error" && reply.code === "UNAVAILABLE") || lacksLeader(reply.message));
@@ -302,10 +289,7 @@ const callOf = (request: HranaRequest, given: RequestOptions, key?: string): Sta
   requestOptions: key === undefined ? given : withKey(given, onceOf("", key, null)),
 });
 
-/** An empty reply means that a direct write has already received its effect. */
-const isEmpty = (reply: Reply): boolean => reply.type === "json" && reply.body.length === 0;
-
-async function textOf(reply: Exclude<Reply, { type: "not-open" }>): Promise<string> {
+async function textOf(reply: OpenReply): Promise<string> {
   switch (reply.type) {
     case "json":
       if (reply.failure === null) return decoder.decode(reply.body);

@@ -106,7 +106,7 @@ export type NodeExit = Outcome<null, NodeFailure>;
  */
 export class NodeServer {
   /** Serves client requests. Until the data directory is open, it refuses most of them with "not-open". */
-  readonly service: Service;
+  readonly service: Service & Pick<ClientService, "writeValues">;
   readonly #owned: OwnedPorts;
   readonly #ports: RuntimePorts;
   readonly #system: Process;
@@ -222,7 +222,6 @@ export class NodeServer {
     return this.#directReads;
   }
 
-  /** See `Transactions`. */
   readonly runDirect: NodeServices["local"]["transactions"]["runDirect"] = (baton, statement) =>
     this.#services?.local.transactions.runDirect(baton, statement) ?? null;
 

@@ -1,7 +1,7 @@
 /** service: the interface that a node offers to protocols and capabilities. */
 
 export type { WatchedResult, WatchedResults } from "../storage/work/mod.ts";
-export type { DirectWrite } from "../storage/writer/mod.ts";
+export type { DirectEffect, DirectWrite } from "../storage/writer/mod.ts";
 export type {
   ClusterReports,
   ClusterSettings,
@@ -67,6 +67,7 @@ export type {
   Reply,
   RequestOptions,
   Service,
+  ServiceCall,
   SnapshotReply,
   StatementCall,
   StatusReply,

@@ -9,7 +9,7 @@ import {
   textReply,
   unavailable,
 } from "../sql/results/mod.ts";
-import type { Caller, ReadLevel, Refusal, Reply, RequestOptions, Service, StatementCall } from "./service.ts";
+import type { Caller, ReadLevel, Refusal, Reply, RequestOptions, Service, ServiceCall } from "./service.ts";
 
 export type OwnRow = readonly (string | number | null)[];
 export type OwnStatement = readonly [sql: string, ...values: OwnRow];
@@ -75,7 +75,7 @@ export class OwnSql {
   }
 
   /** Runs one write, or a JSON array of them that is already encoded. Fails with the first statement that does. */
-  async execute(sql: string | StatementCall["body"], requestOptions: RequestOptions): Result<Answer<unknown>> {
+  async execute(sql: string | ServiceCall["body"], requestOptions: RequestOptions): Result<Answer<unknown>> {
     const body = typeof sql === "string" ? encode([sql]) : sql;
     const answer = await this.#submit<Partial<Entries<never>>>({
       endpoint: "execute",
@@ -111,11 +111,11 @@ export class OwnSql {
     requestOptions = internalOptions("weak"),
   ): Result<Answer<DatabaseOrderReply>> {
     const body = encode("unchecked" in command ? command.unchecked : command);
-    const call = { endpoint: "execute", format: "databases", body, requestOptions } as const;
+    const call = { endpoint: "catalog", format: null, body, requestOptions } as const;
     return this.#submit(call, (failure) => textReply(failure, 500));
   }
 
-  async #submit<Body>(call: StatementCall, wrap: (failure: Failure) => OwnFailure = errorReply): Result<Answer<Body>> {
+  async #submit<Body>(call: ServiceCall, wrap: (failure: Failure) => OwnFailure = errorReply): Result<Answer<Body>> {
     const reply = await this.#service.submit(call, this.#caller);
     if (reply.type !== "json" && reply.type !== "stream") return failed(reply);
     const text =

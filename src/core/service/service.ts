@@ -11,7 +11,7 @@ import type {
   StatementOptions,
   TextReply,
 } from "../sql/results/mod.ts";
-import type { DirectWrite } from "../storage/writer/mod.ts";
+import type { WorkOf } from "../storage/work/mod.ts";
 import type { PlainObject } from "./plain-value.ts";
 
 /**
@@ -20,7 +20,7 @@ import type { PlainObject } from "./plain-value.ts";
  */
 export interface Service {
   /** Runs statements: execute, query, request, and the SQL text of a load. Forwards them to the leader if necessary. */
-  submit(call: StatementCall, caller: Caller): Reply | Promise<Reply>;
+  submit(call: ServiceCall, caller: Caller): Reply | Promise<Reply>;
   /** Adds a write to this node's queue. With `wait`, resolves after the write, else at once. */
   enqueue(call: QueueCall, caller: Caller): Promise<QueueReply>;
   /** Describes each statement without running it (`/db/sql`). Returns the JSON body. */
@@ -82,6 +82,8 @@ export interface ForwardCall {
 export interface RequestOptions extends ForwardCall {
   readonly options: StatementOptions;
   readonly level: ReadLevel;
+  /** Set by a forwarding node for a stream request that must run in a session. */
+  readonly isForSession?: boolean;
   /** Maximum staleness. 0 means unlimited, and a negative value treats all data as stale. */
   readonly freshnessMs: number;
   readonly freshnessStrict: boolean;
@@ -91,14 +93,13 @@ export interface RequestOptions extends ForwardCall {
 export interface StatementCall {
   readonly endpoint: StatementEndpoint;
   readonly format: BodyFormat;
-  /** Owned by the service, which may transfer it to a thread and replace it. May be an accessor, which a spread does not copy. */
+  /** Owned by the service, which may transfer it to a thread and replace it. */
   body: Uint8Array<ArrayBuffer>;
-  /** See `StatementWork`. */
-  readonly direct?: DirectWrite;
-  /** See `StatementWork`. */
   readonly isBarrier?: boolean;
   readonly requestOptions: RequestOptions;
 }
+
+export type ServiceCall = StatementCall | (WorkOf<"catalog"> & Pick<StatementCall, "requestOptions">);
 
 /** Request to `/db/execute?queue`. The body is JSON, owned as in `StatementCall`. */
 export interface QueueCall extends DatabaseChoice {

@@ -2,14 +2,14 @@ import { expect, test } from "vitest";
 import { done } from "../../../src/core/base/mod.ts";
 import { ClientDatabase, HeldLeases, rawCalls, TransactionQueue } from "../../../src/core/client/mod.ts";
 import { NodeTransport } from "../../../src/core/library/node-transport.ts";
-import type { Reply, StatementCall } from "../../../src/core/service/mod.ts";
+import type { Reply, ServiceCall } from "../../../src/core/service/mod.ts";
 import { emptyResult, errorReply, unknownOutcome } from "../../../src/core/sql/results/mod.ts";
 import { VirtualTime } from "../cdc/virtual-time.ts";
 
 /** A database whose node only notes what it has to do. `committing` is called during a COMMIT. It loses the answer to `lost`, and begins with `refusals`. */
 function openNoting(committing: () => void = () => undefined, lost = "", refusals: Reply[] = []) {
   const seen: string[] = [];
-  const submit = async ({ body }: StatementCall): Promise<Reply> => {
+  const submit = async ({ body }: ServiceCall): Promise<Reply> => {
     const { stmt, requests = [{ stmt }] } = JSON.parse(new TextDecoder().decode(body));
     const word: string = requests[0].stmt?.sql ?? requests[0].type;
     const refusal = refusals.shift();
@@ -31,7 +31,7 @@ function openNoting(committing: () => void = () => undefined, lost = "", refusal
     throw new Error("nobody needs this");
   };
   const node = {
-    service: { submit, changes: unused, lease: unused, tokens: unused, watch: unused },
+    service: { submit, writeValues: () => null, changes: unused, lease: unused, tokens: unused, watch: unused },
     ended: new Promise<never>(() => undefined),
     httpApp: unused,
     runDirect: () => null,

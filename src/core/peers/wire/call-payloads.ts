@@ -32,26 +32,34 @@ interface Codec<T> {
 
 const nothing: Codec<Nothing> = { write: () => [], read: () => ({}) };
 
-function statementsCodec(formats: readonly [BodyFormat, ...BodyFormat[]]): Codec<CallArguments["statements"]> {
+/**
+ * On the wire, a catalog command is an `execute` in the format `databases`. The level `strong` marks a request for a session,
+ * because streams have no other use for a level and leaders of earlier releases accept it.
+ */
+function statementsCodec(
+  formats: readonly [BodyFormat, ...(BodyFormat | "databases")[]],
+): Codec<CallArguments["statements"]> {
   return {
     write: ({ endpoint, format, requestOptions, write }) => {
-      const fields = [endpoint, format, ...writeForwardedOptions(requestOptions), writeToken(write)];
+      const rules = endpoint === "catalog" ? "execute" : endpoint;
+      const fields = [rules, format ?? "databases", ...writeForwardedOptions(requestOptions), writeToken(write)];
       const { database, isConfined = false } = requestOptions.options;
       // Older nodes reject extra fields.
       return database === undefined ? fields : [...fields, database, isConfined];
     },
     read(reader) {
-      const endpoint = reader.oneOf(["execute", "query", "request", "load"]);
-      const format = reader.oneOf(formats);
-      const requestOptions = readForwardedOptions(reader);
+      const rules = reader.oneOf(["execute", "query", "request", "load"]);
+      const named = reader.oneOf(formats);
+      const format = named === "databases" ? null : named;
+      const endpoint = format === null ? "catalog" : rules;
+      if (format === null && rules !== "execute") reader.reject("a change of databases is a write");
+      const given = readForwardedOptions(reader);
+      const isForSession = given.level === "strong" && (format === "pipeline" || format === "cursor");
+      const requestOptions = isForSession ? { ...given, isForSession } : given;
       const write = readToken(reader);
       if (reader.isAtEnd) return { endpoint, format, requestOptions, write };
-      return {
-        endpoint,
-        format,
-        requestOptions: { ...requestOptions, options: { ...requestOptions.options, ...readChoice(reader) } },
-        write,
-      };
+      const options = { ...requestOptions.options, ...readChoice(reader) };
+      return { endpoint, format, requestOptions: { ...requestOptions, options }, write };
     },
   };
 }
@@ -424,7 +432,7 @@ function writeForwardedOptions({ options, ...requestOptions }: ForwardedOptions)
   return [
     requestOptions.timeoutMs,
     packResultForm(options),
-    requestOptions.level,
+    requestOptions.isForSession === true ? "strong" : requestOptions.level,
     options.identity === undefined ? requestOptions.freshnessMs : identityOrigin + options.identity,
     requestOptions.freshnessStrict,
     requestOptions.linearizableTimeoutMs,

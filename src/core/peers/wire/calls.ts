@@ -47,6 +47,7 @@ export interface ForwardedOptions {
   readonly timeoutMs: number;
   readonly options: StatementOptions;
   readonly level: "none" | "weak" | "strong" | "auto" | "linearizable";
+  readonly isForSession?: boolean;
   readonly freshnessMs: number;
   readonly freshnessStrict: boolean;
   readonly linearizableTimeoutMs: number;
@@ -126,8 +127,9 @@ export interface CallArguments {
   readonly "read-index": { readonly term: Term };
   /** The body is what the client sent. */
   readonly statements: {
-    readonly endpoint: StatementEndpoint;
-    readonly format: BodyFormat;
+    readonly endpoint: StatementEndpoint | "catalog";
+    /** Null exactly for `catalog`. */
+    readonly format: BodyFormat | null;
     readonly requestOptions: ForwardedOptions;
     /** Null if the request changes nothing. */
     readonly write: IdempotencyToken | null;

@@ -1,7 +1,7 @@
 import type { StopSignal } from "../../base/streams/mod.ts";
 import { isShort } from "../../peers/transport/mod.ts";
 import type { NodeAddress } from "../../peers/wire/mod.ts";
-import type { Caller, Reply, StatementCall } from "../../service/mod.ts";
+import type { Caller, Reply, ServiceCall } from "../../service/mod.ts";
 import { isHrana } from "../../sql/results/mod.ts";
 import type { IdempotentWrites, LocalOperations } from "../local/mod.ts";
 import type { ForwardedWrite } from "./forwarded-write.ts";
@@ -31,14 +31,16 @@ const counters = {
   request: { sent: "remote_requests", failed: "remote_requests_failed", retries: "num_client_request_retries" },
 } as const;
 
+const rulesOf = (endpoint: ServiceCall["endpoint"]) => (endpoint === "catalog" ? "execute" : endpoint);
+
 /** Chooses the RPC for a request. A leader too old to know that RPC rejects it without running anything. */
 function callNameOf(
-  { format, requestOptions }: StatementCall,
+  { endpoint, format, requestOptions }: ServiceCall,
   host: ForwardingHost,
 ): "statements" | "pipeline" | "databases" {
   // Once all members support named databases, the ordinary RPCs carry them, so that small calls can share frames.
   if (
-    format === "databases" ||
+    endpoint === "catalog" ||
     (requestOptions.options.database !== undefined && !host.store.settings.current.databases)
   )
     return "databases";
@@ -48,7 +50,7 @@ function callNameOf(
 /** A statement request that is being forwarded to the leader, across all its attempts. */
 export class ForwardedStatements implements LeaderOperation<Reply> {
   readonly #runners: StatementRunners;
-  readonly #call: StatementCall;
+  readonly #call: ServiceCall;
   readonly #caller: Caller;
   readonly #recognition: Recognition;
   /** Number of attempts at other nodes. */
@@ -56,7 +58,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
   /** True once an attempt has gone without a reply. */
   #isAnswerLost = false;
 
-  constructor(runners: StatementRunners, call: StatementCall, caller: Caller, recognition: Recognition) {
+  constructor(runners: StatementRunners, call: ServiceCall, caller: Caller, recognition: Recognition) {
     this.#runners = runners;
     this.#call = call;
     this.#caller = caller;
@@ -84,7 +86,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     const hasBaton = this.#recognition === "baton";
     const hasKey = this.#recognition === "key";
     const write = typeof this.#recognition === "string" ? null : this.#recognition;
-    const mapping = hasBaton ? transactionMapping : statementMappings[endpoint];
+    const mapping = hasBaton ? transactionMapping : statementMappings[rulesOf(endpoint)];
     const keyedName = requestOptions.options.once?.outer === undefined ? ("once" as const) : ("import" as const);
     const call = {
       name: hasKey ? keyedName : callNameOf(this.#call, client.host),
@@ -107,13 +109,13 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
   /** Updates the failure counter for the final reply, and returns the reply. */
   counted(reply: Reply): Reply {
     const hasFailed = this.#sentCount > 0 && reply.type !== "json" && reply.type !== "stream";
-    if (hasFailed) this.#runners.client.host.metrics.proxy[counters[this.#call.endpoint].failed]++;
+    if (hasFailed) this.#runners.client.host.metrics.proxy[counters[rulesOf(this.#call.endpoint)].failed]++;
     return reply;
   }
 
   #countAttempt(): void {
     const { proxy, cluster } = this.#runners.client.host.metrics;
-    const { sent, retries } = counters[this.#call.endpoint];
+    const { sent, retries } = counters[rulesOf(this.#call.endpoint)];
     if (this.#sentCount++ === 0) proxy[sent]++;
     else {
       cluster[retries]++;

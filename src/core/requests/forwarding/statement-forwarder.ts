@@ -2,7 +2,7 @@ import type { LogIndex } from "../../base/mod.ts";
 import { type StopSignal, StopSwitch } from "../../base/streams/mod.ts";
 import type { NodeAddress } from "../../peers/wire/mod.ts";
 import type { Entropy, Timers } from "../../ports/mod.ts";
-import type { Caller, Reply, StatementCall } from "../../service/mod.ts";
+import type { Caller, Reply, ServiceCall } from "../../service/mod.ts";
 import { errorReply, type Failure, kindOf, unavailable } from "../../sql/results/mod.ts";
 import {
   forSession,
@@ -48,7 +48,7 @@ export class StatementForwarder {
   }
 
   /** Forwards statements that this node could not run itself. `isRead` tells whether it had classified them as a read. */
-  statements(call: StatementCall, client: Caller, isRead: boolean): Promise<Reply> {
+  statements(call: ServiceCall, client: Caller, isRead: boolean): Promise<Reply> {
     const isLinearizable = isRead && call.requestOptions.level === "linearizable";
     const first = isLinearizable ? this.#readHere(call, client) : this.#forward(call, client);
     if (!isOfStream(call)) return first;
@@ -64,7 +64,7 @@ export class StatementForwarder {
 
   /** Runs a write on this node's own behalf. `done` is final; after any other outcome the same write can be retried. */
   write(
-    call: StatementCall,
+    call: ServiceCall,
     write: ForwardedWrite,
     authorization: string | null,
     signal: StopSignal,
@@ -79,7 +79,7 @@ export class StatementForwarder {
     return retryAtLeader(this.#runners.client.watch, operation, call.requestOptions.timeoutMs, signal);
   }
 
-  #forward(asked: StatementCall, asker: Caller): Promise<Reply> {
+  #forward(asked: ServiceCall, asker: Caller): Promise<Reply> {
     const { client } = this.#runners;
     const { host } = client;
     const summary = summaryOfWork(asked);
@@ -111,7 +111,7 @@ export class StatementForwarder {
     });
   }
 
-  async #readHere(call: StatementCall, caller: Caller): Promise<Reply> {
+  async #readHere(call: ServiceCall, caller: Caller): Promise<Reply> {
     const { client, local } = this.#runners;
     const { timeoutMs, linearizableTimeoutMs } = call.requestOptions;
     const startedMs = client.host.nowMs();
@@ -132,8 +132,7 @@ export class StatementForwarder {
     if (reply.type !== "not-leader") return reply;
     // This node leads now, or has been removed, or the request contains a write.
     const leftMs = timeoutMs - (client.host.nowMs() - startedMs);
-    const { body, requestOptions } = call;
-    return this.#forward({ ...call, body, requestOptions: { ...requestOptions, timeoutMs: leftMs } }, caller);
+    return this.#forward({ ...call, requestOptions: { ...call.requestOptions, timeoutMs: leftMs } }, caller);
   }
 
   #askForIndex(leader: NodeAddress, { authorization }: Caller, timeoutMs: number): Promise<Attempt<ReadIndex>> {

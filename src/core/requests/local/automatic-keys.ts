@@ -4,7 +4,7 @@ import { refusal } from "../../sql/results/mod.ts";
 import { aheadUsMax } from "./receipt-cache.ts";
 import { canceled, type LocalReply } from "./refusal-reply.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
-import type { StatementWork } from "./request-routing.ts";
+import type { NodeWork } from "./request-routing.ts";
 
 /** Whether the members look for automatic keys in the log. */
 export interface MemberSupport {
@@ -14,7 +14,7 @@ export interface MemberSupport {
 }
 
 type Ended = (reply: LocalReply) => void;
-type Start = (work: StatementWork, ended: Ended) => void;
+type Start = (work: NodeWork, ended: Ended) => void;
 
 /** The number after the line break is the try of a lease's grant. */
 const automaticKey = /^0:quolite-at-([\da-f]{16})[\da-f]*(?:\n(\d+))?$/;
@@ -44,7 +44,7 @@ export class AutomaticKeys {
   }
 
   /** Calls `start` with the request as the writer needs it, or `ended` with a refusal. */
-  run(work: StatementWork, caller: ConnectionInfo, start: Start, ended: Ended): void {
+  run(work: NodeWork, caller: ConnectionInfo, start: Start, ended: Ended): void {
     const { options } = work.requestOptions;
     const { once, database = "" } = options;
     const [, hex, tries = 0] = (once !== undefined && automaticKey.exec(once.key)) || [];
@@ -63,7 +63,7 @@ export class AutomaticKeys {
     const refusal = isRepeated ? null : this.#refusalOf(seq, receipt === undefined);
     if (refusal !== null) return void ended(refusal);
     const { term } = host.cluster;
-    const keyed: StatementWork = {
+    const keyed: NodeWork = {
       ...work,
       requestOptions: isRepeated
         ? { ...work.requestOptions, options: { ...options, once: { ...once, receipt } } }

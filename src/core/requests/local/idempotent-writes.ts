@@ -17,7 +17,7 @@ import type { RecentWrite } from "./recent-writes.ts";
 import type { LocalReply } from "./refusal-reply.ts";
 import { canceled, type UnknownOutcome } from "./refusal-reply.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
-import type { StatementWork } from "./request-routing.ts";
+import type { NodeWork } from "./request-routing.ts";
 import type { Fate } from "./statement-task.ts";
 import { StatementTask } from "./statement-task.ts";
 
@@ -57,7 +57,7 @@ export class IdempotentWrites {
     this.#host = host;
   }
 
-  async run(work: StatementWork, token: IdempotencyToken, caller: ConnectionInfo): Promise<IdempotentResult> {
+  async run(work: NodeWork, token: IdempotencyToken, caller: ConnectionInfo): Promise<IdempotentResult> {
     const { recent } = this.#host;
     const { key, sinceIndex, isRetry } = token;
     for (;;) {
@@ -82,16 +82,14 @@ export class IdempotentWrites {
     }
   }
 
-  #start(work: StatementWork, token: IdempotencyToken, caller: ConnectionInfo): Promise<WriteEnd> {
+  #start(work: NodeWork, token: IdempotencyToken, caller: ConnectionInfo): Promise<WriteEnd> {
     const { key } = token;
     const host = this.#host;
     const callers = [caller];
     const { remoteAddress } = caller;
     // The write is cancelled only when all of its callers have disconnected.
     const callersTogether: ConnectionInfo = { isClosed: () => callers.every((one) => one.isClosed()), remoteAddress };
-    // `body` may be a getter on the prototype, which a spread does not copy.
-    const { body } = work;
-    const write = { ...work, body, write: { key, isAllowed: () => leadsIn(this.#host, token.term) } };
+    const write = { ...work, write: { key, isAllowed: () => leadsIn(this.#host, token.term) } };
     const { promise: end, resolve } = Promise.withResolvers<WriteEnd>();
     this.#running.set(key, { callers, end });
     const ended = (reply: LocalReply, fate: Fate): void => {
@@ -104,7 +102,7 @@ export class IdempotentWrites {
     return end;
   }
 
-  #replyOf({ index, answer }: RecentWrite, { format, requestOptions }: StatementWork): Reply {
+  #replyOf({ index, answer }: RecentWrite, { endpoint, format, requestOptions }: NodeWork): Reply {
     let lost: Reply = isHrana(format) ? failedReply(notKept) : errorReply(answerTooLong);
     if (format === "batch") lost = { type: "json", body: lostErrors(), failure: null };
     if (answer.type === "given") return answer.reply ?? lost;
@@ -117,7 +115,7 @@ export class IdempotentWrites {
       const message = new TextDecoder().decode(bytes);
       const missing = noSuchDatabase(message.slice(message.lastIndexOf(" ") + 1));
       if (message === missing.message) return missing;
-      return format === "databases"
+      return endpoint === "catalog"
         ? refusal("CONFLICT", message)
         : { ...refusal("FAILED", message), servedBy: this.#host.servedBy };
     }
@@ -129,7 +127,7 @@ export class IdempotentWrites {
 }
 
 /** Shortens the reply to a batch for the cache, keeping the errors of its requests. */
-function shortened(reply: Reply, { format }: StatementWork): Reply {
+function shortened(reply: Reply, { format }: NodeWork): Reply {
   const isErrors = format === "batch" && reply.type === "json" && reply.failure === null;
   return isErrors ? { ...reply, body: shortenErrors(reply.body) } : reply;
 }

@@ -4,7 +4,7 @@ import type { TransactionLimits } from "../../config/mod.ts";
 import type { CheckpointResult, NodeEvent } from "../../consensus/node/mod.ts";
 import type { Configuration, ConfigurationChange, ReadRequester } from "../../consensus/raft/mod.ts";
 import { type ConnectionInfo, delay, type Logger, type RuntimePorts, type Timers } from "../../ports/mod.ts";
-import type { BackupReply, Caller, Refusal, StepdownCall } from "../../service/mod.ts";
+import type { BackupReply, Caller, DirectEffect, DirectWrite, Refusal, StepdownCall } from "../../service/mod.ts";
 import type { RequestSummary } from "../../sql/request/mod.ts";
 import { errorReply } from "../../sql/results/mod.ts";
 import type { SettingsChange } from "../../storage/log/mod.ts";
@@ -23,15 +23,18 @@ import {
   isRetryable,
   keyInSession,
   mustMove,
+  type NodeWork,
   needsSession,
-  type StatementWork,
   summaryOfWork,
+  type ValuesWork,
 } from "./request-routing.ts";
 import { StandalonePragmas } from "./standalone-pragmas.ts";
 import { leaderOnly, StatementTask } from "./statement-task.ts";
 import { type ClusterEnd, checkpointEnd, clusterEnd, type IndexEnd, indexEnd, settingsError } from "./task-ends.ts";
 import { type FindUser, type TokenWatch, Transactions } from "./transactions.ts";
 import { type HeldUpload, type UploadEnd, UploadTask } from "./upload-task.ts";
+
+type ValuesTerms = Pick<ValuesWork, "encode" | "requestOptions">;
 
 /** Retry interval of a membership change that is blocked by another. */
 const pauseMs = 50;
@@ -79,7 +82,7 @@ export class LocalOperations {
     this.#backedUp = backedUp;
   }
 
-  statements(asked: StatementWork, caller: Caller): LocalReply | Promise<LocalReply> {
+  statements(asked: NodeWork, caller: Caller): LocalReply | Promise<LocalReply> {
     const summary = summaryOfWork(asked);
     if (hasKey(asked) && needsSession(asked, summary) && !isRetryable(asked, summary)) return keyInSession;
     this.standalonePragmas.warn(summary);
@@ -90,7 +93,21 @@ export class LocalOperations {
     return work.then((followed) => this.#route(followed, summary, caller));
   }
 
-  #route(work: StatementWork, summary: RequestSummary, caller: Caller): LocalReply | Promise<LocalReply> {
+  /** Runs a direct write. The result is an ordinary reply unless the write has run inline. */
+  values(
+    body: DirectWrite,
+    { encode, requestOptions }: ValuesTerms,
+    caller: Caller,
+  ): Promise<LocalReply | DirectEffect> {
+    return new Promise((wrote) => {
+      const work = { endpoint: "values", format: null, body, requestOptions, encode, wrote } as const;
+      if (this.#host.cluster.role === "leader") new StatementTask(this.#host, work, caller, wrote).run();
+      else wrote({ type: "not-leader", isRead: false });
+    });
+  }
+
+  #route(work: NodeWork, summary: RequestSummary, caller: Caller): LocalReply | Promise<LocalReply> {
+    if (work.format === null) return this.#run(work, summary, caller);
     if (needsSession(work, summary)) return this.transactions.run(work, summary, caller);
     if (!isOfStream(work)) return this.#run(work, summary, caller);
     return andThen(this.#run(work, summary, caller), (reply) => {
@@ -100,17 +117,17 @@ export class LocalOperations {
   }
 
   /** Runs a read on the fast path if possible: inline on the latest snapshot, with no task and no node event. Otherwise starts a task. */
-  #run(work: StatementWork, summary: RequestSummary, caller: Caller): LocalReply | Promise<LocalReply> {
+  #run(work: NodeWork, summary: RequestSummary, caller: Caller): LocalReply | Promise<LocalReply> {
     const host = this.#host;
     const answer = new Deferred<LocalReply>();
     const ended = (reply: LocalReply): void => answer.resolve(reply);
-    const start = (keyed: StatementWork, end: typeof ended): void => {
+    const start = (keyed: NodeWork, end: typeof ended): void => {
       if (keyed === work || host.isOpen) new StatementTask(host, keyed, caller, end).run(summary);
       else end({ type: "not-open" });
     };
     const beginTask = (): void =>
       hasKey(work) ? this.automaticKeys.run(work, caller, start, ended) : start(work, ended);
-    if (isPlainRead(work, summary) && host.mayReadNow(work.requestOptions)) {
+    if (work.format !== null && isPlainRead(work, summary) && host.mayReadNow(work.requestOptions)) {
       const { endpoint, format, body, requestOptions } = work;
       host.shortReads.add({ endpoint, format, body, options: requestOptions.options }, (found) => {
         if (found !== null) {
@@ -128,7 +145,7 @@ export class LocalOperations {
    * this node to reach it.
    */
   async followerRead(
-    work: StatementWork,
+    work: NodeWork,
     limitMs: number,
     caller: ConnectionInfo,
     findIndex: (signal: StopSignal) => Promise<LogIndex | LocalReply>,

@@ -16,7 +16,7 @@ export {
   unsoundReply,
 } from "./refusal-reply.ts";
 export type { RequestContext } from "./request-context.ts";
-export type { StatementWork } from "./request-routing.ts";
+export type { NodeWork, StatementWork } from "./request-routing.ts";
 export {
   forSession,
   hasKey,

@@ -3,9 +3,8 @@ import { type ConnectionInfo, type Entropy, randomInteger } from "../../ports/mo
 import { type Caller, internalOptions, ownCaller, refusalOf } from "../../service/mod.ts";
 import { fileTooLarge, listedDatabase, listedIdentity, listQuery, noSuchDatabase } from "../../sql/request/mod.ts";
 import { errorReply, plainOptions } from "../../sql/results/mod.ts";
-import { encodeNamedCommit } from "../../storage/work/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
-import { localSql, type StatementWork } from "./request-routing.ts";
+import { localSql, type NodeWork } from "./request-routing.ts";
 import type { HeldUpload, UploadEnd } from "./upload-task.ts";
 import type { WriteLock } from "./write-lock.ts";
 
@@ -23,7 +22,7 @@ type HeldLoad = HeldUpload & { readonly identity: DatabaseIdentity };
 
 interface Operations {
   readonly databases: { sweep(): void } | null;
-  statements(work: StatementWork, caller: Caller): LocalReply | Promise<LocalReply>;
+  statements(work: NodeWork, caller: Caller): LocalReply | Promise<LocalReply>;
   check(body: ReadableStream<Uint8Array>, caller: ConnectionInfo, msMax: () => number): Promise<HeldUpload | UploadEnd>;
 }
 
@@ -105,12 +104,9 @@ export class NamedLoads {
     for (let from = 1; ; from += pieceBytes / pageSize) {
       const through = Math.min(pageCount, from + pieceBytes / pageSize - 1);
       const isLast = through === pageCount;
-      const body = encodeNamedCommit({ type: "load", name, identity, file, pageSize, pageCount, key, from, through });
+      const body = { type: "load", name, identity, file, pageSize, pageCount, key, from, through } as const;
       const turn = await this.#writeLock.turn(isLast ? [name] : []);
-      const reply = await this.#local.statements(
-        { endpoint: "request", format: "commit", body, requestOptions },
-        ownCaller,
-      );
+      const reply = await this.#local.statements({ endpoint: "commit", format: null, body, requestOptions }, ownCaller);
       turn.leave();
       const end = endOf(reply, warning);
       if (isLast || end.type !== "installed") return end;

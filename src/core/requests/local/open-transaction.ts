@@ -2,12 +2,12 @@ import { type LogIndex, protocolTexts } from "../../base/mod.ts";
 import type { TransactionLimits } from "../../config/mod.ts";
 import type { ConnectionInfo, Timers } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import type { DirectResult, DirectStatement, SessionOptions, SessionStep } from "../../sql/executor/mod.ts";
+import type { DirectResult, DirectStatement, SessionOptions } from "../../sql/executor/mod.ts";
 import { noSuchDatabase, type RequestSummary } from "../../sql/request/mod.ts";
 import { changedError, type Failure, failedReply } from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
 import type { ReaderSession, SessionEvents } from "../../storage/threads/mod.ts";
-import type { SessionOrder } from "../../storage/work/mod.ts";
+import type { CommitWork, SessionOrder, SessionStep } from "../../storage/work/mod.ts";
 import { EventTask, type TaskEvent } from "./event-task.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { StatementWork } from "./request-routing.ts";
@@ -51,7 +51,7 @@ interface OpenTransactionParts {
   /** Null for the default database. */
   readonly database: string | null;
   /** Commits what a session has written. Returns the error, or null. */
-  commit(format: "commit" | "record", body: Uint8Array<ArrayBuffer>): Promise<Failure | null>;
+  commit(work: CommitWork): Promise<Failure | null>;
   /** Waits until this node can read everything committed before the call. Returns the error, or null. */
   catchUp(caller: ConnectionInfo): Promise<Failure | null>;
   /** Whether the node that the client is connected to has not responded for an election timeout. */
@@ -284,7 +284,6 @@ export class OpenTransaction {
     return step.reply;
   }
 
-  /** See `SessionWorker`. */
   runDirect(statement: DirectStatement): DirectResult | null {
     if (this.isBusy) return null;
     this.#watchIdle();
@@ -333,7 +332,7 @@ export class OpenTransaction {
     });
   }
 
-  async #commit({ body, isRecord, attached = [] }: Extract<SessionStep, { type: "commit" }>): Promise<Failure | null> {
+  async #commit({ body, attached = [] }: Extract<SessionStep, { type: "commit" }>): Promise<Failure | null> {
     if (body === null || this.#isOver) {
       this.hasCommitted = !this.#isOver;
       return this.#error;
@@ -342,8 +341,11 @@ export class OpenTransaction {
     const { host, database } = this.#parts;
     // Unless the transaction holds the default database's lock, its COMMIT queues like an ordinary write. A record is such a write.
     const names = this.#hasLock ? [] : this.#unlocked(attached);
-    const turn = isRecord === true || (this.#hasLock && database === null) ? null : await host.writeLock.turn(names);
-    const error = await this.#parts.commit(isRecord === true ? "record" : "commit", body);
+    const isRecord = body instanceof Uint8Array;
+    const turn = isRecord || (this.#hasLock && database === null) ? null : await host.writeLock.turn(names);
+    const error = await this.#parts.commit(
+      isRecord ? { endpoint: "record", format: null, body } : { endpoint: "commit", format: null, body },
+    );
     turn?.leave();
     this.#isCommitting = false;
     // Statements after the COMMIT autocommit, and their failure must not clear this flag.

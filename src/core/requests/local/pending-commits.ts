@@ -1,7 +1,7 @@
 import { assert, IdMap, present, type RequestId } from "../../base/mod.ts";
 import type { NodeEffect } from "../../consensus/node/mod.ts";
 import type { StorageThreads } from "../../storage/threads/mod.ts";
-import { type PackedResults, packRequests, type StatementRequest, unpackResults } from "../../storage/work/mod.ts";
+import { type PackedResults, packRequests, unpackResults, type WorkRequest } from "../../storage/work/mod.ts";
 import { EventTask } from "./event-task.ts";
 import type { RequestTable } from "./request-table.ts";
 import { StatementTask } from "./statement-task.ts";
@@ -88,7 +88,13 @@ export class PendingCommits {
     const { requests, results } = present(this.#logged.get(ticket), "what is released was sent");
     this.#logged.delete(ticket);
     const executed = present(results, "what is released was executed");
-    if (executed.heads.length === 0) for (const id of requests) this.#tasks.get(id)?.installed();
+    if (executed.effects !== undefined)
+      requests.forEach((id, at) => {
+        const task = this.#tasks.get(id);
+        if (task instanceof StatementTask)
+          task.wrote(present(executed.effects?.[at], "each direct write has an effect"));
+      });
+    else if (executed.heads.length === 0) for (const id of requests) this.#tasks.get(id)?.installed();
     else for (const result of unpackResults(executed)) this.#tasks.get(result.id)?.result(result);
   }
 
@@ -99,5 +105,7 @@ export class PendingCommits {
   }
 }
 
-const requestsOf = (tasks: readonly StatementTask[]): readonly StatementRequest[] =>
-  tasks.map(({ work, cancelToken: token }) => (work.cancelToken === token ? work : { ...work, cancelToken: token }));
+const requestsOf = (tasks: readonly StatementTask[]): readonly WorkRequest[] =>
+  tasks.map(({ request, cancelToken }) =>
+    request.cancelToken === cancelToken ? request : { ...request, cancelToken },
+  );

@@ -3,22 +3,26 @@ import { type Caller, OwnSql, ownCaller, type Reply, type RequestOptions } from 
 import { isLeftOpen } from "../../sql/executor/mod.ts";
 import { plainWrite, type RequestSummary, summaryOf } from "../../sql/request/mod.ts";
 import { isHrana, refusal, sessionWrite } from "../../sql/results/mod.ts";
-import type { StatementRequest, WatchedResults } from "../../storage/work/mod.ts";
-import type { DirectWrite } from "../../storage/writer/mod.ts";
+import type { SqlWork, WatchedResults, Work, WorkOf } from "../../storage/work/mod.ts";
+import type { DirectEffect, DirectWrite } from "../../storage/writer/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
 
-/** A request with SQL statements. The endpoint `analyse` only describes them. */
-export interface StatementWork {
-  readonly endpoint: StatementRequest["endpoint"];
-  readonly format: StatementRequest["format"];
-  /** A large body is transferred to the engine thread. The task puts it back here if the request has to run again. */
-  body: Uint8Array<ArrayBuffer>;
-  /** The same request as plain values. `body` is read only if the direct path can't be used. */
-  readonly direct?: DirectWrite;
+export type StatementWork = SqlWork & WorkTerms;
+export type NodeWork = Work & WorkTerms;
+
+/** A write of the embedded library, which needs no JSON if it runs inline. */
+export interface ValuesWork extends WorkOf<"values", DirectWrite>, WorkTerms {
+  /** Returns the same write as a request, for the engine thread. */
+  encode(write: DirectWrite): SqlWork;
+  /** Receives the result of an inline write, instead of a reply. */
+  wrote(effect: DirectEffect): void;
+}
+
+interface WorkTerms {
   /** A read that only waits for its consistency level, and so needs no reader thread. Its reply may be empty. */
   readonly isBarrier?: boolean;
   readonly requestOptions: Pick<RequestOptions, "options" | "level" | "freshnessMs" | "freshnessStrict"> &
-    Partial<Pick<RequestOptions, "timeoutMs">>;
+    Partial<Pick<RequestOptions, "timeoutMs" | "isForSession">>;
   /** Receives the results of live queries. The reply is empty then. */
   watched?(results: WatchedResults): void;
   /** True if another node has sent it. */
@@ -32,47 +36,44 @@ export interface StatementWork {
 }
 
 /** Returns the request summary. Skips parsing when the SQL cannot affect routing. */
-export function summaryOfWork(work: StatementWork): RequestSummary {
-  const { endpoint, format, direct } = work;
+export function summaryOfWork(work: NodeWork): RequestSummary {
+  const { endpoint, format, body } = work;
   const matters = endpoint === "request" || endpoint === "execute" || (format !== "json" && format !== "text");
-  return matters && direct === undefined ? summaryOf(format, work.body) : plainWrite;
+  return matters && format !== null ? summaryOf(format, body) : plainWrite;
 }
 
 /** Returns whether a request belongs to a Hrana stream, which may outlive it. */
-export const isOfStream = ({ format }: Pick<StatementWork, "format">): boolean =>
+export const isOfStream = ({ format }: Pick<NodeWork, "format">): boolean =>
   format === "pipeline" || format === "cursor";
 
-/**
- * Marks a stream request to run in a session on the leader. Such a request is never retried, so it may commit. The marker is the level
- * `strong`, because streams have no other use for a level and leaders of earlier releases accept it.
- */
-export const forSession = <Work extends StatementWork>(work: Work): Work => ({
+/** Marks a stream request to run in a session on the leader. Such a request is never retried, so it may commit. */
+export const forSession = <Call extends NodeWork>(work: Call): Call => ({
   ...work,
-  requestOptions: { ...work.requestOptions, level: "strong" satisfies RequestOptions["level"] },
+  requestOptions: { ...work.requestOptions, isForSession: true },
 });
 
-const isForSession = (work: StatementWork): boolean => isOfStream(work) && work.requestOptions.level === "strong";
+const isForSession = (work: NodeWork): boolean => isOfStream(work) && work.requestOptions.isForSession === true;
 
 /** Returns whether a request uses or creates state that only the leader holds: an open transaction or temporary objects. */
-export const needsSession = (work: StatementWork, { baton, leavesOpen, isTemporary }: RequestSummary): boolean =>
+export const needsSession = (work: NodeWork, { baton, leavesOpen, isTemporary }: RequestSummary): boolean =>
   baton !== null || leavesOpen !== null || isTemporary || isForSession(work);
 
 /** Returns whether a session request may be retried after an unknown outcome. The next leader recognizes a retry by its baton. */
-export const isRetryable = (work: StatementWork, { baton, commits, isPartial }: RequestSummary): boolean =>
+export const isRetryable = (work: NodeWork, { baton, commits, isPartial }: RequestSummary): boolean =>
   baton !== null || (commits === "never" && !isPartial && !isForSession(work));
 
 /**
  * Returns whether the forwarding node may retry a stream's first request. Earlier releases do, unless they see a COMMIT, a RELEASE or
  * temporary objects.
  */
-export const mayArriveAgain = (work: StatementWork, { commits }: RequestSummary): boolean =>
+export const mayArriveAgain = (work: NodeWork, { commits }: RequestSummary): boolean =>
   work.isForwarded === true && !isForSession(work) && commits !== "explicitly";
 
 /** Returns whether a stream request was rolled back because it left a transaction open, and must be rerun in a session. */
 export const mustMove = (reply: LocalReply): boolean => reply.type === "json" && isLeftOpen(reply.failure);
 
 /** Returns whether a request may write, and has its client's idempotency key. */
-export const hasKey = ({ endpoint, requestOptions }: StatementWork): boolean =>
+export const hasKey = ({ endpoint, requestOptions }: NodeWork): boolean =>
   requestOptions.options.once !== undefined && endpoint !== "query";
 
 /** Only the writer stores keys, so a session can't take one for a request that may commit before the client has a baton. */
@@ -82,19 +83,19 @@ export const keyInSession = refusal(
 );
 
 /** Returns whether the request goes through the log. A `/db/request` at level `strong` always does. */
-export function isWrite(work: StatementWork, summary: RequestSummary): boolean {
+export function isWrite(work: NodeWork, summary: RequestSummary): boolean {
   const { endpoint, format, requestOptions } = work;
-  if (needsSession(work, summary)) return true;
+  if (format === null || needsSession(work, summary)) return true;
   if (endpoint !== "request") return endpoint === "execute" || endpoint === "load";
   return summary.writes || (requestOptions.level === "strong" && !isHrana(format));
 }
 
 /** Returns whether a request is read-only according to its keywords, and has no PRAGMA that the node might have to warn about. */
-export const isPlainRead = (work: StatementWork, summary: RequestSummary): boolean =>
+export const isPlainRead = (work: NodeWork, summary: RequestSummary): boolean =>
   (work.endpoint === "query" || work.endpoint === "request") && summary.pragmas.length === 0 && !isWrite(work, summary);
 
 /** Returns whether a request belongs to an open transaction, or to a stream with temporary objects. */
-export const isTransactional = ({ format, body }: Pick<StatementWork, "format" | "body">): boolean =>
+export const isTransactional = ({ format, body }: Pick<SqlWork, "format" | "body">): boolean =>
   summaryOf(format, body).baton !== null;
 
 /** Treats a half-closed connection as closed, because that client can't send its transaction's next request. */
@@ -105,7 +106,7 @@ export const impatient = (client: ConnectionInfo): ConnectionInfo => ({
 
 /** Returns a client for internal SQL that is never forwarded. What only a leader can run fails with `no-leader` on a follower. */
 export function localSql(
-  local: { statements(work: StatementWork, caller: Caller): LocalReply | Promise<LocalReply> },
+  local: { statements(work: NodeWork, caller: Caller): LocalReply | Promise<LocalReply> },
   caller = ownCaller,
 ): OwnSql {
   return new OwnSql({ submit: async (call) => withoutLeader(await local.statements(call, caller)) });

@@ -5,8 +5,9 @@ import type { RequestSummary } from "../../sql/request/mod.ts";
 import type { EarlierKeys } from "../../sql/results/mod.ts";
 import { pragmaRules } from "../../sql/sqlite/mod.ts";
 import type { KeysOff } from "../../storage/log/mod.ts";
+import { sizeOf } from "../../storage/work/mod.ts";
 import type { RequestContext } from "./request-context.ts";
-import type { StatementWork } from "./request-routing.ts";
+import type { NodeWork } from "./request-routing.ts";
 import { summaryOfWork } from "./request-routing.ts";
 
 const endsAtOnce = "it ends with its request or stream, so send it together with the statements that it is meant for";
@@ -114,14 +115,14 @@ export class StandalonePragmas {
   }
 
   /** Tracks a request on the leader, and adds the option `earlierKeys` where it applies. `known` is absent for forwarded requests. */
-  follow(work: StatementWork, caller: Caller, known?: RequestSummary): StatementWork | Promise<StatementWork> {
+  follow(work: NodeWork, caller: Caller, known?: RequestSummary): NodeWork | Promise<NodeWork> {
     const { cluster } = this.#host;
-    if (cluster.role !== "leader" || work.endpoint === "query" || work.direct !== undefined) return work;
+    if (cluster.role !== "leader" || work.endpoint === "query") return work;
     if (cluster.term !== this.#term) this.#inherit();
     const { database } = work.requestOptions.options;
     const migration = this.#migrations.size === 0 ? undefined : this.#migrations.get(shortHash(database));
     const pending = migration !== undefined && this.#clock.nowMs() < migration.untilMs ? migration : null;
-    const summary = known ?? (pending !== null || work.body.length <= forwardedBytesMax ? summaryOfWork(work) : null);
+    const summary = known ?? (pending !== null || sizeOf(work.body) <= forwardedBytesMax ? summaryOfWork(work) : null);
     const sender = pending !== null || summary?.loneKeys === "off" ? senderOf(caller) : "";
     if (summary !== null && summary.loneKeys !== null) {
       if (summary.loneKeys === "off") this.#turnOff(shortHash(database), sender, pending);

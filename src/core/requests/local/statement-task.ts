@@ -1,12 +1,12 @@
-import { freeBytes, joinBytes, type LogIndex } from "../../base/mod.ts";
+import { assert, freeBytes, joinBytes, type LogIndex } from "../../base/mod.ts";
 import type { StopSwitch } from "../../base/streams/mod.ts";
 import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import { type RequestSummary, writtenDatabases } from "../../sql/request/mod.ts";
 import { errorReply, plainFailure, unknownOutcome, withRaftIndex } from "../../sql/results/mod.ts";
-import type { StatementRequest, ThreadResult } from "../../storage/work/mod.ts";
-import type { DirectWrite } from "../../storage/writer/mod.ts";
+import { type StatementRequest, sizeOf, type ThreadResult, type WorkRequest } from "../../storage/work/mod.ts";
+import type { DirectEffect, DirectWrite } from "../../storage/writer/mod.ts";
 import { ReadTask } from "./read-task.ts";
 import {
   canceled,
@@ -17,7 +17,7 @@ import {
   type UnknownOutcome,
 } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
-import type { StatementWork } from "./request-routing.ts";
+import type { NodeWork, ValuesWork } from "./request-routing.ts";
 import { isWrite, mustMove, summaryOfWork } from "./request-routing.ts";
 import type { NodeReply } from "./task.ts";
 import { indexEnd } from "./task-ends.ts";
@@ -34,7 +34,7 @@ type StatementEnded = (reply: LocalReply, fate: Fate) => void;
 const leaderLevels: ReadonlySet<string> = new Set(["weak", "linearizable", "strong"]);
 
 /** On a follower: returns `not-leader` if the summary or read level alone shows that the leader is needed, otherwise null. */
-export function leaderOnly(work: StatementWork, summary: RequestSummary): NotLeader | null {
+export function leaderOnly(work: NodeWork, summary: RequestSummary): NotLeader | null {
   if (isWrite(work, summary)) return { type: "not-leader", isRead: false };
   return leaderLevels.has(work.requestOptions.level) ? { type: "not-leader", isRead: true } : null;
 }
@@ -48,9 +48,9 @@ export class StatementTask extends ReadTask {
   indexWait: StopSwitch | null = null;
   /** Set once the engine thread has transferred a large body back. */
   returnedBody: Uint8Array<ArrayBuffer> | null = null;
-  readonly #call: StatementWork;
+  readonly #call: NodeWork | ValuesWork;
   readonly #ended: StatementEnded;
-  #work: StatementRequest | null = null;
+  #work: WorkRequest | null = null;
   /** The `raft_index` to add to a strong read's result, or null. For writes the engine adds it. */
   #raftIndex: LogIndex | null = null;
   #isWrite = false;
@@ -66,30 +66,30 @@ export class StatementTask extends ReadTask {
   /** The last chunk of a streamed result, held back so that `raft_index` can be inserted. */
   #tail: Uint8Array<ArrayBuffer> | null = null;
 
-  constructor(host: RequestContext, call: StatementWork, connection: ConnectionInfo, ended: StatementEnded) {
+  constructor(host: RequestContext, call: NodeWork | ValuesWork, connection: ConnectionInfo, ended: StatementEnded) {
     super(host, connection, call.requestOptions.options.database);
     this.#call = call;
     this.#ended = ended;
   }
 
-  /** The write as plain values, or null. A write that may be retried can't be direct, because its key has to be logged. */
   get direct(): DirectWrite | null {
-    const { direct, write } = this.#call;
-    return write === undefined && direct !== undefined ? direct : null;
+    return this.#call.endpoint === "values" ? this.#call.body : null;
+  }
+
+  get request(): WorkRequest {
+    if (this.#work !== null) return this.#work;
+    const call = this.#call;
+    const { id, cancelToken } = this;
+    const { endpoint, format, body } = call.endpoint === "values" ? call.encode(call.body) : call;
+    const { options } = call.requestOptions;
+    this.#work = { id, endpoint, format, body, options, cancelToken, key: call.write?.key ?? null } as WorkRequest;
+    return this.#work;
   }
 
   get work(): StatementRequest {
-    const { endpoint, format, body, requestOptions, write } = this.#call;
-    this.#work ??= {
-      id: this.id,
-      endpoint,
-      format,
-      body,
-      options: requestOptions.options,
-      cancelToken: this.cancelToken,
-      key: write?.key ?? null,
-    };
-    return this.#work;
+    const { request } = this;
+    assert(request.format !== null, "only SQL goes to a reader");
+    return request;
   }
 
   /** Admits the request and begins it, or refuses it. */
@@ -99,7 +99,9 @@ export class StatementTask extends ReadTask {
   }
 
   /** Starts an admitted request. If `at` is a read index from the leader, the read waits until this node has reached it. */
-  begin(at: LogIndex | null, summary = summaryOfWork(this.#call)): void {
+  begin(at: LogIndex | null, known?: RequestSummary): void {
+    if (this.#call.endpoint === "values") return void this.#write();
+    const summary = known ?? summaryOfWork(this.#call);
     const { level, freshnessMs, freshnessStrict } = this.#call.requestOptions;
     this.indexWait = null;
     if (isWrite(this.#call, summary)) {
@@ -127,7 +129,7 @@ export class StatementTask extends ReadTask {
       this.#finish(canceled, "stopped");
       return;
     }
-    if (this.returnedBody !== null) this.#call.body = this.returnedBody;
+    if (this.returnedBody !== null && this.direct === null) this.#call.body = this.returnedBody;
     this.returnedBody = null;
     this.#work = null;
     this.#turn?.leave();
@@ -138,13 +140,13 @@ export class StatementTask extends ReadTask {
 
   #write(): void {
     this.#isWrite = true;
-    const { format } = this.#call;
+    const { endpoint } = this.#call;
     const database = this.namedDatabase;
     const { writerShares } = this.host;
-    if (format === "commit" || database === undefined) {
+    if (endpoint === "commit" || database === undefined) {
       writerShares.note(database);
       // The COMMIT of an open transaction already holds the lock.
-      if (format === "commit") this.#beginWrite();
+      if (endpoint === "commit") this.#beginWrite();
       else this.#lock();
     } else {
       const share = writerShares.enter(database, (begun) => {
@@ -161,7 +163,10 @@ export class StatementTask extends ReadTask {
       this.#turn = begun;
       this.#beginWrite();
     };
-    const turn = this.host.writeLock.enter(begin, this.#writtenDatabases, this.#isPatient);
+    const { body, requestOptions } = this.#call;
+    const isNamed = this.namedDatabase !== undefined && body instanceof Uint8Array;
+    const names = isNamed ? writtenDatabases(requestOptions.options, body) : undefined;
+    const turn = this.host.writeLock.enter(begin, names, this.#isPatient);
     if (!turn.isWaiting) return;
     this.#turn = turn;
     this.host.metrics.transactions.writes_delayed++;
@@ -172,22 +177,16 @@ export class StatementTask extends ReadTask {
     this.#share?.leave();
   }
 
-  /** The databases to lock. Avoids touching `body` for the default database, because it may be a getter that serializes the request. */
-  get #writtenDatabases(): readonly string[] | undefined {
-    const { options } = this.#call.requestOptions;
-    return options.database === undefined ? undefined : writtenDatabases(options, this.#call.body);
-  }
-
   #beginWrite(): void {
-    const { direct, write, requestOptions } = this.#call;
+    const { endpoint, body, write, requestOptions } = this.#call;
     if (write?.isAllowed() === false) {
       this.#finish({ type: "not-leader", isRead: false }, null);
       return;
     }
     const nowMs = this.host.nowMs();
     if (requestOptions.timeoutMs !== undefined) this.#deadlineMs = nowMs + requestOptions.timeoutMs;
-    const bodyBytes = direct?.bytes ?? this.#call.body.length;
-    this.host.dispatch({ type: "write", request: this.id, bodyBytes, isDirect: direct !== undefined, nowMs });
+    const bodyBytes = endpoint === "values" ? body.bytes : sizeOf(body);
+    this.host.dispatch({ type: "write", request: this.id, bodyBytes, isDirect: endpoint === "values", nowMs });
   }
 
   /** Fails an overdue write with "outcome unknown", unless this node still leads: a leader finishes it however long that takes. */
@@ -204,9 +203,11 @@ export class StatementTask extends ReadTask {
     else this.result(answer);
   }
 
-  /** Completes a request whose reply has no body: a direct write, or live queries. */
-  override installed(): void {
-    this.#replied(emptyReply);
+  /** Completes a direct write that has run inline. */
+  wrote(effect: DirectEffect): void {
+    assert(this.#call.endpoint === "values", "only a direct write has an effect");
+    this.#call.wrote(effect);
+    this.#leave();
   }
 
   override result(result: ThreadResult): void {
@@ -222,7 +223,7 @@ export class StatementTask extends ReadTask {
         break;
       case "watched":
         this.#call.watched?.(result);
-        this.installed();
+        this.#replied(emptyReply);
         break;
       case "stopped":
         this.#finish(canceled, "stopped");
@@ -315,6 +316,10 @@ export class StatementTask extends ReadTask {
       else freeBytes(this.returnedBody);
     }
     this.#ended(reply, fate);
+    this.#leave();
+  }
+
+  #leave(): void {
     this.host.end(this);
     this.#turn?.leave();
     this.executed();

@@ -23,11 +23,12 @@ import {
   unknownOutcome,
 } from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
+import type { CommitWork } from "../../storage/work/mod.ts";
 import { answerLost, expired, failure, notKept, OpenTransaction } from "./open-transaction.ts";
 import type { LocalReply, NotLeader } from "./refusal-reply.ts";
 import { copyOf, ReplyCache } from "./reply-cache.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
-import { mayArriveAgain, type StatementWork } from "./request-routing.ts";
+import { mayArriveAgain, type NodeWork, type StatementWork } from "./request-routing.ts";
 import type { IndexEnd } from "./task-ends.ts";
 
 /** Maximum number of errors remembered for clients whose transaction the server aborted. */
@@ -73,7 +74,7 @@ export interface TokenWatch {
 interface TransactionOperations {
   readonly userOf: FindUser;
   readonly revocations: TokenWatch | null;
-  statements(work: StatementWork, caller: Caller): LocalReply | Promise<LocalReply>;
+  statements(work: NodeWork, caller: Caller): LocalReply | Promise<LocalReply>;
   readIndex(requester: null, caller: ConnectionInfo): Promise<IndexEnd>;
 }
 
@@ -89,7 +90,6 @@ interface OpenStream {
   readonly term: Term;
   /** Null for the default database. */
   readonly database: string | null;
-  /** See `reachOf`. */
   readonly reach: string;
   id: string;
   /** Address that the last request came from: the client's, or the forwarding node's. */
@@ -242,8 +242,8 @@ export class Transactions {
         timers: this.#ports.timers,
         limits: this.#limits,
         database,
-        commit: async (format, body) => {
-          const error = await this.#commit(keyOf(stream.id, stream.commits), stream, format, body);
+        commit: async (work) => {
+          const error = await this.#commit(keyOf(stream.id, stream.commits), stream, work);
           // After a definite error no entry has this key. Reuse it, so that the first entry always has the first key.
           if (error === null || kindOf(error).effect === "unknown") stream.commits++;
           return error;
@@ -438,16 +438,10 @@ export class Transactions {
     return body === null ? failedReply(answerLost) : { type: "json", body, failure: null, statements: 1 };
   }
 
-  async #commit(
-    key: bigint,
-    { term, database }: OpenStream,
-    format: "commit" | "record",
-    body: Uint8Array<ArrayBuffer>,
-  ): Promise<Failure | null> {
+  async #commit(key: bigint, { term, database }: OpenStream, work: CommitWork): Promise<Failure | null> {
     const write = { key, isAllowed: () => leadsIn(this.#host, term) };
     const requestOptions = internalOptions("weak", database === null ? plainOptions : { ...plainOptions, database });
-    const work = { endpoint: "request", format, body, requestOptions, write } as const;
-    const reply = await this.#operations.statements(work, ownCaller);
+    const reply = await this.#operations.statements({ ...work, requestOptions, write }, ownCaller);
     if (reply.type === "json") return reply.failure;
     if (reply.type === "not-leader") return leaderChanged;
     // A `text` reply is a refusal before the commit started, so it is definite.

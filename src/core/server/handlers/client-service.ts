@@ -45,8 +45,8 @@ import {
   type RemoveCall,
   type Reply,
   type Service,
+  type ServiceCall,
   type SnapshotReply,
-  type StatementCall,
   type StatusReply,
   type StepdownCall,
   type TokenCall,
@@ -130,16 +130,19 @@ export class ClientService implements Service {
     this.#lastBackupMs = this.#sources.clock.nowMs();
   }
 
-  submit(call: StatementCall, caller: Caller): Reply | Promise<Reply> {
+  submit(call: ServiceCall, caller: Caller): Reply | Promise<Reply> {
     const services = this.#open;
     if (services === null) return unopened(call);
-    if (call.format === "databases") return services.databases.order(call, caller, () => run(services, call, caller));
+    if (call.endpoint === "catalog") return services.databases.order(call, caller, () => run(services, call, caller));
     if (call.requestOptions.options.database === undefined) return run(services, call, caller);
     return andThen(run(services, call, caller), (reply) => {
       services.databases.answered(reply);
       return reply;
     });
   }
+
+  /** Runs a direct write if this node leads. Returns null while the store is not open. */
+  readonly writeValues = (...call: Parameters<LocalOperations["values"]>) => this.#open?.local.values(...call) ?? null;
 
   async enqueue(call: QueueCall, caller: Caller): Promise<QueueReply> {
     const services = this.#open;
@@ -351,7 +354,7 @@ export class ClientService implements Service {
 }
 
 /** Runs statements here, or on the leader. */
-function run(services: NodeServices, call: StatementCall, caller: Caller): Reply | Promise<Reply> {
+function run(services: NodeServices, call: ServiceCall, caller: Caller): Reply | Promise<Reply> {
   return andThen(services.local.statements(call, caller), (reply) => {
     if (call.endpoint === "load") services.leases.keeper?.replaced(call.requestOptions.options.database);
     if (reply.type !== "not-leader") return reply;
@@ -390,9 +393,9 @@ function knowsLeader(services: NodeServices | null): boolean | Promise<boolean> 
 }
 
 /** Replies while the store is not open. As in rqlite, an invalid body is still reported as such. */
-function unopened({ format, body }: StatementWork): Reply {
+function unopened({ format, body }: StatementWork | ServiceCall): Reply {
   // Only the log can tell what became of an open transaction.
-  if (format === "databases" || isTransactional({ format, body })) return notOpen;
+  if (format === null || isTransactional({ format, body })) return notOpen;
   const parsed = parseBody(format, body);
   if (!parsed.ok) return refusedBody(parsed.error);
   return parsed.value.disallowedPragma ? errorReply(plainFailure(disallowedPragma)) : notOpen;

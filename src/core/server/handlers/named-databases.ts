@@ -1,5 +1,4 @@
 import type { NodeCredentials } from "../../auth/mod.ts";
-import { failed } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { SharedSettings } from "../../cluster/settings/mod.ts";
 import { type Clock, delay, type Timers } from "../../ports/mod.ts";
@@ -13,17 +12,10 @@ import {
   type Reply,
   refusalOf,
   type Service,
-  type StatementCall,
+  type ServiceCall,
 } from "../../service/mod.ts";
 import { type DatabaseOrder, type DatabaseOrderReply, parseOrder } from "../../sql/request/mod.ts";
-import {
-  choiceOf,
-  type DatabaseChoice,
-  plainOptions,
-  refusal,
-  type StatementEndpoint,
-  unavailable,
-} from "../../sql/results/mod.ts";
+import { choiceOf, type DatabaseChoice, plainOptions, refusal, unavailable } from "../../sql/results/mod.ts";
 import type { Leases } from "../leases/mod.ts";
 import type { Tokens } from "../tokens/mod.ts";
 import type { NodeErasure } from "./node-erasure.ts";
@@ -51,7 +43,6 @@ const knownMax = 10_000;
 const countMsMax = 250;
 const askMsMax = 30_000;
 
-/** See `storage/databases/erasure`. */
 const erasureQuery = "SELECT 1 FROM sqlite_sweeps WHERE id >= 0 LIMIT 1";
 const nothingToErase: Reply = { type: "json", body: new TextEncoder().encode("{}"), failure: null };
 
@@ -97,7 +88,7 @@ export class NamedDatabases {
   }
 
   /** Runs a client's catalog operation, such as a create or drop. `send` takes it to the leader. */
-  async order(call: StatementCall, caller: Caller, send: () => Reply | Promise<Reply>): Promise<Reply> {
+  async order(call: ServiceCall, caller: Caller, send: () => Reply | Promise<Reply>): Promise<Reply> {
     const order = parseOrder(call.body);
     if (!order.ok) return refusal("INVALID_REQUEST", order.error);
     if ("token" in order.value) {
@@ -144,8 +135,8 @@ export class NamedDatabases {
   }
 
   /** Validates a catalog operation forwarded by a peer, and enables its feature. Returns the refusal, or null. */
-  async refusalOfForwarded(endpoint: StatementEndpoint, body: Uint8Array): Promise<Refusal | null> {
-    const order = endpoint === "execute" ? parseOrder(body) : failed("a change of databases is a write");
+  async refusalOfForwarded(body: Uint8Array): Promise<Refusal | null> {
+    const order = parseOrder(body);
     return order.ok ? this.#prepareFor(order.value) : refusal("INVALID_REQUEST", order.error);
   }
 

@@ -26,6 +26,7 @@ import {
   type ChangeResult,
   type IdempotentWrites,
   type LocalOperations,
+  type NodeWork,
   type NotLeader,
   refusalReply,
 } from "../../requests/local/mod.ts";
@@ -54,11 +55,11 @@ const needs: Needs = {
   identity: () => [],
   lease: () => ["execute"],
   "read-index": () => ["query"],
-  statements: ({ endpoint }) => forStatements(endpoint),
-  pipeline: ({ endpoint }) => forStatements(endpoint),
-  databases: ({ endpoint, format }) => (format === "databases" ? ["all"] : forStatements(endpoint)),
-  once: ({ endpoint }) => forStatements(endpoint),
-  import: ({ endpoint }) => forStatements(endpoint),
+  statements: forStatements,
+  pipeline: forStatements,
+  databases: forStatements,
+  once: forStatements,
+  import: forStatements,
   backup: () => ["backup"],
   load: () => ["load"],
   remove: () => ["remove"],
@@ -71,8 +72,10 @@ const needs: Needs = {
   rows: () => [],
 };
 
-function forStatements(endpoint: CallArguments["statements"]["endpoint"]): readonly Permission[] {
+function forStatements({ endpoint }: CallArguments["statements"]): readonly Permission[] {
   switch (endpoint) {
+    case "catalog":
+      return ["all"];
     case "query":
       return ["query"];
     case "request":
@@ -98,7 +101,7 @@ export function isAllowed(decision: Decision, name: CallName, args: CallArgument
   if (name === "read-index") return decision === "elsewhere" || typeof decision === "object";
   if (typeof decision === "string" || databaseOf(args) !== decision.database) return false;
   return (
-    !("requestOptions" in args) || (args.format !== "databases" && args.requestOptions.options.isConfined === true)
+    !("requestOptions" in args) || (args.endpoint !== "catalog" && args.requestOptions.options.isConfined === true)
   );
 }
 
@@ -197,7 +200,6 @@ export class PeerService {
     };
   }
 
-  /** See `NetworkEvents`. */
   called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>> {
     const reply = Promise.resolve(andThen(this.#judge(name, call), (decision) => this.#judged(decision, name, call)));
     // The transport reports a reply that rejects.
@@ -286,11 +288,17 @@ export class PeerService {
     const body = call.body instanceof ReadableStream ? await bytesOf(call.body) : (call.body ?? new Uint8Array(0));
     // A forwarded read is for the leader, so "auto" must not become "none" here.
     const level = requestOptions.level === "auto" ? "weak" : requestOptions.level;
-    const work = { endpoint, format, body, requestOptions: { ...requestOptions, level }, isForwarded: true };
+    const work = {
+      endpoint,
+      format,
+      body,
+      requestOptions: { ...requestOptions, level },
+      isForwarded: true,
+    } as NodeWork;
     const { local, idempotentWrites, databases } = this.#options;
     const caller = callerOf(call);
-    const isOrder = format === "databases";
-    const refusal = isOrder ? await databases.refusalOfForwarded(endpoint, body) : null;
+    const isOrder = endpoint === "catalog";
+    const refusal = isOrder ? await databases.refusalOfForwarded(body) : null;
     const run = () =>
       write === null
         ? local.statements(work, caller)

@@ -14,8 +14,8 @@ import {
   type LocalOperations,
   type LocalReply,
   localSql,
+  type NodeWork,
   type NotLeader,
-  type StatementWork,
 } from "../../requests/local/mod.ts";
 import {
   internalOptions,
@@ -300,7 +300,7 @@ export class LeaseKeeper {
     return results.ok ? done(results.value[0] ?? []) : results;
   }
 
-  #run(work: StatementWork): LocalReply | Promise<LocalReply> {
+  #run(work: NodeWork): LocalReply | Promise<LocalReply> {
     const { host, local } = this.#context;
     if (this.#isOver || !host.isOpen) return notLeader;
     return local.statements({ ...work, write: { key: null, isAllowed: () => !this.#isOver } }, ownCaller);

@@ -3,7 +3,7 @@ import type { Decision, Permission, RequestOrigin } from "../../auth/mod.ts";
 import type { LogIndex } from "../../base/mod.ts";
 import type { HistogramCounts, MetricChanges } from "../../metrics/mod.ts";
 import type { ClosingTimes, HttpServerOptions, ServerTls } from "../../ports/mod.ts";
-import type { ReadLevel, Reply, RequestOptions, StatementCall } from "../../service/mod.ts";
+import type { ReadLevel, Reply, RequestOptions, ServiceCall } from "../../service/mod.ts";
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import type { SqliteData, StatementSettings } from "../../storage/work/mod.ts";
 import type { CommitRing } from "./commit-ring.ts";
@@ -69,7 +69,7 @@ interface Relayed {
 }
 
 /** A call of `Service.submit`. `requestOptions` is null if unchanged since the last call with this `slot`. */
-type Submission = Pick<StatementCall, "endpoint" | "format" | "body"> &
+type Submission = Pick<ServiceCall, "endpoint" | "format" | "body"> &
   RequestOrigin & { readonly slot: number; readonly requestOptions: RequestOptions | null };
 
 /** The methods that the main thread offers to a serving thread. */

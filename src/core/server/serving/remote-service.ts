@@ -3,7 +3,7 @@ import { isUnchecked } from "../../base/mod.ts";
 import { Deferred } from "../../base/streams/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { isPlainRead, summaryOfWork } from "../../requests/local/mod.ts";
-import type { Caller, Reply, RequestOptions, Service, StatementCall } from "../../service/mod.ts";
+import type { Caller, Reply, RequestOptions, Service, ServiceCall } from "../../service/mod.ts";
 import { ringEnd } from "./commit-ring.ts";
 import { type LinkToMain, readsCell, type ServingData, usersCell } from "./messages.ts";
 import type { ThreadReads } from "./thread-reads.ts";
@@ -23,7 +23,7 @@ const originOf = ({ authorization, remoteAddress }: RequestOrigin): RequestOrigi
 export function remoteService(link: LinkToMain, reads: ThreadReads, memberUrls: Service["memberUrls"]): Service {
   const slots = new Map<RequestOptions, number>();
 
-  function submitOnMain({ endpoint, format, body, requestOptions }: StatementCall, caller: Caller): Promise<Reply> {
+  function submitOnMain({ endpoint, format, body, requestOptions }: ServiceCall, caller: Caller): Promise<Reply> {
     const known = slots.get(requestOptions);
     if (known === undefined && slots.size === optionsMax) slots.clear();
     const slot = known ?? slots.size;
@@ -40,7 +40,8 @@ export function remoteService(link: LinkToMain, reads: ThreadReads, memberUrls: 
   const own: Pick<Service, "submit" | "memberUrls"> = {
     memberUrls,
     submit(call, caller) {
-      if (call.endpoint === "execute" || !isPlainRead(call, summaryOfWork(call))) return submitOnMain(call, caller);
+      if (call.format === null || call.endpoint === "execute" || !isPlainRead(call, summaryOfWork(call)))
+        return submitOnMain(call, caller);
       const answer = new Deferred<Reply | Promise<Reply>>();
       reads.add(call, (reply) => answer.resolve(reply ?? submitOnMain(call, caller)));
       return answer.result() as Reply | Promise<Reply>;

@@ -4,7 +4,7 @@ import { type LogIndex, present } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import { addChanges } from "../../metrics/mod.ts";
 import type { HttpApp, HttpsOptions, RuntimePorts, WorkerHandle } from "../../ports/mod.ts";
-import type { Caller, ReadLevel, RequestOptions, Service } from "../../service/mod.ts";
+import type { Caller, ReadLevel, RequestOptions, Service, ServiceCall } from "../../service/mod.ts";
 import type { BaseShape } from "../../storage/pages/mod.ts";
 import type { MemoryShare } from "../../storage/work/mod.ts";
 import { ringEnd } from "./commit-ring.ts";
@@ -103,7 +103,7 @@ export class ServingThread {
         const { endpoint, format, body, slot } = call;
         if (call.requestOptions !== null) this.#requestOptions[slot] = call.requestOptions;
         const requestOptions = present(this.#requestOptions[slot], "terms are sent with their first call");
-        return service.submit({ endpoint, format, body, requestOptions }, callerOf(call, client));
+        return service.submit({ endpoint, format, body, requestOptions } as ServiceCall, callerOf(call, client));
       },
       serve: ({ method, origin, ...call }, client) =>
         Reflect.apply(Reflect.get(service, method), service, [call, callerOf(origin, client)]),

@@ -17,7 +17,7 @@ import { refuse, runStatement } from "./run-statement.ts";
 import { Scope } from "./scope.ts";
 
 /** The effect of a direct write, or the constraint violation that stopped it. */
-type DirectEffect =
+export type DirectEffect =
   | { readonly type: "done"; readonly changes: number; readonly lastInsertRowid: bigint | null }
   | { readonly type: "constraint"; readonly error: SqlError };
 
@@ -27,8 +27,6 @@ export interface DirectWrite {
   readonly values: readonly unknown[];
   /** Approximate size. */
   readonly bytes: number;
-  /** Only valid if the write's reply is empty. */
-  effect: DirectEffect | null;
 }
 
 /** A statement of the embedding application's open transaction. */
@@ -81,13 +79,16 @@ export class DirectRunner {
   }
 
   /**
-   * Runs writes in the connection's open transaction, or a single write in autocommit mode. Returns false if one of
-   * them can't run directly, in which case the caller must roll back.
+   * Runs writes in the connection's open transaction, or a single write in autocommit mode. Stops at a write that
+   * can't run directly. The caller must roll back unless every write has an effect.
    */
-  write(connection: SqlConnection, writes: readonly DirectWrite[]): boolean {
+  write(connection: SqlConnection, writes: readonly DirectWrite[]): readonly DirectEffect[] {
     const before = connection.counters();
     const { inTransaction } = connection;
-    const isDone = writes.every((write, at) => {
+    const effects: DirectEffect[] = [];
+    for (const write of writes) {
+      // Each write must satisfy deferred foreign keys on its own.
+      if (effects.length > 0 && connection.hasDeferredViolations) break;
       const text = this.#textOf(write.sql);
       // Each write behaves like a request on a new stream, whose counters start at zero.
       connection.restoreCounters(noCounters);
@@ -95,16 +96,14 @@ export class DirectRunner {
       const error = this.#run(connection, text, write.values, false);
       if (error === null) {
         const { changes, lastInsertRowid } = connection.counters();
-        write.effect = { type: "done", changes, lastInsertRowid: text.isInsert ? lastInsertRowid : null };
+        effects.push({ type: "done", changes, lastInsertRowid: text.isInsert ? lastInsertRowid : null });
       } else if (isSqlError(error) && isConstraint(error.code) && connection.inTransaction === inTransaction)
-        write.effect = { type: "constraint", error };
+        effects.push({ type: "constraint", error });
       // Any other error, or OR ROLLBACK has also undone the earlier writes.
-      else return false;
-      // Each write must satisfy deferred foreign keys on its own.
-      return at === writes.length - 1 || !connection.hasDeferredViolations;
-    });
+      else break;
+    }
     connection.restoreCounters(before);
-    return isDone;
+    return effects;
   }
 
   /** Runs a statement in a session. Returns null if it fails or would have to wait, and may have had an effect then. */

@@ -40,16 +40,15 @@ export interface MovedSession {
 }
 
 /** The result of a session's request, or what the request is waiting for. */
-export type SessionStep =
+export type SessionStep<Pages = never> =
   /** Needs the write lock, also for the `attached` databases. `waitMsMax` is the client's `busy_timeout`, if it set one. */
   | { readonly type: "lock"; readonly waitMsMax?: number; readonly attached?: readonly string[] }
   /** Write conflict: pages that the transaction has read changed before it got the lock. */
   | { readonly type: "outdated" }
-  /** Needs its changes committed. `body` has the pages, or the record if `isRecord` is set. It is null if nothing has changed. */
+  /** Needs its changed pages or its encoded record committed. `body` is null if nothing has changed. */
   | {
       readonly type: "commit";
-      readonly body: Uint8Array<ArrayBuffer> | null;
-      readonly isRecord?: true;
+      readonly body: Pages | Uint8Array<ArrayBuffer> | null;
       readonly attached?: readonly string[];
     }
   /** Needs the newest snapshot, because the transaction has ended. The lock can be released. */
@@ -93,12 +92,12 @@ const abortedError: Failure = {
 };
 
 /** A client's open transaction, on a dedicated connection. Its changes are private until the engine has committed them. */
-export class HranaSession {
+export class HranaSession<Pages> {
   /** False if no SQL can follow a commit in the current request. */
   hasMoreSql = true;
   readonly #context: RunContext;
   readonly #scope: SessionScope;
-  readonly #takeChanges: () => Uint8Array<ArrayBuffer> | null;
+  readonly #takeChanges: () => Pages | null;
   readonly #memory: ParseMemory;
   /** State of the client's stream after the last request. Null before the first. */
   #stream: HranaStream | null = null;
@@ -115,7 +114,7 @@ export class HranaSession {
   constructor(
     context: RunContext,
     settings: SessionSettings,
-    takeChanges: () => Uint8Array<ArrayBuffer> | null,
+    takeChanges: () => Pages | null,
     memory: ParseMemory = {},
   ) {
     this.#memory = memory;
@@ -152,7 +151,7 @@ export class HranaSession {
   }
 
   /** Starts a request. `hasLock` is true if the session holds the write lock. */
-  begin(request: SessionRequest, hasLock: boolean, limit: RunLimit): SessionStep {
+  begin(request: SessionRequest, hasLock: boolean, limit: RunLimit): SessionStep<Pages> {
     const { endpoint, format, body, options, moved } = request;
     const scope = this.#scope;
     scope.beginRequest(request, endpoint !== "query", hasLock);
@@ -206,7 +205,7 @@ export class HranaSession {
   }
 
   /** Continues after a step that asked for a lock, commit or snapshot. `error` says why that failed, or is null. */
-  resume(error: Failure | null): SessionStep {
+  resume(error: Failure | null): SessionStep<Pages> {
     const isPageCommit = this.#pause === "commit" && this.#scope.toReplay === null;
     if (this.#pause !== null) this.#scope.resumed(this.#pause, error === null);
     // A virtual table may have cached what SQLite has committed and the engine has refused.
@@ -238,12 +237,11 @@ export class HranaSession {
     return isStopped ? { type: "stopped" } : failedStep(abortedError);
   }
 
-  #need(pause: Pause): SessionStep {
+  #need(pause: Pause): SessionStep<Pages> {
     assert(pause !== "output", "a session does not pause for its output");
     this.#pause = pause;
     const { toReplay } = this.#scope;
-    if (toReplay !== null)
-      return { type: "commit", body: toReplay === "nothing" ? null : encodeRecord(toReplay), isRecord: true };
+    if (toReplay !== null) return { type: "commit", body: toReplay === "nothing" ? null : encodeRecord(toReplay) };
     if (pause === "commit") return { type: pause, body: this.#takeChanges() };
     if (this.#isInline) return this.#leave();
     const timeout = pause === "lock" ? this.#context.connection.settings.changed().busy_timeout : undefined;
@@ -264,7 +262,6 @@ export class HranaSession {
     return { type: "done", reply, isOpen, isNext: isOpen && scope.hasCommitted, isResting };
   }
 
-  /** See `SessionScope`. */
   beginAgain(between: () => void): boolean {
     return this.#scope.beginAgain(between);
   }

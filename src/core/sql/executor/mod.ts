@@ -1,7 +1,7 @@
 /** sql/executor: runs the statements of a request by the rules of rqlite or Hrana. */
 export { analyse } from "./analyse.ts";
 export { committedResponse } from "./committed-response.ts";
-export { type DirectResult, DirectRunner, type DirectStatement, type DirectWrite } from "./direct-runner.ts";
+export * from "./direct-runner.ts";
 export { isLeftOpen } from "./halt.ts";
 export { failedStep, HranaSession, type MovedSession, type SessionRequest, type SessionStep } from "./hrana-session.ts";
 export { RunContext } from "./run-context.ts";

@@ -1,4 +1,4 @@
-import { assert, done, failed, type Outcome } from "../../base/mod.ts";
+import { done, failed, type Outcome } from "../../base/mod.ts";
 import { type BodyFormat, isHrana, notUtf8, refusal, type TextReply, toUtf8, utf16Of } from "../results/mod.ts";
 import { splitBatch } from "./batch.ts";
 import { BodyReader, InvalidBodyError, noMemory, type ParseMemory, refuse } from "./body-reader.ts";
@@ -63,7 +63,6 @@ export function parseBody(
     return hrana.ok ? done({ statements: hrana.value.statements, disallowedPragma: false, hrana: hrana.value }) : hrana;
   }
   if (format === "transaction") return failed("no transaction has this token");
-  assert(format !== "commit" && format !== "record", "the COMMIT of a session is not parsed");
   const text = toUtf8(body);
   if (!text.ok) return text;
   const only = statement(text.value, noParameters);

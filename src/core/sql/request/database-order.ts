@@ -41,7 +41,7 @@ export type TokenOrder =
     };
 
 /**
- * A command that changes the named databases or the tokens: the JSON body of a write in the format `databases`. The reply
+ * A command that changes the named databases or the tokens: the JSON body of `catalog` work. The reply
  * is a `DatabaseOrderReply`, or plain text with the status 404 or 409.
  */
 export type DatabaseOrder =

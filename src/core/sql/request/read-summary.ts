@@ -36,9 +36,6 @@ export function summaryOf(format: BodyFormat, body: Uint8Array<ArrayBuffer>): Re
       return summary.takeClosed(isPartial);
     }
     case "batch":
-    case "commit":
-    case "record":
-    case "databases":
       return plainWrite;
     case "transaction": {
       const inner = decodeContinuation(body);

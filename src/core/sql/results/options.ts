@@ -106,11 +106,9 @@ export type StatementEndpoint = "execute" | "query" | "request" | "load";
  * The format of a request's body.
  * - `json`: an array of statements. `text`: one SQL string. `batch`: the JSON bodies of queued writes (`joinBatch`).
  * - `HranaFormat`: a libSQL request. It enforces foreign keys, except with the endpoint `execute`, where the node's default applies.
- * - `commit`: a session's changed pages. `record`: a session's statements (`TransactionRecord`). Neither leaves the leader.
  * - `transaction`: a `json` or `text` body for a session (`encodeContinuation`).
- * - `databases`: a `DatabaseOrder`, for the endpoint `execute`.
  */
-export type BodyFormat = "json" | "text" | "batch" | HranaFormat | "commit" | "record" | "transaction" | "databases";
+export type BodyFormat = "json" | "text" | "batch" | HranaFormat | "transaction";
 
 /**
  * Form of a libSQL client's request. `pipeline`: any requests on a stream. `cursor`: one batch, whose results are lines of
@@ -118,7 +116,7 @@ export type BodyFormat = "json" | "text" | "batch" | HranaFormat | "commit" | "r
  */
 export type HranaFormat = "pipeline" | "cursor" | "single";
 
-export const isHrana = (format: BodyFormat): format is HranaFormat =>
+export const isHrana = (format: BodyFormat | null): format is HranaFormat =>
   format === "pipeline" || format === "cursor" || format === "single";
 
 /** Memory limits of a thread that runs statements. */

@@ -38,7 +38,7 @@ export { SnapshotFetch } from "./snapshot-fetch.ts";
 export { SnapshotPages } from "./snapshot-pages.ts";
 export { makeSpare, type SegmentSource } from "./spare-segments.ts";
 export { Storage } from "./storage.ts";
-export { decodeChanges, type TransactionChanges, writeChanges } from "./transaction-changes.ts";
+export { type TransactionChanges, writeChanges } from "./transaction-changes.ts";
 export { stampStep, TransactionPages } from "./transaction-pages.ts";
 export { Upload } from "./upload.ts";
 export type { LeasedEntries, WriteLease } from "./write-lease.ts";

@@ -6,7 +6,7 @@ import type { PageVersions } from "./page-versions.ts";
 import type { PendingPages } from "./pending-pages.ts";
 import type { PendingRows } from "./pending-rows.ts";
 import { SnapshotPages } from "./snapshot-pages.ts";
-import { encodeChanges } from "./transaction-changes.ts";
+import type { TransactionChanges } from "./transaction-changes.ts";
 
 /**
  * Spacing of stamps, which SQLite sees as the file change counter and increments on a write. If it reached another
@@ -132,8 +132,8 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     this.#read.clear();
   }
 
-  /** Returns the changes that SQLite has committed since the last call (`encodeChanges`). Null: there are none. */
-  takeChanges(): Uint8Array<ArrayBuffer> | null {
+  /** Returns the changes that SQLite has committed since the last call. Null: there are none. */
+  takeChanges(): TransactionChanges | null {
     if (!this.isTouched || this.#isTaken) return null;
     this.#isTaken = true;
     const { pgnos, pages, file } = this.pending.layout();
@@ -141,7 +141,7 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
     const { pageCount } = this;
     if (pageCount === this.pagesBefore && pgnos.every((pgno) => pgno === 0)) return null;
     const read = this.#read.size > readMax ? "all" : Uint32Array.from(this.#read);
-    return encodeChanges({ since: this.#since, read, pageCount, pgnos, pages, file, rows: this.#rows.handOver() });
+    return { type: "default", since: this.#since, read, pageCount, pgnos, pages, file, rows: this.#rows.handOver() };
   }
 
   /** Continues after `close`, on the snapshot `at`. Returns false if the schema may differ from the one that SQLite has parsed. */

@@ -33,7 +33,6 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
     return this.#below.firstPage;
   }
 
-  /** See `TransactionPages`. */
   get listBytes(): number {
     return 24 * this.#read.length + this.writtenListBytes;
   }
@@ -98,7 +97,7 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
       pgnos[pgnos.indexOf(1)] = 0;
     const read = Uint32Array.from(this.#read);
     const hashes = BigUint64Array.from(this.#read, (pgno) => this.#hashes.get(pgno));
-    return { name, identity, firstPage, read, hashes, pageCount, pgnos, pages, file };
+    return { name, identity, firstPage: firstPage.slice(), read, hashes, pageCount, pgnos, pages, file };
   }
 
   close(): void {

@@ -3,7 +3,7 @@ import type { Failure } from "../../sql/results/mod.ts";
 import { type ConnectionOptions, NoMemoryError, type SqlConnection, type Sqlite } from "../../sql/sqlite/mod.ts";
 import { attachedPages, type DatabasePages, pagesOf, StoredSchema } from "../databases/mod.ts";
 import type { PendingPages, PendingRows } from "../files/mod.ts";
-import { encodeNamedCommit } from "../work/mod.ts";
+import type { PageChanges } from "../work/mod.ts";
 import type { RowCapture } from "../writer/mod.ts";
 import { NamedSessionPages } from "./named-session-pages.ts";
 import type { SnapshotConnection, SnapshotConnections } from "./snapshot-connections.ts";
@@ -126,13 +126,13 @@ export class NamedSession {
     this.#at = null;
   }
 
-  /** Encodes what SQLite has committed (`encodeNamedCommit`), or returns null if nothing changed. Call `target` next. */
-  takeChanges(): Uint8Array<ArrayBuffer> | null {
+  /** Returns what SQLite has committed, or null if nothing changed. Call `target` next. */
+  takeChanges(): PageChanges | null {
     const all = this.#all();
     if (!all.some(({ isTouched }) => isTouched)) return null;
     const databases = all.map((pages) => pages.changes());
     if (databases.every(({ pgnos }) => pgnos.every((pgno) => pgno === 0))) return null;
-    return encodeNamedCommit({ type: "transaction", databases, rows: this.#parts.rows.handOver() });
+    return { type: "transaction", databases, rows: this.#parts.rows.handOver() };
   }
 
   close(): void {

@@ -6,7 +6,6 @@ import {
   failedStep,
   HranaSession,
   type MovedSession,
-  type SessionStep,
 } from "../../sql/executor/mod.ts";
 import { NoMemoryError, type Sqlite } from "../../sql/sqlite/mod.ts";
 import { orUnusable, timeoutMsOf } from "../databases/mod.ts";
@@ -17,7 +16,9 @@ import {
   inline,
   inlineSession,
   MeasuredMemory,
+  type PageChanges,
   RequestLimit,
+  type SessionStep,
 } from "../work/mod.ts";
 import { noMemory } from "./named-session.ts";
 import { type SessionConnection, SessionConnections } from "./session-connections.ts";
@@ -34,7 +35,7 @@ type SessionPlace = { readonly cells: Int32Array } | { readonly deadline: Statem
 const refusedAgeMsMax = 1_000;
 
 interface OpenSession {
-  readonly session: HranaSession;
+  readonly session: HranaSession<PageChanges>;
   readonly taken: SessionConnection;
   /** The current request's time limit. It is paused while the session waits. */
   limit: RequestLimit | null;

@@ -1,7 +1,7 @@
 import type { Term } from "../../base/mod.ts";
 import type { Clock, Timers } from "../../ports/mod.ts";
 import type { WriteLease } from "../files/mod.ts";
-import type { FromEngine, StatementRequest, ToEngine } from "../work/mod.ts";
+import type { FromEngine, ToEngine, WorkRequest } from "../work/mod.ts";
 import { InlineBudget, inlineWrite, mayBeShortWrite } from "../work/mod.ts";
 import type { DirectWrite, InlineWriter } from "../writer/mod.ts";
 import type { FrameHistory } from "./frame-history.ts";
@@ -112,7 +112,7 @@ export class InlineWrites {
   }
 
   /** Runs the group inline if it is short. Returns false, without any effect, if the engine thread has to run it. */
-  run(ticket: number, term: Term, requests: readonly StatementRequest[]): boolean {
+  run(ticket: number, term: Term, requests: readonly WorkRequest[]): boolean {
     const { length } = requests;
     if (this.#requestsMax < inlineWrite.requestsMax && this.#clock.monotonicMs() >= this.#smallGroupsUntilMs)
       this.#requestsMax = inlineWrite.requestsMax;

@@ -1,6 +1,6 @@
 import { assert, type LogIndex, present, type RequestId } from "../../base/mod.ts";
 import type { Clock, Workers } from "../../ports/mod.ts";
-import type { DirectResult, DirectStatement, SessionStep } from "../../sql/executor/mod.ts";
+import type { DirectResult, DirectStatement } from "../../sql/executor/mod.ts";
 import type { BaseShape, EntryFrames, PageList, PageRequest } from "../pages/mod.ts";
 import {
   CallWatch,
@@ -12,6 +12,7 @@ import {
   type ReaderData,
   reclaimCancelToken,
   type SessionOrder,
+  type SessionStep,
   type StatementRequest,
   type ToReader,
   type UnpackedResult,
@@ -91,7 +92,6 @@ interface ReadStream extends BoundWork {
 export interface ReaderSession {
   /** Sends a command. With `isNewest`, statements outside of the transaction see the newest snapshot from now on. */
   order(order: SessionOrder, isNewest: boolean): void;
-  /** See `SessionWorker`. */
   runDirect?(statement: DirectStatement): DirectResult | null;
 }
 
@@ -360,7 +360,6 @@ export class ReaderThread {
     return unfinished;
   }
 
-  /** See `CallWatch.check`. */
   checkCalls(): ReturnType<CallWatch["check"]> {
     return this.#calls?.check() ?? "idle";
   }

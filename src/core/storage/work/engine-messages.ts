@@ -17,6 +17,7 @@ import type { PackedRequests } from "./packed-requests.ts";
 import type { PackedResults } from "./packed-results.ts";
 import { createCells } from "./shared-cells.ts";
 import type { SlowRequest } from "./slow-requests.ts";
+import type { WorkRequest } from "./statement-messages.ts";
 import type { ThreadData } from "./thread-data.ts";
 
 /**
@@ -68,7 +69,6 @@ export type ToEngine =
   | { readonly type: "share-entries"; readonly isOn: boolean }
   /** If on, new entries may store page deltas instead of whole pages. Initially off. No reply. */
   | { readonly type: "keep-differences"; readonly isOn: boolean }
-  /** See `DiskSpaceGuard.majorityBytesMax`. */
   | { readonly type: "limit-growth"; readonly databaseBytesMax: number }
   /** Reads entries for a lagging follower: as many as fit into `bytesMax`, but at least one if any exists. Reply: `entries`. */
   | {
@@ -91,7 +91,7 @@ export type ToEngine =
       readonly bytes: Uint8Array<ArrayBuffer>;
       readonly images: readonly CheckedImage[];
     }
-  | (OwnEntries & { readonly type: "run-group"; readonly requests: PackedRequests })
+  | (OwnEntries & { readonly type: "run-group"; readonly requests: PackedRequests<WorkRequest> })
   /** Describes a snapshot of the database at this index. Reply: `snapshot-described`. */
   | { readonly type: "describe-snapshot"; readonly ticket: number; readonly at: LogIndex }
   /**

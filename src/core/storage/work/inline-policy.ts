@@ -1,6 +1,8 @@
 /** Decides what runs inline. These limits affect speed but not correctness, because worker threads take all rejected work. */
+
 import type { ParsedBody } from "../../sql/request/mod.ts";
-import type { InlineRequest, StatementRequest } from "./statement-messages.ts";
+import { sizeOf } from "./page-changes.ts";
+import type { InlineRequest, WorkRequest } from "./statement-messages.ts";
 
 export const inline = {
   requestBytesMax: 4 * 1024,
@@ -70,18 +72,14 @@ export const inlineSession = {
 
 /** Whether a read may be attempted inline, judging without parsing it. The parsed statements may still rule that out. */
 export const mayBeShortRead = ({ format, body, options }: Omit<InlineRequest, "endpoint">): boolean =>
-  body.length <= inline.requestBytesMax &&
-  format !== "batch" &&
-  format !== "commit" &&
-  format !== "record" &&
-  format !== "databases" &&
-  options.dbTimeoutMs === 0;
+  body.length <= inline.requestBytesMax && format !== "batch" && options.dbTimeoutMs === 0;
 
 /** Like `mayBeShortRead`, for an inline write. */
-export const mayBeShortWrite = (request: StatementRequest): boolean =>
-  (request.endpoint === "execute" || request.endpoint === "request") &&
+export const mayBeShortWrite = (request: WorkRequest): boolean =>
   request.options.database === undefined &&
-  (request.format === "commit" ? request.body.length <= inlineWrite.changedBytesMax : mayBeShortRead(request));
+  (request.endpoint === "commit"
+    ? sizeOf(request.body) <= inlineWrite.changedBytesMax
+    : (request.endpoint === "execute" || request.endpoint === "request") && mayBeShortRead(request));
 
 /** Failed attempts may use 1/50 of a thread's time, so each one blocks further attempts for 50 times its duration. */
 const costFactor = 50;

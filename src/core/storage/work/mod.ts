@@ -42,13 +42,6 @@ export {
 export * from "./inline-policy.ts";
 export { MeasuredMemory } from "./measured-memory.ts";
 export { handleMessage, type MessageHandlers } from "./message-handlers.ts";
-export {
-  type DatabaseChanges,
-  decodeNamedCommit,
-  encodeNamedCommit,
-  type NamedLoad,
-  type NamedTransaction,
-} from "./named-commit.ts";
 export { freeBody, longBodyBytes, packRequests, unpackRequests } from "./packed-requests.ts";
 export {
   buffersOf,
@@ -60,7 +53,14 @@ export {
   unpackResults,
   type WriterUse,
 } from "./packed-results.ts";
-export type { BackupOrder, FromReader, ReaderData, SessionOrder, ToReader } from "./reader-messages.ts";
+export {
+  type DatabaseChanges,
+  type NamedLoad,
+  type NamedTransaction,
+  type PageChanges,
+  sizeOf,
+} from "./page-changes.ts";
+export type { BackupOrder, FromReader, ReaderData, SessionOrder, SessionStep, ToReader } from "./reader-messages.ts";
 export { type LimitParts, RequestLimit } from "./request-limit.ts";
 export { RunCounter, type RunCounts } from "./run-counts.ts";
 export { createCells } from "./shared-cells.ts";
@@ -68,13 +68,6 @@ export { type SlowParts, type SlowRequest, SlowRequests } from "./slow-requests.
 export { type MemoryShare, memorySizes, SqlMemory, ThreadMemory } from "./sql-memory.ts";
 export { SqliteRecycler } from "./sqlite-recycler.ts";
 export { DeadlineExceeded, StatementDeadline } from "./statement-deadline.ts";
-export {
-  failedRequest,
-  type InlineRequest,
-  type StatementRequest,
-  type ThreadResult,
-  type WatchedResult,
-  type WatchedResults,
-} from "./statement-messages.ts";
+export * from "./statement-messages.ts";
 export type * from "./thread-data.ts";
 export { CallWatch, createSlowMarks, ReportedCalls, type SharedCalls } from "./watched-calls.ts";

@@ -1,17 +1,18 @@
 import { assert, freeBytes, joinBytes, present, requestId } from "../../base/mod.ts";
 import type { StatementOptions } from "../../sql/results/mod.ts";
-import type { StatementRequest } from "./statement-messages.ts";
+import { arraysOf } from "./page-changes.ts";
+import type { StatementRequest, WorkRequest } from "./statement-messages.ts";
 
 /**
  * Many requests as one message: a few numbers for each, and one buffer with all small bodies. Cloning an object for
  * each request would cost the main thread several times as much.
  */
-export interface PackedRequests {
+export interface PackedRequests<Request extends WorkRequest = StatementRequest> {
   /** `headLength` numbers for each request. */
   readonly heads: Float64Array<ArrayBuffer>;
   readonly bytes: Uint8Array<ArrayBuffer>;
-  /** Bodies too long to be copied. They are transferred. */
-  readonly longBodies: readonly Uint8Array<ArrayBuffer>[];
+  /** Changed pages, and bodies too long to be copied. */
+  readonly longBodies: readonly Request["body"][];
   /** The distinct options objects. Requests with the same query string share one. */
   readonly options: readonly StatementOptions[];
   /** The idempotency token of each request, or 0. Null if no request has one. */
@@ -23,21 +24,24 @@ export interface PackedRequests {
  * start, end.
  */
 const headLength = 9;
-const endpoints = ["execute", "query", "request", "load", "analyse", "check", "watch"] as const;
-const formats = [
-  "json",
-  "text",
-  "batch",
-  "pipeline",
-  "cursor",
+const endpoints = [
+  "execute",
+  "query",
+  "request",
+  "load",
+  "analyse",
+  "check",
+  "watch",
   "commit",
-  "single",
-  "transaction",
-  "databases",
   "record",
+  "catalog",
 ] as const;
+const formats = ["json", "text", "batch", "pipeline", "cursor", "single", "transaction", null] as const;
 /** For longer bodies, transferring a buffer costs less than copying it. */
 export const longBodyBytes = 64 * 1024;
+
+const isShort = (body: WorkRequest["body"]): body is Uint8Array<ArrayBuffer> =>
+  body instanceof Uint8Array && body.length < longBodyBytes;
 
 /** Frees a finished request's large body immediately, instead of waiting for garbage collection. */
 export function freeBody({ body }: Pick<StatementRequest, "body">): void {
@@ -45,15 +49,17 @@ export function freeBody({ body }: Pick<StatementRequest, "body">): void {
 }
 
 /** Packs requests. The buffers in `transfer` must be transferred with the message and can't be used afterwards. */
-export function packRequests(requests: readonly StatementRequest[]): {
-  readonly packed: PackedRequests;
+export function packRequests<Request extends WorkRequest>(
+  requests: readonly Request[],
+): {
+  readonly packed: PackedRequests<Request>;
   readonly transfer: readonly ArrayBuffer[];
 } {
   const heads = new Float64Array(requests.length * headLength);
-  const longBodies: Uint8Array<ArrayBuffer>[] = [];
+  const longBodies: Request["body"][] = [];
   const options: StatementOptions[] = [];
   const keys = requests.some(({ key }) => key !== null) ? new BigUint64Array(requests.length) : null;
-  const bytes = joinBytes(requests.map(({ body }) => body).filter(({ length }) => length < longBodyBytes));
+  const bytes = joinBytes(requests.map(({ body }) => body).filter(isShort));
   let head = 0;
   let end = 0;
   for (const request of requests) {
@@ -67,32 +73,36 @@ export function packRequests(requests: readonly StatementRequest[]): {
     heads[head + 4] = cancelToken.slot;
     heads[head + 5] = cancelToken.key;
     if (keys !== null && request.key !== null) keys[head / headLength] = request.key;
-    heads[head + 6] = body.length < longBodyBytes ? -1 : longBodies.push(body) - 1;
+    heads[head + 6] = isShort(body) ? -1 : longBodies.push(body) - 1;
     heads[head + 7] = end;
-    if (body.length < longBodyBytes) end += body.length;
+    if (isShort(body)) end += body.length;
     heads[head + 8] = end;
     head += headLength;
   }
-  return { packed: { heads, bytes, longBodies, options, keys }, transfer: longBodies.map((body) => body.buffer) };
+  const arrays = longBodies.flatMap((body) => (body instanceof Uint8Array ? body : arraysOf(body)));
+  const transfer = arrays.flatMap(({ byteLength, buffer }) =>
+    byteLength < longBodyBytes ? [] : (buffer as ArrayBuffer),
+  );
+  return { packed: { heads, bytes, longBodies, options, keys }, transfer };
 }
 
 /** Returns the requests. Small bodies are views of the packed buffer. */
-export function unpackRequests(packed: PackedRequests): readonly StatementRequest[] {
+export function unpackRequests<Request extends WorkRequest>(packed: PackedRequests<Request>): readonly Request[] {
   const { heads, bytes, longBodies, options, keys } = packed;
   assert(heads.length % headLength === 0, "packed requests have whole heads");
-  const requests: StatementRequest[] = [];
+  const requests: Request[] = [];
   for (let head = 0; head < heads.length; head += headLength) {
     const number = (offset: number): number => heads[head + offset] ?? -1;
     const long = number(6);
     requests.push({
       id: requestId(number(0)),
       endpoint: present(endpoints[number(1)], "a packed request has an endpoint"),
-      format: present(formats[number(2)], "a packed request has a format"),
+      format: formats[number(2)],
       body: long < 0 ? bytes.subarray(number(7), number(8)) : present(longBodies[long], "a long body came along"),
       options: present(options[number(3)], "a packed request has options"),
       cancelToken: { slot: number(4), key: number(5) },
       key: keys?.[requests.length] || null,
-    });
+    } as Request);
   }
   return requests;
 }

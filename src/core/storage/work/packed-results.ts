@@ -1,4 +1,5 @@
 import { joinBytes, present, type RequestId, requestId } from "../../base/mod.ts";
+import type { DirectEffect } from "../../sql/executor/mod.ts";
 import { RunCounter, type RunCounts } from "./run-counts.ts";
 import type { StatementRequest, ThreadResult } from "./statement-messages.ts";
 
@@ -12,6 +13,8 @@ export interface PackedResults {
   readonly others: readonly ThreadResult[];
   /** Counters of the thread since its last message. */
   readonly counts: RunCounts;
+  /** The results of a group of direct writes, in order. Such a group has no others. */
+  readonly effects?: readonly DirectEffect[] | undefined;
   /** Absent unless a group of writes has run in named databases. */
   readonly uses?: readonly WriterUse[];
   /** Large request bodies that are transferred back to the main thread, in case a request has to be retried. */
@@ -23,7 +26,6 @@ export interface WriterUse {
   readonly name: string;
   ms: number;
   requests: number;
-  /** See `DatabaseLimits.writerShare`. */
   readonly share: number | undefined;
 }
 
@@ -65,11 +67,12 @@ export class ResultPacker {
     this.#byteLength += body.length;
   }
 
-  take(): PackedResults {
+  take(effects?: readonly DirectEffect[]): PackedResults {
     const [first] = this.#bodies;
     // A single long body is passed on without a copy.
     const bytes = this.#bodies.length === 1 && first !== undefined && isOwn(first) ? first : joinBytes(this.#bodies);
-    const packed = { heads: Float64Array.from(this.#heads), bytes, others: this.#others, counts: this.counter.take() };
+    const heads = Float64Array.from(this.#heads);
+    const packed = { heads, bytes, others: this.#others, counts: this.counter.take(), effects };
     this.#heads = [];
     this.#bodies = [];
     this.#others = [];

@@ -1,10 +1,11 @@
 import type { LogIndex, RequestId } from "../../base/mod.ts";
-import type { SessionRequest, SessionStep } from "../../sql/executor/mod.ts";
+import type { SessionStep as ExecutorStep, SessionRequest } from "../../sql/executor/mod.ts";
 import type { Failure } from "../../sql/results/mod.ts";
 import type { BaseShape, EntryFrames, PageList, PageRequest } from "../pages/mod.ts";
 import type { CancelToken } from "./cancel-tokens.ts";
 import type { PackedRequests } from "./packed-requests.ts";
 import type { PackedResults } from "./packed-results.ts";
+import type { PageChanges } from "./page-changes.ts";
 import type { SlowRequest } from "./slow-requests.ts";
 import type { ThreadData } from "./thread-data.ts";
 import type { SharedCalls } from "./watched-calls.ts";
@@ -98,3 +99,5 @@ export type FromReader =
   | { readonly type: "session-ended"; readonly id: number }
   | { readonly type: "released"; readonly through: LogIndex }
   | { readonly type: "failed"; readonly reason: string };
+
+export type SessionStep = ExecutorStep<PageChanges>;

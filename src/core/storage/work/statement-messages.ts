@@ -14,6 +14,7 @@ import {
   type TextReply,
 } from "../../sql/results/mod.ts";
 import type { CancelToken } from "./cancel-tokens.ts";
+import type { PageChanges } from "./page-changes.ts";
 
 /** The result of one live query. */
 export interface WatchedResult {
@@ -34,16 +35,29 @@ export interface WatchedResults {
   readonly results: readonly WatchedResult[];
 }
 
-/** A request with statements. Its body is not parsed until a worker runs it. Structured-cloneable. */
-export interface StatementRequest {
+/** All kinds of work have the same fields, so that the hot paths see one object shape. Only SQL has a format. */
+export interface WorkOf<Endpoint, Body = Uint8Array<ArrayBuffer>, Format = null> {
+  readonly endpoint: Endpoint;
+  readonly format: Format;
+  /** A large body is transferred to the engine thread, and put back here if the work has to run again. */
+  body: Body;
+}
+
+/**
+ * SQL, which is not parsed until a worker runs it. `analyse` is `/db/sql`, which runs nothing. `check` only validates the body,
+ * and returns an empty one. `watch` runs live queries (`runWatched`).
+ */
+export type SqlWork = WorkOf<StatementEndpoint | "analyse" | "check" | "watch", Uint8Array<ArrayBuffer>, BodyFormat>;
+/** A commit by changed pages, or by replaying an encoded `TransactionRecord`. Neither leaves the leader. */
+export type CommitWork = WorkOf<"commit", PageChanges> | WorkOf<"record">;
+/** The body of `catalog` is a `DatabaseOrder` as JSON, because followers forward it. */
+export type Work = SqlWork | CommitWork | WorkOf<"catalog">;
+
+export type StatementRequest = SqlWork & RequestHead;
+export type WorkRequest = Work & RequestHead;
+
+interface RequestHead {
   readonly id: RequestId;
-  /**
-   * `analyse` is `/db/sql`, which runs nothing. `check` only validates the body, and returns an empty one. `watch` runs
-   * live queries; see `runWatched` for its body.
-   */
-  readonly endpoint: StatementEndpoint | "analyse" | "check" | "watch";
-  readonly format: BodyFormat;
-  readonly body: Uint8Array<ArrayBuffer>;
   readonly options: StatementOptions;
   /** The main thread cancels the request through this token. */
   readonly cancelToken: CancelToken;
@@ -64,13 +78,13 @@ export type InlineRequest = Pick<StatementRequest, "endpoint" | "format" | "body
 
 /** Builds the reply for a request that has failed as a whole. Includes `elapsedMs` unless it is null. */
 export function failedRequest(
-  { endpoint, format, options }: StatementRequest,
+  { endpoint, format, options }: WorkRequest,
   code: string,
   message: string,
   elapsedMs: number | null,
 ): JsonReply | TextReply {
   if (endpoint === "watch") return refusal("FAILED", message);
-  if (isHrana(format) || format === "commit" || format === "record") return failedReply({ code, message });
+  if (isHrana(format) || endpoint === "commit" || endpoint === "record") return failedReply({ code, message });
   // rqlite's format has no codes, so derive the one that a forwarding node would.
   return { type: "json", body: errorBody(message, options, elapsedMs), failure: failureOfText(message) };
 }

@@ -3,10 +3,10 @@ import type { ParsedBody } from "../../sql/request/mod.ts";
 import { encodeErrors, notBegun, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { type GroupRunResult, namingLimit, type RunResult, type TransactionScope } from "../../sql/results/mod.ts";
 import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash, StatementAborted } from "../../sql/sqlite/mod.ts";
-import { decodeChanges, type Storage } from "../files/mod.ts";
+import type { Storage, TransactionChanges } from "../files/mod.ts";
 import type { EntryReplies } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
-import type { LimitParts, PackedResults, SlowParts, StatementRequest, StatementSettings } from "../work/mod.ts";
+import type { LimitParts, PackedResults, SlowParts, StatementSettings, WorkRequest } from "../work/mod.ts";
 import { beginCancelToken, failedRequest, longBodyBytes, RequestLimit, ResultPacker } from "../work/mod.ts";
 import {
   createJob,
@@ -55,17 +55,17 @@ interface Group {
   resultBytes: number;
 }
 
-/** Whether a request commits the changed pages of a session in the default database. */
-const isDefaultCommit = ({ request }: Job): boolean =>
-  request.format === "commit" && request.options.database === undefined;
+/** Returns the changed pages if a request commits a session in the default database. */
+const defaultChangesOf = (job: Job | undefined): TransactionChanges | null =>
+  job?.request.endpoint === "commit" && job.request.body.type === "default" ? job.request.body : null;
 
 /** Whether a request writes to named databases, whose pages are stored as rows of the default database. */
 const isNested = ({ request }: Job): boolean =>
-  request.options.database !== undefined || request.format === "databases";
+  request.options.database !== undefined || request.endpoint === "catalog";
 
 /** The default database's `foreign_keys` setting for a request. Users' foreign keys must not act on the catalog of databases. */
 const foreignKeysFor = (job: Job): boolean | null =>
-  job.request.format === "databases" || job.request.format === "commit" ? false : foreignKeysIn(job);
+  job.request.endpoint === "catalog" || job.request.endpoint === "commit" ? false : foreignKeysIn(job);
 
 /**
  * Group commit: runs a group of requests on the writer, with the same results as if they had run one by one. A group is split into
@@ -95,7 +95,7 @@ export class GroupRunner {
    * Returns null if SQLite has crashed; call `resume` with a new instance then. Throws FileError if the log can't be
    * written, after which the engine must stop.
    */
-  run(requests: readonly StatementRequest[], term: Term): GroupResult | null {
+  run(requests: readonly WorkRequest[], term: Term): GroupResult | null {
     const jobs = requests.map((request) => this.#admit(request, requests.length));
     this.#jobs.keys.enter(term);
     this.#group = { jobs, term, frames: [], answers: [], from: 0, before: noCounters, running: null, resultBytes: 0 };
@@ -119,11 +119,11 @@ export class GroupRunner {
       return null;
     }
     this.#group = null;
-    const returned: Pick<StatementRequest, "id" | "body">[] = [];
+    const returned: NonNullable<PackedResults["returned"]>[number][] = [];
     for (const job of jobs) {
-      const { id, body, format, key, options } = job.request;
+      const { id, body, endpoint, key, options } = job.request;
       packJob(this.#packer, job);
-      if (format === "commit" || body.length < longBodyBytes) continue;
+      if (endpoint === "commit" || body.length < longBodyBytes) continue;
       // The sender of an idempotent write keeps a copy of the body. Other writes need theirs back to rerun in a session or on a new leader.
       if (key === null || options.once !== undefined || job.isPostponed) returned.push({ id, body });
       else freeBytes(body);
@@ -166,10 +166,10 @@ export class GroupRunner {
   }
 
   /** Parses a request into a job. The `groupSize` requests of the group share the memory limit for parsing. */
-  #admit(request: StatementRequest, groupSize: number): Job {
+  #admit(request: WorkRequest, groupSize: number): Job {
     const { format, body } = request;
     const job = createJob(request);
-    if (format === "commit" || format === "record" || format === "databases") return job;
+    if (format === null) return job;
     const parsed = parseBody(format, body, this.#parts.bounds, groupSize);
     if (parsed.ok) job.body = parsed.value;
     else settle(job, refusedBody(parsed.error));
@@ -180,8 +180,9 @@ export class GroupRunner {
   #runStretch(group: Group): number {
     const { jobs, from } = group;
     const first = jobs[from];
-    if (first !== undefined && isDefaultCommit(first)) {
-      this.#takeTransaction(first, group);
+    const changes = defaultChangesOf(first);
+    if (first !== undefined && changes !== null) {
+      this.#takeTransaction(first, changes, group);
       return from + 1;
     }
     const { connection } = this.#writer;
@@ -213,7 +214,7 @@ export class GroupRunner {
     }
     if (isOpen) return this.#commit(group, next) ? next : from;
     const job = jobs[next];
-    if (job !== undefined && isDefaultCommit(job)) return next;
+    if (defaultChangesOf(job) !== null) return next;
     while (job?.final === false) this.#runAlone(job, group);
     return next + 1;
   }
@@ -265,12 +266,12 @@ export class GroupRunner {
   }
 
   /** Commits a session by turning the pages that it has changed into a log entry. */
-  #takeTransaction(job: Job, group: Group): void {
+  #takeTransaction(job: Job, changes: TransactionChanges, group: Group): void {
     if (this.#begin(job, group) === null) return;
     group.before = this.#writer.counters ?? noCounters;
     // These pages bypass the writer's connection, so its page cache becomes stale.
     this.#writer.outdate(group.before);
-    if (commitPages(this.#storage, job, decodeChanges(job.request.body))) this.#append([job], group);
+    if (commitPages(this.#storage, job, changes)) this.#append([job], group);
   }
 
   /** Commits the stretch's outer transaction. Returns false if it was rolled back instead, and the requests must run alone. */

@@ -4,7 +4,6 @@ import { DirectRunner, type DirectWrite } from "../../sql/executor/mod.ts";
 import { foreignKeysOf, type ParsedBody, parseBody } from "../../sql/request/mod.ts";
 import type { ChangeCounters, SqlConnection, Sqlite } from "../../sql/sqlite/mod.ts";
 import {
-  decodeChanges,
   EntryAppender,
   EntryLog,
   inlinePendingFile,
@@ -15,15 +14,17 @@ import {
 } from "../files/mod.ts";
 import { decodeWireHeader, EntryKind, EntryTable, FrameIndexer, noReplies } from "../log/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
-import type { FromEngine, StatementRequest, StatementSettings, ThreadPorts, ToEngine } from "../work/mod.ts";
+import type { FromEngine, StatementSettings, ThreadPorts, ToEngine, WorkRequest } from "../work/mod.ts";
 import {
   DeadlineExceeded,
   inline,
   inlineWrite,
   mayBeShortWrite,
+  type PackedResults,
   RefusedStatements,
   ResultPacker,
   StatementDeadline,
+  sizeOf,
 } from "../work/mod.ts";
 import { createJob, type Job, packJob, repliesOf, settle, withIndex } from "./job.ts";
 import { commitPages, LogTail } from "./log-tail.ts";
@@ -33,6 +34,8 @@ import { TableCatalog } from "./table-catalog.ts";
 import { Writer } from "./writer.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
+/** Adds results to the packer, or returns those of direct writes. */
+type PackResults = (index: LogIndex) => PackedResults["effects"];
 type AppendEntries = Extract<ToEngine, { type: "append-entries" }>;
 
 const cacheBytes = 8 * 1024 * 1024;
@@ -153,14 +156,14 @@ export class InlineWriter {
    * Runs requests as one group within `limitMs`, or returns false. If entries are replicated, posts `logged`
    * immediately. `sync` posts `executed`.
    */
-  run(ticket: number, term: Term, requests: readonly StatementRequest[], limitMs: number): boolean {
+  run(ticket: number, term: Term, requests: readonly WorkRequest[], limitMs: number): boolean {
     this.#isFull = false;
-    const commit = requests.find(({ format }) => format === "commit");
+    const commit = requests.find((request) => request.endpoint === "commit");
     if (commit !== undefined) return requests.length === 1 && this.#takeTransaction(ticket, term, commit);
     const jobs = this.#admit(requests);
     if (jobs === null) return false;
     this.#keys.enter(term);
-    const pack = (index: LogIndex): void => {
+    const pack = (index: LogIndex): undefined => {
       for (const job of jobs) {
         settle(job, withIndex(job, index));
         packJob(this.#packer, job);
@@ -172,18 +175,19 @@ export class InlineWriter {
   }
 
   /** Commits the changed pages of a session. The engine thread has to validate it if anything was written since its snapshot. */
-  #takeTransaction(ticket: number, term: Term, request: StatementRequest): boolean {
+  #takeTransaction(ticket: number, term: Term, request: WorkRequest & { endpoint: "commit" }): boolean {
     const state = this.#leased;
     const { log, appender, known } = state;
-    const changes = decodeChanges(request.body);
-    this.#isFull = log.writer.roomBytes < 2 * request.body.length;
+    const changes = request.body;
+    assert(changes.type === "default", "named databases are written by the engine");
+    this.#isFull = log.writer.roomBytes < 2 * sizeOf(changes);
     if (log.writer.hasTakenReserve || changes.file !== null || changes.since < known.versions.index.newest)
       return false;
     // A new page 1 may mean a new schema, which a connection for short statements does not follow.
     if (changes.pgnos.includes(1)) this.#closeWriter(state);
     else state.writer?.outdate(state.counters);
     const job = createJob(request);
-    const pack = (): void => packJob(this.#packer, job);
+    const pack = (): undefined => void packJob(this.#packer, job);
     const isDone =
       commitPages(appender, job, changes) &&
       this.#log(ticket, term, repliesOf([job]), inlineWrite.changedBytesMax, pack);
@@ -191,7 +195,7 @@ export class InlineWriter {
     return isDone;
   }
 
-  /** Like `run`, for direct writes, which get their `effect` set instead of a result. */
+  /** Like `run`, for direct writes. */
   runDirect(ticket: number, term: Term, writes: readonly DirectWrite[], limitMs: number): boolean {
     const { clock, slowMs } = this.#parts;
     const beganMs = clock.monotonicMs();
@@ -206,18 +210,19 @@ export class InlineWriter {
       const isAlone = length === 1 && !appender.pendingRows.isOn;
       if (!isAlone && !connection.run("BEGIN").ok) return false;
       connection.setInterrupt(() => this.#limit.stopReason() !== null);
-      const isDone = this.#direct.write(connection, writes);
+      const effects = this.#direct.write(connection, writes);
       connection.setInterrupt(null);
-      const failedSql = isDone ? undefined : writes.find(({ effect }) => effect === null)?.sql;
-      if (failedSql !== undefined) this.#refuseIfInvalid(connection, failedSql);
-      if (!isDone || clock.monotonicMs() - beganMs >= slowMs) return false;
+      const rejected = writes[effects.length];
+      if (rejected !== undefined) this.#refuseIfInvalid(connection, rejected.sql);
+      if (rejected !== undefined || clock.monotonicMs() - beganMs >= slowMs) return false;
       if (!isAlone && !connection.run("COMMIT").ok) return false;
-      const faults = writes.filter(({ effect }) => effect?.type === "constraint").length;
+      const faults = effects.filter(({ type }) => type === "constraint").length;
       const bytesMax = Math.max(inlineWrite.changedBytesMax, length * inlineWrite.directBytesMax);
       this.#directBytes += (appender.pendingBytes / length - this.#directBytes) / 8;
       return this.#log(ticket, term, noReplies, bytesMax, () => {
         this.#packer.counter.add("request", false, length);
         this.#packer.counter.tally("request", { faults, constraints: faults, forcedQueries: 0 });
+        return effects;
       });
     });
   }
@@ -275,11 +280,11 @@ export class InlineWriter {
   }
 
   /** Parses the requests into jobs. Returns null if any of them is unsuitable for the main thread. */
-  #admit(requests: readonly StatementRequest[]): Job[] | null {
+  #admit(requests: readonly WorkRequest[]): Job[] | null {
     const jobs: Job[] = [];
     const nowMs = this.#parts.clock.monotonicMs();
     for (const request of requests) {
-      const body = mayBeShortWrite(request) ? parseBody(request.format, request.body) : null;
+      const body = request.format !== null && mayBeShortWrite(request) ? parseBody(request.format, request.body) : null;
       if (!body?.ok || this.#refused.has(body.value, nowMs)) return null;
       jobs.push(createJob(request, body.value));
     }
@@ -315,8 +320,8 @@ export class InlineWriter {
     return false;
   }
 
-  /** Logs the committed changes. `pack` adds the results to the packer. Returns false if the engine thread must take over. */
-  #log(ticket: number, term: Term, answers: Bytes, bytesMax: number, pack: (index: LogIndex) => void): boolean {
+  /** Logs the committed changes. Returns false if the engine thread must take over. */
+  #log(ticket: number, term: Term, answers: Bytes, bytesMax: number, pack: PackResults): boolean {
     const state = this.#leased;
     const { log, appender, known, writer, tail } = state;
     if (appender.pendingBytes > bytesMax) return false;
@@ -326,10 +331,10 @@ export class InlineWriter {
     const entryFrames = appended.value;
     state.counters = writer?.counters ?? state.counters;
     known.last = entryFrames ?? known.last;
-    pack(log.table.lastIndex);
+    const effects = pack(log.table.lastIndex);
     const frames = entryFrames === null ? [] : [entryFrames];
     const kept = answers.length === 0 ? [] : frames.map(({ index }) => ({ index, bytes: answers }));
-    tail.executed({ ticket, term, frames, answers: kept, results: this.#packer.take() });
+    tail.executed({ ticket, term, frames, answers: kept, results: this.#packer.take(effects) });
     return true;
   }
 

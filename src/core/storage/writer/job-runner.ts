@@ -1,3 +1,4 @@
+import { AssertionError } from "../../base/mod.ts";
 import { type DatabaseOrder, noSuchDatabase } from "../../sql/request/mod.ts";
 import { changedError, commitResult, type GroupRunResult, move, type TransactionScope } from "../../sql/results/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
@@ -33,40 +34,50 @@ export class JobRunner {
 
   /** Runs a request. Unless it consists of SQL for the default database, that database must have an open transaction. */
   run(job: Job, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
-    const { format, body, options } = job.request;
+    const { endpoint, body, options } = job.request;
     job.mayHaveChanged = false;
-    if (format === "databases") {
-      const order: DatabaseOrder = JSON.parse(new TextDecoder().decode(body));
-      if (order.type === "sweep" && scope === "group") return move("alone");
-      const result = this.#writer.named.carryOut(order);
-      job.mayHaveChanged = result.type === "json";
-      return { type: "done", result };
+    switch (endpoint) {
+      case "catalog": {
+        const order: DatabaseOrder = JSON.parse(new TextDecoder().decode(body));
+        if (order.type === "sweep" && scope === "group") return move("alone");
+        const result = this.#writer.named.carryOut(order);
+        job.mayHaveChanged = result.type === "json";
+        return { type: "done", result };
+      }
+      case "commit": {
+        const outcome = this.#writer.named.takeCommit(body);
+        job.mayHaveChanged = outcome.type === "done";
+        return outcome;
+      }
+      case "record":
+      case "execute":
+      case "query":
+      case "request":
+      case "load":
+        if (options.database !== undefined) return this.#runNamed(job, options.database, scope, limit);
+        return this.#runStatements(job, this.#writer, scope, limit);
+      case "analyse":
+      case "check":
+      case "watch":
+        throw new AssertionError("only writes go to a writer");
     }
-    if (format === "commit") {
-      const outcome = this.#writer.named.takeCommit(body);
-      job.mayHaveChanged = outcome.type === "done";
-      return outcome;
-    }
-    if (options.database !== undefined) return this.#runNamed(job, options.database, scope, limit);
-    return this.#runStatements(job, this.#writer, scope, limit);
   }
 
   /**
    * Whether a request must be postponed to a later group, because this group's results are already large or the
    * request's database has used up its time slice. The main thread can only estimate both when it forms a group.
    */
-  mustWait({ request: { options, format }, limit, body }: Job, resultBytes: number): boolean {
+  mustWait({ request: { options, endpoint, format }, limit, body }: Job, resultBytes: number): boolean {
     // A session's COMMIT holds the write lock, and only costs the time to copy its pages.
-    if (format === "commit") return false;
+    if (endpoint === "commit") return false;
     // Queued writes and changes to the catalog of databases have small results, and must stay in order.
-    if (resultBytes > groupResultBytes && limit === null && format !== "batch" && format !== "databases") return true;
+    if (resultBytes > groupResultBytes && limit === null && format !== "batch" && endpoint !== "catalog") return true;
     if (options.database === undefined) return false;
     if (limit === null) return (this.#uses.get(options.database)?.ms ?? 0) >= groupShareMs;
     // A rolled-back request is postponed only behind one that has a final result, so that every group makes progress.
     return body.parts === undefined && (this.#settledMs.get(options.database) ?? 0) >= groupShareMs;
   }
 
-  /** See `NamedWriter.commit`. */
   commitNamed(): boolean {
     const { named } = this.#writer;
     const use = this.#uses.get(named.current ?? "");

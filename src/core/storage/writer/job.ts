@@ -11,11 +11,12 @@ import {
   withRaftIndex,
 } from "../../sql/results/mod.ts";
 import { encodeReplies, type LoggedReply, noReplies } from "../log/mod.ts";
-import type { RequestLimit, ResultPacker, StatementRequest } from "../work/mod.ts";
+import type { RequestLimit, ResultPacker, WorkRequest } from "../work/mod.ts";
 
 /** One write request of a group. Rerunning it replaces its result, unless `final` is set. */
 export interface Job {
-  readonly request: StatementRequest;
+  readonly request: WorkRequest;
+  /** The rules by which its statements run and are counted. */
   readonly endpoint: StatementEndpoint;
   body: ParsedBody;
   /** The transaction to replay instead of `body`, or null. */
@@ -45,18 +46,16 @@ export const stoppedResult: RunResult = { type: "stopped" };
 
 const noStatements: ParsedBody = { statements: [], disallowedPragma: false };
 
-/** See `foreignKeysOf`. */
 export const foreignKeysIn = ({ record, body }: Job): true | null => record?.foreignKeys ?? foreignKeysOf(body);
 
 /** Returns a job that has not run. */
-export function createJob(request: StatementRequest, body = noStatements): Job {
-  const { endpoint, format, options } = request;
-  assert(endpoint !== "analyse" && endpoint !== "check" && endpoint !== "watch", "only writes go to a writer");
+export function createJob(request: WorkRequest, body = noStatements): Job {
+  const { endpoint, options } = request;
   return {
     request,
-    endpoint,
+    endpoint: endpoint === "execute" || endpoint === "query" || endpoint === "load" ? endpoint : "request",
     body,
-    record: format === "record" ? decodeRecord(request.body) : null,
+    record: request.endpoint === "record" ? decodeRecord(request.body) : null,
     result: stoppedResult,
     final: false,
     failure: null,
@@ -64,7 +63,7 @@ export function createJob(request: StatementRequest, body = noStatements): Job {
     mayHaveChanged: false,
     tally: null,
     limit: null,
-    alone: endpoint === "load" || options.dbTimeoutMs > 0 || format === "commit",
+    alone: endpoint === "load" || options.dbTimeoutMs > 0 || endpoint === "commit",
     isPostponed: false,
     spentMs: 0,
   };
@@ -114,7 +113,7 @@ export function repliesOf(finished: readonly Job[]): Uint8Array<ArrayBuffer> {
 
 const encoder = new TextEncoder();
 
-function responseOf({ format }: StatementRequest, result: RunResult): LoggedReply["response"] {
+function responseOf({ format }: WorkRequest, result: RunResult): LoggedReply["response"] {
   assert(result.type !== "stopped", "what was stopped is undone");
   if (result.type === "text") return { kind: "text", bytes: encoder.encode(result.message) };
   if (result.failure !== null) return { kind: "json-failed", bytes: result.body };

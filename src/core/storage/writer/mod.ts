@@ -1,5 +1,5 @@
 /** storage/writer: runs writes and logs their pages, in the engine thread or inline. */
-export type { DirectWrite } from "../../sql/executor/mod.ts";
+export type { DirectEffect, DirectWrite } from "../../sql/executor/mod.ts";
 export type { InlineWriter, InlineWriterOptions } from "./inline-writer.ts";
 export { RowCapture } from "./row-capture.ts";
 export { TableCatalog } from "./table-catalog.ts";

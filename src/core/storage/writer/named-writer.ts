@@ -16,7 +16,7 @@ import {
   type ShownDatabase,
   vacatedBy,
 } from "../databases/mod.ts";
-import { decodeNamedCommit, type FolderPorts } from "../work/mod.ts";
+import type { FolderPorts, PageChanges } from "../work/mod.ts";
 import { takeLoad, takeTransaction } from "./named-commits.ts";
 import type { RowCapture } from "./row-capture.ts";
 
@@ -103,9 +103,9 @@ export class NamedWriter {
     capture?.reset(order.newName, "created");
   }
 
-  /** Applies pages that bypass SQLite (`NamedCommit`). Must be the only request in the default database's transaction. */
-  takeCommit(body: Uint8Array): GroupRunResult {
-    const commit = decodeNamedCommit(body);
+  /** Applies pages that bypass SQLite. Must be the only request in the default database's transaction. */
+  takeCommit(commit: PageChanges): GroupRunResult {
+    assert(commit.type !== "default", "the default database takes its pages outside of a transaction");
     const place = { ...this.#ports, rows: this.#named.rows, capture: this.#capture };
     const restoreCounters = this.#prepareDefault();
     const refusal = commit.type === "load" ? takeLoad(commit, place) : takeTransaction(commit, place);

@@ -91,7 +91,8 @@ export class RequestKeys {
   run(job: Job, { connection, runner }: OpenDatabase, scope: TransactionScope, limit: RunLimit): GroupRunResult {
     const { request } = job;
     const { once } = request.options;
-    if (once === undefined || job.endpoint === "query") return runStatements(job, runner, scope, limit);
+    if (once === undefined || request.format === null || job.endpoint === "query")
+      return runStatements(job, runner, scope, limit);
     const print = this.#fingerprint(request, once);
     job.receipt = null;
     const found = once.receipt === undefined ? find(connection, print) : done(once.receipt);

@@ -344,3 +344,29 @@ test("HTTP and TLS servers are told from nodes", () => {
   expect(otherProtocolOf(new Uint8Array([0x15, 0x03, 0x03, 0, 2]))).toBe("tls");
   expect(otherProtocolOf(new Uint8Array([0x15, 0x03, 0x00, 0, 2]))).toBe(null);
 });
+
+test("a catalog command travels as an execute in the format databases, and as nothing else", () => {
+  const args = { endpoint: "catalog", format: null, requestOptions, write: null } as const;
+  const [endpoint, ...rest] = writeArguments("databases", args) as HeadValue[];
+  expect([endpoint, rest[0]]).toEqual(["execute", "databases"]);
+  expect(readArguments("databases", overTheWire(["execute", ...rest]))).toEqual({ ok: true, value: args });
+  expect(readArguments("databases", overTheWire(["query", ...rest])).ok).toBe(false);
+  expect(readArguments("statements", overTheWire(["execute", ...rest])).ok).toBe(false);
+});
+
+test.each([
+  ["pipeline", true],
+  ["cursor", true],
+  ["single", undefined],
+] as const)("the level strong marks only a stream for a session: %s", (format, isForSession) => {
+  const written = (mark: Partial<typeof requestOptions>) =>
+    writeArguments("pipeline", {
+      endpoint: "request",
+      format,
+      requestOptions: { ...requestOptions, ...mark },
+      write: null,
+    });
+  expect(written({ isForSession: true })).toEqual(written({ level: "strong" }));
+  const read = readArguments("pipeline", overTheWire(written({ level: "strong" })));
+  expect(read.ok && read.value.requestOptions.isForSession).toBe(isForSession);
+});

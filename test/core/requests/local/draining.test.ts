@@ -1,7 +1,7 @@
 /** Tests open transactions while their leader stops or hands leadership over. */
 import { expect, test } from "vitest";
 import type { Reply } from "../../../../src/core/service/mod.ts";
-import { Leader, replyOf } from "./leader-double.ts";
+import { changedPages, Leader, replyOf } from "./leader-double.ts";
 
 test("the transaction that may write can end before the node stops", async () => {
   const leader = new Leader();
@@ -33,7 +33,7 @@ test("a COMMIT that is repeated while the node stops gets its answer", async () 
     committed = resolve;
   });
   leader.answer = (order) => {
-    if (order.type === "run") return { type: "commit", body: new Uint8Array(1) };
+    if (order.type === "run") return { type: "commit", body: changedPages };
     return order.type === "end" ? null : { type: "done", reply: replyOf("over"), isOpen: false };
   };
   const first = leader.send("COMMIT", baton);

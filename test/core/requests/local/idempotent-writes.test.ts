@@ -4,7 +4,6 @@ import type { IdempotencyToken } from "../../../../src/core/peers/wire/mod.ts";
 import type { ConnectionInfo } from "../../../../src/core/ports/mod.ts";
 import { type IdempotentResult, IdempotentWrites } from "../../../../src/core/requests/local/idempotent-writes.ts";
 import type { StatementWork } from "../../../../src/core/requests/local/request-routing.ts";
-import { StatementTask } from "../../../../src/core/requests/local/statement-task.ts";
 import { decodeErrors, encodeErrors } from "../../../../src/core/sql/request/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { type EntryReplies, encodeReplies } from "../../../../src/core/storage/log/mod.ts";
@@ -69,15 +68,6 @@ function executed(index: number | null, text = answerText): void {
 }
 
 describe("a write that comes again", () => {
-  test("needs its key in the log, so it does not run as the program's own", async () => {
-    const direct = { sql: "INSERT INTO foo VALUES(1)", values: [], bytes: 25, effect: null };
-    const end = run(ticketOf(), new Caller(), { ...workWith(), direct });
-    const { task } = host;
-    expect(task instanceof StatementTask && task.direct).toBeNull();
-    executed(11);
-    expect(await end).toBe(answerText);
-  });
-
   test("while it is carried out gets the same answer", async () => {
     const both = [run(), run(retry)];
     expect(host.requestsOf("write").length).toBe(1);
@@ -123,15 +113,15 @@ describe("a write that comes again", () => {
   });
 
   test.each([
-    ["json", "no such database: acme", 404],
-    ["databases", "no such database: acme", 404],
-    ["databases", "database acme exists", 409],
-    ["json", "json: unsupported value", 500],
-  ] as const)("gets the status of a refusal that the log has: %s, %s", async (format, message, status) => {
+    [{}, "no such database: acme", 404],
+    [{ endpoint: "catalog", format: null }, "no such database: acme", 404],
+    [{ endpoint: "catalog", format: null }, "database acme exists", 409],
+    [{}, "json: unsupported value", 500],
+  ] as const)("gets the status of a refusal that the log has: %j, %s", async (work, message, status) => {
     const response = { kind: "text", bytes: bytes(message) } as const;
     host.recent.logged([{ index: logIndex(11), bytes: encodeReplies([{ key: 7n, response }]) }]);
     host.commit(11);
-    expect(await keyed.run({ ...workWith(), format }, retry, new Caller())).toMatchObject({ status, message });
+    expect(await keyed.run({ ...workWith(), ...work }, retry, new Caller())).toMatchObject({ status, message });
   });
 
   test("is carried out when that entry was cut", async () => {

@@ -3,9 +3,9 @@ import type { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
 import { type StatementWork, summaryOfWork, Transactions } from "../../../../src/core/requests/local/mod.ts";
 import type { IndexEnd } from "../../../../src/core/requests/local/task-ends.ts";
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
-import type { SessionStep } from "../../../../src/core/sql/executor/mod.ts";
+import type {} from "../../../../src/core/sql/executor/mod.ts";
 import { failureOfBody, type JsonReply, plainOptions } from "../../../../src/core/sql/results/mod.ts";
-import type { SessionOrder } from "../../../../src/core/storage/work/mod.ts";
+import type { PageChanges, SessionOrder, SessionStep } from "../../../../src/core/storage/work/mod.ts";
 import { HostDouble, transactionLimits } from "./host-double.ts";
 
 export const caller: Caller = { isClosed: () => false, remoteAddress: "", authorization: null };
@@ -125,3 +125,5 @@ export class Leader {
     return reply.type === "json" ? new TextDecoder().decode(reply.body) : reply.type;
   }
 }
+
+export const changedPages: PageChanges = { type: "transaction", databases: [], rows: null };

@@ -4,7 +4,7 @@ import { refusalReply } from "../../../../src/core/requests/local/refusal-reply.
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
 import { codeOfStatus, failureOfBody } from "../../../../src/core/sql/results/mod.ts";
 import { beginCancelToken, type SessionOrder } from "../../../../src/core/storage/work/mod.ts";
-import { caller, Leader, replyOf, requestOptions } from "./leader-double.ts";
+import { caller, changedPages, Leader, replyOf, requestOptions } from "./leader-double.ts";
 
 /** A client that has closed its sending side. */
 const halfClosed: Caller = { ...caller, isClosed: (evenHalf = false) => evenHalf };
@@ -68,7 +68,7 @@ test("a COMMIT of unknown outcome is not called rolled back if the leader change
   const baton = await leader.send("BEGIN IMMEDIATE");
   leader.commitReply = { type: "error", code: "FAILED", message: "leadership lost" };
   leader.answer = (order) => {
-    if (order.type === "run") return { type: "commit", body: new Uint8Array(1) };
+    if (order.type === "run") return { type: "commit", body: changedPages };
     if (order.type === "resume") leader.depose();
     return null;
   };
@@ -91,7 +91,7 @@ test("a COMMIT is not called rolled back if the leader changes while the next tr
     }
     // The second one is refused.
     if (leader.commits.length === 1) leader.commitReply = refusedCommit;
-    return { type: "commit", body: new Uint8Array(1) };
+    return { type: "commit", body: changedPages };
   };
   const first = leader.send(sql, baton);
   await expect.poll(() => leader.host.writeLock.isWantedIn([])).toBe(true);
@@ -106,7 +106,7 @@ test("a COMMIT is not called failed if the rest of its request fails as a whole"
   const leader = new Leader();
   const baton = await leader.send("BEGIN");
   leader.answer = (order) => {
-    if (order.type === "run") return { type: "commit", body: new Uint8Array(1) };
+    if (order.type === "run") return { type: "commit", body: changedPages };
     return order.type === "end" ? null : { type: "done", reply: replyOf("too big", true), isOpen: false };
   };
   expect(await leader.send("COMMIT; SELECT * FROM t", baton)).toContain("ANSWER_LOST");
@@ -121,7 +121,7 @@ test("the next leader knows what was committed after a refused COMMIT of the sam
     if (order.type === "end") return null;
     if (order.type === "resume" && order.error === null) return { type: "done", reply: replyOf("over"), isOpen: false };
     if (order.type === "resume") leader.commitReply = committed;
-    return { type: "commit", body: new Uint8Array(1) };
+    return { type: "commit", body: changedPages };
   };
   expect(await leader.send("COMMIT; DELETE FROM t", baton)).toBe("over");
   const next = new Leader();
@@ -262,7 +262,7 @@ test("the limits are those of the flags, and each end is counted", async () => {
   expect(await leader.send("SELECT 1", idle)).toContain("STREAM_EXPIRED");
   const open = await leader.send("BEGIN IMMEDIATE");
   leader.answer = (order) => {
-    if (order.type === "run") return { type: "commit", body: encoder.encode("the writes") };
+    if (order.type === "run") return { type: "commit", body: changedPages };
     return order.type === "end" ? null : { type: "done", reply: replyOf("{}"), isOpen: false };
   };
   await leader.send("COMMIT", open);
@@ -306,7 +306,7 @@ test("each transaction of a stream with temporary objects is counted by its own 
     if (order.type === "end") return null;
     if (order.type === "run") resting = order.request.restingBaton ?? "";
     const isCommit = order.type === "run" && new TextDecoder().decode(order.request.body).includes("COMMIT");
-    if (isCommit) return { type: "commit", body: encoder.encode("w") };
+    if (isCommit) return { type: "commit", body: changedPages };
     return { type: "done", reply: replyOf(resting), isOpen: false, isResting: true };
   };
   const first = await leader.send("BEGIN /* COMMIT */");
@@ -328,7 +328,7 @@ test("a transaction that began after a COMMIT in the same request is counted and
   let next = "";
   leader.answer = (order) => {
     if (order.type === "run") next = order.request.nextBaton;
-    if (order.type === "run") return { type: "commit", body: encoder.encode("w") };
+    if (order.type === "run") return { type: "commit", body: changedPages };
     const open = { isOpen: true, isNext: true } as const;
     return order.type === "end" ? null : { type: "done", reply: replyOf(next), ...open };
   };
@@ -391,13 +391,12 @@ test("a client that gives up waiting for the lock leaves no transaction", async 
 test("the engine commits, and the answer comes afterwards", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
-  const body = encoder.encode("the writes");
   leader.answer = (order) => {
-    if (order.type === "run") return { type: "commit", body };
+    if (order.type === "run") return { type: "commit", body: changedPages };
     return order.type === "end" ? null : { type: "done", reply: replyOf("committed"), isOpen: false };
   };
   expect(await leader.send("COMMIT", baton)).toBe("committed");
-  expect(leader.commits).toMatchObject([{ format: "commit", body }]);
+  expect(leader.commits).toMatchObject([{ endpoint: "commit", body: changedPages }]);
   expect(leader.orders.at(-2)).toEqual({ type: "resume", error: null });
   expect(await leader.send("COMMIT", baton)).toBe("committed");
   expect(leader.commits).toHaveLength(1);
@@ -406,7 +405,7 @@ test("the engine commits, and the answer comes afterwards", async () => {
 test("a read after the COMMIT keeps nobody from writing, and ends with its client", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
-  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: encoder.encode("w") } : null);
+  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
   void leader.send("COMMIT", baton);
   await expect.poll(() => leader.orders.at(-1)?.type).toBe("resume");
   let hasBegun = false;
@@ -440,7 +439,7 @@ test("a statement after a transaction needs no lock, but a node that leads", asy
 test("a COMMIT that finds no room in the queue has certainly failed", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
-  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: encoder.encode("w") } : null);
+  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
   const { message, status } = refusalReply("full");
   leader.commitReply = { type: "text", code: codeOfStatus(status), status, message };
   void leader.send("COMMIT", baton);
@@ -452,7 +451,7 @@ test("a COMMIT that finds no room in the queue has certainly failed", async () =
 test("a COMMIT does not happen in a later term", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
-  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: encoder.encode("w") } : null);
+  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
   void leader.send("COMMIT", baton);
   await expect.poll(() => leader.commits.length).toBe(1);
   const { isAllowed } = leader.commits[0]?.write ?? {};
@@ -465,7 +464,7 @@ test("the next leader knows from its log whether a transaction was committed", a
   const [leader, next] = [new Leader(), new Leader()];
   next.become(4);
   const [committed, open] = [await leader.send("BEGIN IMMEDIATE"), await leader.send("BEGIN")];
-  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: encoder.encode("w") } : null);
+  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
   void leader.send("COMMIT", committed);
   await expect.poll(() => leader.commits.length).toBe(1);
   const key = leader.commits[0]?.write?.key ?? 0n;
@@ -492,7 +491,7 @@ test("a client of rqlite's API hears that it has committed, whatever it sends ne
   const leader = new Leader();
   const baton = await leader.send("BEGIN");
   leader.answer = (order) => {
-    if (order.type === "run") return { type: "commit", body: encoder.encode("w") };
+    if (order.type === "run") return { type: "commit", body: changedPages };
     return order.type === "end" ? null : { type: "done", reply: replyOf("{}"), isOpen: false };
   };
   await leader.send("COMMIT", baton);
@@ -505,7 +504,7 @@ test("a client of rqlite's API hears that it has committed, whatever it sends ne
 test("a COMMIT that a node repeats after an election is no second use of its baton", async () => {
   const leader = new Leader();
   const [committed, lost] = [await leader.send("BEGIN"), await leader.send("BEGIN")];
-  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: encoder.encode("w") } : null);
+  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
   leader.commitReply = new Promise(() => undefined);
   for (const baton of [committed, lost]) void leader.send("COMMIT", baton);
   await expect.poll(() => leader.commits.length).toBe(2);
@@ -524,7 +523,7 @@ test("the next leader takes no COMMIT for one of an earlier transaction of the s
     if (order.type === "end") return null;
     if (order.type === "resume") return { type: "done", reply: replyOf(baton), isOpen: true, isNext: true };
     baton = order.type === "run" ? order.request.nextBaton : "";
-    return { type: "commit", body: encoder.encode("w") };
+    return { type: "commit", body: changedPages };
   };
   const second = await leader.send("COMMIT; BEGIN", first);
   next.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", code: "FAILED", message: "" });

@@ -2,9 +2,7 @@ import { expect, test, vi } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import { refusalReply } from "../../../../src/core/requests/local/refusal-reply.ts";
 import { encodeReplies } from "../../../../src/core/storage/log/mod.ts";
-import { Leader, replyOf, workOf } from "./leader-double.ts";
-
-const encoder = new TextEncoder();
+import { changedPages, Leader, replyOf, workOf } from "./leader-double.ts";
 
 test("a COMMIT whose outcome can't be looked up is not called failed", async () => {
   const baton = await new Leader().send("BEGIN IMMEDIATE");
@@ -20,7 +18,7 @@ test("a COMMIT whose outcome can't be looked up is not called failed", async () 
 test("a COMMIT whose entry leaves this node's log is not called rolled back: another node may have it", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
-  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: encoder.encode("w") } : null);
+  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
   void leader.send("COMMIT", baton);
   await expect.poll(() => leader.commits.length).toBe(1);
   const next = new Leader();
@@ -38,7 +36,7 @@ test("a COMMIT of unknown outcome is not called failed if the rest of its reques
   const baton = await leader.send("BEGIN");
   leader.commitReply = { type: "error", code: "FAILED", message: "leadership lost" };
   leader.answer = (order) => {
-    if (order.type === "run") return { type: "commit", body: new Uint8Array(1) };
+    if (order.type === "run") return { type: "commit", body: changedPages };
     return order.type === "end" ? null : { type: "done", reply: replyOf("too big", true), isOpen: false };
   };
   expect(await leader.send("COMMIT; SELECT * FROM t", baton)).toContain("OUTCOME_UNKNOWN");

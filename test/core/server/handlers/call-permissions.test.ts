@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import type { CallArguments } from "../../../../src/core/peers/wire/mod.ts";
 import { isAllowed } from "../../../../src/core/server/handlers/peer-service.ts";
-import { type BodyFormat, type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import { type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 
-const statements = (choice: DatabaseChoice, format: BodyFormat = "json"): CallArguments["statements"] => ({
+const statements = (choice: DatabaseChoice): CallArguments["statements"] => ({
   endpoint: "execute",
-  format,
+  format: "json",
   write: null,
   requestOptions: {
     ...{ timeoutMs: 1, level: "weak", freshnessMs: 0, freshnessStrict: false, linearizableTimeoutMs: 1 },
@@ -18,7 +18,9 @@ test("the leader keeps a bound user's forwarded calls in that database, whatever
   expect(isAllowed({ database: "acme" }, "statements", statements(own))).toBe(true);
   for (const other of [{}, { ...own, database: "zeta" }, { ...own, isConfined: false }])
     expect(isAllowed({ database: "acme" }, "statements", statements(other))).toBe(false);
-  expect(isAllowed({ database: "acme" }, "databases", statements(own, "databases"))).toBe(false);
+  expect(isAllowed({ database: "acme" }, "databases", { ...statements(own), endpoint: "catalog", format: null })).toBe(
+    false,
+  );
   expect(
     isAllowed({ database: "acme" }, "backup", { format: "binary", vacuum: false, tables: [], noleader: false }),
   ).toBe(false);

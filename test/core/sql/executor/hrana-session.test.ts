@@ -25,7 +25,7 @@ function open(): TestDatabase {
 /** An open transaction with the engine at its side. */
 class Client {
   readonly #pages: MemoryTransaction;
-  readonly #session: HranaSession;
+  readonly #session: HranaSession<Uint8Array<ArrayBuffer>>;
   readonly #context: RunContext;
   isOpen = true;
 

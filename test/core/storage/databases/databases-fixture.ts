@@ -1,13 +1,13 @@
 import { present } from "../../../../src/core/base/mod.ts";
 import type { DatabaseOrder } from "../../../../src/core/sql/request/mod.ts";
 import { DatabaseRows } from "../../../../src/core/storage/databases/mod.ts";
-import type { StatementRequest } from "../../../../src/core/storage/work/mod.ts";
+import type { WorkRequest } from "../../../../src/core/storage/work/mod.ts";
 import { type Ask, GroupEngine, resultText } from "../writer/group-fixture.ts";
 
 /** A writer with named databases. */
 export class DatabasesEngine extends GroupEngine {
-  orderRequest(order: DatabaseOrder): StatementRequest {
-    return { ...this.request({ sql: JSON.stringify(order) }), format: "databases" };
+  orderRequest(order: DatabaseOrder): WorkRequest {
+    return { ...this.request({ sql: JSON.stringify(order) }), endpoint: "catalog", format: null };
   }
 
   /** Runs the orders as one group. Returns the last answer. */

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { term } from "../../../../src/core/base/mod.ts";
-import type { StatementRequest } from "../../../../src/core/storage/work/mod.ts";
+import type { WorkRequest } from "../../../../src/core/storage/work/mod.ts";
 import { type Ask, GroupEngine, resultText, sqlite } from "../writer/group-fixture.ts";
 import { DatabasesEngine, fill } from "./databases-fixture.ts";
 
@@ -80,7 +80,7 @@ test.for(Array.from({ length: seeds }, (_, seed) => seed))(
         expect(engine.run({ ...content, options: { database } })).toEqual([runInTwin(twin, content)]);
     };
     /** Returns a request and the start of its answer. The twins are changed already. */
-    const next = (): readonly [StatementRequest, string] => {
+    const next = (): readonly [WorkRequest, string] => {
       const [database, other] = [name(), name()];
       const twin = twins.get(database);
       const original = twins.get(other);

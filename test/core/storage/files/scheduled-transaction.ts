@@ -1,5 +1,5 @@
 import { assert, equalBytes, type LogIndex, type Prng, present } from "../../../../src/core/base/mod.ts";
-import { decodeChanges } from "../../../../src/core/storage/files/mod.ts";
+import type { TransactionChanges } from "../../../../src/core/storage/files/mod.ts";
 import type { PageVersions } from "../../../../src/core/storage/files/page-versions.ts";
 import { PendingPages } from "../../../../src/core/storage/files/pending-pages.ts";
 import { PendingRows } from "../../../../src/core/storage/files/pending-rows.ts";
@@ -17,7 +17,7 @@ export class ScheduledTransaction {
   /** False once its thread has ended. Then checkpoints may pass its snapshot. */
   isPinned = true;
   readonly #before: Version;
-  readonly #changes: Uint8Array<ArrayBuffer>;
+  readonly #changes: TransactionChanges;
   readonly #read = new Set<number>();
   readonly #written = new Map<number, Uint8Array>();
 
@@ -49,7 +49,7 @@ export class ScheduledTransaction {
 
   /** Makes the changes pending. Returns the pages after it, or null if it was refused. `newest` is the latest version. */
   commit(storage: Storage, newest: Version): readonly Uint8Array[] | null {
-    const refusal = storage.takeTransaction(decodeChanges(this.#changes));
+    const refusal = storage.takeTransaction(this.#changes);
     if (refusal !== null) {
       assert(newest !== this.#before || !this.isPinned, "a transaction commits if nothing has changed");
       return null;

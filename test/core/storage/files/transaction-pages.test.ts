@@ -3,7 +3,6 @@ import { present } from "../../../../src/core/base/mod.ts";
 import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts";
 import { PendingPages } from "../../../../src/core/storage/files/pending-pages.ts";
 import { PendingRows } from "../../../../src/core/storage/files/pending-rows.ts";
-import { decodeChanges } from "../../../../src/core/storage/files/transaction-changes.ts";
 import { TransactionPages } from "../../../../src/core/storage/files/transaction-pages.ts";
 import { FaultyFiles } from "../../../sim/faulty-files.ts";
 import { firstTerm, folder, hasher, mustDo, mustOpen, openStorage, putImage } from "./storage-fixture.ts";
@@ -19,7 +18,7 @@ test("blank pages of a transaction need no room", () => {
   for (const pgno of [1, 2]) pages.writePage(pgno, new Uint8Array(pageSize));
   pages.truncate(4);
   files.roomBytes = 0;
-  const { pageCount, pgnos } = decodeChanges(pages.takeChanges() ?? new Uint8Array(4));
+  const { pageCount, pgnos } = present(pages.takeChanges(), "a page has changed");
   expect({ pageCount, pgnos }).toEqual({ pageCount: 4, pgnos: Uint32Array.of(1, 2) });
   pages.close();
 });
@@ -52,7 +51,7 @@ test("a transaction that outlives its pin does not commit once a checkpoint pass
   // Another transaction changes the schema. The thread that had the snapshot has ended.
   write(1, 3);
   checkpoint();
-  expect(storage.takeTransaction(decodeChanges(changes))).toBe("changed");
+  expect(storage.takeTransaction(changes)).toBe("changed");
   storage.close();
 });
 
@@ -76,6 +75,6 @@ test("a transaction commits to a loaded database with smaller pages before its f
   );
   storage.writerStore.writePage(3, second);
   mustDo(storage.appendPending(firstTerm));
-  expect(storage.takeTransaction(decodeChanges(changes))).toBe(null);
+  expect(storage.takeTransaction(changes)).toBe(null);
   storage.close();
 });

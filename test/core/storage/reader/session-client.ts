@@ -1,7 +1,7 @@
 import type { LogIndex } from "../../../../src/core/base/mod.ts";
-import type { SessionStep } from "../../../../src/core/sql/executor/mod.ts";
+import type {} from "../../../../src/core/sql/executor/mod.ts";
 import { type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
-import type { SessionOrder } from "../../../../src/core/storage/work/mod.ts";
+import type { SessionOrder, SessionStep } from "../../../../src/core/storage/work/mod.ts";
 import type { Reader, SmallNode } from "../workers/small-node.ts";
 
 const decoder = new TextDecoder();
@@ -70,7 +70,7 @@ export class SessionClient {
       return { type: "resume", error: null };
     }
     if (step.type !== "commit") throw new Error(step.type);
-    const result = step.body === null ? undefined : await this.#node.commit(step.body, this.#choice, step.isRecord);
+    const result = step.body === null ? undefined : await this.#node.commit(step.body, this.#choice);
     if (result !== undefined && result.type !== "json") throw new Error(result.type);
     return { type: "resume", error: result?.failure ?? null };
   }

@@ -118,7 +118,7 @@ function write(count = 1): void {
 /** As the program writes that contains the node. */
 function writeDirect(count: number): void {
   requests += count;
-  const direct: DirectWrite = { sql: "INSERT INTO t VALUES(1)", values: [], bytes: 23, effect: null };
+  const direct: DirectWrite = { sql: "INSERT INTO t VALUES(1)", values: [], bytes: 23 };
   const post = (): void => {
     const message = { type: "run-group" } as ToEngine;
     if (quick.intercept(message)) return;

@@ -3,13 +3,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type LogIndex, logIndex, type RequestId, requestId, term } from "../../../../src/core/base/mod.ts";
 import type { Files } from "../../../../src/core/ports/mod.ts";
-import type { SessionStep } from "../../../../src/core/sql/executor/mod.ts";
+import type {} from "../../../../src/core/sql/executor/mod.ts";
 import type { DatabaseOrder } from "../../../../src/core/sql/request/mod.ts";
 import { type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { BaseShape, EntryFrames } from "../../../../src/core/storage/pages/mod.ts";
 import type { EntryRows } from "../../../../src/core/storage/rows/mod.ts";
 import {
   type BackupOrder,
+  type CommitWork,
   createAppendsPosted,
   createCancelTokens,
   type FromBackground,
@@ -18,6 +19,7 @@ import {
   packRequests,
   queueCancelToken,
   type SessionOrder,
+  type SessionStep,
   type StatementRequest,
   stopCancelToken,
   type ToBackground,
@@ -25,6 +27,7 @@ import {
   type ToReader,
   type UnpackedResult,
   unpackResults,
+  type WorkRequest,
 } from "../../../../src/core/storage/work/mod.ts";
 import { files as realFiles } from "../../../../src/runtime/shared/mod.ts";
 import { FaultyFiles } from "../../../sim/faulty-files.ts";
@@ -161,28 +164,22 @@ export class SmallNode {
   /** Changes the list of named databases. */
   order(...orders: DatabaseOrder[]): Promise<UnpackedResult[]> {
     return this.#write(
-      orders.map((order) => ({ ...this.request({ sql: JSON.stringify(order) }), format: "databases" })),
+      orders.map((order) => ({ ...this.request({ sql: JSON.stringify(order) }), endpoint: "catalog", format: null })),
     );
   }
 
   /** Commits the changes of an open transaction, in one group with a request whose client is gone. */
-  async commit(
-    changes: Uint8Array<ArrayBuffer>,
-    options: DatabaseChoice = {},
-    isRecord = false,
-  ): Promise<UnpackedResult | undefined> {
+  async commit(body: CommitWork["body"], options: DatabaseChoice = {}): Promise<UnpackedResult | undefined> {
     const gone = this.request({ sql: ["DROP TABLE everything"] });
     this.stopRequest(gone);
-    const commit = {
-      ...this.request({ sql: [], options }),
-      format: isRecord ? "record" : "commit",
-      body: changes,
-    } as const;
+    const head = { ...this.request({ sql: [], options }), format: null };
+    const commit: WorkRequest =
+      body instanceof Uint8Array ? { ...head, endpoint: "record", body } : { ...head, endpoint: "commit", body };
     const results = await this.#write([gone, commit]);
     return results[1];
   }
 
-  async #write(requests: readonly StatementRequest[]): Promise<UnpackedResult[]> {
+  async #write(requests: readonly WorkRequest[]): Promise<UnpackedResult[]> {
     this.engine.post({
       type: "run-group",
       ticket: ++this.#ticket,

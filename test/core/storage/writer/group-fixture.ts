@@ -10,7 +10,12 @@ import {
   queueCancelToken,
   stopCancelToken,
 } from "../../../../src/core/storage/work/cancel-tokens.ts";
-import { type StatementRequest, type UnpackedResult, unpackResults } from "../../../../src/core/storage/work/mod.ts";
+import {
+  type StatementRequest,
+  type UnpackedResult,
+  unpackResults,
+  type WorkRequest,
+} from "../../../../src/core/storage/work/mod.ts";
 import { type GroupResult, GroupRunner } from "../../../../src/core/storage/writer/group-runner.ts";
 import { RowCapture } from "../../../../src/core/storage/writer/row-capture.ts";
 import { Writer } from "../../../../src/core/storage/writer/writer.ts";
@@ -103,13 +108,13 @@ export class GroupEngine {
     };
   }
 
-  runGroup(requests: readonly StatementRequest[]): GroupResult {
+  runGroup(requests: readonly WorkRequest[]): GroupResult {
     let outcome = this.runner.run(requests, this.term);
     while (outcome === null) outcome = this.runner.resume(present(this.spares.pop(), "SQLite has crashed too often"));
     return outcome;
   }
 
-  runRequests(requests: readonly StatementRequest[]): UnpackedResult[] {
+  runRequests(requests: readonly WorkRequest[]): UnpackedResult[] {
     return [...unpackResults(this.runGroup(requests).results)];
   }
 

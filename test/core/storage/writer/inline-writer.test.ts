@@ -51,6 +51,12 @@ const run = (...asks: Ask[]): boolean =>
 const answers = (): string[] =>
   said.flatMap((message) => (message.type === "executed" ? [...unpackResults(message.results)].map(resultText) : []));
 
+/** Returns the results of the last group of direct writes. */
+function effects() {
+  inline.sync();
+  return said.findLast((message) => message.type === "executed")?.results.effects;
+}
+
 const inlineData = (segmentBytes = 256 * 1024) => ({
   folder: node.folder,
   wasm,
@@ -161,7 +167,7 @@ describe("the inline writer", () => {
     expect(await rows()).toContain("[[3,3,3]]");
   });
 
-  const write = (sql: string, ...values: readonly unknown[]): DirectWrite => ({ sql, values, bytes: 1, effect: null });
+  const write = (sql: string, ...values: readonly unknown[]): DirectWrite => ({ sql, values, bytes: 1 });
 
   test("each direct write must satisfy deferred foreign keys on its own", async () => {
     await node.execute({ sql: ["CREATE TABLE child(t REFERENCES t(id) DEFERRABLE INITIALLY DEFERRED)"] });
@@ -171,7 +177,7 @@ describe("the inline writer", () => {
       expect(inline.runDirect(8, term(1), [parent, child], limitMs)).toBe(true);
       const alone = write("INSERT INTO child VALUES(2)");
       expect(inline.runDirect(9, term(1), [alone], limitMs)).toBe(true);
-      expect(alone.effect).toEqual({
+      expect(effects()?.[0]).toEqual({
         type: "constraint",
         error: { code: 787, message: "FOREIGN KEY constraint failed" },
       });
@@ -186,7 +192,7 @@ describe("the inline writer", () => {
     await during(() => {
       const writes = [insertDirect("b"), insertDirect("c"), write("UPDATE t SET n = ? WHERE id > ?", 7, 1n)];
       expect(inline.runDirect(7, term(1), writes, limitMs)).toBe(true);
-      expect(writes.map(({ effect }) => effect)).toEqual([
+      expect(effects()).toEqual([
         { type: "done", changes: 1, lastInsertRowid: 2n },
         { type: "done", changes: 1, lastInsertRowid: 3n },
         { type: "done", changes: 2, lastInsertRowid: null },
@@ -217,7 +223,7 @@ describe("the inline writer", () => {
         write("INSERT INTO t(name) VALUES('f')"),
       ];
       expect(inline.runDirect(7, term(1), writes, limitMs)).toBe(true);
-      expect(writes.map(({ effect }) => effect)).toEqual([
+      expect(effects()).toEqual([
         { type: "done", changes: 1, lastInsertRowid: 2n },
         { type: "constraint", error },
         { type: "constraint", error },
@@ -225,7 +231,7 @@ describe("the inline writer", () => {
       ]);
       const alone = write("INSERT INTO t(name) VALUES('a')");
       expect(inline.runDirect(8, term(1), [alone], limitMs)).toBe(true);
-      expect(alone.effect).toEqual({ type: "constraint", error });
+      expect(effects()?.[0]).toEqual({ type: "constraint", error });
     }, isCapturing);
     const [names] = await node.execute({ endpoint: "request", sql: ["SELECT group_concat(name) FROM t"] });
     expect(names && resultText(names)).toContain('[["a,b,d,f"]]');

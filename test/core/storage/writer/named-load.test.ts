@@ -1,5 +1,4 @@
 import { afterAll, expect, test } from "vitest";
-import { encodeNamedCommit } from "../../../../src/core/storage/work/mod.ts";
 import { fill } from "../databases/databases-fixture.ts";
 import { SmallNode } from "../workers/small-node.ts";
 import { resultText } from "./group-fixture.ts";
@@ -41,7 +40,7 @@ test("a load shows nothing before its last piece, and a sweep frees only loads t
       from,
       through,
     } as const;
-    const result = await node.commit(encodeNamedCommit(load), { database: "target" });
+    const result = await node.commit(load, { database: "target" });
     return result === undefined ? "" : resultText(result);
   };
   expect([await piece(7, 1, 10), await piece(8, 1, 10)]).toEqual(["{}", "{}"]);

@@ -1,0 +1,50 @@
+import type { DatabaseIdentity } from "../../base/mod.ts";
+import type { TransactionChanges } from "../files/mod.ts";
+
+/** A session's read and write sets in one named database. */
+export interface DatabaseChanges extends Pick<TransactionChanges, "pageCount" | "pgnos" | "pages" | "file"> {
+  readonly name: string;
+  readonly identity: DatabaseIdentity;
+  /** Page 1 before the transaction. */
+  readonly firstPage: Uint8Array;
+  /** The other pages that it has read, and their hashes (`pageHash`). */
+  readonly read: Uint32Array;
+  readonly hashes: BigUint64Array;
+}
+
+/** Changes of an open transaction in named databases. */
+export interface NamedTransaction extends Pick<TransactionChanges, "rows"> {
+  readonly type: "transaction";
+  readonly databases: readonly DatabaseChanges[];
+}
+
+/** One chunk of a verified file in the data directory. With the last chunk, the file replaces a named database. */
+export interface NamedLoad {
+  readonly type: "load";
+  readonly name: string;
+  readonly identity: DatabaseIdentity;
+  readonly file: string;
+  readonly pageSize: number;
+  readonly pageCount: number;
+  /** A random ID shared by all chunks of the load. */
+  readonly key: number;
+  /** The chunk's first and last page numbers. */
+  readonly from: number;
+  readonly through: number;
+}
+
+/** Pages that the writer takes without running SQL. */
+export type PageChanges = TransactionChanges | NamedTransaction | NamedLoad;
+
+/** Returns the arrays that can be large. Each has a buffer of its own. */
+export function arraysOf(changes: PageChanges): readonly ArrayBufferView[] {
+  if (changes.type === "load") return [];
+  const arrays =
+    changes.type === "default"
+      ? [changes.pages, changes.pgnos, changes.read]
+      : changes.databases.flatMap(({ pages, pgnos, read, hashes }) => [pages, pgnos, read, hashes]);
+  return [...arrays, changes.rows].filter((array) => ArrayBuffer.isView(array));
+}
+
+export const sizeOf = (body: Uint8Array | PageChanges): number =>
+  body instanceof Uint8Array ? body.length : arraysOf(body).reduce((sum, { byteLength }) => sum + byteLength, 0);
