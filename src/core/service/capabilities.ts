@@ -1,7 +1,7 @@
 /** The interfaces through which backups, change streams and live queries use a node. */
 import type { LogIndex, Term } from "../base/mod.ts";
 import type { StatementOptions } from "../sql/results/mod.ts";
-import type { ClusterSettings, KeysOff, WebhookPosition } from "../storage/log/mod.ts";
+import type { ClusterSettings, ForeignKeysOff, WebhookPosition } from "../storage/log/mod.ts";
 import type { RowPosition } from "../storage/rows/mod.ts";
 import type { WatchedResults } from "../storage/work/mod.ts";
 import type { PlainObject } from "./plain-value.ts";
@@ -122,7 +122,7 @@ export interface ClusterReports {
   onEvent(changed: () => void): () => void;
 }
 
-export type { ClusterSettings, KeysOff, WebhookPosition };
+export type { ClusterSettings, ForeignKeysOff, WebhookPosition };
 
 /** Reads and changes the cluster settings. */
 export interface SettingsService {

@@ -8,7 +8,7 @@ export type {
   CommittedEntry,
   CommittedLog,
   DatabaseVersion,
-  KeysOff,
+  ForeignKeysOff,
   LiveReads,
   LogFollower,
   LogSubscription,

@@ -3,7 +3,7 @@ import type { ClusterState } from "../../consensus/node/mod.ts";
 import { type Clock, delay, type Logger, type Timers } from "../../ports/mod.ts";
 import type { CaptureReply, Forwarder } from "../../requests/forwarding/mod.ts";
 import type { LocalOperations, NotLeader } from "../../requests/local/mod.ts";
-import type { ClusterSettings, KeysOff, Refusal, SettingsService, WebhookPosition } from "../../service/mod.ts";
+import type { ClusterSettings, ForeignKeysOff, Refusal, SettingsService, WebhookPosition } from "../../service/mod.ts";
 import { unavailable } from "../../sql/results/mod.ts";
 import type { SettingsHistory } from "../../storage/threads/mod.ts";
 import type { NodeSizes } from "../host/mod.ts";
@@ -53,12 +53,10 @@ export class SharedSettings implements SettingsService {
     context.host.cluster.watch(() => this.#leaderChanged());
   }
 
-  /** See `SettingsService`. */
   get current(): ClusterSettings {
     return this.#context.host.store.settings.current;
   }
 
-  /** See `SettingsService`. */
   async keepCapturing(): Promise<CaptureReply> {
     const reply = await this.#context.forwarder.keepCapturing(leaderMsMax, () => this.keepCapturingHere());
     if (typeof reply === "string") return reply;
@@ -112,7 +110,6 @@ export class SharedSettings implements SettingsService {
     return fault === null || (host.cluster.role === "leader" && host.cluster.term === term) ? fault : notLeader;
   }
 
-  /** See `SettingsService`. */
   async saveWebhook(webhook: WebhookPosition | null, term: Term): Promise<boolean> {
     const fault = await this.#serialized(() => this.#change({ webhook }, term));
     if (fault === null) this.#needed();
@@ -126,17 +123,18 @@ export class SharedSettings implements SettingsService {
   }
 
   /** As of the latest settings in the log, committed or not. */
-  get keysOff(): KeysOff | null {
-    return this.#context.host.store.settings.newest.keysOff ?? null;
+  get foreignKeysOff(): ForeignKeysOff | null {
+    return this.#context.host.store.settings.newest.foreignKeysOff ?? null;
   }
 
-  /** Commits the leader's `KeysOff` unless the log already has it. If that fails, it applies only while this node leads. */
-  async shareKeysOff(current: () => KeysOff | null): Promise<void> {
+  /** Commits the leader's `ForeignKeysOff` unless the log already has it. If that fails, it applies only while this node leads. */
+  async shareForeignKeysOff(current: () => ForeignKeysOff | null): Promise<void> {
     const { term } = this.#context.host.cluster;
     const fault = await this.#serialized(async () => {
-      const keysOff = current();
-      const textOf = (one: KeysOff | null): string => JSON.stringify([one?.untilMs, one?.databases, one?.states]);
-      return textOf(keysOff) === textOf(this.keysOff) ? null : this.#change({ keysOff }, term);
+      const foreignKeysOff = current();
+      const textOf = (one: ForeignKeysOff | null): string =>
+        JSON.stringify([one?.untilMs, one?.databases, one?.states]);
+      return textOf(foreignKeysOff) === textOf(this.foreignKeysOff) ? null : this.#change({ foreignKeysOff }, term);
     });
     if (fault !== null) this.#ports.log.log("store", `a client's PRAGMA foreign_keys is not replicated: ${fault}`);
   }

@@ -400,17 +400,17 @@ const readEntry = (reader: HeadReader): StoredEntry | null =>
     return entry;
   });
 
-const writeToken = (ticket: IdempotencyToken | null): HeadValue =>
-  ticket === null ? null : [ticket.key, ticket.sinceIndex, ticket.term, ticket.isRetry];
+const writeToken = (token: IdempotencyToken | null): HeadValue =>
+  token === null ? null : [token.id, token.sinceIndex, token.term, token.isRetry];
 
 const readToken = (reader: HeadReader): IdempotencyToken | null =>
   reader.orNull(() => {
     reader.enter();
-    const key = reader.uint64();
-    if (key === 0n) reader.reject("a write without a key");
-    const ticket = { key, sinceIndex: reader.index(), term: reader.natural(), isRetry: reader.flag() };
+    const id = reader.uint64();
+    if (id === 0n) reader.reject("a write without a key");
+    const token = { id, sinceIndex: reader.index(), term: reader.natural(), isRetry: reader.flag() };
     reader.leave();
-    return ticket;
+    return token;
   });
 
 const limitCount = resultLimitMax + 1;

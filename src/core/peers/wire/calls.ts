@@ -56,7 +56,7 @@ export interface ForwardedOptions {
 /** Identifies a forwarded write across all its attempts, so that it is applied at most once (`IdempotentWrites`). */
 export interface IdempotencyToken {
   /** Never 0, and the same for every attempt. */
-  readonly key: bigint;
+  readonly id: bigint;
   /** Commit index of the forwarding node when the request arrived. The write can only have happened after it. */
   readonly sinceIndex: LogIndex;
   /** Term of the leader that this attempt is for. Other leaders refuse it. */

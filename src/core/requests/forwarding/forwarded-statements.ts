@@ -94,7 +94,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
       authorization: this.#caller.authorization,
       // The transport copies small bodies itself.
       body: isShort(body) ? body : body.slice(),
-      // The next leader deduplicates a write by its key.
+      // The next leader deduplicates a write by its token or key.
       isRetryable: write !== null || hasKey || mapping.isRetryable,
     };
     this.#countAttempt();
@@ -123,7 +123,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     }
   }
 
-  /** After a lost reply, turns a refusal into an unknown outcome. `ForwardedWrite` does the same for writes with a key. */
+  /** After a lost reply, turns a refusal into an unknown outcome. `ForwardedWrite` does the same for writes with a token. */
   #judged(attempt: Attempt<Reply>): Attempt<Reply> {
     this.#isAnswerLost ||= attempt.type === "unanswered";
     return this.#isAnswerLost ? afterLostAnswer(attempt) : attempt;

@@ -7,8 +7,8 @@ import type { IdempotentResult } from "../local/mod.ts";
 import { attemptOf, type ReplyMapping } from "./leader-replies.ts";
 import { type Attempt, notLeader } from "./leader-retry.ts";
 
-/** Generates idempotency keys for forwarded writes: 32 random bits per process, and a 32-bit counter. */
-export class WriteKeys {
+/** Generates idempotency tokens for forwarded writes: 32 random bits per process, and a 32-bit counter. */
+export class WriteTokens {
   readonly #process: bigint;
   #last = 0;
 
@@ -22,10 +22,10 @@ export class WriteKeys {
   }
 }
 
-/** A forwarded write across all its attempts. Its idempotency key ensures that it is applied at most once. */
+/** A forwarded write across all its attempts. Its idempotency token ensures that it is applied at most once. */
 export class ForwardedWrite {
-  readonly #keys: WriteKeys;
-  #key: bigint;
+  readonly #tokens: WriteTokens;
+  #id: bigint;
   #sinceIndex: LogIndex;
   #isRetry = false;
 
@@ -33,15 +33,15 @@ export class ForwardedWrite {
    * `sinceIndex` is this node's commit index when the request arrived. Its last log index would not do, because uncommitted entries may be
    * missing on the leader and get truncated.
    */
-  constructor(keys: WriteKeys, sinceIndex: LogIndex) {
-    this.#keys = keys;
-    this.#key = keys.next();
+  constructor(tokens: WriteTokens, sinceIndex: LogIndex) {
+    this.#tokens = tokens;
+    this.#id = tokens.next();
     this.#sinceIndex = sinceIndex;
   }
 
   /** Returns the token for an attempt at the leader of this term. */
   token(term: Term | 0): IdempotencyToken {
-    return { key: this.#key, sinceIndex: this.#sinceIndex, term, isRetry: this.#isRetry };
+    return { id: this.#id, sinceIndex: this.#sinceIndex, term, isRetry: this.#isRetry };
   }
 
   /** Returns the outcome of an attempt at another node. */
@@ -73,9 +73,9 @@ export class ForwardedWrite {
     return { type: "unanswered", reason, code };
   }
 
-  /** Starts over with a new key. The old one definitely had no effect. */
+  /** Starts over with a new token. The old one definitely had no effect. */
   #restart(index: LogIndex): Attempt<Reply> {
-    this.#key = this.#keys.next();
+    this.#id = this.#tokens.next();
     this.#sinceIndex = index;
     return notLeader;
   }

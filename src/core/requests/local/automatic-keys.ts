@@ -68,7 +68,7 @@ export class AutomaticKeys {
       requestOptions: isRepeated
         ? { ...work.requestOptions, options: { ...options, once: { ...once, receipt } } }
         : work.requestOptions,
-      write: { key: isLogged ? key : null, isAllowed: () => leadsIn(host, term) },
+      write: { token: isLogged ? key : null, isAllowed: () => leadsIn(host, term) },
     };
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#running.set(key, promise);

@@ -59,10 +59,10 @@ export class IdempotentWrites {
 
   async run(work: NodeWork, token: IdempotencyToken, caller: ConnectionInfo): Promise<IdempotentResult> {
     const { recent } = this.#host;
-    const { key, sinceIndex, isRetry } = token;
+    const { id, sinceIndex, isRetry } = token;
     for (;;) {
       if (!leadsIn(this.#host, token.term)) return { type: "not-leader", isRead: false };
-      const running = this.#running.get(key);
+      const running = this.#running.get(id);
       if (running !== undefined) {
         running.callers.push(caller);
         const end = await running.end;
@@ -71,7 +71,7 @@ export class IdempotentWrites {
         if (caller.isClosed()) return canceled;
         continue;
       }
-      const known = recent.find(key);
+      const known = recent.find(id);
       if (known !== null) {
         if (await recent.isCommitted(known)) return this.#replyOf(known, work);
         continue;
@@ -83,19 +83,19 @@ export class IdempotentWrites {
   }
 
   #start(work: NodeWork, token: IdempotencyToken, caller: ConnectionInfo): Promise<WriteEnd> {
-    const { key } = token;
+    const { id } = token;
     const host = this.#host;
     const callers = [caller];
     const { remoteAddress } = caller;
     // The write is cancelled only when all of its callers have disconnected.
     const callersTogether: ConnectionInfo = { isClosed: () => callers.every((one) => one.isClosed()), remoteAddress };
-    const write = { ...work, write: { key, isAllowed: () => leadsIn(this.#host, token.term) } };
+    const write = { ...work, write: { token: id, isAllowed: () => leadsIn(this.#host, token.term) } };
     const { promise: end, resolve } = Promise.withResolvers<WriteEnd>();
-    this.#running.set(key, { callers, end });
+    this.#running.set(id, { callers, end });
     const ended = (reply: LocalReply, fate: Fate): void => {
-      this.#running.delete(key);
+      this.#running.delete(id);
       const isFinal = fate === "written" || (fate === "refused" && !token.isRetry);
-      if (isFinal && reply.type !== "not-leader") host.recent.given(key, shortened(reply, work));
+      if (isFinal && reply.type !== "not-leader") host.recent.given(id, shortened(reply, work));
       resolve([reply, fate]);
     };
     new StatementTask(host, write, callersTogether, ended).run();

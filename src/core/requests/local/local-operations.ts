@@ -158,7 +158,7 @@ export class LocalOperations {
       answer.resolve(reply);
     };
     // If it turns out to write, it must pass `AutomaticKeys`, even if this node has become the leader by then.
-    const read = hasKey(work) ? { ...work, write: { key: null, isAllowed: () => false } } : work;
+    const read = hasKey(work) ? { ...work, write: { token: null, isAllowed: () => false } } : work;
     const task = new StatementTask(host, read, caller, ended);
     if (!host.admit(task)) return refusalReply("full");
     const signal = new StopSwitch();

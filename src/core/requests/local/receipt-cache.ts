@@ -68,7 +68,7 @@ export class ReceiptCache {
   save(index: LogIndex, erasure = 0): SavedReceipts {
     const replies = Array.from(this.#byKey, ([key, { index: own, receipt }]) => {
       const kept = own > index ? before(receipt) : own <= erasure ? { ...receipt, answer: noAnswer } : receipt;
-      return { key, response: { kind: "json", bytes: encodeReceipt(kept) } } as const;
+      return { token: key, response: { kind: "json", bytes: encodeReceipt(kept) } } as const;
     });
     return { index, forgottenSeq: this.forgottenSeq, replies: encodeReplies(replies, this.#bytesMax) };
   }
@@ -77,7 +77,7 @@ export class ReceiptCache {
   restore(saved: SavedReceipts | null, base: LogIndex, last: LogIndex, nowMs: number): void {
     if (saved !== null && saved.index >= base && saved.index <= last) {
       this.forgottenSeq = saved.forgottenSeq;
-      for (const { key, response } of decodeReplies(saved.replies) ?? [])
+      for (const { token: key, response } of decodeReplies(saved.replies) ?? [])
         if (response !== null) this.logged(key, saved.index, response.bytes);
     } else if (base > 0) this.skip(base, nowMs);
   }

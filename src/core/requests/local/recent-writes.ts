@@ -5,7 +5,7 @@ import { ReceiptCache } from "./receipt-cache.ts";
 
 /** An idempotent write and its cached reply. */
 export interface RecentWrite {
-  readonly key: bigint;
+  readonly token: bigint;
   readonly index: LogIndex;
   readonly answer:
     | { readonly type: "logged"; readonly response: LoggedReply["response"] }
@@ -33,9 +33,9 @@ export class RecentWrites {
   readonly receipts: ReceiptCache = new ReceiptCache();
   readonly #limits: RecentWritesLimits;
   /** In insertion order, oldest first. */
-  readonly #byKey = new Map<bigint, RecentWrite>();
+  readonly #byToken = new Map<bigint, RecentWrite>();
   /** One iterator serves all evictions, because a new one would have to skip the deleted slots each time. */
-  #oldest = this.#byKey.values();
+  #oldest = this.#byToken.values();
   readonly #waiting = new Set<{ readonly index: LogIndex; decided(isCommitted: boolean): void }>();
   /** All writes after this entry are remembered. */
   #knownAfter: LogIndex;
@@ -54,8 +54,8 @@ export class RecentWrites {
     return sinceIndex >= this.#knownAfter;
   }
 
-  find(key: bigint): RecentWrite | null {
-    return this.#byKey.get(key) ?? null;
+  find(token: bigint): RecentWrite | null {
+    return this.#byToken.get(token) ?? null;
   }
 
   /** Resolves with true once the write is committed, or with false if its entry is truncated. */
@@ -67,15 +67,15 @@ export class RecentWrites {
   /** Adds the writes in newly logged entries. The caller must filter out truncated entries. */
   logged(entries: readonly EntryReplies[]): void {
     for (const { index, bytes } of entries)
-      for (const { key, response } of decodeReplies(bytes) ?? [])
-        if (response !== null && isReceipt(response.bytes)) this.receipts.logged(key, index, response.bytes);
-        else this.#remember({ key, index, answer: { type: "logged", response } });
+      for (const { token, response } of decodeReplies(bytes) ?? [])
+        if (response !== null && isReceipt(response.bytes)) this.receipts.logged(token, index, response.bytes);
+        else this.#remember({ token, index, answer: { type: "logged", response } });
   }
 
   /** Forgets the writes in the entries from `from` on, which are being truncated. */
   cut(from: LogIndex): void {
     this.receipts.cut(from);
-    for (const write of this.#byKey.values())
+    for (const write of this.#byToken.values())
       if (write.answer.type === "logged" && write.index >= from) this.#drop(write);
     for (const wait of this.#waiting) if (wait.index >= from && this.#waiting.delete(wait)) wait.decided(false);
   }
@@ -91,21 +91,21 @@ export class RecentWrites {
   }
 
   /** Caches the final reply to a write, so that a delayed attempt can't run it again. */
-  given(key: bigint, reply: Reply): void {
-    if (this.#byKey.has(key)) return;
+  given(token: bigint, reply: Reply): void {
+    if (this.#byToken.has(token)) return;
     const isShort = reply.type !== "json" || reply.body.length <= givenBytesMax;
     // An upper bound: when the write arrived, the commit index was below this.
     const index = logIndex(this.#committed + 1);
-    this.#remember({ key, index, answer: { type: "given", reply: isShort ? reply : null } });
+    this.#remember({ token, index, answer: { type: "given", reply: isShort ? reply : null } });
   }
 
   #remember(write: RecentWrite): void {
-    const { key } = write;
-    const former = this.#byKey.get(key);
+    const { token } = write;
+    const former = this.#byToken.get(token);
     if (former !== undefined) this.#drop(former);
-    this.#byKey.set(key, write);
+    this.#byToken.set(token, write);
     this.#bytes += bytesOf(write);
-    while (this.#byKey.size > this.#limits.writesMax || this.#bytes > this.#limits.bytesMax) {
+    while (this.#byToken.size > this.#limits.writesMax || this.#bytes > this.#limits.bytesMax) {
       const oldest = this.#oldest.next();
       if (oldest.done === true) break;
       this.#drop(oldest.value);
@@ -114,7 +114,7 @@ export class RecentWrites {
   }
 
   #drop(write: RecentWrite): void {
-    this.#byKey.delete(write.key);
+    this.#byToken.delete(write.token);
     this.#bytes -= bytesOf(write);
   }
 }

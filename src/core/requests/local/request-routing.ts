@@ -29,7 +29,7 @@ interface WorkTerms {
   readonly isForwarded?: boolean;
   /** For writes that must run only once (`IdempotentWrites`), or only in one term. */
   readonly write?: {
-    readonly key: bigint | null;
+    readonly token: bigint | null;
     /** Checked just before the write is dispatched. Returning false refuses it with `not-leader`. */
     isAllowed(): boolean;
   };

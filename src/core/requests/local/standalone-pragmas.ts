@@ -2,19 +2,20 @@ import { readBasicHeader } from "../../auth/mod.ts";
 import type { Clock, Logger } from "../../ports/mod.ts";
 import type { Caller } from "../../service/mod.ts";
 import type { RequestSummary } from "../../sql/request/mod.ts";
-import type { EarlierKeys } from "../../sql/results/mod.ts";
+import type { EarlierForeignKeys } from "../../sql/results/mod.ts";
 import { pragmaRules } from "../../sql/sqlite/mod.ts";
-import type { KeysOff } from "../../storage/log/mod.ts";
+import type { ForeignKeysOff } from "../../storage/log/mod.ts";
 import { sizeOf } from "../../storage/work/mod.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { NodeWork } from "./request-routing.ts";
 import { summaryOfWork } from "./request-routing.ts";
 
 const endsAtOnce = "it ends with its request or stream, so send it together with the statements that it is meant for";
-const keysAdvice = ". libSQL's clients have foreign keys on, and migrate() turns them off; other clients follow -fk";
+const foreignKeysAdvice =
+  ". libSQL's clients have foreign keys on, and migrate() turns them off; other clients follow -fk";
 
 /** How long `PRAGMA foreign_keys=OFF` stays in effect if no `ON` follows. */
-const keysOffMs = 3_600_000;
+const foreignKeysOffMs = 3_600_000;
 /** After an `ON` that may be another application's, a CREATE TABLE within this time shows that the migration is still running. */
 const contestedMs = 10_000;
 /** Maximum number of databases that the leader tracks, and that fit into the cluster settings. */
@@ -43,9 +44,9 @@ interface Migration {
 }
 
 /** The part of the cluster's settings that holds these PRAGMAs. */
-interface KeysOffSettings {
-  readonly keysOff: KeysOff | null;
-  shareKeysOff(current: () => KeysOff | null): Promise<void>;
+interface ForeignKeysOffSettings {
+  readonly foreignKeysOff: ForeignKeysOff | null;
+  shareForeignKeysOff(current: () => ForeignKeysOff | null): Promise<void>;
 }
 
 /** Returns the FNV-1a hash of a name, which is short enough for the cluster's settings. */
@@ -63,7 +64,7 @@ const isSender = ({ senders }: Migration, sender: string): boolean => senders?.i
 const without = (senders: readonly string[] | null, sender: string): readonly string[] =>
   senders?.filter((other) => other !== sender) ?? [];
 
-/** Encodes a migration for `KeysOff.states`. */
+/** Encodes a migration for `ForeignKeysOff.states`. */
 const stateOf = ({ isCopying, senders, doubters }: Migration): string =>
   [isCopying === true ? "c" : "", senders?.join() ?? "*", doubters.join()].join(":");
 
@@ -96,7 +97,7 @@ export class StandalonePragmas {
   /** Unix time until which `#migrations` may be incomplete, because it overflowed. */
   #doubtUntilMs = 0;
   /** Set once the node is fully constructed. */
-  settings: KeysOffSettings | null = null;
+  settings: ForeignKeysOffSettings | null = null;
 
   constructor(host: Pick<RequestContext, "cluster">, clock: Clock, log: Logger) {
     this.#host = host;
@@ -114,7 +115,7 @@ export class StandalonePragmas {
     }
   }
 
-  /** Tracks a request on the leader, and adds the option `earlierKeys` where it applies. `known` is absent for forwarded requests. */
+  /** Tracks a request on the leader, and adds the option `earlierForeignKeys` where it applies. `known` is absent for forwarded requests. */
   follow(work: NodeWork, caller: Caller, known?: RequestSummary): NodeWork | Promise<NodeWork> {
     const { cluster } = this.#host;
     if (cluster.role !== "leader" || work.endpoint === "query") return work;
@@ -123,9 +124,9 @@ export class StandalonePragmas {
     const migration = this.#migrations.size === 0 ? undefined : this.#migrations.get(shortHash(database));
     const pending = migration !== undefined && this.#clock.nowMs() < migration.untilMs ? migration : null;
     const summary = known ?? (pending !== null || sizeOf(work.body) <= forwardedBytesMax ? summaryOfWork(work) : null);
-    const sender = pending !== null || summary?.loneKeys === "off" ? senderOf(caller) : "";
-    if (summary !== null && summary.loneKeys !== null) {
-      if (summary.loneKeys === "off") this.#turnOff(shortHash(database), sender, pending);
+    const sender = pending !== null || summary?.loneForeignKeys === "off" ? senderOf(caller) : "";
+    if (summary !== null && summary.loneForeignKeys !== null) {
+      if (summary.loneForeignKeys === "off") this.#turnOff(shortHash(database), sender, pending);
       else if (pending === null || !isSender(pending, sender)) return work;
       else if (pending.isCopying === true && pending.senders !== null) return work;
       else if (pending.isCopying !== false)
@@ -133,24 +134,24 @@ export class StandalonePragmas {
       else if (without(pending.senders, sender).length > 0) pending.senders = without(pending.senders, sender);
       else if (pending.phase === "used") pending.untilMs = 0;
       else Object.assign(pending, { phase: "contested", untilMs: this.#clock.nowMs() + contestedMs });
-      return this.settings?.shareKeysOff(() => this.#shared()).then(() => work) ?? work;
+      return this.settings?.shareForeignKeysOff(() => this.#shared()).then(() => work) ?? work;
     }
-    const earlierKeys = this.#earlierKeys(sender, pending);
-    if (pending !== null && summary !== null) this.#advance(pending, sender, summary, earlierKeys);
-    if (earlierKeys === null) return work;
+    const earlierForeignKeys = this.#earlierForeignKeys(sender, pending);
+    if (pending !== null && summary !== null) this.#advance(pending, sender, summary, earlierForeignKeys);
+    if (earlierForeignKeys === null) return work;
     return {
       ...work,
-      requestOptions: { ...work.requestOptions, options: { ...work.requestOptions.options, earlierKeys } },
+      requestOptions: { ...work.requestOptions, options: { ...work.requestOptions.options, earlierForeignKeys } },
     };
   }
 
   /** Forgets the PRAGMA of a database that was dropped or renamed, so that the next one with this name does not inherit it. */
   vacated(name: string): void {
     if (this.#host.cluster.role !== "leader" || !this.#migrations.delete(shortHash(name))) return;
-    void this.settings?.shareKeysOff(() => this.#shared());
+    void this.settings?.shareForeignKeysOff(() => this.#shared());
   }
 
-  #earlierKeys(sender: string, pending: Migration | null): EarlierKeys | null {
+  #earlierForeignKeys(sender: string, pending: Migration | null): EarlierForeignKeys | null {
     if (pending !== null && pending.phase !== "contested" && isSender(pending, sender))
       return pending.doubters.includes(sender) ? "unknown" : "off";
     // Different credentials may be the sender's refreshed token.
@@ -162,16 +163,17 @@ export class StandalonePragmas {
     pending: Migration,
     sender: string,
     { writes, tableChange }: RequestSummary,
-    earlierKeys: EarlierKeys | null,
+    earlierForeignKeys: EarlierForeignKeys | null,
   ): void {
     const former = stateOf(pending);
     if (writes && pending.phase === "sent") pending.phase = "used";
-    if (tableChange === "drop" && earlierKeys === "off") pending.isCopying = false;
+    if (tableChange === "drop" && earlierForeignKeys === "off") pending.isCopying = false;
     else if (tableChange !== null && tableChange !== "drop") pending.isCopying = true;
     // A known sender who begins a copy is still migrating.
     if (tableChange === "create" && pending.senders !== null) pending.doubters = without(pending.doubters, sender);
-    if (pending.isCopying && pending.phase === "contested" && earlierKeys === null) pending.untilMs += keysOffMs;
-    if (stateOf(pending) !== former) void this.settings?.shareKeysOff(() => this.#shared());
+    if (pending.isCopying && pending.phase === "contested" && earlierForeignKeys === null)
+      pending.untilMs += foreignKeysOffMs;
+    if (stateOf(pending) !== former) void this.settings?.shareForeignKeysOff(() => this.#shared());
   }
 
   #turnOff(key: string, sender: string, pending: Migration | null): void {
@@ -179,13 +181,13 @@ export class StandalonePragmas {
     for (const [each, { untilMs }] of this.#migrations) if (untilMs <= nowMs) this.#migrations.delete(each);
     const others = pending === null || pending.phase === "contested" ? [] : without(pending.senders, sender);
     const senders = pending?.senders === null ? null : [...others, sender].slice(-sendersMax);
-    const [untilMs, isCopying] = [nowMs + keysOffMs, pending === null ? false : pending.isCopying];
+    const [untilMs, isCopying] = [nowMs + foreignKeysOffMs, pending === null ? false : pending.isCopying];
     const doubters = without(pending?.doubters ?? null, sender);
     if (pending === null && this.#migrations.size >= databasesMax) this.#doubtUntilMs = untilMs;
     else this.#migrations.set(key, { senders, doubters, untilMs, isCopying, phase: "sent" });
   }
 
-  #shared(): KeysOff | null {
+  #shared(): ForeignKeysOff | null {
     const nowMs = this.#clock.nowMs();
     const pending = [...this.#migrations].filter(([, { untilMs, phase }]) => nowMs < untilMs && phase !== "contested");
     const untilMs = Math.max(this.#doubtUntilMs, ...pending.map(([, migration]) => migration.untilMs));
@@ -200,7 +202,10 @@ export class StandalonePragmas {
   }
 
   #inherit(): void {
-    const { databases, untilMs, states }: KeysOff = this.settings?.keysOff ?? { databases: [], untilMs: 0 };
+    const { databases, untilMs, states }: ForeignKeysOff = this.settings?.foreignKeysOff ?? {
+      databases: [],
+      untilMs: 0,
+    };
     this.#term = this.#host.cluster.term;
     this.#doubtUntilMs = databases === null ? untilMs : 0;
     this.#migrations.clear();
@@ -213,5 +218,5 @@ function reasonOf(name: string, isAlone: boolean): string | null {
   if (kind === "fixed" || kind === "constant") return "has no effect: the node decides this value";
   if (kind !== "setting" || !isAlone) return null;
   if (name !== "foreign_keys") return `has no effect: ${endsAtOnce}`;
-  return `has no effect, except that OFF holds for DROP TABLE: ${endsAtOnce}${keysAdvice}`;
+  return `has no effect, except that OFF holds for DROP TABLE: ${endsAtOnce}${foreignKeysAdvice}`;
 }

@@ -82,7 +82,7 @@ export class StatementTask extends ReadTask {
     const { id, cancelToken } = this;
     const { endpoint, format, body } = call.endpoint === "values" ? call.encode(call.body) : call;
     const { options } = call.requestOptions;
-    this.#work = { id, endpoint, format, body, options, cancelToken, key: call.write?.key ?? null } as WorkRequest;
+    this.#work = { id, endpoint, format, body, options, cancelToken, token: call.write?.token ?? null } as WorkRequest;
     return this.#work;
   }
 

@@ -54,8 +54,8 @@ const elsewhere = failure(
 );
 const unknownCommit = failure("nobody knows whether this transaction was committed", "OUTCOME_UNKNOWN");
 
-/** Returns the idempotency key logged with a transaction's entry. A request that commits several times uses consecutive keys. */
-const keyOf = (id: string, place = 0): bigint =>
+/** Returns the idempotency token logged with a transaction's entry. A request that commits several times uses consecutive tokens. */
+const commitToken = (id: string, place = 0): bigint =>
   BigInt.asUintN(64, BigInt(`0x${id.slice(0, 16)}`) + BigInt(place)) || 1n;
 
 /** Returns a string that is equal for requests that can access the same databases. */
@@ -243,8 +243,8 @@ export class Transactions {
         limits: this.#limits,
         database,
         commit: async (work) => {
-          const error = await this.#commit(keyOf(stream.id, stream.commits), stream, work);
-          // After a definite error no entry has this key. Reuse it, so that the first entry always has the first key.
+          const error = await this.#commit(commitToken(stream.id, stream.commits), stream, work);
+          // After a definite error no entry has this token. Reuse it, so that the first entry always has the first token.
           if (error === null || kindOf(error).effect === "unknown") stream.commits++;
           return error;
         },
@@ -416,7 +416,7 @@ export class Transactions {
   }
 
   /**
-   * Finds the outcome of a transaction that this node doesn't have. If a former leader committed it, its key is in the log. Otherwise it
+   * Finds the outcome of a transaction that this node doesn't have. If a former leader committed it, its token is in the log. Otherwise it
    * can never commit, because this node has committed an entry in its own term.
    */
   async #findOutcome(baton: string, work: StatementWork, caller: ConnectionInfo): Promise<LocalReply> {
@@ -425,7 +425,7 @@ export class Transactions {
     if (end.type === "not-leader") return { type: "not-leader", isRead: false };
     if (end.type === "refused") return errorReply(unknownOutcome(end.reason));
     const { recent } = this.#host;
-    const known = recent.find(keyOf(id));
+    const known = recent.find(commitToken(id));
     if (known === null) {
       const isEarlier = this.#led !== null && Number(since) <= this.#led.since;
       const lost = isEarlier ? failure(lostStream(baton), expired.code) : expired;
@@ -438,8 +438,8 @@ export class Transactions {
     return body === null ? failedReply(answerLost) : { type: "json", body, failure: null, statements: 1 };
   }
 
-  async #commit(key: bigint, { term, database }: OpenStream, work: CommitWork): Promise<Failure | null> {
-    const write = { key, isAllowed: () => leadsIn(this.#host, term) };
+  async #commit(token: bigint, { term, database }: OpenStream, work: CommitWork): Promise<Failure | null> {
+    const write = { token, isAllowed: () => leadsIn(this.#host, term) };
     const requestOptions = internalOptions("weak", database === null ? plainOptions : { ...plainOptions, database });
     const reply = await this.#operations.statements({ ...work, requestOptions, write }, ownCaller);
     if (reply.type === "json") return reply.failure;

@@ -8,7 +8,6 @@ import type { LeaderResult, LeaderWatch, StatementForwarder } from "../forwardin
 
 /** Queued writes that are sent as one request. */
 export interface Batch extends DatabaseChoice {
-  /** See `joinBatch`. */
   readonly body: Uint8Array<ArrayBuffer>;
   /** Whether each request is a transaction of its own. */
   readonly transaction: boolean;
@@ -30,7 +29,7 @@ const pauseMsMax = 1_000;
 const attemptsMsMax = 30_000;
 const errorsLost = "what failed in its batch is not remembered";
 
-/** Writes batches through the leader, retrying each until it is applied. Idempotency keys prevent duplicates across failovers. */
+/** Writes batches through the leader, retrying each until it is applied. Idempotency tokens prevent duplicates across failovers. */
 export class BatchWriter {
   readonly #forwarder: Pick<StatementForwarder, "newWrite" | "write">;
   readonly #watch: Pick<LeaderWatch, "change">;
@@ -87,7 +86,7 @@ export class BatchWriter {
         loggedReason = reason;
         this.#log.log("queue", `queued writes up to ${batch.sequenceNumber} have to wait: ${reason}`);
       }
-      // The leader's refusal is final for this key, so the retry needs a new one.
+      // The leader's refusal is final for this token, so the retry needs a new one.
       if (end.type === "done") write = this.#forwarder.newWrite();
       await this.#watch.change(pauseMs, signal);
       pauseMs = Math.min(pauseMsMax, pauseMs * 2);

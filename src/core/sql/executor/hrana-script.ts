@@ -65,7 +65,7 @@ export class HranaScript implements ResultSink {
   constructor(scope: Scope, body: HranaBody, options: StatementOptions, protobufRows = false) {
     this.#options = options;
     this.#scope = scope;
-    scope.earlierKeys = options.earlierKeys ?? null;
+    scope.earlierForeignKeys = options.earlierForeignKeys ?? null;
     this.#body = body;
     this.#sink = protobufRows ? scope.context.hranaProtobuf : scope.context.hranaJson;
   }

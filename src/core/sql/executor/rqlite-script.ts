@@ -108,7 +108,7 @@ export class RqliteScript {
 
   constructor(scope: Scope, endpoint: StatementEndpoint, options: StatementOptions) {
     this.#scope = scope;
-    scope.earlierKeys = options.earlierKeys ?? null;
+    scope.earlierForeignKeys = options.earlierForeignKeys ?? null;
     this.#context = scope.context;
     this.#endpoint = endpoint;
     this.#options = options;

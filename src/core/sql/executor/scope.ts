@@ -1,7 +1,7 @@
 import type { Outcome } from "../../base/mod.ts";
 import {
   collectAfter,
-  type EarlierKeys,
+  type EarlierForeignKeys,
   type Failure,
   isConstraint,
   isSqlError,
@@ -55,10 +55,10 @@ export class Scope {
   /** Time that a read has waited for its client. */
   pausedMs = 0;
   /** See `StatementOptions`. A `PRAGMA foreign_keys` in the request itself overrides it. */
-  earlierKeys: EarlierKeys | null = null;
+  earlierForeignKeys: EarlierForeignKeys | null = null;
   protected mode: TransactionMode = "deferred";
   /** Whether foreign keys are suspended until the end of the statement or of the transaction. Null if they are not. */
-  #keysOffUntil: "statement" | "transaction" | null = null;
+  #foreignKeysOffUntil: "statement" | "transaction" | null = null;
   #preparedCount = 0;
 
   constructor(context: RunContext, kind: Scope["kind"], mayWrite: boolean) {
@@ -112,7 +112,7 @@ export class Scope {
     if (outcome.ok) this.mode = mode;
     this.hasTransientError ||= !outcome.ok && isTransient(outcome.error);
     if (this.isAutocommit && (type === "rollback" || !outcome.ok)) this.effects.undo(true);
-    this.#resumeKeys();
+    this.#resumeForeignKeys();
     return outcome.ok ? null : outcome.error;
   }
 
@@ -123,13 +123,13 @@ export class Scope {
 
   /** Called before a statement's first step. Returns the reason why it can't run, or null. */
   admit(statement: SqlStatement, sql: Uint8Array): Failure | null {
-    if (statement.outsideTransaction) this.#followKeysPragma(sql);
+    if (statement.outsideTransaction) this.#followForeignKeysPragma(sql);
     if (!isWrite(statement)) return null;
-    if (this.earlierKeys === "off") {
+    if (this.earlierForeignKeys === "off") {
       const words = readStatement(sql);
-      if (words.type === "write" && words.table === "drop") this.#suspendKeys("statement");
+      if (words.type === "write" && words.table === "drop") this.#suspendForeignKeys("statement");
     }
-    const risk = this.earlierKeys === "unknown" ? riskOfDrop(this.connection, sql) : null;
+    const risk = this.earlierForeignKeys === "unknown" ? riskOfDrop(this.connection, sql) : null;
     if (risk !== null) return sqliteError("CONSTRAINT", risk);
     this.wrote = true;
     this.effects.write();
@@ -142,28 +142,32 @@ export class Scope {
    * ignore it, and a migration that rebuilds a table would then delete the rows that reference it. `ON` only undoes such an
    * `OFF`, because Drizzle's migrations turn foreign keys off before BEGIN and rely on SQLite ignoring the `ON` in their files.
    */
-  #followKeysPragma(sql: Uint8Array): void {
+  #followForeignKeysPragma(sql: Uint8Array): void {
     const words = readStatement(sql);
     if (words.type !== "pragma" || words.name !== "foreign_keys" || words.argument === null) return;
-    if (!this.connection.inTransaction) this.earlierKeys = null;
-    else if (isOn(words.argument)) this.#keysOffUntil &&= "statement";
-    else this.#suspendKeys("transaction");
+    if (!this.connection.inTransaction) this.earlierForeignKeys = null;
+    else if (isOn(words.argument)) this.#foreignKeysOffUntil &&= "statement";
+    else this.#suspendForeignKeys("transaction");
   }
 
-  #suspendKeys(until: "statement" | "transaction"): void {
+  #suspendForeignKeys(until: "statement" | "transaction"): void {
     this.connection.settings.suspendForeignKeys();
-    this.#keysOffUntil = until;
+    this.#foreignKeysOffUntil = until;
   }
 
-  #resumeKeys(): void {
-    if (this.#keysOffUntil === null || (this.#keysOffUntil === "transaction" && this.connection.inTransaction)) return;
+  #resumeForeignKeys(): void {
+    if (
+      this.#foreignKeysOffUntil === null ||
+      (this.#foreignKeysOffUntil === "transaction" && this.connection.inTransaction)
+    )
+      return;
     this.connection.settings.resumeForeignKeys();
-    this.#keysOffUntil = null;
+    this.#foreignKeysOffUntil = null;
   }
 
   /** Called after a statement, even if it has failed. */
   ended(): void {
-    this.#resumeKeys();
+    this.#resumeForeignKeys();
   }
 
   /** Counts a statement's error. Halts if the request can't continue. */
@@ -243,7 +247,7 @@ export class GroupScope extends SnapshotScope {
 
   /** Halts if foreign keys may have to be suspended, because that would affect other requests if this one were cancelled. */
   override admit(statement: SqlStatement, sql: Uint8Array): Failure | null {
-    if (this.earlierKeys === "off" && isWrite(statement) && !statement.countsChanges) throw new Halt("alone");
+    if (this.earlierForeignKeys === "off" && isWrite(statement) && !statement.countsChanges) throw new Halt("alone");
     return super.admit(statement, sql);
   }
 

@@ -149,7 +149,7 @@ export class SessionScope extends Scope {
     if (statement === null || isOrdinary(statement, sql.subarray(from, tail))) return prepared;
     this.isAltered = true;
     // Of the other statements, only DDL means the same on the writer, and only if no earlier PRAGMA applies to it.
-    if (statement.kind !== "other" || this.earlierKeys !== null) tape?.spoil();
+    if (statement.kind !== "other" || this.earlierForeignKeys !== null) tape?.spoil();
     return prepared;
   }
 

@@ -32,7 +32,7 @@ export interface RequestSummary {
    * The value of `PRAGMA foreign_keys` in a request with nothing but PRAGMAs, or null. `off` counts only if the stream may end
    * with the request: over a WebSocket, a client closes it by a separate message.
    */
-  readonly loneKeys: "on" | "off" | null;
+  readonly loneForeignKeys: "on" | "off" | null;
   /** The last CREATE TABLE or DROP TABLE that was seen, or null. */
   readonly tableChange: TableChange | null;
   /** True if a CREATE, ALTER or DROP was seen. */
@@ -52,7 +52,7 @@ const unread: RequestSummary = {
   mayBeParallel: false,
   isPartial: false,
   pragmas: [],
-  loneKeys: null,
+  loneForeignKeys: null,
   tableChange: null,
   changesSchema: false,
   isOnlyPragmas: false,
@@ -149,7 +149,7 @@ export class SummaryBuilder {
     if (this.#pragmas.length < pragmasMax) this.#pragmas = [...this.#pragmas, { name, isOn: isOn(argument) }];
   }
 
-  #loneKeys(): RequestSummary["loneKeys"] {
+  #loneForeignKeys(): RequestSummary["loneForeignKeys"] {
     const pragma = this.#pragmas.findLast(({ name }) => name === "foreign_keys");
     if (pragma === undefined) return null;
     if (pragma.isOn) return "on";
@@ -186,7 +186,7 @@ export class SummaryBuilder {
       mayBeParallel: this.#mode === "immediate" && !this.#isLocked && this.#commits === "never" && !isPartial,
       isPartial,
       pragmas: this.#pragmas,
-      loneKeys: this.#hasOthers || isPartial ? null : this.#loneKeys(),
+      loneForeignKeys: this.#hasOthers || isPartial ? null : this.#loneForeignKeys(),
       tableChange: this.#tableChange,
       changesSchema: this.#changesSchema,
       isOnlyPragmas: this.isClosed && !this.#hasOthers && !isPartial,

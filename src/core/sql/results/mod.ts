@@ -33,7 +33,7 @@ export {
   type BodyFormat,
   choiceOf,
   type DatabaseChoice,
-  type EarlierKeys,
+  type EarlierForeignKeys,
   type HranaFormat,
   isHrana,
   lastingPragmas,

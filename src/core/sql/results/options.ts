@@ -21,7 +21,7 @@ export interface StatementOptions {
   /** Allows rows in protobuf within the JSON for libSQL's clients (`HranaProtobuf`). Other nodes and sessions ignore it. */
   readonly protobufRows?: boolean;
   /** Absent if the client has not turned foreign keys off in an earlier request. */
-  readonly earlierKeys?: EarlierKeys;
+  readonly earlierForeignKeys?: EarlierForeignKeys;
   /** The PRAGMAs with which a live query runs. They never leave the node. */
   readonly settings?: Readonly<Record<string, string>>;
   /** Name of the database. Absent for the default database. */
@@ -65,7 +65,7 @@ export interface Receipt {
  * How a client's earlier requests affect its DROP TABLE (see `StandalonePragmas`). `off`: it runs without foreign keys.
  * `unknown`: the client may have turned them off, so it is rejected if it would delete or change rows of other tables.
  */
-export type EarlierKeys = "off" | "unknown";
+export type EarlierForeignKeys = "off" | "unknown";
 
 /** The options that say in which database a request runs. */
 export type DatabaseChoice = Pick<StatementOptions, "database" | "isConfined" | "identity">;

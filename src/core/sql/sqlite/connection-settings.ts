@@ -22,7 +22,7 @@ export class Settings implements ChangeableSettings {
   identity = databaseIdentity(0);
   readonly #owner: Owner;
   #foreignKeys: boolean;
-  #areKeysSuspended = false;
+  #areForeignKeysSuspended = false;
   #isSecureDelete = false;
 
   constructor(owner: Owner, foreignKeys: boolean) {
@@ -56,17 +56,17 @@ export class Settings implements ChangeableSettings {
   }
 
   suspendForeignKeys(): void {
-    if (this.#owner.firstColumn(`PRAGMA ${foreignKeysPragma}`)[0] === "1") this.#suspendKeys(true);
+    if (this.#owner.firstColumn(`PRAGMA ${foreignKeysPragma}`)[0] === "1") this.#suspendForeignKeys(true);
   }
 
   resumeForeignKeys(): void {
-    if (this.#areKeysSuspended) this.#suspendKeys(false);
+    if (this.#areForeignKeysSuspended) this.#suspendForeignKeys(false);
   }
 
-  #suspendKeys(areSuspended: boolean): void {
+  #suspendForeignKeys(areSuspended: boolean): void {
     const { heap, database } = this.#owner;
     heap.exports.sqlite3__wasm_db_config_ip(database, DatabaseConfig.foreignKeys, Number(!areSuspended), 0);
-    this.#areKeysSuspended = areSuspended;
+    this.#areForeignKeysSuspended = areSuspended;
   }
 
   reset(): void {

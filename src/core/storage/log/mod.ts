@@ -51,9 +51,9 @@ export {
 export {
   type ClusterSettings,
   encodeSettings,
+  type ForeignKeysOff,
   firstSettings,
   hasSettings,
-  type KeysOff,
   type SettingsChange,
   type SettingsEntry,
   settingsBytesMax,

@@ -30,11 +30,11 @@ export interface ClusterSettings {
   /** Each node erases from its files what was dropped before this entry. Nodes of earlier releases ignore it. */
   readonly erasure?: LogIndex;
   /** Nodes of earlier releases ignore it. */
-  readonly keysOff?: KeysOff;
+  readonly foreignKeysOff?: ForeignKeysOff;
 }
 
 /** The databases in which `PRAGMA foreign_keys=OFF` was sent as a separate request, with no `ON` since. */
-export interface KeysOff {
+export interface ForeignKeysOff {
   /** Hashes of their names. Null: there are too many for an entry. */
   readonly databases: readonly string[] | null;
   /** Unix time at which the last of these PRAGMAs expires. */
@@ -59,7 +59,7 @@ export interface SettingsChange {
   readonly tokens?: true;
   /** Makes this entry the `erasure`. */
   readonly erasure?: true;
-  readonly keysOff?: KeysOff | null;
+  readonly foreignKeysOff?: ForeignKeysOff | null;
 }
 
 /** Size limit of the body, which must fit into the checkpoint record once its entry is compacted away. */
@@ -77,16 +77,16 @@ const lastVersion = firstVersion + featureBits.databases + featureBits.tokens;
 export function encodeSettings(former: ClusterSettings, change: SettingsChange): Uint8Array<ArrayBuffer> {
   const { capture = former.capture !== null, webhook = former.webhook, databases = former.databases } = change;
   const since = former.capture?.since ?? null;
-  const { keysOff = former.keysOff, tokens = former.tokens } = change;
+  const { foreignKeysOff = former.foreignKeysOff, tokens = former.tokens } = change;
   const value = {
     version: firstVersion + (databases ? featureBits.databases : 0) + (tokens ? featureBits.tokens : 0),
     capture: capture ? { since } : null,
     webhook: webhook && { through: webhook.through, time: webhook.timeMs },
     erasure: change.erasure ?? former.erasure,
-    keysOff: keysOff ? [Math.ceil(keysOff.untilMs), keysOff.databases] : undefined,
+    keysOff: foreignKeysOff ? [Math.ceil(foreignKeysOff.untilMs), foreignKeysOff.databases] : undefined,
   };
   const encode = (json: object): Uint8Array<ArrayBuffer> => new TextEncoder().encode(JSON.stringify(json));
-  const whole = encode({ ...value, keysOffStates: keysOff?.states });
+  const whole = encode({ ...value, keysOffStates: foreignKeysOff?.states });
   return whole.length <= settingsBytesMax ? whole : encode(value);
 }
 
@@ -99,8 +99,8 @@ export function settingsOf({ index, body }: Pick<SettingsEntry, "index" | "body"
 
 /** Whether the entry differs from a new cluster's settings. If not, nodes of older releases can take part again. */
 export function hasSettings(entry: SettingsEntry): boolean {
-  const { capture, webhook, databases = false, tokens = false, keysOff } = settingsOf(entry);
-  return capture !== null || webhook !== null || databases || tokens || keysOff !== undefined;
+  const { capture, webhook, databases = false, tokens = false, foreignKeysOff } = settingsOf(entry);
+  return capture !== null || webhook !== null || databases || tokens || foreignKeysOff !== undefined;
 }
 
 /** Decodes the body of the settings entry at `index`. The error is the reason why this version can't read it. */
@@ -118,7 +118,7 @@ export function decodeSettings(index: LogIndex, body: Uint8Array): Outcome<Clust
     capture,
     webhook,
     ...(has(featureBits.tokens) && { tokens: true }),
-    ...parseKeysOff(parsed.value.keysOff, parsed.value.keysOffStates),
+    ...parseForeignKeysOff(parsed.value.keysOff, parsed.value.keysOffStates),
   };
   if (!has(featureBits.databases)) return done(common);
   const erasure = parsed.value.erasure === true ? index : parsed.value.erasure;
@@ -139,11 +139,11 @@ function parseWebhook(value: unknown): WebhookPosition | null | undefined {
   return { through: logIndex(value.through), timeMs: value.time };
 }
 
-function parseKeysOff(value: unknown, states: unknown): Pick<ClusterSettings, "keysOff"> {
+function parseForeignKeysOff(value: unknown, states: unknown): Pick<ClusterSettings, "foreignKeysOff"> {
   const [untilMs, keys] = Array.isArray(value) ? value : [];
   if (!isNatural(untilMs)) return {};
   const databases = Array.isArray(keys) ? keys.map(String) : null;
-  return { keysOff: { untilMs, databases, ...(Array.isArray(states) && { states: states.map(String) }) } };
+  return { foreignKeysOff: { untilMs, databases, ...(Array.isArray(states) && { states: states.map(String) }) } };
 }
 
 const isNatural = (value: unknown): value is number => Number.isSafeInteger(value) && Number(value) >= 0;

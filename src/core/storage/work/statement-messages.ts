@@ -62,7 +62,7 @@ interface RequestHead {
   /** The main thread cancels the request through this token. */
   readonly cancelToken: CancelToken;
   /** The idempotency token: 64 bits, never 0. Null if the request needs no deduplication. */
-  readonly key: bigint | null;
+  readonly token: bigint | null;
 }
 
 /** A thread's result for a request: a reply, the start of a stream, a redirect to the writer, or results of live queries. */

@@ -121,11 +121,11 @@ export class GroupRunner {
     this.#group = null;
     const returned: NonNullable<PackedResults["returned"]>[number][] = [];
     for (const job of jobs) {
-      const { id, body, endpoint, key, options } = job.request;
+      const { id, body, endpoint, token, options } = job.request;
       packJob(this.#packer, job);
       if (endpoint === "commit" || body.length < longBodyBytes) continue;
       // The sender of an idempotent write keeps a copy of the body. Other writes need theirs back to rerun in a session or on a new leader.
-      if (key === null || options.once !== undefined || job.isPostponed) returned.push({ id, body });
+      if (token === null || options.once !== undefined || job.isPostponed) returned.push({ id, body });
       else freeBytes(body);
     }
     const results = this.#jobs.withUses(this.#packer.take());

@@ -103,10 +103,11 @@ export function packJob(packer: ResultPacker, { request, endpoint, body, result,
 export function repliesOf(finished: readonly Job[]): Uint8Array<ArrayBuffer> {
   const answers: LoggedReply[] = [];
   for (const { request, result, mayHaveChanged, receipt } of finished) {
-    const { key, options } = request;
-    if (key === null) continue;
-    if (receipt !== null) answers.push({ key, response: { kind: "json", bytes: receipt } });
-    else if (mayHaveChanged && options.once === undefined) answers.push({ key, response: responseOf(request, result) });
+    const { token, options } = request;
+    if (token === null) continue;
+    if (receipt !== null) answers.push({ token, response: { kind: "json", bytes: receipt } });
+    else if (mayHaveChanged && options.once === undefined)
+      answers.push({ token, response: responseOf(request, result) });
   }
   return answers.length === 0 ? noReplies : encodeReplies(answers);
 }

@@ -99,7 +99,7 @@ export class RequestKeys {
     if (!found.ok) return refuse(found.error, scope);
     const known = found.value && judge(found.value, print, request);
     if (known !== null) return { type: "done", result: known };
-    const isLogged = request.key !== null;
+    const isLogged = request.token !== null;
     const hasTable = isLogged || connection.hasTable("sqlite_requests");
     if (!hasTable && !this.#mayCreate) return move("alone", true);
     const outcome: GroupRunResult =

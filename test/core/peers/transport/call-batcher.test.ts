@@ -22,7 +22,7 @@ const write = (key: number, isRetry = false): Statements => ({
   endpoint: "execute",
   format: "json",
   requestOptions,
-  write: { key: BigInt(key), sinceIndex: logIndex(7), term: 3, isRetry },
+  write: { id: BigInt(key), sinceIndex: logIndex(7), term: 3, isRetry },
 });
 
 interface Asked {
@@ -63,7 +63,7 @@ async function pair(): Promise<{ world: Loopback; a: TestNode; b: TestNode }> {
   if (a === undefined || b === undefined) throw new Error("two nodes");
   b.answers.statements = ({ args, authorization, body }) => ({
     type: "answered",
-    value: { type: "json", served: args.write !== null, statements: Number(args.write?.key ?? 0n) },
+    value: { type: "json", served: args.write !== null, statements: Number(args.write?.id ?? 0n) },
     body: bytesOf(`${args.endpoint} ${args.write?.isRetry} ${authorization} ${textOf(body as Uint8Array)}`),
   });
   ask(a, query, "");

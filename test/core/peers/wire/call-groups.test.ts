@@ -17,9 +17,12 @@ import {
 
 const id = fc.maxSafeNat();
 const bodyBytes = fc.nat(2 ** 32 - 1);
-const calls: fc.Arbitrary<GroupedCall[]> = fc.array(fc.record({ id, bodyBytes, key: fc.bigInt(0n, 2n ** 64n - 1n) }), {
-  minLength: 1,
-});
+const calls: fc.Arbitrary<GroupedCall[]> = fc.array(
+  fc.record({ id, bodyBytes, token: fc.bigInt(0n, 2n ** 64n - 1n) }),
+  {
+    minLength: 1,
+  },
+);
 const answers: fc.Arbitrary<GroupedReply[]> = fc.array(
   fc.record({ id, bodyBytes, statements: fc.nat(2 ** 32 - 1), served: fc.boolean() }),
   { minLength: 1 },
@@ -48,7 +51,7 @@ test("groups come out as they went in, and only with their bodies", () => {
 
 test("their frames say the rest", () => {
   const args = ["execute", 1];
-  const calls = packCalls([{ id: 1, key: 2n, bodyBytes: 3 }]);
+  const calls = packCalls([{ id: 1, token: 2n, bodyBytes: 3 }]);
   const answers = packReplies([{ id: 1, bodyBytes: 2, statements: 3, served: true }]);
   const sent = (frame: GroupFrame<HeadValue>): unknown => {
     const head = unpackHead(packHead(encodeCallFrame(frame)).slice());

@@ -60,7 +60,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
     endpoint: "request",
     format: "text",
     requestOptions,
-    write: { key: 2n ** 64n - 1n, sinceIndex: logIndex(9), term: 3, isRetry: true },
+    write: { id: 2n ** 64n - 1n, sinceIndex: logIndex(9), term: 3, isRetry: true },
   },
   pipeline: { endpoint: "request", format: "cursor", requestOptions, write: null },
   databases: {

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
 import type { CallResult } from "../../../../src/core/peers/transport/call-types.ts";
 import type { CallError } from "../../../../src/core/peers/wire/mod.ts";
-import { ForwardedWrite, WriteKeys } from "../../../../src/core/requests/forwarding/forwarded-write.ts";
+import { ForwardedWrite, WriteTokens } from "../../../../src/core/requests/forwarding/forwarded-write.ts";
 import { statementMappings } from "../../../../src/core/requests/forwarding/leader-replies.ts";
 
 const leader = { id: nodeId("n1"), address: "n1:4002" };
@@ -10,15 +10,15 @@ const mapping = statementMappings.execute;
 const entropy = { fill: (bytes: Uint8Array) => void bytes.fill(0xab) };
 const unanswered = { type: "unanswered", reason: "read tcp: i/o timeout" } as const;
 const failed = (error: CallError): CallResult<"statements"> => ({ type: "failed", error });
-const newWrite = (): ForwardedWrite => new ForwardedWrite(new WriteKeys(entropy), logIndex(5));
+const newWrite = (): ForwardedWrite => new ForwardedWrite(new WriteTokens(entropy), logIndex(5));
 
-test("keys consist of a number of the process and a counter", () => {
-  const keys = new WriteKeys(entropy);
-  expect([keys.next(), keys.next()]).toEqual([0xabababab_00000001n, 0xabababab_00000002n]);
+test("tokens consist of a number of the process and a counter", () => {
+  const tokens = new WriteTokens(entropy);
+  expect([tokens.next(), tokens.next()]).toEqual([0xabababab_00000001n, 0xabababab_00000002n]);
 });
 
 describe("a forwarded write", () => {
-  test("keeps its key over all attempts, and is marked as a retry after an unanswered one", () => {
+  test("keeps its token over all attempts, and is marked as a retry after an unanswered one", () => {
     const write = newWrite();
     const first = write.token(term(1));
     expect(first).toMatchObject({ sinceIndex: 5, term: 1, isRetry: false });
@@ -28,12 +28,12 @@ describe("a forwarded write", () => {
     expect(write.token(term(3))).toEqual({ ...first, term: 3, isRetry: true });
   });
 
-  test("takes a new key if its start index is outdated", () => {
+  test("takes a new token if its start index is outdated", () => {
     const write = newWrite();
-    const { key } = write.token(term(1));
+    const { id } = write.token(term(1));
     expect(write.remoteAttempt(failed({ type: "outdated", index: logIndex(9) }), mapping, leader).type).toBe("refused");
     expect(write.token(term(1))).toMatchObject({ sinceIndex: 9, isRetry: false });
-    expect(write.token(term(1)).key).not.toBe(key);
+    expect(write.token(term(1)).id).not.toBe(id);
   });
 
   test("accepts a refusal only if no earlier attempt was unanswered", () => {

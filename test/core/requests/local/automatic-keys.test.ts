@@ -30,7 +30,7 @@ function leader(state: MemberSupport["states"]["receipts"]) {
       workOf(seq),
       caller,
       ({ write }, ended) => {
-        outcome = write?.key === null ? "table" : "log";
+        outcome = write?.token === null ? "table" : "log";
         ended({ type: "not-open" });
       },
       () => undefined,

@@ -12,9 +12,9 @@ import { HostDouble } from "./host-double.ts";
 const bytes = (text: string): Uint8Array<ArrayBuffer> => new TextEncoder().encode(text);
 const answerText = `{"results":[{"rows_affected":1}]}`;
 
-function inEntry(index: number, key: bigint, text: string | null = answerText): EntryReplies {
+function inEntry(index: number, token: bigint, text: string | null = answerText): EntryReplies {
   const response = text === null ? null : ({ kind: "json", bytes: bytes(text) } as const);
-  return { index: logIndex(index), bytes: encodeReplies([{ key, response }]) };
+  return { index: logIndex(index), bytes: encodeReplies([{ token, response }]) };
 }
 
 class Caller implements ConnectionInfo {
@@ -23,14 +23,14 @@ class Caller implements ConnectionInfo {
   isClosed = (): boolean => this.isGone;
 }
 
-const ticketOf = (more: Partial<IdempotencyToken> = {}): IdempotencyToken => ({
-  key: 7n,
+const tokenOf = (more: Partial<IdempotencyToken> = {}): IdempotencyToken => ({
+  id: 7n,
   sinceIndex: logIndex(10),
   term: 3,
   isRetry: false,
   ...more,
 });
-const retry = ticketOf({ isRetry: true });
+const retry = tokenOf({ isRetry: true });
 const workWith = (options: Partial<typeof plainOptions> = {}): StatementWork => ({
   endpoint: "execute",
   format: "json",
@@ -54,10 +54,10 @@ beforeEach(() => {
   keyed = new IdempotentWrites(host);
 });
 
-const run = async (ticket = ticketOf(), caller: ConnectionInfo = new Caller(), work = workWith()): Promise<string> =>
+const run = async (ticket = tokenOf(), caller: ConnectionInfo = new Caller(), work = workWith()): Promise<string> =>
   saidBy(await keyed.run(work, ticket, caller));
 
-/** The engine has run it: an entry with its key if it changed something. */
+/** The engine has run it: an entry with its token if it changed something. */
 function executed(index: number | null, text = answerText): void {
   const { task } = host;
   if (index !== null) {
@@ -79,7 +79,7 @@ describe("a write that comes again", () => {
 
   test("goes on for who still waits, though the first who asked has gone", async () => {
     const [first, second] = [new Caller(), new Caller()];
-    const both = [run(ticketOf(), first), run(retry, second)];
+    const both = [run(tokenOf(), first), run(retry, second)];
     first.isGone = true;
     expect(host.task.connection?.isClosed()).toBe(false);
     second.isGone = true;
@@ -90,7 +90,7 @@ describe("a write that comes again", () => {
 
   test("as the first one is being stopped begins anew", async () => {
     const first = new Caller();
-    const stopped = run(ticketOf(), first);
+    const stopped = run(tokenOf(), first);
     first.isGone = true;
     host.task.cancel();
     const second = run(retry);
@@ -119,7 +119,7 @@ describe("a write that comes again", () => {
     [{}, "json: unsupported value", 500],
   ] as const)("gets the status of a refusal that the log has: %j, %s", async (work, message, status) => {
     const response = { kind: "text", bytes: bytes(message) } as const;
-    host.recent.logged([{ index: logIndex(11), bytes: encodeReplies([{ key: 7n, response }]) }]);
+    host.recent.logged([{ index: logIndex(11), bytes: encodeReplies([{ token: 7n, response }]) }]);
     host.commit(11);
     expect(await keyed.run({ ...workWith(), ...work }, retry, new Caller())).toMatchObject({ status, message });
   });
@@ -143,21 +143,21 @@ describe("a write that comes again", () => {
     const work = { ...workWith(), format: "batch" } as const;
     const faults = new Map(Array.from({ length: 64 }, (_, place) => [`no such table: of_its_own_${place}`, [place]]));
     const told = new TextDecoder().decode(encodeErrors(faults));
-    const first = run(ticketOf(), new Caller(), work);
+    const first = run(tokenOf(), new Caller(), work);
     executed(null, told);
     expect(await first).toBe(told);
     const kept = decodeErrors(bytes(await run(retry, new Caller(), work)));
     expect([...(kept?.values() ?? [])].flat()).toHaveLength(64);
     host.recent.logged([inEntry(11, 8n, null)]);
     host.commit(11);
-    expect(await run(ticketOf({ key: 8n, isRetry: true }), new Caller(), work)).toBe("null");
+    expect(await run(tokenOf({ id: 8n, isRetry: true }), new Caller(), work)).toBe("null");
   });
 
   test("after it changed nothing is not carried out late", async () => {
     const first = run(retry);
     executed(null, `{"results":[{"error":"UNIQUE constraint failed"}]}`);
     expect(await first).toContain("UNIQUE");
-    expect(await run(ticketOf())).toContain("UNIQUE");
+    expect(await run(tokenOf())).toContain("UNIQUE");
     expect(host.requestsOf("write").length).toBe(1);
   });
 });
@@ -176,7 +176,7 @@ describe("nobody knows", () => {
     const sinceIndex = logIndex(9);
     expect(await run({ ...retry, sinceIndex })).toBe("unknown: nobody remembers so far back");
     host.commit(15);
-    expect(await keyed.run(workWith(), ticketOf({ sinceIndex }), new Caller())).toEqual({
+    expect(await keyed.run(workWith(), tokenOf({ sinceIndex }), new Caller())).toEqual({
       type: "outdated",
       index: 15,
     });
@@ -186,10 +186,10 @@ describe("nobody knows", () => {
   test("by a refusal whether an earlier try was carried out", async () => {
     host.isFull = true;
     expect(await run(retry)).toBe("unknown: too many requests under way");
-    expect(await run(ticketOf({ key: 8n }))).toBe("text: too many requests under way");
+    expect(await run(tokenOf({ id: 8n }))).toBe("text: too many requests under way");
     host.isFull = false;
     // A first try that was refused is over.
-    expect(await run(ticketOf({ key: 8n }))).toBe("text: too many requests under way");
+    expect(await run(tokenOf({ id: 8n }))).toBe("text: too many requests under way");
     const end = run(retry);
     host.task.refused("enqueue-timeout");
     expect(await end).toBe("unknown: timed out enqueuing operation");
@@ -207,8 +207,8 @@ test("what is stopped or refused because the node stops is for another", async (
 
 describe("another leader's term", () => {
   test("is none to begin in", async () => {
-    expect(await run(ticketOf({ term: 2 }))).toBe("not-leader");
-    expect(await run(ticketOf({ term: 4 }))).toBe("not-leader");
+    expect(await run(tokenOf({ term: 2 }))).toBe("not-leader");
+    expect(await run(tokenOf({ term: 4 }))).toBe("not-leader");
     host.cluster.role = "follower";
     expect(await run()).toBe("not-leader");
     expect(host.requestsOf("write")).toEqual([]);
@@ -216,7 +216,7 @@ describe("another leader's term", () => {
 
   test("may begin while a request is read to see whether it writes", async () => {
     const work: StatementWork = { ...workWith(), endpoint: "request", body: bytes(`["SELECT 1"]`) };
-    const end = run(ticketOf(), new Caller(), work);
+    const end = run(tokenOf(), new Caller(), work);
     host.cluster.term = term(5);
     const { task } = host;
     task.result({ type: "move", to: "writer", touched: false });

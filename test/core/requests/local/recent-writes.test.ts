@@ -8,7 +8,7 @@ import { type EntryReplies, encodeReplies } from "../../../../src/core/storage/l
 const entry = (index: number, keys: readonly number[], answerBytes = 2): EntryReplies => ({
   index: logIndex(index),
   bytes: encodeReplies(
-    keys.map((key) => ({ key: BigInt(key), response: { kind: "json", bytes: new Uint8Array(answerBytes) } })),
+    keys.map((token) => ({ token: BigInt(token), response: { kind: "json", bytes: new Uint8Array(answerBytes) } })),
   ),
 });
 
@@ -16,8 +16,8 @@ const start = logIndex(10);
 const reply = { type: "error", code: "FAILED", message: "no such table: foo" } as const;
 
 /** Writes whose outcome is decided so far. */
-async function stateOf(recent: RecentWrites, key: number): Promise<"unknown" | "waiting" | "committed" | "cut"> {
-  const write = recent.find(BigInt(key));
+async function stateOf(recent: RecentWrites, token: number): Promise<"unknown" | "waiting" | "committed" | "cut"> {
+  const write = recent.find(BigInt(token));
   if (write === null) return "unknown";
   const isCommitted = recent.isCommitted(write).then((is) => (is ? "committed" : "cut"));
   return Promise.race([isCommitted, Promise.resolve().then(() => Promise.resolve("waiting" as const))]);
@@ -28,7 +28,7 @@ describe("keyed writes in the log", () => {
     const recent = new RecentWrites(start);
     recent.logged([entry(11, [1, 2]), entry(13, [3])]);
     expect(recent.find(2n)).toEqual({
-      key: 2n,
+      token: 2n,
       index: 11,
       answer: { type: "logged", response: { kind: "json", bytes: new Uint8Array(2) } },
     });

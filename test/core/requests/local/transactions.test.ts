@@ -75,7 +75,7 @@ test("a COMMIT of unknown outcome is not called rolled back if the leader change
   expect(await leader.send("COMMIT", baton)).toContain("OUTCOME_UNKNOWN");
   // It was committed after all, as the log shows to who asks again.
   Object.assign(leader.host.cluster, { role: "leader", term: term(9) });
-  leader.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", code: "FAILED", message: "" });
+  leader.host.recent.given(leader.commits[0]?.write?.token ?? 0n, { type: "error", code: "FAILED", message: "" });
   expect(await leader.send("COMMIT", baton)).toContain('"affected_row_count":0');
 });
 
@@ -98,7 +98,7 @@ test("a COMMIT is not called rolled back if the leader changes while the next tr
   leader.depose();
   expect(await first).toContain("ANSWER_LOST");
   Object.assign(leader.host.cluster, { role: "leader", term: term(9) });
-  leader.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", code: "FAILED", message: "" });
+  leader.host.recent.given(leader.commits[0]?.write?.token ?? 0n, { type: "error", code: "FAILED", message: "" });
   expect(await leader.send(sql, baton)).toContain("ANSWER_LOST");
 });
 
@@ -125,7 +125,7 @@ test("the next leader knows what was committed after a refused COMMIT of the sam
   };
   expect(await leader.send("COMMIT; DELETE FROM t", baton)).toBe("over");
   const next = new Leader();
-  next.host.recent.given(leader.commits.at(-1)?.write?.key ?? 0n, { type: "error", code: "FAILED", message: "" });
+  next.host.recent.given(leader.commits.at(-1)?.write?.token ?? 0n, { type: "error", code: "FAILED", message: "" });
   expect(await next.send("COMMIT; DELETE FROM t", baton)).toContain("ANSWER_LOST");
 });
 
@@ -467,8 +467,8 @@ test("the next leader knows from its log whether a transaction was committed", a
   leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
   void leader.send("COMMIT", committed);
   await expect.poll(() => leader.commits.length).toBe(1);
-  const key = leader.commits[0]?.write?.key ?? 0n;
-  next.host.recent.given(key, { type: "error", code: "FAILED", message: "" });
+  const token = leader.commits[0]?.write?.token ?? 0n;
+  next.host.recent.given(token, { type: "error", code: "FAILED", message: "" });
   expect(await next.send("COMMIT", committed)).toContain('"affected_row_count":0');
   expect(await next.send("SELECT 1", committed)).toContain("ANSWER_LOST");
   expect(JSON.parse(await next.send("COMMIT", open))).toMatchObject({
@@ -495,7 +495,7 @@ test("a client of rqlite's API hears that it has committed, whatever it sends ne
     return order.type === "end" ? null : { type: "done", reply: replyOf("{}"), isOpen: false };
   };
   await leader.send("COMMIT", baton);
-  leader.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", code: "FAILED", message: "" });
+  leader.host.recent.given(leader.commits[0]?.write?.token ?? 0n, { type: "error", code: "FAILED", message: "" });
   const body = encodeContinuation({ baton: baton.replace(".1.", ".3."), format: "json", body: encoder.encode("[]") });
   const reply = await leader.run({ endpoint: "execute", format: "transaction", body, requestOptions });
   expect(reply.type === "json" && new TextDecoder().decode(reply.body)).toContain("ANSWER_LOST");
@@ -510,7 +510,7 @@ test("a COMMIT that a node repeats after an election is no second use of its bat
   await expect.poll(() => leader.commits.length).toBe(2);
   leader.depose();
   Object.assign(leader.host.cluster, { role: "leader", term: term(9) });
-  leader.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", code: "FAILED", message: "" });
+  leader.host.recent.given(leader.commits[0]?.write?.token ?? 0n, { type: "error", code: "FAILED", message: "" });
   expect(await leader.send("COMMIT", committed)).toContain('"affected_row_count":0');
   expect(await leader.send("COMMIT", lost)).toContain("STREAM_EXPIRED");
 });
@@ -526,10 +526,10 @@ test("the next leader takes no COMMIT for one of an earlier transaction of the s
     return { type: "commit", body: changedPages };
   };
   const second = await leader.send("COMMIT; BEGIN", first);
-  next.host.recent.given(leader.commits[0]?.write?.key ?? 0n, { type: "error", code: "FAILED", message: "" });
+  next.host.recent.given(leader.commits[0]?.write?.token ?? 0n, { type: "error", code: "FAILED", message: "" });
   expect(await next.send("COMMIT", first)).toContain('"affected_row_count":0');
   expect(await next.send("COMMIT", second)).toContain("STREAM_EXPIRED");
   await leader.send("COMMIT", second);
-  expect(new Set(leader.commits.map(({ write }) => write?.key)).size).toBe(2);
+  expect(new Set(leader.commits.map(({ write }) => write?.token)).size).toBe(2);
   expect(leader.host.metrics.transactions.committed).toBe(2);
 });

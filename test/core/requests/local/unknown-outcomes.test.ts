@@ -22,7 +22,7 @@ test("a COMMIT whose entry leaves this node's log is not called rolled back: ano
   void leader.send("COMMIT", baton);
   await expect.poll(() => leader.commits.length).toBe(1);
   const next = new Leader();
-  const bytes = encodeReplies([{ key: leader.commits[0]?.write?.key ?? 0n, response: null }]);
+  const bytes = encodeReplies([{ token: leader.commits[0]?.write?.token ?? 0n, response: null }]);
   next.host.recent.logged([{ index: logIndex(99), bytes }]);
   const isCommitted = vi.spyOn(next.host.recent, "isCommitted");
   const answer = next.send("COMMIT", baton);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import { createMetrics } from "../../../../src/core/metrics/mod.ts";
-import { ForwardedWrite, WriteKeys } from "../../../../src/core/requests/forwarding/forwarded-write.ts";
+import { ForwardedWrite, WriteTokens } from "../../../../src/core/requests/forwarding/forwarded-write.ts";
 import type { LeaderResult } from "../../../../src/core/requests/forwarding/leader-retry.ts";
 import { BatchWriter } from "../../../../src/core/requests/queue/batch-writer.ts";
 import type { Reply, StatementCall } from "../../../../src/core/service/mod.ts";
@@ -15,36 +15,36 @@ const json = (text: string, failed = false): LeaderResult<Reply> => ({
 });
 const written = json('[["no such table: t",[1]]]');
 
-/** Writes a batch whose errands end like this, one after the other; `keys`: under which each was run. */
+/** Writes a batch whose errands end like this, one after the other; `tokens`: under which each was run. */
 async function write(...ends: readonly LeaderResult<Reply>[]) {
   const stop = new AbortController();
   const metrics = createMetrics();
   const log: string[] = [];
-  const keys: bigint[] = [];
+  const tokens: bigint[] = [];
   const used: bigint[] = [];
   const bodies: unknown[] = [];
-  const given = new WriteKeys({ fill: (into) => into.fill(1) });
+  const given = new WriteTokens({ fill: (into) => into.fill(1) });
   const forwarder = {
     newWrite: () => new ForwardedWrite(given, logIndex(1)),
     write: async (call: StatementCall, one: ForwardedWrite): Promise<LeaderResult<Reply>> => {
       bodies.push(splitBatch(call.body)?.map(textOf).join());
-      const { key } = one.token(0);
-      if (!used.includes(key)) used.push(key);
-      keys.push(BigInt(used.indexOf(key)));
-      return ends[keys.length - 1] ?? { type: "gone" };
+      const { id: token } = one.token(0);
+      if (!used.includes(token)) used.push(token);
+      tokens.push(BigInt(used.indexOf(token)));
+      return ends[tokens.length - 1] ?? { type: "gone" };
     },
   };
-  const watch = { change: async () => (keys.length === ends.length ? stop.abort() : undefined) };
+  const watch = { change: async () => (tokens.length === ends.length ? stop.abort() : undefined) };
   const writer = new BatchWriter(forwarder, watch, metrics.http, { log: (_module, line) => log.push(line) });
   const end = await writer.write(
     { body: joinBatch(["a", "b", "c"].map(bytesOf)), transaction: false, authorization: null, sequenceNumber: 7n },
     stop.signal,
   );
-  return { end, keys: keys.map(Number), bodies, log, http: metrics.http };
+  return { end, tokens: tokens.map(Number), bodies, log, http: metrics.http };
 }
 
-test("what may have been written is asked for again under the same key; what surely wasn't, under another", async () => {
-  const { end, keys, log, http } = await write(
+test("what may have been written is asked for again under the same token; what surely wasn't, under another", async () => {
+  const { end, tokens, log, http } = await write(
     { type: "no-leader" },
     { type: "unknown", reason: "in any words", code: "leadership-lost" },
     { type: "failed", reason: "not leader" },
@@ -54,7 +54,7 @@ test("what may have been written is asked for again under the same key; what sur
     written,
   );
   expect(end).toEqual({ type: "written", faults: new Map([["no such table: t", [1]]]) });
-  expect(keys).toEqual([0, 0, 0, 0, 1, 2, 3]);
+  expect(tokens).toEqual([0, 0, 0, 0, 1, 2, 3]);
   expect(log).toHaveLength(5);
   expect(http).toMatchObject({
     queued_executions_ok: 1,
@@ -68,18 +68,18 @@ test("what may have been written is asked for again under the same key; what sur
 
 test("writes for which their database had no time are sent again, until all have run", async () => {
   const left = (...places: number[]) => json(JSON.stringify([[notBegun, places]]));
-  const { end, keys, bodies } = await write(
+  const { end, tokens, bodies } = await write(
     json(`[["x",[0]],[${JSON.stringify(notBegun)},[1,2]]]`),
     left(2),
     json('[["x",[2]]]'),
   );
   expect(end).toEqual({ type: "written", faults: new Map([["x", [0, 2]]]) });
-  expect([keys, bodies]).toEqual([
+  expect([tokens, bodies]).toEqual([
     [0, 1, 2],
     ["a,b,c", ",b,c", ",,c"],
   ]);
   const slow = await write(...Array.from({ length: 20 }, () => left(2)), json("[]"));
-  expect([slow.end, slow.keys.length]).toEqual([{ type: "written", faults: new Map() }, 21]);
+  expect([slow.end, slow.tokens.length]).toEqual([{ type: "written", faults: new Map() }, 21]);
 });
 
 test("where nobody can know any more, the queue goes on", async () => {
@@ -88,9 +88,9 @@ test("where nobody can know any more, the queue goes on", async () => {
 });
 
 test("a batch that was carried out, but whose answer is lost, is not taken for one without faults", async () => {
-  const { end, keys } = await write(json("null"), written);
+  const { end, tokens } = await write(json("null"), written);
   expect(end).toEqual({ type: "lost", reason: "what failed in its batch is not remembered" });
-  expect(keys).toEqual([0]);
+  expect(tokens).toEqual([0]);
 });
 
 test("a leader that will never take it is not asked again", async () => {

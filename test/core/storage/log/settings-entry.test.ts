@@ -36,9 +36,9 @@ test("a change affects nothing else, and every body fits into a checkpoint recor
 test("the states of migrations are kept while they fit, and their databases always", () => {
   const index = logIndex(4);
   const stored = (states: readonly string[]) => {
-    const keysOff = { untilMs: 7, databases: ["a"], states };
-    const first = settingsOf({ index, body: encodeSettings(firstSettings, { keysOff }) });
-    return settingsOf({ index, body: encodeSettings(first, { capture: true }) }).keysOff;
+    const foreignKeysOff = { untilMs: 7, databases: ["a"], states };
+    const first = settingsOf({ index, body: encodeSettings(firstSettings, { foreignKeysOff }) });
+    return settingsOf({ index, body: encodeSettings(first, { capture: true }) }).foreignKeysOff;
   };
   expect(stored([":ann:"])).toEqual({ untilMs: 7, databases: ["a"], states: [":ann:"] });
   expect(stored(["x".repeat(settingsBytesMax)])).toEqual({ untilMs: 7, databases: ["a"] });

@@ -259,7 +259,7 @@ export class PoolWorld {
       body: text("[]"),
       options: database === undefined ? plainOptions : { ...plainOptions, database },
       cancelToken,
-      key: null,
+      token: null,
     });
     this.pool.add(read);
     return read;

@@ -26,7 +26,7 @@ const request: fc.Arbitrary<StatementRequest> = fc.record({
     .oneof(fc.uint8Array({ maxLength: 40 }), fc.constant(new Uint8Array(64 * 1024).fill(7)))
     .map((bytes) => bytes.slice()),
   options: fc.constantFrom(...options),
-  key: fc.option(fc.bigInt({ min: 1n, max: 2n ** 64n - 1n })),
+  token: fc.option(fc.bigInt({ min: 1n, max: 2n ** 64n - 1n })),
   cancelToken: fc.record({ slot: fc.nat(16_383), key: fc.integer({ min: 1, max: 2 ** 30 - 1 }) }),
 });
 
@@ -53,7 +53,7 @@ test("small bodies are copied, long ones move", () => {
     endpoint: "execute",
     format: "json",
     cancelToken: { slot: 0, key: 1 },
-    key: null,
+    token: null,
   } as const;
   const shared = options[0];
   if (shared === undefined) throw new Error("no options");

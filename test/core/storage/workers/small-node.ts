@@ -137,7 +137,7 @@ export class SmallNode {
     if (this.files === realFiles) rmSync(this.folder, { recursive: true });
   }
 
-  request({ endpoint = "execute", sql, options, key = null }: Ask): StatementRequest {
+  request({ endpoint = "execute", sql, options, token = null }: Ask): StatementRequest {
     const number = ++this.#requests;
     const cell = { slot: number % 1000, key: number };
     queueCancelToken(this.cells, cell);
@@ -149,7 +149,7 @@ export class SmallNode {
       body: new TextEncoder().encode(isText ? sql : JSON.stringify(sql)),
       options: { ...plainOptions, ...options },
       cancelToken: cell,
-      key,
+      token,
     };
   }
 

@@ -66,7 +66,7 @@ export interface Ask {
   /** Statements, or one text that is sent as text. */
   readonly sql: readonly (string | readonly unknown[])[] | string;
   readonly options?: Partial<StatementOptions>;
-  readonly key?: bigint | null;
+  readonly token?: bigint | null;
 }
 
 /** A writer with a group runner over storage in memory. */
@@ -92,7 +92,7 @@ export class GroupEngine {
   }
 
   /** Ready to be run; `cell` stays the request's. */
-  request({ endpoint = "execute", sql, options, key = null }: Ask): StatementRequest {
+  request({ endpoint = "execute", sql, options, token = null }: Ask): StatementRequest {
     const number = ++this.#requests;
     const cell: CancelToken = { slot: number % 1000, key: number };
     queueCancelToken(this.cells, cell);
@@ -104,7 +104,7 @@ export class GroupEngine {
       body: new TextEncoder().encode(isText ? sql : JSON.stringify(sql)),
       options: { ...plainOptions, ...options },
       cancelToken: cell,
-      key,
+      token,
     };
   }
 

@@ -6,18 +6,18 @@ import { type FromEngine, packRequests, unpackResults } from "../../../../src/co
 import { SmallNode } from "../workers/small-node.ts";
 import { type Ask, GroupEngine, sqlite } from "./group-fixture.ts";
 
-/** Returns index, key and response of each entry's stored responses. */
+/** Returns index, token and response of each entry's stored responses. */
 function told(entries: readonly EntryReplies[]): readonly string[] {
   return entries.flatMap(({ index, bytes }) =>
-    (decodeReplies(bytes) ?? []).map(({ key, response }) => {
+    (decodeReplies(bytes) ?? []).map(({ token, response }) => {
       const text = response === null ? "too long" : `${response.kind} ${new TextDecoder().decode(response.bytes)}`;
-      return `${index}: ${key} ${text}`;
+      return `${index}: ${token} ${text}`;
     }),
   );
 }
 
-const insert = (key: bigint | null, x: number | string, more: Partial<Ask> = {}): Ask => ({
-  key,
+const insert = (token: bigint | null, x: number | string, more: Partial<Ask> = {}): Ask => ({
+  token,
   sql: [`INSERT INTO t VALUES(${x})`],
   ...more,
 });
@@ -47,7 +47,7 @@ describe("a group's entries keep", () => {
 
   test("each its own, when there are several", () => {
     const index = engine.storage.lastIndex + 1;
-    const vacuum = { key: 2n, sql: ["INSERT INTO t VALUES(7)", "VACUUM"] };
+    const vacuum = { token: 2n, sql: ["INSERT INTO t VALUES(7)", "VACUUM"] };
     expect(run(insert(1n, 1), vacuum, insert(3n, 8), insert(4n, 9))).toEqual([
       `${index}: 1 ${written(1)}`,
       `${index + 1}: 2 json {"results":[{"last_insert_id":2,"rows_affected":1},{"last_insert_id":2,"rows_affected":1}]}`,
@@ -77,10 +77,10 @@ describe("a group's entries keep", () => {
     // Alone there is no entry at all.
     expect(run(insert(1n, 1))).toEqual([]);
     const index = engine.storage.lastIndex + 1;
-    const failing = { key: 2n, sql: ["INSERT INTO t VALUES(5)", "INSERT INTO t VALUES(1)"] };
-    const reading = { key: 3n, endpoint: "request", sql: ["SELECT * FROM t"] } as const;
-    const wrong = { key: 4n, sql: ["INSERT INTO nothing VALUES(1)"] };
-    const unsound = { key: 5n, sql: "{" };
+    const failing = { token: 2n, sql: ["INSERT INTO t VALUES(5)", "INSERT INTO t VALUES(1)"] };
+    const reading = { token: 3n, endpoint: "request", sql: ["SELECT * FROM t"] } as const;
+    const wrong = { token: 4n, sql: ["INSERT INTO nothing VALUES(1)"] };
+    const unsound = { token: 5n, sql: "{" };
     expect(run({ ...failing, options: { transaction: true } }, reading, wrong, insert(6n, 2))).toEqual([
       `${index}: 6 ${written(2)}`,
     ]);
@@ -90,11 +90,11 @@ describe("a group's entries keep", () => {
   test("those that failed only in part", () => {
     const index = engine.storage.lastIndex + 1;
     const sql = ["INSERT INTO t VALUES(5)", "INSERT INTO t VALUES(5)"];
-    expect(run({ key: 1n, sql })).toEqual([
+    expect(run({ token: 1n, sql })).toEqual([
       `${index}: 1 json {"results":[{"last_insert_id":1,"rows_affected":1},{"error":"UNIQUE constraint failed: t.x"}]}`,
     ]);
     const or = ["INSERT OR FAIL INTO t VALUES(6), (6)"];
-    expect(run({ key: 2n, sql: or })).toEqual([
+    expect(run({ token: 2n, sql: or })).toEqual([
       `${index + 1}: 2 json {"results":[{"error":"UNIQUE constraint failed: t.x"}]}`,
     ]);
     expect(engine.rows("SELECT count(*) FROM t")).toContain("[[2]]");
@@ -103,13 +103,13 @@ describe("a group's entries keep", () => {
   test("those of loads with nothing but statements that only dumps may use", () => {
     const index = engine.storage.lastIndex + 1;
     const sql = "INSERT INTO t VALUES(Inf)";
-    expect(run({ key: 1n, endpoint: "load", sql })).toEqual([`${index}: 1 json {"results":[{}]}`]);
+    expect(run({ token: 1n, endpoint: "load", sql })).toEqual([`${index}: 1 json {"results":[{}]}`]);
   });
 
   test("answers without their index, and of long ones only that they were", () => {
     const index = engine.storage.lastIndex + 1;
     const long = `INSERT INTO big VALUES(hex(zeroblob(600))) RETURNING x`;
-    expect(run(insert(1n, 1, { options: { raftIndex: true } }), { key: 2n, sql: [long] })).toEqual([
+    expect(run(insert(1n, 1, { options: { raftIndex: true } }), { token: 2n, sql: [long] })).toEqual([
       `${index}: 1 ${written(1)}`,
       `${index}: 2 too long`,
     ]);
@@ -148,7 +148,7 @@ describe("whoever has the log hears of it", () => {
       "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 200) INSERT INTO t SELECT zeroblob(4000) FROM c";
     const first = await run("logged", insert(1n, 1));
     await next("executed");
-    const second = await run("logged", { key: 2n, sql: [big] });
+    const second = await run("logged", { token: 2n, sql: [big] });
     await next("executed");
     const last = second.entries.first + second.entries.sizes.length - 1;
     expect(second.entries.sizes.length).toBeGreaterThan(2);
