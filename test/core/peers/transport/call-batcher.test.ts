@@ -102,7 +102,7 @@ test("statements of one turn travel together, and each gets its own answer", asy
   expect(a.network.stats.framesSent + b.network.stats.framesSent - before).toBeLessThan(12);
 });
 
-test("one of many may fail, be given up or come too late by itself", async () => {
+test("each call of a batch can fail, be cancelled or time out on its own", async () => {
   const { world, a, b } = await pair();
   const echo = b.answers.statements;
   const gone: string[] = [];
@@ -140,7 +140,7 @@ test("one of many may fail, be given up or come too late by itself", async () =>
   expect([...asked, ...last].every(({ ends }) => ends === 1)).toBe(true);
 });
 
-test("what was gathered for a connection that is over goes over a new one, once", async () => {
+test("a batch for a closed connection is sent once over a new one", async () => {
   const { world, a, b } = await pair();
   const asked = Array.from({ length: 9 }, (_, nth) => ask(a, write(nth + 1), `${nth}`));
   world.pairs[0]?.cut();
@@ -149,7 +149,7 @@ test("what was gathered for a connection that is over goes over a new one, once"
   expect(b.calls.length).toBe(1 + asked.length);
 });
 
-test("answers of a node that stops get there, and what it hasn't taken is known", async () => {
+test("a stopping node delivers its replies, and reports the calls that it has not accepted", async () => {
   const { world, a, b } = await pair();
   const echo = b.answers.statements;
   const answered: (() => void)[] = [];

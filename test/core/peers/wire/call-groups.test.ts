@@ -49,7 +49,7 @@ test("groups come out as they went in, and only with their bodies", () => {
   );
 });
 
-test("their frames say the rest", () => {
+test("group frames carry the shared fields", () => {
   const args = ["execute", 1];
   const calls = packCalls([{ id: 1, token: 2n, bodyBytes: 3 }]);
   const answers = packReplies([{ id: 1, bodyBytes: 2, statements: 3, served: true }]);
@@ -66,7 +66,7 @@ test("their frames say the rest", () => {
   });
 });
 
-test("bytes that are no group are refused; nothing throws", () => {
+test("a malformed group is rejected without an exception", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(1000), (bytes, tailBytes) => {
       for (const read of [unpackCalls(bytes, tailBytes), unpackReplies(bytes, tailBytes)]) {

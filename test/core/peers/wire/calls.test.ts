@@ -229,7 +229,7 @@ test("the form of results travels in a number that older nodes ignore", () => {
   });
 });
 
-test("arguments that make no sense are refused; nothing throws", () => {
+test("malformed arguments are rejected without an exception", () => {
   fc.assert(
     fc.property(
       fc.constantFrom(...Object.keys(argumentExamples).filter(isCallName)),
@@ -271,7 +271,7 @@ test("frames of calls come out as they went in", () => {
   }
 });
 
-test("what is no frame of a call is refused", () => {
+test("a malformed call frame is rejected", () => {
   fc.assert(
     fc.property(
       fc.anything(),
@@ -302,7 +302,7 @@ test("hellos come out as they went in", () => {
   }
 });
 
-test("a hello of another version is answered in words, what is none is not", () => {
+test("a hello of another version gets an explanation, but a malformed one does not", () => {
   expect(decodeHello([wireVersion + 1, "raft", "more", "fields", 1])).toEqual({
     ok: false,
     error: { reason: `speaks version ${wireVersion} of the protocol, not ${wireVersion + 1}`, isOurs: true },
@@ -324,7 +324,7 @@ test("a hello of another version is answered in words, what is none is not", () 
   );
 });
 
-test("the preamble is known in any pieces, and a stranger by its first wrong byte", () => {
+test("the preamble is recognized in any chunks, and another protocol by its first wrong byte", () => {
   fc.assert(
     fc.property(fc.nat(preamble.length), fc.nat(preamble.length - 1), (at, wrong) => {
       const seen = matchPreamble(0, preamble.subarray(0, at));

@@ -67,8 +67,8 @@ function executed(index: number | null, text = answerText): void {
   task.result({ type: "json", body: bytes(text), failure: null, statements: 1 });
 }
 
-describe("a write that comes again", () => {
-  test("while it is carried out gets the same answer", async () => {
+describe("a retried write", () => {
+  test("shares the reply of the attempt that is still running", async () => {
     const both = [run(), run(retry)];
     expect(host.requestsOf("write").length).toBe(1);
     executed(11);
@@ -77,7 +77,7 @@ describe("a write that comes again", () => {
     expect(host.requestsOf("write").length).toBe(1);
   });
 
-  test("goes on for who still waits, though the first who asked has gone", async () => {
+  test("continues for the remaining callers after the first has disconnected", async () => {
     const [first, second] = [new Caller(), new Caller()];
     const both = [run(tokenOf(), first), run(retry, second)];
     first.isGone = true;
@@ -88,7 +88,7 @@ describe("a write that comes again", () => {
     await Promise.all(both);
   });
 
-  test("as the first one is being stopped begins anew", async () => {
+  test("restarts if the first attempt is being cancelled", async () => {
     const first = new Caller();
     const stopped = run(tokenOf(), first);
     first.isGone = true;
@@ -103,7 +103,7 @@ describe("a write that comes again", () => {
     expect(await second).toBe(answerText);
   });
 
-  test("waits for the fate of the entry that it made, and is answered as it was", async () => {
+  test("waits until its entry is committed, and gets the original reply", async () => {
     host.recent.logged([inEntry(11, 7n)]);
     const ends = [run(retry), run(retry, new Caller(), workWith({ raftIndex: true }))];
     await Promise.resolve();
@@ -124,7 +124,7 @@ describe("a write that comes again", () => {
     expect(await keyed.run({ ...workWith(), ...work }, retry, new Caller())).toMatchObject({ status, message });
   });
 
-  test("is carried out when that entry was cut", async () => {
+  test("runs again if its entry was truncated", async () => {
     host.recent.logged([inEntry(11, 7n)]);
     const end = run(retry);
     host.recent.cut(logIndex(11));
@@ -133,7 +133,7 @@ describe("a write that comes again", () => {
     expect(await end).toBe(answerText);
   });
 
-  test("hears that its answer is lost when that was too long", async () => {
+  test("gets an error if its reply was too long to store", async () => {
     host.recent.logged([inEntry(11, 7n, null)]);
     host.commit(11);
     expect(await run(retry)).toMatch(/^error: this request was carried out, but its answer is lost/);
@@ -153,7 +153,7 @@ describe("a write that comes again", () => {
     expect(await run(tokenOf({ id: 8n, isRetry: true }), new Caller(), work)).toBe("null");
   });
 
-  test("after it changed nothing is not carried out late", async () => {
+  test("does not run if the first attempt has changed nothing", async () => {
     const first = run(retry);
     executed(null, `{"results":[{"error":"UNIQUE constraint failed"}]}`);
     expect(await first).toContain("UNIQUE");
@@ -162,8 +162,8 @@ describe("a write that comes again", () => {
   });
 });
 
-describe("nobody knows", () => {
-  test("what becomes of a write whose leader has lost its place", async () => {
+describe("the outcome is unknown", () => {
+  test("for a write whose leader was deposed", async () => {
     const end = run();
     host.task.outcomeUnknown("leadership-lost");
     expect(await end).toBe("unknown: leadership lost while committing log");
@@ -172,7 +172,7 @@ describe("nobody knows", () => {
     expect(await run(retry)).toBe(answerText);
   });
 
-  test("of a retry from too far back; a first try begins anew", async () => {
+  test("for a retry older than the remembered writes, whereas a first attempt restarts", async () => {
     const sinceIndex = logIndex(9);
     expect(await run({ ...retry, sinceIndex })).toBe("unknown: nobody remembers so far back");
     host.commit(15);
@@ -183,7 +183,7 @@ describe("nobody knows", () => {
     expect(host.requestsOf("write")).toEqual([]);
   });
 
-  test("by a refusal whether an earlier try was carried out", async () => {
+  test("for a refused retry, because an earlier attempt may have run", async () => {
     host.isFull = true;
     expect(await run(retry)).toBe("unknown: too many requests under way");
     expect(await run(tokenOf({ id: 8n }))).toBe("text: too many requests under way");
@@ -196,7 +196,7 @@ describe("nobody knows", () => {
   });
 });
 
-test("what is stopped or refused because the node stops is for another", async () => {
+test("a write that a stopping node cancels or refuses goes to the next leader", async () => {
   const stopped = run();
   host.task.result({ type: "stopped" });
   expect(await stopped).toBe("not-leader");
@@ -206,7 +206,7 @@ test("what is stopped or refused because the node stops is for another", async (
 });
 
 describe("another leader's term", () => {
-  test("is none to begin in", async () => {
+  test("prevents a write from starting", async () => {
     expect(await run(tokenOf({ term: 2 }))).toBe("not-leader");
     expect(await run(tokenOf({ term: 4 }))).toBe("not-leader");
     host.cluster.role = "follower";

@@ -23,8 +23,8 @@ async function stateOf(recent: RecentWrites, token: number): Promise<"unknown" |
   return Promise.race([isCommitted, Promise.resolve().then(() => Promise.resolve("waiting" as const))]);
 }
 
-describe("keyed writes in the log", () => {
-  test("are known from when they are in it, and committed when it is", async () => {
+describe("writes with tokens in the log", () => {
+  test("are known once appended, and committed with their entry", async () => {
     const recent = new RecentWrites(start);
     recent.logged([entry(11, [1, 2]), entry(13, [3])]);
     expect(recent.find(2n)).toEqual({
@@ -37,7 +37,7 @@ describe("keyed writes in the log", () => {
     expect([await stateOf(recent, 1), await stateOf(recent, 3)]).toEqual(["committed", "waiting"]);
   });
 
-  test("are unknown once they are cut, and whoever waited hears of it", async () => {
+  test("are forgotten on truncation, which notifies those who wait", async () => {
     const recent = new RecentWrites(start);
     recent.logged([entry(11, [1]), entry(12, [2])]);
     const write = recent.find(2n);
@@ -51,7 +51,7 @@ describe("keyed writes in the log", () => {
     expect(await stateOf(recent, 6)).toBe("committed");
   });
 
-  test("can come again in another place, when they were cut from the first", async () => {
+  test("can reappear at another index after a truncation", async () => {
     const recent = new RecentWrites(start);
     recent.logged([entry(11, [1])]);
     recent.cut(logIndex(11));
@@ -62,7 +62,7 @@ describe("keyed writes in the log", () => {
   });
 });
 
-describe("how far back it is known", () => {
+describe("the range of remembered writes", () => {
   test("begins with the log", () => {
     const recent = new RecentWrites(start);
     expect([recent.covers(logIndex(9)), recent.covers(start)]).toEqual([false, true]);
@@ -77,7 +77,7 @@ describe("how far back it is known", () => {
     expect([recent.covers(logIndex(10)), recent.covers(logIndex(11))]).toEqual([false, true]);
   });
 
-  test("is bounded by their bytes, which come back when some are cut", () => {
+  test("is bounded by their size, which a truncation frees", () => {
     const recent = new RecentWrites(start, { writesMax: 100, bytesMax: 3000 });
     recent.logged([entry(11, [1], 1000), entry(12, [2], 1000)]);
     recent.cut(logIndex(12));
@@ -89,7 +89,7 @@ describe("how far back it is known", () => {
   });
 });
 
-describe("the last word on a write that is not in the log", () => {
+describe("the final reply to a write that is not in the log", () => {
   test("is remembered, unless it is short", async () => {
     const recent = new RecentWrites(start);
     recent.given(1n, reply);
@@ -108,7 +108,7 @@ describe("the last word on a write that is not in the log", () => {
     expect(recent.find(1n)?.answer.type).toBe("logged");
   });
 
-  test("once forgotten, leaves those unknown that came as long ago as it may have", () => {
+  test("once evicted, makes the outcome of equally old writes unknown", () => {
     const recent = new RecentWrites(start, { writesMax: 1, bytesMax: 1e6 });
     recent.given(1n, reply);
     recent.given(2n, reply);

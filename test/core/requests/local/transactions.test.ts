@@ -28,7 +28,7 @@ test("each baton works once", async () => {
   expect(await leader.send("SELECT 1", second)).toMatch(/^1\./);
 });
 
-test("a repeated request has the truth if its answer was too long to keep", async () => {
+test("a retry gets an accurate error if its reply was too long to keep", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN");
   leader.answer = (order) =>

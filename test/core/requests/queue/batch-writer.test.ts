@@ -43,7 +43,7 @@ async function write(...ends: readonly LeaderResult<Reply>[]) {
   return { end, tokens: tokens.map(Number), bodies, log, http: metrics.http };
 }
 
-test("what may have been written is asked for again under the same token; what surely wasn't, under another", async () => {
+test("a batch is retried with the same token after an unknown outcome, and with a new one after a refusal", async () => {
   const { end, tokens, log, http } = await write(
     { type: "no-leader" },
     { type: "unknown", reason: "in any words", code: "leadership-lost" },
@@ -82,7 +82,7 @@ test("writes for which their database had no time are sent again, until all have
   expect([slow.end, slow.tokens.length]).toEqual([{ type: "written", faults: new Map() }, 21]);
 });
 
-test("where nobody can know any more, the queue goes on", async () => {
+test("the queue continues if a batch's outcome can no longer be looked up", async () => {
   const { end } = await write({ type: "unknown", reason: "in any words", code: "forgotten" }, written);
   expect(end).toEqual({ type: "lost", reason: "in any words" });
 });
@@ -93,7 +93,7 @@ test("a batch that was carried out, but whose answer is lost, is not taken for o
   expect(tokens).toEqual([0]);
 });
 
-test("a leader that will never take it is not asked again", async () => {
+test("a permanent refusal is not retried", async () => {
   const value: Reply = { type: "text", status: 401, code: "UNAUTHORIZED", message: "remote Execute not authorized" };
   const { end } = await write({ type: "done", value }, written);
   expect(end).toEqual({ type: "written", faults: new Map([["remote Execute not authorized", [0, 1, 2]]]) });
@@ -101,7 +101,7 @@ test("a leader that will never take it is not asked again", async () => {
   expect(later.end).toEqual({ type: "written", faults: new Map([["remote Execute not authorized", [2]]]) });
 });
 
-test("the end of the node is the end of it", async () => {
+test("retries end when the node stops", async () => {
   const { end } = await write({ type: "no-leader" }, { type: "gone" });
   expect(end).toEqual({ type: "lost", reason: "the node is stopping" });
 });

@@ -64,7 +64,7 @@ describe("changes of rows in an entry", () => {
   });
 });
 
-describe("what an entry keeps of keyed requests", () => {
+describe("an entry's section of stored replies", () => {
   test("comes back as it was put in, between the fixed fields and the pages", () => {
     fc.assert(
       fc.property(fc.array(answer, { maxLength: 6 }), fc.array(word, { maxLength: 5 }), (answers, pages) => {
@@ -87,7 +87,7 @@ describe("what an entry keeps of keyed requests", () => {
     );
   });
 
-  test("is whole words, whose form is fixed", () => {
+  test("has a fixed, word-aligned format", () => {
     const text = new TextEncoder().encode("{}");
     const bytes = encodeReplies([
       { token: 0x1122334455667788n, response: { kind: "json", bytes: text } },
@@ -102,7 +102,7 @@ describe("what an entry keeps of keyed requests", () => {
     ]);
   });
 
-  test("of long responses is only that there was one", () => {
+  test("records only the existence of a long response", () => {
     const ofLength = (length: number): LoggedReply["response"] => ({ kind: "json", bytes: new Uint8Array(length) });
     const one = (length: number) => decodeReplies(encodeReplies([{ token: 7n, response: ofLength(length) }]));
     expect(one(1024)).toEqual([{ token: 7n, response: ofLength(1024) }]);
@@ -113,7 +113,7 @@ describe("what an entry keeps of keyed requests", () => {
     expect(kept.filter(({ response }) => response !== null).length).toBe(131);
   });
 
-  test("is nothing in entries that keep none: they are as they always were", () => {
+  test("takes no space in an entry without replies", () => {
     const body = bodyOf(noReplies, [6n]);
     expect(body.subarray(20, 24)).toEqual(new Uint8Array(4));
     expect(body.subarray(48, 60)).toEqual(Uint8Array.of(6, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0));
@@ -122,7 +122,7 @@ describe("what an entry keeps of keyed requests", () => {
     expect(framesIn(64 + pageSize, pageSize)).toBe(1);
   });
 
-  test("that can't be read is refused, whatever it is", () => {
+  test("is rejected if malformed", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
         const decoded = decodeReplies(bytes);

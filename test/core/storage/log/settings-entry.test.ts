@@ -44,7 +44,7 @@ test("the states of migrations are kept while they fit, and their databases alwa
   expect(stored(["x".repeat(settingsBytesMax)])).toEqual({ untilMs: 7, databases: ["a"] });
 });
 
-test("settings that were all taken back are none", () => {
+test("settings that were all reset count as absent", () => {
   const entry = (change: Parameters<typeof encodeSettings>[1]) => ({
     index: logIndex(4),
     term: term(1),

@@ -176,8 +176,8 @@ beforeEach(async () => {
   expect(take()).toEqual(["run-group", "request-write-lease"]);
 });
 
-describe("short writes on main", () => {
-  test("are run here once the engine has lent the log's end, and synced when others have them", () => {
+describe("inline writes", () => {
+  test("run once the lease is granted, and are synced after being sent to followers", () => {
     write();
     expect(take()).toEqual(["run-group", "request-write-lease"]);
     // The first answer is out of date.
@@ -203,7 +203,7 @@ describe("short writes on main", () => {
     expect(take()).toEqual([]);
   });
 
-  test("of the program itself are run here, however many share a group", () => {
+  test("run in groups of any size if they are direct", () => {
     isShared = false;
     lent();
     take();
@@ -218,7 +218,7 @@ describe("short writes on main", () => {
     expect(take()).toEqual(["sync", "return-write-lease", "left", "run-group"]);
   });
 
-  test("of the program itself wait for the answer of the engine, which is busy until then", () => {
+  test("wait for a requested lease if they are direct", () => {
     isShared = false;
     writeDirect(512);
     writeDirect(100);
@@ -227,7 +227,7 @@ describe("short writes on main", () => {
     expect(take()).toEqual(["begin", "joined at 3", "sync", "run direct", "sync", "sync", "run direct", "sync"]);
   });
 
-  test("that wait go to the engine in order if it lends nothing, or is asked for something else", () => {
+  test("that wait go to the engine in order if the lease is refused or overtaken", () => {
     writeDirect(2);
     writeDirect(3);
     lent(null);
@@ -259,7 +259,7 @@ describe("short writes on main", () => {
     expect(take().filter((what) => what.startsWith("run"))).toEqual(inOrder);
   });
 
-  test("of the program itself go on here after the engine has begun a segment", () => {
+  test("resume after the engine has started a segment if they are direct", () => {
     isShared = false;
     lent();
     writeDirect(512);
@@ -269,7 +269,7 @@ describe("short writes on main", () => {
     expect(take()).toEqual(["sync", "sync", "return-write-lease", "left", "run-group of 512", "request-write-lease"]);
   });
 
-  test("end with whatever else the engine is asked, which hears first what was written", () => {
+  test("return the lease before any other message goes to the engine", () => {
     lent();
     write();
     ask({ type: "spare", path: "x" });
@@ -329,7 +329,7 @@ describe("short writes on main", () => {
     expect(take()).toContain("request-write-lease");
   });
 
-  test("leave main to those who only read, if there are many", () => {
+  test("yield the main thread if there are many reads", () => {
     lent();
     for (let written = 0; written < 10; written++) {
       requests += 20;
@@ -353,7 +353,7 @@ describe("short writes on main", () => {
     expect(take()).toEqual(["sync", "return-write-lease", "left", "append-entries"]);
   });
 
-  test("what a slow sync brings about may end the loan, once", () => {
+  test("the lease is returned only once if the report of a slow sync ends it", () => {
     lent();
     write();
     said = { type: "executed", syncMs: 80 } as FromEngine;
@@ -367,7 +367,7 @@ describe("short writes on main", () => {
     expect(take()).toEqual(["sync", "sync", "return-write-lease", "left", "plan-checkpoint"]);
   });
 
-  test("what fails here has failed for good", () => {
+  test("a failed write to the log is fatal", () => {
     lent();
     breaks = true;
     take();
@@ -378,7 +378,7 @@ describe("short writes on main", () => {
     expect(take()).toEqual([]);
   });
 
-  test("wait for a checkpoint while there is much to be told of the log behind the last", () => {
+  test("wait for a checkpoint if the log has too many page versions to index", () => {
     lent(null);
     const [pgnos, segments, positions] = [new Uint32Array(50_000), new Uint32Array(50_000), new Float64Array(50_000)];
     const shape = { pageSize: 4096, pageCount: 50_000, checksum: 1n, leaderTimeMs: 0, image: null };
@@ -391,7 +391,7 @@ describe("short writes on main", () => {
     expect(take()).toEqual(["run-group", "request-write-lease"]);
   });
 
-  test("a log that can't be lent is asked for again later", () => {
+  test("a refused lease is requested again later", () => {
     lent(null);
     expect(take()).toEqual([]);
     write();

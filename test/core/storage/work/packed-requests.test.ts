@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { requestId } from "../../../../src/core/base/mod.ts";
+import { logIndex, requestId } from "../../../../src/core/base/mod.ts";
+import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { StatementRequest } from "../../../../src/core/storage/work/mod.ts";
 import { packRequests, unpackRequests } from "../../../../src/core/storage/work/packed-requests.ts";
 
@@ -34,7 +35,7 @@ const request: fc.Arbitrary<StatementRequest> = fc.record({
 const comparable = (requests: readonly StatementRequest[]): unknown =>
   requests.map(({ body, ...others }) => ({ ...others, body: Buffer.from(body).toString("latin1") }));
 
-test("requests come out of a message as they went in, and those who shared options share them", () => {
+test("packing preserves requests and their shared options", () => {
   fc.assert(
     fc.property(fc.array(request, { maxLength: 5 }), (requests) => {
       const expected = comparable(requests);
@@ -65,4 +66,30 @@ test("small bodies are copied, long ones move", () => {
   ]);
   expect(transfer).toEqual([long.buffer]);
   expect(packed.bytes).toEqual(small);
+});
+
+test("a commit's large arrays are transferred, and its small ones copied", () => {
+  const changes = () =>
+    ({
+      type: "default",
+      since: logIndex(3),
+      read: "all",
+      pageCount: 2,
+      pgnos: Uint32Array.of(2),
+      pages: new Uint8Array(65_536).fill(7),
+      file: null,
+      rows: Uint8Array.of(1),
+    }) as const;
+  const head = {
+    id: requestId(1),
+    endpoint: "commit",
+    format: null,
+    options: plainOptions,
+    cancelToken: { slot: 0, key: 1 },
+    token: 5n,
+  } as const;
+  const body = changes();
+  const { packed, transfer } = packRequests([{ ...head, body }]);
+  expect(unpackRequests(structuredClone(packed, { transfer: [...transfer] }))).toEqual([{ ...head, body: changes() }]);
+  expect([body.pages.length, body.rows.length]).toEqual([0, 1]);
 });

@@ -35,7 +35,7 @@ describe("a group's entries keep", () => {
   const run = (...asks: Ask[]): readonly string[] =>
     told(engine.runGroup(asks.map((ask) => engine.request(ask))).answers);
 
-  test("what keyed requests were answered, and nothing of the others", () => {
+  test("only the replies to requests with tokens", () => {
     const index = engine.storage.lastIndex + 1;
     expect(run(insert(5n, 1), insert(null, 2), insert(2n ** 64n - 1n, 3))).toEqual([
       `${index}: 5 ${written(1)}`,
@@ -45,7 +45,7 @@ describe("a group's entries keep", () => {
     expect(engine.storage.answers.at(-1)).toEqual(new Uint8Array(0));
   });
 
-  test("each its own, when there are several", () => {
+  test("their own replies if the group has several entries", () => {
     const index = engine.storage.lastIndex + 1;
     const vacuum = { token: 2n, sql: ["INSERT INTO t VALUES(7)", "VACUUM"] };
     expect(run(insert(1n, 1), vacuum, insert(3n, 8), insert(4n, 9))).toEqual([
@@ -106,7 +106,7 @@ describe("a group's entries keep", () => {
     expect(run({ token: 1n, endpoint: "load", sql })).toEqual([`${index}: 1 json {"results":[{}]}`]);
   });
 
-  test("answers without their index, and of long ones only that they were", () => {
+  test("replies without their index, and only the existence of long ones", () => {
     const index = engine.storage.lastIndex + 1;
     const long = `INSERT INTO big VALUES(hex(zeroblob(600))) RETURNING x`;
     expect(run(insert(1n, 1, { options: { raftIndex: true } }), { token: 2n, sql: [long] })).toEqual([
@@ -116,7 +116,7 @@ describe("a group's entries keep", () => {
   });
 });
 
-describe("whoever has the log hears of it", () => {
+describe("stored replies are reported", () => {
   let node: SmallNode;
   beforeEach(async () => {
     node = await SmallNode.startInMemory();
@@ -130,7 +130,7 @@ describe("whoever has the log hears of it", () => {
   }
   const next = <Type extends FromEngine["type"]>(type: Type) => node.engine.next(type, "want-spare");
 
-  test("once: when the entries are shared, before they are synced; else then", async () => {
+  test("once: before the sync in a cluster, and otherwise after it", async () => {
     const executed = await run("executed", insert(1n, 1), insert(2n, 2));
     expect(told(executed.answers)).toEqual([`3: 1 ${written(1)}`, `3: 2 ${written(2)}`]);
     node.engine.post({ type: "share-entries", isOn: true });
@@ -141,7 +141,7 @@ describe("whoever has the log hears of it", () => {
     await next("executed");
   });
 
-  test("followers, and nodes that start again, with the parts of a big transaction", async () => {
+  test("on followers and after a restart, also for a transaction in several parts", async () => {
     node.engine.post({ type: "share-entries", isOn: true });
     // Bigger than a segment: parts, of which the last keeps it.
     const big =
@@ -167,7 +167,7 @@ describe("whoever has the log hears of it", () => {
     expect(told((await follower.restart()).answers)).toEqual(expected);
   });
 
-  test("but not of what a checkpoint holds", async () => {
+  test("only for entries after the checkpoint", async () => {
     await run("executed", insert(1n, 1));
     node.committed = logIndex(3);
     await node.checkpoint([]);
