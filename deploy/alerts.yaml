@@ -57,6 +57,14 @@ groups:
           summary: "Syncs of {{ $labels.instance }} take up to {{ $value | humanizeDuration }}."
           description: Each write waits for the disks of a majority.
 
+      - alert: QuoliteClockWrong
+        expr: abs(quolite_clock_seconds - timestamp(quolite_clock_seconds)) > 10
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The clocks of {{ $labels.instance }} and Prometheus differ by {{ $value | humanizeDuration }}."
+          description: Tokens and restore points depend on the nodes' clocks. Synchronize them with NTP.
+
       - alert: QuoliteCheckpointsFail
         expr: increase(quolite_checkpoints_total{outcome="error"}[1h]) > 0
         labels: { severity: critical }
@@ -87,6 +95,7 @@ groups:
 
       - alert: QuoliteAutoBackupOverdue
         expr: quolite_auto_backup_success_age_seconds > 2 * quolite_auto_backup_interval_seconds + 300
+        for: 1m
         labels: { severity: critical }
         annotations:
           summary: "-auto-backup has not succeeded for {{ $value | humanizeDuration }}."

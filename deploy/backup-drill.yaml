@@ -1,5 +1,5 @@
 # Restores and checks the backup once a day: kubectl apply --filename deploy/backup-drill.yaml
-# Put in the URL of -replicate, or mount the file of -auto-backup and give its path. Alert on failed jobs (docs/backup.md).
+# Put in the URL of -replicate, or mount the configuration file of -auto-backup and give its path. Alert on failed jobs (docs/backup.md).
 # For an encrypted backup, mount a secret with the private key, and add -identity FILE before the URL.
 apiVersion: batch/v1
 kind: CronJob

@@ -70,7 +70,7 @@ test("an unchanged database is not uploaded again, also after a restart", async 
   await first.end("SIGTERM");
   const second = await startNode("bun", data, flags);
   await eventually(async () => expect((await varsOf(second.url)).num_uploads_skipped_id).toBe(1));
-  writeFileSync(join(folder, "db.gz"), "");
+  writeFileSync(join(folder, "db.gz"), "old");
   await post(second.url, "/db/execute", ["INSERT INTO t VALUES (1)"]);
   await eventually(async () => expect((await varsOf(second.url)).num_uploads_ok).toBe(1));
   expect(readFileSync(join(folder, "db.gz")).subarray(0, 13).toString()).toBe("SQLite format");
@@ -150,6 +150,69 @@ test("a recovered copy uploads nothing while its predecessor does", async () => 
   const { num_uploads_ok: before = 0 } = await varsOf(drill.url);
   await production.end("SIGTERM");
   await eventually(async () => expect((await varsOf(drill.url)).num_uploads_ok).toBeGreaterThan(before));
+});
+
+describe("an idle leader", () => {
+  async function idle(file: string, table = "production", data?: string): Promise<ServerProcess> {
+    const server = await startNode("bun", data, ["-auto-backup", file]);
+    await post(server.url, "/db/execute", [`CREATE TABLE ${table} (a)`]);
+    await eventually(() => expect(server.said).toContain("completed auto upload"));
+    return server;
+  }
+  const textIn = (folder: string): string => gunzipSync(readFileSync(join(folder, "db.gz"))).toString();
+
+  test("replaces an empty backup, and fails once the store can't be read", async () => {
+    const { file, folder } = folderPlan();
+    const { url } = await idle(file);
+    writeFileSync(join(folder, "db.gz"), "");
+    await eventually(async () => expect(await varsOf(url)).toMatchObject({ num_uploads_ok: 2, num_uploads_fail: 0 }));
+    rmSync(join(folder, "METADATA.json"));
+    mkdirSync(join(folder, "METADATA.json"));
+    await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(1));
+  });
+
+  test("takes its backup back from a restored drill, which then yields", async () => {
+    const { file, folder } = folderPlan({ interval: "1s" });
+    const production = await idle(file);
+    const drill = await startNode("bun", undefined, ["-auto-backup", file, "-auto-restore", file]);
+    await post(drill.url, "/db/execute", ["CREATE TABLE drill (a)"]);
+    await eventually(() => expect(production.said).toContain("has replaced this cluster's backup"));
+    await eventually(async () => expect((await varsOf(drill.url)).num_uploads_fail).toBeGreaterThan(3));
+    expect(drill.said).toContain("is still uploading there");
+    expect(textIn(folder)).not.toContain("drill");
+  });
+
+  test("does not take turns with another for ever", async () => {
+    const { file } = folderPlan({ interval: "500ms" });
+    const servers = [await idle(file), await idle(file, "other")];
+    const most = async (name: string): Promise<number> =>
+      Math.max(...(await Promise.all(servers.map(async ({ url }) => (await varsOf(url))[name] ?? 0))));
+    await eventually(async () => expect(await most("num_uploads_fail")).toBeGreaterThan(3));
+    expect(await most("num_uploads_ok")).toBe(2);
+  });
+
+  test("takes the age and the due time from the stored backup after a restart", async () => {
+    const { file, folder } = folderPlan();
+    const [data, about] = [join(workspace(), "data"), join(folder, "METADATA.json")];
+    let server = await idle(file, "production", data);
+    writeFileSync(file, readFileSync(file, "utf8").replace("200ms", "1h"));
+    const restart = async (ageMs: number): Promise<void> => {
+      await server.end("SIGTERM");
+      writeFileSync(
+        about,
+        JSON.stringify({ ...JSON.parse(readFileSync(about, "utf8")), timestamp: Date.now() - ageMs }),
+      );
+      server = await startNode("bun", data, ["-auto-backup", file]);
+    };
+    await restart(1_000_000);
+    await post(server.url, "/db/execute", ["CREATE TABLE later (a)"]);
+    await eventually(async () =>
+      expect(await (await fetch(`${server.url}/metrics`)).text()).toMatch(/backup_success_age_seconds 1\d{3}/),
+    );
+    expect(textIn(folder)).not.toContain("later");
+    await restart(4_000_000);
+    await eventually(() => expect(textIn(folder)).toContain("later"));
+  });
 });
 
 test("timestamp and keep: the newest backups stay", async () => {

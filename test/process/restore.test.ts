@@ -136,8 +136,9 @@ test("-verify checks both kinds of backup with their named databases, and leaves
   }
   expect(verify(copy)).toMatchObject({
     status: 1,
-    stderr: expect.stringContaining("not a valid file for -auto-backup"),
+    stderr: expect.stringContaining("not a valid configuration file of -auto-backup"),
   });
+  expect(verify(folder)).toMatchObject({ status: 1, stderr: expect.stringContaining("file:///DIR") });
   expect(readdirSync(scratch).filter((one) => one.startsWith("quolite"))).toEqual([]);
 });
 

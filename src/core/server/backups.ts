@@ -51,7 +51,7 @@ class AutoBackup {
     host: NodeHost,
     local: LocalOperations,
     service: Service,
-    dataFolder: string,
+    { dataFolder, isRestored }: { readonly dataFolder: string; readonly isRestored: boolean },
     signal: AbortSignal,
   ): Promise<void> {
     if (this.#plan === null) return;
@@ -59,7 +59,7 @@ class AutoBackup {
     const { Lineage } = await import("../backup/log/mod.ts");
     const { clock, timers, files } = this.#ports;
     const writer = backupWriter(host, local, files, { flag: "auto-backup", name: this.#plan.place.name, dataFolder });
-    const node = { service, writer, lineage: new Lineage(writer, historyBytesMax, this.#ports) };
+    const node = { service, isRestored, writer, lineage: new Lineage(writer, historyBytesMax, this.#ports) };
     const ports = { clock, timers, log: this.#log, counters: this.#counters, recipients: this.#recipients, signal };
     this.#scheduled = new ScheduledBackup(this.#plan, node, ports);
     this.#scheduled.start();
@@ -156,7 +156,8 @@ export class Backups {
     await this.#restore.finish();
     if (signal.aborted) return;
     await this.#shipping.start(host, local, this.#dataFolder, this.#restore.restoredFrom);
-    await this.#scheduled.start(host, local, service, this.#dataFolder, signal);
+    const isRestored = this.#restore.restoredFrom !== null;
+    await this.#scheduled.start(host, local, service, { dataFolder: this.#dataFolder, isRestored }, signal);
   }
 
   /** Ships the last changes. Call once no client can write any more. */

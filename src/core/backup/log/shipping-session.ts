@@ -120,7 +120,11 @@ export class ShippingSession {
     const { clock, replica, signal } = this.#parts;
     // A listing is not atomic, so it may also miss files while a task replaces them.
     const isChanging = this.#archiving !== null || this.#plan.next(clock.nowMs())?.type === "snapshot";
-    const files = await replica.files(signal);
+    const listed = await replica.files(signal);
+    // An empty file would stop a restore, and its name would block the replacement.
+    const empty = listed.filter(({ sizeBytes }) => sizeBytes === 0);
+    if (empty.length > 0) await replica.remove(empty, signal);
+    const files = listed.filter(({ sizeBytes }) => sizeBytes > 0);
     if (isRestorable(files) && (newestOf(files)?.last ?? 0) >= (this.#newest?.last ?? 0)) return "restorable";
     return isChanging || this.#newest === null ? "pending" : "damaged";
   }

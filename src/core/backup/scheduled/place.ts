@@ -36,6 +36,8 @@ const s3Fields = {
   force_path_style: flag,
   sse: string,
   sse_kms_key_id: string,
+  /** `sseKmsKeyId`, as URLs spell it. Keys are compared in lower case. */
+  ssekmskeyid: string,
 };
 const gcsFields = { name: string, bucket: string, endpoint: string, credentials_path: string };
 const fileFields = { dir: string, name: string };
@@ -58,7 +60,8 @@ function openS3Object(sub: Parsed<typeof s3Fields>, sources: StoreSources): Outc
   const { bucket, endpoint, region, access_key_id: accessKeyId, secret_access_key: secretAccessKey } = sub;
   const keys =
     accessKeyId === "" || secretAccessKey === "" ? null : { accessKeyId, secretAccessKey, sessionToken: null };
-  const { force_path_style: forcePathStyle, sse, sse_kms_key_id: kmsKeyId } = sub;
+  const { force_path_style: forcePathStyle, sse } = sub;
+  const kmsKeyId = sub.sse_kms_key_id || sub.ssekmskeyid;
   const opened = openS3({ bucket, endpoint, region, forcePathStyle, keys, sse, kmsKeyId }, sources);
   return placeIn(opened, "path", sub.path, "x-rqlite-auto-backup-id");
 }

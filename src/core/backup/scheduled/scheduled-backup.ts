@@ -1,7 +1,7 @@
 import { friendlySize, goDuration, goTime, messageOf } from "../../base/mod.ts";
 import { gzip } from "../../base/streams/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
-import type { Clock, Logger, Timers } from "../../ports/mod.ts";
+import { type Clock, delay, type Logger, type Timers } from "../../ports/mod.ts";
 import type { BackupReply, PlainObject, Service, Snapshots } from "../../service/mod.ts";
 import { needsReencryption, type Recipients } from "../age/mod.ts";
 import { observed } from "./body-streams.ts";
@@ -11,6 +11,8 @@ import { type BackedUpState, StoredBackups, type StoredState } from "./stored-ba
 /** The node whose database is backed up. */
 export interface BackedUpNode {
   readonly service: Pick<Service, "backup">;
+  /** Whether this process has initialized the cluster from a backup. */
+  readonly isRestored: boolean;
   readonly writer: {
     readonly snapshots: Snapshots;
     /** Read this only on the leader. */
@@ -44,8 +46,9 @@ interface ScheduledBackupPorts {
 const module = "uploader";
 /** Timeout for starting a backup. */
 const beginMsMax = 30_000;
-/** The cluster that this one was recovered from counts as stopped after this many intervals without an upload. */
+/** The cluster that this one was recovered or restored from counts as stopped after this many intervals without an upload. */
 const silentIntervalsMin = 3;
+const leaderPollMs = 1_000;
 
 /** Periodically uploads the database while this node is the leader, unless it is unchanged (`-auto-backup`). */
 export class ScheduledBackup {
@@ -63,6 +66,11 @@ export class ScheduledBackup {
   #currentMs: number;
   /** Why the last attempt uploaded nothing, or null if it worked. */
   #error: string | null = null;
+  /** The cluster whose backup was the newest when this one was restored, and the Unix time of that restore. */
+  #restore: { readonly timeMs: number; readonly clusterIds: readonly (string | null)[] } | null = null;
+  /** Checksum of the last foreign backup that this node replaced while it was idle. */
+  #replacedChecksum: bigint | null = null;
+  #hasRead = false;
 
   constructor(plan: BackupPlan, node: BackedUpNode, ports: ScheduledBackupPorts) {
     this.#plan = plan;
@@ -76,7 +84,7 @@ export class ScheduledBackup {
   start(): void {
     const { place, intervalMs } = this.#plan;
     this.#ports.log.log(module, `starting upload to ${place.name} every ${goDuration(intervalMs)}`);
-    this.#schedule();
+    void this.#noteRestore().then(() => this.#awaitLeadership());
   }
 
   /** Resolves once no upload is in progress. Call after the signal has aborted. */
@@ -101,16 +109,39 @@ export class ScheduledBackup {
     };
   }
 
-  #schedule(): void {
+  async #noteRestore(): Promise<void> {
+    if (!this.#node.isRestored) return;
+    const { clock, signal } = this.#ports;
+    const timeMs = clock.nowMs();
+    const newest = await this.#backups.newest(signal).catch(() => null);
+    this.#restore = { timeMs, clusterIds: [newest?.clusterId ?? null] };
+  }
+
+  /** A new leader continues the schedule of the stored backup, so that restarts and elections postpone nothing. */
+  async #awaitLeadership(): Promise<void> {
+    const { clock, timers, signal } = this.#ports;
+    const { writer } = this.#node;
+    const { intervalMs } = this.#plan;
+    while (!signal.aborted && !writer.isLeader()) {
+      this.#currentMs = clock.monotonicMs();
+      await delay(timers, Math.min(intervalMs, leaderPollMs), signal);
+    }
+    if (signal.aborted) return;
+    const newest = await this.#backups.newest(signal).catch(() => ({ timeMs: clock.nowMs() }));
+    const sinceMs = Math.max(newest?.timeMs || 0, (this.#restore ?? writer.recovery)?.timeMs ?? 0);
+    const ageMs = Math.max(0, clock.nowMs() - sinceMs);
+    if (newest !== null) this.#currentMs = clock.monotonicMs() - ageMs;
+    if (!signal.aborted) this.#schedule(Math.max(0, intervalMs - ageMs));
+  }
+
+  #schedule(delayMs: number): void {
     const { timers, signal } = this.#ports;
-    timers.after(this.#plan.intervalMs, () => {
-      if (signal.aborted) return;
-      this.#schedule();
-      if (!this.#node.writer.isLeader()) this.#currentMs = this.#ports.clock.monotonicMs();
-      else
-        this.#running ??= this.#backUp().finally(() => {
-          this.#running = null;
-        });
+    timers.after(delayMs, () => {
+      if (signal.aborted || !this.#node.writer.isLeader()) return void this.#awaitLeadership();
+      this.#schedule(this.#plan.intervalMs);
+      this.#running ??= this.#backUp().finally(() => {
+        this.#running = null;
+      });
     });
   }
 
@@ -120,24 +151,23 @@ export class ScheduledBackup {
     // The backup contains at least this state.
     const state = this.#node.writer.snapshots.open();
     state?.release();
-    const isStored = state?.checksum === this.#last?.checksum && !(await this.#backups.isDeleted(signal));
     // An empty database must not overwrite a backup, because the cluster may be about to be restored from it.
-    if (state === null || state.pageCount === 0 || isStored) {
+    if (state === null || state.pageCount === 0) {
       counters.num_uploads_skipped++;
       if (state !== null) this.#currentMs = this.#ports.clock.monotonicMs();
       return;
     }
     try {
-      const newest = await this.#newest();
-      const hasOtherKeys = newest !== null && needsReencryption(newest.recipientsId, this.#ports.recipients);
-      // Another leader may already have uploaded this state, or this node may have before it restarted.
-      if (newest?.checksum === state.checksum && !hasOtherKeys) {
-        counters.num_uploads_skipped_id++;
+      const isIdle = state.checksum === this.#last?.checksum;
+      const newest = await this.#newest(isIdle);
+      if (await this.#isStored(state, newest, isIdle)) {
+        counters[isIdle ? "num_uploads_skipped" : "num_uploads_skipped_id"]++;
         this.#stored(state);
         return;
       }
-      if (newest !== null) await this.#checkDescent(newest);
+      if (newest !== null) await this.#checkDescent(newest, isIdle);
       await this.#upload(state);
+      this.#replacedChecksum = isIdle ? (newest?.checksum ?? null) : null;
       if (keep > 0) await this.#prune(keep);
     } catch (error) {
       if (signal.aborted) return;
@@ -145,6 +175,13 @@ export class ScheduledBackup {
       this.#error = messageOf(error);
       log.log(module, `failed to upload to ${place.name}: ${messageOf(error)}`);
     }
+  }
+
+  /** Another leader may already have uploaded this state, or this node may have before it restarted. */
+  async #isStored(state: BackedUpState, newest: StoredState | null, isIdle: boolean): Promise<boolean> {
+    const { recipients, signal } = this.#ports;
+    if (newest === null) return isIdle && !(await this.#backups.isLost(signal));
+    return !needsReencryption(newest.recipientsId, recipients) && newest.checksum === state.checksum;
   }
 
   async #prune(keep: number): Promise<void> {
@@ -155,22 +192,34 @@ export class ScheduledBackup {
   }
 
   /** Throws if the newest backup has changes that were made under this cluster's ID or by a running predecessor, but that this node lacks. */
-  async #checkDescent(newest: StoredState): Promise<void> {
+  async #checkDescent(newest: StoredState, isIdle: boolean): Promise<void> {
     const { writer, lineage } = this.#node;
     // A recovery accepts the loss of changes, and keeps the ID if it has the same members as the one before.
     if (newest.clusterId === null || newest.timeMs < (writer.recovery?.timeMs ?? 0)) return;
-    if (newest.clusterId !== writer.clusterId) {
-      const isRecent = this.#ports.clock.nowMs() - newest.timeMs < silentIntervalsMin * this.#plan.intervalMs;
-      if (!isRecent || !writer.recovery?.clusterIds.includes(newest.clusterId)) return;
-      throw new Error(
-        `the cluster ${newest.clusterId}, from which this one was recovered, is still uploading there. Stop it, or use another destination`,
-      );
-    }
+    if (newest.clusterId !== writer.clusterId) return this.#checkRival(newest, newest.clusterId, isIdle);
     const verdict = await lineage.check(newest);
     if (verdict.type === "unsure")
       throw new Error("this node could not confirm that it has the cluster's newest state");
     if (verdict.type === "conflict")
       throw new Error(`${verdict.reason}. Use another destination, or move the backups that are there away`);
+  }
+
+  /** Throws if another cluster's backup must stay. */
+  #checkRival({ timeMs, checksum }: StoredState, clusterId: string, isIdle: boolean): void {
+    const { clock, counters, log } = this.#ports;
+    const origin = this.#restore ?? this.#node.writer.recovery;
+    const advice = "Stop one of the two, or use another destination";
+    const isRecent = clock.nowMs() - timeMs < silentIntervalsMin * this.#plan.intervalMs;
+    if (origin?.clusterIds.includes(clusterId) && timeMs >= origin.timeMs && (isRecent || isIdle))
+      throw new Error(
+        `the cluster ${clusterId}, from which this one was recovered or restored, is still uploading there. ${advice}`,
+      );
+    if (this.#lastTimeMs === 0 && !isIdle) return;
+    const fault = `the cluster ${clusterId} has replaced this cluster's backup. ${advice}`;
+    // Two idle clusters would otherwise take turns for ever, and `keep` would remove all older backups.
+    if (isIdle && checksum === this.#replacedChecksum) throw new Error(fault);
+    counters.num_uploads_fail++;
+    log.log(module, fault);
   }
 
   #stored(state: BackedUpState): void {
@@ -180,14 +229,17 @@ export class ScheduledBackup {
     this.#node.lineage.continued();
   }
 
-  /** Resolves to null if the store can't be read and no conflict is known, because credentials may allow nothing but uploads. */
-  async #newest(): Promise<StoredState | null> {
+  /** Credentials may allow nothing but uploads, so a failed read gives null, unless a conflict is known or an idle node could read before. */
+  async #newest(isIdle: boolean): Promise<StoredState | null> {
     const { counters, log, signal } = this.#ports;
     try {
-      return await this.#backups.newest(signal);
+      const newest = await this.#backups.newest(signal);
+      this.#hasRead = true;
+      return newest;
     } catch (error) {
+      if (isIdle && !this.#hasRead) return null;
       counters.num_sum_get_fail++;
-      if (this.#node.writer.conflict.isKnown) throw error;
+      if (isIdle || this.#node.writer.conflict.isKnown) throw error;
       log.log(module, `failed to get the ID of the last backup from ${this.#plan.place.name}: ${messageOf(error)}`);
       return null;
     }

@@ -37,13 +37,13 @@ export class StoredBackups {
     this.#isTimestamped = isTimestamped;
   }
 
-  /** Returns the state of the newest backup, or null if there is none or quolite did not upload it. */
+  /** Returns the state of the newest backup, or null if there is none, it is empty, or quolite did not upload it. */
   async newest(signal: AbortSignal): Promise<StoredState | null> {
     const { store, key, id } = this.#place;
     if (id.type === "metadata") {
       const newest = this.#isTimestamped ? (await timestampedKeys(this.#place, signal)).at(-1) : key;
       const head = newest === undefined ? null : await store.head(newest, signal);
-      if (head === null) return null;
+      if (head === null || head.sizeBytes === 0) return null;
       this.#knownKey = head.key;
       const names = [id.name, checksumName, clusterName, recipientsName];
       const [index, checksum, cluster, recipients] = names.map((name) => head.metadata.get(name));
@@ -58,7 +58,7 @@ export class StoredBackups {
     const isOurs = name === key || name.replace(timestamp, "") === key;
     const head = isOurs ? await store.head(name, signal) : null;
     this.#knownKey = head?.key ?? this.#knownKey;
-    return head === null ? null : parseState(about);
+    return head === null || head.sizeBytes === 0 ? null : parseState(about);
   }
 
   /** Stores a backup with its ID. */
@@ -84,10 +84,11 @@ export class StoredBackups {
     await store.put(idFile, new TextEncoder().encode(JSON.stringify(about)), {}, signal);
   }
 
-  /** Tells whether the backup that was last added or found has been deleted. Credentials that only allow uploads can't tell. */
-  async isDeleted(signal: AbortSignal): Promise<boolean> {
+  /** Tells whether the backup that was last added or found has been deleted or emptied. Credentials that only allow uploads can't tell. */
+  async isLost(signal: AbortSignal): Promise<boolean> {
     if (this.#knownKey === null) return false;
-    return (await this.#place.store.head(this.#knownKey, signal).catch(() => "unknown")) === null;
+    const head = await this.#place.store.head(this.#knownKey, signal).catch(() => undefined);
+    return head === null || head?.sizeBytes === 0;
   }
 
   /** Removes the oldest timestamped backups. */

@@ -12,7 +12,10 @@ export const restoreOptions = {
   o: string("", "FILE", "File to write."),
   timestamp: string("", "TIME", "Restore the newest state before this time, such as 2026-01-31T09:30:00Z."),
   txid: string("", "TXID", "Restore the state with this number of 16 hexadecimal digits. -list shows them."),
-  verify: bool(false, "Only check that the backup can be restored. URL may also be the file of -auto-backup."),
+  verify: bool(
+    false,
+    "Only check that the backup can be restored. URL may also be the configuration file of -auto-backup.",
+  ),
 };
 
 /** The order of one command line. */
@@ -47,7 +50,7 @@ export function restoreOrder({ values, rest }: ParsedFlags<typeof restoreOptions
   if (verifies && (list || o !== "" || d !== ""))
     return failed("-verify checks all databases and keeps no file, so it can't be used with -o, -d or -list");
   if (verifies && !isUrl(url) && (timestamp || txid) !== "")
-    return failed("-timestamp and -txid need a replica's URL, not the file of -auto-backup");
+    return failed("-timestamp and -txid need a replica's URL, not the configuration file of -auto-backup");
   if (!list && !verifies && o === "") return failed("-o FILE is missing");
   if (list && d !== "") return failed("-list shows the states of all databases, so it can't be used with -d");
   const nameError = d === "" ? null : databaseNameError(d);

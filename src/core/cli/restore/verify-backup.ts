@@ -79,10 +79,13 @@ async function fetchScheduled(
   { ports, sources, identity, signal }: Drill,
 ): Promise<Outcome<RestorePoint>> {
   const text = readNamedFile(ports.files, path);
-  if (!text.ok) return failed(`expected a replica's URL or the file of -auto-backup: ${text.error}`);
+  if (!text.ok)
+    return failed(
+      `expected a replica's URL (file:///DIR for a directory) or the configuration file of -auto-backup: ${text.error}`,
+    );
   const { openBackup, parseRestorePlan, unpacked } = await import("../../backup/scheduled/mod.ts");
   const plan = parseRestorePlan(text.value, sources);
-  if (!plan.ok) return failed(`${path} is not a valid file for -auto-backup: ${plan.error}`);
+  if (!plan.ok) return failed(`${path} is not a valid configuration file of -auto-backup: ${plan.error}`);
   const { place, isTimestamped } = plan.value;
   const backup = await openBackup(place, isTimestamped, signal);
   const head = backup === null ? null : await place.store.head(backup.key, signal);

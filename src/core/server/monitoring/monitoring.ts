@@ -84,6 +84,7 @@ export class Monitoring {
     this.#ports = ports;
     this.#host = host;
     addProcessGauges(registry, ports.process, startedMs);
+    registry.gauge("quolite_clock_seconds", "The node's clock, in Unix time", () => ports.clock.nowMs() / 1000);
     addNodeGauges(registry, metrics, host, raftSettings(config, config.nodeId).tickMs);
     const measure = (): Promise<void> => this.measure();
     this.#push =

@@ -471,6 +471,19 @@ describe("the replica of an idle database", () => {
     await shipper.finish(0);
   });
 
+  test.each([
+    ["ltx/9/", 0],
+    ["ltx/0/", 1],
+    ["ltx/0/", 2],
+  ])("is repaired after a file is emptied: %s, %i", async (level, at) => {
+    const { store, log, shipper } = await idle();
+    await store.put(`${level}${store.names(level)[at]}`, new Uint8Array(0), {});
+    await time.pass(32_000);
+    expect(shipper.failures).toBe(1);
+    expect(restore(store, 3)).toEqual(log.newest);
+    await shipper.finish(0);
+  });
+
   test("has no success while its store is away, which only the leader reports", async () => {
     const { store, node, shipper } = await idle();
     store.next = () => "refused";

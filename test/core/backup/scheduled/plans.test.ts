@@ -23,6 +23,10 @@ test.each([
     { type: "s3", interval: "5s", sub: { bucket: "b", path: "p", sse: "on" } },
     'sse must be AES256 or aws:kms, not "on"',
   ],
+  [
+    { type: "s3", interval: "5s", sub: { bucket: "b", path: "p", sse: "AES256", sseKmsKeyId: "k" } },
+    "a KMS key ID needs sse to be aws:kms, not AES256",
+  ],
   [{ type: "s3", interval: "5s", sub: { bucket: 5, path: "p" } }, 'sub: "bucket": expected a string, found a number'],
   [
     { type: "s3", interval: "5s", sub: { endpoint: "http://h/p", bucket: "b", path: "p" } },
