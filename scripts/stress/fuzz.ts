@@ -5,7 +5,7 @@
  *   --minutes M        total time (1)
  *   --seed S           first seed; by default another one each time
  *   --runtime R        node, bun or deno; repeat it for several (all three)
- *   --memory MB        the nodes get only so much; needs Linux with cgroup v1, and root
+ *   --memory MB        the nodes get only so much; needs Linux with cgroups, and root
  *   --only A,B         these targets: bodies, urls, frames, segments, slots, command-lines, credentials, data-folders,
  *                      database-files, statements; http, sql, peers
  *   --replay FILE      repeats a failure from the file that it left
