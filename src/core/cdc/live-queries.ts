@@ -1,4 +1,4 @@
-import { Budget, type Hasher, logIndex, Reservation } from "../base/mod.ts";
+import { Budget, type Hasher, logIndex, type ProcessMemory, Reservation } from "../base/mod.ts";
 import { type Clock, type ConnectionInfo, type Timers, unlessAborted } from "../ports/mod.ts";
 import type {
   CommittedLog,
@@ -31,6 +31,7 @@ interface LiveQueriesNode {
   readonly committedLog: CommittedLog;
   readonly snapshots: Snapshots;
   readonly reads: LiveReads;
+  readonly processMemory: ProcessMemory;
 }
 
 /** The ports that live queries use. */
@@ -67,7 +68,7 @@ export class LiveQueries {
     this.#ports = ports;
     this.#streams = streams;
     this.#resultBytesMax = resultBytesMax;
-    this.#memory = new Budget(resultBytesMax + growthBytes);
+    this.#memory = new Budget(resultBytesMax + growthBytes, { processMemory: node.processMemory });
   }
 
   /** Resolves once every query has a result. Refuses statements that are not queries. */

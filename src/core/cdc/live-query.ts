@@ -1,4 +1,4 @@
-import { type Hasher, type LogIndex, logIndex, type Reservation } from "../base/mod.ts";
+import { freeBytes, type Hasher, type LogIndex, logIndex, type Reservation } from "../base/mod.ts";
 import type { RequestOptions, WatchedResult } from "../service/mod.ts";
 import type { ChangedPages } from "./changed-pages.ts";
 import { QueryResult } from "./query-result.ts";
@@ -77,6 +77,7 @@ export class LiveQuery {
     const bytes = entry.length + (pages === "all" ? 0 : pages.byteLength);
     const fits = this.watchers.size > 0 && this.memory.covers(bytes);
     this.memory.resize(fits ? bytes : 0);
+    if (!fits) freeBytes(entry);
     this.#pages = fits ? pages : "all";
     this.#tookMs = tookMs;
     this.isRefused = isRefused;

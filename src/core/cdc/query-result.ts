@@ -1,4 +1,4 @@
-import { equalBytes, type Hasher, joinBytes, type LogIndex } from "../base/mod.ts";
+import { equalBytes, freeBytes, type Hasher, joinBytes, type LogIndex } from "../base/mod.ts";
 import type { WatchCall } from "../service/mod.ts";
 import { encodeEvent } from "./event-text.ts";
 
@@ -74,11 +74,13 @@ export class QueryResult {
     const whole = this.#isError
       ? [this.#entry.subarray(1)]
       : [encoder.encode(`"result":`), this.#entry, encoder.encode("}")];
+    const data = joinBytes([head, ...(difference ?? whole)]);
     const event = encodeEvent(format, {
       type: difference === null ? "result" : "patch",
       id: hasPositions ? `${this.index}-${this.#name(number)}` : null,
-      data: joinBytes([head, ...(difference ?? whole)]),
+      data,
     });
+    freeBytes(data);
     this.#events.set(key, event);
     return event;
   }

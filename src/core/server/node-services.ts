@@ -19,6 +19,7 @@ import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import { Forwarder, LeaderClient, LeaderWatch, StatementForwarder } from "../requests/forwarding/mod.ts";
 import { IdempotentWrites, LocalOperations, localSql } from "../requests/local/mod.ts";
 import { internalOptions, type Service } from "../service/mod.ts";
+import { MeasuredMemory } from "../storage/work/mod.ts";
 import { isLoopback } from "./bound-address.ts";
 import {
   DatabaseIdentities,
@@ -139,7 +140,8 @@ export class NodeServices {
     const isOnLoopback = isLoopback(config.httpAddress);
     const { memberUrlsChanged } = options;
     this.clusterWatch = new ClusterWatch(host, { clock, process: ports.process, isOnLoopback, memberUrlsChanged });
-    this.subscriptions = new Subscriptions(this, options.service, { clock, timers, log }, config);
+    const processMemory = new MeasuredMemory(ports, host.pool.memory.system);
+    this.subscriptions = new Subscriptions(this, options.service, { clock, timers, log }, config, processMemory);
     const fullLeader = new FullLeader(this, { clock, timers, log, signal: stopping });
     new MajoritySpace(host, timers, stopping);
     const asking = { timers, signal: stopping };

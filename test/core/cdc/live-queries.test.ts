@@ -271,3 +271,12 @@ test("results that outgrow the node's memory become errors, and give it back whe
   const [, event] = await (await watch(queries.slice(-1))).read();
   expect(event).toHaveProperty("result");
 });
+
+test("a full process refuses large results, but not small ones", async () => {
+  node = await WatchedNode.start({ streamsMax: 100, resultBytesMax: 1 << 20 });
+  await node.commit("CREATE TABLE bar(x)");
+  node.isProcessFull = true;
+  const [, large, small] = await (await watch(["SELECT hex(zeroblob(400000))", "SELECT 1"])).read();
+  expect(large).toHaveProperty("error", "not enough memory for the results of live queries");
+  expect(small).toHaveProperty("result");
+});

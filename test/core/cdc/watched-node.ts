@@ -41,6 +41,7 @@ interface Limits {
 export class WatchedNode implements LiveReads {
   readonly node: SmallNode;
   readonly time = new VirtualTime();
+  isProcessFull = false;
   readonly queries: LiveQueries;
   readonly streams: EventStreams;
   /** Number of queries that have run. */
@@ -68,7 +69,13 @@ export class WatchedNode implements LiveReads {
     const { time } = this;
     this.streams = new EventStreams(streamsMax, time);
     const ports = { clock: time, timers: time, hasher };
-    this.queries = new LiveQueries({ committedLog, snapshots, reads: this }, ports, this.streams, resultBytesMax);
+    const processMemory = { allows: () => !this.isProcessFull };
+    this.queries = new LiveQueries(
+      { committedLog, snapshots, reads: this, processMemory },
+      ports,
+      this.streams,
+      resultBytesMax,
+    );
   }
 
   static async start(limits: Limits = { streamsMax: 100, resultBytesMax: 1 << 24 }): Promise<WatchedNode> {

@@ -1,4 +1,4 @@
-import { createHasher, memoryShare, present } from "../../base/mod.ts";
+import { createHasher, memoryShare, type ProcessMemory, present } from "../../base/mod.ts";
 import type { ChangeStreams, ClusterStreams, EventStreams, LiveQueries } from "../../cdc/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { Config } from "../../config/mod.ts";
@@ -63,6 +63,7 @@ export class Subscriptions {
     service: Pick<Service, "submit">,
     { clock, timers, log }: Pick<RuntimePorts, "clock" | "timers"> & { readonly log: Logger },
     { memoryBytesMax }: Config,
+    processMemory: ProcessMemory,
   ) {
     this.#service = service;
     this.#identities = identities;
@@ -72,7 +73,7 @@ export class Subscriptions {
       const streams = new cdc.EventStreams(share(streamsMax, streamsLeast), timers);
       if (this.#isStopping) streams.stop();
       const { committedLog, snapshots, rowChanges } = host;
-      const watched = { committedLog, snapshots, reads: localLiveReads(local) };
+      const watched = { committedLog, snapshots, processMemory, reads: localLiveReads(local) };
       const resultBytes = share(resultBytesMax, resultBytesLeast);
       const followed = {
         rowChanges,

@@ -1,4 +1,4 @@
-import type { Hasher, LogIndex } from "../../base/mod.ts";
+import { freeBytes, type Hasher, type LogIndex } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { noSuchDatabase, parseBody } from "../../sql/request/mod.ts";
 import { type JsonReply, type RunLimit, refusal } from "../../sql/results/mod.ts";
@@ -78,6 +78,7 @@ export function runWatched(
     if (result === null) break;
     const fits = result.entry.length <= Math.max(leftBytes, shortResultBytes);
     if (fits) leftBytes -= result.entry.length;
+    else freeBytes(result.entry);
     results.push(fits ? result : { ...result, entry: encoder.encode(noRoom) });
   }
   connections.give(taken);
@@ -99,5 +100,8 @@ const errorEntry = (error: string): Uint8Array<ArrayBuffer> => encoder.encode(JS
 
 /** Extracts the only result from a response body. If the whole request failed, returns its error as a result. */
 function entryOf({ body, failure }: JsonReply): Uint8Array<ArrayBuffer> {
-  return failure === null ? body.slice(entriesAt, -2) : errorEntry(failure.message);
+  if (failure !== null) return errorEntry(failure.message);
+  const entry = body.slice(entriesAt, -2);
+  if (body.length > shortResultBytes) freeBytes(body);
+  return entry;
 }
