@@ -140,7 +140,7 @@ export class NodeServices {
     const isOnLoopback = isLoopback(config.httpAddress);
     const { memberUrlsChanged } = options;
     this.clusterWatch = new ClusterWatch(host, { clock, process: ports.process, isOnLoopback, memberUrlsChanged });
-    const processMemory = new MeasuredMemory(ports, host.pool.memory.system);
+    const processMemory = (): MeasuredMemory => new MeasuredMemory(ports, host.pool.memory.system);
     this.subscriptions = new Subscriptions(this, options.service, { clock, timers, log }, config, processMemory);
     const fullLeader = new FullLeader(this, { clock, timers, log, signal: stopping });
     new MajoritySpace(host, timers, stopping);

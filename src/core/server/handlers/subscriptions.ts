@@ -63,7 +63,8 @@ export class Subscriptions {
     service: Pick<Service, "submit">,
     { clock, timers, log }: Pick<RuntimePorts, "clock" | "timers"> & { readonly log: Logger },
     { memoryBytesMax }: Config,
-    processMemory: ProcessMemory,
+    /** Works only once the store is open. */
+    processMemory: () => ProcessMemory,
   ) {
     this.#service = service;
     this.#identities = identities;
@@ -73,7 +74,7 @@ export class Subscriptions {
       const streams = new cdc.EventStreams(share(streamsMax, streamsLeast), timers);
       if (this.#isStopping) streams.stop();
       const { committedLog, snapshots, rowChanges } = host;
-      const watched = { committedLog, snapshots, processMemory, reads: localLiveReads(local) };
+      const watched = { committedLog, snapshots, processMemory: processMemory(), reads: localLiveReads(local) };
       const resultBytes = share(resultBytesMax, resultBytesLeast);
       const followed = {
         rowChanges,
