@@ -171,24 +171,25 @@ describe("an idle leader", () => {
     await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(1));
   });
 
-  test("takes its backup back from a restored drill, which then yields", async () => {
+  test("reports a restored drill, which yields after the next change", async () => {
     const { file, folder } = folderPlan({ interval: "1s" });
     const production = await idle(file);
     const drill = await startNode("bun", undefined, ["-auto-backup", file, "-auto-restore", file]);
     await post(drill.url, "/db/execute", ["CREATE TABLE drill (a)"]);
     await eventually(() => expect(production.said).toContain("has replaced this cluster's backup"));
+    await post(production.url, "/db/execute", ["CREATE TABLE later (a)"]);
     await eventually(async () => expect((await varsOf(drill.url)).num_uploads_fail).toBeGreaterThan(3));
     expect(drill.said).toContain("is still uploading there");
     expect(textIn(folder)).not.toContain("drill");
   });
 
-  test("does not take turns with another for ever", async () => {
-    const { file } = folderPlan({ interval: "500ms" });
-    const servers = [await idle(file), await idle(file, "other")];
-    const most = async (name: string): Promise<number> =>
-      Math.max(...(await Promise.all(servers.map(async ({ url }) => (await varsOf(url))[name] ?? 0))));
-    await eventually(async () => expect(await most("num_uploads_fail")).toBeGreaterThan(3));
-    expect(await most("num_uploads_ok")).toBe(2);
+  test("never overwrites the backup of the cluster that has succeeded it", async () => {
+    const { file, folder } = folderPlan();
+    const { url } = await idle(file);
+    await idle(file, "successor");
+    await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(3));
+    expect((await varsOf(url)).num_uploads_ok).toBe(1);
+    expect(textIn(folder)).toContain("successor");
   });
 
   test("takes the age and the due time from the stored backup after a restart", async () => {

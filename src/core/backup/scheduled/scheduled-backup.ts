@@ -68,8 +68,6 @@ export class ScheduledBackup {
   #error: string | null = null;
   /** The cluster whose backup was the newest when this one was restored, and the Unix time of that restore. */
   #restore: { readonly timeMs: number; readonly clusterIds: readonly (string | null)[] } | null = null;
-  /** Checksum of the last foreign backup that this node replaced while it was idle. */
-  #replacedChecksum: bigint | null = null;
   #hasRead = false;
 
   constructor(plan: BackupPlan, node: BackedUpNode, ports: ScheduledBackupPorts) {
@@ -167,7 +165,6 @@ export class ScheduledBackup {
       }
       if (newest !== null) await this.#checkDescent(newest, isIdle);
       await this.#upload(state);
-      this.#replacedChecksum = isIdle ? (newest?.checksum ?? null) : null;
       if (keep > 0) await this.#prune(keep);
     } catch (error) {
       if (signal.aborted) return;
@@ -205,19 +202,19 @@ export class ScheduledBackup {
   }
 
   /** Throws if another cluster's backup must stay. */
-  #checkRival({ timeMs, checksum }: StoredState, clusterId: string, isIdle: boolean): void {
+  #checkRival({ timeMs }: StoredState, clusterId: string, isIdle: boolean): void {
     const { clock, counters, log } = this.#ports;
     const origin = this.#restore ?? this.#node.writer.recovery;
     const advice = "Stop one of the two, or use another destination";
     const isRecent = clock.nowMs() - timeMs < silentIntervalsMin * this.#plan.intervalMs;
-    if (origin?.clusterIds.includes(clusterId) && timeMs >= origin.timeMs && (isRecent || isIdle))
+    if (origin?.clusterIds.includes(clusterId) && timeMs >= origin.timeMs && isRecent)
       throw new Error(
         `the cluster ${clusterId}, from which this one was recovered or restored, is still uploading there. ${advice}`,
       );
     if (this.#lastTimeMs === 0 && !isIdle) return;
     const fault = `the cluster ${clusterId} has replaced this cluster's backup. ${advice}`;
-    // Two idle clusters would otherwise take turns for ever, and `keep` would remove all older backups.
-    if (isIdle && checksum === this.#replacedChecksum) throw new Error(fault);
+    // An idle cluster may be one that was left running after a migration, so its state may be the stale one.
+    if (isIdle) throw new Error(fault);
     counters.num_uploads_fail++;
     log.log(module, fault);
   }
