@@ -27,6 +27,8 @@ const fullShare = 0.8;
 const criticalShare = 0.86;
 /** Incomplete messages and unread responses of up to this size are normal. */
 const piledBytesMax = 16 * 1024;
+/** Memory of a request on a WebSocket, besides its text. */
+const requestBytes = 1024;
 const passedBytesMax = 4 * 1024 * 1024;
 const checkIntervalMs = 10;
 const collectIntervalMs = 250;
@@ -41,7 +43,11 @@ const shortBytesMax = 16 * 1024;
 
 const refusal: HttpResponse = Object.freeze({
   status: 503,
-  headers: Object.freeze({ "Content-Type": "text/plain; charset=utf-8", "Retry-After": "1" }),
+  headers: Object.freeze({
+    "Content-Type": "text/plain; charset=utf-8",
+    "Retry-After": "1",
+    "X-Quolite-Error": "UNAVAILABLE",
+  }),
   body: "not enough memory for more requests\n",
 });
 
@@ -72,8 +78,8 @@ export class MemoryGuard {
   readonly #criticalBytes: number;
   #requests = 0;
   readonly #waiting: WaitingRequest[] = [];
-  /** WebSockets with a large incomplete message, which they may never complete. */
-  readonly #piling = new Set<WebSocketPeer>();
+  /** For each WebSocket, whether it has a large incomplete message, or a backlog of requests or unread responses. */
+  readonly #sockets = new Map<WebSocketPeer, () => boolean>();
   /** Credentials of the last waiting request that was admitted, so that another user can go next. */
   #lastCredentials: string | null = null;
   #isCheckScheduled = false;
@@ -113,6 +119,9 @@ export class MemoryGuard {
   aroundSockets(app: WebSocketApp): WebSocketApp {
     const connected = (peer: WebSocketPeer): WebSocketListener => {
       const { url, remoteAddress, subprotocol } = peer;
+      let [incompleteBytes, pending] = [0, 0];
+      const isPiling = (): boolean => incompleteBytes + pending * requestBytes + peer.unsentBytes > piledBytesMax;
+      this.#sockets.set(peer, isPiling);
       const listener = app.connected({
         url,
         remoteAddress,
@@ -121,28 +130,28 @@ export class MemoryGuard {
           return peer.unsentBytes;
         },
         send: (message, isText) => {
+          pending = Math.max(0, pending - 1);
           this.#passed(message.length);
           peer.send(message, isText);
         },
         close: (code, reason) => peer.close(code, reason),
       });
-      let incompleteBytes = 0;
       return {
         received: (message, isText) => {
           incompleteBytes = 0;
-          this.#piling.delete(peer);
+          pending++;
+          this.#passed(requestBytes);
           listener.received(message, isText);
         },
         receiving: (bytes) => {
           this.#passed(Math.max(0, bytes - incompleteBytes));
           incompleteBytes = bytes;
-          if (bytes > piledBytesMax) this.#piling.add(peer);
-          const isDropped = this.#usedBytes > this.#criticalBytes && bytes + peer.unsentBytes > piledBytesMax;
+          const isDropped = this.#usedBytes > this.#criticalBytes && isPiling();
           return !isDropped && listener.receiving?.(bytes) !== false;
         },
         leave: () => listener.leave(),
         closed: () => {
-          this.#piling.delete(peer);
+          this.#sockets.delete(peer);
           listener.closed();
         },
       };
@@ -246,7 +255,8 @@ export class MemoryGuard {
     const endMs = this.#ports.clock.monotonicMs();
     this.#collectionMs = endMs - startMs;
     this.#measure();
-    if (this.#usedBytes > this.#criticalBytes) for (const peer of this.#piling) peer.end?.();
+    if (this.#usedBytes > this.#criticalBytes)
+      for (const [peer, isPiling] of this.#sockets) if (isPiling()) peer.end?.();
     const pauseMs = this.#isFull ? futilePause * this.#collectionMs : 0;
     this.#collectFromMs = endMs + Math.max(collectIntervalMs, pauseMs);
   }

@@ -204,6 +204,32 @@ test("a WebSocket that has stopped in the middle of a long message is ended once
   expect(ended).toEqual(["stalled"]);
 });
 
+test("a silent WebSocket that leaves its responses unread is ended once the memory is critical", async () => {
+  const guard = new MemoryGuard({ clock: time, timers: time, files }, 1000 * 1024);
+  const sockets = guard.aroundSockets({
+    messageBytesMax: 1e6,
+    subprotocolFor: () => "",
+    connected: (peer) => {
+      peer.send("response");
+      return { received: () => undefined, leave: () => undefined, closed: () => undefined };
+    },
+  });
+  const ended: string[] = [];
+  const connect = (url: string, unsentBytes: number) => {
+    const end = () => void ended.push(url);
+    const peer = { url, remoteAddress: "", subprotocol: "", unsentBytes, send: () => 0, close: () => 0, end };
+    sockets.connected(peer);
+    return peer;
+  };
+  use(700);
+  connect("unread", 500_000);
+  connect("read later", 500_000).unsentBytes = 0;
+  use(900);
+  await time.pass(20);
+  connect("modest", 100);
+  expect(ended).toEqual(["unread"]);
+});
+
 test("a WebSocket that piles up data is dropped only when the memory is critical", () => {
   const listener = { received: () => undefined, leave: () => undefined, closed: () => undefined };
   const sockets = { messageBytesMax: 1e6, subprotocolFor: () => "", connected: () => listener };

@@ -342,5 +342,6 @@ export const refusalText = (status: string, cause: string): string =>
 /** Rejects a request and closes its connection. */
 export function refuse(response: GuardedResponse, status: 400 | 408 | 417 | 503, message: string): void {
   const headers = { "Content-Type": "text/plain; charset=utf-8", Connection: "close" };
-  response.writeHead(status, status === 503 ? { ...headers, "Retry-After": "1" } : headers).end(`${message}\n`);
+  const retry = status === 503 && { "Retry-After": "1", "X-Quolite-Error": "UNAVAILABLE" };
+  response.writeHead(status, { ...headers, ...retry }).end(`${message}\n`);
 }

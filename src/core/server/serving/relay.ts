@@ -10,7 +10,7 @@ const ownBodyBytesMax = 64 * 1024;
 const callsMax = 32_768;
 const tooMany: HttpResponse = {
   status: 503,
-  headers: { "Content-Type": "text/plain; charset=utf-8", "Retry-After": "1" },
+  headers: { "Content-Type": "text/plain; charset=utf-8", "Retry-After": "1", "X-Quolite-Error": "UNAVAILABLE" },
   body: "too many requests under way\n",
 };
 
