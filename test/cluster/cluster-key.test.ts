@@ -115,7 +115,7 @@ test.each(runtimeNames)("%s refuses a node with another key or none, and both lo
   expect(await refusedStart(stranger, joining)).toEqual({ code: 1, said: expect.stringContaining("-cluster-key") });
 
   giveKeys(member, { text: oldKey.text.slice(0, -1) });
-  await logs(member, /the last one stays in force: .* key 1 is malformed/);
+  await logs(member, /so the previous one remains in use: .* key 1 is malformed/);
   const { text: status } = await asAdmin(member, oldKey, "/status");
   expect(JSON.parse(status)).toMatchObject({
     http: { auth: "enabled" },
@@ -197,7 +197,7 @@ test("quolite repair uses the key", async () => {
   const flags = [giveKeys(damaged, oldKey), "-join", leader.raftAddress];
   await damaged.start([...flags, "-raft-non-voter"]);
   await damaged.stop();
-  expect(quolite(["repair", ...flags, "-node-id=n2", damaged.folder]).stderr).toContain("n2 is in no cluster any more");
+  expect(quolite(["repair", ...flags, "-node-id=n2", damaged.folder]).stderr).toContain("n2 has left its cluster");
 });
 
 test("an embedded database joins with the key from its option or the environment, and needs no token itself", async () => {

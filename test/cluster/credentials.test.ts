@@ -45,7 +45,7 @@ describe("a cluster with credentials", () => {
     await shared.cluster.formUp();
   });
 
-  test("takes in who has the permission, as what he has it for", { tags: "gate" }, async () => {
+  test("admits a node whose user has the permission, as what he has it for", { tags: "gate" }, async () => {
     const first = nodeOf(1);
     const through = ["-join", first.raftAddress, "-join-attempts", "1"];
     const nobody = await refusedStart(await add("node", ""), through);
@@ -180,7 +180,7 @@ describe("a cluster with credentials", () => {
         stranger.send({ type: "timeout-now", from, to, term: term(1_000 + nth) }, null);
         await later(20);
       }
-      expect(heard).toEqual([expect.stringMatching(/hears members of its cluster only$/)]);
+      expect(heard).toEqual([expect.stringMatching(/accepts only members of its cluster$/)]);
       expect(await leader.view()).toMatchObject({ state: "Leader", term: before?.term });
     });
   });

@@ -57,7 +57,7 @@ function repair(node: MemberProcess, join: string): { readonly code: number | nu
 
 async function replace(leader: MemberProcess, damaged: MemberProcess): Promise<void> {
   const { code, said } = repair(damaged, leader.raftAddress);
-  expect([code, said]).toEqual([0, expect.stringMatching(/in no cluster any more.*damaged-1/)]);
+  expect([code, said]).toEqual([0, expect.stringMatching(/has left its cluster.*damaged-1/)]);
   expect(readdirSync(damaged.folder).sort()).toEqual(["damaged-1", "lock", "log", "raft"]);
   await damaged.start(["-join", leader.raftAddress]);
 }
@@ -122,7 +122,7 @@ describe("replacing a damaged node", () => {
     );
     expect(shown).toMatch(/^nothing$|^500/);
     expect(await server.ended).toBe(1);
-    expect(server.said).toMatch(/page \d+ of db.sqlite is not what was written there/);
+    expect(server.said).toMatch(/page \d+ of db.sqlite is corrupt/);
     await replace(leader, follower);
     await expectSame(cluster, ["n1", "n2", "n3"]);
     expect(await numberOf(follower, count, "?level=none")).toBe(25);

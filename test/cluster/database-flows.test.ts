@@ -28,7 +28,7 @@ async function order(method: string, path: string, body?: object, at = node): Pr
   expect(status, text).toBeLessThan(300);
 }
 
-/** Returns the values of the last statement, or the first error. The empty name stands for the first database. */
+/** Returns the values of the last statement, or the first error. The empty name stands for the default database. */
 function valuesOf({ status, text }: Answer): unknown {
   if (status !== 200) return `${status} ${text.trim()}`;
   const { results = [], error } = JSON.parse(text);

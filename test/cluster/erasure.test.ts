@@ -50,7 +50,7 @@ test("a dropped database leaves the files of all nodes, also of one that was dow
   await absent.kill();
   await post(leader, "/databases/renamed", undefined, "DELETE");
   await eventually(async () =>
-    expect(await post(leader, "/erase?timeout=1s")).toMatch(/^503 .*not complete yet: node n\d at .* does not answer/),
+    expect(await post(leader, "/erase?timeout=1s")).toMatch(/^503 .*still in progress: node n\d at .* does not answer/),
   );
   await absent.start();
   await eventually(async () => expect(await post(absent, "/erase")).toBe('200 {"erased":true}'));

@@ -157,7 +157,7 @@ describe("the port among nodes", () => {
       "refused",
       "has another data folder than the member of its name",
     ]);
-    expect(await reasonFor({ lane: "raft" })).toEqual(["refused", "hears members of its cluster only"]);
+    expect(await reasonFor({ lane: "raft" })).toEqual(["refused", "accepts only members of its cluster"]);
     const newer = frameOf([wireVersion + 1, "call", null, "n9", "localhost:9", null, null]);
     const version = await answerTo(leader, newer);
     expect(version).toEqual([

@@ -81,7 +81,7 @@ test("all nodes are lost", async () => {
   const site = await ProductionCluster.running();
   await destroy(site.cluster.nodes);
   await site.start(site.cluster.nodes, quoted("-restore-from"), `file://${site.replicaFolder}`);
-  await expectBackupError(site, "after a minute of silence");
+  await expectBackupError(site, "after a minute without uploads");
   await site.expectHealthy();
 });
 
@@ -143,7 +143,7 @@ test("a corrupt node", async () => {
     await site.call(damaged, "GET /db/backup?noleader").catch(() => undefined);
     expect(server.isOver).toBe(true);
   });
-  expect(server.said).toContain(quoted("is not what was written there"));
+  expect(server.said).toContain(quoted("is corrupt"));
   await expect(site.shell("quolite check data", damaged)).rejects.toMatchObject({ code: 1 });
   await site.shell(blockWith("quolite repair"), damaged);
   expect(existsSync(join(damaged.folder, quoted("damaged-1"), "db.sqlite"))).toBe(true);

@@ -107,7 +107,7 @@ describe.each(runtimesFor("node"))("credentials on %s", (runtime) => {
       expect(server.said).toContain(text);
     };
     await hasSaid(
-      `failed to reload credentials, the last ones stay in force: ${file}: JSON syntax error in line 1, column 3`,
+      `failed to reload credentials, so the previous ones remain in use: ${file}: JSON syntax error in line 1, column 3`,
     );
     expect(await statusOf("/db/query", headerOf("query"))).toBe(405);
     write([...users, { username: "bob", perms: ["querry"] }]);

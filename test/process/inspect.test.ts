@@ -51,9 +51,7 @@ test("quolite check finds damage in the database and in the log", () => {
   flip(join(folder, "db.sqlite"), 4096 * 3 + 100);
   expect(run("node", "check", folder)).toEqual({
     status: 1,
-    said: expect.stringMatching(
-      /verdict: damaged; 2 pages are unusable. The first: page 2 of db\.sqlite is not what was/,
-    ),
+    said: expect.stringMatching(/verdict: damaged; 2 pages are unusable. The first: page 2 of db\.sqlite is corrupt/),
   });
   const member = unpack(release, "n1", home);
   const segment = readdirSync(join(member, "log")).findLast((name) => name.endsWith(".log")) ?? "";

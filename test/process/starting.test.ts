@@ -65,7 +65,7 @@ describe.each(runtimes)("on %s", (runtime) => {
       expect.stringMatching(/^quolite: quolite starting, version v\d+\.\d+\.\d+, SQLite 3\.\d+\.\d+, commit \w+$/),
       expect.stringMatching(/^quolite: \w+ v?\d.*, target architecture is \w+, operating system target is \w+$/),
       expect.stringMatching(/^quolite: launch command: .*data$/),
-      `quolite: ${folder} has no state of a node, this one is new`,
+      `quolite: ${folder} has no node state, so this node is new`,
       expect.stringMatching(`^store: node localhost:${raft} leads in term \\d+$`),
       `quolite: node HTTP API available at http://localhost:${http}`,
       `quolite: connect using the command-line tool via 'quolite sql -H localhost -p ${http}'`,

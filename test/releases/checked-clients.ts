@@ -9,7 +9,7 @@ const pauseMs = 10;
 /** One write in so many is read again, through another node. */
 const readEach = 10;
 
-/** Clients of the first database and of two named ones, of which one is a copy of the other. */
+/** Clients of the default database and of two named ones, of which one is a copy of the other. */
 const clients = [
   { database: "", isQueued: false },
   { database: "", isQueued: true },

@@ -57,7 +57,7 @@ export async function openClusterKeys(
   watched?.watch(() => {
     const renewed = read();
     if (!renewed.ok)
-      return log.log("auth", `failed to reload the cluster key, the last one stays in force: ${renewed.error}`);
+      return log.log("auth", `failed to reload the cluster key, so the previous one remains in use: ${renewed.error}`);
     keys.current = renewed.value;
     for (const changed of listeners) changed();
     log.log("auth", describe(keys.current));

@@ -112,18 +112,18 @@ export class CredentialStore {
   readonly userOf: FindUser = (origin) =>
     andThen(this.#recognize(origin), (recognition) => (typeof recognition === "string" ? null : recognition.name));
 
-  /** See `NodeCredentials`. */
   readonly isRevoked = ({ authorization }: RequestOrigin): boolean | Promise<boolean> =>
     andThen(
       this.#issued.recognize(authorization, this.#current, false),
       (found) => typeof found === "string" && !isUnchecked(found),
     );
 
-  /** See `KeyedCredentials`. */
   readonly conflictOf = (name: string, subject: string | null): string | null => {
     if (keyUserNames.includes(name)) return `the name ${name} is reserved for the cluster key`;
     const user = this.#current.named(name) ?? this.#current.named(subject ?? name);
-    return user === undefined ? null : `${user.name} is a user in the file of -auth, which wins over a token`;
+    return user === undefined
+      ? null
+      : `${user.name} is a user in the file of -auth, which takes precedence over a token`;
   };
 
   #mayBeBound({ authorization }: RequestOrigin): boolean {

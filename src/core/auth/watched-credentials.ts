@@ -84,7 +84,9 @@ export function watchCredentials(
     const renewed = readSources(ports, config);
     if (renewed.ok) store.replace(renewed.value.users, renewed.value.tokens);
     for (const changed of listeners) changed();
-    const end = renewed.ok ? "credentials reloaded" : "failed to reload credentials, the last ones stay in force";
+    const end = renewed.ok
+      ? "credentials reloaded"
+      : "failed to reload credentials, so the previous ones remain in use";
     log.log("auth", renewed.ok ? `${end} from ${authFile ?? authTokenKeyFile}` : `${end}: ${renewed.error}`);
     if (renewed.ok) warn(renewed.value);
   });

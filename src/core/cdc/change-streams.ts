@@ -132,7 +132,7 @@ export class ChangeStreams {
     if (!(await node.catchUp(caller))) return `no leader has confirmed which database has the name ${database}`;
     const wish = { database, caller, through: node.commitIndex };
     const start = await historyStart(this.#wantedStart(call), wish, node.rowChanges, this.#timers);
-    return caller.isClosed() ? "the client has left" : start;
+    return caller.isClosed() ? "the client has disconnected" : start;
   }
 
   #wantedStart({ since, lastEventId }: ChangesCall): StreamStart {

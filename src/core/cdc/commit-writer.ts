@@ -63,7 +63,6 @@ export class ChangeReader {
     return this.#row;
   }
 
-  /** See `RowDecoder`. */
   get database(): string | null {
     return this.#changes.database;
   }

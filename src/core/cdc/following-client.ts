@@ -78,7 +78,6 @@ export class FollowingClient implements EventSource {
     this.#events.changed();
   }
 
-  /** See `EventSource`. */
   next(): Uint8Array<ArrayBuffer> | null {
     if (this.isAhead) return null;
     if (!this.#hasBegun) {

@@ -49,7 +49,6 @@ export class WatchingClient implements EventSource, Watcher {
     this.changed();
   }
 
-  /** See `Watcher`. */
   changed(): void {
     if (!this.#queries.every(({ result }) => result !== null)) return;
     this.#ready.resolve();

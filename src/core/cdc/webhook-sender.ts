@@ -90,7 +90,9 @@ export class WebhookSender {
   async #attempt(body: Uint8Array<ArrayBuffer>, ending: AbortSignal): Promise<string | null> {
     const endpoint = this.#endpoint;
     if (endpoint.type === "stdout")
-      return this.#ports.writeOut(`${new TextDecoder().decode(body)}\n`) ? null : "nobody reads the standard output";
+      return this.#ports.writeOut(`${new TextDecoder().decode(body)}\n`)
+        ? null
+        : "the standard output is not being read";
     const { url, authorization, tls } = endpoint;
     const headers = {
       "Content-Type": "application/json",

@@ -21,7 +21,7 @@ export function splitCall(sql: string | Sql<object>, parameters: CallParameters)
   const signal = hasOptions ? (last.signal ?? null) : null;
   const key = hasOptions ? last.key : undefined;
   if (!isSql(sql)) return { text: sql, values, signal, key };
-  if (values.length > 0) throw invalidArgument("a statement of the template sql has its values already");
+  if (values.length > 0) throw invalidArgument("a statement made with the sql template takes no further values");
   return { text: sql.text, values: sql.values, signal, key };
 }
 

@@ -205,7 +205,7 @@ export class ClientDatabase implements Database {
     if (state.response?.is_autocommit === false)
       throw failure(
         "TRANSACTION_UNSUPPORTED",
-        "the text has no COMMIT for its BEGIN, so nothing after that has happened",
+        "the text has no COMMIT for its BEGIN, so everything after the BEGIN was rolled back",
       );
   }
 

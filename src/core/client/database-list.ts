@@ -20,7 +20,7 @@ export function checkedName(name: string): string {
   return name;
 }
 
-/** See `Databases`. */
+/** Manages named databases through a transport. The node validates names and limits. */
 export class DatabaseList implements Databases {
   readonly #root: Pick<Database, "database" | "query">;
   readonly #send: (order: ClientOrder) => Promise<void>;
@@ -34,7 +34,7 @@ export class DatabaseList implements Databases {
   async create(name: string, options: Parameters<Databases["create"]>[1] = {}): Promise<Database> {
     // Ignoring a misspelled option would silently create an empty database, or one without limits.
     if (!isJsonObject(options) || Object.keys(options).some((key) => key !== "from" && key !== "limits"))
-      throw failure("ARGS_INVALID", "the options must be an object with nothing but from and limits");
+      throw failure("ARGS_INVALID", "the options must be an object with no properties other than from and limits");
     await this.#order(this.create, { type: "create", name, ...options });
     return this.#root.database(name);
   }

@@ -42,7 +42,10 @@ export class HeldLeases {
   async acquire(transport: Transport, name: string | null, options: LockOptions): Promise<Lease> {
     const { ttl = defaultTtl, holder, wait, signal, ...others } = Object(options) as LockOptions;
     if (!isJsonObject(options as unknown) || Object.keys(others).length > 0)
-      throw failure("ARGS_INVALID", "the options must be an object with nothing but ttl, holder, wait and signal");
+      throw failure(
+        "ARGS_INVALID",
+        "the options must be an object with no properties other than ttl, holder, wait and signal",
+      );
     const terms = checked(parseLeaseTerms({ ttl, name, holder }));
     const waitMs = wait === undefined ? Number.POSITIVE_INFINITY : checked(durationWithin("wait", wait, waitRangeMs));
     const closing = new AbortController();

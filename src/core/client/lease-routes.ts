@@ -31,7 +31,7 @@ export async function leaseAnswer(response: Response): Promise<Answer> {
   return { status, text };
 }
 
-/** See `Transport.lease`. */
+/** Returns null if the name is taken or the lease has ended, and throws for any other refusal. */
 export function leaseIdOf({ status, text }: Answer): LeaseId | null {
   if (status < 300) return leaseId(JSON.parse(text).id);
   if (text.startsWith(status === 409 ? "{" : protocolTexts.noSuchLease)) return null;

@@ -45,7 +45,7 @@ function template<T extends object>(texts: TemplateStringsArray, ...parts: reado
   if (!(Array.isArray(texts) && Array.isArray(texts.raw)))
     throw invalidArgument("sql is a template: write its text in backticks, without brackets");
   if (!texts.every((text) => typeof text === "string"))
-    throw invalidArgument("the template has a wrong escape: double its backslash");
+    throw invalidArgument("the template has an invalid escape sequence: double its backslash");
   return compose(texts, parts);
 }
 

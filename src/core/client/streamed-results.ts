@@ -43,7 +43,7 @@ export async function* rowsOfCursor(
       else if (line.type !== undefined) throw statementFailure(line.error);
     }
   }
-  throw failure("UNAVAILABLE", "the rows have ended early");
+  throw failure("UNAVAILABLE", "the result was cut off");
 }
 
 /** Yields the events of a stream of changes. Throws the reason of `signal` once it is aborted. */

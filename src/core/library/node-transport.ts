@@ -50,7 +50,7 @@ function withOwnBody(request: Request): Request {
   const copy = new TransformStream<Uint8Array, Uint8Array>({
     transform(chunk, controller) {
       // Copying a string would silently give an empty chunk.
-      if (typeof chunk !== "object") throw new TypeError("a stream must have bytes");
+      if (typeof chunk !== "object") throw new TypeError("the stream's chunks must be Uint8Arrays");
       controller.enqueue(new Uint8Array(chunk));
     },
   });

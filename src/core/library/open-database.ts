@@ -62,7 +62,7 @@ async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: 
   const { dir, memory = false, log: write, schema: _schema, database: _database, ...options } = given ?? {};
   if (memory === (dir !== undefined)) throw failure("OPEN_FAILED", "open() needs one of dir, url and memory: true");
   if (dir !== undefined && (typeof dir !== "string" || dir === ""))
-    throw failure("OPEN_FAILED", "dir must be the path of a folder, as a text");
+    throw failure("OPEN_FAILED", "dir must be a string with the path of a directory");
   const unknown = unknownOption(options);
   if (unknown !== null) throw failure("OPEN_FAILED", unknown);
   const { raftAddr, httpAddr, join, bootstrapExpect, discoMode } = options;

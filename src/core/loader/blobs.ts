@@ -120,7 +120,7 @@ export class Blobs {
     }
     const failure = build.sqlite3_reset(one.select);
     if (failure !== code.ok) return failure;
-    const reason = newString(this.#heap, step === code.row ? "this value is no BLOB" : `no such rowid: ${row}`);
+    const reason = newString(this.#heap, step === code.row ? "this value is not a BLOB" : `no such rowid: ${row}`);
     build.sqlite3_set_errmsg(one.database, code.error, reason);
     build.sqlite3_free(reason);
     return code.error;

@@ -87,7 +87,6 @@ export class AutoRestore {
     return prepared;
   }
 
-  /** See `Restore.finish`. */
   async finish(): Promise<void> {
     const isRestored = (await this.#restore?.finish()) ?? false;
     if (isRestored) this.#restoredFrom = this.#source?.name ?? null;

@@ -556,7 +556,7 @@ export class NodeServer {
       this.#monitoring.cancelPush();
       this.#profiles.cancel();
     } catch (error) {
-      this.#say(`failed to end in order: ${messageOf(error)}`);
+      this.#say(`failed to shut down cleanly: ${messageOf(error)}`);
     }
     await this.#release(failed(failure));
   }
@@ -568,7 +568,7 @@ export class NodeServer {
     try {
       await this.#owned.release(unlock);
     } catch (error) {
-      this.#say(`failed to release everything: ${messageOf(error)}`);
+      this.#say(`failed to release resources: ${messageOf(error)}`);
       unlock();
     }
     this.#ended.resolve(end);

@@ -46,7 +46,6 @@ interface NodeServicesOptions {
   readonly ports: Pick<RuntimePorts, "clock" | "timers" | "entropy" | "peers" | "files" | "process">;
   readonly hasher: Hasher;
   readonly log: Logger;
-  /** See `KeeperContext`. */
   readDirectly(sql: string): Promise<readonly object[] | null>;
   /** True until the initial restore has finished. */
   isRestoring(): boolean;

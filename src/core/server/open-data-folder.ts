@@ -38,7 +38,7 @@ export function openDataFolder(
     const identity = openIdentity({ files, entropy, hasher }, config);
     if (!identity.ok) return refuse(identity.error);
     const { isNew, notices } = identity.value;
-    const state = isNew ? "no state of a node, this one is new" : "state of a node";
+    const state = isNew ? "no node state, so this node is new" : "state of a node";
     log.log(system.program, `${dataFolder} has ${state}`);
     for (const notice of notices) log.log("store", notice);
     const usedMs = Math.max(...["db.sqlite", "hard-state"].map((name) => files.modifiedMs(`${dataFolder}/${name}`)));

@@ -48,8 +48,8 @@ export async function repairNode(
   if (fault !== null) return failed(`failed to remove ${id} from its cluster, so nothing was changed: ${fault}`);
   try {
     const place = setAside(files, dataFolder);
-    log.log(system.program, `${id} is in no cluster any more, and what it had is in ${place}`);
-    log.log(system.program, `start it with -node-id ${id} and -join, to join anew`);
+    log.log(system.program, `${id} has left its cluster, and its old data is in ${place}`);
+    log.log(system.program, `start it with -node-id ${id} and -join to rejoin the cluster`);
     return done(null);
   } catch (error) {
     if (!(error instanceof FileError)) throw error;

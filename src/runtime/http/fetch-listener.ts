@@ -81,7 +81,7 @@ function bodyOf(incoming: Readable, outgoing: Writable): ReadableStream<Uint8Arr
   const start = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
     const end = (isWhole: boolean): void => {
       if (!isOver && isWhole) controller.close();
-      else if (!isOver) controller.error(new Error("the client has left"));
+      else if (!isOver) controller.error(new Error("the client has disconnected"));
       isOver = true;
     };
     incoming.pause();
@@ -134,7 +134,7 @@ export function plainResponse<Class extends typeof ServerResponse | typeof Http2
       // If a stream fails, the adapter would append the error's text and end the response normally. Close the
       // connection instead.
       if (this.#isStream && body !== undefined) {
-        this.destroy(new Error("the response has broken off"));
+        this.destroy(new Error("the response was interrupted"));
         return this;
       }
       return Reflect.apply(super.end, this, rest);

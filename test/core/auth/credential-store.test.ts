@@ -206,7 +206,7 @@ test("a bound user gets a binding, even where everybody is allowed", () => {
   const decide = (text: string, permission: Permission) =>
     store.authorize({ authorization: basic(text), remoteAddress: "" }, [permission]);
   expect([decide("ada:1", "execute"), decide("ada:1", "query")]).toEqual([{ database: "acme" }, { database: "acme" }]);
-  // With a wrong password, the request would run in the first database.
+  // With a wrong password, the request would run in the default database.
   expect([decide("ada:2", "query"), decide("ada:1", "backup")]).toEqual(["deny", "deny"]);
   expect([decide("ada:1", "ready"), decide("bob:1", "query")]).toEqual(["allow", "allow"]);
 });

@@ -177,7 +177,7 @@ test.each([
   expect(typeof read === "object" ? `${access} in ${read.database}` : read === "allow" ? access : read).toBe(expected);
 });
 
-test("the namespace default is the first database while the cluster has no named ones", async () => {
+test("the namespace default is the default database while the cluster has no named ones", async () => {
   const node = await open(undefined, undefined, { usesDatabases: false });
   const header = issuer.header({ id: "default", sub: "ada" });
   expect(await decideIn(node, header, "execute")).toBe("allow");

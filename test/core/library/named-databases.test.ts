@@ -87,9 +87,9 @@ test.each(["here", "over HTTP"] as const)("every call of a named database runs i
 });
 
 test.each([
-  ["template", "the options must be an object with nothing but from and limits"],
-  [{ form: "template" }, "nothing but from and limits"],
-  [{ bytesMax: 1e6 }, "nothing but from and limits"],
+  ["template", "the options must be an object with no properties other than from and limits"],
+  [{ form: "template" }, "no properties other than from and limits"],
+  [{ bytesMax: 1e6 }, "no properties other than from and limits"],
   [{ limits: { bytes_max: 1e6 } }, "no limit bytes_max, only bytesMax, timeoutMs, writerShare"],
 ])("create refuses the options %j", async (options, text) => {
   const { db } = await opened("here");

@@ -14,6 +14,6 @@ test("a data folder of rqlite is refused, and stays as it is", async () => {
   const system = { ...ports.process, lockFolder: () => done(() => undefined) };
   const log = { log: () => undefined };
   const opened = openDataFolder({ ...ports, files, process: system }, configOf([]), await createHasher(), log);
-  expect(opened).toEqual({ ok: false, error: expect.stringContaining("/data is a folder of rqlite, ") });
+  expect(opened).toEqual({ ok: false, error: expect.stringContaining("/data is a data directory of rqlite, ") });
   expect(changes).toEqual([]);
 });

@@ -46,7 +46,7 @@ export class WebhookReceiver {
       const received = this.#entries.get(index);
       if (index < first || (index < excusedBefore && received?.isWhole !== true)) continue;
       const events = JSON.parse(text).filter(({ op }: { op: string }) => op !== "SCHEMA");
-      // These streams have only the first database.
+      // These streams have only the default database.
       const own = JSON.stringify((received?.events ?? []).filter((event) => !Object.hasOwn(Object(event), "database")));
       this.#lab.check(own === JSON.stringify(events), "the webhook gets every change", `entry ${index}: ${own}`);
     }

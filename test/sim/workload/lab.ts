@@ -127,7 +127,7 @@ const refusals = [
   "timed out enqueuing operation",
   "raft is already shutdown",
   "context canceled",
-  "too many long answers are under way",
+  "too many large results are being streamed: try again later",
   "queue is closed",
   "execute timeout, and nothing of this request was written",
   "no such database",
@@ -144,7 +144,7 @@ const refusals = [
 const refusal =
   /^(?:\{"message":")?(?:(?:entries of the leader can't be stored: )?(?:no room for the log|the disk is full|EIO): |dial tcp |read: connection |the connection was closed|no (?:sign of life|hello|answer)|the node is stopping)|i\/o timeout/;
 const unknowns = [
-  "nobody knows whether this transaction was committed",
+  "it is unknown whether this transaction was committed",
   "queue wait timeout",
   "whether this request was carried out is unknown",
   "but its answer is lost",

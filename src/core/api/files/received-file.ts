@@ -38,7 +38,7 @@ export class ReceivedFile implements FileBytes {
     } catch (error) {
       reader.cancel().catch(() => undefined);
       if (!(error instanceof FileError)) throw error;
-      const other = textError(503, `the file can't be kept: ${error.code}`);
+      const other = textError(503, `failed to store the uploaded file: ${error.code}`);
       throw new ImportEnd(isDiskFull(error) ? noSpace : other);
     }
   }

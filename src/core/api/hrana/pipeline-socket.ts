@@ -108,7 +108,7 @@ export class PipelineSocket implements WebSocketListener {
     else if (body.length === 0) {
       if (this.#pending.has(id)) this.#pending.set(id, "canceled");
     } else if (this.#pending.has(id) || this.#pending.size === pendingMax)
-      this.#refuse(closing.misused, "the ID is taken, or there are too many requests without an answer");
+      this.#refuse(closing.misused, "the ID is in use, or too many requests are pending");
     else void this.#serve(id, query, body);
   }
 

@@ -100,7 +100,7 @@ class ProtobufDecoder {
   }
 
   #enter(message: Message, { start, end }: Span, objects: number): void {
-    if (this.#levels.length === levelsMax) throw new Refusal("the message has too many levels");
+    if (this.#levels.length === levelsMax) throw new Refusal("the message is nested too deeply");
     this.#check(this.#output.length <= this.#output.bytesMax);
     this.#levels.push({ start, end, message, objects, numbers: null, place: 0, itemEnd: null });
   }

@@ -160,7 +160,7 @@ class HranaWebSocket implements WebSocketListener {
     this.#incompleteBytes = 0;
     if (this.#isProtobuf === isText)
       this.#peer.close(closing.wrongKind, `messages must be ${this.#isProtobuf ? "binary" : "text"}`);
-    else if (++this.#pending > pendingMax) this.#misused("too many requests without an answer");
+    else if (++this.#pending > pendingMax) this.#misused("too many pending requests");
     else if (!this.#account()) return;
     else if (isText) this.#read(bytes);
     else if (!this.#decoder.decode(bytes, this.#database)) this.#misused("too many requests under way");
@@ -279,7 +279,7 @@ class HranaWebSocket implements WebSocketListener {
     } else {
       const open = this.#streamOf(request);
       const memory = this.#reservation(this.#api.bodyMemory);
-      if (open === null) this.#misused("the number of a stream or cursor is unknown or taken, or there are too many");
+      if (open === null) this.#misused("the ID of the stream or cursor is unknown or in use, or too many are open");
       else if (type === "open_stream" || type === "close_stream") {
         open.waiting.push({ id, request: { type, json: noJson, textIds: noIds }, texts: noTexts, memory });
         this.#wake(open);

@@ -68,7 +68,7 @@ export const tokenErrors: Readonly<Record<TokenRejection | "elsewhere", string>>
   key: "unauthorized: the token's key (kid) is not among those of -auth-jwks",
   signature: "unauthorized: the token is not signed with a key of -auth-jwks or -auth-jwt-key, or the key is too short",
   issuer: "unauthorized: this node doesn't accept the token's issuer: its claim iss must be the value of -auth-issuer",
-  incomplete: "unauthorized: the token needs a text in its claim sub and a number in exp, and nbf must be a number",
+  incomplete: "unauthorized: the token needs a string in its claim sub and a number in exp, and nbf must be a number",
   expired: "unauthorized: the token has expired",
   immature: "unauthorized: the token is not valid yet",
   unsupported: "unauthorized: the token has the claim perm or gid, which this server can't enforce: use db, id or p",

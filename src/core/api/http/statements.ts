@@ -158,7 +158,7 @@ export function invalidBodyResponse(error: InvalidBodyError, { bodyBytesMax }: H
     case "aborted":
       return textError(400, "unexpected EOF");
     case "damaged":
-      return textError(400, "the gzip data is damaged, or more follows it");
+      return textError(400, "the gzip data is damaged, or followed by other data");
   }
 }
 

@@ -104,7 +104,7 @@ async function wishesOf(c: ApiContext, members: readonly string[]): Promise<Outc
   if (body.ok && body.value.length === 0) return done({});
   const parsed = body.ok ? parseJson(body.value) : body;
   if (!parsed.ok || !isJsonObject(parsed.value) || Object.keys(parsed.value).some((name) => !members.includes(name)))
-    return failed(`the body must be a JSON object with nothing but ${members.join(" and ")}`);
+    return failed(`the body must be a JSON object with no fields other than ${members.join(" and ")}`);
   const { limits: given } = parsed.value;
   if (!isJsonObject(given)) return done(parsed.value);
   const keys = new Map(Object.entries(limitRules).map(([key, { name }]) => [name, key]));

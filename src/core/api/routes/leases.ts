@@ -43,7 +43,7 @@ export const changeLease =
     const text = c.var.target.path.slice(pathPrefix.length);
     if (/^[1-9]\d*$/.test(text) && Number.isSafeInteger(Number(text)))
       return send(c, await serve(c.var, { type, id: leaseId(Number(text)) }));
-    return send(c, textError(400, `expected the ID of a lease after ${pathPrefix}, as its grant has returned it`));
+    return send(c, textError(400, `expected the ID of a lease after ${pathPrefix}, as returned when it was granted`));
   };
 
 async function serve(context: RouteContext, request: LeaseRequest, once?: Once): Promise<ApiResponse> {

@@ -191,7 +191,7 @@ async function cpuProfile(c: ApiContext): Promise<Response> {
   if (!(seconds > 0 && seconds <= secondsMax))
     return send(c, textError(400, `seconds must be above 0 and at most ${secondsMax}`));
   const profile = await c.var.service.cpuProfile(seconds);
-  if (profile === null) return send(c, textError(503, "another profile is being made"));
+  if (profile === null) return send(c, textError(503, "another profile is being recorded"));
   c.header("Content-Type", contentTypes.json);
   return c.body(profile);
 }

@@ -31,7 +31,6 @@ export interface ShippingOptions {
   readonly mayReplace: boolean;
   /** Whether the cluster has just been restored from this backup replica. */
   readonly isRestored: boolean;
-  /** See `ChangeHistory`. */
   readonly historyBytesMax: number;
 }
 
@@ -275,7 +274,7 @@ export class LogShipper {
     };
     if (type === "busy")
       return stop(
-        `${writer} has written to it within the last minute, or may still be running. This one goes on there after a minute of silence`,
+        `${writer} has written to it within the last minute, or may still be running. This cluster takes it over after a minute without uploads`,
         busyPauseMs,
       );
     if (claim === "pending")

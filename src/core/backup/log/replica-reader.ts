@@ -89,7 +89,7 @@ export class ReplicaReader {
       if (!applied.ok) return applied;
       if (applied.value === "complete") return done(present(database.header, "a plan has files"));
     }
-    return failed("files vanish faster than they can be read");
+    return failed("files are being deleted faster than they can be read");
   }
 
   async #plan(target: RestoreTarget, { header }: DatabaseFile): Promise<Outcome<ReplicaPlan>> {

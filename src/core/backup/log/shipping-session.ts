@@ -208,7 +208,7 @@ export class ShippingSession {
       pages,
       check: () => {
         if (this.#committedBytes - beganBytes > heldBytesMax)
-          throw new Error("the database changes faster than the store takes it");
+          throw new Error("the database changes faster than it can be uploaded");
       },
       added: (more) => {
         bytes += more;
@@ -260,7 +260,7 @@ export class ShippingSession {
     const files = await replica.files(signal);
     if (isRestorable(files)) return replica.remove(prunableFiles(files, retentionMs, clock.nowMs()), signal);
     this.#plan.beginAnew();
-    throw new Error("files that were stored there are missing, so the whole database follows");
+    throw new Error("files that were stored there are missing, so the whole database will be uploaded again");
   }
 }
 

@@ -162,7 +162,9 @@ export class S3Store implements ObjectStore {
       const next: Readonly<Record<string, string>> =
         token === "" ? { "start-after": lastKey } : { "continuation-token": token };
       if (queryOf(next) === queryOf(place))
-        throw new Error(`the list of ${this.#options.bucket}/${prefix} does not go on: the store repeats a page`);
+        throw new Error(
+          `the list of ${this.#options.bucket}/${prefix} is incomplete, because the store repeats a page`,
+        );
       place = next;
     }
   }

@@ -149,6 +149,6 @@ function hostKeyError(
   if (file === null) return `${name} has the host key ${fingerprint} (${type}), and not that of the URL`;
   const line = `${name} ${type} ${key}`;
   return known.length > 0
-    ? `${name} has another host key than in ${file}, so it may be another server. If it was set up anew, its line is: ${line}`
+    ? `${name} has another host key than in ${file}, so it may be another server. If it was reinstalled, its line is: ${line}`
     : `the host key ${fingerprint} of ${name} is unknown. If it is the server's, add this line to ${file}: ${line}`;
 }

@@ -164,7 +164,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
   blobarray: switchOf("blobarray", "Show BLOBs as arrays of bytes"),
   boot: {
     argument: "FILE",
-    sentence: "Load a SQLite file into a node that is in no cluster",
+    sentence: "Load a SQLite file into a standalone node",
     run: (session, file) => boot(session, needed(file, "an input file to boot with")),
   },
   changes: switchOf("changes", "Show the last inserted ID after writes"),
@@ -359,7 +359,7 @@ export async function runLine(session: Session, line: string): Promise<void> {
   try {
     if (name === "open" && !session.environment.isRqlite)
       throw new CommandError(
-        "this shell talks to a node, and opens no file. .restore FILE replaces the node's database, and .use NAME goes to a named one",
+        "this shell connects to a node and can't open files. .restore FILE replaces the node's database, and .use NAME goes to a named one",
       );
     if (command === undefined && name !== "") {
       const similar = nearest(name.toLowerCase(), Object.keys(commands));

@@ -21,7 +21,7 @@ export async function useDatabase(session: Session, name: string): Promise<void>
 
 export const use: Command = {
   argument: "[NAME]",
-  sentence: "Work in a named database; without a name, in the first one",
+  sentence: "Work in a named database; without a name, in the default one",
   async run(session, argument) {
     if (session.script.isInTransaction) throw new CommandError("a transaction is open: COMMIT or ROLLBACK first");
     // People type the semicolon of MySQL's `USE name;`.

@@ -106,7 +106,7 @@ export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Read
   ),
   maxrows: {
     argument: "[N|auto|off]",
-    sentence: "Set the rows of a box or table in a terminal; off cuts nothing",
+    sentence: "Limit the rows of a box or table in a terminal; off shows all",
     run({ style }, argument) {
       if (!/^(?:\d{1,7}|auto|off)$/.test(argument)) throw new CommandError("please specify a number, auto or off");
       style.rowsMax = argument === "auto" ? null : Number(argument) || 0;
@@ -155,7 +155,7 @@ export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Read
   ),
   separator: {
     argument: "TEXT",
-    sentence: "Set the separator for .import and the modes list and quote; nothing sets it back",
+    sentence: "Set the separator for .import and the modes list and quote; no argument resets it",
     run({ style }, argument) {
       style.separator = wordsOf(argument)[0] ?? null;
     },

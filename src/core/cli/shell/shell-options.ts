@@ -183,7 +183,7 @@ export function readShellOptions(
   if (mode === null && given.has("mode")) return failed(`ERR! --mode must be one of ${allModes.join(", ")}`);
   if (/^\S+\.(?:db|sqlite3?)$/.test(lines[0] ?? ""))
     return failed(
-      `ERR! this shell talks to a node, and opens no file. To replace the node's database with it: quolite sql '.restore ${lines[0]}'`,
+      `ERR! this shell connects to a node and can't open files. To replace the node's database with it: quolite sql '.restore ${lines[0]}'`,
     );
   const database = given.get("database") ?? null;
   const nameError = database === null ? null : databaseNameError(database);

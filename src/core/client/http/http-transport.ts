@@ -34,7 +34,7 @@ const concurrencyLimits = {
   runningMax: 64,
   waitingMax: 16_384,
   stallTimeoutMs: 10_000,
-  full: (): Error => failure("UNAVAILABLE", "too many calls are under way"),
+  full: (): Error => failure("UNAVAILABLE", "too many calls are in progress"),
 };
 /** A node sends an event every 15 seconds. */
 const eventsTimeouts = { quietMs: 16_000, checksMax: 1 };
@@ -194,7 +194,7 @@ export class HttpTransport implements Transport {
   /** Finds a node that accepts the credentials, and discovers the other members. */
   async open(): Promise<void> {
     if (Object(await this.send(simpleRead, null)).result === undefined)
-      throw new Error("the answer is as from no node of quolite");
+      throw new Error("the response does not come from a quolite node");
     await this.#sender.discover();
   }
 
@@ -207,7 +207,7 @@ export class HttpTransport implements Transport {
   stream(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<ReadableStream<Uint8Array>> {
     if (kindOf(request) === "write") return this.#send(exchangeOf(request, signal, readWhole, key));
     // There is no failover, because another node would restart from the first row and with a different snapshot.
-    const broken = (reason: string): Error => failure("UNAVAILABLE", `the rows have ended early: ${reason}`);
+    const broken = (reason: string): Error => failure("UNAVAILABLE", `the result was cut off: ${reason}`);
     return this.#send(exchangeOf(request, signal, async (...response) => this.#sender.bodyOf(...response, broken)));
   }
 
@@ -304,7 +304,7 @@ async function blobOf(data: ImportData, signal: AbortSignal | null): Promise<Blo
   if (!(data instanceof ReadableStream)) return new Blob([data as string | Uint8Array<ArrayBuffer>]);
   const parts: Blob[] = [];
   const write = (chunk: Uint8Array): void => {
-    if (typeof chunk !== "object") throw new TypeError("a stream must have bytes");
+    if (typeof chunk !== "object") throw new TypeError("the stream's chunks must be Uint8Arrays");
     parts.push(new Blob([chunk as Uint8Array<ArrayBuffer>]));
   };
   await data.pipeTo(new WritableStream({ write }), signal === null ? {} : { signal }).catch((error: unknown) => {

@@ -95,7 +95,7 @@ export class RemoteNode {
     let isWaiting = true;
     let checks = 0;
     const check = async (): Promise<void> => {
-      if (++checks > checksMax) return stop.abort(new Error("the stream is silent"));
+      if (++checks > checksMax) return stop.abort(new Error("the stream has timed out"));
       const error = await this.checkHealth();
       if (!isWaiting) return;
       // A node that is shutting down refuses new connections, but still finishes its requests in flight.

@@ -134,7 +134,7 @@ export class Sender {
       const isOver = this.isClosed || (failures >= count && clock.monotonicMs() >= endMs);
       if (lost !== null && (isOver || (exchange.kind === "write" && keyed === null)))
         throw Object.assign(unknown(lost), keyed && { key: once?.join("#") });
-      if (isOver) throw failure("UNAVAILABLE", `no node can answer. The last was ${reason}`);
+      if (isOver) throw failure("UNAVAILABLE", `no node is available. The last one tried was ${reason}`);
       if (failures % count === 0) await this.pause(failures / count - 1, exchange.signal);
     }
   }
@@ -337,7 +337,7 @@ export class Sender {
 
 /** Returns the error for a write whose response was lost. */
 const unknown = (reason: string): DatabaseError =>
-  failure("OUTCOME_UNKNOWN", `the write may have happened, but it has no answer from ${reason}`);
+  failure("OUTCOME_UNKNOWN", `the write may have happened, but there was no response from ${reason}`);
 
 /** Parses the application's key, which may be an automatic one with its number, from an `OUTCOME_UNKNOWN`. */
 function parseKey(key: string): Once {
@@ -361,7 +361,7 @@ function reasonOf(error: unknown): string {
 function attemptOf(status: number, text: string, isStatement: boolean): Attempt<never> {
   const known = parseFailure(text);
   const message = known?.message ?? (text.trim().slice(0, 500) || `status ${status}`);
-  const foreign = `status ${status}, as from no node of quolite: ${message}`;
+  const foreign = `status ${status}, which does not come from a quolite node: ${message}`;
   const refused = (error: DatabaseError, isOfTransaction = false): Attempt<never> => ({
     type: "refused",
     error,

@@ -167,7 +167,7 @@ export function settlePeers(files: Files, config: Config, identity: Identity, in
 /** Returns an error message if the data directory is rqlite's, as recognized by its log `raft.db`, or else null. Read-only. */
 export function foreignFolderError(files: Files, dataFolder: string): string | null {
   if (!files.exists(`${dataFolder}/raft.db`) || files.exists(`${dataFolder}/raft/node.json`)) return null;
-  return `${dataFolder} is a folder of rqlite, which keeps its data in another way: start with an empty folder, and load a backup that rqlite has made`;
+  return `${dataFolder} is a data directory of rqlite, whose format is different: start with an empty folder, and load a backup that rqlite has made`;
 }
 
 /** Returns the identity of a stopped node, or null if the directory has none. Read-only. Throws FileError. */

@@ -283,7 +283,6 @@ export class NodeHost implements RequestContext {
     return pageSize * pageCount;
   }
 
-  /** See `DiskSpaceGuard.majorityBytesMax`. */
   limitGrowth(databaseBytesMax: number): void {
     if (!this.#lifeCycle.isOver)
       this.#lifeCycle.guard(() => this.#threads.toEngine({ type: "limit-growth", databaseBytesMax }));
@@ -391,7 +390,6 @@ export class NodeHost implements RequestContext {
     return this.#requests.has(task);
   }
 
-  /** See `LifeCycle.stop`. */
   stop(): Promise<void> {
     return this.#lifeCycle.stop();
   }

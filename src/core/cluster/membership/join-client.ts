@@ -26,7 +26,6 @@ export interface FormingNode {
   commitIndex(): LogIndex;
   /** Writes the first entry of the log. Declined if the log has one. */
   bootstrap(clusterId: string, configuration: Configuration): Promise<ClusterEnd>;
-  /** See `Membership.recordSelf`. */
   recordSelf(): Promise<ChangeResult>;
 }
 

@@ -55,7 +55,7 @@ export class ImageDownload {
 
   /** Starts a download, failing any that is in progress. */
   begin(job: ImageJob): void {
-    this.#current?.job.failed("another database takes its place");
+    this.#current?.job.failed("a newer database has replaced it");
     const id = ++this.#lastId;
     this.#progressedMs = this.#ports.clock.monotonicMs();
     this.#current = { id, job, lastChunkMs: this.#progressedMs, percent: 0 };

@@ -26,13 +26,11 @@ export class LogFeed implements CommittedLog {
     this.#waitingBytesMax = waitingBytesMax;
   }
 
-  /** See `CommittedLog`. */
   get start(): DatabaseVersion {
     const history = this.#host.history();
     return history.versionAt(logIndex(Math.max(this.#installedIndex, history.base.index)));
   }
 
-  /** See `CommittedLog`. */
   follow(index: LogIndex, follower: LogFollower): LogSubscription | "compacted" {
     if (index < this.start.index) return "compacted";
     const subscription = new Subscription(index, follower, {
@@ -88,7 +86,6 @@ class Subscription implements LogSubscription {
     this.#events = events;
   }
 
-  /** See `LogSubscription`. */
   get index(): LogIndex {
     const next = this.#current?.index ?? this.waitingIndex;
     return next === null ? this.#collectedIndex : logIndex(next - 1);
@@ -124,7 +121,6 @@ class Subscription implements LogSubscription {
     this.#send();
   }
 
-  /** See `LogSubscription`. */
   unsubscribe(): void {
     this.#end("ended");
   }

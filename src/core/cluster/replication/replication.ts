@@ -97,7 +97,6 @@ interface ReplicationHost {
 interface ReplicationLimits {
   /** Entries between two checkpoints. */
   readonly checkpointEntries: number;
-  /** See `LogFeed`. */
   readonly followerBytesMax: number;
   /** Memory for the newest entries, which other nodes need next. */
   readonly cacheBytesMax: number;
@@ -237,7 +236,6 @@ export class Replication {
     return this.#clusterId;
   }
 
-  /** See `ImageDownload.percent`. */
   get downloadPercent(): number | null {
     return this.#receiver.downloadPercent;
   }

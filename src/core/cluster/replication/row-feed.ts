@@ -72,7 +72,6 @@ export class RowFeed implements RowChanges {
     this.#recent = new RecentRows(limits.recentBytesMax);
   }
 
-  /** See `RowChanges`. */
   async read(after: RowPosition): Promise<RowRead> {
     for (let position = after; ; ) {
       const newest = this.#host.newest();
@@ -90,7 +89,6 @@ export class RowFeed implements RowChanges {
     }
   }
 
-  /** See `RowChanges`. */
   onCommit(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

@@ -6,7 +6,7 @@ import type { SnapshotServer } from "./snapshot-server.ts";
 
 const missing: { readonly type: "failed"; readonly error: CallError } = {
   type: "failed",
-  error: { type: "refused", message: "it can't be had here now" },
+  error: { type: "refused", message: "it is not available on this node now" },
 };
 
 type Chunk = Uint8Array<ArrayBuffer> | null;

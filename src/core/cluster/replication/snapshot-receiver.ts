@@ -57,7 +57,6 @@ export class SnapshotReceiver {
     this.#download = new ImageDownload(ports, (message, transfer) => events.toBackground(message, transfer));
   }
 
-  /** See `ImageDownload.percent`. */
   get downloadPercent(): number | null {
     return this.#download.percent;
   }

@@ -82,7 +82,6 @@ export class SnapshotServer implements Snapshots {
 
   // Local snapshots
 
-  /** See `Snapshots`. */
   open(): Snapshot | null {
     if (this.#isClosed || this.#opened.size >= openMax) return null;
     const { index, pageSize, pageCount, checksum } = this.#host.history().shape;

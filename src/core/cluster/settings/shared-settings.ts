@@ -104,7 +104,7 @@ export class SharedSettings implements SettingsService {
     const fault = await this.#serialized(async () => {
       if (this.current[feature]) return null;
       const end = await guard.whenAllCanRead(() => local.changeSettings({ [feature]: true }, term), feature);
-      if (end === null) this.#ports.log.log("store", `${title} are in use: older versions can't take part any more`);
+      if (end === null) this.#ports.log.log("store", `${title} are in use: older versions can no longer join`);
       return end;
     });
     return fault === null || (host.cluster.role === "leader" && host.cluster.term === term) ? fault : notLeader;

@@ -127,12 +127,10 @@ export class ClusterNode {
     return this.#raft.continuesLog(message);
   }
 
-  /** See `Raft.isContradictedBy`. */
   isContradictedBy(message: Message): boolean {
     return this.#raft.isContradictedBy(message);
   }
 
-  /** See `Raft.mayLoseEntriesTo`. */
   mayLoseEntriesTo(message: Message): boolean {
     return this.#raft.mayLoseEntriesTo(message);
   }

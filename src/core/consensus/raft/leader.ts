@@ -90,7 +90,7 @@ function heartbeatTick({ commitIndex, options }: Server, progress: Progress): nu
 const nextAheadTick = ({ options }: Server, { window, aheadTick }: Progress): number =>
   window.messages === 0 ? Number.POSITIVE_INFINITY : aheadTick + options.heartbeatTicks;
 
-/** See `ticksAtOnce`. */
+/** Returns how many ticks a leader can take in one step without delaying anything that is due. */
 export function leaderTicksAtOnce(server: Server, leader: Leader): number {
   const { progress, reads, joining, transfer } = leader;
   if (reads.hasOpenRound || joining !== null || transfer !== null) return 1;

@@ -262,7 +262,6 @@ export class Raft {
     return outputs;
   }
 
-  /** See `ticksAtOnce`. */
   get ticksAtOnce(): number {
     return ticksAtOnce(this.#started);
   }

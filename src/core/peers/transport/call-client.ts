@@ -88,7 +88,7 @@ const unsentBytesMax = 64 * 1024 * 1024;
 /** The longest delay that a timer supports. */
 const timerMsMax = 2 ** 31 - 1;
 
-const callsText = "a call where an answer should be";
+const callsText = "expected a reply, found a call";
 
 interface CallClientPorts {
   readonly clock: Clock;
@@ -244,8 +244,8 @@ export class CallClient implements ConnectionEvents {
     if (signal?.aborted === true) return "cancelled";
     if (!(timeoutMs > 0)) return this.#timeoutText("dial");
     if (call.body instanceof Uint8Array && call.body.length > collectedBytesMax) return "the body is too long";
-    if (this.#calls.size + this.#waiting.length >= callsMax) return "too many calls are under way";
-    if ((this.#connection?.unsentBytes ?? 0) > unsentBytesMax) return "too much is unsent";
+    if (this.#calls.size + this.#waiting.length >= callsMax) return "too many calls are in progress";
+    if ((this.#connection?.unsentBytes ?? 0) > unsentBytesMax) return "the send buffer is full";
     return null;
   }
 
@@ -308,7 +308,7 @@ export class CallClient implements ConnectionEvents {
       at += bodyBytes;
       const call = this.#calls.get(id);
       if (call === undefined) continue;
-      if (!(call instanceof StatementsCall) || call.incoming !== null) return "an answer to another question";
+      if (!(call instanceof StatementsCall) || call.incoming !== null) return "a reply to a different call";
       this.#finish(call, "answered");
       call.answered({ type: "json", served, statements }, body);
     }
@@ -329,10 +329,10 @@ export class CallClient implements ConnectionEvents {
         call.unanswered(frame.reason, decodeReasonCode(tail, frame.reason));
         return null;
       case "chunk":
-        return call.incoming === null ? "a chunk of no body" : call.incoming.chunk(tail);
+        return call.incoming === null ? "a chunk of an unknown body" : call.incoming.chunk(tail);
       case "end": {
         const { incoming } = call;
-        if (incoming === null) return "the end of no body";
+        if (incoming === null) return "the end of an unknown body";
         this.#finish(call, "answered");
         const fault = incoming.end();
         if (fault !== null) call.unanswered(fault);
@@ -347,7 +347,7 @@ export class CallClient implements ConnectionEvents {
         call.outgoing?.credit(frame.bytes);
         return null;
       case "stop":
-        call.outgoing?.stop("the other node wants no more of it");
+        call.outgoing?.stop("the other node has cancelled the transfer");
         return null;
       default:
         return callsText;

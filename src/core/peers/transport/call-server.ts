@@ -63,7 +63,7 @@ const callsMax = 8192;
 /** Limit on the total size of their bodies. */
 const bodyBytesMax = 256 * 1024 * 1024;
 
-const answersText = "an answer where a call should be";
+const answersText = "expected a call, found a reply";
 
 /** Handler of incoming calls. */
 export interface CallHandler {
@@ -264,7 +264,7 @@ export class CallServer {
     // A single body may exceed the limit.
     const isFull = this.#bodyBytes > 0 && this.#bodyBytes + bodyBytes > bodyBytesMax;
     if (this.#calls.size >= callsMax || isFull) {
-      this.#fail(id, { type: "refused", message: "too many calls are under way" });
+      this.#fail(id, { type: "refused", message: "too many calls are in progress" });
       return null;
     }
     const entry = new ActiveCall(id);

@@ -110,7 +110,7 @@ export function acceptHandshake(self: LocalNode, heard: (hello: Hello) => void):
       if (seen === preamble.length) return done(chunk);
       const before = seen;
       const now = matchPreamble(seen, chunk);
-      if (now === null) return failed({ reason: "sent what is no hello", by: "other" });
+      if (now === null) return failed({ reason: "sent an invalid handshake", by: "other" });
       seen = now;
       return done(chunk.subarray(now - before));
     },
@@ -150,5 +150,5 @@ function judge(self: LocalNode, { lane, clusterId, from, to }: Hello): Refusal |
 export function clusterError(own: string | null, lane: Lane, named: string | null): Refusal | null {
   if (own === null || named === own) return null;
   if (named !== null) return { reason: reasonTexts["other-cluster"], code: "other-cluster" };
-  return lane === "raft" ? { reason: "hears members of its cluster only" } : null;
+  return lane === "raft" ? { reason: "accepts only members of its cluster" } : null;
 }

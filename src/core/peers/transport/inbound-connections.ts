@@ -50,7 +50,6 @@ export class InboundConnections {
     return this.#open.size;
   }
 
-  /** See `PeerNetwork.claim`. */
   get claim(): MembershipClaim | null {
     return this.#claim;
   }
@@ -128,7 +127,7 @@ export class InboundConnections {
     // Close any older link from this peer, whose messages would arrive out of order.
     for (const other of [...this.#open]) {
       const older = other === inbound ? null : other.peer;
-      if (older?.lane === "raft" && older.from.id === from.id) other.end("it has made a new link");
+      if (older?.lane === "raft" && older.from.id === from.id) other.end("it has opened a new connection");
     }
     this.#handler.linked(from);
     this.#peers.delete(from.id);

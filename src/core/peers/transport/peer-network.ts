@@ -170,7 +170,7 @@ export class PeerNetwork {
   }
 
   /**
-   * Sends a Raft message, best effort. It is dropped if no link can be opened soon or too much is unsent, since Raft retries. Non-members
+   * Sends a Raft message, best effort. It is dropped if no link can be opened soon or the send buffer is full, since Raft retries. Non-members
    * are reached at the address from their hello.
    */
   send(message: Message, batch: EntryPayload | null): void {

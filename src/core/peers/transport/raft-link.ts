@@ -116,7 +116,7 @@ export class RaftLink implements ConnectionEvents {
   }
 
   frame(): string {
-    return "a frame from where none comes";
+    return "an unexpected frame on a send-only connection";
   }
 
   beforeFlush(): boolean {

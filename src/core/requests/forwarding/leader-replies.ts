@@ -192,7 +192,7 @@ export const leaseMapping: ReplyMapping<CallValues["lease"] | TextReply, "lease"
 const memberMapping = <T, N extends CallName>(answered: (value: CallValues[N]) => T): ReplyMapping<T | string, N> => ({
   answered,
   refused: ({ message }) => message,
-  unauthorized: "the leader takes this node for no member",
+  unauthorized: "the leader does not know this node as a member",
   isRetryable: true,
 });
 

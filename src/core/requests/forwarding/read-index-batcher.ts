@@ -36,7 +36,7 @@ export class ReadIndexBatcher<T> {
       };
       const read = { limitMs, finish };
       const abort = (): void => finish(refusedAttempt("cancelled"));
-      const cancelTimer = this.#timers.after(limitMs, () => finish(refusedAttempt("no answer of the leader in time")));
+      const cancelTimer = this.#timers.after(limitMs, () => finish(refusedAttempt("timed out waiting for the leader")));
       signal.addEventListener("abort", abort);
       waiting.add(read);
       if (!this.#waiting.has(key)) void this.#callAll(key, waiting, call);

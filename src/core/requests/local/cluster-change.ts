@@ -46,7 +46,7 @@ export function membersOutcome(end: ClusterEnd): ChangeResult | "later" {
 const refusalTexts: Readonly<Record<string, string>> = {
   "already leader": "cannot step down to the current Leader",
   "unknown target": "node not found in cluster",
-  undecided: "leadership was given up, and nobody is known to lead yet",
+  undecided: "leadership was given up, but no new leader is known yet",
   "no other voter": "cannot find peer",
 };
 

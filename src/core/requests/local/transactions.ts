@@ -52,7 +52,7 @@ const elsewhere = failure(
   "this transaction belongs to another database: name the same one in each of its requests",
   "SQLITE_AUTH",
 );
-const unknownCommit = failure("nobody knows whether this transaction was committed", "OUTCOME_UNKNOWN");
+const unknownCommit = failure("it is unknown whether this transaction was committed", "OUTCOME_UNKNOWN");
 
 /** Returns the idempotency token logged with a transaction's entry. A request that commits several times uses consecutive tokens. */
 const commitToken = (id: string, place = 0): bigint =>

@@ -27,7 +27,7 @@ export type BatchEnd =
 const pauseMsMin = 50;
 const pauseMsMax = 1_000;
 const attemptsMsMax = 30_000;
-const errorsLost = "what failed in its batch is not remembered";
+const errorsLost = "the errors of its batch were not kept";
 
 /** Writes batches through the leader, retrying each until it is applied. Idempotency tokens prevent duplicates across failovers. */
 export class BatchWriter {

@@ -180,7 +180,7 @@ export class QueuedWrites {
     if (this.#lanes.size > 0) await delay(this.#ports.timers, limitMs, this.#stop.signal);
     this.#stop.abort();
     const lost = [...this.#lanes.values()].flatMap(({ items }) => items.splice(0));
-    if (lost.length > 0) this.#log.log("queue", `${lost.length} queued writes are lost: nobody took them`);
+    if (lost.length > 0) this.#log.log("queue", `${lost.length} queued writes are lost: no leader accepted them`);
     for (const { ended } of lost) ended?.(refusal("FAILED", "queue is closed"));
   }
 

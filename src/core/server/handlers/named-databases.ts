@@ -129,7 +129,7 @@ export class NamedDatabases {
       const fault = isAnnounced ? await erasure.unfinished() : "the leader is still overwriting pages";
       if (fault === null) return null;
       if (clock.monotonicMs() >= deadlineMs || caller.isClosed() || closing.aborted)
-        return unavailable(`the erasure goes on, but is not complete yet: ${fault}`);
+        return unavailable(`the erasure is still in progress: ${fault}`);
       await delay(timers, erasurePollMs, closing);
     }
   }

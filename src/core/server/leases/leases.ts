@@ -47,7 +47,6 @@ export class Leases {
     context.closing.addEventListener("abort", changed);
   }
 
-  /** See `Service.lease`. */
   async serve(call: LeaseCall, caller: Caller): Promise<LeaseReply> {
     const { request } = call;
     if (request.type !== "grant") return this.#change(request.type, request.id, call, caller);

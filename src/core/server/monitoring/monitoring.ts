@@ -96,7 +96,6 @@ export class Monitoring {
     new LoopLag(this.registry, this.#ports).watch();
   }
 
-  /** See `Service.measure`. */
   async measure(): Promise<void> {
     await this.collect();
     const host = this.#host();

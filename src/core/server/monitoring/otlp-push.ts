@@ -17,7 +17,6 @@ interface OtlpPushOptions {
   readonly registry: Registry;
   /** Start of counting, in Unix time. */
   readonly startedMs: number;
-  /** See `Service.measure`. */
   measure(): Promise<void>;
 }
 

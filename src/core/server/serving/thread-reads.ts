@@ -136,7 +136,6 @@ export class ThreadReads {
     this.#link.notify("look", { newest: this.#store?.history.newest ?? logIndex(0) });
   }
 
-  /** See `ServingSide.view`. */
   view(view: ReadView): void {
     if (view.start !== null) this.#open(view.start);
     this.#store?.history.add(view.frames, view.newest);
@@ -146,7 +145,6 @@ export class ThreadReads {
     for (const read of this.#waiting.splice(0)) this.#take(read);
   }
 
-  /** See `ServingSide.leaveBefore`. */
   leaveBefore(index: LogIndex): void {
     const store = this.#store;
     if (store === null || store.history.newest >= index) return;
@@ -154,7 +152,6 @@ export class ThreadReads {
     store.reads.runWaiting();
   }
 
-  /** See `ServingSide.dropVersions`. */
   dropVersions(base: BaseShape): void {
     this.leaveBefore(base.index);
     this.#store?.reads.dropVersions(base);

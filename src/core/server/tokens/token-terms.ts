@@ -29,7 +29,7 @@ export function parseTerms(body: unknown, nowMs: number): Outcome<Terms> {
   if (db !== null && (typeof db !== "string" || databaseNameError(db) !== null))
     return failed(`db: ${databaseNameError("")}`);
   if (subject !== null && (typeof subject !== "string" || !/^[^\p{C}]{1,512}$/u.test(subject)))
-    return failed("subject must be a text of 1 to 512 printable characters");
+    return failed("subject must be a string of 1 to 512 printable characters");
   const afterMs = expires === null ? done(null) : durationWithin("expires", expires, lifetimeMs);
   if (!afterMs.ok) return afterMs;
   return done({

@@ -105,7 +105,6 @@ export class Tokens {
     return { fingerprint: first.fingerprint, also_accepted: others, tokens_to_reseal: rows && (rows[0]?.count ?? 0) };
   }
 
-  /** See `Service.tokens`. */
   async serve(call: TokenCall, caller: Caller): Promise<TokenReply> {
     const db = call.type === "create" ? undefined : call.db;
     const error =

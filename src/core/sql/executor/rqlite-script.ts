@@ -88,7 +88,7 @@ const deadlineExceeded = "context deadline exceeded";
 /** rqlite's error at the end of a read transaction that timed out. */
 const endedEarly = "sql: transaction has already been committed or rolled back";
 const endedElsewhere = plainFailure("use /db/transaction/commit or /db/transaction/rollback to end the transaction");
-const severalStatements = plainFailure("each statement of an open transaction needs a text of its own");
+const severalStatements = plainFailure("in an open transaction, each statement must be a separate string");
 const rolledBack = plainFailure("an earlier error has rolled the transaction back");
 
 /** Executes one body by rqlite's rules: each SQL string gets an entry in the response, and an error does not stop later ones. */

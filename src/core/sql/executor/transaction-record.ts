@@ -23,7 +23,6 @@ import type { TransactionMode } from "../words/mod.ts";
 /** A transaction's statements, including failed and undone ones, and the state of its connection at the BEGIN. */
 export interface TransactionRecord {
   readonly mode: TransactionMode;
-  /** See `foreignKeysOf`. */
   readonly foreignKeys: true | null;
   readonly identity: DatabaseIdentity;
   readonly counters: ChangeCounters;

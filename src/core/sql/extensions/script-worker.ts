@@ -8,7 +8,6 @@ import { ThreadChannel } from "./thread-channel.ts";
 export interface ScriptThreadData {
   /** The modules that have the functions. */
   readonly urls: readonly string[];
-  /** See `ThreadChannel`. */
   readonly buffer: SharedArrayBuffer;
 }
 

@@ -116,7 +116,7 @@ function resultOf(value: unknown): SqlResult {
       if (value instanceof Promise) {
         // An unhandled rejection would end the thread.
         value.catch(() => undefined);
-        throw new TypeError("functions for SQL can't be async");
+        throw new TypeError("SQL functions can't be async");
       }
       throw new TypeError("the result must be a string, number, bigint, boolean, Uint8Array or null");
   }
@@ -132,7 +132,7 @@ function signatureOf(
   kind: ScriptSignature["kind"],
   parameters: number,
 ): ScriptSignature {
-  if (typeof name !== "string" || name === "") throw new TypeError("a function for SQL needs a name");
+  if (typeof name !== "string" || name === "") throw new TypeError("a SQL function needs a name");
   if (parameters > parametersMax) throw new RangeError(`${name} has more than ${parametersMax} parameters`);
   return { name, parameters: varargs === true ? null : parameters, isDeterministic: deterministic === true, kind };
 }

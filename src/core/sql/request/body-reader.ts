@@ -4,7 +4,6 @@ import type { Items } from "./parsed-body.ts";
 
 /** A thread's memory limit for parsed requests. */
 export interface ParseMemory {
-  /** See `StatementLimits`. */
   readonly parseBytesMax?: number | undefined;
 }
 

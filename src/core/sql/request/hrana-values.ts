@@ -60,7 +60,7 @@ function integerOf(value: Scalar): number | bigint {
   const integer = isString(value)
     ? (shortNumber(value.bytes, 0, value.bytes.length, false) ?? largeInteger(asText(value, "")))
     : null;
-  return integer ?? refuse(`not an integer of 64 bits: ${shown(value)}`);
+  return integer ?? refuse(`not a 64-bit integer: ${shown(value)}`);
 }
 
 function blobOf(base64: JsonString): Parameter {

@@ -106,7 +106,7 @@ export const asText = (value: Scalar, what: string): string => textOf(utf8Of(asS
 /** Returns the integer, or refuses the body. */
 export function asInt32(value: Scalar, what: string): number {
   const fits = typeof value === "number" && Number.isInteger(value) && value >= -int32Max && value < int32Max;
-  return fits ? value : refuse(`${what} must be an integer of 32 bits`);
+  return fits ? value : refuse(`${what} must be a 32-bit integer`);
 }
 
 /** Formats a value for an error message. */

@@ -41,7 +41,7 @@ export function parseLeaseTerms(body: unknown): Outcome<LeaseTerms> {
   if (unknown === "wait") return failed("wait belongs in the URL, as in /db/leases?wait=30s");
   if (unknown !== undefined) return failed(`a lease has ttl, name and holder, but no ${JSON.stringify(unknown)}`);
   if (!isLabel(name) || !isLabel(holder))
-    return failed(`${isLabel(name) ? "holder" : "name"} must be a text of 1 to ${leaseTextLengthMax} characters`);
+    return failed(`${isLabel(name) ? "holder" : "name"} must be a string of 1 to ${leaseTextLengthMax} characters`);
   const ttlMs = durationWithin("ttl", ttl, leaseTtlMs);
   return ttlMs.ok ? done({ ttlMs: ttlMs.value, name, holder }) : ttlMs;
 }

@@ -53,7 +53,7 @@ export function parseOrder(body: Uint8Array): Outcome<ParsedOrder> {
   return parsed.ok && fault === null ? done(parsed.value as ParsedOrder) : failed(fault ?? unknownOrder);
 }
 
-const unknownOrder = "no such change of databases";
+const unknownOrder = "unknown operation on databases";
 
 function orderError(order: JsonObject): string | null {
   const { type, token, db, ...others } = order;

@@ -311,7 +311,6 @@ export interface RowChange {
 
 /** A value of a changed row, valid until the next one is read. */
 export interface ChangedValue {
-  /** See `StorageClass`. */
   readonly type: number;
   /** An INTEGER as a double, which is exact for safe integers only. */
   readonly number: number;
@@ -489,7 +488,6 @@ export interface ScratchDisk {
 
 /** An argument of a SQL function. For TEXT and numbers, `bytes` is the value cast to UTF-8 text. NULL has no bytes. */
 export interface SqlArgument {
-  /** See `StorageClass`. */
   readonly type: number;
   /** The value as a REAL; 0 if it is not numeric. */
   readonly number: number;

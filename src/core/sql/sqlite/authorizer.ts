@@ -14,7 +14,7 @@ export interface AuthorizerContext {
 
 const temporaryRefused =
   "temporary objects are not supported: all writes share one connection, and it keeps nothing between requests";
-const inFirstDatabase = "in the first database: only named databases can attach each other";
+const inDefaultDatabase = "in the default database: only named databases can attach each other";
 
 const isChange = (action: number): boolean =>
   action === Action.insert || action === Action.update || action === Action.delete;
@@ -33,9 +33,8 @@ export const changesUserTable = (heap: Heap, action: number, table: number): boo
 
 /** Returns why SQL may not attach a database, or null. `name` is null unless the SQL gives it as a literal. */
 function attachRefusal({ vacuuming, isNamed }: AuthorizerContext, name: string | null): string | null {
-  if (vacuuming)
-    return name ? "VACUUM INTO is not supported: SQL can't write files; a backup is what /db/backup gives" : null;
-  if (!isNamed) return `ATTACH is not supported ${inFirstDatabase}`;
+  if (vacuuming) return name ? "VACUUM INTO is not supported: SQL can't write files; use /db/backup instead" : null;
+  if (!isNamed) return `ATTACH is not supported ${inDefaultDatabase}`;
   // SQLite treats other names specially, such as `:memory:`, `file:…` and the empty name.
   return /^[\w-]+$/.test(name ?? "")
     ? null
@@ -54,7 +53,7 @@ export function actionRefusal(
   database: number,
 ): string | null {
   if (action === Action.attach) return attachRefusal(context, heap.stringOrNull(first));
-  if (action === Action.detach) return context.isNamed ? null : `DETACH is not supported ${inFirstDatabase}`;
+  if (action === Action.detach) return context.isNamed ? null : `DETACH is not supported ${inDefaultDatabase}`;
   // Creating any object in `temp` inserts a row into temp's schema table.
   const isRefused = action === Action.insert && context.isWriter && heap.stringOrNull(database) === "temp";
   return isRefused ? temporaryRefused : null;

@@ -23,7 +23,6 @@ export interface ExtensionLoader {
    * replaces their functions; otherwise it is null. Returns an error message, or null.
    */
   register(database: number, refusing: number | null): string | null;
-  /** See `SqlConnection`. */
   isShadowName(module: string | null, ending: string): boolean;
   /** Frees the extensions' data of a connection that is about to close. */
   closing(database: number): void;

@@ -39,7 +39,6 @@ const lockShared = 1;
 
 /** A database file over a page store. */
 export abstract class PageFile implements VfsFile {
-  /** See `ConnectionOptions`. */
   onPageRead: (() => void) | undefined;
   protected readonly heap: Heap;
   readonly #store: PageStore;

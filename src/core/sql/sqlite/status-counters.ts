@@ -21,11 +21,10 @@ function counterOf({ heap, outPointer: out }: InstanceState, database: number, c
   return heap.word(out);
 }
 
-/** See `SqlConnection`. */
 export const hasDeferredViolations = (instance: InstanceState, database: number): boolean =>
   counterOf(instance, database, statusDeferredForeignKeys) !== 0;
 
-/** See `SqlConnection`. */
+/** Reads SQLite's memory counters, in bytes. */
 export function memoryUse(instance: InstanceState, database: number): MemoryUse {
   const { heap, outPointer: out } = instance;
   const status = (counter: number): number => {

@@ -33,7 +33,6 @@ export class WasmMemory {
     this.#shared = shared;
   }
 
-  /** See `Sqlite.isLarge`. */
   get isLarge(): boolean {
     if (this.#shared === null) return false;
     const { keptBytes } = this.#shared;

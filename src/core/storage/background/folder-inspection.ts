@@ -22,7 +22,7 @@ export async function findFolderDamage(
   const [first] = damaged.values();
   if (first !== undefined) return damaged.size > 1 ? `${damaged.size} pages are unusable. The first: ${first}` : first;
   const found = await verifyPages(folder.pages, wasm, ports);
-  return found.ok ? null : `SQLite finds in the database: ${found.error}`;
+  return found.ok ? null : `SQLite's integrity check reports: ${found.error}`;
 }
 
 /** The newest membership entry that can be read, or null. */

@@ -51,7 +51,7 @@ export function checkImage(
   const unsound = (reason: string): Outcome<never> => failed(mayLackChanges ? `${reason}. ${copyHint}` : reason);
   if (pageCount > filePages) {
     return unsound(
-      `the file is truncated: ${receivedBytes} bytes, its header speaks of ${pageCount} pages of ${pageSize}`,
+      `the file is truncated: ${receivedBytes} bytes, but its header declares ${pageCount} pages of ${pageSize}`,
     );
   }
   file.truncate(pageCount * pageSize);

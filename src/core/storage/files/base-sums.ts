@@ -149,7 +149,7 @@ export class BaseFile {
    */
   verify(pgno: number, page: Uint8Array): void {
     if (pageHash(this.#hasher, pgno, page) === this.#sumOf(pgno)) return;
-    throw new FileError("EIO", `page ${pgno} of ${this.#name} is not what was written there. ${repairAdvice}`);
+    throw new FileError("EIO", `page ${pgno} of ${this.#name} is corrupt. ${repairAdvice}`);
   }
 
   /** Drops the cached hashes. Call it after a checkpoint has changed the file. */

@@ -48,7 +48,7 @@ export function readIncoming(
     );
     if (!own.ok) return own;
     if (own.value.type === "changes") restored += own.value.bodyBytes;
-    if (restored > changedBodyBytesMax) return failed(`entry ${expected} makes more of a message than any is made of`);
+    if (restored > changedBodyBytesMax) return failed(`entry ${expected} expands beyond the size limit of a message`);
     incoming.push(own.value);
     expected++;
     ({ term } = header);

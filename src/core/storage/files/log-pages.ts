@@ -61,10 +61,7 @@ export class LogPages {
       } else this.read(segment, position, page, buffer);
     }
     if (pageHash(this.#hasher, pgno, page) !== hash)
-      throw new FileError(
-        "EIO",
-        `page ${pgno} of the database or the log is not what was written there. ${repairAdvice}`,
-      );
+      throw new FileError("EIO", `page ${pgno} of the database or the log is corrupt. ${repairAdvice}`);
     into.set(page);
   }
 

@@ -94,7 +94,7 @@ function repairSums(files: Files, folder: string, hasher: Hasher, record: Checkp
   if (sumsChecksum(files, folder, databaseFile, pageCount) === checksum) return done(null);
   const hashes = hashPages(files, folder, hasher, { base: databaseFile, pageSize, pageCount });
   if (checksumOf(hashes) !== checksum)
-    return failed(`${databaseFile} is not what was written there. Nothing was changed. ${repairAdvice}`);
+    return failed(`${databaseFile} is corrupt. Nothing was changed. ${repairAdvice}`);
   writeSums(files, folder, databaseFile, hashes);
   return done(null);
 }

@@ -14,7 +14,6 @@ let spareChunk: Uint8Array<ArrayBuffer> | undefined;
 interface PendingLimits {
   /** Is charged for the pages in memory. Once it can't grow, further pages spill to the file. */
   readonly reservation?: Reservation;
-  /** See `MemorySizes`. */
   readonly transactionPagesMax?: number;
 }
 

@@ -181,7 +181,7 @@ export class PendingRows {
     if (!this.#isOn || this.#fault !== null) return this.#fault;
     const { handedBytesMax = 64 * 2 ** 20 } = this.#limits;
     if (this.bytes > handedBytesMax)
-      return `the transaction has changed more than ${handedBytesMax / 2 ** 20} MiB of rows: send such amounts at once, with batch()`;
+      return `the transaction has changed more than ${handedBytesMax / 2 ** 20} MiB of rows: send large changes in one request, with batch()`;
     const rows = new Uint8Array(this.bytes);
     this.read(0, rows);
     return rows;

@@ -9,7 +9,6 @@ import { receiptsFile } from "./paths.ts";
 export interface SavedReceipts {
   readonly index: LogIndex;
   readonly forgottenSeq: number;
-  /** See `encodeReplies`. */
   readonly replies: Uint8Array<ArrayBuffer>;
 }
 

@@ -119,7 +119,7 @@ function checkFolder(files: Files, folder: string, record: CheckpointRecord, log
   if (record.index === 0 && record.target === 0) {
     if (sizeBytes !== null && sizeBytes > 0)
       return failed(
-        `${databaseFile} is there, but nothing says what it is: load it through the API instead. Nothing was changed. ${repairAdvice}`,
+        `${databaseFile} exists, but has no checkpoint record: load it through the API instead. Nothing was changed. ${repairAdvice}`,
       );
   } else if (sizeBytes === null || (record.target === record.index && sizeBytes < record.pageCount * record.pageSize))
     return failed(
@@ -127,7 +127,7 @@ function checkFolder(files: Files, folder: string, record: CheckpointRecord, log
     );
   for (const { image } of log.frames) {
     if (image !== null && !files.exists(`${folder}/${image}`))
-      return failed(`the file ${image}, which the log leans on, is missing. Nothing was changed. ${repairAdvice}`);
+      return failed(`the file ${image}, which the log refers to, is missing. Nothing was changed. ${repairAdvice}`);
   }
   return done(null);
 }

@@ -25,7 +25,7 @@ export class FrameIndexer {
    */
   partsOf(pages: DecodedPages): Outcome<readonly Frames[]> {
     const from = this.#parts.length - pages.partCount;
-    return from < 0 ? failed("ends parts that aren't there") : done(this.#parts.slice(from));
+    return from < 0 ? failed("completes a transaction whose earlier parts are missing") : done(this.#parts.slice(from));
   }
 
   /**

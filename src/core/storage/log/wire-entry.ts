@@ -134,7 +134,7 @@ export function verifyWireEntry(
   if (!decoded.ok) return { kind: "refused", reason: decoded.error };
   const pages = decoded.value;
   if (pages.partCount > 0 || !pageSizes.includes(pages.pageSize) || bodyBytesOf(pages) > changedBodyBytesMax)
-    return { kind: "refused", reason: "pages that can't travel as changes" };
+    return { kind: "refused", reason: "pages that can't be sent as deltas" };
   return { kind: header.kind, header, pages, body };
 }
 

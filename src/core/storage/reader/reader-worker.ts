@@ -269,5 +269,5 @@ function readList(pages: SnapshotPages, { pgnos }: PageList): Uint8Array<ArrayBu
 const noMoreBytes = (): ReadStep => ({ type: "chunk", bytes: new Uint8Array(0), state: "done" });
 
 const textError = (message: string): ThreadResult => refusal("FAILED", message);
-const tooManyStreams = textError("too many long answers are under way");
+const tooManyStreams = textError("too many large results are being streamed: try again later");
 const stopped: ThreadResult = { type: "stopped" };

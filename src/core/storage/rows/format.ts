@@ -48,7 +48,6 @@ export const ColumnFlag = { virtual: 1, real: 2 } as const;
 export interface ChangedTable {
   readonly name: string;
   readonly hasRowIds: boolean;
-  /** See `TableFlag`. */
   readonly isInternal: boolean;
   readonly columns: readonly ChangedColumn[];
 }

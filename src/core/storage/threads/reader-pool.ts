@@ -385,7 +385,7 @@ export class ReaderPool {
 
   /** Terminates a thread that hangs in a user-defined function. Its reads restart, and call the function in another thread. */
   #replace(id: number, reader: ReaderThread): void {
-    const reason = "reader thread ended: a function took too long in it";
+    const reason = "reader thread ended: a SQL function took too long";
     this.#events.log(reason);
     this.#endThread(id, reader);
     this.#queue.push(...reader.takeUnfinished());

@@ -79,7 +79,6 @@ export interface MemoryShare {
   readonly systemBytesMax: number;
   /** The expected process size after the latest growth in any thread, and the time of that growth (see `MeasuredMemory`). */
   readonly forecast: BigInt64Array<SharedArrayBuffer>;
-  /** See `SqlitePorts.sequences`. */
   readonly sequences: SharedArrayBuffer;
   readonly sizes: MemorySizes;
 }

@@ -6,7 +6,6 @@ import { createCells } from "./shared-cells.ts";
  * never return, and the only remedy is for the main thread to terminate the reader.
  */
 export interface SharedCalls {
-  /** See `Cell`. */
   readonly cells: Int32Array<SharedArrayBuffer>;
   /** 1 for functions that have taken too long in any reader. */
   readonly slow: Int32Array<SharedArrayBuffer>;

@@ -37,7 +37,7 @@ export const fullError: Failure = { code: "SQLITE_FULL", message: "SQLite error:
 const abandoned: RunResult = { type: "stopped" };
 const brokenOff: RunResult = refusal(
   "CONFLICT",
-  "another leader or the load of all databases has broken this load off: nothing has changed",
+  "a change of leader or a load of all databases has interrupted this load: nothing has changed",
 );
 
 /** Writes a session's pages, provided that no page it has read has changed since. Returns the error result, or null on success. */

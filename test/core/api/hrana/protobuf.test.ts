@@ -134,7 +134,7 @@ describe("requests in protobuf", () => {
     let nested: object = { type: "is_autocommit" };
     for (let level = 0; level < 300; level++) nested = { type: "not", cond: nested };
     const deep = jsonToProtobuf(cursorRequest, { batch: { steps: [{ condition: nested }] } });
-    expect(jsonOf(cursorRequest, deep)).toEqual(expect.stringContaining("too many levels"));
+    expect(jsonOf(cursorRequest, deep)).toEqual(expect.stringContaining("nested too deeply"));
     const many = Uint8Array.from({ length: 4_000 }, (_, at) => [0x12, 2, 0x42, 0][at % 4] ?? 0);
     expect(jsonOf(pipelineRequest, many, 5_000)).toEqual(expect.stringContaining("larger than 5000 bytes"));
   });

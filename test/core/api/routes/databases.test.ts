@@ -141,7 +141,7 @@ test.each([
   ["POST", "/databases/a/b", undefined, "1 to 64 characters"],
   ["POST", "/databases/a?form=acme", undefined, "a copy takes from=NAME"],
   ["POST", "/databases/a?from=", undefined, "1 to 64 characters"],
-  ["POST", "/databases/a", { from: "acme" }, "nothing but limits"],
+  ["POST", "/databases/a", { from: "acme" }, "no fields other than limits"],
   ["POST", "/databases/a", "{", "JSON object"],
   ["POST", "/databases/a", { limits: 1 }, "limits must be an object"],
   ["POST", "/databases/a", { limits: { size: 1 } }, "no limit size, only bytes_max"],

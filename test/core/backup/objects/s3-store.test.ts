@@ -290,7 +290,7 @@ describe("a listing", () => {
 
   test.each(["", "N"])("fails if the store repeats a page: token %j", async (token) => {
     const { store } = storeWith([page("a", true, token), page("a", true, token)]);
-    await expect(keysIn(store)).rejects.toThrow("the list of b/ does not go on");
+    await expect(keysIn(store)).rejects.toThrow("the list of b/ is incomplete");
   });
 });
 

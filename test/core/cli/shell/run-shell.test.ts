@@ -163,7 +163,7 @@ test.each([
 });
 
 test.each([
-  [".open shop.db", "opens no file. .restore FILE replaces"],
+  [".open shop.db", "can't open files. .restore FILE replaces"],
   [".once |less", "starts no program"],
   ['.output "| less"', "starts no program"],
 ])("%s of sqlite3 is refused, with the way that works", async (line, advice) => {
@@ -292,6 +292,6 @@ test("an ATTACH holds within a transaction, and the shell says so after one outs
   const within = await run([".use acme;", `BEGIN; ${attach}; SELECT * FROM zeta.notes; COMMIT`]);
   expect([within.out, within.error.includes("BEGIN")]).toEqual(["of zeta\n", false]);
   expect((await run(["-d", "acme", attach])).error).toContain("between BEGIN and COMMIT");
-  expect((await run([attach])).error).toMatch(/^Error: ATTACH is not supported in the first database.*\n$/);
+  expect((await run([attach])).error).toMatch(/^Error: ATTACH is not supported in the default database.*\n$/);
   expect((await run([".open acme"])).error).toContain(".use NAME");
 });

@@ -399,7 +399,7 @@ describe("who is let in", () => {
     await world.run(1_500);
     expect([a.messages, b.log]).toEqual([
       [],
-      ["can't reach node a at a:4002: a:4002 hears members of its cluster only"],
+      ["can't reach node a at a:4002: a:4002 accepts only members of its cluster"],
     ]);
     const pages = { index: logIndex(1), term: 1 };
     a.answers["snapshot-describe"] = ({ authorization }) => ({

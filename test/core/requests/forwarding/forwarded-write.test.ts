@@ -37,13 +37,13 @@ describe("a forwarded write", () => {
   });
 
   test("accepts a refusal only if no earlier attempt was unanswered", () => {
-    const refusal = failed({ type: "refused", message: "too many calls are under way" });
+    const refusal = failed({ type: "refused", message: "too many calls are in progress" });
     const write = newWrite();
     expect(write.remoteAttempt(refusal, mapping, leader).type).toBe("done");
     write.remoteAttempt(unanswered, mapping, leader);
     expect(write.remoteAttempt(refusal, mapping, leader)).toEqual({
       type: "unanswered",
-      reason: "too many calls are under way",
+      reason: "too many calls are in progress",
     });
     expect(write.remoteAttempt(failed({ type: "unauthorized" }), mapping, leader).type).toBe("unanswered");
     expect(write.remoteAttempt(failed({ type: "not-open" }), mapping, leader).type).toBe("refused");

@@ -70,7 +70,7 @@ test("a write that ends at once lets the next one begin", () => {
   expect(began).toEqual(["a", "b", "T"]);
 });
 
-test("a transaction in a named database holds up only writes to it, and one in the first database holds up all", () => {
+test("a transaction in a named database holds up only writes to it, and one in the default database holds up all", () => {
   const { lock, began, write, transaction } = lockQueue();
   const writeTo = (...names: string[]): WriteTurn => lock.enter(() => began.push(names.join("+")), names);
   const holderA = lock.acquire(() => began.push("A"), ["a"]);

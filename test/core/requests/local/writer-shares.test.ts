@@ -82,7 +82,7 @@ test("without a share of its own, a database rests no longer than its long write
   expect(writer.count("migrating")).toBe(2);
 });
 
-test("writes of the first database count as others, and a rest ends a second after the last of them", async () => {
+test("writes of the default database count as others, and a rest ends a second after the last of them", async () => {
   const writer = new Writer();
   writer.beLoud("loud", 10, 0.0001);
   writer.shares.note(undefined);

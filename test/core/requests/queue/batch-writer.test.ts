@@ -89,7 +89,7 @@ test("the queue continues if a batch's outcome can no longer be looked up", asyn
 
 test("a batch that was carried out, but whose answer is lost, is not taken for one without faults", async () => {
   const { end, tokens } = await write(json("null"), written);
-  expect(end).toEqual({ type: "lost", reason: "what failed in its batch is not remembered" });
+  expect(end).toEqual({ type: "lost", reason: "the errors of its batch were not kept" });
   expect(tokens).toEqual([0]);
 });
 

@@ -237,7 +237,7 @@ describe("a database whose batch does not end", () => {
     expect(world.batches.at(-1)).toEqual(["c/1"]);
     expect(await short).toMatchObject({ type: "queued" });
   });
-  test("does not keep out a body for the first database that is longer than the queue", async () => {
+  test("does not keep out a body for the default database that is longer than the queue", async () => {
     const world = new World("-write-queue-timeout=-1s", "-memory-max=134217728");
     const long = "x".repeat(2_000_000);
     for (const name of ["a/1", long, long, long]) world.add(name);
@@ -252,7 +252,7 @@ describe("a database whose batch does not end", () => {
   });
 });
 
-test("the first database gives room back to named ones, and a full queue writes batches that are not full", async () => {
+test("the default database gives room back to named ones, and a full queue writes batches that are not full", async () => {
   const world = new World("-write-queue-timeout=0", "-write-queue-capacity=2", "-write-queue-batch-size=2");
   for (const name of ["1", "2", "3", "4", "5", "6", "a/1"]) world.add(name);
   await world.written();

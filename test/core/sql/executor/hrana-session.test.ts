@@ -174,7 +174,7 @@ test("rqlite's statements can't end a transaction, and a wrong body changes noth
   client.send(["BEGIN"]);
   const error = (answer: string): unknown => JSON.parse(answer).results[0].error;
   expect(error(client.call("execute", ["COMMIT"]))).toContain("/db/transaction/commit");
-  expect(error(client.call("execute", ["DELETE FROM foo; DELETE FROM bar"]))).toContain("a text of its own");
+  expect(error(client.call("execute", ["DELETE FROM foo; DELETE FROM bar"]))).toContain("a separate string");
   expect(error(client.call("execute", [["INSERT INTO foo VALUES (?, ?, ?)", 1]]))).toContain("want 3 got 1");
   expect(error(client.call("query", ["DELETE FROM foo"]))).toContain("via query operation");
   expect(client.call("execute", [])).toBe("no statements");

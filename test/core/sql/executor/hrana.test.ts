@@ -449,7 +449,7 @@ test.each([
   ],
   [
     '{"requests":[{"type":"execute","stmt":{"sql":"","args":[{"type":"integer","value":"9223372036854775808"}]}}]}',
-    "not an integer of 64 bits",
+    "not a 64-bit integer",
   ],
   ['{"requests":[{"type":"execute","stmt":{"sql":"","args":[{"type":"blob","base64":"?"}]}}]}', "a blob is not base64"],
   ['{"requests":[{"type":"execute","stmt":{"sql":"","args":[{"type":"float","value":1e999}]}}]}', "a finite number"],

@@ -65,7 +65,7 @@ test("functions get and return all values of SQL", async () => {
   const failure = (expression: string): string => refusal(writer, `SELECT ${expression}`).message;
   expect(failure("fail('luck')")).toBe("fail: no luck");
   expect(failure("big()")).toBe("big: integers have 64 bits");
-  expect(failure("later()")).toBe("later: functions for SQL can't be async");
+  expect(failure("later()")).toBe("later: SQL functions can't be async");
   expect(failure("object()")).toContain("object: the result must be a string, number,");
   expect(failure("same()")).toContain("wrong number of arguments");
   expect(refusal(writer, "CREATE INDEX i ON t(kind(a))").message).toContain("non-deterministic");
@@ -128,7 +128,7 @@ test.each([
   ],
   [
     "export const register = (db) => db.function(1, () => 1);",
-    "failed to load extension from file: bad2.mjs: a function for SQL needs a name",
+    "failed to load extension from file: bad2.mjs: a SQL function needs a name",
   ],
   [
     "export const register = (db) => db.aggregate('f', { start: 1 });",

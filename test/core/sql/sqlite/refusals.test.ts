@@ -163,7 +163,7 @@ describe("databases and files", () => {
       for (const connection of [writer, reader]) {
         expect(refusal(connection, sql)).toEqual({
           code: 23,
-          message: "ATTACH is not supported in the first database: only named databases can attach each other",
+          message: "ATTACH is not supported in the default database: only named databases can attach each other",
         });
       }
     });
@@ -171,7 +171,7 @@ describe("databases and files", () => {
 
   test("DETACH", () => {
     expect(refusal(writer, "DETACH main").message).toBe(
-      "DETACH is not supported in the first database: only named databases can attach each other",
+      "DETACH is not supported in the default database: only named databases can attach each other",
     );
   });
 
@@ -180,7 +180,7 @@ describe("databases and files", () => {
     for (const sql of ["VACUUM INTO 'copy.db'", "VACUUM main INTO '/tmp/copy.db'", "VACUUM INTO 'file:x?vfs=memdb'"]) {
       expect(refusal(writer, sql)).toEqual({
         code: 23,
-        message: "VACUUM INTO is not supported: SQL can't write files; a backup is what /db/backup gives",
+        message: "VACUUM INTO is not supported: SQL can't write files; use /db/backup instead",
       });
       expect(refusal(reader, sql).code & 0xff).toBeOneOf([8, 23]);
     }

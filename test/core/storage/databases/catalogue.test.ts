@@ -42,7 +42,7 @@ test("the rows have the format that every release reads", () => {
   ]);
 });
 
-test("a full page takes one page of the first database", () => {
+test("a full page takes one page of the default database", () => {
   engine.create("a");
   engine.in("a", "CREATE TABLE t(v)", "INSERT INTO t VALUES(randomblob(4000000))");
   expect(engine.storage.pageCount).toBeLessThan(engine.count("sqlite_pages") * 1.02);
@@ -204,7 +204,7 @@ test("no database sees the counters of another", () => {
   expect([engine.values(undefined, counters), engine.values("b", counters)]).toEqual([[[77, 1, 1]], [[0, 0, 0]]]);
 });
 
-test("SQL in the first database can't change the named ones, and VACUUM keeps them", () => {
+test("SQL in the default database can't change the named ones, and VACUUM keeps them", () => {
   filled("a", 5);
   engine.run({ sql: ["CREATE TABLE t(v)", "CREATE TRIGGER r AFTER INSERT ON t BEGIN DELETE FROM sqlite_pages; END"] });
   for (const sql of ["UPDATE SQLITE_DATABASES SET name = 'b'", "INSERT INTO t VALUES(1)", "DROP TABLE sqlite_pages"])

@@ -33,7 +33,7 @@ export class DatabasesEngine extends GroupEngine {
     return this.run(ask(database, ...sql)).join();
   }
 
-  /** Returns the rows of a query, or its error. Without a name it runs in the first database. */
+  /** Returns the rows of a query, or its error. Without a name it runs in the default database. */
   values(database: string | undefined, sql: string): unknown {
     const [text = ""] = this.run({ endpoint: "request", sql: [sql], options: database ? { database } : {} });
     const [result] = text.startsWith("{") ? JSON.parse(text).results : [{ error: text }];

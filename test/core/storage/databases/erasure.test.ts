@@ -19,7 +19,7 @@ function pagesOf({ storage }: GroupEngine): Buffer[] {
   });
 }
 
-/** Returns the number of the first database's pages that have the text. */
+/** Returns the number of the default database's pages that have the text. */
 const pagesWith = (text: string): number => pagesOf(engine).filter((page) => page.includes(text)).length;
 
 /** Returns statements that add, shorten and delete rows of all sizes, which consist of a word. */
@@ -34,7 +34,7 @@ function churn(word: string, dice: Prng): string[] {
   ];
 }
 
-/** Writes to the first database and to two named ones in turn, so that their rows share and swap pages. */
+/** Writes to the default database and to two named ones in turn, so that their rows share and swap pages. */
 function interleave(): void {
   const dice = new Prng(1);
   for (let round = 0; round < 60; round++) {
@@ -47,7 +47,7 @@ function interleave(): void {
 const checks = (...names: (string | undefined)[]): unknown[] =>
   names.flatMap((name) => engine.values(name, "PRAGMA integrity_check")).flat();
 
-test.for([0, 1])("no page of the first database keeps a byte of a dropped one (auto_vacuum %i)", (mode) => {
+test.for([0, 1])("no page of the default database keeps a byte of a dropped one (auto_vacuum %i)", (mode) => {
   engine.run({ sql: [`PRAGMA auto_vacuum=${mode}; CREATE TABLE t(v)`] });
   engine.create("gone", "kept");
   interleave();

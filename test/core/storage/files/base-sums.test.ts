@@ -53,7 +53,7 @@ describe("a damaged page of the database", () => {
   test("is never shown to a reader", () => {
     const snapshot = snapshotAt(readerOf(files, storage), storage.lastIndex);
     for (const pgno of [1, 512, 513, 555, 557, 600]) snapshot.readPage(pgno, page);
-    expect(() => snapshot.readPage(556, page)).toThrow(/page 556 of db.sqlite is not what was written there/);
+    expect(() => snapshot.readPage(556, page)).toThrow(/page 556 of db.sqlite is corrupt/);
     // The same for a page that was read ahead.
     for (let pgno = 550; pgno < 556; pgno++) snapshot.readPage(pgno, page);
     expect(() => snapshot.readPage(556, page)).toThrow(/page 556/);
@@ -97,9 +97,7 @@ describe("at a start", () => {
     files.flip(database, 3_000, 4);
     files.remove(sums);
     const refused = openStorage(files, 16 * 1024 * 1024);
-    expect(refused.ok ? "opened" : refused.error).toMatch(
-      /db.sqlite is not what was written there.*starts with an empty/,
-    );
+    expect(refused.ok ? "opened" : refused.error).toMatch(/db.sqlite is corrupt.*start with an empty/);
     expect(files.exists(sums)).toBe(false);
   });
 });

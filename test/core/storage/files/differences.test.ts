@@ -154,7 +154,7 @@ test("a damaged base or difference reaches no reader, no checkpoint and no follo
   for (const [path, position] of places) {
     files.flip(path, position, 4);
     const read = (): unknown => difference(snapshotAt(storage.versions, index.newest), node.version);
-    expect(read).toThrow(/page 1 of the database or the log is not what was written there/);
+    expect(read).toThrow(/page 1 of the database or the log is corrupt/);
     expect(() => runCheckpoint(files, folder, hasher, order)).toThrow(/page 1 of/);
     if (path === segment) expect(() => storage.readEntries(index.newest, index.newest, 1)).toThrow(/damaged/);
     files.flip(path, position, 4);

@@ -121,7 +121,7 @@ describe("opening", () => {
     [
       "a database without a checkpoint record",
       (files) => files.remove(`${folder}/checkpoint`),
-      /nothing says what it is/,
+      /has no checkpoint record/,
     ],
     ["a missing database", (files) => files.remove(`${folder}/db.sqlite`), /db.sqlite is shorter .* or missing/],
     ["a short database", (files) => files.put(`${folder}/db.sqlite`, filled(1)), /db.sqlite is shorter/],
@@ -206,7 +206,7 @@ describe("opening", () => {
     const files = new FaultyFiles();
     files.put(`${folder}/db.sqlite`, filled(1));
     const storage = openStorage(files, megabyte);
-    expect(storage.ok ? "opened" : storage.error).toMatch(/nothing says what it is/);
+    expect(storage.ok ? "opened" : storage.error).toMatch(/has no checkpoint record/);
   });
 });
 

@@ -113,7 +113,7 @@ describe("recovery, from bytes to outcome", () => {
     [
       "an end without its parts",
       () => new SegmentFixture().segment(1).part([1]).pages([3], 2),
-      /^refused: the log is damaged .* entry 2 ends parts that aren't there/,
+      /^refused: the log is damaged .* entry 2 completes a transaction whose earlier parts are missing/,
     ],
     ["a lower term", () => new SegmentFixture().segment(1).noop(2).noop(1), /^1 \[\] 1\/128 .*does not follow entry 1/],
   ];

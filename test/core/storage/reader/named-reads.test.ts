@@ -57,7 +57,7 @@ test("long answers that a database's clients don't read leave room for those of 
   const unread: Response[] = [];
   do unread.push(await db.fetch(`/db/query?db=a&q=${encodeURIComponent(endless)}`));
   while (unread.at(-1)?.ok);
-  expect(await ask("/db/backup?db=a")).toContain("too many long answers");
+  expect(await ask("/db/backup?db=a")).toContain("too many large results");
   expect((await ask("/db/query?db=b", ["SELECT * FROM t"])).length).toBeGreaterThan(1e6);
   for (const { body } of unread) await body?.cancel();
 });

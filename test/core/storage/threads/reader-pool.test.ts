@@ -368,7 +368,7 @@ describe("functions of users", () => {
     expect([first.terminated, first.calls?.mayRun(7)]).toEqual([false, false]);
     first.calls?.run(7, () => world.pass(6000));
     expect([first.terminated, world.pins.size]).toEqual([true, 0]);
-    expect(broken).toBe("reader thread ended: a function took too long in it");
+    expect(broken).toBe("reader thread ended: a SQL function took too long");
     expect(world.events).toContain(`log: ${broken}`);
     const next = world.threads.at(-1);
     expect([next?.calls?.mayRun(7), next?.calls?.mayRun(8)]).toEqual([false, true]);

@@ -255,7 +255,9 @@ describe("a reader", () => {
     const requests = Array.from({ length: 34 }, () => node.request(endless));
     const results = await node.read(reader, requests);
     expect(results.filter(({ type }) => type === "stream").length).toBe(32);
-    expect(results.slice(32).map(resultText)).toEqual(Array(2).fill("500 too many long answers are under way"));
+    expect(results.slice(32).map(resultText)).toEqual(
+      Array(2).fill("500 too many large results are being streamed: try again later"),
+    );
     for (const { id } of requests.slice(0, 32)) {
       reader.post({ type: "cancel-stream", id });
       await reader.next("broken");

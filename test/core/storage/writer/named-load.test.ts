@@ -47,8 +47,8 @@ test("a load shows nothing before its last piece, and a sweep frees only loads t
   const swept = await node.order({ type: "sweep", loads: [7] });
   expect(swept.map(resultText)).toEqual([`{"needsSweep":false,"needsErasure":true}`]);
   expect(await values(null, "SELECT count(*) FROM sqlite_pages")).toEqual([[11]]);
-  expect(await piece(8, 11, pageCount)).toContain("broken this load off");
-  expect(await piece(7, 12, pageCount)).toContain("broken this load off");
+  expect(await piece(8, 11, pageCount)).toContain("interrupted this load");
+  expect(await piece(7, 12, pageCount)).toContain("interrupted this load");
   expect(await values("target", "SELECT count(*) FROM sqlite_schema")).toEqual([[0]]);
   await node.order({ type: "create", name: "copy", from: "target" });
   expect(await piece(7, 11, pageCount)).toBe("{}");
