@@ -476,8 +476,7 @@ describe.each(servers)("closing the HTTP server on %s", (_, runtime, scheme) => 
     silent.leave("reset");
   });
 
-  // A client that pauses for longer than the server waits may lose one, and on a busy machine all of them pause now and then.
-  test("busy clients leave without losing a request", { retry: 2 }, async () => {
+  test("busy clients leave without losing a request", async () => {
     const { child, port } = await start("localhost");
     const clients = new BusyClients(port, 20, (client, nth) => {
       // The app answers some requests at once, and others later.

@@ -24,3 +24,8 @@ test("a file with real processes has a test in the gate, or the page says why no
   const files = globSync("test/{contract,browser,process,crash,cluster,clients,releases}/**/*.test.ts", { cwd: root });
   expect(files.filter((file) => !isInGate(file)).sort()).toEqual(filesInTable("only in the full tier").sort());
 });
+
+test("no test is retried", () => {
+  const files = [...globSync("test/**/*.test.ts", { cwd: root }), "vitest.config.ts"];
+  expect(files.filter((file) => /[{,]\s+retry: \d/.test(read(file)))).toEqual([]);
+});
