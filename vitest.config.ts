@@ -1,3 +1,4 @@
+import { join } from "node:path";
 import { defineConfig } from "vitest/config";
 import { LongestFirst } from "./test/support/longest-first.ts";
 import { roomyHeap } from "./test/support/roomy-heap.ts";
@@ -7,7 +8,14 @@ const env = {
   AWS_EC2_METADATA_DISABLED: "true",
   AWS_ENDPOINT_URL: "http://127.0.0.1:9",
   GCE_METADATA_HOST: "127.0.0.1:9",
+  // The type checker is written in Go, and spends a third of its time on garbage by default.
+  GOGC: "400",
 };
+
+/** Without this cache, each thread of each embedded node compiles the TypeScript source again. It makes coverage imprecise. */
+const compileCache = process.argv.includes("--coverage")
+  ? {}
+  : { NODE_COMPILE_CACHE: join(import.meta.dirname, "node_modules/.cache/quolite") };
 
 /** All runtimes load TypeScript themselves. Vite's transforms would cost time for each file, and make each use of an import a call. */
 const experimental = { viteModuleRunner: false, nodeLoader: false };
@@ -21,19 +29,20 @@ const common = {
   tags,
   execArgv: [...roomyHeap],
   isolate: false,
+  // The limits only end what hangs: a busy machine takes many times as long.
+  testTimeout: 300_000,
+  hookTimeout: 300_000,
   expect: { poll: { timeout: 60_000 } },
 };
 
 /** Slow tests that compare durations, keep the disk busy, or write generated source that others run. */
 const alone = ["test/process/{release,streaming}.test.ts", "test/cluster/catching-up.test.ts"];
 
-/** Options of all tests that start real processes. The limits only end what hangs: a busy machine takes many times as long. */
+/** Options of all tests that start real processes. */
 const slow = {
   ...common,
   globalSetup: "test/support/node-program.ts",
   setupFiles: ["test/support/failure-logs.ts", "test/support/own-environment.ts"],
-  testTimeout: 300_000,
-  hookTimeout: 300_000,
 };
 
 const simulator = "test/sim/sim.test.ts";
@@ -56,11 +65,11 @@ export default defineConfig({
         test: {
           ...common,
           name: "quick",
+          env: { ...env, ...compileCache },
           include: ["test/{core,console,fuzz,house,scenarios,sim,nemesis}/**/*.test.ts"],
           exclude: [simulator],
           globalSetup: "scripts/build/console-bundle.ts",
           setupFiles: "test/support/property-seed.ts",
-          testTimeout: 120_000,
           maxWorkers: "100%",
         },
       },

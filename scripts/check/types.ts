@@ -16,7 +16,8 @@ const cache = join(root, "node_modules/.cache/types");
 const env = { GOGC: "400", ...process.env };
 let failures = 0;
 for (const project of projects) {
-  const args = ["--project", project, "--incremental", "--tsBuildInfoFile", join(cache, project)];
+  // Several checkers would each repeat the work on common types.
+  const args = ["--project", project, "--checkers", "1", "--incremental", "--tsBuildInfoFile", join(cache, project)];
   const run = spawnSync(join(root, "node_modules/.bin/tsc"), args, { cwd: root, env, encoding: "utf8" });
   if (run.status !== 0) failures++;
   process.stdout.write(`${project}: ${run.status === 0 ? "ok" : "failed"}\n${run.stdout ?? ""}`);

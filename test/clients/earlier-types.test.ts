@@ -73,7 +73,7 @@ test("programs for each release compile", { tags: "gate" }, async ({ skip }) => 
   const wrong = mistakes.map((_, at) => `mistake-${at}.ts`);
   const files = [...Object.keys(programs).map((release) => `${release}.ts`), ...wrong];
   const tsc = join(import.meta.dirname, "../../node_modules/.bin/tsc");
-  const options = [...strict.split(" "), "--target", "es2024", "--module", "nodenext", ...files];
+  const options = ["--singleThreaded", ...strict.split(" "), "--target", "es2024", "--module", "nodenext", ...files];
   const { stdout } = spawnSync(tsc, options, { cwd: home, encoding: "utf8" });
   expect([...new Set(stdout.match(/^\S.*?(?=\(|$)/gm))], stdout).toEqual(wrong);
 });

@@ -33,7 +33,7 @@ export async function npmInstall(
   timeoutMs?: number,
 ): Promise<void> {
   const quick = ["--fetch-retries=1", "--fetch-retry-mintimeout=1000", "--fetch-timeout=20000"];
-  const plain = ["--no-package-lock", "--ignore-scripts", `--before=${before}`, ...quick];
+  const plain = ["--no-package-lock", "--no-audit", "--ignore-scripts", `--before=${before}`, ...quick];
   await run(["npm", "install", "--prefix", folder, ...plain, ...packages], {}, folder, timeoutMs);
 }
 

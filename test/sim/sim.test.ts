@@ -1,5 +1,5 @@
 // @module-tag gate
-import { expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { isFullTier } from "../support/tier.ts";
 import { buildSimulator } from "./mutants/build-simulator.ts";
 import { catchMutant } from "./mutants/catch-mutant.ts";
@@ -30,11 +30,15 @@ const quietly = {
   wishes: { voters: null, replicas: null },
 } as const;
 
+let program = "";
+beforeAll(async () => {
+  program = await buildSimulator(null);
+});
+
 test("clusters keep their promises through disasters, seed by seed", { timeout: 1_800_000 }, async () => {
   const coverage = new Coverage();
   const failed: string[] = [];
   const missed = (): readonly string[] => sometimes.filter((name) => coverage.count(name) === 0);
-  const program = await buildSimulator(null);
   const runSeeds = (seeds: Pick<SeedRange, "first" | "count" | "stride">, wishes: Wishes | null): Promise<void> =>
     runInProcess(program, { ...quietly, ...seeds, wishes: wishes ?? quietly.wishes }, (result) => {
       const flags = wishes === null ? "" : flagsOf(wishes);
@@ -61,7 +65,7 @@ test("retried writes happen once, and a lock has one holder at a time", { timeou
   const failed: string[] = [];
   const wishes: Wishes = { voters: 3, replicas: 0, uses: ["idempotency keys", "leases"] };
   const range: SeedRange = { ...quietly, first: 9, count: isFullTier ? 12 : 1, stride: 1, wishes };
-  await runInProcess(await buildSimulator(null), range, ({ seed, violation, coverage: reached }) => {
+  await runInProcess(program, range, ({ seed, violation, coverage: reached }) => {
     coverage.add(reached);
     if (violation !== null)
       failed.push(`npm run sim -- --seed ${seed}${flagsOf(wishes)} --keys --leases --trace: ${violation.property}`);
@@ -74,7 +78,7 @@ test("retried writes happen once, and a lock has one holder at a time", { timeou
 test("a seed decides everything that happens", { timeout: 300_000 }, async () => {
   const range: SeedRange = { ...quietly, first: 101, count: isFullTier ? 2 : 1, stride: 1, checksDeterminism: true };
   const violations: SeedResult["violation"][] = [];
-  await runInProcess(await buildSimulator(null), range, ({ violation }) => {
+  await runInProcess(program, range, ({ violation }) => {
     violations.push(violation);
     return "go on";
   });
