@@ -11,7 +11,7 @@ import { application } from "./application.ts";
 const modules = join(import.meta.dirname, "../../node_modules");
 const orms = [
   { name: "drizzle", packages: ["drizzle-orm@0.45.4"] },
-  ...(isFullTier ? [{ name: "kysely", packages: ["kysely@0.29.10"] }] : []),
+  { name: "kysely", packages: ["kysely@0.29.10"] },
   // It takes minutes to install.
   ...(isFullTier ? [{ name: "prisma", packages: ["@prisma/client@7.10.1", "prisma@7.10.1"] }] : []),
 ];
@@ -41,6 +41,6 @@ test.for(orms)(
     expect(run(process.execPath, `${name}.mjs`, String(await freePort()))).toBe("done\n");
     const options = "--noEmit --allowJs --checkJs --noImplicitAny false --skipLibCheck --allowImportingTsExtensions";
     const platform = ["--module", "nodenext", "--types", "node", "--typeRoots", join(modules, "@types")];
-    run(join(modules, ".bin/tsc"), ...options.split(" "), ...platform, `${name}.mjs`);
+    run(join(modules, ".bin/tsc"), "--singleThreaded", ...options.split(" "), ...platform, `${name}.mjs`);
   },
 );

@@ -44,7 +44,7 @@ test.for(runtimesFor("deno"))(
   },
 );
 
-test("a generated client passes the type checker and runs the README's example", async ({ skip }) => {
+test("a generated client passes the type checker and runs the README's example", { tags: "gate" }, async ({ skip }) => {
   const { folder, node } = await projectWith(generator, skip);
   const { url } = await startNode("node");
   await node("node_modules/openapi-typescript/bin/cli.js", `${url}/openapi.json`, "-o", "quolite.d.ts");

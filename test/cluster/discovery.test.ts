@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { workspace } from "../process/node-fixture.ts";
 import { freePort } from "../support/free-port.ts";
-import { isFullTier } from "../support/tier.ts";
 import { ask, eventually, expectMembers, idleCluster, later, numberOf, threeNodes, write } from "./cluster-fixture.ts";
 import { DnsServer } from "./dns-server.ts";
 import { patient } from "./raft-timeouts.ts";
@@ -73,7 +72,7 @@ describe("automatic node discovery, through a registered leader", () => {
     ["etcd-kv", async () => ({ endpoints: [await startEtcd()] })],
     ["consul-kv", async () => ({ address: await startConsul(), token: "$DISCO_TOKEN" })],
   ] as const;
-  test.each(registries.filter(([mode]) => (mode === "etcd-kv" ? hasEtcd : isFullTier || !hasEtcd)))(
+  test.each(registries.filter(([mode]) => hasEtcd || mode !== "etcd-kv"))(
     "%s: three nodes started together form one cluster",
     { tags: "gate" },
     async (mode, start) => {

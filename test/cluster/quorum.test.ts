@@ -39,7 +39,7 @@ async function fill(node: MemberProcess): Promise<void> {
 }
 
 describe("losing nodes", () => {
-  test("losing a minority: the rest goes on, and who comes back catches up", async () => {
+  test("losing a minority: the rest goes on, and who comes back catches up", { tags: "gate" }, async () => {
     const cluster = await startCluster(threeNodes, rather);
     await fill(await cluster.leader());
     const follower = await cluster.follower();

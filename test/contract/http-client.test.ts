@@ -1,9 +1,7 @@
 // @module-tag gate
-
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { proxyWarning } from "../../src/runtime/node/proxy-warning.ts";
-import { runtimesFor } from "../support/tier.ts";
-import { Child } from "./child.ts";
+import { Child, runtimes } from "./child.ts";
 import { HttpService, type ServicePorts } from "./http-service.ts";
 import { readVerdicts } from "./verdicts.ts";
 
@@ -14,7 +12,7 @@ beforeAll(async () => {
 });
 afterAll(() => service.close());
 
-describe.each(runtimesFor("bun"))("on %s", (runtime) => {
+describe.each(runtimes)("on %s", (runtime) => {
   test("the port HttpClient", async () => {
     const child = new Child(runtime, "fixture.ts", [runtime, "http client", JSON.stringify(ports)]);
     await child.ended;

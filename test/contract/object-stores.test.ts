@@ -1,7 +1,6 @@
 // @module-tag gate
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { runtimesFor } from "../support/tier.ts";
-import { Child } from "./child.ts";
+import { Child, runtimes } from "./child.ts";
 import { type StoreServers, StoreServices } from "./store-servers.ts";
 import { readVerdicts } from "./verdicts.ts";
 
@@ -12,7 +11,7 @@ beforeAll(async () => {
 }, 900_000);
 afterAll(() => services.close());
 
-describe.each(runtimesFor("bun"))("on %s", (runtime) => {
+describe.each(runtimes)("on %s", (runtime) => {
   test("object stores", async () => {
     const child = new Child(runtime, "fixture.ts", [runtime, "object stores", JSON.stringify(servers)]);
     await child.ended;

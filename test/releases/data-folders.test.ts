@@ -1,6 +1,5 @@
 // @module-tag gate
 /** Data folders that earlier releases wrote open whole in this one. `scripts/check/save-data-folders.ts` made them. */
-
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,8 +10,7 @@ import { workspace } from "../process/node-fixture.ts";
 import { clusterKey } from "../support/cluster-key.ts";
 import { MemberProcess } from "../support/cluster-process.ts";
 import type { RuntimeName } from "../support/server-process.ts";
-import { isFullTier, runtimesFor } from "../support/tier.ts";
-import { lastVersion, releaseCommits } from "./releases.ts";
+import { runtimesFor } from "../support/tier.ts";
 import { savedFolders, unpack } from "./saved-folders.ts";
 
 const texts = z.record(z.string(), z.string());
@@ -102,22 +100,19 @@ async function member(id: string, runtime: RuntimeName, home: string, http?: num
 }
 
 describe.each(readdirSync(savedFolders))("data folders of %s", (release) => {
-  // The gate opens a killed node of each format, and all folders of the last release.
-  const isWhole = isFullTier || release === releaseCommits[lastVersion];
-  test.each(
-    (isWhole ? ["stopped", "killed"] : ["killed"]).flatMap((id) =>
-      runtimesFor("bun").map((runtime) => [id, runtime] as const),
-    ),
-  )("a lone node that was %s, on %s", async (id, runtime) => {
-    const home = workspace();
-    unpack(release, id, home);
-    const node = await member(id, runtime, home);
-    await node.start();
-    await expectWhole(node, release, id);
-    await node.stop();
-    await node.start();
-    expect(await numberOf(node, "SELECT count(*) FROM item")).toBe(221);
-  });
+  test.each(["stopped", "killed"].flatMap((id) => runtimesFor("bun").map((runtime) => [id, runtime] as const)))(
+    "a lone node that was %s, on %s",
+    async (id, runtime) => {
+      const home = workspace();
+      unpack(release, id, home);
+      const node = await member(id, runtime, home);
+      await node.start();
+      await expectWhole(node, release, id);
+      await node.stop();
+      await node.start();
+      expect(await numberOf(node, "SELECT count(*) FROM item")).toBe(221);
+    },
+  );
 
   const { tokens } = contentOf(release);
   if (tokens !== undefined) {
@@ -141,7 +136,7 @@ describe.each(readdirSync(savedFolders))("data folders of %s", (release) => {
     });
   }
 
-  test.runIf(isWhole)("three members, of which the leader was killed", async () => {
+  test("three members, of which the leader was killed", async () => {
     const home = workspace();
     const nodes: MemberProcess[] = [];
     for (const [id, http] of Object.entries({ n1: 19_411, n2: 19_415, n3: 19_419 })) {

@@ -21,7 +21,9 @@ const startTimeoutMs = 120_000;
 const tokenlessCheckoutFor = releaseCheckout("0.1.0");
 const checkoutFor = releaseCheckout("second");
 
-test("the first named database waits for the upgrade of all nodes, and then there is no way back", async (context) => {
+test("the first named database waits for the upgrade of all nodes, and then there is no way back", {
+  tags: "gate",
+}, async (context) => {
   const checkout = checkoutFor(context);
   const cluster = await idleCluster(["node", "node", "node"], patient);
   const [node, oldNode, late] = [cluster.node(1), cluster.node(2), cluster.node(3)];

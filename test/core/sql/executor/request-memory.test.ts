@@ -2,7 +2,6 @@ import { expect, test } from "vitest";
 import { garbage, requestId } from "../../../../src/core/base/mod.ts";
 import { parseBody } from "../../../../src/core/sql/request/mod.ts";
 import { ResultPacker } from "../../../../src/core/storage/work/mod.ts";
-import { isFullTier } from "../../../support/tier.ts";
 import { cannotCollect, watchCollections } from "../../collected.ts";
 import { startSqlite, TestDatabase } from "./database.ts";
 
@@ -31,7 +30,7 @@ function usedBytes(): number {
   return heapUsed + arrayBuffers;
 }
 
-test.skipIf(cannotCollect).each(isFullTier ? (["json", "pipeline"] as const) : (["json"] as const))(
+test.skipIf(cannotCollect).each(["json", "pipeline"] as const)(
   "the statements of a long body in %s keep no memory, and their answer is not copied",
   async (format) => {
     const database = new TestDatabase(sqlite);

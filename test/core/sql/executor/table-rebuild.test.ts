@@ -1,10 +1,8 @@
 /** Tests migrations that turn foreign keys off in order to rebuild a table, on a whole node in this process. */
-
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { isFullTier } from "../../../support/tier.ts";
 import { close, execute, StreamClient, script } from "../../requests/local/stream-client.ts";
 import { open } from "../../this-runtime.ts";
 
@@ -141,25 +139,22 @@ test("after restarts, the OFF still holds for its sender and for nobody else", a
   expect(await session("ann", again, "DROP TABLE parents")).toBe(1);
 });
 
-test.runIf(isFullTier)(
-  "an ON with the sender's credentials after a restart is not overridden, and loses no rows",
-  async () => {
-    const dir = temporaryFolder();
-    for (const statements of [[...schema, off], [on]]) {
-      const earlier = await open({ dir });
-      for (const sql of statements) await earlier.execute(sql);
-      await earlier.close();
-    }
-    const db = await open({ dir });
-    onTestFinished(() => db.close());
-    await db.execute("CREATE TABLE IF NOT EXISTS kids(parent)");
-    await expect(db.execute("DROP TABLE parents")).rejects.toThrow(refusal);
-    for (const sql of [off, "DROP TABLE parents"]) await db.execute(sql);
-    expect(await db.query("SELECT * FROM kids")).toHaveLength(1);
-  },
-);
+test("an ON with the sender's credentials after a restart is not overridden, and loses no rows", async () => {
+  const dir = temporaryFolder();
+  for (const statements of [[...schema, off], [on]]) {
+    const earlier = await open({ dir });
+    for (const sql of statements) await earlier.execute(sql);
+    await earlier.close();
+  }
+  const db = await open({ dir });
+  onTestFinished(() => db.close());
+  await db.execute("CREATE TABLE IF NOT EXISTS kids(parent)");
+  await expect(db.execute("DROP TABLE parents")).rejects.toThrow(refusal);
+  for (const sql of [off, "DROP TABLE parents"]) await db.execute(sql);
+  expect(await db.query("SELECT * FROM kids")).toHaveLength(1);
+});
 
-test.runIf(isFullTier)("an ON after a restart doesn't interrupt a copy that has begun", async () => {
+test("an ON after a restart doesn't interrupt a copy that has begun", async () => {
   const [create = "", ...rest] = rebuild("copy");
   const db = await restartedAfter(async (first) => {
     for (const sql of [off, create]) await first.execute(sql);
@@ -168,7 +163,7 @@ test.runIf(isFullTier)("an ON after a restart doesn't interrupt a copy that has 
   expect(await db.query("SELECT * FROM kids")).toHaveLength(1);
 });
 
-test.runIf(isFullTier)("the ON outlasts a restart, too", async () => {
+test("the ON outlasts a restart, too", async () => {
   const db = await restartedAfter(async (first) => {
     for (const sql of [off, ...rebuild("copy"), on]) await first.execute(sql);
   });
@@ -189,21 +184,18 @@ test("a new database does not inherit the OFF of a dropped one with its name, be
   await expectCascade(await db.databases.create("b"));
 });
 
-test.runIf(isFullTier)(
-  "after a restart amid more migrations than the log can name, a DROP that would lose rows is refused",
-  async () => {
-    const db = await restartedAfter(async (first) => {
-      for (const name of "abcdefgh") await (await first.databases.create(name)).execute(off);
-      await first.execute(off);
-    });
-    const drop = "DROP TABLE IF EXISTS main.Parents";
-    await expect(db.execute(drop)).rejects.toThrow(refusal);
-    await expect(db.batch([drop])).rejects.toThrow(refusal);
-    await expect(db.transaction((tx) => tx.execute(drop))).rejects.toThrow(refusal);
-    for (const sql of [off, drop]) await db.execute(sql);
-    expect(await db.query("SELECT * FROM kids")).toHaveLength(1);
-  },
-);
+test("after a restart amid more migrations than the log can name, a DROP that would lose rows is refused", async () => {
+  const db = await restartedAfter(async (first) => {
+    for (const name of "abcdefgh") await (await first.databases.create(name)).execute(off);
+    await first.execute(off);
+  });
+  const drop = "DROP TABLE IF EXISTS main.Parents";
+  await expect(db.execute(drop)).rejects.toThrow(refusal);
+  await expect(db.batch([drop])).rejects.toThrow(refusal);
+  await expect(db.transaction((tx) => tx.execute(drop))).rejects.toThrow(refusal);
+  for (const sql of [off, drop]) await db.execute(sql);
+  expect(await db.query("SELECT * FROM kids")).toHaveLength(1);
+});
 
 test("an ON right after the OFF may be another program's, so a DROP after a CREATE loses no rows", async () => {
   const { db, send, kids } = await start();
