@@ -27,12 +27,11 @@ jobs:
           # Tests build earlier releases from the history.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      # Some published clients and test servers are written in Go and Python.
+      # Some published clients and test servers are written in Go.
       - uses: actions/setup-go@v6
         with:
           go-version: stable
           cache: false
-      - run: apt-get update && apt-get install --yes --no-install-recommends python3-pip
       - run: .ci/run full --shard ${{ matrix.shard }}/4
       - uses: actions/upload-artifact@v4
         if: ${{ !cancelled() }}

@@ -14,6 +14,10 @@ concurrency:
 
 jobs:
   gate:
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
     runs-on: ubuntu-24.04
     # Root installs the tests' tools, and makes their namespaces and small disks.
     container:
@@ -26,4 +30,4 @@ jobs:
           # Tests build earlier releases from the history.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - run: .ci/run --shard ${{ matrix.shard }}/4

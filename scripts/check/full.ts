@@ -14,6 +14,7 @@ import { parseArgs } from "node:util";
 import { z } from "zod";
 import { mutants } from "../../test/sim/mutants/mutants.ts";
 import {
+  buildChecks,
   builds,
   chosenNames,
   lint,
@@ -22,6 +23,7 @@ import {
   root,
   type Step,
   script,
+  shardOf,
   smokeTests,
   sourceChecks,
   summarize,
@@ -54,7 +56,7 @@ Object.assign(process.env, { QUOLITE_TIER: "full", QUOLITE_SEED: seed });
 function files(name: string, words: readonly string[], ...filters: string[]): Step {
   const failed = progress.steps[name]?.failures.map(({ file }) => file) ?? [];
   const isPartial = failed.length > 0 && failed.every((file) => file !== undefined);
-  return tests(name, ...words, ...(isPartial ? new Set(failed) : filters));
+  return tests(name, [...words, ...(isPartial ? new Set(failed) : filters)]);
 }
 
 const slow = ["node", ...vitest, "--project=slow", "--project=alone"];
@@ -78,6 +80,7 @@ const mutantSteps = Array.from({ length: mutantParts }, (_, part) => {
 const steps: readonly Step[] = [
   ...sourceChecks,
   lint,
+  ...buildChecks,
   files("quick tests", ["node", ...quick, "--coverage"]),
   ...["contract", "process", "crash", "cluster", "releases", "browser", "clients", "sim"].map((folder) =>
     files(`${folder} tests`, slow, `test/${folder}/`),
@@ -109,10 +112,8 @@ const steps: readonly Step[] = [
   ...mutantSteps,
 ];
 
-const [shard = 0, shards = 0] = /^\d+\/\d+$/.test(values.shard) ? values.shard.split("/").map(Number) : [];
-if (shard < 1 || shard > shards) throw new Error(`--shard: expected a part such as 2/4, found "${values.shard}"`);
 const chosen = chosenNames(steps, values.only);
-const own = steps.filter(({ name }, place) => chosen.has(name) && place % shards === shard - 1);
+const own = shardOf(steps, values.shard).filter(({ name }) => chosen.has(name));
 if (own.length === 0) throw new Error(`the shard ${values.shard} has none of the chosen steps`);
 
 if (values.list) for (const { name } of own) console.log(name);

@@ -1,13 +1,19 @@
 /**
- * The gate: the checks that every commit must pass, always the same ones. `npm test [-- --only types,lint,…]`
- * With `--await-input`, the tests with real processes begin once the standard input has ended. CI holds it open while it installs
- * their tools. The last line of the output is `N passed, N failed`.
+ * The gate: the checks that every commit must pass, always the same ones. `npm test`
+ * The last line of the output is `N passed, N failed, N skipped`.
+ *
+ *   --only a,b,…     these steps
+ *   --shard I/N      the Ith of N parts of the steps and test files, for N machines
+ *   --forbid-skips   counts a skipped test as a failed one
+ *   --await-input    starts the tests with real processes once the standard input has ended. CI holds it open while it
+ *                    installs their tools
  */
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { parseArgs } from "node:util";
 import { isFresh } from "../../test/process/compiled-program.ts";
 import {
+  buildChecks,
   builds,
   chosenNames,
   lint,
@@ -16,6 +22,7 @@ import {
   root,
   type Step,
   script,
+  shardOf,
   smokeTests,
   sourceChecks,
   summarize,
@@ -23,13 +30,24 @@ import {
   vitest,
 } from "./steps.ts";
 
-const { values } = parseArgs({ options: { only: { type: "string" }, "await-input": { type: "boolean" } } });
-const input = values["await-input"] === true ? text(process.stdin) : Promise.resolve("");
+const { values } = parseArgs({
+  options: {
+    only: { type: "string" },
+    shard: { type: "string", default: "1/1" },
+    "forbid-skips": { type: "boolean", default: false },
+    "await-input": { type: "boolean", default: false },
+  },
+});
+const input = values["await-input"] ? text(process.stdin) : Promise.resolve("");
 // The environment must not change what the gate checks.
 delete process.env.QUOLITE_TIER;
 delete process.env.QUOLITE_SEED;
 
-const tagged = tests("gate tests", "node", ...vitest, "--project=slow", "--project=alone", "--tagsFilter=gate");
+const forbidsSkips = values["forbid-skips"];
+const runner = ["node", ...vitest, `--shard=${values.shard}`];
+/** These tests only compute, so they use the time in which the others wait, and yield to nodes that must send heartbeats. */
+const quick = tests("quick tests", ["nice", "-n", "5", ...runner, "--project=quick"], { forbidsSkips });
+const tagged = tests("gate tests", [...runner, "--project=slow", "--project=alone"], { tag: "gate", forbidsSkips });
 const afterInstall: Step = {
   name: tagged.name,
   async run(output) {
@@ -41,10 +59,10 @@ const afterInstall: Step = {
 /** `npm ci` builds the package too. */
 const isBuilt = values.only === undefined && isFresh(join(root, "dist/npm/start.js"));
 
-/** The lanes of a phase run side by side, and the steps of a lane one after another. */
+/** The lanes of a phase run side by side, and the steps of a lane one after another. Only the first lane prints as it runs. */
 const phases: readonly (readonly (readonly Step[])[])[] = [
-  [sourceChecks, [lint, ...builds.filter(({ name }) => name !== "build" || !isBuilt)]],
-  [[tests("quick tests", "node", ...vitest, "--project=quick"), afterInstall]],
+  [sourceChecks, [lint, ...builds.filter(({ name }) => name !== "build" || !isBuilt), ...buildChecks]],
+  [[afterInstall], [quick]],
   [
     [script("nemesis", "stress/nemesis", "--runtime", "mixed", "--minutes", "0.5", "--seed", "1")],
     [
@@ -55,13 +73,17 @@ const phases: readonly (readonly (readonly Step[])[])[] = [
   ],
 ];
 
-const chosen = chosenNames(phases.flat(2), values.only);
+const steps = phases.flat(2);
+const inEveryShard = [...builds, quick, afterInstall];
+const inOneShard = steps.filter((step) => !inEveryShard.includes(step));
+const own = new Set([...inEveryShard, ...shardOf(inOneShard, values.shard)]);
+const chosen = chosenNames(steps, values.only);
 const results = new Map<string, Result>();
 for (const lanes of phases) {
-  const runLane = async (lane: readonly Step[]): Promise<void> => {
-    for (const step of lane)
-      if (chosen.has(step.name)) results.set(step.name, await perform(step, lanes.length > 1 ? "buffered" : "live"));
+  const runLane = async (lane: readonly Step[], place: number): Promise<void> => {
+    for (const step of lane) results.set(step.name, await perform(step, place === 0 ? "live" : "buffered"));
   };
-  await Promise.all(lanes.map(runLane));
+  const ownLanes = lanes.map((lane) => lane.filter((step) => own.has(step) && chosen.has(step.name)));
+  await Promise.all(ownLanes.filter((lane) => lane.length > 0).map(runLane));
 }
 summarize(results);

@@ -78,15 +78,23 @@ export const script = (name: string, path: string, ...args: string[]): Step =>
 
 export const vitest: readonly string[] = ["node_modules/vitest/vitest.mjs", "run"];
 
+interface TestOptions {
+  /** Runs only the tests with this tag. The others don't count as skipped. */
+  readonly tag?: string;
+  /** Counts a skipped test as a failed one. */
+  readonly forbidsSkips?: boolean;
+}
+
 /** Returns a step that counts its tests by vitest's report. A crash before the report is a failure. */
-export const tests = (name: string, ...words: string[]): Step => ({
+export const tests = (name: string, words: readonly string[], options: TestOptions = {}): Step => ({
   name,
   async run(output) {
     const folder = mkdtempSync(join(tmpdir(), "quolite-check-"));
     const file = join(folder, "report.json");
     const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${file}`];
-    const [code, end] = await run(output, [...words, ...reporters]);
-    const report = existsSync(file) ? readReport(readFileSync(file, "utf8")) : null;
+    const filter = options.tag === undefined ? [] : [`--tagsFilter=${options.tag}`];
+    const [code, end] = await run(output, [...words, ...reporters, ...filter]);
+    const report = existsSync(file) ? readReport(readFileSync(file, "utf8"), options) : null;
     rmSync(folder, { recursive: true });
     if (report === null) return withFailure(`vitest has written no report\n${end}`);
     // The report lacks errors outside of tests, such as unhandled rejections.
@@ -97,9 +105,6 @@ export const tests = (name: string, ...words: string[]): Step => ({
 
 /** The part of vitest's JSON report that is used. */
 const Report = z.object({
-  numPassedTests: z.number(),
-  numFailedTests: z.number(),
-  numPendingTests: z.number(),
   testResults: z.array(
     z.object({
       name: z.string(),
@@ -108,7 +113,12 @@ const Report = z.object({
       endTime: z.number().default(0),
       message: z.string().optional(),
       assertionResults: z.array(
-        z.object({ status: z.string(), fullName: z.string(), failureMessages: z.array(z.string()).nullish() }),
+        z.object({
+          status: z.string(),
+          fullName: z.string(),
+          tags: z.array(z.string()),
+          failureMessages: z.array(z.string()).nullish(),
+        }),
       ),
     }),
   ),
@@ -121,20 +131,28 @@ function printSlowest({ testResults }: z.infer<typeof Report>): void {
     console.log(`${(ms / 1000).toFixed(1).padStart(7)} s  ${file}`);
 }
 
-function readReport(json: string): Result {
+const forbiddenSkip = "expected the test to run, but it was skipped; install what it needs in .ci/run";
+
+function readReport(json: string, { tag, forbidsSkips = false }: TestOptions): Result {
   const report = Report.parse(JSON.parse(json));
   printSlowest(report);
-  const failures = report.testResults.flatMap(({ name, status, message, assertionResults }) => {
+  const result: Result = { ...nothing, failures: [] };
+  for (const { name, status, message = "", assertionResults } of report.testResults) {
     const file = relative(root, name);
-    const failed = assertionResults.filter((test) => test.status === "failed");
     // A file that could not be loaded, or whose hook failed, has a message of its own.
-    if (failed.length === 0) return status === "failed" ? [{ file, message: shortened(message ?? "") }] : [];
-    return failed.map((test) => ({
-      file,
-      message: [test.fullName, ...(test.failureMessages ?? []).map(shortened)].join("\n"),
-    }));
-  });
-  return { passed: report.numPassedTests, failed: report.numFailedTests, skipped: report.numPendingTests, failures };
+    if (status === "failed" && !assertionResults.some((test) => test.status === "failed"))
+      result.failures.push({ file, message: shortened(message) });
+    for (const test of assertionResults.filter(({ tags }) => tag === undefined || tags.includes(tag))) {
+      if (test.status === "passed") result.passed++;
+      else if (test.status !== "failed" && !forbidsSkips) result.skipped++;
+      else {
+        const reasons = test.status === "failed" ? (test.failureMessages ?? []).map(shortened) : [forbiddenSkip];
+        result.failed++;
+        result.failures.push({ file, message: [test.fullName, ...reasons].join("\n") });
+      }
+    }
+  }
+  return result;
 }
 
 /** Returns the message and this project's part of the stack. */
@@ -156,11 +174,12 @@ export const sourceChecks: readonly Step[] = [
 /** The linter comes first, because it reads the folder in which the builds work. */
 export const lint: Step = command("lint", "biome", "check", "--error-on-warnings", ".");
 
-/** The package and the executables, which later steps run. */
-export const builds: readonly Step[] = [
-  script("build", "build/build"),
+/** The package and the executable, which later steps run. */
+export const builds: readonly Step[] = [script("build", "build/build"), script("compile", "build/compile")];
+
+/** Builds whose output no later step needs. */
+export const buildChecks: readonly Step[] = [
   script("licenses", "build/license-text", "--check"),
-  script("compile", "build/compile"),
   script("compile for deno", "build/compile-deno"),
 ];
 
@@ -174,6 +193,13 @@ export function chosenNames(steps: readonly Step[], only: string | undefined): R
   const unknown = only?.split(",").find((name) => !names.includes(name));
   if (unknown !== undefined) throw new Error(`there is no step "${unknown}"; the steps are: ${names.join(", ")}`);
   return new Set(only?.split(",") ?? names);
+}
+
+/** Returns the steps of a shard such as "2/4". */
+export function shardOf(steps: readonly Step[], part: string): readonly Step[] {
+  const [shard = 0, shards = 0] = /^\d+\/\d+$/.test(part) ? part.split("/").map(Number) : [];
+  if (shard < 1 || shard > shards) throw new Error(`--shard: expected a part such as 2/4, found "${part}"`);
+  return steps.filter((_, place) => place % shards === shard - 1);
 }
 
 export async function perform(step: Step, output: Output): Promise<Result> {
@@ -190,11 +216,12 @@ export async function perform(step: Step, output: Output): Promise<Result> {
 export function summarize(results: ReadonlyMap<string, Result>): void {
   for (const [name, { failures }] of results)
     for (const { file = "", message } of failures) console.log(`\n${name}: ${file}\n${message}`);
-  const total = (count: "passed" | "failed"): number => [...results.values()].reduce((sum, one) => sum + one[count], 0);
+  const total = (count: "passed" | "failed" | "skipped"): number =>
+    [...results.values()].reduce((sum, one) => sum + one[count], 0);
   const failedSteps = [...results].filter(([, { failed }]) => failed > 0).map(([name]) => name);
   const skippedSteps = [...results].filter(([, result]) => isSkipped(result)).map(([name]) => name);
   if (skippedSteps.length > 0) console.log(`\nskipped steps: ${skippedSteps.join(", ")}`);
   if (failedSteps.length > 0) console.log(`\nfailed steps: ${failedSteps.join(", ")}`);
-  console.log(`\n${total("passed")} passed, ${total("failed")} failed`);
+  console.log(`\n${total("passed")} passed, ${total("failed")} failed, ${total("skipped")} skipped`);
   process.exitCode = total("failed") === 0 ? 0 : 1;
 }

@@ -33,30 +33,33 @@ describe.each([
     },
   );
 
-  test.runIf(runtime === "deno")("a client may begin with HTTP/2, without TLS", async () => {
-    const session = connect(`http://127.0.0.1:${port}`);
-    const posts = [2, 300_000].map((length) =>
-      textOf(session.request({ ":method": "POST", ":path": "/whole" }).end("x".repeat(length))),
-    );
-    expect((await Promise.all(posts)).map((answer) => JSON.parse(answer).length)).toEqual([2, 300_000]);
-    session.close();
-  });
+  if (runtime === "deno")
+    test("a client may begin with HTTP/2, without TLS", async () => {
+      const session = connect(`http://127.0.0.1:${port}`);
+      const posts = [2, 300_000].map((length) =>
+        textOf(session.request({ ":method": "POST", ":path": "/whole" }).end("x".repeat(length))),
+      );
+      expect((await Promise.all(posts)).map((answer) => JSON.parse(answer).length)).toEqual([2, 300_000]);
+      session.close();
+    });
 
-  test.runIf(runtime === "deno")("an HTTP/2 connection is closed when its client has left", async () => {
-    const connection = new RawConnection(port).send("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0");
-    await connection.until((text) => text.length > 0);
-    connection.leave("fin");
-    await expect.poll(() => connection.socket.closed, { timeout: 15_000 }).toBe(true);
-  });
+  if (runtime === "deno")
+    test("an HTTP/2 connection is closed when its client has left", async () => {
+      const connection = new RawConnection(port).send("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0");
+      await connection.until((text) => text.length > 0);
+      connection.leave("fin");
+      await expect.poll(() => connection.socket.closed, { timeout: 15_000 }).toBe(true);
+    });
 
-  test.runIf(runtime === "deno")("a stop waits for requests over HTTP/2", async ({ onTestFinished }) => {
-    const server = new Child(runtime, "http-fixture.ts", [runtime, "localhost", scheme]);
-    onTestFinished(() => server.end());
-    const session = connect(`http://127.0.0.1:${await server.line(0)}`);
-    const get = (path: string): Promise<string> => textOf(session.request({ ":path": path }));
-    expect(await Promise.all([get("/slow?ms=1000"), get("/close")])).toEqual(["slow 1000", "closing"]);
-    expect(await server.line(2)).toMatch(/^closed/);
-  });
+  if (runtime === "deno")
+    test("a stop waits for requests over HTTP/2", async ({ onTestFinished }) => {
+      const server = new Child(runtime, "http-fixture.ts", [runtime, "localhost", scheme]);
+      onTestFinished(() => server.end());
+      const session = connect(`http://127.0.0.1:${await server.line(0)}`);
+      const get = (path: string): Promise<string> => textOf(session.request({ ":path": path }));
+      expect(await Promise.all([get("/slow?ms=1000"), get("/close")])).toEqual(["slow 1000", "closing"]);
+      expect(await server.line(2)).toMatch(/^closed/);
+    });
 
   test("an empty Expect and a repeated Content-Length are accepted, however the bytes are split", async () => {
     const body = "Content-Length: 2\r\nContent-Length: 2\r\n\xe9";

@@ -35,27 +35,28 @@ describe.each(runtimes)("on %s", (runtime) => {
     }
   });
 
-  test.skipIf(runtime !== "bun" || process.platform !== "linux" || !canTrace)(
-    "the call that flushes the drive on macOS reaches the system",
-    async () => {
-      const folder = mkdtempSync(join(tmpdir(), "quolite-strace-"));
-      try {
-        const [path, trace] = [join(folder, "file"), join(folder, "trace")];
-        const strace = ["strace", "--follow-forks", "--output", trace, "--trace", "fdatasync,fsync"];
-        const child = new Child("bun", "flush-on-bun.ts", ["bun", path], strace);
-        expect(await child.ended, child.error).toBe(0);
-        expect(child.out).toBe("EBADF\n");
-        const called = readFileSync(trace, "utf8").matchAll(/^\d+ +(f\w+)\(.*= (-?\d+)/gm);
-        expect([...called].map(([, name, result]) => `${name} ${result}`)).toEqual([
-          "fdatasync 0",
-          "fdatasync -1",
-          "fsync -1",
-        ]);
-      } finally {
-        rmSync(folder, { recursive: true, force: true });
-      }
-    },
-  );
+  if (runtime === "bun")
+    test.skipIf(process.platform !== "linux" || !canTrace)(
+      "the call that flushes the drive on macOS reaches the system",
+      async () => {
+        const folder = mkdtempSync(join(tmpdir(), "quolite-strace-"));
+        try {
+          const [path, trace] = [join(folder, "file"), join(folder, "trace")];
+          const strace = ["strace", "--follow-forks", "--output", trace, "--trace", "fdatasync,fsync"];
+          const child = new Child("bun", "flush-on-bun.ts", ["bun", path], strace);
+          expect(await child.ended, child.error).toBe(0);
+          expect(child.out).toBe("EBADF\n");
+          const called = readFileSync(trace, "utf8").matchAll(/^\d+ +(f\w+)\(.*= (-?\d+)/gm);
+          expect([...called].map(([, name, result]) => `${name} ${result}`)).toEqual([
+            "fdatasync 0",
+            "fdatasync -1",
+            "fsync -1",
+          ]);
+        } finally {
+          rmSync(folder, { recursive: true, force: true });
+        }
+      },
+    );
 
   const ownMounts = ["unshare", "--mount", "sh", "-c"];
   const canMount = spawnSync("unshare", ["--mount", "true"]).status === 0;

@@ -7,6 +7,7 @@ import { featureRows } from "../../scripts/bench/features.ts";
 import { drive, hasWrk, type Load, randomMark, requestText } from "../../scripts/bench/load.ts";
 import { cells, figuresOf, summaryOf, table, withFigures } from "../../scripts/bench/report.ts";
 import { clusterRows, singleNodeRows } from "../../scripts/bench/rows.ts";
+import { isFullTier } from "../support/tier.ts";
 
 describe("load", () => {
   const load: Load = {
@@ -57,14 +58,15 @@ describe("load", () => {
 
   const all = Array.from({ length: 9 }, (_, i) => `POST /db/query?level=none ["SELECT 000000${i + 1}"]`);
 
-  test.skipIf(!hasWrk)("wrk draws every random number and counts errors", async () => {
-    const asked = await withServer(async (url) => {
-      const result = await drive(url, load);
-      expect(result.requests).toBeGreaterThan(100);
-      expect(result.errors / result.requests).toBeCloseTo(0.1, 1);
+  if (isFullTier)
+    test.skipIf(!hasWrk)("wrk draws every random number and counts errors", async () => {
+      const asked = await withServer(async (url) => {
+        const result = await drive(url, load);
+        expect(result.requests).toBeGreaterThan(100);
+        expect(result.errors / result.requests).toBeCloseTo(0.1, 1);
+      });
+      expect(asked).toEqual(all);
     });
-    expect(asked).toEqual(all);
-  });
 
   test("so does the client that stands in for it", async () => {
     const asked = await withServer(async (url) => {

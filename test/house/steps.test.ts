@@ -1,5 +1,5 @@
 import { beforeEach, expect, test, vi } from "vitest";
-import { command, perform, tests } from "../../scripts/check/steps.ts";
+import { command, perform, shardOf, tests } from "../../scripts/check/steps.ts";
 
 beforeEach(() => {
   const log = vi.spyOn(console, "log").mockImplementation(() => undefined);
@@ -12,11 +12,41 @@ test("a step that this machine can't run is reported as skipped", async () => {
   expect(console.log).toHaveBeenLastCalledWith(expect.stringContaining("limits: SKIPPED"));
 });
 
+/** Returns a command that writes vitest's report for one file with these tests, and then runs `ending`. */
+function reporting(status: string, assertionResults: readonly object[], ending = ""): readonly string[] {
+  const report = JSON.stringify({ testResults: [{ name: "a.test.ts", status, assertionResults }] });
+  return ["sh", "-c", `echo '${report}' > "\${2#*=}"; ${ending}`];
+}
+
 test("an error outside of all tests is a failure without a file, so that a resumed run repeats every file", async () => {
-  const assertionResults = [{ status: "failed", fullName: "one" }];
-  const testResults = [{ name: "a.test.ts", status: "failed", assertionResults }];
-  const report = JSON.stringify({ numPassedTests: 0, numFailedTests: 1, numPendingTests: 0, testResults });
-  const vitest = `echo '${report}' > "\${2#*=}"; echo '     Errors  1 error'; exit 1`;
-  const { failures } = await tests("all", "sh", "-c", vitest).run("buffered");
+  const vitest = reporting(
+    "failed",
+    [{ status: "failed", fullName: "one", tags: [] }],
+    "echo ' Errors  1 error'; exit 1",
+  );
+  const { failures } = await tests("all", vitest).run("buffered");
   expect(failures.map(({ file }) => file === undefined)).toEqual([false, true]);
+});
+
+test.each([
+  [{}, { failed: 0, skipped: 2 }],
+  [{ tag: "gate" }, { failed: 0, skipped: 1 }],
+  [
+    { tag: "gate", forbidsSkips: true },
+    { failed: 1, skipped: 0, failures: [{ message: expect.stringMatching(/^two\n.*skipped/) }] },
+  ],
+])("skipped tests are counted with the options %j", async (options, expected) => {
+  const vitest = reporting("passed", [
+    { status: "passed", fullName: "one", tags: ["gate"] },
+    { status: "skipped", fullName: "two", tags: ["gate"] },
+    { status: "skipped", fullName: "three", tags: [] },
+  ]);
+  expect(await tests("all", vitest, options).run("buffered")).toMatchObject({ passed: 1, ...expected });
+});
+
+test("each step belongs to exactly one shard", () => {
+  const steps = [..."abcde"].map((name) => command(name, "true"));
+  const namesIn = (part: string) => shardOf(steps, part).map(({ name }) => name);
+  expect(["1/3", "2/3", "3/3"].map(namesIn)).toEqual([["a", "d"], ["b", "e"], ["c"]]);
+  for (const part of ["0/3", "4/3", "2"]) expect(() => namesIn(part)).toThrow("expected a part such as 2/4");
 });

@@ -50,11 +50,12 @@ test("the embedded library manages tokens, and logs the changes", async () => {
     expect(lines).toContain(`[audit] this process ${line}`);
 });
 
-test.runIf(isFullTier)("the library lists more than a page of tokens", async () => {
-  const db = await opened({ memory: true, clusterKey: keyFile });
-  await Promise.all(Array.from({ length: 1_001 }, (_, at) => db.tokens.create(`t${at}`, { perms })));
-  expect(await Readable.from(db.tokens.list()).toArray()).toHaveLength(1_001);
-});
+if (isFullTier)
+  test("the library lists more than a page of tokens", async () => {
+    const db = await opened({ memory: true, clusterKey: keyFile });
+    await Promise.all(Array.from({ length: 1_001 }, (_, at) => db.tokens.create(`t${at}`, { perms })));
+    expect(await Readable.from(db.tokens.list()).toArray()).toHaveLength(1_001);
+  });
 
 test("the remote library manages tokens, and the log names a token that withdraws itself", async () => {
   const server = await startNode("bun", undefined, ["-cluster-key", keyFile, "-http-log"]);

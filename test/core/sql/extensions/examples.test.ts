@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { compileExtension } from "../../../../src/core/loader/mod.ts";
 import { extensionPorts } from "../../../../src/core/storage/workers/sqlite-loaders.ts";
+import { isFullTier } from "../../../support/tier.ts";
 import { database, rows, startSqlite } from "../sqlite/sqlite-fixture.ts";
 
 const page = readFileSync("docs/extensions.md", "utf8");
@@ -42,21 +43,23 @@ test("docs/extensions.md shows the source of what was compiled", () => {
 const hasZig =
   spawnSync("python3", ["-m", "ziglang", "version"]).status === 0 && existsSync("/usr/include/sqlite3ext.h");
 
-test.runIf(hasZig)(
-  "docs/extensions.md compiles it with zig, if that is installed",
-  async () => {
-    const [command = ""] = /python3 -m ziglang cc .*?\n.*?\n/s.exec(page) ?? [];
-    const home = mkdtempSync(join(tmpdir(), "quolite-zig-"));
-    onTestFinished(() => rmSync(home, { recursive: true }));
-    for (const name of ["half.c", "allocator.c"]) copyFileSync(fixture(name), join(home, name));
-    mkdirSync(join(home, "sqlite"));
-    for (const name of ["sqlite3.h", "sqlite3ext.h"]) copyFileSync(`/usr/include/${name}`, join(home, "sqlite", name));
-    const { status, stderr } = spawnSync("sh", ["-c", command], { cwd: home, encoding: "utf8" });
-    expect([status, stderr]).toEqual([0, expect.any(String)]);
-    expect(await compileExtension(new Uint8Array(readFileSync(join(home, "half.wasm"))))).toBeInstanceOf(Object);
-  },
-  120_000,
-);
+if (isFullTier)
+  test.runIf(hasZig)(
+    "docs/extensions.md compiles it with zig, if that is installed",
+    async () => {
+      const [command = ""] = /python3 -m ziglang cc .*?\n.*?\n/s.exec(page) ?? [];
+      const home = mkdtempSync(join(tmpdir(), "quolite-zig-"));
+      onTestFinished(() => rmSync(home, { recursive: true }));
+      for (const name of ["half.c", "allocator.c"]) copyFileSync(fixture(name), join(home, name));
+      mkdirSync(join(home, "sqlite"));
+      for (const name of ["sqlite3.h", "sqlite3ext.h"])
+        copyFileSync(`/usr/include/${name}`, join(home, "sqlite", name));
+      const { status, stderr } = spawnSync("sh", ["-c", command], { cwd: home, encoding: "utf8" });
+      expect([status, stderr]).toEqual([0, expect.any(String)]);
+      expect(await compileExtension(new Uint8Array(readFileSync(join(home, "half.wasm"))))).toBeInstanceOf(Object);
+    },
+    120_000,
+  );
 
 test("docs/extensions.md names every function", () => {
   const named = functions.filter(({ name }) => !page.includes(name.replace(/^crypto_/, "")));
