@@ -49,7 +49,7 @@ async function post(db: Database, path: string, body: unknown): Promise<string> 
 /** Returns the ID of a lease that nobody renews. */
 const abandoned = async (db: Database, ttl = "1s"): Promise<number> =>
   JSON.parse((await post(db, "/db/leases", { ttl })).slice(4)).id;
-const until = (check: () => unknown) => vi.waitFor(check, { timeout: 25_000 });
+const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000 });
 const idsIn = async (db: Database) => (await db.query("SELECT id FROM quolite_leases")).map(({ id }) => id);
 const expectLeft = (db: Database, ...ids: number[]) => until(async () => expect(await idsIn(db)).toEqual(ids));
 const abortOf = (signal: AbortSignal) => until(() => expect(signal.aborted).toBe(true));
@@ -60,7 +60,7 @@ async function expectResult(live: AsyncIterable<unknown>, wanted: unknown): Prom
   throw new Error("the live query has ended");
 }
 
-describe.concurrent("leases", { timeout: 30_000 }, () => {
+describe.concurrent("leases", () => {
   test("the recipe for an election replaces a leader, after that one has been told", async () => {
     const db = await node.databases.create("election");
     await db.exec(tableSql);

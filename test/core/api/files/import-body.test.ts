@@ -191,7 +191,7 @@ describe("a file that is larger than a request may be", async () => {
     const before = await tables();
     const leaving = new AbortController();
     const imported = small.import("gone", `id,name\n${numbered(60_000)}`, { signal: leaving.signal });
-    await expect.poll(tables, { interval: 1, timeout: 20_000 }).not.toEqual(before);
+    await expect.poll(tables, { interval: 1 }).not.toEqual(before);
     leaving.abort();
     await expect(imported).rejects.toThrow();
     await expect.poll(tables).toEqual(before);

@@ -163,7 +163,7 @@ test("the leader frees the pages of a dropped database", async () => {
   const free = async (): Promise<unknown> => (await db.query("SELECT * FROM pragma_freelist_count"))[0]?.freelist_count;
   await (await db.databases.create("big")).exec("CREATE TABLE t AS SELECT randomblob(20000000)");
   await db.databases.drop("big");
-  await expect.poll(free, { timeout: 20_000 }).toBeGreaterThan(4_800);
+  await expect.poll(free).toBeGreaterThan(4_800);
 });
 
 test("libSQL's clients find all versions of their protocol under the path of a database", async () => {

@@ -75,7 +75,7 @@ beforeAll(async () => {
   });
   // The reader loads after some reads.
   while (read()[0] !== 0) await new Promise((resolve) => setTimeout(resolve, 10));
-}, 60_000);
+});
 
 test("a read sees every write before it, and needs the main thread only after one", async () => {
   await write(1);

@@ -45,7 +45,7 @@ test("a repeated scan of 43 MB fetches only the pages that have changed", async 
     expect(reads()).toBeLessThan(5);
     await node.checkpoint([reader]);
   }
-}, 60_000);
+});
 
 test("a warm reader agrees with the writer across writes, checkpoints and older snapshots", async () => {
   const { node, reader, query } = await started(300);
@@ -68,7 +68,7 @@ test("a warm reader agrees with the writer across writes, checkpoints and older 
     if (next === 2) expect(await query(sql, last.at)).toBe(last.text);
     last = { at: node.committed, text };
   }
-}, 60_000);
+});
 
 /** Opens a node whose workers run in this thread, and scans a table that nearly fills the cache. */
 async function warm(memoryMax: number, name?: string) {
@@ -83,7 +83,7 @@ async function warm(memoryMax: number, name?: string) {
 test.each([
   [1024, undefined, false],
   [2048, "tenant", true],
-])("with %i MiB, the pages of the database %s stay cached: %s", { timeout: 60_000 }, async (size, name, isCached) => {
+])("with %i MiB, the pages of the database %s stay cached: %s", async (size, name, isCached) => {
   const { db, reads } = await warm(size * mib, name);
   await db.query(scanSql);
   expect(reads() < 1000).toBe(isCached);
@@ -102,4 +102,4 @@ test("a warm cache leaves statements their memory, and gives way to transactions
   expect(await db.query("SELECT length(v) FROM t GROUP BY v LIMIT 1")).toHaveLength(1);
   expect(await build(60)).toEqual([{ n: 60 * mib }]);
   await expect(build(150)).rejects.toThrow("out of memory");
-}, 60_000);
+});
