@@ -45,8 +45,8 @@ delete process.env.QUOLITE_SEED;
 
 const forbidsSkips = values["forbid-skips"];
 const runner = ["node", ...vitest, `--shard=${values.shard}`];
-/** These tests mostly compute, so they use the time in which the others wait, and yield to nodes that must send heartbeats. */
-const quick = tests("quick tests", ["nice", "-n", "3", ...runner, "--project=quick"], { forbidsSkips });
+/** These tests mostly compute, so they use the time in which the others wait. A lower priority would starve their embedded nodes. */
+const quick = tests("quick tests", [...runner, "--project=quick"], { forbidsSkips });
 const tagged = tests("gate tests", [...runner, "--project=slow", "--project=alone"], { tag: "gate", forbidsSkips });
 const afterInstall: Step = {
   name: tagged.name,
