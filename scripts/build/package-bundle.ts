@@ -129,6 +129,8 @@ function passedOn(mod: string): ReadonlyMap<string, { readonly file: string; rea
   const text = readFileSync(mod, "utf8");
   for (const [, names = "", source = ""] of text.matchAll(/^export \{([^{}]*)\} from "([^"]*)";$/gm))
     for (const [name, as] of valuesOf(names)) found.set(as, { file: resolve(dirname(mod), source), name });
+  for (const [, name = "", source = ""] of text.matchAll(/^export \* as (\w+) from "([^"]*)";$/gm))
+    found.set(name, { file: resolve(dirname(mod), source), name: "*" });
   for (const [, source = ""] of text.matchAll(/^export \* from "([^"]*)";$/gm)) {
     const file = resolve(dirname(mod), source);
     for (const [, name = ""] of readFileSync(file, "utf8").matchAll(/^export (?:class|const|function) (\w+)/gm))
@@ -176,7 +178,8 @@ const directImports: Plugin = {
           return valuesOf(names)
             .map(([name, as]) => {
               const { file, name: original } = exported.get(name) ?? { file: mod, name };
-              return `${verb} { ${original} as ${as} } from ${JSON.stringify(file)};`;
+              const clause = original === "*" ? `* as ${as}` : `{ ${original} as ${as} }`;
+              return `${verb} ${clause} from ${JSON.stringify(file)};`;
             })
             .join(" ");
         },
@@ -295,7 +298,7 @@ export async function bundleClient(folder: string): Promise<void> {
     ...common,
     platform: "neutral",
     // Each line break costs about two bytes after compression.
-    lineLimit: 400,
+    lineLimit: 1_000,
     target: "es2022",
     format: "esm",
     entryPoints: [

@@ -38,9 +38,14 @@ export function refusalCode(status: number, message: string): string {
 
 /** Returns whether a node has refused a request without any effect, because the leader is changing or overloaded. */
 export function lacksLeader(message: string): boolean {
-  const { notLeader, noLeader, notOpen, stopping, enqueueTimeout, unverifiedLeader } = protocolTexts;
-  if (message.startsWith(unverifiedLeader)) return !message.includes(";");
-  return [notLeader, noLeader, notOpen, stopping, enqueueTimeout].some((text) => text === message.trimEnd());
+  if (message.startsWith(protocolTexts.unverifiedLeader)) return !message.includes(";");
+  return [
+    protocolTexts.notLeader,
+    protocolTexts.noLeader,
+    protocolTexts.notOpen,
+    protocolTexts.stopping,
+    protocolTexts.enqueueTimeout,
+  ].includes(message.trimEnd());
 }
 
 /** Returns whether an error has this code. */

@@ -10,10 +10,10 @@ import type { PipelineResponse, StreamRequest } from "./values.ts";
 const journalLengthMax = 1_000_000;
 const replaysMax = 5;
 const encoder = new TextEncoder();
-const { leaderChanged, disconnected, notLeader, stopping } = protocolTexts;
+const failoverCauses = `${protocolTexts.leaderChanged}|leadership-lost|shutdown|${protocolTexts.disconnected}`;
 /** How a node reports that it, or the node in between, has failed or lost its role. */
 const failoverMessage = new RegExp(
-  `^(?:${protocolTexts.rolledBack}(?:${leaderChanged}|leadership-lost|shutdown|${disconnected})|${notLeader}|${stopping})$`,
+  `^(?:${protocolTexts.rolledBack}(?:${failoverCauses})|${protocolTexts.notLeader}|${protocolTexts.stopping})$`,
 );
 /** A request that fails as a whole with one of these codes has certainly not committed its transaction. */
 const rollbackCodes = /^(?:STREAM_EXPIRED|SQLITE_(?:BUSY|AUTH)|TRANSACTION_(?:TIMEOUT|BUSY)|ANSWER_TOO_LONG|FAILED)$/;

@@ -24,7 +24,7 @@ function counterOf({ heap, outPointer: out }: InstanceState, database: number, c
 export const hasDeferredViolations = (instance: InstanceState, database: number): boolean =>
   counterOf(instance, database, statusDeferredForeignKeys) !== 0;
 
-/** Reads SQLite's memory counters, in bytes. */
+/** Reads SQLite's memory counters without resetting their peaks. */
 export function memoryUse(instance: InstanceState, database: number): MemoryUse {
   const { heap, outPointer: out } = instance;
   const status = (counter: number): number => {
