@@ -27,6 +27,8 @@ export class WasmMemory {
   readonly #shares = new Map<string | null, number>();
   #sizeBytes = 0;
   #hasHeldLargeValue = false;
+  /** Whether the process has been too full for the instance to grow. It would stay that full unless the instance is replaced. */
+  #wasRefused = false;
 
   /** `shared` is null if only the runtime limits the memory. */
   constructor(shared: SharedMemory | null) {
@@ -38,7 +40,7 @@ export class WasmMemory {
     const { keptBytes } = this.#shared;
     // A small node can't afford a second instance, which the next sessions would fill in the same way.
     if (this.sessions.size > 0 && !this.#hasHeldLargeValue && Number.isFinite(keptBytes)) return false;
-    return this.hasLeak || this.#reservedBytes > 0 || this.#sizeBytes > keptBytes;
+    return this.hasLeak || this.#wasRefused || this.#reservedBytes > 0 || this.#sizeBytes > keptBytes;
   }
 
   /** Grows `memory` by `pages` of 64 KiB, of which C has asked for `askedBytes`. Returns false if a limit prevents that. */
@@ -49,7 +51,10 @@ export class WasmMemory {
       const isOrdinary = sizeBytes <= ordinaryBytes || askedBytes <= smallAllocationBytes;
       // A large schema consists of small allocations. Those of open transactions are counted by `SessionMemory` instead.
       const isMeasured = !isOrdinary || (sizeBytes > shared.keptBytes && this.sessions.size === 0);
-      if (isMeasured && shared.growth?.admit(pages * pageBytes, this.sessions.size > 0) === false) return false;
+      if (isMeasured && shared.growth?.admit(pages * pageBytes, this.sessions.size > 0) === false) {
+        this.#wasRefused = true;
+        return false;
+      }
       this.#scanBytes = Math.max(this.#scanBytes, this.scans?.extraBytes ?? 0);
       const wantedBytes = Math.max(0, sizeBytes - shared.unsharedBytes - this.#scanBytes) - this.#reservedBytes;
       if (wantedBytes > 0) {

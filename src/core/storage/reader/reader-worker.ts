@@ -192,7 +192,8 @@ export class ReaderWorker {
         this.#connections.give(snapshot);
         freeBody(request);
       };
-      this.#streams.begin(id, { source: run, database: options.database, chunkBytes, limit, ended });
+      const { streamChunkBytes } = this.#parts.memory.sizes;
+      this.#streams.begin(id, { source: run, database: options.database, chunkBytes: streamChunkBytes, limit, ended });
       return { type: "stream", body: first.body, statements };
     }
     this.#packer.counter.tally("query", run.tally);

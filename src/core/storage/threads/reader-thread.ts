@@ -1,4 +1,4 @@
-import { assert, type LogIndex, present, type RequestId } from "../../base/mod.ts";
+import { assert, garbage, type LogIndex, present, type RequestId } from "../../base/mod.ts";
 import type { Clock, Workers } from "../../ports/mod.ts";
 import type { DirectResult, DirectStatement } from "../../sql/executor/mod.ts";
 import type { BaseShape, EntryFrames, PageList, PageRequest } from "../pages/mod.ts";
@@ -133,6 +133,7 @@ export class ReaderThread {
   readonly isExtra: boolean;
   readonly #handle: { post(message: ToReader, transfer?: readonly ArrayBuffer[]): void; terminate(): void };
   readonly #calls: CallWatch | null;
+  #streamedBytes = 0;
   readonly #parts: ReaderThreadParts;
   readonly #events: ReaderThreadEvents;
   /** The reads of its batch that have no result yet. */
@@ -163,6 +164,11 @@ export class ReaderThread {
       const stream = this.streams.get(id);
       if (stream === undefined) return;
       stream.chunkBytes = bytes.length;
+      this.#streamedBytes += bytes.length;
+      if (this.#streamedBytes >= this.#parts.options.memory.sizes.streamedBytesPerCollection) {
+        this.#streamedBytes = 0;
+        garbage.collect("all");
+      }
       stream.askedMs = --stream.owed > 0 ? this.#parts.clock.monotonicMs() : Infinity;
       if (bytes.length > 0) stream.read.chunk(bytes);
       if (state === "done") this.#endStream(id)?.end();

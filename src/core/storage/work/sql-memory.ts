@@ -36,6 +36,10 @@ interface MemorySizes {
   readonly keptBytes: number;
   /** Maximum concurrent streamed responses per reader. Each needs its own connection. */
   readonly longAnswersMax: number;
+  /** Size of a streamed result's chunks after the first. A client that stops reading holds about ten of them. */
+  readonly streamChunkBytes: number;
+  /** The main thread collects garbage whenever it has streamed this much, because collectors overlook buffers from other threads. */
+  readonly streamedBytesPerCollection: number;
 }
 
 const mebibyte = 1024 * 1024;
@@ -61,6 +65,8 @@ export function memorySizes(nodeBytes: number): MemorySizes {
     writerFreeBytes: part(4, 48, 192),
     readerFreeBytes: part(8, 32, 96),
     keptBytes: nodeBytes >= 256 * mebibyte ? Number.POSITIVE_INFINITY : 28.5 * mebibyte,
+    streamChunkBytes: part(4096, 1 / 32, 1 / 4),
+    streamedBytesPerCollection: nodeBytes > 128 * mebibyte ? Number.POSITIVE_INFINITY : 2 * mebibyte,
     longAnswersMax: Math.min(32, Math.max(4, Math.floor(nodeBytes / (64 * mebibyte)))),
   };
 }
