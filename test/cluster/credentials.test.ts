@@ -45,7 +45,7 @@ describe("a cluster with credentials", () => {
     await shared.cluster.formUp();
   });
 
-  test("admits a node whose user has the permission, as what he has it for", { tags: "gate" }, async () => {
+  test("admits a node whose user has the permission, in the role that it allows", { tags: "gate" }, async () => {
     const first = nodeOf(1);
     const through = ["-join", first.raftAddress, "-join-attempts", "1"];
     const nobody = await refusedStart(await add("node", ""), through);

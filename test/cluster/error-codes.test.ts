@@ -18,6 +18,7 @@ test("an error has the same status and code on the leader and on a follower", as
     expect(await post("/db/execute", "[")).toBe("400 INVALID_REQUEST");
     expect(await post("/db/execute", '["PRAGMA wal_checkpoint"]')).toBe("200 FAILED");
     expect(await post("/db/execute?db=none", '["SELECT 1"]')).toBe("404 NO_SUCH_DATABASE");
+    expect(await post("/db/query?timeout=soon")).toBe("400 INVALID_REQUEST");
     expect(await post("/databases/shop")).toBe("409 CONFLICT");
     expect(await post("/db/leases/7")).toBe("404 NO_SUCH_LEASE");
     expect(await post("/tokens/app", "{}")).toBe("501 UNSUPPORTED");

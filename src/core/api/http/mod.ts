@@ -34,7 +34,7 @@ export {
   type ApiResponse,
   type ContentType,
   contentTypes,
-  failureResponse,
+  codeHeader, failureResponse,
   fileWarning,
   internalError,
   jsonResponse,

@@ -42,11 +42,13 @@ export const codeHeader = (code: string): Headers => ({ "X-Quolite-Error": code 
 export function textError(
   status: StatusCode,
   message: string,
-  headers: Headers = codeHeader(codeOfStatus(status)),
+  headers: Headers = {},
 ): ApiResponse {
   const retry: Headers = status === 503 ? { "Retry-After": "1" } : {};
   const own: Headers = { "Content-Type": contentTypes.text, "X-Content-Type-Options": "nosniff", ...retry, ...headers };
-  return { status, headers: own, body: `${withoutSecrets(message)}\n` };
+  // A 404 without a code of its own is about the path.
+  const code = status === 404 ? {} : codeHeader(codeOfStatus(status));
+  return { status, headers: { ...code, ...own }, body: `${withoutSecrets(message)}\n` };
 }
 
 export const failureResponse = (failure: Failure, status: StatusCode = kindOf(failure).status): ApiResponse =>

@@ -6,6 +6,7 @@ import {
   type ApiHandler,
   type BodyMemoryLimit,
   compareByBytes,
+  codeHeader,
   failureResponse,
   jsonResponse,
   nodeStruct,
@@ -96,7 +97,7 @@ export const remove: ApiHandler = async (c) => {
   const { service, parameters, bodyMemory, caller } = c.var;
   const body = await readBody(c.req.raw, bodyBytesMax, bodyMemory);
   const id = body.ok ? soleId(parseJson(body.value)) : null;
-  if (id === null) return c.body(null, 400);
+  if (id === null) return c.body(null, 400, codeHeader("INVALID_REQUEST"));
   c.set("details", { node: id });
   const { timeoutMs, redirect } = parameters;
   const reply = await service.remove({ id, timeoutMs, redirect }, caller);

@@ -60,7 +60,7 @@ export const consoleFile: ApiHandler = async (c) => {
   if (files === null)
     return send(c, textError(500, "the console is not built: run npm run build, and start the node again"));
   const file = path.startsWith(prefix) ? files.get(path.slice(prefix.length)) : undefined;
-  if (file === undefined) return send(c, textError(404, "404 page not found", {}));
+  if (file === undefined) return send(c, textError(404, "404 page not found"));
   const isGzip = file.isGzip && acceptsGzip(c.req.header("Accept-Encoding"));
   c.header("ETag", `W/"${file.hash}"`);
   c.header("Cache-Control", "no-cache");

@@ -175,7 +175,7 @@ export const pprof: ApiHandler = (c) => {
     case "/profile":
       return cpuProfile(c);
     default:
-      return send(c, textError(404, "Unknown profile", {}));
+      return send(c, textError(404, "Unknown profile"));
   }
 };
 
