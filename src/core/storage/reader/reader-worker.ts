@@ -38,10 +38,8 @@ import {
 } from "./snapshot-connections.ts";
 import { runWatched } from "./watched-reads.ts";
 
-/** Largest result sent as a single message. Larger ones are streamed in chunks of about this size. */
+/** Largest result sent as a single message. Larger ones are streamed. */
 const chunkBytes = 256 * 1024;
-/** Binary backups use larger chunks, because copying pages is cheap. */
-const pageChunkBytes = 512 * 1024;
 /** Maximum time that finished results are buffered while the rest of their batch runs. */
 const gatherMs = 2;
 
@@ -222,6 +220,8 @@ export class ReaderWorker {
     const opened = openBackup(snapshot, order, tools, limit);
     if (!opened?.ok) return fail(opened === null ? noSuchDatabase(database ?? "") : textError(opened.error));
     const backup = opened.value;
+    // Backups use larger chunks, because copying pages is cheap.
+    const pageChunkBytes = 2 * this.#parts.memory.sizes.streamChunkBytes;
     const first = backup.next(pageChunkBytes);
     if (first.type !== "chunk") {
       backup.close();

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { pageBytes, WasmMemory } from "../../../../src/core/sql/sqlite/wasm-memory.ts";
 
-/** Returns the size that an instance reaches by small allocations while the process is nearly full. */
-function pagesInFullProcess(keptPages: number, sessions: number[]) {
+/** Grows an instance by small allocations while the process is nearly full. */
+function grownInFullProcess(keptPages: number, sessions: number[]) {
   const growth = { admit: () => false, freed: () => undefined };
   const limits = new WasmMemory({
     unsharedBytes: Number.POSITIVE_INFINITY,
@@ -14,8 +14,14 @@ function pagesInFullProcess(keptPages: number, sessions: number[]) {
   for (const session of sessions) limits.sessions.add(session);
   const memory = new WebAssembly.Memory({ initial: 0, maximum: 20 });
   while (limits.grow(memory, 1, 100));
-  return memory.buffer.byteLength / pageBytes;
+  return { pages: memory.buffer.byteLength / pageBytes, isLarge: limits.isLarge };
 }
+
+const pagesInFullProcess = (keptPages: number, sessions: number[]) => grownInFullProcess(keptPages, sessions).pages;
+
+test("an instance that the full process has kept from growing is replaced", () => {
+  expect([8, 100].map((keptPages) => grownInFullProcess(keptPages, []).isLarge)).toEqual([true, false]);
+});
 
 test("on a small node that is nearly full, many small allocations can't take an instance past its usual size", () => {
   expect(pagesInFullProcess(8, [])).toBe(8);
