@@ -19,6 +19,9 @@ test("an error has the same status and code on the leader and on a follower", as
     expect(await post("/db/execute", '["PRAGMA wal_checkpoint"]')).toBe("200 FAILED");
     expect(await post("/db/execute?db=none", '["SELECT 1"]')).toBe("404 NO_SUCH_DATABASE");
     expect(await post("/db/query?timeout=soon")).toBe("400 INVALID_REQUEST");
+    expect(await post("/db/execute?queue&wait", '["DELETE FROM missing"]')).toBe("200 FAILED");
+    await post("/db/leases", '{"ttl":"1h","name":"job"}');
+    expect(await post("/db/leases", '{"ttl":"1h","name":"job"}')).toBe("409 CONFLICT");
     expect(await post("/databases/shop")).toBe("409 CONFLICT");
     expect(await post("/db/leases/7")).toBe("404 NO_SUCH_LEASE");
     expect(await post("/tokens/app", "{}")).toBe("501 UNSUPPORTED");

@@ -193,7 +193,9 @@ export class NodeTransport implements Transport {
   /** Runs a write, if possible without JSON. */
   async #write(write: DirectWrite, signal: AbortSignal | null): Promise<Execution> {
     signal?.throwIfAborted();
-    const first = await this.#node.service.writeValues(write, directTerms, this.#callerUntil(signal));
+    const running = this.#node.service.writeValues(write, directTerms, this.#callerUntil(signal));
+    // Awaiting null would let later calls overtake this one.
+    const first = running && (await running);
     if (first?.type === "done" || first?.type === "constraint") return executionOfDirect(first);
     const reply = await this.#reply(
       () => directTerms.encode(write),

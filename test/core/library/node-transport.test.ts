@@ -130,3 +130,10 @@ test.for<Reply>([
     expect([await outcome, seen]).toEqual(expected);
   }
 });
+
+test("writes that start together keep their order on a node that can't run them directly", async () => {
+  const { db, seen } = openNoting();
+  const statements = ["INSERT INTO t VALUES(1)", "CREATE TABLE u(a)", "INSERT INTO t VALUES(2)"];
+  await Promise.allSettled(statements.map((sql) => db.execute(sql)));
+  expect(seen).toEqual(statements);
+});

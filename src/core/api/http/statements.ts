@@ -186,8 +186,10 @@ async function enqueue(body: Bytes, startedMs: number, context: RouteContext): P
   await endOfTurn(config.timers);
   const elapsedMs = timings ? config.clock.monotonicMs() - startedMs : null;
   switch (reply.type) {
-    case "queued":
-      return jsonResponse(emptyEnvelope(reply.error, elapsedMs, pretty, reply.sequenceNumber));
+    case "queued": {
+      const response = jsonResponse(emptyEnvelope(reply.error, elapsedMs, pretty, reply.sequenceNumber));
+      return reply.error === null ? response : { ...response, headers: codeHeader("FAILED") };
+    }
     case "error":
       return { status: 200, headers: codeHeader(reply.code), body: emptyEnvelope(reply.message, elapsedMs, pretty) };
     default:

@@ -37,8 +37,6 @@ const reportOf = (listed: ListedDatabase): object => ({ ...listed, limits: limit
 const report = (c: ApiContext, value: object): Response =>
   c.body(JSON.stringify(value, null, c.var.parameters.pretty ? 4 : 0));
 
-const refusal = (c: ApiContext, reply: Refusal): Response => refuse(c, reply);
-
 const invalid = (c: ApiContext, message: string): Response => send(c, textError(400, message));
 const searchOf = (c: ApiContext): URLSearchParams => new URLSearchParams(c.var.target.rawQuery ?? "");
 const nameOf = (c: ApiContext): string => c.var.target.path.slice(pathPrefix.length);
@@ -53,7 +51,7 @@ export const listDatabases: ApiHandler = async (c) => {
   if (!Number.isInteger(limit) || limit < 1 || limit > pageLengthMax)
     return invalid(c, `limit must be a number from 1 to ${pageLengthMax}`);
   const rows = await list({ prefix, after, limit: limit + 1 }, c);
-  if ("type" in rows) return refusal(c, rows);
+  if ("type" in rows) return refuse(c, rows);
   const next = rows.length > limit ? rows[limit - 1]?.name : null;
   return report(c, { databases: rows.slice(0, limit).map(reportOf), next });
 };
@@ -64,8 +62,8 @@ export const describeDatabase: ApiHandler = async (c) => {
   const error = databaseNameError(name);
   if (error !== null) return invalid(c, error);
   const rows = await list({ name }, c);
-  if ("type" in rows) return refusal(c, rows);
-  return rows[0] === undefined ? refusal(c, noSuchDatabase(name)) : report(c, reportOf(rows[0]));
+  if ("type" in rows) return refuse(c, rows);
+  return rows[0] === undefined ? refuse(c, noSuchDatabase(name)) : report(c, reportOf(rows[0]));
 };
 
 /** `POST /databases/NAME`: creates a database, with `from` as a copy. */
@@ -122,6 +120,6 @@ async function submit(c: ApiContext, members: JsonObject, response: object, stat
   const { service, parameters, caller } = c.var;
   const requestOptions = { ...parameters.requestOptions.execute, options: plainOptions };
   const end = await new OwnSql(service, caller).catalog({ unchecked: members }, requestOptions);
-  if (!end.ok) return refusal(c, refusalOf(end.error));
+  if (!end.ok) return refuse(c, refusalOf(end.error));
   return c.body(JSON.stringify(response), status, servedBy(end.value.servedBy ?? c.var.config.servedBy));
 }

@@ -4,6 +4,7 @@ import { choiceOf, type Once } from "../../sql/results/mod.ts";
 import {
   type ApiHandler,
   type ApiResponse,
+  codeHeader,
   jsonResponse,
   parseJson,
   type RouteContext,
@@ -54,6 +55,10 @@ async function serve(context: RouteContext, request: LeaseRequest, once?: Once):
   const json = (status: 200 | 201 | 409, value: object) => ({ ...jsonResponse(JSON.stringify(value)), status });
   if (reply.type === "done") return json(request.type === "grant" ? 201 : 200, { id: reply.id, ttl_ms: reply.ttlMs });
   // The other lease's ID is left out, so that a script which ignores the status can't mistake it for its own.
-  if (reply.type === "taken") return json(409, { error: "another lease has this name", holder: reply.holder });
+  if (reply.type === "taken")
+    return {
+      ...json(409, { error: "another lease has this name", holder: reply.holder }),
+      headers: codeHeader("CONFLICT"),
+    };
   return refusalResponse(reply, context);
 }

@@ -39,10 +39,9 @@ export function eventsCallOf(c: ApiContext, permission: Permission = "query"): E
  */
 export function sendEvents(c: ApiContext, reply: EventsReply, { format }: EventsCall): Response {
   const isFinal = reply.type === "text" && reply.status < 500;
-  if (reply.type !== "stream" && (isFinal || format === "ndjson"))
-    return refuse(c, reply, { status: 503, message: notOpen });
+  if (reply.type !== "stream" && (isFinal || format === "ndjson")) return refuse(c, reply);
   const body = reply.type === "stream" ? untilRevoked(reply.body, c.var, deniedEvents[format]) : null;
-  return c.body(body ?? endOf(reply.type === "text" ? reply.message : notOpen), 200, {
+  return c.body(body ?? endOf(reply.type === "text" ? reply.message : protocolTexts.notOpen), 200, {
     "Content-Type": contentTypes[format],
     // Compressing proxies buffer events unless `no-transform` forbids compression.
     "Cache-Control": "no-store, no-transform",
@@ -52,7 +51,6 @@ export function sendEvents(c: ApiContext, reply: EventsReply, { format }: Events
 
 const denied = '"reason":"denied","message":"the token is no longer valid"';
 const deniedEvents = { sse: `event: end\ndata: {${denied}}\n\n`, ndjson: `{"type":"end",${denied}}\n` };
-const notOpen = protocolTexts.notOpen;
 const endOf = (message: string): string =>
   `retry: 1000\n\nevent: end\ndata: ${JSON.stringify({ reason: "unavailable", message })}\n\n`;
 

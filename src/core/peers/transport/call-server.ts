@@ -248,7 +248,7 @@ export class CallServer {
       const body = tail.subarray(at, at + bodyBytes);
       at += bodyBytes;
       if (this.#calls.has(id)) return "a call's number twice";
-      if ((write === null) !== (token === 0n)) return "a write without a key";
+      if ((write === null) !== (token === 0n)) return "a write without a token";
       this.#lastId = Math.max(this.#lastId, id);
       const entry = this.#admit(id, bodyBytes);
       if (entry === null) continue;

@@ -407,7 +407,7 @@ const readToken = (reader: HeadReader): IdempotencyToken | null =>
   reader.orNull(() => {
     reader.enter();
     const id = reader.uint64();
-    if (id === 0n) reader.reject("a write without a key");
+    if (id === 0n) reader.reject("a write without a token");
     const token = { id, sinceIndex: reader.index(), term: reader.natural(), isRetry: reader.flag() };
     reader.leave();
     return token;

@@ -2,8 +2,7 @@
 
 export { Forwarder } from "./forwarder.ts";
 export { LeaderClient } from "./leader-client.ts";
-export type { CaptureReply } from "./leader-replies.ts";
-export { leaseRefusal } from "./leader-replies.ts";
+export { type CaptureReply, leaseRefusal } from "./leader-replies.ts";
 export { callLeader, type LeaderResult } from "./leader-retry.ts";
 export { LeaderWatch } from "./leader-watch.ts";
 export { StatementForwarder } from "./statement-forwarder.ts";

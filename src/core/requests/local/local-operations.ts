@@ -93,16 +93,16 @@ export class LocalOperations {
     return work.then((followed) => this.#route(followed, summary, caller));
   }
 
-  /** Runs a direct write. The result is an ordinary reply unless the write has run inline. */
+  /** Runs a direct write, or returns null on a follower. The result is an ordinary reply unless the write has run inline. */
   values(
     body: DirectWrite,
     { encode, requestOptions }: ValuesTerms,
     caller: Caller,
-  ): Promise<LocalReply | DirectEffect> {
+  ): Promise<LocalReply | DirectEffect> | null {
+    if (this.#host.cluster.role !== "leader") return null;
     return new Promise((wrote) => {
       const work = { endpoint: "values", format: null, body, requestOptions, encode, wrote } as const;
-      if (this.#host.cluster.role === "leader") new StatementTask(this.#host, work, caller, wrote).run();
-      else wrote({ type: "not-leader", isRead: false });
+      new StatementTask(this.#host, work, caller, wrote).run();
     });
   }
 

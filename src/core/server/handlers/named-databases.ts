@@ -15,7 +15,7 @@ import {
   type ServiceCall,
 } from "../../service/mod.ts";
 import { type DatabaseOrder, type DatabaseOrderReply, parseOrder } from "../../sql/request/mod.ts";
-import { choiceOf, type DatabaseChoice, plainOptions, refusal, unavailable } from "../../sql/results/mod.ts";
+import { choiceOf, type DatabaseChoice, plainOptions, refusal, textReply, unavailable } from "../../sql/results/mod.ts";
 import type { Leases } from "../leases/mod.ts";
 import type { Tokens } from "../tokens/mod.ts";
 import type { NodeErasure } from "./node-erasure.ts";
@@ -129,7 +129,7 @@ export class NamedDatabases {
       const fault = isAnnounced ? await erasure.unfinished() : "the leader is still overwriting pages";
       if (fault === null) return null;
       if (clock.monotonicMs() >= deadlineMs || caller.isClosed() || closing.aborted)
-        return unavailable(`the erasure is still in progress: ${fault}`);
+        return textReply({ code: "OUTCOME_UNKNOWN", message: `the erasure is still in progress: ${fault}` }, 503);
       await delay(timers, erasurePollMs, closing);
     }
   }

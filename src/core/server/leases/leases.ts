@@ -86,7 +86,10 @@ export class Leases {
     if (!Number.isSafeInteger(id) || id < 1)
       return refusal("CONFLICT", "the IDs in quolite_leases must stay between 1 and 2^53 - 1");
     if (inserted === undefined) return { type: "taken", id: leaseId(id), holder: other?.[1] ?? null };
-    return this.#change("renew", leaseId(id), call, caller);
+    const renewed = await this.#change("renew", leaseId(id), call, caller);
+    const reply = renewed.type === "no-leader" ? unavailable(protocolTexts.noLeader) : renewed;
+    // The row is committed, so the lease may hold its name until it expires.
+    return reply.type === "text" && reply.status >= 500 ? { ...reply, code: "OUTCOME_UNKNOWN" } : reply;
   }
 
   async #change(step: "renew" | "release", id: LeaseId, call: LeaseCall, caller: Caller): Promise<LeaseReply> {

@@ -12,7 +12,7 @@ export type FailureStatus = 400 | 401 | 404 | 408 | 409 | 422 | 500 | 501 | 503;
 
 interface FailureKind {
   readonly status: FailureStatus;
-  /** Whether the request has changed the database in spite of the failure. */
+  /** Whether the request has changed the database in spite of the failure, not counting its statements that had already committed. */
   readonly effect: "none" | "applied" | "unknown";
   /** The code that libSQL's clients get instead, if it differs. */
   readonly libsqlCode?: string;
