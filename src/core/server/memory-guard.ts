@@ -30,6 +30,8 @@ const piledBytesMax = 16 * 1024;
 /** Memory of a request on a WebSocket, besides its text. */
 const requestBytes = 1024;
 const passedBytesMax = 4 * 1024 * 1024;
+/** Critical memory that has grown by this much since a collection can't wait for the next one. */
+const surgeBytes = 2 * 1024 * 1024;
 const checkIntervalMs = 10;
 const collectIntervalMs = 250;
 /** After a garbage collection that freed too little, pause for this multiple of its duration: the next would hardly free more. */
@@ -85,6 +87,8 @@ export class MemoryGuard {
   #isCheckScheduled = false;
   #isFull = false;
   #usedBytes = 0;
+  /** Memory in use after the latest garbage collection. */
+  #collectedToBytes = 0;
   #passedBytes = 0;
   #checkedMs = Number.NEGATIVE_INFINITY;
   #collectFromMs = Number.NEGATIVE_INFINITY;
@@ -241,8 +245,9 @@ export class MemoryGuard {
     if (nowMs - this.#checkedMs < checkIntervalMs) return this.#isFull;
     this.#checkedMs = nowMs;
     this.#measure();
-    if (this.#isFull && nowMs >= this.#collectFromMs) this.#collect(nowMs);
-    if (this.#isFull && nowMs >= this.#collectInThreadsFromMs) {
+    const isSurging = this.#usedBytes > Math.max(this.#criticalBytes, this.#collectedToBytes + surgeBytes);
+    if (isSurging || (this.#isFull && nowMs >= this.#collectFromMs)) this.#collect(nowMs);
+    if (this.#isFull && (isSurging || nowMs >= this.#collectInThreadsFromMs)) {
       // On a node with 128 MB, this frees 15 to 20 MB.
       garbage.collect("other threads");
       this.#collectInThreadsFromMs = nowMs + Math.max(collectIntervalMs, this.#collectionMs);
@@ -255,6 +260,7 @@ export class MemoryGuard {
     const endMs = this.#ports.clock.monotonicMs();
     this.#collectionMs = endMs - startMs;
     this.#measure();
+    this.#collectedToBytes = this.#usedBytes;
     if (this.#usedBytes > this.#criticalBytes)
       for (const [peer, isPiling] of this.#sockets) if (isPiling()) peer.end?.();
     const pauseMs = this.#isFull ? futilePause * this.#collectionMs : 0;

@@ -99,6 +99,16 @@ test("other threads collect theirs if that is not enough", async () => {
   expect(send()).toBeInstanceOf(Promise);
 });
 
+test("critical memory that keeps growing is collected without the usual pause", async () => {
+  use(900);
+  send();
+  await time.pass(20);
+  expect(collectedInThreads).toBe(1);
+  use(4_000);
+  await time.pass(40);
+  expect(collectedInThreads).toBe(2);
+});
+
 test("slow collections that free too little are seldom repeated", async () => {
   collectionMs = 400;
   for (let passedMs = 0; passedMs < 10_000; passedMs += 20) {
