@@ -173,7 +173,7 @@ export interface WebSocketPeer {
   /** Sends what is waiting, and then closes the connection. */
   close(code: number, reason: string): void;
   /** Ends the connection at once, and drops what it has buffered. */
-  end?(): void;
+  terminate(): void;
 }
 
 /** Receives the events of one WebSocket. */

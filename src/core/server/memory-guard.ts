@@ -25,8 +25,8 @@ interface MemoryGuardPorts {
 const fullShare = 0.8;
 /** Fraction at which the guard drops WebSockets that are buffering data. */
 const criticalShare = 0.86;
-/** Incomplete messages and unread responses of up to this size are normal. */
-const piledBytesMax = 16 * 1024;
+/** Incomplete messages and unread responses of up to this size are normal, for each WebSocket and for all together. */
+const piledBytesMax = { each: 16 * 1024, all: 1024 * 1024 } as const;
 /** Memory of a request on a WebSocket, besides its text. */
 const requestBytes = 1024;
 const passedBytesMax = 4 * 1024 * 1024;
@@ -124,7 +124,9 @@ export class MemoryGuard {
     const connected = (peer: WebSocketPeer): WebSocketListener => {
       const { url, remoteAddress, subprotocol } = peer;
       let [incompleteBytes, pending] = [0, 0];
-      const isPiling = (): boolean => incompleteBytes + pending * requestBytes + peer.unsentBytes > piledBytesMax;
+      const isPiling = (): boolean =>
+        incompleteBytes + pending * requestBytes + peer.unsentBytes >
+        Math.min(piledBytesMax.each, piledBytesMax.all / this.#sockets.size);
       this.#sockets.set(peer, isPiling);
       const listener = app.connected({
         url,
@@ -139,6 +141,7 @@ export class MemoryGuard {
           peer.send(message, isText);
         },
         close: (code, reason) => peer.close(code, reason),
+        terminate: () => peer.terminate(),
       });
       return {
         received: (message, isText) => {
@@ -262,7 +265,7 @@ export class MemoryGuard {
     this.#measure();
     this.#collectedToBytes = this.#usedBytes;
     if (this.#usedBytes > this.#criticalBytes)
-      for (const [peer, isPiling] of this.#sockets) if (isPiling()) peer.end?.();
+      for (const [peer, isPiling] of this.#sockets) if (isPiling()) peer.terminate();
     const pauseMs = this.#isFull ? futilePause * this.#collectionMs : 0;
     this.#collectFromMs = endMs + Math.max(collectIntervalMs, pauseMs);
   }

@@ -29,7 +29,7 @@ export class OpenWebSocket implements WebSocketPeer {
   readonly #messageBytesMax: number;
   readonly #listener: WebSocketListener;
   readonly #forget: (socket: OpenWebSocket) => void;
-  /** False once this side has sent its close frame. */
+  /** False once this side has sent its close frame, or has terminated the connection. */
   #isOpen = true;
   #awaitsCloseFrame = false;
   #cancelWait = (): void => undefined;
@@ -90,6 +90,7 @@ export class OpenWebSocket implements WebSocketPeer {
   }
 
   terminate(): void {
+    this.#isOpen = false;
     this.#transport.terminate();
   }
 }

@@ -202,7 +202,7 @@ test("a WebSocket that has stopped in the middle of a long message is ended once
   const sockets = guard.aroundSockets({ messageBytesMax: 1e6, subprotocolFor: () => "", connected: () => listener });
   const ended: string[] = [];
   const peer = { url: "", remoteAddress: "", subprotocol: "", unsentBytes: 0, send: () => 0, close: () => 0 };
-  const connect = (name: string) => sockets.connected({ ...peer, end: () => void ended.push(name) });
+  const connect = (name: string) => sockets.connected({ ...peer, terminate: () => void ended.push(name) });
   use(700);
   const [stalled, complete, short] = [connect("stalled"), connect("complete"), connect("short")];
   stalled.receiving?.(500_000);
@@ -226,8 +226,8 @@ test("a silent WebSocket that leaves its responses unread is ended once the memo
   });
   const ended: string[] = [];
   const connect = (url: string, unsentBytes: number) => {
-    const end = () => void ended.push(url);
-    const peer = { url, remoteAddress: "", subprotocol: "", unsentBytes, send: () => 0, close: () => 0, end };
+    const terminate = () => void ended.push(url);
+    const peer = { url, remoteAddress: "", subprotocol: "", unsentBytes, send: () => 0, close: () => 0, terminate };
     sockets.connected(peer);
     return peer;
   };
@@ -244,12 +244,18 @@ test("a WebSocket that piles up data is dropped only when the memory is critical
   const listener = { received: () => undefined, leave: () => undefined, closed: () => undefined };
   const sockets = { messageBytesMax: 1e6, subprotocolFor: () => "", connected: () => listener };
   const peer = { url: "", remoteAddress: "", subprotocol: "", unsentBytes: 0, send: () => 0, close: () => 0 };
-  const mayReceive = (usedKb: number, bytes: number): boolean | undefined => {
+  const mayReceive = (usedKb: number, bytes: number, others = 0): boolean | undefined => {
     use(usedKb);
     const guard = new MemoryGuard({ clock: time, timers: time, files }, 1000 * 1024);
-    return guard.aroundSockets(sockets).connected(peer).receiving?.(bytes);
+    for (let other = 0; other < others; other++)
+      guard.aroundSockets(sockets).connected({ ...peer, terminate: () => 0 });
+    return guard
+      .aroundSockets(sockets)
+      .connected({ ...peer, terminate: () => 0 })
+      .receiving?.(bytes);
   };
   expect([mayReceive(700, 500_000), mayReceive(900, 1_000), mayReceive(900, 500_000)]).toEqual([true, true, false]);
+  expect([mayReceive(900, 10_000, 50), mayReceive(900, 10_000, 500)]).toEqual([true, false]);
 });
 
 test("a container with 512 MiB is guarded, unlike a large machine with -memory-max at that value", () => {

@@ -22,7 +22,7 @@ function connected(config: Partial<HttpConfig> = {}) {
     },
     close: (code: number) => heard.push(`closed ${code}`),
   };
-  const listener = node.app.webSockets.connected(peer);
+  const listener = node.app.webSockets.connected(Object.assign(peer, { terminate: () => undefined }));
   onTestFinished(() => listener.closed());
   listener.received("");
   heard.length = 0;

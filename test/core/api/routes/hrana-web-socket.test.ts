@@ -54,6 +54,7 @@ class Client {
     this.node = new FakeNode({ submit }, config);
     const unsentBytes = (): number => this.unsentBytes;
     this.listener = this.node.app.webSockets.connected({
+      terminate: () => undefined,
       url: `http://here:4001${path}`,
       remoteAddress: "127.0.0.1",
       subprotocol,
@@ -442,7 +443,8 @@ test("a client that has not authenticated can't use up the share of the database
   const tenant = new Client([], {}, "hrana3", "/dev/acme/").say({ type: "hello" });
   await tenant.hears(1);
   const peer = { remoteAddress: "127.0.0.1", subprotocol: "hrana3", unsentBytes: 0, send: () => {}, close: () => {} };
-  const connect = () => tenant.node.app.webSockets.connected({ ...peer, url: "http://here:4001/dev/acme/" });
+  const connect = () =>
+    tenant.node.app.webSockets.connected({ terminate: () => undefined, ...peer, url: "http://here:4001/dev/acme/" });
   while (connect().receiving?.(100_000));
   expect([tenant.listener.receiving?.(500_000), tenant.closedWith]).toEqual([true, null]);
 });
