@@ -89,6 +89,8 @@ export class MemoryGuard {
   #usedBytes = 0;
   /** Memory in use after the latest garbage collection. */
   #collectedToBytes = 0;
+  /** Requests that are on their way from the fast path to `fetch`. Each already takes the memory of a waiting one. */
+  #handedOver = 0;
   #passedBytes = 0;
   #checkedMs = Number.NEGATIVE_INFINITY;
   #collectFromMs = Number.NEGATIVE_INFINITY;
@@ -106,13 +108,18 @@ export class MemoryGuard {
   around(app: HttpApp): HttpApp {
     return {
       fetch: (request, connection) => {
+        this.#handedOver = Math.max(0, this.#handedOver - 1);
         const take = (): Response | Promise<Response> => this.#count(app.fetch(request, connection));
         if (this.#isNext(request)) return take();
         return this.#mayWait(request) ? this.#wait(take, request.headers.get("authorization")) : responseOf(refusal);
       },
       fastPath: (request, connection) => {
-        // Returning null falls back to `fetch`, which can wait.
-        if (!this.#isNext(request)) return this.#mayWait(request) ? null : refusal;
+        if (!this.#isNext(request)) {
+          if (!this.#mayWait(request, this.#handedOver)) return refusal;
+          // Returning null falls back to `fetch`, which can wait.
+          this.#handedOver++;
+          return null;
+        }
         const answer = app.fastPath(request, connection);
         return answer === null ? null : this.#count(answer);
       },
@@ -182,9 +189,11 @@ export class MemoryGuard {
     return (this.#waiting.length === 0 || !this.#mayWait(request)) && this.#mayTake();
   }
 
-  #mayWait({ method, headers }: Pick<HttpRequest, "method" | "headers">): boolean {
+  #mayWait({ method, headers }: Pick<HttpRequest, "method" | "headers">, arriving = 0): boolean {
     const length = headers.get("content-length") ?? (method === "GET" ? 0 : Number.POSITIVE_INFINITY);
-    return this.#waiting.length < waitingMax && Number(length) <= shortBytesMax;
+    // A burst arrives before the next measurement, so it has to be smaller once memory is critical.
+    const countMax = this.#usedBytes > this.#criticalBytes && arriving > 0 ? waitingMax / 4 : waitingMax;
+    return this.#waiting.length + arriving < countMax && Number(length) <= shortBytesMax;
   }
 
   #wait(take: WaitingRequest["take"], credentials: string | null): Promise<Response> {
@@ -206,6 +215,8 @@ export class MemoryGuard {
     for (let begun = 0; begun < begunAtOnceMax && this.#settleFirst(); begun++);
     this.#isCheckScheduled = false;
     if (this.#waiting.length + this.#requests > 0) this.#checkSoon();
+    // A request whose client has left never arrives.
+    else this.#handedOver = 0;
   }
 
   /**

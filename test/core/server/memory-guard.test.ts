@@ -65,6 +65,17 @@ test("with little memory left one request at a time is taken", async () => {
   expect(send()).toBeInstanceOf(Promise);
 });
 
+test.each([
+  [850, 256],
+  [900, 64],
+])("with %i kB in use, %i requests of a burst may wait, and the fast path refuses the rest", (usedKb, count) => {
+  garbageKb = 900 - usedKb;
+  use(usedKb);
+  send();
+  const answers = Array.from({ length: 900 }, () => app.fastPath({ ...request, method: "GET" }, connection));
+  expect(answers).toEqual([...Array(count).fill(null), ...Array(900 - count).fill(refused)]);
+});
+
 test("garbage is collected before anything is refused", () => {
   use(900);
   garbageKb = 200;

@@ -36,6 +36,8 @@ interface MemorySizes {
   readonly keptBytes: number;
   /** Maximum concurrent streamed responses per reader. Each needs its own connection. */
   readonly longAnswersMax: number;
+  /** Once the results of a group of writes reach this size, requests that could return large results are postponed. */
+  readonly groupResultBytes: number;
   /** Size of a streamed result's chunks after the first. A client that stops reading holds about ten of them. */
   readonly streamChunkBytes: number;
   /** The main thread collects garbage whenever it has streamed this much, because collectors overlook buffers from other threads. */
@@ -65,6 +67,7 @@ export function memorySizes(nodeBytes: number): MemorySizes {
     writerFreeBytes: part(4, 48, 192),
     readerFreeBytes: part(8, 32, 96),
     keptBytes: nodeBytes >= 256 * mebibyte ? Number.POSITIVE_INFINITY : 28.5 * mebibyte,
+    groupResultBytes: part(512, 1 / 4, 2),
     streamChunkBytes: part(4096, 1 / 32, 1 / 4),
     streamedBytesPerCollection: nodeBytes > 128 * mebibyte ? Number.POSITIVE_INFINITY : 2 * mebibyte,
     longAnswersMax: Math.min(32, Math.max(4, Math.floor(nodeBytes / (64 * mebibyte)))),

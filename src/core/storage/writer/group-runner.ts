@@ -6,7 +6,7 @@ import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash, StatementAbo
 import type { Storage, TransactionChanges } from "../files/mod.ts";
 import type { EntryReplies } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
-import type { LimitParts, PackedResults, SlowParts, StatementSettings, WorkRequest } from "../work/mod.ts";
+import type { PackedResults, StatementSettings, WorkRequest } from "../work/mod.ts";
 import { beginCancelToken, failedRequest, longBodyBytes, RequestLimit, ResultPacker } from "../work/mod.ts";
 import {
   createJob,
@@ -19,9 +19,8 @@ import {
   stoppedResult,
   withIndex,
 } from "./job.ts";
-import { JobRunner } from "./job-runner.ts";
+import { type JobParts, JobRunner } from "./job-runner.ts";
 import { commitPages } from "./log-tail.ts";
-import type { KeyParts } from "./request-keys.ts";
 import type { Writer } from "./writer.ts";
 
 /** The result of a write group: entries that are in the log but not yet synced, and one result per request. */
@@ -37,7 +36,7 @@ export type GroupStorage = Pick<Storage, "lastIndex" | "takeTransaction" | "appe
   readonly writerStore: Pick<Storage["writerStore"], "isTouched">;
 };
 
-type GroupParts = LimitParts & SlowParts & KeyParts & Pick<StatementSettings, "bounds">;
+type GroupParts = JobParts & Pick<StatementSettings, "bounds">;
 
 /** A group in progress. */
 interface Group {

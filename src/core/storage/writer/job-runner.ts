@@ -2,22 +2,29 @@ import { AssertionError } from "../../base/mod.ts";
 import { type DatabaseOrder, noSuchDatabase } from "../../sql/request/mod.ts";
 import { changedError, commitResult, type GroupRunResult, move, type TransactionScope } from "../../sql/results/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
-import type { LimitParts, PackedResults, SlowParts, WriterUse } from "../work/mod.ts";
-import { RequestLimit, SlowRequests } from "../work/mod.ts";
+import {
+  type LimitParts,
+  type MemoryShare,
+  type PackedResults,
+  RequestLimit,
+  type SlowParts,
+  SlowRequests,
+  type WriterUse,
+} from "../work/mod.ts";
 import { foreignKeysIn, type Job } from "./job.ts";
 import { type KeyParts, type OpenDatabase, RequestKeys } from "./request-keys.ts";
 import type { Writer } from "./writer.ts";
 
 /** Once a named database has used this much time in a group, its remaining requests are postponed. */
 const groupShareMs = 100;
-/** Once a group's results reach this size, requests that could return large results are postponed. */
-const groupResultBytes = 2 * 1024 * 1024;
+
+export type JobParts = LimitParts & SlowParts & KeyParts & { readonly memory: Pick<MemoryShare, "sizes"> };
 
 /** Runs one request of a group in its database, and accounts for the writer time that each named database uses. */
 export class JobRunner {
   readonly keys: RequestKeys;
   readonly #writer: Writer;
-  readonly #parts: LimitParts;
+  readonly #parts: JobParts;
   readonly #slow: SlowRequests;
   readonly #uses = new Map<string, WriterUse>();
   /** Per database, the time of this group's requests that were aborted or ran alone. Unlike others, they are never rerun. */
@@ -25,7 +32,7 @@ export class JobRunner {
   /** Timeout of the last request in a named database, or 0 for none. The COMMIT that follows gets the same timeout. */
   #timeoutMs = 0;
 
-  constructor(writer: Writer, parts: LimitParts & SlowParts & KeyParts) {
+  constructor(writer: Writer, parts: JobParts) {
     this.keys = new RequestKeys(parts, true);
     this.#writer = writer;
     this.#parts = parts;
@@ -71,7 +78,13 @@ export class JobRunner {
     // A session's COMMIT holds the write lock, and only costs the time to copy its pages.
     if (endpoint === "commit") return false;
     // Queued writes and changes to the catalog of databases have small results, and must stay in order.
-    if (resultBytes > groupResultBytes && limit === null && format !== "batch" && endpoint !== "catalog") return true;
+    if (
+      resultBytes > this.#parts.memory.sizes.groupResultBytes &&
+      limit === null &&
+      format !== "batch" &&
+      endpoint !== "catalog"
+    )
+      return true;
     if (options.database === undefined) return false;
     if (limit === null) return (this.#uses.get(options.database)?.ms ?? 0) >= groupShareMs;
     // A rolled-back request is postponed only behind one that has a final result, so that every group makes progress.

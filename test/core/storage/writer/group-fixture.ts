@@ -11,6 +11,7 @@ import {
   stopCancelToken,
 } from "../../../../src/core/storage/work/cancel-tokens.ts";
 import {
+  memorySizes,
   type StatementRequest,
   type UnpackedResult,
   unpackResults,
@@ -84,7 +85,7 @@ export class GroupEngine {
     this.storage = new GroupStorageDouble(pageSize);
     const parts = { ...writerParts, foreignKeys, clock: time, cells: this.cells };
     this.writer = new Writer(sqlite, this.storage, new RowCapture(this.storage.pendingRows), parts);
-    this.runner = new GroupRunner(this.writer, this.storage, parts);
+    this.runner = new GroupRunner(this.writer, this.storage, { ...parts, memory: { sizes: memorySizes(2 ** 31) } });
   }
 
   get connection(): SqlConnection {
