@@ -33,8 +33,9 @@ export { commaList, type Parameters } from "./parameters.ts";
 export {
   type ApiResponse,
   type ContentType,
+  codeHeader,
   contentTypes,
-  codeHeader, failureResponse,
+  failureResponse,
   fileWarning,
   internalError,
   jsonResponse,

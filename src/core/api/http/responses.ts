@@ -39,11 +39,7 @@ export function send(c: ApiContext, { status, headers, body, hasFailed = false }
 export const codeHeader = (code: string): Headers => ({ "X-Quolite-Error": code });
 
 /** Returns a plain-text error: the message and a newline. */
-export function textError(
-  status: StatusCode,
-  message: string,
-  headers: Headers = {},
-): ApiResponse {
+export function textError(status: StatusCode, message: string, headers: Headers = {}): ApiResponse {
   const retry: Headers = status === 503 ? { "Retry-After": "1" } : {};
   const own: Headers = { "Content-Type": contentTypes.text, "X-Content-Type-Options": "nosniff", ...retry, ...headers };
   // A 404 without a code of its own is about the path.

@@ -5,8 +5,8 @@ import type { HttpRequest } from "../../ports/mod.ts";
 import {
   type ApiHandler,
   type BodyMemoryLimit,
-  compareByBytes,
   codeHeader,
+  compareByBytes,
   failureResponse,
   jsonResponse,
   nodeStruct,
