@@ -118,7 +118,7 @@ const hrana = (body: Content): Details => ({
   takes: ["db", "timeout", "db_timeout", "linearizable_timeout", ...once],
   body,
   permissions: ["query"],
-  errors: { ...json("Failure"), ...text },
+  errors: { ...json("HranaError"), ...text },
 });
 const noSync = "Refuse embedded replicas, which are not supported";
 const grpc = file("application/grpc-web+proto");

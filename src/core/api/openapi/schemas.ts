@@ -120,7 +120,7 @@ const statements: Members = {
     ...described(mapOf(true), "A message of libSQL's protocol, Hrana, as its specification defines it."),
     externalDocs: { url: "https://github.com/tursodatabase/libsql/blob/main/docs/HRANA_3_SPEC.md" },
   },
-  Failure: object({ message: string, code: string }, { error: string, extended_code: string }),
+  HranaError: object({ message: string, code: string }, { error: string, extended_code: string }),
 };
 
 const clusterReport: Members = {

@@ -83,3 +83,11 @@ test.for([
   const execute = operations.find(({ operationId }) => operationId === "execute");
   expect(() => execute && checkResponse(execute, status, type, body)).toThrow(message);
 });
+
+test("keeps the schema names of 0.2.0, which are the type names of generated clients", () => {
+  const released = `Statements Statement Parameter NamedParameters Value TaggedValue Result Results Analysis Import
+    Table Tables RowChange Event HranaMessage HranaError Limits Database Databases DatabaseName
+    NewDatabase DatabaseChange NewToken Token Tokens Erasure Reaping Status Login NodeId Nodes Node
+    Member MemberEvent Cluster ClusterEvent Session`.split(/\s+/);
+  expect(released.filter((name) => !(name in JSON.parse(json).components.schemas))).toEqual([]);
+});
