@@ -64,6 +64,26 @@ describe("automatic keys", () => {
     }
   });
 
+  test("follow their database through renames, and into later copies", gate, async () => {
+    const { cluster } = shared;
+    const [early, late, node] = [newKey(), newKey(), await cluster.follower()];
+    const rename = (from: string, name: string) =>
+      ask(node, `/databases/${from}`, { method: "PATCH", body: JSON.stringify({ name }) });
+    await ask(node, "/databases/first", { method: "POST" });
+    await send(node, newKey(), "CREATE TABLE counter AS SELECT 0 AS n", "?db=first");
+    const answer = await send(node, early, bump, "?db=first");
+    await ask(node, "/databases/copy?from=first", { method: "POST" });
+    await send(node, late, bump, "?db=first");
+    await rename("first", "second");
+    await rename("second", "third");
+    await handOver(cluster, node);
+    for (const query of ["?db=third", "?db=copy"]) {
+      expect(await send(node, early, bump, query)).toEqual(answer);
+      await send(node, late, bump, query);
+      expect(await numberOf(node, "SELECT n FROM counter", query)).toBe(2);
+    }
+  });
+
   test.each([-86_400_000, 86_400_000])("work for a client whose clock is off by %i ms", gate, async (offsetMs) => {
     const { now } = Date;
     vi.spyOn(Date, "now").mockImplementation(() => now() + offsetMs);

@@ -1,6 +1,7 @@
 import { protocolTexts } from "../../base/mod.ts";
 import type { Clock, ConnectionInfo } from "../../ports/mod.ts";
 import { refusal } from "../../sql/results/mod.ts";
+import { scopeOf } from "../../storage/log/mod.ts";
 import { aheadUsMax } from "./receipt-cache.ts";
 import { canceled, type LocalReply } from "./refusal-reply.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
@@ -18,10 +19,6 @@ type Start = (work: NodeWork, ended: Ended) => void;
 
 /** The number after the line break is the try of a lease's grant. */
 const automaticKey = /^0:quolite-at-([\da-f]{16})[\da-f]*(?:\n(\d+))?$/;
-
-/** Mixes a database's name into a key, because a key belongs to one database. The calculation is part of the log's format. */
-const keyIn = (database: string, key: bigint): bigint =>
-  [...database].reduce((sum, letter) => BigInt.asUintN(64, (sum ^ BigInt(letter.charCodeAt(0))) * 0x100000001b3n), key);
 
 /**
  * Deduplicates the writes of quolite's own clients by receipts in the log, so that their keys leave nothing in the database.
@@ -49,7 +46,8 @@ export class AutomaticKeys {
     const { once, database = "" } = options;
     const [, hex, tries = 0] = (once !== undefined && automaticKey.exec(once.key)) || [];
     if (once === undefined || once.seq === null || hex === undefined) return void start(work, ended);
-    const key = BigInt.asUintN(64, (keyIn(database, BigInt(`0x${hex}`)) | 1n) + 2n * BigInt(tries));
+    const scope = scopeOf(database);
+    const key = BigInt.asUintN(64, (BigInt(`0x${hex}`) | 1n) + 2n * BigInt(tries)) ^ scope;
     const host = this.#host;
     const { receipts } = host.recent;
     const state = this.members.states.receipts;
@@ -58,7 +56,7 @@ export class AutomaticKeys {
       return void wait.then(() => (caller.isClosed() ? ended(canceled) : this.run(work, caller, start, ended)));
     // A member that does not answer had the ability if any leader has written a receipt.
     const isLogged = state === "all" || (state === "unknown" && !receipts.isEmpty);
-    const [receipt, seq] = [receipts.find(key), once.seq];
+    const [receipt, seq] = [receipts.findIn(scope, key), once.seq];
     const isRepeated = receipt !== undefined && receipt.seq >= seq;
     const refusal = isRepeated ? null : this.#refusalOf(seq, receipt === undefined);
     if (refusal !== null) return void ended(refusal);

@@ -24,9 +24,12 @@ export class ReceiptCache {
   /** No receipt that was dropped had a higher number. So a write with a higher one and an unknown key has not run. */
   forgottenSeq = 0;
   readonly #bytesMax: number;
-  /** Oldest first. */
-  readonly #byKey = new Map<bigint, { readonly index: LogIndex; readonly receipt: Receipt }>();
-  /** The receipts up to this entry are lost. */
+  /** Oldest first. `position` orders the receipts of one entry too. Even keys belong to links (see `encodeLink`). */
+  readonly #byKey = new Map<
+    bigint,
+    { readonly index: LogIndex; readonly position: number; readonly receipt: Receipt }
+  >();
+  /** The receipts up to this entry are lost, or were restored. */
   #gapEnd = logIndex(0);
   #bytes = 0;
   #addedCount = 0;
@@ -43,12 +46,26 @@ export class ReceiptCache {
     return this.#byKey.get(key)?.receipt;
   }
 
+  /** Like `find`, but includes the receipts that the database with this scope has inherited by renames and copies. */
+  findIn(scope: bigint, key: bigint): Receipt | undefined {
+    let newest: Receipt | undefined;
+    for (let source = scope, end = Number.POSITIVE_INFINITY; ; ) {
+      const [own, link] = [this.#byKey.get(key ^ scope ^ source), this.#byKey.get(source)];
+      if (own !== undefined && own.position < end && own.receipt.seq > (newest?.seq ?? 0)) newest = own.receipt;
+      // A link with a fractional number was not committed.
+      if (link === undefined || link.position >= end || !Number.isInteger(link.receipt.seq)) return newest;
+      [source, end] = [BigInt.asUintN(64, link.receipt.digest), link.position];
+    }
+  }
+
   logged(key: bigint, index: LogIndex, bytes: Uint8Array): void {
+    // There is nothing to inherit, and a link must not count as a sign that all members know receipts.
+    if (key % 2n === 0n && this.isEmpty) return;
     const receipt = decodeReceipt(bytes);
     if (index <= this.#gapEnd || receipt.seq <= (this.find(key)?.seq ?? 0)) return;
     this.#set(key, index, receipt);
     // A scan from the start of a Map has to skip its deleted slots, so evict in batches.
-    if (this.#bytes > this.#bytesMax || ++this.#addedCount % 1024 === 0) this.#evict(receipt.seq - keepUs);
+    if (this.#bytes > this.#bytesMax || this.#addedCount % 1024 === 0) this.#evict(receipt.seq - keepUs);
   }
 
   /** Called when the entries from `from` on are truncated. */
@@ -79,12 +96,13 @@ export class ReceiptCache {
       this.forgottenSeq = saved.forgottenSeq;
       for (const { token: key, response } of decodeReplies(saved.replies) ?? [])
         if (response !== null) this.logged(key, saved.index, response.bytes);
+      this.#gapEnd = saved.index;
     } else if (base > 0) this.skip(base, nowMs);
   }
 
   #set(key: bigint, index: LogIndex, receipt: Receipt): void {
     this.#drop(key);
-    this.#byKey.set(key, { index, receipt });
+    this.#byKey.set(key, { index, position: ++this.#addedCount, receipt });
     this.#bytes += overheadBytes + receipt.answer.length;
   }
 

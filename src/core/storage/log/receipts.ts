@@ -36,3 +36,26 @@ export function decodeReceipt(bytes: Uint8Array): Receipt & { readonly seq: numb
     answer: new Uint8Array(bytes.subarray(at.answer)),
   };
 }
+
+/**
+ * Returns the even number that stands for a database's name, or 0 for the default database. The token of a receipt is its odd key XOR this
+ * scope. The calculation is part of the log's format.
+ */
+export const scopeOf = (name: string): bigint =>
+  [...name].reduce(
+    (sum, letter) => BigInt.asUintN(64, (sum ^ BigInt(2 * letter.charCodeAt(0))) * 0x9e3779b97f4a7c15n),
+    0n,
+  );
+
+/**
+ * Encodes a link, which says that a renamed or copied database inherits the earlier receipts of `source`. It has the form of a receipt, and
+ * its token is the scope of the new name.
+ */
+export const encodeLink = (source: string, nowMs: number): Uint8Array =>
+  encodeReceipt({
+    seq: Math.floor(nowMs * 1000),
+    digest: scopeOf(source),
+    failed: false,
+    size: 0,
+    answer: new Uint8Array(0),
+  });

@@ -2,6 +2,7 @@ import { AssertionError } from "../../base/mod.ts";
 import { type DatabaseOrder, noSuchDatabase } from "../../sql/request/mod.ts";
 import { changedError, commitResult, type GroupRunResult, move, type TransactionScope } from "../../sql/results/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
+import { encodeLink, type LoggedReply, scopeOf } from "../log/mod.ts";
 import {
   type LimitParts,
   type MemoryShare,
@@ -49,6 +50,7 @@ export class JobRunner {
         if (order.type === "sweep" && scope === "group") return move("alone");
         const result = this.#writer.named.carryOut(order);
         job.mayHaveChanged = result.type === "json";
+        job.link = linkOf(order, this.#parts.clock.nowMs());
         return { type: "done", result };
       }
       case "commit": {
@@ -149,4 +151,12 @@ export class JobRunner {
     this.#slow.ran(job.body, limit);
     return outcome;
   }
+}
+
+/** Returns the link that a successful copy or rename leaves in the log, or null for other commands. */
+function linkOf(order: DatabaseOrder, nowMs: number): LoggedReply | null {
+  if (order.type !== "create" && order.type !== "change") return null;
+  const [source, target] = order.type === "create" ? [order.from, order.name] : [order.name, order.newName];
+  if (source === undefined || target === undefined || source === target) return null;
+  return { token: scopeOf(target), response: { kind: "json", bytes: encodeLink(source, nowMs) } };
 }

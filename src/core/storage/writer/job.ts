@@ -27,6 +27,8 @@ export interface Job {
   failure: JsonReply | null;
   /** What the log entry stores for the request's automatic key (`encodeReceipt`), or null. */
   receipt: Uint8Array | null;
+  /** What the log entry stores if the request has renamed or copied a database (`encodeLink`), or null. */
+  link: LoggedReply | null;
   /** Whether the log entry may contain its changes. Even a failed statement can leave some. */
   mayHaveChanged: boolean;
   /** Null if it has not run. */
@@ -60,6 +62,7 @@ export function createJob(request: WorkRequest, body = noStatements): Job {
     final: false,
     failure: null,
     receipt: null,
+    link: null,
     mayHaveChanged: false,
     tally: null,
     limit: null,
@@ -102,8 +105,9 @@ export function packJob(packer: ResultPacker, { request, endpoint, body, result,
  */
 export function repliesOf(finished: readonly Job[]): Uint8Array<ArrayBuffer> {
   const answers: LoggedReply[] = [];
-  for (const { request, result, mayHaveChanged, receipt } of finished) {
+  for (const { request, result, mayHaveChanged, receipt, link } of finished) {
     const { token, options } = request;
+    if (link !== null && result.type === "json" && result.failure === null) answers.push(link);
     if (token === null) continue;
     if (receipt !== null) answers.push({ token, response: { kind: "json", bytes: receipt } });
     else if (mayHaveChanged && options.once === undefined)

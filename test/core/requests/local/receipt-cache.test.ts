@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import { aheadUsMax, ReceiptCache } from "../../../../src/core/requests/local/receipt-cache.ts";
-import { encodeReceipt } from "../../../../src/core/storage/log/mod.ts";
+import { encodeLink, encodeReceipt, scopeOf } from "../../../../src/core/storage/log/mod.ts";
 
 const answer = new TextEncoder().encode("answer");
 const log = (cache: ReceiptCache, key: number, index: number, seq: number) =>
@@ -54,5 +54,28 @@ test("every receipt that is dropped, for its age or for space, raises the forgot
     const dropped = keys.filter((key) => cache.find(BigInt(key)) === undefined);
     expect(dropped.length).toBeGreaterThan(1000);
     expect(cache.forgottenSeq).toBe(Math.max(...dropped) * stepUs);
+  }
+});
+
+test("a link passes on only earlier receipts, also after a restart, and only if it is committed", () => {
+  const cache = new ReceiptCache();
+  const [a, b, c] = [scopeOf("a"), scopeOf("b"), scopeOf("c")];
+  const receipt = encodeReceipt({ seq: 10, digest: 0n, failed: false, size: 6, answer });
+  cache.logged(a, logIndex(1), encodeLink("template", 1));
+  expect(cache.isEmpty).toBe(true);
+  cache.logged(1n ^ a, logIndex(2), receipt);
+  cache.logged(b, logIndex(2), encodeLink("a", 2));
+  cache.logged(3n ^ a, logIndex(2), receipt);
+  cache.logged(a, logIndex(3), encodeLink("b", 3));
+  cache.logged(c, logIndex(4), encodeLink("a", 4));
+  const again = restarted(cache.save(logIndex(3)), 3);
+  cache.cut(logIndex(4));
+  for (const one of [cache, again]) {
+    const has = (scope: bigint) => [1n, 3n].map((key) => one.findIn(scope, key ^ scope) !== undefined);
+    expect([a, b, c].map(has)).toEqual([
+      [true, true],
+      [true, false],
+      [false, false],
+    ]);
   }
 });
