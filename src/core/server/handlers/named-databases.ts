@@ -10,7 +10,6 @@ import {
   OwnSql,
   type Refusal,
   type Reply,
-  refusalOf,
   type Service,
   type ServiceCall,
 } from "../../service/mod.ts";
@@ -183,12 +182,18 @@ export class NamedDatabases {
       this.#knownSinceMs = nowMs;
     }
     if (database === undefined || this.#known.has(database)) return null;
-    const options = internalOptions("none", { ...plainOptions, ...choiceOf(choice) }, askMsMax);
-    const sql = new OwnSql(this.#service, caller);
+    const requestOptions = internalOptions("none", { ...plainOptions, ...choiceOf(choice) }, askMsMax);
+    // Any result shows that the database exists, even one with an error.
+    const ask = (endpoint: "query" | "execute"): Reply | Promise<Reply> =>
+      this.#service.submit(
+        { endpoint, format: "text", body: new TextEncoder().encode("SELECT 1"), requestOptions },
+        caller,
+      );
+    let reply = await ask("query");
     // This node may be behind the leader.
-    const found = (await sql.query(["SELECT 1"], options)).ok ? null : await sql.execute("SELECT 1", options);
-    if (found?.ok === false)
-      return found.error.type === "error" ? unavailable(found.error.message) : refusalOf(found.error);
+    if (reply.type !== "json") reply = await ask("execute");
+    if (reply.type === "error") return unavailable(reply.message);
+    if (reply.type !== "json" && reply.type !== "stream") return reply;
     this.#known.add(database);
     return null;
   }
