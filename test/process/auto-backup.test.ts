@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -190,6 +190,17 @@ describe("an idle leader", () => {
     await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(3));
     expect((await varsOf(url)).num_uploads_ok).toBe(1);
     expect(textIn(folder)).toContain("successor");
+  });
+
+  test("never overwrites a backup that an older release has uploaded since", async () => {
+    const { file, folder } = folderPlan();
+    const { url } = await idle(file);
+    const about = join(folder, "METADATA.json");
+    const { cluster: _, ...own } = JSON.parse(readFileSync(about, "utf8"));
+    writeFileSync(`${about}.new`, JSON.stringify({ ...own, checksum: "1" }));
+    renameSync(`${about}.new`, about);
+    await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(1));
+    expect((await varsOf(url)).num_uploads_ok).toBe(1);
   });
 
   test("takes the age and the due time from the stored backup after a restart", async () => {

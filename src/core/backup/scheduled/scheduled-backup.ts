@@ -192,8 +192,10 @@ export class ScheduledBackup {
   async #checkDescent(newest: StoredState, isIdle: boolean): Promise<void> {
     const { writer, lineage } = this.#node;
     // A recovery accepts the loss of changes, and keeps the ID if it has the same members as the one before.
-    if (newest.clusterId === null || newest.timeMs < (writer.recovery?.timeMs ?? 0)) return;
-    if (newest.clusterId !== writer.clusterId) return this.#checkRival(newest, newest.clusterId, isIdle);
+    if (newest.timeMs < (writer.recovery?.timeMs ?? 0)) return;
+    // A backup without an ID may be this cluster's own from before an upgrade, unless it has replaced the current state.
+    if (newest.clusterId === null && !isIdle) return;
+    if (newest.clusterId !== writer.clusterId) return this.#checkRival(newest, isIdle);
     const verdict = await lineage.check(newest);
     if (verdict.type === "unsure")
       throw new Error("this node could not confirm that it has the cluster's newest state");
@@ -202,7 +204,7 @@ export class ScheduledBackup {
   }
 
   /** Throws if another cluster's backup must stay. */
-  #checkRival({ timeMs }: StoredState, clusterId: string, isIdle: boolean): void {
+  #checkRival({ timeMs, clusterId }: StoredState, isIdle: boolean): void {
     const { clock, counters, log } = this.#ports;
     const origin = this.#restore ?? this.#node.writer.recovery;
     const advice = "Stop one of the two, or use another destination";
@@ -212,7 +214,7 @@ export class ScheduledBackup {
         `the cluster ${clusterId}, from which this one was recovered or restored, is still uploading there. ${advice}`,
       );
     if (this.#lastTimeMs === 0 && !isIdle) return;
-    const fault = `the cluster ${clusterId} has replaced this cluster's backup. ${advice}`;
+    const fault = `the cluster ${clusterId ?? "of an older release"} has replaced this cluster's backup. ${advice}`;
     // An idle cluster may be one that was left running after a migration, so its state may be the stale one.
     if (isIdle) throw new Error(fault);
     counters.num_uploads_fail++;
