@@ -28,17 +28,14 @@ export class IdentityFile {
   async decrypted(body: Body, name: string): Promise<Body> {
     const { head, whole } = await peek(body.getReader(), ageMagic.length);
     if (!beginsAsAge(head)) return whole;
-    const source = whole.getReader();
+    const source = (await withBoundedHeader(whole, name)).getReader();
     const cancel = (reason: unknown): Promise<void> => source.cancel(reason);
     const fail = async (error: unknown): Promise<never> => {
       // If the download has failed, this rejects with its error.
       await cancel(error);
       if (error instanceof DecryptionError) throw error;
-      throw new DecryptionError(
-        error === noMatch
-          ? `${name} is encrypted for other keys than those in ${this.#path}`
-          : `${name} is damaged: its encrypted data is corrupt or incomplete. Move it away, or choose an earlier backup`,
-      );
+      if (error !== noMatch) throw damaged(name);
+      throw new DecryptionError(`${name} is encrypted for other keys than those in ${this.#path}`);
     };
     this.#decrypter ??= this.#load();
     const encrypted = pulled(() => source.read(), cancel);
@@ -61,3 +58,24 @@ export class IdentityFile {
 }
 
 const noMatch = new Error("no identity matches");
+
+const damaged = (name: string): DecryptionError =>
+  new DecryptionError(
+    `${name} is damaged: its encrypted data is corrupt or incomplete. Move it away, or choose an earlier backup`,
+  );
+
+/** Enough for the longest label and hundreds of recipients. */
+const headerBytesMax = 1024 * 1024;
+
+/** Returns a stream with the same bytes once the end of the header has arrived, because the library would buffer any amount before it. */
+async function withBoundedHeader(body: Body, name: string): Promise<Body> {
+  let rest = body;
+  for (let bytes = 1024; bytes <= headerBytesMax; bytes *= 4) {
+    const { head, whole } = await peek(rest.getReader(), bytes);
+    // The header's last line has a MAC of 43 characters.
+    if (/\n--- .{43}\n/.test(new TextDecoder().decode(head.subarray(0, bytes)))) return whole;
+    rest = whole;
+  }
+  await rest.cancel();
+  throw damaged(name);
+}

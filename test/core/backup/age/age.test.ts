@@ -61,6 +61,24 @@ test.each([
   expect(JSON.stringify(parsed)).not.toContain(text);
 });
 
+test("a header that doesn't end is refused after 1 MiB, and the longest label is not", async () => {
+  let sentBytes = 0;
+  const read = async () => {
+    const text = sentBytes === 0 ? "age-encryption.org/v1\n-> quolite 0\n" : `${"A".repeat(64)}\n`.repeat(1000);
+    sentBytes += text.length;
+    return { value: sentBytes > 4_000_000 ? undefined : Buffer.from(text) };
+  };
+  await expect(
+    identity.decrypted(
+      pulled(read, async () => undefined),
+      "f",
+    ),
+  ).rejects.toThrow("f is damaged");
+  expect(sentBytes).toBeLessThan(1_200_000);
+  const labelled = await recipients.encrypt(streamOf(plain), new Uint8Array(70_000));
+  expect(plain.equals(await bytesOf(identity.decrypted(labelled, "f")))).toBe(true);
+});
+
 test("a changed or truncated file never decrypts", async () => {
   const offsets = fc.oneof(fc.integer({ min: 22, max: 300 }), fc.integer({ min: 22, max: encrypted.length - 1 }));
   await fc.assert(
