@@ -36,18 +36,6 @@ export function refusalCode(status: number, message: string): string {
   return status === 503 ? "UNAVAILABLE" : "FAILED";
 }
 
-/** Returns whether a node has refused a request without any effect, because the leader is changing or overloaded. */
-export function lacksLeader(message: string): boolean {
-  if (message.startsWith(protocolTexts.unverifiedLeader)) return !message.includes(";");
-  return [
-    protocolTexts.notLeader,
-    protocolTexts.noLeader,
-    protocolTexts.notOpen,
-    protocolTexts.stopping,
-    protocolTexts.enqueueTimeout,
-  ].includes(message.trimEnd());
-}
-
 /** Returns whether an error has this code. */
 export const hasCode = (error: unknown, code: string): boolean =>
   error instanceof Error && "code" in error && error.code === code;

@@ -9,7 +9,6 @@ export {
   fromCall,
   type HranaFailure,
   hasCode,
-  lacksLeader,
   refusalCode,
   statementFailure,
 } from "./failure.ts";

@@ -1,4 +1,4 @@
-import { type LeaseId, logIndex, logWord, withoutSecrets } from "../base/mod.ts";
+import { type LeaseId, logIndex, logWord, protocolTexts, withoutSecrets } from "../base/mod.ts";
 import { interleave } from "../base/streams/mod.ts";
 import {
   type DatabaseError,
@@ -13,7 +13,6 @@ import {
   type HranaRequest,
   type ImportData,
   type ImportResponse,
-  lacksLeader,
   type NodeEvent,
   refusalCode,
   type SqlParameters,
@@ -214,7 +213,8 @@ export class NodeTransport implements Transport {
       const reply = given ?? (await this.#node.service.submit(call(), this.#callerUntil(signal)));
       if (reply.type === "not-open") throw failure("UNAVAILABLE", this.#root.#closedReason);
       const isRefused =
-        "message" in reply && ((reply.type === "error" && reply.code === "UNAVAILABLE") || lacksLeader(reply.message));
+        "message" in reply &&
+        ((reply.type === "error" && reply.code === "UNAVAILABLE") || protocolTexts.lacksLeader(reply.message));
       if (!isRefused && reply.type !== "no-leader") return reply;
       endMs ||= clock.monotonicMs() + retryMs;
       if (clock.monotonicMs() >= endMs) return reply;

@@ -118,6 +118,7 @@ export class OwnSql {
   async #submit<Body>(call: ServiceCall, wrap: (failure: Failure) => OwnFailure = errorReply): Result<Answer<Body>> {
     const reply = await this.#service.submit(call, this.#caller);
     if (reply.type !== "json" && reply.type !== "stream") return failed(reply);
+    if (reply.type === "json" && reply.failure !== null) return failed(wrap(reply.failure));
     const text =
       reply.type === "json" ? decoder.decode(reply.body) : await new Response(reply.body).text().catch(() => "null");
     const body = JSON.parse(text);

@@ -35,8 +35,7 @@ export function send(c: ApiContext, { status, headers, body, hasFailed = false }
   return c.newResponse(body, status, headers);
 }
 
-/** rqlite's bodies have no place for an error's code. */
-export const codeHeader = (code: string): Headers => ({ "X-Quolite-Error": code });
+export const codeHeader = (code: string): Headers => ({ [protocolTexts.codeHeader]: code });
 
 /** Returns a plain-text error: the message and a newline. */
 export function textError(status: StatusCode, message: string, headers: Headers = {}): ApiResponse {

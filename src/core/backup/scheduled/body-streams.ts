@@ -13,25 +13,19 @@ interface BodyEvents {
 /** Returns a stream with the same chunks, which errors when the signal aborts. */
 export function observed(body: Body, signal: AbortSignal, events: BodyEvents): Body {
   const reader = body.getReader();
-  return new ReadableStream<Uint8Array>(
-    {
-      async pull(controller) {
-        try {
-          signal.throwIfAborted();
-          const { done, value } = await unlessAborted(signal, reader.read());
-          if (done) return controller.close();
-          events.passed(value.length);
-          controller.enqueue(value);
-        } catch (error) {
-          events.broken?.(error);
-          reader.cancel(error).catch(() => undefined);
-          throw error;
-        }
-      },
-      cancel: (reason) => reader.cancel(reason),
-    },
-    { highWaterMark: 0 },
-  );
+  const read: Parameters<typeof pulled>[0] = async () => {
+    try {
+      signal.throwIfAborted();
+      const chunk = await unlessAborted(signal, reader.read());
+      if (!chunk.done) events.passed(chunk.value.length);
+      return chunk;
+    } catch (error) {
+      events.broken?.(error);
+      reader.cancel(error).catch(() => undefined);
+      throw error;
+    }
+  };
+  return pulled(read, (reason) => reader.cancel(reason));
 }
 
 /** Decompresses a stream if it is gzipped. Calls `damaged` before the result errors because of corrupt data. */

@@ -19,3 +19,14 @@ export const rolledBack = "transaction rolled back: ";
 export const leaderChanged = "the leader has changed";
 export const disconnected = "its client has disconnected";
 export const tokenEnded = "its token is no longer valid";
+export const leftOpen =
+  "a transaction that stays open must begin with a BEGIN or SAVEPOINT of its own: it was rolled back";
+
+/** The response header with an error's code, for which rqlite's bodies have no place. */
+export const codeHeader = "X-Quolite-Error";
+
+/** Returns whether a node has refused a request without any effect, because the leader is changing or overloaded. */
+export function lacksLeader(message: string): boolean {
+  if (message.startsWith(unverifiedLeader)) return !message.includes(";");
+  return [notLeader, noLeader, notOpen, stopping, enqueueTimeout].includes(message.trimEnd());
+}

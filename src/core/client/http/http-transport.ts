@@ -1,4 +1,4 @@
-import { type LeaseId, messageOf } from "../../base/mod.ts";
+import { type LeaseId, messageOf, protocolTexts } from "../../base/mod.ts";
 import type { Timers } from "../../ports/mod.ts";
 import { type ClientOrder, type LeaseRequest, limitsOverHttp } from "../../sql/request/mod.ts";
 import {
@@ -13,7 +13,6 @@ import {
   type ImportData,
   type ImportResponse,
   type ImportResult,
-  lacksLeader,
   leaseAnswer,
   leaseIdOf,
   leaseRoute,
@@ -68,7 +67,7 @@ const readPlain: Exchange<ImportResponse>["read"] = async (response, node, stop)
   const message = await node.watch(response.text(), stop);
   // A node's 503 means that nothing changed, but a proxy may send one after the commit.
   if (status >= 500 && !headers.has("x-rqlite-version")) throw new Error(`status ${status}`);
-  if (status >= 500 && lacksLeader(message)) throw failure("UNAVAILABLE", message.trim());
+  if (status >= 500 && protocolTexts.lacksLeader(message)) throw failure("UNAVAILABLE", message.trim());
   return { status, message };
 };
 

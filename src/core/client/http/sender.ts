@@ -5,7 +5,6 @@ import {
   type DatabaseError,
   failure,
   type HranaFailure,
-  lacksLeader,
   refusalCode,
   statementFailure,
 } from "../mod.ts";
@@ -370,7 +369,7 @@ function attemptOf(status: number, text: string, isStatement: boolean): Attempt<
   if (status === 401 || status === 403) return refused(failure("UNAUTHORIZED", message));
   if (status === 414 || status === 431) return refused(failure("FAILED", tooLong));
   if (status === 200) return { type: "lost", reason: foreign };
-  if (known?.code === "UNAVAILABLE" || (known?.code === "FAILED" && lacksLeader(message)))
+  if (known?.code === "UNAVAILABLE" || (known?.code === "FAILED" && protocolTexts.lacksLeader(message)))
     return { type: "unsent", reason: message };
   if (known === null && status >= 500) return { type: "lost", reason: message };
   if (known === null)

@@ -13,7 +13,7 @@ import type {
   RemoveCall,
   StepdownCall,
 } from "../../service/mod.ts";
-import { type Failure, plainFailure, refusal, textReply, unknownOutcome } from "../../sql/results/mod.ts";
+import { type Failure, failureOfText, refusal, textReply, unavailable, unknownOutcome } from "../../sql/results/mod.ts";
 import {
   type ChangeResult,
   type LocalOperations,
@@ -33,6 +33,7 @@ import {
   leaseMapping,
   leaseRefusal,
   loadMapping,
+  operationReply,
   type ReplyMapping,
 } from "./leader-replies.ts";
 import { type Attempt, type LeaderOperation, notLeader, refusedAttempt, retryAtLeader } from "./leader-retry.ts";
@@ -64,7 +65,7 @@ export class Forwarder {
     const args = { format, vacuum, tables, noleader: false, ...nameOf(call) };
     const there = this.#there({ name: "backup", args, authorization: caller.authorization }, backupMapping);
     const here = async () => localAttempt(await this.#local.backup(call, caller));
-    return this.#run({ here, there }, call.timeoutMs, caller, textReply);
+    return this.#run({ here, there }, call.timeoutMs, caller, operationReply);
   }
 
   async loadFile(call: LoadCall, file: ReadableStream<Uint8Array>, caller: Caller): Promise<LoadFileReply> {
@@ -79,10 +80,10 @@ export class Forwarder {
       there: async (leader, leftMs, signal) => {
         const attempt = await this.#there({ ...sent, body: body.open() }, loadMapping)(leader, leftMs, signal);
         const isOver = attempt.type === "refused" && body.isRead;
-        return isOver ? { type: "done", value: refusal("FAILED", attempt.reason) } : attempt;
+        return isOver ? { type: "done", value: operationReply(unavailable(attempt.reason)) } : attempt;
       },
     };
-    const reply = await this.#run(operation, call.timeoutMs, caller, textReply);
+    const reply = await this.#run(operation, call.timeoutMs, caller, operationReply);
     body.cancel();
     return reply;
   }
@@ -92,7 +93,7 @@ export class Forwarder {
     const there = this.#there({ name: "remove", args: { id: call.id }, authorization }, actionMapping("remove node"));
     const here = async (signal: StopSignal) =>
       this.#changeAttempt(await this.#local.remove(nodeId(call.id), { deadlineMs, signal }));
-    return this.#run({ here, there }, call.timeoutMs, null, textReply);
+    return this.#run({ here, there }, call.timeoutMs, null, operationReply);
   }
 
   async stepdown(call: StepdownCall, { authorization }: Caller): Promise<ActionReply> {
@@ -103,7 +104,7 @@ export class Forwarder {
     if (fault !== null) return refusal("FAILED", fault);
     const there = this.#there({ name: "stepdown", args: { target, wait }, authorization }, actionMapping("stepdown"));
     const here = async () => this.#changeAttempt(await this.#local.stepDown(call));
-    return this.#run({ here, there }, call.timeoutMs, null, textReply);
+    return this.#run({ here, there }, call.timeoutMs, null, operationReply);
   }
 
   /** Asks the leader to capture row changes. `here` is used if this node leads. */
@@ -180,8 +181,8 @@ export class Forwarder {
   #changeAttempt(outcome: ChangeResult): Attempt<ActionReply> {
     if (outcome.type === "not-leader") return notLeader;
     if (outcome.type === "done") return { type: "done", value: { type: "done", servedBy: this.#host.servedBy } };
-    const failure = outcome.type === "refused" ? plainFailure(outcome.reason) : unknownOutcome(outcome.reason);
-    return { type: "done", value: textReply(failure) };
+    const failure = outcome.type === "refused" ? failureOfText(outcome.reason) : unknownOutcome(outcome.reason);
+    return { type: "done", value: operationReply(failure) };
   }
 
   #loadReply(end: UploadEnd): LoadFileReply {

@@ -4,7 +4,7 @@ import type { ClusterState } from "../../consensus/node/mod.ts";
 import type { CallBody, CallResult, Network } from "../../peers/transport/mod.ts";
 import type { CallArguments, CallName, NodeAddress } from "../../peers/wire/mod.ts";
 import type { Caller, ClusterSettings, Refusal } from "../../service/mod.ts";
-import { type Failure, plainFailure, unknownOutcome } from "../../sql/results/mod.ts";
+import { type Failure, unavailable, unknownOutcome } from "../../sql/results/mod.ts";
 import { canceled, EventTask, type NotLeader, type RequestContext, refusalReply, type Task } from "../local/mod.ts";
 import { attemptOf, type ReplyMapping } from "./leader-replies.ts";
 import {
@@ -124,7 +124,7 @@ export function outcomeReply<T>(outcome: LeaderResult<T>, replyOf: (failure: Fai
   if (outcome.type === "done") return outcome.value;
   if (outcome.type === "no-leader") return outcome;
   if (outcome.type === "gone") return replyOf(canceled);
-  return replyOf(outcome.type === "unknown" ? unknownOutcome(outcome.reason) : plainFailure(outcome.reason));
+  return replyOf(outcome.type === "unknown" ? unknownOutcome(outcome.reason) : unavailable(outcome.reason));
 }
 
 const isNotLeader = <T>(reply: T | NotLeader): reply is NotLeader =>

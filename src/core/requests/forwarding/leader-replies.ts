@@ -78,6 +78,10 @@ const notAuthorized = (operation: string): TextReply => refusal("UNAUTHORIZED", 
 /** Stands for an error whose body is streamed on to the client without being read. */
 const longFailure = plainFailure("the request has failed with a very long error");
 
+/** Returns the reply to a failed backup, load or change of the cluster. These have the status 500 without a leader, as in rqlite. */
+export const operationReply = (failure: Failure): TextReply =>
+  textReply(failure, failure.code === "UNAVAILABLE" ? 500 : undefined);
+
 /** A refusal says nothing about earlier attempts. */
 const asUnknown = (failure: Failure): Reply =>
   errorReply(kindOf(failure).effect === "unknown" ? failure : unknownOutcome(failure.message));
@@ -153,7 +157,7 @@ export const loadMapping: ReplyMapping<LoadFileReply, "load"> = {
   refused: ({ code, message }) =>
     code === "INVALID_REQUEST"
       ? unsoundReply(message)
-      : textReply({
+      : operationReply({
           code,
           message: kindOf({ code }).status < 500 ? message : `remote node failed to load: ${message}`,
         }),
@@ -170,7 +174,7 @@ export const indexMapping: ReplyMapping<LogIndex | null | Reply, "read-index"> =
 
 export const backupMapping: ReplyMapping<BackupReply, "backup"> = {
   answered: (_value, body, { address }) => ({ type: "stream", body: streamOf(body), servedBy: address }),
-  refused: textReply,
+  refused: operationReply,
   unauthorized: notAuthorized("backup"),
   isRetryable: true,
 };
@@ -203,7 +207,7 @@ export const databasesMapping = memberMapping<null, "use-databases">(() => null)
 /** Returns the mapping for a change of the cluster. */
 export const actionMapping = (operation: string): ReplyMapping<ActionReply, "remove" | "stepdown"> => ({
   answered: (_value, _body, { address }) => ({ type: "done", servedBy: address }),
-  refused: textReply,
+  refused: operationReply,
   unauthorized: notAuthorized(operation),
   isRetryable: false,
 });

@@ -3,7 +3,7 @@ import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ReasonCode } from "../../peers/wire/mod.ts";
 import { reasonTexts } from "../../peers/wire/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import { type ErrorReply, errorReply, plainFailure, refusal, type TextReply } from "../../sql/results/mod.ts";
+import { type ErrorReply, errorReply, plainFailure, refusal, type TextReply, textReply } from "../../sql/results/mod.ts";
 
 /** This node is not the leader, and the request has had no effect. `isRead` is true for a read-only request. */
 export interface NotLeader {
@@ -34,7 +34,8 @@ const refusalTexts = {
 
 /** Returns the reply for a node's refusal: 503 if the node is overloaded, and otherwise 500, as in rqlite. */
 export function refusalReply(reason: Exclude<RefusalReason, "no-leader">): TextReply {
-  return refusal(reason === "full" ? "UNAVAILABLE" : "FAILED", refusalTexts[reason]);
+  const code = reason === "stale" || reason === "gone" ? "FAILED" : "UNAVAILABLE";
+  return textReply({ code, message: refusalTexts[reason] }, reason === "full" ? 503 : 500);
 }
 
 /** Returns the reply to a database file that can't be loaded. */

@@ -1,6 +1,5 @@
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import { type Caller, OwnSql, ownCaller, type Reply, type RequestOptions } from "../../service/mod.ts";
-import { isLeftOpen } from "../../sql/executor/mod.ts";
 import { plainWrite, type RequestSummary, summaryOf } from "../../sql/request/mod.ts";
 import { isHrana, refusal, sessionWrite } from "../../sql/results/mod.ts";
 import type { SqlWork, WatchedResults, Work, WorkOf } from "../../storage/work/mod.ts";
@@ -70,7 +69,7 @@ export const mayArriveAgain = (work: NodeWork, { commits }: RequestSummary): boo
   work.isForwarded === true && !isForSession(work) && commits !== "explicitly";
 
 /** Returns whether a stream request was rolled back because it left a transaction open, and must be rerun in a session. */
-export const mustMove = (reply: LocalReply): boolean => reply.type === "json" && isLeftOpen(reply.failure);
+export const mustMove = (reply: LocalReply): boolean => reply.type === "json" && reply.failure?.needsSession === true;
 
 /** Returns whether a request may write, and has its client's idempotency key. */
 export const hasKey = ({ endpoint, requestOptions }: NodeWork): boolean =>

@@ -4,7 +4,7 @@ import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import { type RequestSummary, writtenDatabases } from "../../sql/request/mod.ts";
-import { errorReply, plainFailure, unknownOutcome, withRaftIndex } from "../../sql/results/mod.ts";
+import { errorReply, failureOfText, plainFailure, unknownOutcome, withRaftIndex } from "../../sql/results/mod.ts";
 import { type StatementRequest, sizeOf, type ThreadResult, type WorkRequest } from "../../storage/work/mod.ts";
 import type { DirectEffect, DirectWrite } from "../../storage/writer/mod.ts";
 import { ReadTask } from "./read-task.ts";
@@ -263,7 +263,11 @@ export class StatementTask extends ReadTask {
     else if (reason === "gone" && this.#expiredError === null) this.#finish(canceled, "stopped");
     else if (reason === "full") this.#finish(refusalReply(reason), "refused");
     // Statement errors go into the JSON envelope, with status 200.
-    else this.#finish(errorReply(plainFailure(this.#expiredError ?? refusalReply(reason).message)), "refused");
+    else
+      this.#finish(
+        errorReply(this.#expiredError === null ? refusalReply(reason) : plainFailure(this.#expiredError)),
+        "refused",
+      );
   }
 
   /** Handles Raft's refusal of a read index. */
@@ -271,7 +275,7 @@ export class StatementTask extends ReadTask {
     const end = indexEnd(answer);
     if (end.type !== "refused") this.refused("no-leader");
     else if (answer.type === "decline" && answer.reason === "too many reads") this.refused("full");
-    else this.#finish(errorReply(plainFailure(end.reason)), "refused");
+    else this.#finish(errorReply(failureOfText(end.reason)), "refused");
   }
 
   override outcomeUnknown(reason: LossReason): void {

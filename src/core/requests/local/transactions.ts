@@ -18,7 +18,7 @@ import {
   type Failure,
   failedReply,
   kindOf,
-  plainFailure,
+  failureOfText,
   plainOptions,
   unknownOutcome,
 } from "../../sql/results/mod.ts";
@@ -280,7 +280,7 @@ export class Transactions {
     const end = await this.#operations.readIndex(null, caller);
     if (end.type !== "index") {
       transaction.abort(leaderChanged);
-      return end.type === "not-leader" ? notBegun : errorReply(plainFailure(end.reason));
+      return end.type === "not-leader" ? notBegun : errorReply(failureOfText(end.reason));
     }
     if (transaction.error === leaderChanged) return this.#postponed();
     if (!transaction.open()) transaction.abort(leaderChanged);

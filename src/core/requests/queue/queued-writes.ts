@@ -8,7 +8,6 @@ import {
   choiceOf,
   type DatabaseChoice,
   errorReply,
-  refusal,
   textReply,
   unavailable,
   unknownOutcome,
@@ -88,6 +87,8 @@ const freedBytesMin = 1024 * 1024;
 /** Interval between log lines about failed writes. */
 const logIntervalMs = 1_000;
 
+const closedReply = textReply(unavailable("queue is closed"), 500);
+
 /**
  * This node's write queue. Clients get a response immediately, and the writes are applied in order, one batch at a time per database.
  * Databases don't wait for each other's batches. A full queue applies backpressure by making clients wait.
@@ -145,7 +146,7 @@ export class QueuedWrites {
   add(given: QueuedWrite, lookup?: Promise<DatabaseIdentity | undefined>): Promise<QueueReply> {
     const write: AddedWrite = { ...given, isHeld: lookup !== undefined };
     const { http, queue } = this.#metrics;
-    if (this.#state === "closed") return Promise.resolve(refusal("FAILED", "queue is closed"));
+    if (this.#state === "closed") return Promise.resolve(closedReply);
     http.queued_executions++;
     http.queued_executions_num_stmts_rx += write.statements;
     queue.objects_rx += write.statements;
@@ -181,7 +182,7 @@ export class QueuedWrites {
     this.#stop.abort();
     const lost = [...this.#lanes.values()].flatMap(({ items }) => items.splice(0));
     if (lost.length > 0) this.#log.log("queue", `${lost.length} queued writes are lost: no leader accepted them`);
-    for (const { ended } of lost) ended?.(refusal("FAILED", "queue is closed"));
+    for (const { ended } of lost) ended?.(closedReply);
   }
 
   /** Returns the space that a lane must leave free for others: as much as it uses. The default database may fill the queue if alone. */

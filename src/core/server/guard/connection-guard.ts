@@ -1,4 +1,4 @@
-import { modestBytes } from "../../base/mod.ts";
+import { modestBytes, protocolTexts } from "../../base/mod.ts";
 import type { ClientLimits, Timers } from "../../ports/mod.ts";
 
 export interface GuardedSocket {
@@ -342,6 +342,6 @@ export const refusalText = (status: string, cause: string): string =>
 /** Rejects a request and closes its connection. */
 export function refuse(response: GuardedResponse, status: 400 | 408 | 417 | 503, message: string): void {
   const headers = { "Content-Type": "text/plain; charset=utf-8", Connection: "close" };
-  const retry = status === 503 && { "Retry-After": "1", "X-Quolite-Error": "UNAVAILABLE" };
+  const retry = status === 503 && { "Retry-After": "1", [protocolTexts.codeHeader]: "UNAVAILABLE" };
   response.writeHead(status, { ...headers, ...retry }).end(`${message}\n`);
 }

@@ -1,3 +1,4 @@
+import { protocolTexts } from "../../base/mod.ts";
 import { gather } from "../../base/streams/mod.ts";
 import { answerRequest, type HttpApp, type HttpRequest, type HttpResponse, type Timers } from "../../ports/mod.ts";
 import type { Closing, Link } from "./link.ts";
@@ -10,7 +11,7 @@ const ownBodyBytesMax = 64 * 1024;
 const callsMax = 32_768;
 const tooMany: HttpResponse = {
   status: 503,
-  headers: { "Content-Type": "text/plain; charset=utf-8", "Retry-After": "1", "X-Quolite-Error": "UNAVAILABLE" },
+  headers: { "Content-Type": "text/plain; charset=utf-8", "Retry-After": "1", [protocolTexts.codeHeader]: "UNAVAILABLE" },
   body: "too many requests under way\n",
 };
 

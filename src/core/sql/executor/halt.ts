@@ -22,15 +22,3 @@ export function reasonOf(thrown: unknown): Halt["reason"] {
 
 /** The `Halt` reason for a response that does not fit into memory. */
 export const noMemoryForEntries: Failure = { code: "RESPONSE_TOO_LARGE", message: noMemoryForResponse.message };
-
-/**
- * The error of a request that needed a session but ran without one, and was rolled back. The node retries a stream's
- * request in a session, so only other requests and clients of older nodes see this error.
- */
-export const leftOpenError: Failure = {
-  code: "TRANSACTION_UNSUPPORTED",
-  message: "a transaction that stays open must begin with a BEGIN or SAVEPOINT of its own: it was rolled back",
-};
-
-/** Compares the message, because other failures have the same code. */
-export const isLeftOpen = (failure: Failure | null): boolean => failure?.message === leftOpenError.message;

@@ -11,6 +11,7 @@ import {
   isInterrupt,
   isSqlError,
   type JsonReply,
+  leftOpenError,
   namingLimit,
   type ResultSink,
   type StatementError,
@@ -25,7 +26,7 @@ import {
   type TransactionVerb,
   WordReader,
 } from "../words/mod.ts";
-import { Halt, leftOpenError, noMemoryForEntries } from "./halt.ts";
+import { Halt, noMemoryForEntries } from "./halt.ts";
 import { refuse, runStatement, type Steps } from "./run-statement.ts";
 import type { Scope } from "./scope.ts";
 

@@ -2,7 +2,6 @@
 export { analyse } from "./analyse.ts";
 export { committedResponse } from "./committed-response.ts";
 export * from "./direct-runner.ts";
-export { isLeftOpen } from "./halt.ts";
 export { failedStep, HranaSession, type MovedSession, type SessionRequest, type SessionStep } from "./hrana-session.ts";
 export { RunContext } from "./run-context.ts";
 export type { SessionOptions } from "./session-scope.ts";

@@ -6,6 +6,8 @@ export interface Failure {
   /** A `FailureCode`, or one of SQLite's or libSQL's codes, such as `SQLITE_BUSY`. Applications match on it. */
   readonly code: string;
   readonly extendedCode?: string | undefined;
+  /** Set only by `leftOpenError`, whose code other failures share. */
+  readonly needsSession?: true;
 }
 
 export type FailureStatus = 400 | 401 | 404 | 408 | 409 | 422 | 500 | 501 | 503;
@@ -18,7 +20,6 @@ interface FailureKind {
   readonly libsqlCode?: string;
 }
 
-/** The first code with a status is the one for errors of which only the status is known. */
 export const failureKinds = {
   INVALID_REQUEST: { status: 400, effect: "none" },
   INVALID_BODY: { status: 400, effect: "none" },
@@ -47,8 +48,18 @@ const kinds: Readonly<Record<string, FailureKind>> = failureKinds;
 /** Codes outside the table belong to a statement or a transaction that was rolled back. */
 export const kindOf = ({ code }: Pick<Failure, "code">): FailureKind => kinds[code] ?? { status: 409, effect: "none" };
 
-export const codeOfStatus = (status: number): string =>
-  Object.keys(kinds).find((code) => kinds[code]?.status === status) ?? "FAILED";
+const usualCodes: Readonly<Record<number, FailureCode>> = {
+  400: "INVALID_REQUEST",
+  401: "UNAUTHORIZED",
+  404: "NO_SUCH_DATABASE",
+  409: "CONFLICT",
+  422: "IDEMPOTENCY_KEY_REUSED",
+  501: "UNSUPPORTED",
+  503: "UNAVAILABLE",
+};
+
+/** Returns the code for an error of which only the status is known. */
+export const codeOfStatus = (status: number): string => usualCodes[status] ?? "FAILED";
 
 /** Builds a failure that has no more specific code, as is usual in rqlite's API. */
 export const plainFailure = (message: string): Failure => ({ code: "FAILED", message });
@@ -59,10 +70,21 @@ export const unknownOutcome = (reason: string): Failure => ({
   message: `${reason}${protocolTexts.unknownEnding}`,
 });
 
+/**
+ * The error of a request that needed a session but ran without one, and was rolled back. The node retries a stream's
+ * request in a session, so only other requests and clients of older nodes see this error.
+ */
+export const leftOpenError: Failure = {
+  code: "TRANSACTION_UNSUPPORTED",
+  message: protocolTexts.leftOpen,
+  needsSession: true,
+};
+
 /** Recovers the code of a failure that the log or another node has passed on as text, because those formats have no codes. */
 export function failureOfText(message: string, status = 500): Failure {
   if (message.endsWith(protocolTexts.unknownEnding)) return { code: "OUTCOME_UNKNOWN", message };
   if (message === protocolTexts.answerTooLong) return { code: "ANSWER_TOO_LONG", message };
+  if (protocolTexts.lacksLeader(message)) return { code: "UNAVAILABLE", message };
   return { code: message.startsWith(protocolTexts.noSuchToken) ? "NO_SUCH_TOKEN" : codeOfStatus(status), message };
 }
 
@@ -70,5 +92,6 @@ export function failureOfText(message: string, status = 500): Failure {
 export function failureOfBody(body: Uint8Array): Failure {
   const parsed = parseJson(new TextDecoder().decode(body));
   const { code, message, extended_code: extendedCode, error = "" } = Object(parsed.ok && parsed.value);
+  if (message === leftOpenError.message) return leftOpenError;
   return code === undefined ? failureOfText(error) : { code, message, extendedCode };
 }

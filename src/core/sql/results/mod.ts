@@ -8,6 +8,7 @@ export {
   failureOfBody,
   failureOfText,
   kindOf,
+  leftOpenError,
   plainFailure,
   unknownOutcome,
 } from "./failure.ts";

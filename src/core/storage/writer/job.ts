@@ -1,5 +1,5 @@
 import { assert, type LogIndex } from "../../base/mod.ts";
-import { decodeRecord, isLeftOpen, type TransactionRecord } from "../../sql/executor/mod.ts";
+import { decodeRecord, type TransactionRecord } from "../../sql/executor/mod.ts";
 import { foreignKeysOf, type ParsedBody, shortenErrors } from "../../sql/request/mod.ts";
 import {
   isAutomatic,
@@ -85,7 +85,7 @@ export function settle(job: Job, result: RunResult): void {
 export function settleFailure(job: Job, result: RunResult, isTransient = false): void {
   const { once } = job.request.options;
   const isStored = once !== undefined && !once.outer && job.failure === null && (!isTransient || isAutomatic(once));
-  if (isStored && result.type === "json" && !isLeftOpen(result.failure)) job.failure = result;
+  if (isStored && result.type === "json" && !result.failure?.needsSession) job.failure = result;
   else settle(job, result);
 }
 

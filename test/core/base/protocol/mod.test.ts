@@ -23,5 +23,7 @@ test("the texts that released clients and nodes match on never change", () => {
     leaderChanged: "the leader has changed",
     disconnected: "its client has disconnected",
     tokenEnded: "its token is no longer valid",
+    leftOpen: "a transaction that stays open must begin with a BEGIN or SAVEPOINT of its own: it was rolled back",
+    codeHeader: "X-Quolite-Error",
   });
 });

@@ -268,7 +268,12 @@ describe("at the end", () => {
     world.queue.close(5_000).then(() => {
       isClosed = true;
     });
-    expect(await world.add("late")).toEqual({ type: "text", status: 500, code: "FAILED", message: "queue is closed" });
+    expect(await world.add("late")).toEqual({
+      type: "text",
+      status: 500,
+      code: "UNAVAILABLE",
+      message: "queue is closed",
+    });
     await world.written();
     expect([world.batches, isClosed]).toEqual([[["a", "b"], ["c"]], false]);
     await world.written();
@@ -286,7 +291,7 @@ describe("at the end", () => {
         code: "OUTCOME_UNKNOWN",
         message: "the node is stopping; whether this request was carried out is unknown",
       },
-      { type: "text", status: 500, code: "FAILED", message: "queue is closed" },
+      { type: "text", status: 500, code: "UNAVAILABLE", message: "queue is closed" },
       { type: "queued" },
     ]);
     expect(world.log.join("\n")).toContain("2 queued writes are lost");
