@@ -245,7 +245,7 @@ describe("shrinking a cluster", () => {
     await lost.launch(["-join", `${leader.raftAddress},${behind.raftAddress}`, "-join-attempts", "60"]);
     await behind.launch();
     await eventually(
-      () => expect(behind.server.said).toMatch(new RegExp(`node ${lost.id}.* has another data folder`)),
+      () => expect(behind.server.said).toMatch(new RegExp(`node ${lost.id}.* has a different data directory`)),
       30_000,
     );
     expect((await behind.view())?.leader).toBe("");

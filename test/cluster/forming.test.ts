@@ -203,7 +203,7 @@ describe("growing a cluster", () => {
     const fourth = cluster.node(4);
     await fourth.stop();
     const { code, said } = await refusedStart(fourth, ["-node-id", "other"]);
-    expect(said).toMatch(/node ID is other, but this data folder belongs to node n4: use -node-id n4/);
+    expect(said).toMatch(/node ID is other, but this data directory belongs to node n4: use -node-id n4/);
     expect(code).toBe(1);
     await fourth.start();
   });
@@ -281,7 +281,9 @@ describe("refused joins", () => {
     const { id, raftAddress } = await cluster.follower();
     const other = await MemberProcess.create({ id, runtime: "bun", home: `${cluster.home}/other` });
     const { code, said } = await refusedStart(other, ["-join", leader.raftAddress, ...attempts]);
-    expect(said).toContain(`node ${id} is running at ${raftAddress} with another data folder: choose another -node-id`);
+    expect(said).toContain(
+      `node ${id} is running at ${raftAddress} with a different data directory: choose another -node-id`,
+    );
     expect(code).toBe(1);
     const { members = [] } = (await leader.view()) ?? {};
     expect(members.map(({ addr }) => addr)).toContain(raftAddress);

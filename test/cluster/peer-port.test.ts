@@ -155,7 +155,7 @@ describe("the port among nodes", () => {
     expect(await reasonFor({ to: { id: nodeId("n7") } })).toEqual(["refused", `is node ${leader.id}, not n7`]);
     expect(await reasonFor({ to: { id: nodeId(leader.id), folder: "0123456789abcdef" } })).toEqual([
       "refused",
-      "has another data folder than the member of its name",
+      "has a different data directory than the member with its ID",
     ]);
     expect(await reasonFor({ lane: "raft" })).toEqual(["refused", "accepts only members of its cluster"]);
     const newer = frameOf([wireVersion + 1, "call", null, "n9", "localhost:9", null, null]);

@@ -114,7 +114,7 @@ export class Cluster {
     }
   }
 
-  /** Returns null if there is no answer in time. */
+  /** Returns null if there is no response in time. */
   async state(member: Member, limitMs = 1_000): Promise<NodeState | null> {
     if (!member.isUp) return null;
     try {

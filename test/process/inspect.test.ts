@@ -77,7 +77,7 @@ test("a running node's folder is refused, and so is one without a node", async (
   await startNode("node", folder);
   expect(run("node", "check", folder)).toEqual({
     status: 2,
-    said: `${folder}: already in use. Stop the node first, or copy the folder of a stopped one.\n`,
+    said: `${folder}: already in use. Stop the node first, or copy the data directory of a stopped one.\n`,
   });
   expect(run("node", "peers", workspace())).toMatchObject({ status: 2, said: expect.stringContaining("not the data") });
   const unreadable = join(folder, "db.sqlite");

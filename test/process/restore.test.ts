@@ -56,7 +56,7 @@ test("quolite restore replaces a file only if asked, with all that belongs to it
   expect(readdirSync(home)).toEqual(["out.db"]);
   expect(restore("node", "-o", join(home, "none/out.db"), url)).toMatchObject({
     status: 1,
-    stderr: `fatal: there is no folder ${home}/none\n`,
+    stderr: `fatal: there is no directory ${home}/none\n`,
   });
 });
 

@@ -102,7 +102,7 @@ test("a clock that is behind the data is reported", async () => {
   utimesSync(join(folder, "db.sqlite"), later, later);
   const node = await startNode("node", folder);
   expect(node.said).toMatch(
-    /\[store\] .* the clock is (?:3h0m0s|2h5\dm\d+s) behind the last use of this folder; set it/,
+    /\[store\] .* the clock is (?:3h0m0s|2h5\dm\d+s) behind the last use of this data directory; correct it/,
   );
 });
 
@@ -153,10 +153,10 @@ describe("a start that fails says why and exits with 1", () => {
     const ports = ["-http-addr", `localhost:${await freePort()}`, "-raft-addr", `localhost:${await freePort()}`];
     const second = new Speaker("node", [...ports, folder]);
     expect(await second.ended).toEqual([1, null]);
-    expect(second.error).toMatch(/already in use; each node needs a folder of its own/);
+    expect(second.error).toMatch(/already in use; each node needs its own data directory/);
     const onFile = new Speaker("node", [...ports, join(folder, "db.sqlite")]);
     expect(await onFile.ended).toEqual([1, null]);
-    expect(onFile.error).toMatch(/not a directory.*; name a folder, not a file/);
+    expect(onFile.error).toMatch(/not a directory.*; choose a directory, not a file/);
   });
 
   test("a signal ends the search for a cluster", async () => {

@@ -34,7 +34,6 @@ export class QueryResult {
   readonly #hasher: Hasher;
   #rows: Rows | null | undefined = undefined;
 
-  /** `entry`: see `WatchedResult`. */
   constructor(index: LogIndex, entry: Uint8Array<ArrayBuffer>, hasher: Hasher) {
     this.index = index;
     this.#entry = entry;

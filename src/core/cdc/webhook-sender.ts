@@ -105,7 +105,9 @@ export class WebhookSender {
         // Only the status matters. The body is read so that the connection can be reused.
         await readResponse(response, answerBytesMax).catch(() => undefined);
         const { status, statusText } = response;
-        return confirmingStatuses.includes(status) ? null : `the answer is ${status} ${statusText}`.trimEnd();
+        return confirmingStatuses.includes(status)
+          ? null
+          : `the response has the status ${status} ${statusText}`.trimEnd();
       });
     } catch (error) {
       return messageOf(error);

@@ -50,7 +50,7 @@ export const commands = {
   },
   check: {
     usage: "[DIR]",
-    sentence: "Check the data folder of a stopped node: log, checksums and database.",
+    sentence: "Check the data directory of a stopped node: log, checksums and database.",
     run: async (ports, args) => (await import("./inspect/mod.ts")).runCheck(ports, args),
   },
   peers: {

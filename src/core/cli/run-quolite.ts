@@ -49,7 +49,9 @@ export function chooseCommand(
       : `did you mean ${similar}?`;
   if (way === null) return done({ name: null, args: words });
   // Otherwise a typing error would create a database.
-  return failed(`there is no command ${first}; ${way} To keep a database in a folder of this name, write ./${first}`);
+  return failed(
+    `there is no command ${first}; ${way} To keep a database in a directory of this name, write ./${first}`,
+  );
 }
 
 /**

@@ -141,7 +141,7 @@ export function parseCommandLine(
     return exit(1, `${refusal}${hint(`; ${advice}`)}\n`);
   }
   if (program === "quolite" && /^(?:true|false|yes|no|on|off)$/i.test(folder) && !environment.exists(folder))
-    return fatal(`a flag takes its value as -flag=${folder}; for a data folder of this name write ./${folder}`);
+    return fatal(`a flag takes its value as -flag=${folder}; for a data directory of this name write ./${folder}`);
   const identity = validate(values, folder.trim(), environment.exists);
   if ("error" in identity) {
     const isAddress = /address not valid$/.test(identity.error);

@@ -47,7 +47,7 @@ export async function withTimeLimit<T>(
   run: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const limit = new AbortController();
-  const cancel = timers.after(limitMs, () => limit.abort(new DOMException("no answer in time", "TimeoutError")));
+  const cancel = timers.after(limitMs, () => limit.abort(new DOMException("no response in time", "TimeoutError")));
   try {
     return await run(limit.signal);
   } finally {

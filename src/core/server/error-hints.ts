@@ -13,10 +13,10 @@ export function listenError(error: unknown, flag: string): string {
 }
 
 const folderHints: Readonly<Record<string, string>> = {
-  EACCES: "name a folder that this user may write to",
-  EPERM: "name a folder that this user may write to",
-  EROFS: "name a folder on a disk that can be written to",
-  ENOTDIR: "name a folder, not a file",
+  EACCES: "choose a directory that this user can write to",
+  EPERM: "choose a directory that this user can write to",
+  EROFS: "choose a directory on a writable disk",
+  ENOTDIR: "choose a directory, not a file",
 };
 
 /** Returns the data directory's error with a hint on how to fix it. */
@@ -27,4 +27,4 @@ export function folderError(error: FileError): string {
 
 /** Returns the locking error with a hint on how to fix it. */
 export const lockError = (reason: string): string =>
-  reason === folderInUse ? `${reason}; each node needs a folder of its own` : reason;
+  reason === folderInUse ? `${reason}; each node needs its own data directory` : reason;

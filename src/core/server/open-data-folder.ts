@@ -52,4 +52,4 @@ export function openDataFolder(
 }
 
 const behindText = (behindMs: number): string =>
-  `the clock is ${goDuration(Math.round(behindMs / 1000) * 1000)} behind the last use of this folder; set it, or times in SQL and certificates are wrong`;
+  `the clock is ${goDuration(Math.round(behindMs / 1000) * 1000)} behind the last use of this data directory; correct it, or times in SQL and certificates will be wrong`;

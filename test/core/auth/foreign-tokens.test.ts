@@ -148,7 +148,7 @@ test("an outage of the issuer affects only tokens with unknown keys", async () =
   await pass(600_000);
   expect(await check(ec.token())).toEqual(ada);
   expect(logged).toEqual(
-    [/found 502/, /^loaded/, /no answer in time.*: 1$/].map((line) => expect.stringMatching(line)),
+    [/found 502/, /^loaded/, /no response in time.*: 1$/].map((line) => expect.stringMatching(line)),
   );
 });
 

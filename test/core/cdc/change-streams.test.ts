@@ -376,7 +376,7 @@ describe("clients", () => {
     expect(events.length).toBeLessThan(17);
   });
 
-  test("get what was committed while another's last read was under way", async () => {
+  test("get what was committed while another's last read was in progress", async () => {
     const gate = Promise.withResolvers<void>();
     const read = rows.read.bind(rows);
     rows.read = async (place) => {

@@ -99,7 +99,7 @@ class Cluster {
     const status = this.answer(request);
     if (status === "never") {
       await new Promise((resolve) => signal.addEventListener("abort", resolve));
-      throw new HttpClientError("timeout", "no answer in time");
+      throw new HttpClientError("timeout", "no response in time");
     }
     return { status, statusText: "", headers: new Map(), body: new Response("").body ?? new ReadableStream() };
   }
@@ -182,10 +182,10 @@ describe("the webhook", () => {
 
 describe("a receiver that does not confirm", () => {
   test.each<[Answer, string]>([
-    [500, "the answer is 500"],
-    [204, "the answer is 204"],
-    [302, "the answer is 302"],
-    ["never", "no answer in time"],
+    [500, "the response has the status 500"],
+    [204, "the response has the status 204"],
+    [302, "the response has the status 302"],
+    ["never", "no response in time"],
   ])("with %s gets the batch again", async (answer, reason) => {
     const webhook = cluster.start();
     cluster.answer = () => answer;
@@ -220,7 +220,9 @@ describe("a receiver that does not confirm", () => {
     await pass(10_000);
     expect(times.slice(1).map((time, nth) => time - (times[nth] ?? 0))).toEqual([2_000, 3_000, 3_000, 200]);
     expect(cluster.counters).toMatchObject({ dropped_failed_to_send: 1, num_events_tx_ok: 1, retries: 3 });
-    expect(cluster.logged).toContain("dropped a batch of changes after 4 attempts to send it: the answer is 500");
+    expect(cluster.logged).toContain(
+      "dropped a batch of changes after 4 attempts to send it: the response has the status 500",
+    );
   });
 });
 

@@ -123,7 +123,7 @@ const refusals = [
   "store not ready",
   "stale read",
   "timeout waiting for fsm",
-  "too many requests under way",
+  "too many requests in progress",
   "timed out enqueuing operation",
   "raft is already shutdown",
   "context canceled",

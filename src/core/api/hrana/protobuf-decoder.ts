@@ -169,7 +169,7 @@ class ProtobufDecoder {
     else if (kind === "bytes") this.#check(output.base64(this.#bytes.subarray(start, end)));
     else if (kind === "text") {
       const text = this.#bytes.subarray(start, end);
-      if (!isUtf8(text)) throw new Refusal("a text is not UTF-8");
+      if (!isUtf8(text)) throw new Refusal("a string is not valid UTF-8");
       this.#check(output.string(text));
     } else if (kind === "double") {
       const value = this.#view.getFloat64(start, true);

@@ -65,7 +65,7 @@ export async function submitHrana(
         );
       return withOnce(request, body.value, context, respond, errorResponse);
     }
-    if (body.error === "no-memory") return errorResponse(503, "too many requests under way");
+    if (body.error === "no-memory") return errorResponse(503, "too many requests in progress");
     if (body.error === "too-large") return errorResponse(400, `the body is larger than ${config.bodyBytesMax} bytes`);
     return errorResponse(400, "the body is incomplete");
   });
@@ -105,7 +105,7 @@ function admissionOf(
   return failed(errorResponse(401, message, refusalCode(context.caller.authorization)));
 }
 
-/** Runs the requests in a JSON body. `protobufRows`: see `StatementOptions`. */
+/** Runs the requests in a JSON body. */
 export async function submitBody(
   format: HranaFormat,
   body: Bytes,

@@ -51,7 +51,7 @@ const leaveMsMax = 5_000;
 
 const encoder = new TextEncoder();
 const [noJson, noIds] = [new Uint8Array(0), new Set<never>()];
-const noMemory = failed(errorText("UNAVAILABLE", "too many requests under way"));
+const noMemory = failed(errorText("UNAVAILABLE", "too many requests in progress"));
 
 /** Serves libSQL's clients and our own over WebSockets. */
 export function hranaWebSockets(api: Api): WebSocketApp {
@@ -163,7 +163,7 @@ class HranaWebSocket implements WebSocketListener {
     else if (++this.#pending > pendingMax) this.#misused("too many pending requests");
     else if (!this.#account()) return;
     else if (isText) this.#read(bytes);
-    else if (!this.#decoder.decode(bytes, this.#database)) this.#misused("too many requests under way");
+    else if (!this.#decoder.decode(bytes, this.#database)) this.#misused("too many requests in progress");
   }
 
   /** Reads a message in JSON. */

@@ -150,7 +150,7 @@ export function statementResponse(reply: Reply, startedMs: number, context: Rout
 export function invalidBodyResponse(error: InvalidBodyError, { bodyBytesMax }: HttpConfig): ApiResponse {
   switch (error) {
     case "no-memory":
-      return textError(503, "too many requests under way");
+      return textError(503, "too many requests in progress");
     case "timeout":
       return requestTimeout;
     case "too-large":

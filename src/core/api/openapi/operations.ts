@@ -249,7 +249,7 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
   },
   console: {
     "GET /": op("redirectFromRoot", "Redirect to the console", null, { also: { 302: html } }),
-    "GET /console": op("redirectToConsole", "Redirect to the console's folder", null, { also: { 301: html } }),
+    "GET /console": op("redirectToConsole", "Redirect to /console/", null, { also: { 301: html } }),
     "GET /console/*": op("getConsoleFile", "Get a file of the console", consoleFile, {
       note: "The login page and the files under `static/` need no permission.",
       takes: ["path"],

@@ -192,7 +192,7 @@ function jsonKeys(source: string, { text }: StoreResponse): FoundKeys {
 
 function foundKeys(source: string, read: (name: string) => string | null, tokenName: string): FoundKeys {
   const [accessKeyId, secretAccessKey] = [read("AccessKeyId"), read("SecretAccessKey")];
-  if (accessKeyId === null || secretAccessKey === null) throw new Error(`${source}: the answer has no keys`);
+  if (accessKeyId === null || secretAccessKey === null) throw new Error(`${source}: the response has no keys`);
   const expiresMs = Date.parse(read("Expiration") ?? "");
   return { accessKeyId, secretAccessKey, sessionToken: read(tokenName), expiresMs: expiresMs || null };
 }

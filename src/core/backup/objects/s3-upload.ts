@@ -100,7 +100,7 @@ export class S3Uploader {
     const headers = sendsChecksums ? { ...upload.headers, "x-amz-checksum-algorithm": "SHA256" } : upload.headers;
     const begun = await this.#bucket.send({ method: "POST", key, query: { uploads: "" }, headers }, signal);
     const uploadId = xmlText(begun.text, "UploadId");
-    if (uploadId === null) throw new Error(`the store has not begun the upload of ${key} in parts`);
+    if (uploadId === null) throw new Error(`the store did not start the multipart upload of ${key}`);
     let end: UploadEnd | null = null;
     try {
       const list: string[] = [];
@@ -152,7 +152,7 @@ export class S3Uploader {
     if (ifAbsent && found !== null) return "exists";
     if (found?.sizeBytes === sizeBytes) return "stored";
     // After a conflict the upload can't be completed, and the stream is consumed, so the caller has to start over.
-    if (status === 409) throw new TransientError(`another upload of ${key} was under way`);
+    if (status === 409) throw new TransientError(`another upload of ${key} was in progress`);
     throw new Error(`the upload of ${key} was removed before its end`);
   }
 

@@ -181,7 +181,7 @@ function placeIn(
 }
 
 function openFolder({ host, path }: Parts, { ports, folders }: StoreSources): Outcome<ReplicaPlace> {
-  if (host !== "" || path === "") return failed("a folder's URL must be file:///DIR with an absolute path");
+  if (host !== "" || path === "") return failed("a directory's URL must be file:///DIR with an absolute path");
   const store = new FileStore(folders, ports, `/${path}`);
   return done({ store, layout: layoutOf("", ltxFolder), name: `file:///${path}` });
 }

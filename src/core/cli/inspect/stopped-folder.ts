@@ -33,7 +33,7 @@ export async function inspectStopped<Flags extends Options>(
   const { process: system } = ports;
   const parsed = parseFlags(flags, args);
   if (!parsed.ok && parsed.error.type === "help") {
-    system.writeOut(`Usage: ${usage}\n\nDIR is the data folder, by default ${defaultFolder}.\n${flagsText(flags)}`);
+    system.writeOut(`Usage: ${usage}\n\nDIR is the data directory, by default ${defaultFolder}.\n${flagsText(flags)}`);
     return 0;
   }
   let unlock = (): void => undefined;
@@ -56,11 +56,11 @@ export async function inspectStopped<Flags extends Options>(
 
 function identityIn({ files }: RuntimePorts, path: string): StoredIdentity {
   // Both throw if the folder can't be read. `exists` would only say that it isn't there.
-  if (files.modifiedMs(path) === 0) throw new RefusalError(`there is no folder ${path}`);
+  if (files.modifiedMs(path) === 0) throw new RefusalError(`there is no directory ${path}`);
   files.list(path);
   const identity = readIdentity(files, path);
   if (!identity.ok) throw new RefusalError(identity.error, 1);
-  if (identity.value === null) throw new RefusalError(`${path} is not the data folder of a node`);
+  if (identity.value === null) throw new RefusalError(`${path} is not the data directory of a node`);
   return identity.value;
 }
 
@@ -70,5 +70,5 @@ function lock({ files, process: system }: RuntimePorts, path: string): () => voi
   const locked = isLockable ? system.lockFolder(`${path}/lock`) : done(() => undefined);
   if (locked.ok) return locked.value;
   if (locked.error !== folderInUse) return () => undefined;
-  throw new RefusalError(`${path}: ${folderInUse}. Stop the node first, or copy the folder of a stopped one.`);
+  throw new RefusalError(`${path}: ${folderInUse}. Stop the node first, or copy the data directory of a stopped one.`);
 }

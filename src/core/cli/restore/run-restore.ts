@@ -52,7 +52,7 @@ class OutputFile {
 /** Returns an error if the folder of a new file is missing, or null. */
 function missingFolder(files: Files, path: string): string | null {
   const folder = path.slice(0, path.lastIndexOf("/")) || "/";
-  return files.exists(folder) ? null : `there is no folder ${folder}`;
+  return files.exists(folder) ? null : `there is no directory ${folder}`;
 }
 
 /** Returns an error if a file is in the way of a new database, or null. */

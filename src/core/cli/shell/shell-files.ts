@@ -52,7 +52,7 @@ export function openInput(files: Files, path: string): SentFile {
     if (!(error instanceof FileError) || !["ESPIPE", "EISDIR"].includes(error.code)) throw error;
     throw new FileError(
       error.code,
-      `${path} is a pipe or a folder. Name a file, or send a pipe with curl --data-binary @-`,
+      `${path} is a pipe or a directory. Name a file, or send a pipe with curl --data-binary @-`,
     );
   }
   let position = 0;

@@ -62,7 +62,7 @@ export class RemoteNode {
     this.#stopCheck = () => stop.abort();
     let cancel = (): void => undefined;
     const wait = (silentMs: number, lastResponseMs: number): void => {
-      if (silentMs >= this.#silenceMsMax()) stop.abort(new Error(`no answer for ${silentMs} ms`));
+      if (silentMs >= this.#silenceMsMax()) stop.abort(new Error(`no response for ${silentMs} ms`));
       // In a browser the check may be queued behind other requests, so their responses count too.
       else
         cancel = timers.after(stepMs, () =>

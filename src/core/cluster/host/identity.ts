@@ -167,7 +167,7 @@ export function settlePeers(files: Files, config: Config, identity: Identity, in
 /** Returns an error message if the data directory is rqlite's, as recognized by its log `raft.db`, or else null. Read-only. */
 export function foreignFolderError(files: Files, dataFolder: string): string | null {
   if (!files.exists(`${dataFolder}/raft.db`) || files.exists(`${dataFolder}/raft/node.json`)) return null;
-  return `${dataFolder} is a data directory of rqlite, whose format is different: start with an empty folder, and load a backup that rqlite has made`;
+  return `${dataFolder} is a data directory of rqlite, whose format is different: start with an empty data directory, and load a backup that rqlite has made`;
 }
 
 /** Returns the identity of a stopped node, or null if the directory has none. Read-only. Throws FileError. */
@@ -217,9 +217,9 @@ function chooseId(config: Config, stored: NodeId | null): Outcome<{ id: NodeId; 
   if (stored === null || stored === config.nodeId) return done({ id: config.nodeId, notices: [] });
   if (config.nodeId !== config.raftAdvertised.text)
     return failed(
-      `node ID is ${config.nodeId}, but this data folder belongs to node ${stored}: use -node-id ${stored}`,
+      `node ID is ${config.nodeId}, but this data directory belongs to node ${stored}: use -node-id ${stored}`,
     );
-  return done({ id: stored, notices: [`this data folder belongs to node ${stored}, which keeps that ID`] });
+  return done({ id: stored, notices: [`this data directory belongs to node ${stored}, which keeps that ID`] });
 }
 
 function readPeers(files: Files, path: string, own: NodeId): Outcome<readonly Member[] | null> {
@@ -234,7 +234,7 @@ function readPeers(files: Files, path: string, own: NodeId): Outcome<readonly Me
   if (lost !== undefined) return failed(`failed to recover node: address ${lost.address}: missing port in address`);
   if (members.value.some(({ id }) => id === own)) return members;
   return failed(
-    `${path} does not name this node, ${own}: add it if it belongs to the cluster, else start it with an empty folder and -join`,
+    `${path} does not name this node, ${own}: add it if it belongs to the cluster, else start it with an empty data directory and -join`,
   );
 }
 

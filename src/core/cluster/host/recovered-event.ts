@@ -76,7 +76,7 @@ export const firstElectionNotice = (lastIndex: LogIndex): string =>
 
 /** Explains why a survivor stops instead of following `leader`. */
 export const leftOutReason = (leader: NodeId): string =>
-  `node ${leader} leads the recovered cluster without entries that this node has. This node's data is unchanged: to keep it, recover again from this node alone; to discard it, start with an empty folder and -join`;
+  `node ${leader} leads the recovered cluster without entries that this node has. This node's data is unchanged: to keep it, recover again from this node alone; to discard it, start with an empty data directory and -join`;
 
 /** Hides the entries through `index` from Raft. They predate the forced membership, so other nodes get a snapshot instead. */
 function withoutEntries(summary: LogSummary, index: LogIndex): LogSummary {

@@ -262,7 +262,7 @@ export class Formation {
       if (this.#config.voter && (await joinAddresses.claim?.(this.#node.nonce)) === true) return this.#alone();
       if (joinAddresses.known.includes(address))
         this.#joining.log(
-          "this node is registered as the leader, but has no data: if there is no other node, delete the key to found a new cluster",
+          "this node is registered as the leader, but has no data: if there is no other node, delete the key to create a new cluster",
         );
       await this.#joining.pause(registerMs * (1 + this.#random()));
     }

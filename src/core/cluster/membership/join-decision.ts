@@ -46,9 +46,10 @@ export function decideJoin(
 ): JoinDecision {
   const known = memberOf(configuration, joiner.id);
   if (known !== undefined && isOtherFolder(known, joiner)) {
-    if (known.id === leader) return { type: "refused", reason: `node ${leader} leads, and has another data folder` };
+    if (known.id === leader)
+      return { type: "refused", reason: `node ${leader} leads, and has a different data directory` };
     if (isRunning) {
-      const where = `node ${known.id} is running at ${known.address} with another data folder`;
+      const where = `node ${known.id} is running at ${known.address} with a different data directory`;
       return { type: "refused", reason: `${where}: choose another -node-id, or stop it first` };
     }
     return { type: "replace", change: { type: "remove", id: known.id } };

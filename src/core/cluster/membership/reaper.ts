@@ -76,6 +76,6 @@ export class MemberReaper {
     else store.nodes_reaped_failed++;
     const outcome =
       end.type === "done" ? "removed" : `failed to remove: ${"reason" in end ? end.reason : "not leader"}`;
-    this.#log.log("store", `node ${id} was not heard from for too long, ${outcome}`);
+    this.#log.log("store", `node ${id} has been unreachable for too long, ${outcome}`);
   }
 }

@@ -16,7 +16,7 @@ export async function removeFromOutside(
   addresses: readonly string[],
   authorization: string | null,
 ): Promise<string | null> {
-  let fault = "nobody to ask";
+  let fault = "no other node is known";
   for (const first of addresses) {
     const result = await callLeader({ address: first }, async ({ address }) => {
       const asked = await network.call(address, "remove", { id }, { timeoutMs: removalTimeoutMs, authorization });

@@ -73,13 +73,13 @@ export const isOtherFolder = (one: Pick<Member, "folder">, other: Pick<Member, "
 export function changed(
   before: Configuration,
   change: ConfigurationChange,
-): Outcome<Configuration, "no voter left" | "another data folder"> {
+): Outcome<Configuration, "no voter left" | "another data directory"> {
   const id = change.type === "put" ? change.member.id : change.id;
   const known = memberOf(before, id);
   if (change.type === "remove" && known === undefined) return done(before);
   if (change.type === "put" && known !== undefined) {
     const { address, voter, folder } = change.member;
-    if (isOtherFolder(known, change.member)) return failed("another data folder");
+    if (isOtherFolder(known, change.member)) return failed("another data directory");
     if (known.address === address && known.voter === voter && known.folder === folder) return done(before);
   }
   const others = before.members.filter((member) => member.id !== id);

@@ -187,7 +187,7 @@ export type Refusal =
   | "leadership transfer timeout"
   | "no voter left"
   /** The member has lost its data directory, or another node uses its ID. The old member must be removed first. */
-  | "another data folder"
+  | "another data directory"
   | "new voter did not catch up"
   | "already leader"
   | "unknown target"

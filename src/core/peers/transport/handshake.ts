@@ -132,7 +132,7 @@ export function acceptHandshake(self: LocalNode, heard: (hello: Hello) => void):
 }
 
 /** Refusal for a peer that expects this node's ID with another data directory, whose votes and entries this node lacks. */
-export const otherFolderText = "has another data folder than the member of its name";
+export const otherFolderText = "has a different data directory than the member with its ID";
 
 /** Returns the reason to refuse a dialler, or null. */
 function judge(self: LocalNode, { lane, clusterId, from, to }: Hello): Refusal | null {

@@ -100,7 +100,7 @@ export class InboundConnections {
       const from = inbound.peer?.lane === "raft" ? inbound.peer.from : null;
       const member = from === null ? undefined : members.get(from.id);
       if (from !== null && member !== undefined && isOtherFolder(from, member))
-        inbound.end("it has another data folder");
+        inbound.end("it has a different data directory");
     }
   }
 

@@ -234,7 +234,7 @@ export class OpenTransaction {
     // The server aborted the transaction before its session was opened.
     if (session === null) return failedReply(this.#error ?? expired);
     const task = new EventTask(impatient(caller), (event) => this.#gone(event));
-    if (!host.admit(task)) return this.#fail(failure("too many requests under way", "TRANSACTION_BUSY"));
+    if (!host.admit(task)) return this.#fail(failure("too many requests in progress", "TRANSACTION_BUSY"));
     this.#task = task;
     if (this.#hasLock) host.cancelTokens.discount();
     this.#isMigration ||= summary.changesSchema;

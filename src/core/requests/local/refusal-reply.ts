@@ -3,7 +3,14 @@ import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ReasonCode } from "../../peers/wire/mod.ts";
 import { reasonTexts } from "../../peers/wire/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import { type ErrorReply, errorReply, plainFailure, refusal, type TextReply, textReply } from "../../sql/results/mod.ts";
+import {
+  type ErrorReply,
+  errorReply,
+  plainFailure,
+  refusal,
+  type TextReply,
+  textReply,
+} from "../../sql/results/mod.ts";
 
 /** This node is not the leader, and the request has had no effect. `isRead` is true for a read-only request. */
 export interface NotLeader {
@@ -25,7 +32,7 @@ export interface UnknownOutcome {
 export const canceled: ErrorReply = errorReply(plainFailure("context canceled"));
 
 const refusalTexts = {
-  full: "too many requests under way",
+  full: "too many requests in progress",
   "enqueue-timeout": protocolTexts.enqueueTimeout,
   stale: "stale read",
   gone: "context canceled",

@@ -17,8 +17,8 @@ import {
   errorReply,
   type Failure,
   failedReply,
-  kindOf,
   failureOfText,
+  kindOf,
   plainOptions,
   unknownOutcome,
 } from "../../sql/results/mod.ts";
@@ -363,7 +363,6 @@ export class Transactions {
     return this.#run(stream, work, summary, caller);
   }
 
-  /** See `SessionOptions` for the flags. */
   #run(
     stream: OpenStream,
     work: StatementWork,

@@ -11,8 +11,12 @@ const ownBodyBytesMax = 64 * 1024;
 const callsMax = 32_768;
 const tooMany: HttpResponse = {
   status: 503,
-  headers: { "Content-Type": "text/plain; charset=utf-8", "Retry-After": "1", [protocolTexts.codeHeader]: "UNAVAILABLE" },
-  body: "too many requests under way\n",
+  headers: {
+    "Content-Type": "text/plain; charset=utf-8",
+    "Retry-After": "1",
+    [protocolTexts.codeHeader]: "UNAVAILABLE",
+  },
+  body: "too many requests in progress\n",
 };
 
 /** Returns whether a request can do without the main thread's state: login sessions, origin checks and the budget for bodies. */

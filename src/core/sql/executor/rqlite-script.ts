@@ -55,7 +55,6 @@ class BatchLimit implements RunLimit {
   #dueMs = 0;
   #isOver = false;
 
-  /** `partMsMax`: see `ParsedBody`. */
   constructor(batch: RunLimit, clock: Clock, scope: TransactionScope, partMsMax = Number.POSITIVE_INFINITY) {
     this.#batch = batch;
     this.#clock = clock;

@@ -38,7 +38,7 @@ function attachRefusal({ vacuuming, isNamed }: AuthorizerContext, name: string |
   // SQLite treats other names specially, such as `:memory:`, `file:…` and the empty name.
   return /^[\w-]+$/.test(name ?? "")
     ? null
-    : "ATTACH needs the name of a database in the statement's text, as in ATTACH 'acme' AS acme";
+    : "ATTACH needs the name of a database as a literal, as in ATTACH 'acme' AS acme";
 }
 
 /**

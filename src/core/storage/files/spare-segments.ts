@@ -41,7 +41,6 @@ interface Spare {
 /** Source of the log's next segments. */
 export type SegmentSource = Pick<Spares, "ensure" | "take" | "ask">;
 
-/** Options of the spares: see `StorageOptions`. */
 interface SparesOptions {
   readonly files: Files;
   readonly folder: string;

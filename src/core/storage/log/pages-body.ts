@@ -191,7 +191,7 @@ export function decodePagesHead(head: Uint8Array): Outcome<DecodedPages> {
   const rowsAt = at.answers + answerBytes;
   const hashesAt = rowsAt + inWords(rowBytes);
   const answers = answerBytes === 0 ? noReplies : new Uint8Array(head.subarray(at.answers, rowsAt));
-  if (decodeReplies(answers) === null) return failed("a pages entry with answers of a newer version");
+  if (decodeReplies(answers) === null) return failed("a pages entry with replies of a newer version");
   const pgnosAt = hashesAt + frameCount * hashBytes;
   const pgnos = new Uint32Array(frameCount);
   const hashes = new BigUint64Array(frameCount);

@@ -125,7 +125,7 @@ describe("requests in protobuf", () => {
     ["a length beyond the end", [0x0a, 5, 0x61], "not a protobuf message"],
     ["an endless number", Array.from({ length: 12 }, () => 0xff), "not a protobuf message"],
     ["a group", [0x0b, 0x0c], "not a protobuf message"],
-    ["a text that is not UTF-8", [0x0a, 1, 0xff], "a text is not UTF-8"],
+    ["a text that is not UTF-8", [0x0a, 1, 0xff], "a string is not valid UTF-8"],
   ])("are refused with %s", (_, bytes, fault) => {
     expect(jsonOf(pipelineRequest, Uint8Array.from(bytes))).toEqual(expect.stringContaining(fault));
   });

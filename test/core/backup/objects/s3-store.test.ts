@@ -190,7 +190,7 @@ describe("an upload in parts", () => {
 
   test("is given up after a conflict, so that the next attempt begins a new one", async () => {
     const { world, put } = storeWith([begun, part, part, conflict, { status: 404 }, { status: 204 }]);
-    await expect(put(big(), true)).rejects.toThrow("another upload of k was under way");
+    await expect(put(big(), true)).rejects.toThrow("another upload of k was in progress");
     expect(world.asked.slice(3).map(({ line }) => line.split(" ")[0])).toEqual(["POST", "HEAD", "DELETE"]);
   });
 

@@ -81,11 +81,11 @@ test.each([
   ["s3://b/p?forcePathStyle=maybe", 'forcePathStyle must be true or false, not "maybe"'],
   ["s3://b/p?endpoint=http://AK:SK@h", "invalid endpoint: http://h (must be a URL without a path)"],
   ["s3://b/a%2F..%2Fp", "invalid prefix: a/../p (must have no parts . and ..)"],
-  ["file://dir/x", "a folder's URL must be file:///DIR with an absolute path"],
+  ["file://dir/x", "a directory's URL must be file:///DIR with an absolute path"],
   ["s3://b:9000/p", "a URL s3://BUCKET/PREFIX must have no user, password or port"],
   ["sftp://h/p", "an SSH server's URL must be sftp://USER@HOST/DIR"],
   ["sftp://u:secret#x@h/p", "invalid URL (it must be sftp://USER@HOST/DIR, with special characters as %XX)"],
-  ["file:///", "a folder's URL must be file:///DIR with an absolute path"],
+  ["file:///", "a directory's URL must be file:///DIR with an absolute path"],
 ])("refuses %s", (url, error) => {
   expect(openStoreUrl(url, sourcesOf(new StoreWorld([])))).toEqual({ ok: false, error });
 });

@@ -104,7 +104,7 @@ test("a script without options keeps rqlite's CSV", async () => {
 
 test(".dump without a file prints the database, and .import names a file that is none", async () => {
   expect(await printed(".dump")).toMatch(/CREATE TABLE pet.*'=日本'.*COMMIT;/s);
-  expect((await run([`.import ${folder} t`])).error).toContain("is a pipe or a folder");
+  expect((await run([`.import ${folder} t`])).error).toContain("is a pipe or a directory");
 });
 
 test(".print and .mode quote print as in sqlite3", async () => {

@@ -72,7 +72,7 @@ test("a request with its own credentials leaves the function alone", async () =>
 
 test.for<readonly [string, AuthFunction, string, string]>([
   ["fails", () => Promise.reject(new Error("no provider")), "UNAVAILABLE", "no provider"],
-  ["hangs", () => new Promise(() => undefined), "UNAVAILABLE", "no answer in time"],
+  ["hangs", () => new Promise(() => undefined), "UNAVAILABLE", "no response in time"],
   ["returns no string", () => Object({ access_token: "x" }), "UNAUTHORIZED", "auth must be"],
 ])("a function that %s costs no call while the token lasts, and is asked again", async ([, fault, code, text]) => {
   const { time, state, read } = await client(300);

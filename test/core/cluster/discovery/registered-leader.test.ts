@@ -19,7 +19,7 @@ function losingWorld(): DiscoveryWorld {
 describe.each(["etcd-kv", "consul-kv"])("after %s has lost the answer to a registration", (mode) => {
   test.each([
     ["the node founds the cluster, also after a restart", "folder", true],
-    ["a node of the same name with another data folder founds none", "other", false],
+    ["a node of the same name with a different data directory founds none", "other", false],
   ])("%s", async (_, folder, founds) => {
     const world = losingWorld();
     expect(await (await world.open(mode)).claim?.("folder")).toBe(false);

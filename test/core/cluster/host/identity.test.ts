@@ -40,7 +40,7 @@ describe("a folder's identity", () => {
     expect(opened(files, "-node-id", "n1", "-raft-addr", "localhost:5002")).toEqual({ ...first, isNew: false });
     expect(open(files, "-node-id", "n2")).toEqual({
       ok: false,
-      error: "node ID is n2, but this data folder belongs to node n1: use -node-id n1",
+      error: "node ID is n2, but this data directory belongs to node n1: use -node-id n1",
     });
     expect(opened(new FaultyFiles(), "-node-id", "n1").nonce).not.toBe(first.nonce);
   });
@@ -50,7 +50,7 @@ describe("a folder's identity", () => {
     opened(files);
     expect(opened(files, "-raft-addr", "localhost:5002")).toMatchObject({
       id: "localhost:4002",
-      notices: ["this data folder belongs to node localhost:4002, which keeps that ID"],
+      notices: ["this data directory belongs to node localhost:4002, which keeps that ID"],
     });
   });
 
@@ -138,7 +138,7 @@ describe("peers.json", () => {
     ["{}", "failed to read peers file: not a JSON array of nodes"],
     [
       `[{"id":"n2","address":"a:1"}]`,
-      "/data/raft/peers.json does not name this node, n1: add it if it belongs to the cluster, else start it with an empty folder and -join",
+      "/data/raft/peers.json does not name this node, n1: add it if it belongs to the cluster, else start it with an empty data directory and -join",
     ],
     ["[1]", "failed to read peers file: a node is not a JSON object"],
     [`[{"id":"","address":"a:1"}]`, "failed to read peers file: empty ID in configuration"],

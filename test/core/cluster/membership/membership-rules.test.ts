@@ -50,7 +50,7 @@ describe("who wants to join", () => {
     const leader = { ...member("n1"), folder: "a" };
     expect(decideJoin({ members: [leader] }, nodeId("n1"), { ...leader, folder: "b" }, nobody)).toEqual({
       type: "refused",
-      reason: "node n1 leads, and has another data folder",
+      reason: "node n1 leads, and has a different data directory",
     });
   });
   test.each(["n2", "n2@b:1"])("is refused while the member of its name runs with another folder: %s", (text) => {
@@ -58,7 +58,8 @@ describe("who wants to join", () => {
     const running = { found: nodeId("n2"), isRunning: true };
     expect(decideJoin({ members }, nodeId("n1"), { ...member(text), folder: "b" }, running)).toEqual({
       type: "refused",
-      reason: "node n2 is running at n2:4002 with another data folder: choose another -node-id, or stop it first",
+      reason:
+        "node n2 is running at n2:4002 with a different data directory: choose another -node-id, or stop it first",
     });
   });
   test("takes the place of one that was at its address", () => {

@@ -268,7 +268,7 @@ describe("who is let in", () => {
     expect(third.value?.type).toBe("answered");
   });
 
-  test("a member with another data folder is sent nothing, and what it says counts no more", async () => {
+  test("a member with a different data directory is sent nothing, and what it says counts no more", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -288,7 +288,9 @@ describe("who is let in", () => {
     a.network.send(timeoutNow(a, b), null);
     await world.run(3_000);
     expect(b.messages.length).toBe(1);
-    expect(a.log).toContain("can't reach node b at b:4002: b:4002 has another data folder than the member of its name");
+    expect(a.log).toContain(
+      "can't reach node b at b:4002: b:4002 has a different data directory than the member with its ID",
+    );
     know(a, b, "2");
     expect(a.network.stats.inbound).toBe(0);
     a.network.send(timeoutNow(a, b), null);

@@ -59,7 +59,7 @@ describe("unanswered calls", () => {
 });
 
 test("no refusal of a transaction's repeated request says that an earlier attempt has failed", () => {
-  const refusal = { type: "text", status: 503, code: "UNAVAILABLE", message: "too many requests under way" } as const;
+  const refusal = { type: "text", status: 503, code: "UNAVAILABLE", message: "too many requests in progress" } as const;
   expect(afterLostAnswer({ type: "done", value: refusal })).toMatchObject({ value: { code: "OUTCOME_UNKNOWN" } });
   const denied = attemptOf(failed({ type: "unauthorized" }), transactionMapping, leader);
   expect(denied).toMatchObject({ value: { status: 401 } });

@@ -185,11 +185,11 @@ describe("the outcome is unknown", () => {
 
   test("for a refused retry, because an earlier attempt may have run", async () => {
     host.isFull = true;
-    expect(await run(retry)).toBe("unknown: too many requests under way");
-    expect(await run(tokenOf({ id: 8n }))).toBe("text: too many requests under way");
+    expect(await run(retry)).toBe("unknown: too many requests in progress");
+    expect(await run(tokenOf({ id: 8n }))).toBe("text: too many requests in progress");
     host.isFull = false;
     // A first try that was refused is over.
-    expect(await run(tokenOf({ id: 8n }))).toBe("text: too many requests under way");
+    expect(await run(tokenOf({ id: 8n }))).toBe("text: too many requests in progress");
     const end = run(retry);
     host.task.refused("enqueue-timeout");
     expect(await end).toBe("unknown: timed out enqueuing operation");

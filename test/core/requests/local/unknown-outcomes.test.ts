@@ -10,7 +10,7 @@ test("a COMMIT whose outcome can't be looked up is not called failed", async () 
   next.indexEnd = { type: "refused", reason: refusalReply("full").message };
   expect(await next.run(workOf("COMMIT", baton))).toEqual({
     type: "error",
-    message: "too many requests under way; whether this request was carried out is unknown",
+    message: "too many requests in progress; whether this request was carried out is unknown",
     code: "OUTCOME_UNKNOWN",
   });
 });

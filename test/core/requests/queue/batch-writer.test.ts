@@ -50,7 +50,10 @@ test("a batch is retried with the same token after an unknown outcome, and with 
     { type: "failed", reason: "not leader" },
     json('{"results":[],"error":"no room for the log: ENOSPC"}', true),
     json('{"results":[],"error":"no room for the log: ENOSPC"}', true),
-    { type: "done", value: { type: "text", status: 503, code: "UNAVAILABLE", message: "too many requests under way" } },
+    {
+      type: "done",
+      value: { type: "text", status: 503, code: "UNAVAILABLE", message: "too many requests in progress" },
+    },
     written,
   );
   expect(end).toEqual({ type: "written", faults: new Map([["no such table: t", [1]]]) });
