@@ -7,7 +7,6 @@ export {
   type Binding,
   CredentialStore,
   type Decision,
-  type Denial,
   type FindUser,
   type RequestOrigin,
 } from "./credential-store.ts";
@@ -16,7 +15,7 @@ export type { User } from "./credentials-file.ts";
 export type { TokenFinder } from "./issued-credentials.ts";
 export { openCredentials } from "./node-credentials.ts";
 export { PasswordChecks } from "./password-checks.ts";
-export { type CheckPassword, type PasswordChecked, startPasswordWorker } from "./password-worker.ts";
+export { type PasswordChecked, startPasswordWorker } from "./password-worker.ts";
 export { clientPermissions, isAboutData, isPermission, type Permission, permissionsOf } from "./permission.ts";
 export { Revocations } from "./revocations.ts";
 export { hashOfSecret, hashOfSubject, mayBeRevoked, secretOf } from "./secrets.ts";

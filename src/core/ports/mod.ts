@@ -71,19 +71,18 @@ export type {
   ServerTls,
 } from "./peers.ts";
 export { folderInUse, goName, interfacesOf, type Process, type Program, programNamed } from "./process.ts";
-export { type Profiler, sampleCpu } from "./profiler.ts";
+export { sampleCpu } from "./profiler.ts";
 export type { RuntimePorts } from "./runtime-ports.ts";
 export {
   type ReceivedHostKey,
   type Sftp,
   type SftpEntry,
   SftpError,
-  type SftpFault,
   type SftpFile,
   type SftpLogin,
   type SftpSession,
 } from "./sftp.ts";
-export type { Completed, OpenTerminal, Terminal, TerminalInput, TerminalOptions } from "./terminal.ts";
+export type { Completed, Terminal, TerminalOptions } from "./terminal.ts";
 export { type FileReply, startFilesWorker, ThreadFiles } from "./thread-files.ts";
 export type {
   WorkerEvents,

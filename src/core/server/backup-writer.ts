@@ -3,6 +3,7 @@ import { present } from "../base/mod.ts";
 import { type NodeHost, readRecovery } from "../cluster/host/mod.ts";
 import { type Files, readText, replaceText } from "../ports/mod.ts";
 import type { LocalOperations } from "../requests/local/mod.ts";
+import { ownCaller } from "../service/mod.ts";
 
 /** A place to which the node uploads backups. */
 interface BackupTarget {
@@ -19,7 +20,6 @@ export function backupWriter(
   files: Files,
   { flag, name, dataFolder }: BackupTarget,
 ): ShippedNode {
-  const caller = { isClosed: () => false, remoteAddress: "this node" };
   const recovery = readRecovery(files, dataFolder);
   const conflictPath = `${dataFolder}/raft/${flag}.conflict`;
   let isInConflict = readText(files, conflictPath) === name;
@@ -45,6 +45,6 @@ export function backupWriter(
       },
     },
     isLeader: () => host.isOpen && host.cluster.role === "leader",
-    confirmLeadership: async () => (await local.readIndex(null, caller)).type === "index",
+    confirmLeadership: async () => (await local.readIndex(null, ownCaller)).type === "index",
   };
 }

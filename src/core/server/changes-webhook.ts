@@ -6,6 +6,7 @@ import type { ClusterState } from "../consensus/node/mod.ts";
 import type { Metrics, Registry } from "../metrics/mod.ts";
 import { delay, type Logger, type RuntimePorts, type Timers } from "../ports/mod.ts";
 import type { PlainObject, SettingsService } from "../service/mod.ts";
+import { ownCaller } from "../service/mod.ts";
 import type { NodeServices } from "./node-services.ts";
 
 /**
@@ -88,7 +89,6 @@ export class ChangesWebhook {
     }
     const { Webhook } = await import("../cdc/mod.ts");
     const { cluster, rowChanges } = host;
-    const caller = { isClosed: () => false, remoteAddress: "this node" };
     const node = {
       ...{ id: cluster.id, rowChanges, settings, renewMs },
       get commitIndex() {
@@ -97,7 +97,7 @@ export class ChangesWebhook {
       get leadingTerm() {
         return host.isOpen && cluster.role === "leader" ? cluster.term : null;
       },
-      confirmLeadership: async () => (await local.readIndex(null, caller)).type === "index",
+      confirmLeadership: async () => (await local.readIndex(null, ownCaller)).type === "index",
       onLeaderChange: (changed: () => void) => cluster.watch(changed),
     };
     const ports = { clock, timers, httpClient, log: this.#log, writeOut: (text: string) => system.writeOut(text) };

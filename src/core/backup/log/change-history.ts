@@ -13,12 +13,6 @@ interface TimedVersion extends DatabaseVersion {
   readonly timeMs: number | null;
 }
 
-/** Identifies the state that a backup contains. */
-export interface StateMark {
-  readonly index: number;
-  readonly checksum: bigint;
-}
-
 /** A few seconds of entries: the database's checksum after each, and the union of the pages that they changed. */
 class Period {
   readonly beganMs: number;

@@ -1,6 +1,7 @@
 import { type Clock, delay, type Timers } from "../../ports/mod.ts";
 import type { CommittedLog, LogFollower, Snapshots } from "../../service/mod.ts";
-import { ChangeHistory, type StateMark } from "./change-history.ts";
+import type { BackedUpState } from "../scheduled/mod.ts";
+import { ChangeHistory } from "./change-history.ts";
 
 /** The node whose state is compared with a backup's. */
 export interface LineageNode {
@@ -49,7 +50,7 @@ export class Lineage {
   }
 
   /** Compares this node's state with that of the newest backup. Call it on the leader. */
-  async check(mark: StateMark): Promise<LineageVerdict> {
+  async check(mark: BackedUpState): Promise<LineageVerdict> {
     if (this.#conflictWith(mark) === null) return { type: "descends" };
     if (!(await this.#node.confirmLeadership())) return { type: "unsure" };
     await delay(this.#ports.timers, 0);
@@ -68,7 +69,7 @@ export class Lineage {
     this.#node.conflict.isKnown = false;
   }
 
-  #conflictWith({ index, checksum }: StateMark): string | null {
+  #conflictWith({ index, checksum }: BackedUpState): string | null {
     const history = this.#history;
     if (history.since(checksum) !== null) return null;
     const cause = "Either this is a copy of a data directory, or such a copy has written there";

@@ -1,5 +1,5 @@
 /** backup/log: continuous backup to a backup replica in Litestream's format; loaded only if configured. */
-export { Lineage, type LineageNode } from "./lineage.ts";
+export { Lineage } from "./lineage.ts";
 export { LogShipper, type ShippedNode, type ShippingOptions } from "./log-shipper.ts";
 export { BackupReplica } from "./replica.ts";
 export { ReplicaReader } from "./replica-reader.ts";

@@ -3,5 +3,6 @@ export { BackupSource } from "./backup-source.ts";
 export { unpacked } from "./body-streams.ts";
 export { type BackupPlan, parseBackupPlan, parseRestorePlan } from "./plans.ts";
 export { type CheckedFile, type Receiver, Restore, type RestoredNode, type RestoreSource } from "./restore.ts";
-export { type BackedUpNode, ScheduledBackup } from "./scheduled-backup.ts";
+export { ScheduledBackup } from "./scheduled-backup.ts";
+export type { BackedUpState } from "./stored-backups.ts";
 export { openBackup } from "./stored-backups.ts";

@@ -1,16 +1,8 @@
+import type { ImportResult } from "../../client/mod.ts";
 import { keyParameter } from "../../client/protocol/mod.ts";
 import { tableNameOf } from "../../tabular/writing/mod.ts";
 import { type Command, needed, wordsOf } from "./command.ts";
 import { CommandError, type Session, upload } from "./session.ts";
-
-/** The answer of `/db/import`. */
-interface Report {
-  readonly table: string;
-  readonly created: boolean;
-  readonly rows: number;
-  readonly columns: readonly { readonly name: string; readonly type: string }[];
-  readonly warnings: readonly string[];
-}
 
 /** Options without a value, as parameters of the URL. A CSV file may have any separator. */
 const switches: ReadonlyMap<string, string> = new Map([
@@ -50,7 +42,7 @@ async function importFile(session: Session, argument: string): Promise<void> {
   if (status === 404) throw new CommandError("this node is too old to import files");
   if (status === 400) throw new CommandError(`${file}: ${text.trim()}`);
   if (status !== 200) throw new CommandError(`server responded with ${line}: ${text.trim()}`);
-  const { created, rows, columns, warnings }: Report = JSON.parse(text);
+  const { created, rows, columns, warnings }: ImportResult = JSON.parse(text);
   if (created) session.note(`Created ${table} (${columns.map(({ name, type }) => `${name} ${type}`).join(", ")})`);
   for (const warning of warnings) session.note(`warning: ${warning}`);
   session.note(`${rows} ${rows === 1 ? "row" : "rows"} imported`);

@@ -1,5 +1,5 @@
 /** Log replication (§5.3): how a leader sends AppendEntries, and how a follower accepts them. */
-import { assert, type LogIndex, logIndex, type NodeId, present, term } from "../../base/mod.ts";
+import { assert, type LogIndex, logIndex, type NodeId, present, type Term, term } from "../../base/mod.ts";
 import { type EntryRange, lastOf, rangeError, rangeFrom } from "../metadata/mod.ts";
 import { follow } from "./follower.ts";
 import type { AppendEntries } from "./messages.ts";
@@ -135,18 +135,7 @@ function store(server: Server, message: AppendEntries, bodies: unknown): void {
 
 /** Rejects AppendEntries from an older term (receiver implementation 1). The newer term makes the sender step down. */
 export function refuseStale(server: Server, message: AppendEntries): void {
-  const { prevLogIndex, round } = message;
-  const { lastIndex: hintIndex, lastTerm: hintTerm } = server.log;
-  const matchIndex = logIndex(0);
-  server.send(message.from, {
-    type: "append-entries-response",
-    success: false,
-    prevLogIndex,
-    matchIndex,
-    hintIndex,
-    hintTerm,
-    round,
-  });
+  sendRefusal(server, message, server.log.lastIndex, server.log.lastTerm);
 }
 
 /**
@@ -154,10 +143,14 @@ export function refuseStale(server: Server, message: AppendEntries): void {
  * skips whole terms (§5.3): the leader can't have entries with a term above prevLogTerm at these indexes.
  */
 function refuse(server: Server, message: AppendEntries): void {
-  const { prevLogIndex, prevLogTerm, round } = message;
+  const { prevLogIndex, prevLogTerm } = message;
   assert(prevLogIndex > server.commitIndex, `I5: the leader's entry ${prevLogIndex} differs from a committed one`);
   const hintIndex = server.log.lastWithTermAtMost(prevLogIndex, prevLogTerm);
-  const hintTerm = server.log.termAt(hintIndex) ?? server.log.base.term;
+  sendRefusal(server, message, hintIndex, server.log.termAt(hintIndex) ?? server.log.base.term);
+}
+
+function sendRefusal(server: Server, message: AppendEntries, hintIndex: LogIndex, hintTerm: Term): void {
+  const { prevLogIndex, round } = message;
   const matchIndex = logIndex(0);
   server.send(message.from, {
     type: "append-entries-response",

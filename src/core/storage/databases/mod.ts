@@ -3,7 +3,7 @@
 export { carryOut, finishLoad, hasNamedDatabases, loadEntry, vacatedBy, vacuumRefusal } from "./catalogue.ts";
 export { cleanedPages } from "./cleaned-pages.ts";
 export { DatabasePages, pagesOf } from "./database-pages.ts";
-export { DatabaseRows, orUnusable, pgnoMax, type StoredDatabase, UnusableDatabase } from "./database-rows.ts";
+export { DatabaseRows, orUnusable, pgnoMax, UnusableDatabase } from "./database-rows.ts";
 export { attachedPages, NamedConnection, type ShownDatabase, timeoutMsOf } from "./named-connection.ts";
 export { StoredSchema } from "./stored-schema.ts";
 export { keepPace } from "./sweep.ts";
