@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
 import { postOf } from "../process/node-fixture.ts";
 import { ClusterProcess, type MemberProcess } from "../support/cluster-process.ts";
+import { pauseBetweenPolls } from "../support/polling.ts";
 import type { RuntimeName } from "../support/server-process.ts";
 
 /** Two runtimes, so that each leads the other at times. */
@@ -114,13 +115,13 @@ export async function numberOf(node: MemberProcess, sql: string, parameters = ""
 
 /** Repeats the attempt until it does not throw. After the timeout, throws the last error. */
 export async function eventually<T>(attempt: () => Promise<T> | T, timeoutMs = 60_000): Promise<T> {
-  const endMs = performance.now() + timeoutMs;
+  const sinceMs = performance.now();
   for (;;) {
     try {
       return await attempt();
     } catch (error) {
-      if (performance.now() > endMs) throw error;
-      await later(20);
+      if (performance.now() > sinceMs + timeoutMs) throw error;
+      await pauseBetweenPolls(sinceMs, 20);
     }
   }
 }

@@ -2,6 +2,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "./free-port.ts";
+import { pauseBetweenPolls } from "./polling.ts";
 import { type RuntimeName, type ServerPorts, ServerProcess } from "./server-process.ts";
 
 const agreementTimeoutMs = 60_000;
@@ -222,9 +223,9 @@ export class ClusterProcess {
 
   /** Returns the leader once all running nodes agree on it. Throws if they don't. `among` returns the nodes to ask. */
   async leader(among: () => readonly MemberProcess[] = () => this.up): Promise<MemberProcess> {
-    const endMs = performance.now() + agreementTimeoutMs;
+    const sinceMs = performance.now();
     let views: readonly (NodeView | null)[] = [];
-    while (performance.now() < endMs) {
+    while (performance.now() < sinceMs + agreementTimeoutMs) {
       const asked = among();
       views = await Promise.all(asked.map((node) => node.view()));
       const name = views[0]?.leader ?? "";
@@ -232,7 +233,7 @@ export class ClusterProcess {
       const leader = asked[index];
       if (leader !== undefined && views[index]?.state === "Leader" && views.every((view) => view?.leader === name))
         return leader;
-      await pause(pollMs);
+      await pauseBetweenPolls(sinceMs, pollMs);
     }
     throw new Error(`no leader that all agree about: ${JSON.stringify(views)}\n${this.said}`);
   }

@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { freePort } from "./free-port.ts";
+import { pauseBetweenPolls } from "./polling.ts";
 import { usesOldestRuntimes } from "./tier.ts";
 
 export const runtimeNames = ["node", "bun", "deno", "compiled"] as const;
@@ -58,7 +59,7 @@ export function threadFlags(checkout = root): readonly string[] {
   return count === undefined || checkout !== root ? [] : [`-http-threads=${count}`];
 }
 
-/** Time between two looks whether a node is ready. More of them would take processor time from its start. */
+/** The shortest time between two checks whether a node is ready. */
 const pollMs = 10;
 
 /** Sends one GET request. Returns the status, or 0 if there was no answer. */
@@ -195,13 +196,14 @@ export class ServerProcess {
 
   /** Waits until a GET is answered with 200. Throws the process's output if it ends first or takes too long. */
   async ready(path: string, timeoutMs = 60_000): Promise<void> {
+    const sinceMs = performance.now();
     while ((await probe(this.port, path)) !== 200) {
       if (this.#isOver) throw new Error(`${this.#line} ended before it was ready:\n${this.said}`);
       if (performance.now() - this.#startedMs > timeoutMs) {
         this.#child.kill("SIGKILL");
         throw new Error(`${this.#line} was not ready in time:\n${this.said}`);
       }
-      await new Promise((resolve) => setTimeout(resolve, pollMs));
+      await pauseBetweenPolls(sinceMs, pollMs);
     }
     this.#readyMs = performance.now() - this.#startedMs;
   }
