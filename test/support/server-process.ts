@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { freePort } from "./free-port.ts";
+import { leash } from "./leash.ts";
 import { pauseBetweenPolls } from "./polling.ts";
 import { usesOldestRuntimes } from "./tier.ts";
 
@@ -117,18 +118,6 @@ export interface Usage {
   readonly writtenBytes: number;
 }
 
-/** Starts a shell that kills the process if this one ends without doing so. The returned function ends the shell. */
-function leash(child: ChildProcess): () => void {
-  if (child.pid === undefined) return () => undefined;
-  const watcher = spawn("sh", ["-c", `trap "" INT TERM HUP; read -r over || kill -9 ${child.pid} 2>/dev/null`], {
-    stdio: ["pipe", "ignore", "ignore"],
-  });
-  watcher.on("error", () => undefined);
-  watcher.stdin?.on("error", () => undefined);
-  watcher.unref();
-  return () => watcher.stdin?.end("over\n");
-}
-
 /** A process that serves HTTP on `127.0.0.1:port`. It always ends when this process ends. */
 export class ServerProcess {
   /** The last ones that this program has started. */
@@ -152,7 +141,7 @@ export class ServerProcess {
     this.#child = child;
     ServerProcess.latest.push(this);
     if (ServerProcess.latest.length > 8) ServerProcess.latest.shift();
-    const leashed = leash(child);
+    leash(child);
     child.stderr?.on("data", (bytes: Buffer) => {
       this.#said.push(bytes.toString());
       if (this.#said.length > 200) this.#said.shift();
@@ -160,7 +149,6 @@ export class ServerProcess {
     this.ended = new Promise((resolve) => {
       const over = (code: number | null): void => {
         this.#isOver = true;
-        leashed();
         resolve(code);
       };
       child.once("error", (error) => {
