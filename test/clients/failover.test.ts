@@ -178,7 +178,7 @@ describe("a rolling upgrade from 0.1.0, which has no keys", () => {
 
   test("doubles no write and loses none, even if nodes are killed", async (context) => {
     const cluster = await idleCluster(["node", "node", "node"], patient);
-    for (const node of cluster.nodes) node.checkout = oldRelease(context);
+    for (const node of cluster.nodes) node.checkout = await oldRelease(context);
     await cluster.formUp();
     const schema = "CREATE TABLE IF NOT EXISTS foo(n)";
     const db = await open({ url: cluster.node(1).url, schema });

@@ -163,7 +163,7 @@ describe("a node of 0.1.0", () => {
 
   test("runs parallel transactions over HTTP", async (context) => {
     const node = (await idleCluster(["node"])).node(1);
-    node.checkout = oldRelease(context);
+    node.checkout = await oldRelease(context);
     await node.start();
     const db = await expectHttp(await proxyTo(node));
     await Promise.all(Array.from({ length: 10 }, () => db.transaction(increment, "parallel")));

@@ -24,7 +24,7 @@ const checkoutFor = releaseCheckout("second");
 test("the first named database waits for the upgrade of all nodes, and then there is no way back", {
   tags: "gate",
 }, async (context) => {
-  const checkout = checkoutFor(context);
+  const checkout = await checkoutFor(context);
   const cluster = await idleCluster(["node", "node", "node"], patient);
   const [node, oldNode, late] = [cluster.node(1), cluster.node(2), cluster.node(3)];
   for (const old of [oldNode, late]) old.checkout = checkout;
@@ -60,7 +60,7 @@ test("the first named database waits for the upgrade of all nodes, and then ther
 });
 
 test("so does the first token, in a cluster that has its own certificates and gains a key", async (context) => {
-  const checkout = tokenlessCheckoutFor(context);
+  const checkout = await tokenlessCheckoutFor(context);
   const pem = (name: string) => join(import.meta.dirname, `../fixtures/tls/${name}.pem`);
   const tls = ["-node-cert", pem("node"), "-node-key", pem("node-key"), "-node-ca-cert", pem("authority")];
   const cluster = await idleCluster(["node", "node", "node"], [...tls, ...patient]);

@@ -12,7 +12,7 @@ test("one user's OFF survives changes of the leader, and doesn't override anothe
   const cluster = await idleCluster(["node", "node"], ["-fk", ...patient]);
   const [oldNode, node, users] = [cluster.node(1), cluster.node(2), join(cluster.home, "users")];
   writeFileSync(users, '[{"username": "*", "perms": ["all"]}]');
-  oldNode.checkout = checkoutFor(context);
+  oldNode.checkout = await checkoutFor(context);
   await oldNode.start(["-auth", users]);
   await node.start(["-auth", users, "-join", oldNode.raftAddress]);
   const send = async (user: string, sql: string): Promise<string> => {

@@ -15,7 +15,7 @@ async function change(node: MemberProcess): Promise<void> {
 }
 
 test("a killed node goes back while the cluster is mixed; later the second release refuses its log", async (context) => {
-  const checkout = checkoutFor(context);
+  const checkout = await checkoutFor(context);
   const cluster = await idleCluster(["node", "node"], patient);
   const [node, other] = [cluster.node(1), cluster.node(2)];
   const restart = async (one: MemberProcess, from: string | undefined): Promise<void> => {

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, type TestContext } from "vitest";
+import { afterAll, type TestContext } from "vitest";
 import { bundleProgram } from "../support/program-bundle.ts";
 import { lastVersion, releaseCommits } from "./releases.ts";
 
@@ -16,17 +16,22 @@ const releases = { first: "9da362d", second: "8fa2261", ...releaseCommits, last:
 const root = join(import.meta.dirname, "../..");
 
 /**
- * Checks a release out for the tests of a file. Returns a function that gives a test the folder, or skips the test if this
- * clone lacks the commit.
+ * Returns a function that gives a test the folder of a release, or skips the test if this clone lacks the commit. The first test
+ * of the file that calls it checks the release out.
  */
-export function releaseCheckout(release: keyof typeof releases): (context: TestContext) => string {
-  const folder = mkdtempSync(join(tmpdir(), "quolite-release-"));
-  let fault: string | null = null;
-  beforeAll(async () => {
-    fault = await checkOut(releases[release], folder);
+export function releaseCheckout(release: keyof typeof releases): (context: TestContext) => Promise<string> {
+  let checkout: { readonly folder: string; readonly fault: Promise<string | null> } | null = null;
+  afterAll(() => {
+    if (checkout !== null) rmSync(checkout.folder, { recursive: true, force: true });
   });
-  afterAll(() => rmSync(folder, { recursive: true, force: true }));
-  return ({ skip }) => (fault === null ? folder : skip(fault));
+  return async ({ skip }) => {
+    if (checkout === null) {
+      const folder = mkdtempSync(join(tmpdir(), "quolite-release-"));
+      checkout = { folder, fault: checkOut(releases[release], folder) };
+    }
+    const fault = await checkout.fault;
+    return fault === null ? checkout.folder : skip(fault);
+  };
 }
 
 /** Returns why there is no such commit. */

@@ -93,15 +93,17 @@ async function upgradeUnderLoad(checkout: string): Promise<void> {
 test(
   "a cluster of the last release is upgraded node by node under load",
   { tags: "gate", timeout: 400_000 },
-  (context) => upgradeUnderLoad(checkoutFor(context)),
+  async (context) => upgradeUnderLoad(await checkoutFor(context)),
 );
 
-test("so is a cluster of 0.1.0", { timeout: 400_000 }, (context) => upgradeUnderLoad(olderCheckoutFor(context)));
+test("so is a cluster of 0.1.0", { timeout: 400_000 }, async (context) =>
+  upgradeUnderLoad(await olderCheckoutFor(context)),
+);
 
 test("database files are loaded through old nodes and new ones", async (context) => {
   const cluster = await idleCluster(["node", "node"], patient);
   const [oldNode, node] = [cluster.node(1), cluster.node(2)];
-  oldNode.checkout = firstCheckoutFor(context);
+  oldNode.checkout = await firstCheckoutFor(context);
   await oldNode.start([], startTimeoutMs);
   await node.start(["-join", oldNode.raftAddress], startTimeoutMs);
   const load = (through: MemberProcess, body: Uint8Array<ArrayBuffer>): Promise<Answer> =>
@@ -118,7 +120,7 @@ test("database files are loaded through old nodes and new ones", async (context)
 test("clients of libSQL write once the leader is upgraded", async (context) => {
   const cluster = await idleCluster(["node", "node"], patient);
   const [oldNode, node] = [cluster.node(1), cluster.node(2)];
-  oldNode.checkout = firstCheckoutFor(context);
+  oldNode.checkout = await firstCheckoutFor(context);
   await oldNode.start([], startTimeoutMs);
   await node.start(["-join", oldNode.raftAddress], startTimeoutMs);
   const send = (sql: string): Promise<Answer> => {
@@ -135,7 +137,7 @@ test("clients of libSQL write once the leader is upgraded", async (context) => {
 test("leases are granted once all members are upgraded", async (context) => {
   const cluster = await idleCluster(["node", "node"], patient);
   const [oldNode, node] = [cluster.node(1), cluster.node(2)];
-  oldNode.checkout = olderCheckoutFor(context);
+  oldNode.checkout = await olderCheckoutFor(context);
   await oldNode.start([], startTimeoutMs);
   await node.start(["-join", oldNode.raftAddress], startTimeoutMs);
   const grant = (): Promise<Answer> => ask(node, "/db/leases", { method: "POST", body: '{"ttl":"1s"}' });
@@ -149,7 +151,7 @@ test("leases are granted once all members are upgraded", async (context) => {
 });
 
 test("old and new nodes found a cluster together, and refuse nodes of another one", async (context) => {
-  const checkout = checkoutFor(context);
+  const checkout = await checkoutFor(context);
   const cluster = await idleCluster(["node", "node"]);
   const [node, oldNode] = [cluster.node(1), cluster.node(2)];
   const others = await idleCluster(["node", "node"]);

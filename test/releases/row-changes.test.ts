@@ -28,7 +28,7 @@ async function firstChange({ url }: MemberProcess): Promise<{ readonly status: n
 }
 
 test("row changes are recorded once all nodes are upgraded, and no earlier release joins any more", async (context) => {
-  const checkout = checkoutFor(context);
+  const checkout = await checkoutFor(context);
   const cluster = await idleCluster(["node", "node", "node"], patient);
   const [node, oldNode, late] = [cluster.node(1), cluster.node(2), cluster.node(3)];
   for (const old of [oldNode, late]) old.checkout = checkout;
@@ -54,7 +54,7 @@ test("row changes are recorded once all nodes are upgraded, and no earlier relea
 });
 
 test("a node goes back to the first release once no row changes are recorded any more", async (context) => {
-  const checkout = checkoutFor(context);
+  const checkout = await checkoutFor(context);
   const later = await MemberProcess.create({ id: "n1", runtime: "node", home: workspace() });
   onTestFinished(() => later.kill());
   const flags = ["-node-id", later.id, "-http-addr", later.httpAddress, "-raft-addr", later.raftAddress];
