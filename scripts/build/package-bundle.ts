@@ -1,7 +1,6 @@
 /** Bundles of the npm package: the programs for Node, and the library for each runtime. They share what they have in common. */
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { brotliCompress, constants } from "node:zlib";
@@ -80,10 +79,16 @@ export const compileWasm = () => WebAssembly.compile(${await packed(sqliteWasm()
 export const workerScripts = () => JSON.parse(${texts});`;
 }
 
-const files: Plugin = {
-  name: "files of the package",
+const packedModule: Plugin = {
+  name: "packed files",
   setup(bundler) {
     bundler.onLoad({ filter: /runtime\/shared\/packed-files\.ts$/ }, async () => ({ contents: await packedFiles() }));
+  },
+};
+
+const wasmFile: Plugin = {
+  name: "WASM file of the package",
+  setup(bundler) {
     // Bun's own way to import a file keeps users from bundling the package into one file.
     bundler.onLoad({ filter: /\.wasm$/ }, () => ({
       contents: `import { fileURLToPath } from "node:url";
@@ -244,6 +249,26 @@ async function joinFiles(metafile: Metafile): Promise<Metafile> {
   return { ...metafile, outputs };
 }
 
+const programOptions = {
+  ...options,
+  entryPoints: [
+    ...["main", "worker", "serving", "library"].map((name) => ({
+      in: `src/runtime/node/${name}.ts`,
+      out: name,
+    })),
+    ...["bun/worker", "bun/serving", "bun/library", "deno/worker", "deno/serving", "deno/library"].map((name) => ({
+      in: `src/runtime/${name}.ts`,
+      out: name,
+    })),
+  ],
+  format: "esm",
+  splitting: true,
+  define: { ...options.define, "import.meta.url": "moduleUrl" },
+  metafile: true,
+} as const satisfies BuildOptions;
+
+const programPlugins = [wasmFile, builtins, prefixedBuiltins, bytesInText, directImports];
+
 /**
  * Bundles the package's code into a folder, with SQLite's WASM file beside it. `main.js` is the program for Node. Returns lists
  * of all files in the bundles.
@@ -251,25 +276,7 @@ async function joinFiles(metafile: Metafile): Promise<Metafile> {
 export async function bundlePackage(folder: string): Promise<readonly [programs: Metafile, console: Metafile]> {
   writeFileSync(join(folder, "quolite.wasm"), sqliteWasm());
   const forBrowsers = await bundleConsole();
-  const bundled = await build({
-    ...options,
-    entryPoints: [
-      ...["main", "worker", "serving", "library"].map((name) => ({
-        in: `src/runtime/node/${name}.ts`,
-        out: name,
-      })),
-      ...["bun/worker", "bun/serving", "bun/library", "deno/worker", "deno/serving", "deno/library"].map((name) => ({
-        in: `src/runtime/${name}.ts`,
-        out: name,
-      })),
-    ],
-    outdir: folder,
-    format: "esm",
-    splitting: true,
-    define: { ...options.define, "import.meta.url": "moduleUrl" },
-    plugins: [files, builtins, prefixedBuiltins, bytesInText, directImports],
-    metafile: true,
-  });
+  const bundled = await build({ ...programOptions, outdir: folder, plugins: [packedModule, ...programPlugins] });
   const metafile = await joinFiles(bundled.metafile);
   for (const path of Object.keys(metafile.outputs)) {
     const file = join(root, path);
@@ -283,12 +290,9 @@ export async function bundlePackage(folder: string): Promise<readonly [programs:
 
 /** Returns the packages of others whose code is in the package and in the executables. */
 export async function shippedPackages(): Promise<readonly ThirdParty[]> {
-  const folder = mkdtempSync(join(tmpdir(), "quolite-bundle-"));
-  try {
-    return thirdParties(root, await bundlePackage(folder));
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  // The packed files contain no other packages than the programs do, and take most of a build's time.
+  const { metafile } = await build({ ...programOptions, outdir: "dist/npm", plugins: programPlugins, write: false });
+  return thirdParties(root, [metafile, await bundleConsole()]);
 }
 
 /** Bundles the exports that need no engine, and so run in browsers, too. Each is one file. */
