@@ -68,7 +68,7 @@ export default defineConfig({
           env: { ...env, ...compileCache },
           include: ["test/{core,console,fuzz,house,scenarios,sim,nemesis}/**/*.test.ts"],
           exclude: [simulator],
-          globalSetup: "scripts/build/console-bundle.ts",
+          globalSetup: ["scripts/build/console-bundle.ts", "test/support/thread-program.ts"],
           setupFiles: "test/support/property-seed.ts",
           maxWorkers: "100%",
         },

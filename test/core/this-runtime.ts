@@ -1,9 +1,24 @@
 /** The adapters of the runtime that runs the tests. */
-import type { Open } from "../../src/core/library/mod.ts";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { pathToFileURL } from "node:url";
+import { createOpen, type Open } from "../../src/core/library/mod.ts";
 import type { RuntimePorts } from "../../src/core/ports/mod.ts";
+import { createWorkers } from "../../src/runtime/shared/mod.ts";
 
 const runtime = "Bun" in globalThis ? "bun" : "Deno" in globalThis ? "deno" : "node";
 const load = (name: string) => import(`../../src/runtime/${runtime}/${name}.ts`);
 
-export const open: Open = (await load("library")).open;
 export const ports: RuntimePorts = (await load("ports")).ports;
+
+/** Returns Node's `open`, with threads that run the bundle of `test/support/thread-program.ts`. */
+async function openWithBundle(program: string): Promise<Open> {
+  const { threadsOf } = await load("workers");
+  const serving = new URL("../../src/runtime/node/serving.ts", import.meta.url);
+  const workers = createWorkers(threadsOf(pathToFileURL(program)), threadsOf(serving));
+  return createOpen({ ...ports, workers }, { tmpdir, mkdtempSync, rmSync }, (url, options) => fetch(url, options));
+}
+
+const program = runtime === "node" ? process.env.QUOLITE_THREAD_PROGRAM : undefined;
+
+export const open: Open = program === undefined ? (await load("library")).open : await openWithBundle(program);

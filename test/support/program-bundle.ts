@@ -1,11 +1,22 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { build } from "esbuild";
+import { type BuildOptions, build } from "esbuild";
 import { prefixedBuiltins } from "../../scripts/build/prefixed-builtins.ts";
 import { sqliteWasm } from "../../scripts/build/sqlite-wasm.ts";
 
 const root = join(import.meta.dirname, "../..");
 const wasm = join(root, "node_modules/@sqlite.org/sqlite-wasm/dist/sqlite3.wasm");
+
+export const nodeBundleOptions = {
+  bundle: true,
+  platform: "node",
+  format: "esm",
+  target: "es2024",
+  mainFields: ["module", "main"],
+  banner: { js: `import { createRequire } from "node:module"; const require = createRequire(import.meta.url);` },
+  plugins: [prefixedBuiltins],
+  logLevel: "warning",
+} satisfies BuildOptions;
 
 /** Bundles a checkout's program for a runtime into a folder. Returns its path. It starts in a fraction of the source's time. */
 export async function bundleProgram(checkout: string, runtime: "node" | "deno", folder: string): Promise<string> {
@@ -13,19 +24,12 @@ export async function bundleProgram(checkout: string, runtime: "node" | "deno", 
   // The package has the files for Deno in a folder of their own.
   const outdir = runtime === "node" ? folder : join(folder, runtime);
   await build({
+    ...nodeBundleOptions,
     entryPoints: entries.filter((path) => existsSync(path)),
     outdir,
-    bundle: true,
     splitting: true,
-    platform: "node",
-    format: "esm",
-    target: "es2024",
-    mainFields: ["module", "main"],
     // Native code that ssh2 does without, and a console that was not built.
     external: ["cpu-features", ...(existsSync(join(checkout, "dist/console")) ? [] : ["*/dist/console/files.js"])],
-    banner: { js: `import { createRequire } from "node:module"; const require = createRequire(import.meta.url);` },
-    plugins: [prefixedBuiltins],
-    logLevel: "warning",
   });
   // The package of this checkout has SQLite with the watchdog's checks, which earlier releases don't know.
   writeFileSync(join(folder, "quolite.wasm"), checkout === root ? sqliteWasm() : readFileSync(wasm));
