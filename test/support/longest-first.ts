@@ -1,7 +1,15 @@
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /** Parts of the paths of files, from the longest to the rest. A long one at the end would leave a core idle. */
-const longest = ["/test/sim/sim.test.ts", "/test/contract/", "/test/releases/", "/test/browser/", ""];
+const longest = [
+  "/test/sim/sim.test.ts",
+  "/test/contract/",
+  "/test/releases/",
+  "/test/clients/",
+  "/test/browser/",
+  "/test/cluster/",
+  "",
+];
 
 const rankOf = ({ moduleId }: TestSpecification): number => longest.findIndex((part) => moduleId.includes(part));
 
