@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { open } from "../../src/runtime/node/library.ts";
+import { open } from "../support/packaged-library.ts";
 import { ask, handOver, numberOf, sharedCluster, write } from "./cluster-fixture.ts";
 
 const gate = { tags: "gate" };

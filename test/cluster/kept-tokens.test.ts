@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { parseClusterKeys } from "../../src/core/auth/key-derivation.ts";
-import { open } from "../../src/runtime/node/library.ts";
+import { open } from "../support/packaged-library.ts";
 import { eventually, sharedCluster, startCluster } from "./cluster-fixture.ts";
 
 const home = mkdtempSync(join(tmpdir(), "quolite-tokens-"));

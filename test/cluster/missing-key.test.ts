@@ -4,11 +4,10 @@ import { readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { OpenOptions } from "../../src/core/library/mod.ts";
-import { packaged } from "../contract/packaged.ts";
 import { workspace } from "../process/node-fixture.ts";
 import { freePort } from "../support/free-port.ts";
+import { open } from "../support/packaged-library.ts";
 
-const { open }: typeof import("../../src/runtime/node/library.ts") = await import(packaged("node", "library").href);
 const refusal = /secured with a cluster key.*open to everyone.*withoutClusterKey/;
 const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
 
