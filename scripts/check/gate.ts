@@ -12,6 +12,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { parseArgs } from "node:util";
 import { isFresh } from "../../test/process/compiled-program.ts";
+import { gateFiles } from "../../test/support/gate-files.ts";
 import {
   buildChecks,
   builds,
@@ -47,7 +48,9 @@ const forbidsSkips = values["forbid-skips"];
 const runner = ["node", ...vitest, `--shard=${values.shard}`];
 /** These tests mostly compute, so they use the time in which the others wait. A lower priority would starve their embedded nodes. */
 const quick = tests("quick tests", [...runner, "--project=quick"], { forbidsSkips });
-const tagged = tests("gate tests", [...runner, "--project=slow", "--project=alone"], { tag: "gate", forbidsSkips });
+/** Without the list, vitest would import every file in order to find its tags. */
+const slowFiles = ["--project=slow", "--project=alone", ...gateFiles()];
+const tagged = tests("gate tests", [...runner, ...slowFiles], { tag: "gate", forbidsSkips });
 const afterInstall: Step = {
   name: tagged.name,
   async run(output) {

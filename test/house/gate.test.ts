@@ -2,10 +2,10 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { isInGate } from "../support/gate-files.ts";
 
 const root = join(import.meta.dirname, "../..");
 const read = (path: string) => readFileSync(join(root, path), "utf8");
-const isInGate = (file: string) => /tags: "gate"|@module-tag gate/.test(read(file));
 
 function filesInTable(heading: string) {
   const table = read("docs/contributing/testing.md")
