@@ -268,7 +268,7 @@ export class HranaSession<Pages> {
 
   /** Frees the memory of an unfinished response. The connection's owner ends the transaction. */
   close(): void {
-    this.#context.output.clear();
+    this.#context.clearOutput();
   }
 }
 

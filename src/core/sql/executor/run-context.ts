@@ -41,6 +41,13 @@ export class RunContext {
     this.rows = new RowsWriter(this.response);
   }
 
+  /** Frees what the sinks hold of the last response, whether it was finished or not. */
+  clearOutput(): void {
+    this.output.clear();
+    this.hranaJson.clear();
+    this.hranaProtobuf.clear();
+  }
+
   /** Sets the limit that stops statements; null removes it. */
   setLimit(limit: RunLimit | null): void {
     this.#limit = limit;

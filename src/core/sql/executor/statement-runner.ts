@@ -205,7 +205,7 @@ class Run implements ReadRun {
       outcome = { type: "done", result: step.value };
     } catch (thrown) {
       // Free the output first, because `close` is not reached if SQLite has crashed.
-      this.#scope.context.output.clear();
+      this.#scope.context.clearOutput();
       outcome = halted(this.#scope, reasonOf(thrown));
     }
     this.close();
@@ -238,7 +238,7 @@ class Run implements ReadRun {
     // A read that has paused still holds its statement.
     if (this.#pausedAtMs !== null) this.#steps.return(failedReply(plainFailure("the read was closed")));
     context.setLimit(null);
-    context.output.clear();
+    context.clearOutput();
     if (kind !== "group") connection.resetState();
     if (this.#before !== null) restoreCounters(connection, this.#before);
   }

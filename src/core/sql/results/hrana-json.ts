@@ -77,6 +77,11 @@ export class HranaJson {
     if (form === "pipeline") this.output.ascii('{"base_url":null,"results":[');
   }
 
+  /** Frees the errors of the last batch, which may be many. */
+  clear(): void {
+    this.#stepErrors = null;
+  }
+
   /** Returns the first line of a cursor. The caller puts it before the output. */
   cursorHead(baton: string): Uint8Array {
     return new TextEncoder().encode(`${JSON.stringify({ baton, base_url: null })}\n`);
@@ -185,6 +190,7 @@ export class HranaJson {
       output.ascii('],"step_errors":');
       output.list(this.#stepErrors, (each) => (each === null ? output.ascii("null") : this.#error("", each, "")));
       output.ascii(',"replication_index":null}');
+      this.clear();
     }
     output.ascii(this.#form === "single" ? "}" : "}}");
   }

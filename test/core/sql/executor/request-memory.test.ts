@@ -63,3 +63,20 @@ test.skipIf(cannotCollect).each(["json", "pipeline"] as const)(
     expect(packer.take().bytes.buffer === answer.buffer).toBe(true);
   },
 );
+
+test.skipIf(cannotCollect)("the errors of a libSQL batch keep no memory once it is answered", async () => {
+  const database = new TestDatabase(sqlite);
+  const run = (steps: number): void => {
+    const batch = { steps: Array(steps).fill({ stmt: { sql: "x" } }) };
+    const body = new TextEncoder().encode(JSON.stringify({ requests: [{ type: "batch", batch }] }));
+    const parsed = parseBody("pipeline", body, { parseBytesMax: 2 ** 30 });
+    if (!parsed.ok) throw new Error(parsed.error);
+    expect(database.run("execute", parsed.value, {}, "alone").type).toBe("done");
+  };
+  run(100);
+  const beforeBytes = usedBytes();
+  run(20_000);
+  await new Promise(setImmediate);
+  expect(usedBytes() - beforeBytes).toBeLessThan(2 * 1024 * 1024);
+  database.close();
+});
