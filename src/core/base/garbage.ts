@@ -11,9 +11,10 @@ export function freeBytes({ buffer, length }: Uint8Array): void {
 
 /**
  * What to collect: "young" is this thread's newest objects, which takes a few ms, "all" is this thread's whole heap, and "other threads" is
- * the heaps of all other threads, as soon as each has time.
+ * the heaps of all other threads, as soon as each has time. "everything" is the heaps of all threads, and also their compiled JavaScript,
+ * so the next requests are slower.
  */
-export type Garbage = "young" | "all" | "other threads";
+export type Garbage = "young" | "all" | "other threads" | "everything";
 
 /**
  * This thread's garbage collector, which the runtime's adapter installs. It is not a port, because a collection changes no result and

@@ -34,6 +34,8 @@ const passedBytesMax = 4 * 1024 * 1024;
 const surgeBytes = 2 * 1024 * 1024;
 const checkIntervalMs = 10;
 const collectIntervalMs = 250;
+/** Minimum time between two collections that discard compiled code, which then has to be compiled again. */
+const discardIntervalMs = 10_000;
 /** After a garbage collection that freed too little, pause for this multiple of its duration: the next would hardly free more. */
 const futilePause = 4;
 /** Limits for small requests that wait for memory. Large ones are refused, because their bodies would fill memory while they wait. */
@@ -95,6 +97,7 @@ export class MemoryGuard {
   #checkedMs = Number.NEGATIVE_INFINITY;
   #collectFromMs = Number.NEGATIVE_INFINITY;
   #collectInThreadsFromMs = Number.NEGATIVE_INFINITY;
+  #discardFromMs = Number.NEGATIVE_INFINITY;
   /** Duration of the latest garbage collection, which is also the estimate for other threads. */
   #collectionMs = 0;
 
@@ -262,8 +265,11 @@ export class MemoryGuard {
     const isSurging = this.#usedBytes > Math.max(this.#criticalBytes, this.#collectedToBytes + surgeBytes);
     if (isSurging || (this.#isFull && nowMs >= this.#collectFromMs)) this.#collect(nowMs);
     if (this.#isFull && (isSurging || nowMs >= this.#collectInThreadsFromMs)) {
-      // On a node with 128 MB, this frees 15 to 20 MB.
-      garbage.collect("other threads");
+      // On a node with 128 MB, the other threads' garbage is 15 to 20 MB, and the code that earlier requests needed is as much.
+      const isStillFull = nowMs - this.#collectInThreadsFromMs < collectIntervalMs;
+      const discards = nowMs >= this.#discardFromMs && (isStillFull || this.#usedBytes > this.#criticalBytes);
+      garbage.collect(discards ? "everything" : "other threads");
+      if (discards) this.#discardFromMs = nowMs + discardIntervalMs;
       this.#collectInThreadsFromMs = nowMs + Math.max(collectIntervalMs, this.#collectionMs);
     }
     return this.#isFull;

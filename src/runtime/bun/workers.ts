@@ -2,14 +2,16 @@ import { edenGC } from "bun:jsc";
 import { closeSync } from "node:fs";
 import process from "node:process";
 import type { WorkerMain } from "../../core/ports/mod.ts";
-import { Inbox, moduleUrlOf, type StartThread } from "../shared/mod.ts";
+import { type Collector, Inbox, moduleUrlOf, type StartThread } from "../shared/mod.ts";
 import { openDescriptors } from "./files.ts";
 
 /** Asks a thread to close its files and end. One that is running a long statement is terminated after `endMsMax`. */
 const endMessage = "end";
 const endMsMax = 250;
 
-export const collect = (which: "young" | "all"): unknown => (which === "all" ? Bun.gc(true) : edenGC());
+/** `Bun.shrink` is deprecated, but nothing else discards compiled code. It does so once the thread returns to its event loop. */
+export const collect: Collector = (which) =>
+  which === "young" ? edenGC() : which === "all" ? Bun.gc(true) : Bun.shrink();
 
 /** Returns a function that starts threads from the URL of a module, or from its source. */
 export function threadsOf(source: URL | string): StartThread {

@@ -17,5 +17,5 @@ export {
   type TcpSocket,
   tcpOptions,
 } from "./sockets.ts";
-export { createWorkers, Inbox, moduleUrlOf, type StartThread, useCollector } from "./threads.ts";
+export { type Collector, createWorkers, Inbox, moduleUrlOf, type StartThread, useCollector } from "./threads.ts";
 export { checkKeyPair, TlsGate } from "./tls.ts";

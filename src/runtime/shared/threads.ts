@@ -1,11 +1,11 @@
 import process from "node:process";
-import { garbage } from "../../core/base/mod.ts";
+import { type Garbage, garbage } from "../../core/base/mod.ts";
 import type { WorkerEvents, WorkerHandle, WorkerMain, WorkerRole, WorkerScope, Workers } from "../../core/ports/mod.ts";
 
 /** The first message to a thread that is started before its role is known. */
 const prepareMessage = "prepare";
-/** Makes a thread collect its garbage. It can arrive at any time. */
-const collectMessage = "collect";
+/** Messages that make a thread collect its garbage. They can arrive at any time. */
+const collectMessages = { "other threads": "collect", everything: "collect everything" } as const;
 
 export interface Thread {
   post(message: unknown, transfer: readonly ArrayBuffer[]): void;
@@ -53,25 +53,26 @@ export function createWorkers(startThread: StartThread, startServing = withoutSe
 const running = new Set<Thread>();
 
 /** Collects the garbage of the current thread. */
-export type Collector = (which: "young" | "all") => void;
+export type Collector = (which: Exclude<Garbage, "other threads">) => void;
 
 /** Connects `garbage` to the runtime's collector. Every thread calls it once. */
 export function useCollector(collectHere: Collector = collectV8): void {
   garbage.collect = (which) => {
     if (which !== "other threads") collectHere(which);
-    else for (const thread of running) thread.post(collectMessage, []);
+    if (which !== "young" && which !== "all") for (const thread of running) thread.post(collectMessages[which], []);
   };
 }
 
 let gc: unknown = null;
 
 /** Loads its modules on first use, since `node:v8` pulls in all of Node's streams. Does nothing if V8 refuses to expose `gc`. */
-function collectV8(which: "young" | "all"): void {
+function collectV8(which: Parameters<Collector>[0]): void {
   if (gc === null) {
     process.getBuiltinModule("node:v8").setFlagsFromString("--expose-gc");
     gc = process.getBuiltinModule("node:vm").runInNewContext("globalThis.gc");
   }
-  if (typeof gc === "function") gc({ type: which === "all" ? "major" : "minor" });
+  const flavor = which === "everything" ? "last-resort" : "regular";
+  if (typeof gc === "function") gc({ type: which === "young" ? "minor" : "major", flavor });
 }
 
 /** Returns a URL from which a web worker can load a module, given its URL or its source. */
@@ -137,7 +138,8 @@ export class Inbox {
   }
 
   deliver(message: unknown): void {
-    if (message === collectMessage) garbage.collect("all");
+    if (message === collectMessages["other threads"]) garbage.collect("all");
+    else if (message === collectMessages.everything) garbage.collect("everything");
     else this.#deliver(message);
   }
 

@@ -1,4 +1,5 @@
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
+import { garbage } from "../../../src/core/base/mod.ts";
 import type { ConnectionInfo, HttpApp, HttpRequest, HttpResponse } from "../../../src/core/ports/mod.ts";
 import { MemoryGuard, memoryGuardFor } from "../../../src/core/server/memory-guard.ts";
 import { FaultyFiles } from "../../sim/faulty-files.ts";
@@ -39,7 +40,7 @@ beforeEach(() => {
   collectedInThreads = 0;
   const clock = { nowMs: () => time.nowMs(), monotonicMs: () => time.monotonicMs() + collectingMs };
   watchCollections().mockImplementation((which) => {
-    if (which === "other threads") collectedInThreads++;
+    if (which === "other threads" || which === "everything") collectedInThreads++;
     else {
       collectingMs += collectionMs;
       use(900 - garbageKb);
@@ -118,6 +119,18 @@ test("critical memory that keeps growing is collected without the usual pause", 
   use(4_000);
   await time.pass(40);
   expect(collectedInThreads).toBe(2);
+});
+
+test("compiled code is discarded once memory stays full, and then at most every ten seconds", async () => {
+  const discards = (): number => vi.mocked(garbage.collect).mock.calls.filter(([one]) => one === "everything").length;
+  garbageKb = 50;
+  use(900);
+  send();
+  expect(discards()).toBe(0);
+  await time.pass(9_000);
+  expect(discards()).toBe(1);
+  await time.pass(2_000);
+  expect(discards()).toBe(2);
 });
 
 test("slow collections that free too little are seldom repeated", async () => {
