@@ -41,7 +41,7 @@ export class ParserFeed {
   /** `fed` is called when `keptBytes` may have changed. */
   constructor(server: Server, socket: TcpSocket, fed: () => void) {
     this.#fed = fed;
-    this.stream = streamOver(socket);
+    this.stream = streamOver(socket, this);
     server.emit("connection", this.stream);
     // The parser's listener runs first. A WebSocket's listener runs after this one, and must see this piece before the next.
     this.stream.on("data", () => {
@@ -177,8 +177,11 @@ function endOfHead(chunk: Bytes, from: number): number {
 /** Writes of up to this total size are joined into one system call. */
 const joinedBytesMax = 128 * 1024;
 
+/** Without this, a stream creates an error with a stack trace for each unsent message: 15 MB if 500 WebSockets end with a backlog. */
+const discarded = new Error("the connection has ended");
+
 /** Returns a stream that stands in for a socket in `node:http`. It writes to the socket, but reads only what its owner pushes. */
-function streamOver(socket: TcpSocket): Duplex {
+function streamOver(socket: TcpSocket, feed: Pick<ParserFeed, "isUpgraded">): Duplex {
   const stream: Duplex = new Duplex({
     read: () => undefined,
     writev(pieces, written) {
@@ -194,7 +197,7 @@ function streamOver(socket: TcpSocket): Duplex {
     destroy(error, destroyed) {
       if (stream.writableFinished) socket.destroySoon();
       else socket.destroy();
-      destroyed(error);
+      destroyed(error ?? (feed.isUpgraded && stream.writableLength > 0 ? discarded : null));
     },
   });
   // `node:http` removes its listeners when it releases a connection, and an unhandled error would end the process.
