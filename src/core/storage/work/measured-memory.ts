@@ -47,7 +47,8 @@ export class MeasuredMemory implements GrowthCheck, ProcessMemory {
   }
 
   admit(bytes: number, isKept: boolean): boolean {
-    const neededBytes = this.#neededBytes(bytes, isKept ? bytes : 0);
+    // Even a value that is freed soon leaves half its size free, because other threads keep allocating while the statement fills it.
+    const neededBytes = this.#neededBytes(bytes, isKept ? bytes : bytes / (2 * freeFactor));
     this.#measure();
     if (!this.#hasRoom(neededBytes)) this.#collect();
     if (!this.#hasRoom(neededBytes)) return false;

@@ -64,8 +64,14 @@ test("garbage is collected before a refusal, but not before each", () => {
 test("memory that another thread's statement has not filled yet counts for the budgets", () => {
   const { use, thread } = smallNode();
   use(60);
-  expect(thread().admit(45 * mib, false)).toBe(true);
-  expect(thread().allows(2 * mib, 2 * mib)).toBe(false);
+  expect(thread().admit(30 * mib, false)).toBe(true);
+  expect(thread().allows(4 * mib, 4 * mib)).toBe(false);
+});
+
+test("a large value leaves half its size free for other threads", () => {
+  const { use, thread } = smallNode();
+  use(78);
+  expect([thread().admit(24 * mib, false), thread().admit(20 * mib, false)]).toEqual([false, true]);
 });
 
 test("in a nearly full process, transactions spill, and each database begins only so many", () => {
