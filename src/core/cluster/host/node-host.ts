@@ -4,7 +4,7 @@ import { ClusterNode, ClusterState, type NodeEffect, type NodeEvent } from "../.
 import type { Message } from "../../consensus/raft/mod.ts";
 import type { Metrics, Registry } from "../../metrics/mod.ts";
 import type { EntryPayload, Network } from "../../peers/transport/mod.ts";
-import { type Logger, type RuntimePorts, randomInteger, type Workers } from "../../ports/mod.ts";
+import { type Logger, privateBytes, type RuntimePorts, randomInteger, type Workers } from "../../ports/mod.ts";
 import {
   PendingCommits,
   type RecentWrites,
@@ -443,7 +443,8 @@ export class NodeHost implements RequestContext {
     if (recovered.cut !== null) log.log("store", recovered.cut);
     const node = this.#recover(recovered);
     if (node === null) return;
-    const readers = { ...poolLimits(config), data: this.#threadData, memory: this.#threads.memory };
+    const mayBeFull = (): boolean => (privateBytes(this.#ports.files) || Infinity) > 0.7 * config.processBytesMax;
+    const readers = { ...poolLimits(config), data: this.#threadData, memory: this.#threads.memory, mayBeFull };
     const common = { ports: this.#ports, cancelTokens: this.cancelTokens, metrics };
     const options = { ...common, readers, readsInline: runsInline(config) };
     const store = new OpenStore(recovered, node.commitIndex, options, {

@@ -40,6 +40,8 @@ export interface ReaderPoolOptions {
   readonly readersMax: number;
   readonly data: Omit<ReaderData, "base" | "calls" | "frames" | "memory">;
   readonly memory: SqlMemory;
+  /** Returns false if the process is known to have plenty of memory left. */
+  mayBeFull(): boolean;
 }
 
 /** Callbacks of a reader pool. The pool assigns the IDs of readers and pins. */

@@ -3,6 +3,7 @@ import type { Clock, Workers } from "../../ports/mod.ts";
 import type { DirectResult, DirectStatement } from "../../sql/executor/mod.ts";
 import type { BaseShape, EntryFrames, PageList, PageRequest } from "../pages/mod.ts";
 import {
+  buffersOf,
   CallWatch,
   type FromReader,
   handleMessage,
@@ -46,7 +47,7 @@ export interface ReaderThreadParts {
   readonly clock: Clock;
   readonly cancelTokens: CancelTokenPool;
   readonly history: FrameHistory;
-  readonly options: Pick<ReaderPoolOptions, "data" | "memory">;
+  readonly options: Pick<ReaderPoolOptions, "data" | "memory" | "mayBeFull">;
   /** See `SharedCalls`. Null if there are no user-defined functions. */
   readonly slowFunctions: Int32Array<SharedArrayBuffer> | null;
 }
@@ -133,7 +134,7 @@ export class ReaderThread {
   readonly isExtra: boolean;
   readonly #handle: { post(message: ToReader, transfer?: readonly ArrayBuffer[]): void; terminate(): void };
   readonly #calls: CallWatch | null;
-  #streamedBytes = 0;
+  #receivedBytes = 0;
   readonly #parts: ReaderThreadParts;
   readonly #events: ReaderThreadEvents;
   /** The reads of its batch that have no result yet. */
@@ -157,6 +158,7 @@ export class ReaderThread {
     results: ({ results, done }) => {
       this.lastActiveMs = this.#parts.clock.monotonicMs();
       this.#events.ran(results.counts);
+      for (const { byteLength } of buffersOf(results)) this.#received(byteLength);
       for (const result of unpackResults(results)) this.#settle(result);
       if (done) this.#becomeIdle();
     },
@@ -164,11 +166,7 @@ export class ReaderThread {
       const stream = this.streams.get(id);
       if (stream === undefined) return;
       stream.chunkBytes = bytes.length;
-      this.#streamedBytes += bytes.length;
-      if (this.#streamedBytes >= this.#parts.options.memory.sizes.streamedBytesPerCollection) {
-        this.#streamedBytes = 0;
-        garbage.collect("all");
-      }
+      this.#received(bytes.length);
       stream.askedMs = --stream.owed > 0 ? this.#parts.clock.monotonicMs() : Infinity;
       if (bytes.length > 0) stream.read.chunk(bytes);
       if (state === "done") this.#endStream(id)?.end();
@@ -416,6 +414,15 @@ export class ReaderThread {
       if (!session.isEnding) session.events.broken(reason);
     }
     for (const id of this.pageRequests) this.#events.pagesRead(id, null);
+  }
+
+  /** Counts the bytes of results, because collectors overlook buffers that come from other threads. */
+  #received(bytes: number): void {
+    const { memory, mayBeFull } = this.#parts.options;
+    this.#receivedBytes += bytes;
+    if (this.#receivedBytes < memory.sizes.receivedBytesPerCollection) return;
+    this.#receivedBytes = 0;
+    if (mayBeFull()) garbage.collect("all");
   }
 
   /** Removes a stream and returns its read, or null if it has already ended. */

@@ -40,8 +40,8 @@ interface MemorySizes {
   readonly groupResultBytes: number;
   /** Size of a streamed result's chunks after the first. A client that stops reading holds about ten of them. */
   readonly streamChunkBytes: number;
-  /** The main thread collects garbage whenever it has streamed this much, because collectors overlook buffers from other threads. */
-  readonly streamedBytesPerCollection: number;
+  /** While memory is short, the main thread collects garbage whenever a reader has sent it this much. */
+  readonly receivedBytesPerCollection: number;
 }
 
 const mebibyte = 1024 * 1024;
@@ -69,7 +69,7 @@ export function memorySizes(nodeBytes: number): MemorySizes {
     keptBytes: nodeBytes >= 256 * mebibyte ? Number.POSITIVE_INFINITY : 28.5 * mebibyte,
     groupResultBytes: part(512, 1 / 4, 2),
     streamChunkBytes: part(4096, 1 / 32, 1 / 4),
-    streamedBytesPerCollection: nodeBytes > 128 * mebibyte ? Number.POSITIVE_INFINITY : 2 * mebibyte,
+    receivedBytesPerCollection: nodeBytes > 128 * mebibyte ? Number.POSITIVE_INFINITY : 2 * mebibyte,
     longAnswersMax: Math.min(32, Math.max(4, Math.floor(nodeBytes / (64 * mebibyte)))),
   };
 }

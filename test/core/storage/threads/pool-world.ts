@@ -164,6 +164,7 @@ export class PoolWorld {
   readonly events: string[] = [];
   readonly pool: ReaderPool;
   nowMs = 0;
+  mayBeFull = false;
   #timers: { readonly atMs: number; readonly run: () => void }[] = [];
   #lastRequest = 0;
 
@@ -205,7 +206,13 @@ export class PoolWorld {
       },
       this.cells,
       this.history,
-      { readersMin, readersMax, data, memory: new SqlMemory(1e9, { ...memorySizes(1e9), transactionPagesMax: 100 }) },
+      {
+        readersMin,
+        readersMax,
+        data,
+        memory: new SqlMemory(1e9, { ...memorySizes(1e9), transactionPagesMax: 100, receivedBytesPerCollection: 1e6 }),
+        mayBeFull: () => this.mayBeFull,
+      },
       {
         dispatch: (event) => {
           if (event.type === "pinned") this.pins.set(event.pin, event.at);

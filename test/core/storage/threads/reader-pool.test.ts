@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import type { SessionStep } from "../../../../src/core/sql/executor/mod.ts";
+import { watchCollections } from "../../collected.ts";
 import { PoolWorld, type ReadDouble } from "./pool-world.ts";
 
 /** A pool whose standing readers are ready. */
@@ -79,6 +80,17 @@ test("the age of the oldest snapshot is that of a transaction or a long read", (
   transaction?.order({ type: "end" }, false);
   world.thread(0).say({ type: "session-ended", id: 1 });
   expect(world.pool.snapshotAgeMs).toBe(5);
+});
+
+test.each([false, true])("large results make the main thread collect garbage if memory is short: %s", (isShort) => {
+  const collect = watchCollections().mockImplementation(() => undefined);
+  const world = Object.assign(poolOf(), { mayBeFull: isShort });
+  for (let count = 0; count < 10; count++) {
+    const { id } = world.add();
+    world.pool.dispatch();
+    world.thread(0).answer([{ type: "json", id, body: bytes(200_000), failure: null, statements: 1 }], true);
+  }
+  expect(collect).toHaveBeenCalledTimes(isShort ? 2 : 0);
 });
 
 describe("batches", () => {
