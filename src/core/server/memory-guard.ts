@@ -1,4 +1,4 @@
-import { garbage } from "../base/mod.ts";
+import { garbage, protocolTexts } from "../base/mod.ts";
 import type { Config } from "../config/mod.ts";
 import {
   type Clock,
@@ -50,7 +50,7 @@ const refusal: HttpResponse = Object.freeze({
   headers: Object.freeze({
     "Content-Type": "text/plain; charset=utf-8",
     "Retry-After": "1",
-    "X-Quolite-Error": "UNAVAILABLE",
+    [protocolTexts.codeHeader]: "UNAVAILABLE",
   }),
   body: "not enough memory for more requests\n",
 });
