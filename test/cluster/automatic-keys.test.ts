@@ -2,6 +2,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import type { MemberProcess } from "../support/cluster-process.ts";
 import { open } from "../support/packaged-library.ts";
 import { ask, handOver, numberOf, sharedCluster, write } from "./cluster-fixture.ts";
 
@@ -16,6 +17,14 @@ async function send(node: { url: string }, once: readonly [string, number], sql 
     headers: { "content-type": "application/json" },
   });
   return { status: response.status, text: await response.text() };
+}
+
+const rename = (node: MemberProcess, from: string, name: string) =>
+  ask(node, `/databases/${from}`, { method: "PATCH", body: JSON.stringify({ name }) });
+
+async function createCounter(node: MemberProcess, name: string): Promise<void> {
+  await ask(node, `/databases/${name}`, { method: "POST" });
+  await send(node, newKey(), "CREATE TABLE counter AS SELECT 0 AS n", `?db=${name}`);
 }
 
 /** Sends each POST twice, like a proxy whose first response is lost. */
@@ -67,20 +76,53 @@ describe("automatic keys", () => {
   test("follow their database through renames, and into later copies", gate, async () => {
     const { cluster } = shared;
     const [early, late, node] = [newKey(), newKey(), await cluster.follower()];
-    const rename = (from: string, name: string) =>
-      ask(node, `/databases/${from}`, { method: "PATCH", body: JSON.stringify({ name }) });
-    await ask(node, "/databases/first", { method: "POST" });
-    await send(node, newKey(), "CREATE TABLE counter AS SELECT 0 AS n", "?db=first");
+    await createCounter(node, "first");
     const answer = await send(node, early, bump, "?db=first");
     await ask(node, "/databases/copy?from=first", { method: "POST" });
     await send(node, late, bump, "?db=first");
-    await rename("first", "second");
-    await rename("second", "third");
+    await rename(node, "first", "second");
+    await rename(node, "second", "third");
     await handOver(cluster, node);
     for (const query of ["?db=third", "?db=copy"]) {
       expect(await send(node, early, bump, query)).toEqual(answer);
       await send(node, late, bump, query);
       expect(await numberOf(node, "SELECT n FROM counter", query)).toBe(2);
+    }
+  });
+
+  test.each([
+    ["a dropped database", "dropped"],
+    ["a renamed database", "renamed"],
+  ])("are new to a database that reuses the name of %s", gate, async (_, name) => {
+    const [once, node] = [newKey(), await shared.cluster.follower()];
+    await createCounter(node, name);
+    await send(node, once, bump, `?db=${name}`);
+    if (name === "dropped") await ask(node, `/databases/${name}`, { method: "DELETE" });
+    else await rename(node, name, "moved");
+    await createCounter(node, name);
+    for (const one of name === "dropped" ? [name, name] : [name, name, "moved"]) {
+      await send(node, once, bump, `?db=${one}`);
+      expect(await numberOf(node, "SELECT n FROM counter", `?db=${one}`)).toBe(1);
+    }
+  });
+
+  test("follow their database through a swap of names, a checkpoint and a restart", gate, async () => {
+    const { cluster } = shared;
+    const [once, node] = [newKey(), await cluster.follower()];
+    for (const name of ["draft", "green"]) await createCounter(node, name);
+    await send(node, once, bump, "?db=draft");
+    await rename(node, "draft", "blue");
+    await rename(node, "blue", "spare");
+    await rename(node, "green", "blue");
+    await rename(node, "spare", "green");
+    await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?db=green&level=none")).toBe(1);
+    await ask(node, "/snapshot", { method: "POST" });
+    await node.kill();
+    await node.start();
+    await handOver(cluster, node);
+    for (const query of ["?db=green", "?db=blue"]) {
+      await send(node, once, bump, query);
+      expect(await numberOf(node, "SELECT n FROM counter", query)).toBe(1);
     }
   });
 

@@ -56,7 +56,7 @@ export class AutomaticKeys {
       return void wait.then(() => (caller.isClosed() ? ended(canceled) : this.run(work, caller, start, ended)));
     // A member that does not answer had the ability if any leader has written a receipt.
     const isLogged = state === "all" || (state === "unknown" && !receipts.isEmpty);
-    const [receipt, seq] = [receipts.findIn(scope, key), once.seq];
+    const [receipt, seq] = [receipts.find(key, scope), once.seq];
     const isRepeated = receipt !== undefined && receipt.seq >= seq;
     const refusal = isRepeated ? null : this.#refusalOf(seq, receipt === undefined);
     if (refusal !== null) return void ended(refusal);

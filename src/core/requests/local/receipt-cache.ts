@@ -10,7 +10,7 @@ export const aheadUsMax = 5_000_000;
 const keepUs = 3_600_000_000;
 const bytesMaxDefault = 8 * 1024 * 1024;
 /** Memory charged for each receipt on top of its answer. */
-const overheadBytes = 320;
+const overheadBytes = 400;
 const noAnswer = new Uint8Array(0);
 
 /**
@@ -19,16 +19,26 @@ const noAnswer = new Uint8Array(0);
  */
 const before = (receipt: Receipt): Receipt => ({ ...receipt, seq: receipt.seq - 0.5, answer: noAnswer });
 
+/** A receipt or a link (see `encodeLink`) in the cache. */
+interface Item {
+  readonly key: bigint;
+  /** The item's rank in the log, which also orders the items of one entry. */
+  readonly position: number;
+  index: LogIndex;
+  receipt: Receipt;
+}
+
+const isLink = (key: bigint): boolean => (key & 1n) === 0n;
+
 /** The newest receipt of each automatic key in this node's log, and in the entries that checkpoints have replaced. */
 export class ReceiptCache {
   /** No receipt that was dropped had a higher number. So a write with a higher one and an unknown key has not run. */
   forgottenSeq = 0;
   readonly #bytesMax: number;
-  /** Oldest first. `position` orders the receipts of one entry too. Even keys belong to links (see `encodeLink`). */
-  readonly #byKey = new Map<
-    bigint,
-    { readonly index: LogIndex; readonly position: number; readonly receipt: Receipt }
-  >();
+  /** Oldest first. */
+  readonly #items = new Set<Item>();
+  /** Each list is oldest first. A key has several items only if several databases have had its name. */
+  readonly #byKey = new Map<bigint, Item[]>();
   /** The receipts up to this entry are lost, or were restored. */
   #gapEnd = logIndex(0);
   #bytes = 0;
@@ -39,39 +49,46 @@ export class ReceiptCache {
   }
 
   get isEmpty(): boolean {
-    return this.#byKey.size === 0;
+    return this.#items.size === 0;
   }
 
-  find(key: bigint): Receipt | undefined {
-    return this.#byKey.get(key)?.receipt;
-  }
-
-  /** Like `find`, but includes the receipts that the database with this scope has inherited by renames and copies. */
-  findIn(scope: bigint, key: bigint): Receipt | undefined {
-    let newest: Receipt | undefined;
+  /** Returns a key's newest receipt in the database that now has this scope, including those from before a rename or copy. */
+  find(key: bigint, scope = 0n): Receipt | undefined {
+    // Each step covers the time from `link` to `end`, in which the database or its original had the scope `source`.
     for (let source = scope, end = Number.POSITIVE_INFINITY; ; ) {
-      const [own, link] = [this.#byKey.get(key ^ scope ^ source), this.#byKey.get(source)];
-      if (own !== undefined && own.position < end && own.receipt.seq > (newest?.seq ?? 0)) newest = own.receipt;
-      // A link with a fractional number was not committed.
-      if (link === undefined || link.position >= end || !Number.isInteger(link.receipt.seq)) return newest;
-      [source, end] = [BigInt.asUintN(64, link.receipt.digest), link.position];
+      const link = this.#byKey.get(source)?.findLast(({ position }) => position < end);
+      let newest: Receipt | undefined;
+      for (const { position, receipt } of this.#byKey.get(key ^ scope ^ source) ?? [])
+        if (position > (link?.position ?? 0) && position < end && receipt.seq > (newest?.seq ?? 0)) newest = receipt;
+      if (newest !== undefined || link === undefined) return newest;
+      const origin = BigInt.asUintN(64, link.receipt.digest);
+      if (origin === source) return undefined;
+      [source, end] = [origin, link.position];
     }
   }
 
   logged(key: bigint, index: LogIndex, bytes: Uint8Array): void {
-    // There is nothing to inherit, and a link must not count as a sign that all members know receipts.
-    if (key % 2n === 0n && this.isEmpty) return;
+    // A link affects only earlier receipts, and must not count as a sign that all members know receipts.
+    if (index <= this.#gapEnd || (isLink(key) && this.isEmpty)) return;
     const receipt = decodeReceipt(bytes);
-    if (index <= this.#gapEnd || receipt.seq <= (this.find(key)?.seq ?? 0)) return;
-    this.#set(key, index, receipt);
-    // A scan from the start of a Map has to skip its deleted slots, so evict in batches.
+    const last = this.#byKey.get(key)?.at(-1);
+    // A number that isn't higher comes from a database that has reused the name. The earlier database may still need its receipt.
+    if (last !== undefined && receipt.seq > last.receipt.seq) this.#drop(last);
+    this.#add({ key, position: ++this.#addedCount, index, receipt });
+    // A scan from the start of a Set has to skip its deleted slots, so evict in batches.
     if (this.#bytes > this.#bytesMax || this.#addedCount % 1024 === 0) this.#evict(receipt.seq - keepUs);
   }
 
   /** Called when the entries from `from` on are truncated. */
   cut(from: LogIndex): void {
-    for (const [key, { index, receipt }] of [...this.#byKey])
-      if (index >= from) this.#set(key, logIndex(0), before(receipt));
+    for (const item of this.#items) {
+      if (item.index < from) continue;
+      if (isLink(item.key)) this.#drop(item);
+      else {
+        this.#bytes -= item.receipt.answer.length;
+        [item.index, item.receipt] = [logIndex(0), before(item.receipt)];
+      }
+    }
   }
 
   /** Forgets everything, because a snapshot has replaced the entries through `index`. `nowMs` is the time of day. */
@@ -83,7 +100,8 @@ export class ReceiptCache {
 
   /** Returns the content as of a committed entry. Answers through `erasure` are left out, because they may quote a dropped database. */
   save(index: LogIndex, erasure = 0): SavedReceipts {
-    const replies = Array.from(this.#byKey, ([key, { index: own, receipt }]) => {
+    const items = [...this.#items].filter((item) => item.index <= index || !isLink(item.key));
+    const replies = items.map(({ key, index: own, receipt }) => {
       const kept = own > index ? before(receipt) : own <= erasure ? { ...receipt, answer: noAnswer } : receipt;
       return { token: key, response: { kind: "json", bytes: encodeReceipt(kept) } } as const;
     });
@@ -100,22 +118,28 @@ export class ReceiptCache {
     } else if (base > 0) this.skip(base, nowMs);
   }
 
-  #set(key: bigint, index: LogIndex, receipt: Receipt): void {
-    this.#drop(key);
-    this.#byKey.set(key, { index, position: ++this.#addedCount, receipt });
-    this.#bytes += overheadBytes + receipt.answer.length;
+  #add(item: Item): void {
+    this.#items.add(item);
+    const others = this.#byKey.get(item.key);
+    if (others === undefined) this.#byKey.set(item.key, [item]);
+    else others.push(item);
+    this.#bytes += overheadBytes + item.receipt.answer.length;
   }
 
   #evict(expiredSeq: number): void {
-    for (const [key, { receipt }] of this.#byKey) {
-      if (receipt.seq > expiredSeq && this.#bytes <= 0.9 * this.#bytesMax) return;
-      this.forgottenSeq = Math.max(this.forgottenSeq, Math.ceil(receipt.seq));
-      this.#drop(key);
+    for (const item of this.#items) {
+      const { seq } = item.receipt;
+      if (seq > expiredSeq && this.#bytes <= 0.9 * this.#bytesMax) return;
+      this.forgottenSeq = Math.max(this.forgottenSeq, Math.ceil(seq));
+      this.#drop(item);
     }
   }
 
-  #drop(key: bigint): void {
-    const receipt = this.find(key);
-    if (receipt !== undefined && this.#byKey.delete(key)) this.#bytes -= overheadBytes + receipt.answer.length;
+  #drop(item: Item): void {
+    this.#items.delete(item);
+    const all = this.#byKey.get(item.key) ?? [];
+    if (all.length > 1) all.splice(all.indexOf(item), 1);
+    else this.#byKey.delete(item.key);
+    this.#bytes -= overheadBytes + item.receipt.answer.length;
   }
 }

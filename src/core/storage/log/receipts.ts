@@ -48,14 +48,8 @@ export const scopeOf = (name: string): bigint =>
   );
 
 /**
- * Encodes a link, which says that a renamed or copied database inherits the earlier receipts of `source`. It has the form of a receipt, and
- * its token is the scope of the new name.
+ * Encodes a link, which says that a name now belongs to another database. That database inherits the earlier receipts of `source`, or none
+ * if `source` is the name itself. A link has the form of a receipt with the number 0, and its token is the scope of the name.
  */
-export const encodeLink = (source: string, nowMs: number): Uint8Array =>
-  encodeReceipt({
-    seq: Math.floor(nowMs * 1000),
-    digest: scopeOf(source),
-    failed: false,
-    size: 0,
-    answer: new Uint8Array(0),
-  });
+export const encodeLink = (source: string): Uint8Array =>
+  encodeReceipt({ seq: 0, digest: scopeOf(source), failed: false, size: 0, answer: new Uint8Array(0) });

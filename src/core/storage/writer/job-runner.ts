@@ -50,7 +50,7 @@ export class JobRunner {
         if (order.type === "sweep" && scope === "group") return move("alone");
         const result = this.#writer.named.carryOut(order);
         job.mayHaveChanged = result.type === "json";
-        job.link = linkOf(order, this.#parts.clock.nowMs());
+        job.link = linkOf(order);
         return { type: "done", result };
       }
       case "commit": {
@@ -153,10 +153,13 @@ export class JobRunner {
   }
 }
 
-/** Returns the link that a successful copy or rename leaves in the log, or null for other commands. */
-function linkOf(order: DatabaseOrder, nowMs: number): LoggedReply | null {
-  if (order.type !== "create" && order.type !== "change") return null;
-  const [source, target] = order.type === "create" ? [order.from, order.name] : [order.name, order.newName];
-  if (source === undefined || target === undefined || source === target) return null;
-  return { token: scopeOf(target), response: { kind: "json", bytes: encodeLink(source, nowMs) } };
+/** Returns the link that a command leaves in the log if it gives a name to a database, or null for other commands. */
+function linkOf(order: DatabaseOrder): LoggedReply | null {
+  const link = (name: string, source: string): LoggedReply => ({
+    token: scopeOf(name),
+    response: { kind: "json", bytes: encodeLink(source) },
+  });
+  if (order.type === "create") return link(order.name, order.from ?? order.name);
+  if (order.type !== "change" || order.newName === undefined || order.newName === order.name) return null;
+  return link(order.newName, order.name);
 }

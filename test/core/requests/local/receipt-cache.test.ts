@@ -61,21 +61,35 @@ test("a link passes on only earlier receipts, also after a restart, and only if 
   const cache = new ReceiptCache();
   const [a, b, c] = [scopeOf("a"), scopeOf("b"), scopeOf("c")];
   const receipt = encodeReceipt({ seq: 10, digest: 0n, failed: false, size: 6, answer });
-  cache.logged(a, logIndex(1), encodeLink("template", 1));
+  cache.logged(a, logIndex(1), encodeLink("template"));
   expect(cache.isEmpty).toBe(true);
   cache.logged(1n ^ a, logIndex(2), receipt);
-  cache.logged(b, logIndex(2), encodeLink("a", 2));
+  cache.logged(b, logIndex(2), encodeLink("a"));
   cache.logged(3n ^ a, logIndex(2), receipt);
-  cache.logged(a, logIndex(3), encodeLink("b", 3));
-  cache.logged(c, logIndex(4), encodeLink("a", 4));
+  cache.logged(a, logIndex(3), encodeLink("b"));
+  cache.logged(c, logIndex(4), encodeLink("a"));
   const again = restarted(cache.save(logIndex(3)), 3);
   cache.cut(logIndex(4));
   for (const one of [cache, again]) {
-    const has = (scope: bigint) => [1n, 3n].map((key) => one.findIn(scope, key ^ scope) !== undefined);
+    const has = (scope: bigint) => [1n, 3n].map((key) => one.find(key ^ scope, scope) !== undefined);
     expect([a, b, c].map(has)).toEqual([
-      [true, true],
+      [true, false],
       [true, false],
       [false, false],
     ]);
   }
+});
+
+test("a reused name hides its former receipts, unless the creation is truncated", () => {
+  const cache = new ReceiptCache();
+  const a = scopeOf("a");
+  const receipt = encodeReceipt({ seq: 10, digest: 0n, failed: false, size: 6, answer });
+  cache.logged(1n ^ a, logIndex(1), receipt);
+  cache.logged(a, logIndex(2), encodeLink("a"));
+  expect(cache.find(1n ^ a, a)).toBeUndefined();
+  cache.logged(1n ^ a, logIndex(3), receipt);
+  expect(restarted(cache.save(logIndex(2)), 2).find(1n ^ a, a)?.seq).toBe(9.5);
+  const again = restarted(cache.save(logIndex(1)), 1);
+  cache.cut(logIndex(2));
+  for (const one of [cache, again]) expect(one.find(1n ^ a, a)).toMatchObject({ seq: 10, answer });
 });
