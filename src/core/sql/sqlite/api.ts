@@ -434,10 +434,12 @@ export interface Sqlite {
   abandon(): void;
 }
 
-/** A final check of the process's memory before an instance grows for a large value or schema. */
+/** A final check of the process's memory before an instance grows. */
 export interface GrowthCheck {
   /** Returns false if the process can't afford `bytes` more. `isKept` means that they outlive the statement. */
   admit(bytes: number, isKept: boolean): boolean;
+  /** Like `admit`, for the small allocations that every statement needs. Only a process that is about to be killed refuses them. */
+  admitOrdinary(bytes: number): boolean;
   /** Reports that the memory of a large instance was freed. */
   freed(): void;
 }

@@ -3,9 +3,11 @@ import type { SharedMemory } from "./api.ts";
 import type { ScanCaches } from "./scan-cache.ts";
 
 /** Size up to which an instance may always grow. Its stack alone has 16 MiB, and is mostly untouched. */
+const leastBytes = 25 * 1024 * 1024;
+/** Size up to which any growth is ordinary. */
 const ordinaryBytes = 32 * 1024 * 1024;
 /**
- * Allocations of up to this size skip the check of the process's memory, because every database needs them for its connections and
+ * Allocations of up to this size are ordinary too, because every database needs them for its connections and
  * pages. The exception is an instance of a small node that has outgrown `keptBytes`.
  */
 const smallAllocationBytes = 1024 * 1024;
@@ -51,7 +53,10 @@ export class WasmMemory {
       const isOrdinary = sizeBytes <= ordinaryBytes || askedBytes <= smallAllocationBytes;
       // A large schema consists of small allocations. Those of open transactions are counted by `SessionMemory` instead.
       const isMeasured = !isOrdinary || (sizeBytes > shared.keptBytes && this.sessions.size === 0);
-      if (isMeasured && shared.growth?.admit(pages * pageBytes, this.sessions.size > 0) === false) {
+      const isAdmitted = isMeasured
+        ? shared.growth?.admit(pages * pageBytes, this.sessions.size > 0)
+        : sizeBytes <= leastBytes || shared.growth?.admitOrdinary(pages * pageBytes);
+      if (isAdmitted === false) {
         this.#wasRefused = true;
         return false;
       }

@@ -14,6 +14,8 @@ const measureIntervalMs = 10;
 const collectIntervalMs = 250;
 /** A database must leave this multiple of its bytes free, because copies and garbage take several times the counted size. */
 const freeFactor = 4;
+/** The part of the margin that ordinary statements may use. */
+const ordinaryShare = 0.25;
 
 /**
  * Tracks the memory of the whole process as the OS measures it. The individual budgets are generous, and together
@@ -48,7 +50,14 @@ export class MeasuredMemory implements GrowthCheck, ProcessMemory {
 
   admit(bytes: number, isKept: boolean): boolean {
     // Even a value that is freed soon leaves half its size free, because other threads keep allocating while the statement fills it.
-    const neededBytes = this.#neededBytes(bytes, isKept ? bytes : bytes / (2 * freeFactor));
+    return this.#admit(bytes, this.#neededBytes(bytes, isKept ? bytes : bytes / (2 * freeFactor)));
+  }
+
+  admitOrdinary(bytes: number): boolean {
+    return this.#admit(bytes, bytes - ordinaryShare * this.#marginBytes);
+  }
+
+  #admit(bytes: number, neededBytes: number): boolean {
     this.#measure();
     if (!this.#hasRoom(neededBytes)) this.#collect();
     if (!this.#hasRoom(neededBytes)) return false;

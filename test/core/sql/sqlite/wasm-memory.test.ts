@@ -3,7 +3,7 @@ import { pageBytes, WasmMemory } from "../../../../src/core/sql/sqlite/wasm-memo
 
 /** Grows an instance by small allocations while the process is nearly full. */
 function grownInFullProcess(keptPages: number, sessions: number[]) {
-  const growth = { admit: () => false, freed: () => undefined };
+  const growth = { admit: () => false, admitOrdinary: () => true, freed: () => undefined };
   const limits = new WasmMemory({
     unsharedBytes: Number.POSITIVE_INFINITY,
     keptBytes: keptPages * pageBytes,

@@ -112,3 +112,14 @@ test("an instance that transactions keep alive grows less, and is replaced only 
   instance.sessions.add(0);
   expect(instance.isLarge).toBe(true);
 });
+
+test("small allocations may use a part of the margin, and a new instance always gets its stack", () => {
+  const { all, use, thread } = smallNode();
+  const instance = new WasmMemory(new ThreadMemory(all.share(), 48 * mib, thread()));
+  const memory = new WebAssembly.Memory({ initial: 8 * 16, maximum: 64 * 16 });
+  const grow = (mebibytes: number): boolean => instance.grow(memory, 16 * mebibytes, 4096);
+  use(114);
+  expect([grow(16), grow(2)]).toEqual([true, false]);
+  use(110);
+  expect(grow(2)).toBe(true);
+});
