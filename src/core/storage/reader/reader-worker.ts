@@ -63,6 +63,8 @@ export class ReaderWorker {
   readonly #slow: SlowRequests;
   readonly #packer = new ResultPacker();
   #gatheringSinceMs = 0;
+  /** Messages that wait for a new SQLite instance, in order. */
+  readonly #held: ToReader[] = [];
 
   readonly #handlers: MessageHandlers<ToReader> = {
     read: ({ at, requests }) => this.#read(at, unpackRequests(requests)),
@@ -110,6 +112,19 @@ export class ReaderWorker {
 
   /** Handles a message. Returns a promise if the work continues asynchronously. */
   receive(message: ToReader): unknown {
+    const { replacing } = this.#recycler;
+    // A session that began on a large instance would keep all its memory alive, for which a small node has no room.
+    const mustWait = message.type === "session" && replacing !== null && this.#isSmall && this.#isInstanceUnused();
+    if (!mustWait && this.#held.length === 0) return this.#handle(message);
+    if (this.#held.push(message) > 1) return undefined;
+    return replacing?.then(() => Promise.all(this.#held.splice(0).map((held) => this.receive(held))));
+  }
+
+  get #isSmall(): boolean {
+    return Number.isFinite(this.#parts.memory.sizes.keptBytes);
+  }
+
+  #handle(message: ToReader): unknown {
     if ("frames" in message) this.#view.add(message.frames);
     const work = handleMessage(this.#handlers, message);
     this.#connections.trim(this.#parts.memory.sizes.readerSoftHeapBytes);

@@ -5,7 +5,8 @@ export class SqliteRecycler {
   readonly #load: () => Promise<Sqlite>;
   /** Null from a crash until the next instance is loaded. */
   #sqlite: Sqlite | null;
-  #isLoading = false;
+  /** Pending while `check` is replacing the instance. */
+  replacing: Promise<void> | null = null;
   /** Number of replaced instances that connections still keep alive. Each holds memory, so no further one is retired meanwhile. */
   #retired = 0;
   #crashes = 0;
@@ -35,12 +36,11 @@ export class SqliteRecycler {
    * not wait for sessions on an even older instance, so that the memory of aborted statements can't pile up.
    */
   check(take: (sqlite: Sqlite) => void, isUnused?: () => boolean): void {
-    if (this.#isLoading || this.#sqlite === null || !this.#sqlite.isLarge) return;
+    if (this.replacing !== null || this.#sqlite === null || !this.#sqlite.isLarge) return;
     if (this.#retired > 0 && isUnused?.() !== true) return;
-    this.#isLoading = true;
     // No closure here may capture the old instance, or its memory could not be collected when it is retired.
     const crashes = this.#crashes;
-    this.#load()
+    this.replacing = this.#load()
       .then(
         (sqlite) => {
           if (this.#crashes !== crashes) {
@@ -58,7 +58,7 @@ export class SqliteRecycler {
         () => undefined,
       )
       .then(() => {
-        this.#isLoading = false;
+        this.replacing = null;
       });
   }
 }

@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import { SessionMemory } from "../../../../src/core/storage/reader/session-memory.ts";
 import { memorySizes, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
+import { SmallNode } from "../workers/small-node.ts";
+import { SessionClient } from "./session-client.ts";
 
 const mib = 1 << 20;
 
@@ -15,4 +17,17 @@ function admitted(nodeBytes: number): number {
 test("with plenty of memory, as many transactions as -tx-max allows can have a large schema", () => {
   expect(admitted(2048 * mib)).toBe(112);
   expect(admitted(4096 * mib)).toBeGreaterThanOrEqual(256);
+});
+
+test("on a small node, a session that follows a large value doesn't keep that value's memory alive", async () => {
+  const node = await SmallNode.startInMemory();
+  const all = new SqlMemory(64 * mib, memorySizes(128 * mib));
+  const reader = await node.reader({ memory: all.share() });
+  const large = node.request({ endpoint: "query", sql: ["SELECT length(randomblob(30000000))"] });
+  const reading = node.read(reader, [large]);
+  expect(all.takenBytes).toBeGreaterThan(0);
+  const beginning = new SessionClient(node, reader).send("BEGIN", "SELECT 42");
+  await reading;
+  expect(await beginning).toContain('"42"');
+  await expect.poll(() => all.takenBytes, { timeout: 5_000 }).toBe(0);
 });

@@ -242,10 +242,10 @@ export class SmallNode {
     this.engine.post({ type: "recycle", through: order.index });
   }
 
-  async reader(): Promise<Reader> {
+  async reader(own: object = {}): Promise<Reader> {
     const { folder, cells, base, frames } = this;
     const data = { folder, cells, wasm, foreignKeys: false, bounds, slowMs: Number.POSITIVE_INFINITY, base, frames };
-    const reader: Reader = new WorkerDouble("reader", data, this.files);
+    const reader: Reader = new WorkerDouble("reader", { ...data, ...own }, this.files);
     await reader.next("ready");
     this.#known.set(reader, this.committed);
     return reader;
