@@ -6,18 +6,21 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { type Contest, type Contestant, runContest } from "./contest.ts";
 import { featureContests } from "./features.ts";
+import { fillLargeTable, largeTableRows } from "./large-table.ts";
 import { hasWrk } from "./load.ts";
 import { type Result, short, summaryOf, table, withFigures } from "./report.ts";
 import { clusterRows, loadRows, singleNodeRows } from "./rows.ts";
 
 const usage = `npm run bench -- OPTIONS
   --rqlite PATH       compare with this executable of rqlited, and measure what features cost
+  --baseline PATH     compare with another executable of quolite
   --features          measure what features cost, which needs no rqlited
   --http-threads N    compare a node that has N serving threads with one that has none
   --write             put the tables into docs/benchmarks.md, and some of their rows into README.md
-  --only PATTERN      measure only the rows that match this regular expression, such as "point reads"
+  --only PATTERN      measure only the rows whose "table: row" matches this regular expression, such as "point reads"
   --turns N           turns of each contestant for each row (5; at most 3 for features)
-  --rows N            size of the table that is read, updated and indexed (500000)
+  --seconds N         length of a turn of load (2)
+  --rows N            size of the table that is read, updated and indexed (500000); the large table has twice as many
   --folder FOLDER     keep the data on the disk of this folder (the temporary folder)
   --single-file PATH  measure this executable of quolite, instead of compiling the checkout
 `;
@@ -32,11 +35,13 @@ process.setUncaughtExceptionCaptureCallback((error) => {
 const { values } = parseArgs({
   options: {
     rqlite: { type: "string" },
+    baseline: { type: "string" },
     features: { type: "boolean", default: false },
     "http-threads": { type: "string" },
     write: { type: "boolean", default: false },
     only: { type: "string" },
     turns: { type: "string", default: "5" },
+    seconds: { type: "string", default: "2" },
     rows: { type: "string", default: "500000" },
     folder: { type: "string", default: tmpdir() },
     "single-file": { type: "string" },
@@ -48,33 +53,37 @@ if (values.help) {
   process.exit(0);
 }
 
-function count(option: "turns" | "rows" | "http-threads"): number {
+function count(option: "turns" | "seconds" | "rows" | "http-threads"): number {
   const text = values[option] ?? "";
   // The loads have room for IDs of seven digits.
   if (!/^[1-9]\d{0,6}$/.test(text)) throw new Error(`--${option}: expected 1 to 9999999, found "${text}"`);
   return Number(text);
 }
 
-for (const option of ["rqlite", "single-file", "folder"] as const) {
+for (const option of ["rqlite", "baseline", "single-file", "folder"] as const) {
   const path = values[option];
   if (path !== undefined && !existsSync(path)) throw new Error(`--${option}: expected a path, but ${path} is missing`);
 }
-const isPartial = (values.only ?? values["http-threads"] ?? values["single-file"]) !== undefined;
+const isPartial = (values.only ?? values.baseline ?? values["http-threads"] ?? values["single-file"]) !== undefined;
 if (values.write && (isPartial || values.rqlite === undefined))
   throw new Error(
-    "--write needs a complete run of this checkout: give --rqlite, and leave out --only, --http-threads and --single-file",
+    "--write needs a complete run of this checkout: give --rqlite, and leave out --only, --baseline, --http-threads and --single-file",
   );
 
 const executable = resolve(values["single-file"] ?? join(root, "dist/quolite"));
 const singleFile: Contestant = { name: "executable", runtime: "compiled", binary: executable };
 const rqlited = values.rqlite === undefined ? null : resolve(values.rqlite);
 const contests: Contest[] = [];
-if (rqlited !== null) {
-  const node: Contestant = { name: "Node", runtime: "node" };
-  const rqlite: Contestant = { name: "rqlite", runtime: "compiled", binary: rqlited };
+const others: readonly Contestant[] = (["baseline", "rqlite"] as const).flatMap((name) =>
+  values[name] === undefined ? [] : { name, runtime: "compiled", binary: resolve(values[name]) },
+);
+if (others.length > 0) {
+  const node: readonly Contestant[] = values.baseline === undefined ? [{ name: "Node", runtime: "node" }] : [];
+  const contestants = [singleFile, ...others];
   contests.push(
-    { title: "one node", nodes: 1, contestants: [node, singleFile, rqlite], rows: singleNodeRows },
-    { title: "three nodes", nodes: 3, contestants: [singleFile, rqlite], rows: clusterRows },
+    { title: "one node", nodes: 1, contestants: [...node, ...contestants], rows: singleNodeRows },
+    { title: "a large table", nodes: 1, contestants, rows: largeTableRows, fill: fillLargeTable },
+    { title: "three nodes", nodes: 3, contestants, rows: clusterRows },
   );
 }
 if (rqlited !== null || values.features) contests.push(...featureContests(singleFile));
@@ -84,17 +93,17 @@ if (values["http-threads"] !== undefined) {
   contests.push({ title: "serving threads", nodes: 1, contestants: [threaded, singleFile], rows: loadRows });
 }
 if (contests.length === 0)
-  throw new Error("expected something to compare with: give --rqlite, --features or --http-threads");
+  throw new Error("expected something to compare with: give --rqlite, --baseline, --features or --http-threads");
 
 const only = new RegExp(values.only ?? "");
 const chosen = contests
-  .map((contest) => ({ ...contest, rows: contest.rows.filter(({ name }) => only.test(name)) }))
+  .map((contest) => ({ ...contest, rows: contest.rows.filter(({ name }) => only.test(`${contest.title}: ${name}`)) }))
   .filter(({ rows }) => rows.length > 0);
 if (chosen.length === 0) {
   const names = new Set(contests.flatMap(({ rows }) => rows.map(({ name }) => name)));
   throw new Error(`--only: "${values.only}" matches none of the rows:\n${[...names].join("\n")}`);
 }
-const [turns, tableRows] = [count("turns"), count("rows")];
+const [turns, turnSeconds, tableRows] = [count("turns"), count("seconds"), count("rows")];
 process.setUncaughtExceptionCaptureCallback(null);
 
 /** Returns a program's version, runtime and SQLite version. */
@@ -116,7 +125,7 @@ function conditions(): string {
     `Node: ${process.version}, running the source`,
     `Executable: ${versionOf(executable)}`,
     ...(rqlited === null ? [] : [`rqlite: ${versionOf(rqlited)}`]),
-    `Load: ${hasWrk ? "`wrk`" : "the built-in client"}; turns for each row: ${turns}; rows in the table: ${short(tableRows)}`,
+    `Load: ${hasWrk ? "`wrk`" : "the built-in client"}; turns for each row: ${turns} of ${turnSeconds} s; rows in the table: ${short(tableRows)}`,
   ]
     .map((line) => `- ${line}`)
     .join("\n");
@@ -133,7 +142,7 @@ process.once("SIGTERM", () => process.exit(143));
 for (const title of new Set(chosen.map((contest) => contest.title))) {
   const group = chosen.filter((contest) => contest.title === title);
   const results: Result[] = [];
-  for (const contest of group) results.push(...(await runContest(contest, { folder, turns, tableRows })));
+  for (const contest of group) results.push(...(await runContest(contest, { folder, turns, turnSeconds, tableRows })));
   const names = new Set(group.flatMap(({ contestants }) => contestants.map(({ name }) => name)));
   parts.push(table([title, ...names], results));
 }

@@ -3,19 +3,21 @@
  * scripts/bench/client.ts URL LOAD-AS-JSON` prints one line `LOAD {…}`.
  */
 import { connect } from "node:net";
-import { type Load, randomMark, requestText } from "./load.ts";
+import { type Load, randomMark, requestTexts } from "./load.ts";
 
 const [url = "", json = "{}"] = process.argv.slice(2);
 const { hostname, host, port } = new URL(url);
 const load: Load = JSON.parse(json);
-const template = Buffer.from(requestText(host, load));
-const markAt = template.indexOf(randomMark);
+const templates = requestTexts(host, load).map(({ text, below }) => ({ template: Buffer.from(text), below }));
 
-let requests = 0;
+const latenciesMs: number[] = [];
 let errors = 0;
 let running = true;
 
 function nextRequest(): Buffer {
+  const drawn = Math.random();
+  const template = templates.find(({ below }) => drawn < below)?.template ?? Buffer.alloc(0);
+  const markAt = template.indexOf(randomMark);
   if (markAt < 0) return template;
   const request = Buffer.from(template);
   const id = 1 + Math.floor(Math.random() * (load.randomMax ?? 1));
@@ -49,7 +51,9 @@ function runClient(): Promise<void> {
   return new Promise((resolve) => {
     const socket = connect({ host: hostname, port: Number(port || 80), noDelay: true });
     let pending: Buffer = Buffer.alloc(0);
+    let sentMs = 0;
     const send = (): void => {
+      sentMs = performance.now();
       socket.write(nextRequest());
     };
     socket.on("connect", send);
@@ -57,7 +61,7 @@ function runClient(): Promise<void> {
       pending = pending.length === 0 ? bytes : Buffer.concat([pending, bytes]);
       const length = responseLength(pending);
       if (length < 0) return;
-      requests++;
+      latenciesMs.push(performance.now() - sentMs);
       if (pending[9] !== 0x32) errors++;
       pending = pending.subarray(length);
       if (running) send();
@@ -77,4 +81,6 @@ setTimeout(() => {
 }, load.seconds * 1000);
 await Promise.all(clients);
 const seconds = (performance.now() - startedMs) / 1000;
-console.log(`LOAD ${JSON.stringify({ requests, seconds, errors })}`);
+const requests = latenciesMs.length;
+const p99Ms = Float64Array.from(latenciesMs).sort()[Math.floor(0.99 * requests)] ?? 0;
+console.log(`LOAD ${JSON.stringify({ requests, seconds, errors, p99Ms })}`);

@@ -33,10 +33,9 @@ export interface Contest {
   readonly fill?: (subject: Subject) => Promise<void>;
 }
 
-interface Settings {
+interface Settings extends Pick<Subject, "tableRows" | "turnSeconds"> {
   readonly folder: string;
   readonly turns: number;
-  readonly tableRows: number;
 }
 
 const quietMs = 100;
@@ -53,8 +52,9 @@ async function quiet(subjects: readonly Subject[]): Promise<void> {
   }
 }
 
-async function takeTurns(row: Row, subjects: readonly Subject[], turns: number): Promise<Result> {
-  const sides = subjects.map((subject) => ({ subject, values: [] as number[] }));
+async function takeTurns(row: Row, subjects: readonly Subject[], turns: number): Promise<readonly Result[]> {
+  const sides = subjects.map((subject) => ({ subject, values: [] as (readonly number[])[] }));
+  await row.prepare?.();
   for (let turn = -(row.warmUpTurns ?? 0); turn < turns; turn++) {
     // The order alternates, so that a drift in the machine's speed favours nobody.
     for (const { subject, values } of turn % 2 === 0 ? sides : sides.toReversed()) {
@@ -63,29 +63,33 @@ async function takeTurns(row: Row, subjects: readonly Subject[], turns: number):
       const value = await measure(subject).catch((cause: unknown) => {
         throw new Error(`"${row.name}" failed on ${subject.name}:\n${subject.cluster.said.slice(-2000)}`, { cause });
       });
-      if (turn >= 0) values.push(value);
+      if (turn >= 0) values.push([value].flat());
     }
   }
-  return { name: row.name, unit: row.unit, turns: sides.map(({ values }) => values) };
+  return [row, ...(row.details ?? [])].map(({ name, unit }, place) => ({
+    name,
+    unit,
+    turns: sides.map(({ values }) => values.map((figures) => figures[place] ?? Number.NaN)),
+  }));
 }
 
 /** Starts the contestants with equal data, measures each row, and ends them. Progress goes to stderr. */
-export async function runContest(contest: Contest, { folder, turns, tableRows }: Settings): Promise<readonly Result[]> {
+export async function runContest(contest: Contest, { folder, turns, ...sizes }: Settings): Promise<readonly Result[]> {
   const subjects: Subject[] = [];
   try {
     for (const { name, runtime, binary, flags, prepare } of contest.contestants) {
       const runtimes = Array.from({ length: contest.nodes }, () => runtime);
       const home = mkdtempSync(join(folder, "data-"));
       const cluster = await ClusterProcess.form({ runtimes, binary, flags: flags?.(home) ?? [], home });
-      subjects.push({ name, cluster, tableRows });
+      subjects.push({ name, cluster, ...sizes });
       await prepare?.(cluster.node(1).url);
     }
     for (const subject of subjects) await (contest.fill ?? fill)(subject);
     const results: Result[] = [];
     for (const row of contest.rows) {
-      const result = await takeTurns(row, subjects, Math.min(turns, contest.turnsMax ?? turns));
-      console.error(`${contest.title}: ${cells(result).join(" | ")}`);
-      results.push(result);
+      const measured = await takeTurns(row, subjects, Math.min(turns, contest.turnsMax ?? turns));
+      for (const result of measured) console.error(`${contest.title}: ${cells(result).join(" | ")}`);
+      results.push(...measured);
     }
     return results;
   } finally {

@@ -6,7 +6,7 @@ import type { Contest, Contestant } from "./contest.ts";
 import { randomMark } from "./load.ts";
 import { checkedRate, elapsedMs, leaderUrl, type Row, type Subject } from "./rows.ts";
 
-type Measure = Row["measure"];
+type Measure = (subject: Subject) => Promise<number>;
 
 const databaseCount = 1000;
 const csvRows = 50_000;
@@ -24,13 +24,12 @@ async function post(url: string, body = ""): Promise<string> {
   return text;
 }
 
-function load(path: string, sql: string, expected: string, seconds = 1): Measure {
-  const request = { path, body: JSON.stringify([sql]), clients: 64, randomMax: databaseCount, seconds };
-  return async (subject) => checkedRate(await leaderUrl(subject), request, expected);
+function load(path: string, sql: string, expected: string): Measure {
+  const request = { path, body: JSON.stringify([sql]), clients: 64, randomMax: databaseCount };
+  return (subject) => checkedRate(subject, request, expected);
 }
 
-const inserts = (parameters = "", seconds = 1): Measure =>
-  load(`/db/execute${parameters}`, insertEvent, `"rows_affected":1`, seconds);
+const inserts = (parameters = ""): Measure => load(`/db/execute${parameters}`, insertEvent, `"rows_affected":1`);
 const reads = (parameters = ""): Measure =>
   load(`/db/query${parameters}`, "SELECT * FROM events WHERE id = 1", `"values":[[1,`);
 
@@ -96,7 +95,7 @@ async function insertsWithStream(subject: Subject): Promise<number> {
 
 const replicaIn = (home: string): string => join(home, "replica");
 /** Longer than `-replicate-interval`, so that each turn includes shipping a whole interval's commits. */
-const longInserts = inserts("", 2);
+const longInserts: Measure = (subject) => inserts()({ ...subject, turnSeconds: Math.max(2, subject.turnSeconds) });
 
 async function insertsWithReplica(subject: Subject): Promise<number> {
   const rate = await longInserts(subject);

@@ -4,11 +4,16 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 
-export interface Load {
+export interface LoadRequest {
   /** Includes the query string. */
   readonly path: string;
   /** Body of the POST. Each request replaces `#######` by a random number of seven digits in [1, `randomMax`]. */
   readonly body: string;
+}
+
+export interface Load extends LoadRequest {
+  /** Other requests, each of which replaces a random `share` of the load's own. */
+  readonly mix?: readonly (LoadRequest & { readonly share: number })[];
   readonly randomMax?: number;
   readonly authorization?: string;
   readonly clients: number;
@@ -20,6 +25,8 @@ export interface LoadResult {
   readonly seconds: number;
   /** Answers other than 2xx, and broken connections. */
   readonly errors: number;
+  /** The 99th percentile of the time from a request to its response. */
+  readonly p99Ms: number;
 }
 
 export const randomMark = "#######";
@@ -36,23 +43,33 @@ export function requestText(host: string, load: Load): string {
   return `POST ${load.path} HTTP/1.1\r\nHost: ${host}\r\n${credentials}Content-Type: application/json\r\nContent-Length: ${length}\r\n\r\n${load.body}`;
 }
 
+/** Returns the load's requests as text. A random number in [0, 1) selects the first one whose `below` is larger. */
+export function requestTexts(host: string, load: Load): readonly { readonly text: string; readonly below: number }[] {
+  let below = 0;
+  return [...(load.mix ?? []), { share: 1 }].map((one) => {
+    below += one.share;
+    return { text: requestText(host, { ...load, ...one }), below };
+  });
+}
+
 const lua = (text: string): string =>
   `"${text.replace(/[\\"\r\n]/g, (c) => `\\${c.charCodeAt(0).toString().padStart(3, "0")}`)}"`;
 
 /** Returns a script for `wrk` that only joins strings and reads no responses. `wrk` counts their statuses itself. */
 function wrkScript(host: string, load: Load): string {
-  const [before = "", after] = requestText(host, load).split(randomMark);
-  const request =
-    after === undefined
-      ? `local whole = ${lua(before)}\nfunction request() return whole end`
-      : `local before, after = ${lua(before)}, ${lua(after)}
-math.randomseed(os.time())
-function request() return before .. string.format("%07d", math.random(${load.randomMax ?? 1})) .. after end`;
-  return `${request}
-function done(summary)
+  const number = ` .. string.format("%07d", math.random(${load.randomMax ?? 1})) .. `;
+  const choices = requestTexts(host, load).map(
+    ({ text, below }) => `if drawn < ${below} then return ${text.split(randomMark).map(lua).join(number)} end`,
+  );
+  return `math.randomseed(os.time())
+function request()
+  local drawn = math.random()
+  ${choices.join("\n  ")}
+end
+function done(summary, latency)
   local e = summary.errors
-  io.write(string.format('LOAD {"requests":%d,"seconds":%f,"errors":%d}\\n', summary.requests,
-    summary.duration / 1e6, e.connect + e.read + e.write + e.status + e.timeout))
+  io.write(string.format('LOAD {"requests":%d,"seconds":%f,"errors":%d,"p99Ms":%f}\\n', summary.requests,
+    summary.duration / 1e6, e.connect + e.read + e.write + e.status + e.timeout, latency:percentile(99) / 1e3))
 end
 `;
 }

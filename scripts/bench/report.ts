@@ -1,7 +1,7 @@
 /** Turns measurements into Markdown, and places it between the markers of a page. */
 
 /** As it is written after a number. More is better for a rate, and less for the others. */
-export type Unit = "/s" | " ms" | " MB";
+export type Unit = "/s" | " ms" | " µs" | " MB";
 
 /** One row of a table. */
 export interface Result {
@@ -15,12 +15,13 @@ export interface Result {
 const summaryRows = [
   ["one node", "inserts, 64 clients"],
   ["three nodes", "inserts, 64 clients"],
-  ["one node", "point reads, 64 clients"],
+  ["a large table", "point reads, 64 clients"],
+  ["a large table", "an application, 16 clients"],
   ["one node", "full scan with a filter"],
   ["one node", "building an FTS5 index"],
   ["one node", "restart after SIGKILL"],
   ["three nodes", "time without writes after the leader is killed"],
-  ["one node", "resident memory after a restart"],
+  ["a large table", "peak resident memory"],
 ] as const;
 
 const markedFigures = /(?<=<!-- npm run bench writes from here -->\n\n).*(?=\n\n<!-- to here -->)/s;

@@ -2,7 +2,7 @@
 import type { ClusterProcess } from "../../test/support/cluster-process.ts";
 import { failoverGap, prepareFailover } from "../../test/support/failover-gap.ts";
 import { execute, query, queryNumber } from "../../test/support/http-calls.ts";
-import { drive, type Load, randomMark } from "./load.ts";
+import { drive, type Load, type LoadRequest, type LoadResult, randomMark } from "./load.ts";
 import type { Unit } from "./report.ts";
 
 /** A running contestant. A single node is a cluster of one. */
@@ -11,6 +11,8 @@ export interface Subject {
   readonly cluster: ClusterProcess;
   /** Number of rows in the table `items`. */
   readonly tableRows: number;
+  /** Length of a turn of load. */
+  readonly turnSeconds: number;
 }
 
 export interface Row {
@@ -18,8 +20,12 @@ export interface Row {
   readonly unit: Unit;
   /** Turns that don't count, because the runtime is still compiling the hot path. */
   readonly warmUpTurns?: number;
-  /** Takes one turn. Throws if a request fails, so that errors never count as speed. */
-  measure(subject: Subject): Promise<number>;
+  /** Further figures of the same turns, which follow the row in the table. */
+  readonly details?: readonly { readonly name: string; readonly unit: Unit }[];
+  /** Runs once, before the first turn. */
+  readonly prepare?: () => Promise<void>;
+  /** Takes one turn, and returns the row's figure and its details. Throws if a request fails, so that errors never count as speed. */
+  measure(subject: Subject): Promise<number | readonly number[]>;
   /** Takes the turn of the last contestant instead, if that one does the same work without a feature. */
   readonly measurePlain?: (subject: Subject) => Promise<number>;
 }
@@ -46,12 +52,9 @@ export async function fill(subject: Subject): Promise<void> {
   for (const { url } of cluster.nodes) await queryNumber(url, "SELECT count(*) FROM items", "?level=linearizable");
 }
 
-/** A turn lasts one second unless it says otherwise. */
-type TurnLoad = Omit<Load, "seconds"> & { readonly seconds?: number };
-
 /** Sends load for one turn. */
-async function turn(url: string, load: TurnLoad): Promise<{ requests: number; seconds: number }> {
-  const result = await drive(url, { seconds: 1, ...load });
+export async function turn(url: string, load: Load): Promise<LoadResult> {
+  const result = await drive(url, load);
   if (result.errors > 0) throw new Error(`${result.errors} of ${result.requests} requests failed`);
   return result;
 }
@@ -63,7 +66,8 @@ function inserts(name: string, clients: number, parameters = "", rowsPerRequest 
     const url = await leaderUrl(subject);
     const stored = (): Promise<number> => queryNumber(url, "SELECT coalesce(max(id), 0) FROM events", "?level=strong");
     const before = await stored();
-    const { requests, seconds } = await turn(url, { path: `/db/execute${parameters}`, body, clients });
+    const load = { path: `/db/execute${parameters}`, body, clients, seconds: subject.turnSeconds };
+    const { requests, seconds } = await turn(url, load);
     // A queued insert counts only once it is written.
     const drainMs = parameters === "?queue" ? await elapsedMs(() => execute(url, [], "?queue&wait")) : 0;
     const [acknowledged, found] = [requests * rowsPerRequest, (await stored()) - before];
@@ -73,13 +77,19 @@ function inserts(name: string, clients: number, parameters = "", rowsPerRequest 
   return { name, unit: "/s", measure };
 }
 
-/** Returns requests per second. SQL errors come with status 200, so one answer is checked for `expected` first. */
-export async function checkedRate(url: string, load: TurnLoad, expected: string): Promise<number> {
+/** Throws unless the answer to one request contains `expected`. A load would not notice SQL errors, which come with status 200. */
+export async function checkAnswer(url: string, load: LoadRequest, expected: string): Promise<void> {
   const first = (text: string): string => text.replace(randomMark, "1".padStart(randomMark.length, "0"));
   const sample = { method: "POST", headers: { "content-type": "application/json" }, body: first(load.body) };
   const answer = await (await fetch(`${url}${first(load.path)}`, sample)).text();
   if (!answer.includes(expected)) throw new Error(`expected ${expected} in the answer, found ${answer}`);
-  const { requests, seconds } = await turn(url, load);
+}
+
+/** Returns requests per second, after `checkAnswer`. */
+export async function checkedRate(subject: Subject, load: Omit<Load, "seconds">, expected: string): Promise<number> {
+  const url = await leaderUrl(subject);
+  await checkAnswer(url, load, expected);
+  const { requests, seconds } = await turn(url, { ...load, seconds: subject.turnSeconds });
   return requests / seconds;
 }
 
@@ -90,8 +100,8 @@ const literalId = (sql: string): unknown => `${sql} WHERE id = ${randomMark}`;
 /** Runs a statement on random rows. */
 function byRandomId(name: string, clients: number, path: string, statement: unknown, expected: string): Row {
   const body = JSON.stringify([statement]);
-  const measure = async (subject: Subject): Promise<number> =>
-    checkedRate(await leaderUrl(subject), { path, body, clients, randomMax: subject.tableRows }, expected);
+  const measure = (subject: Subject): Promise<number> =>
+    checkedRate(subject, { path, body, clients, randomMax: subject.tableRows }, expected);
   return { name, unit: "/s", measure };
 }
 
@@ -148,7 +158,7 @@ function restart(name: string, signal: "SIGTERM" | "SIGKILL"): Row {
   return { name, unit: " ms", measure };
 }
 
-function memory(name: string, counter: "residentBytes" | "peakResidentBytes"): Row {
+export function memory(name: string, counter: "residentBytes" | "peakResidentBytes"): Row {
   return { name, unit: " MB", measure: async ({ cluster }) => cluster.node(1).server.usage()[counter] / 1e6 };
 }
 

@@ -4,6 +4,7 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { featureRows } from "../../scripts/bench/features.ts";
+import { largeTableRows } from "../../scripts/bench/large-table.ts";
 import { drive, hasWrk, type Load, randomMark, requestText } from "../../scripts/bench/load.ts";
 import { cells, figuresOf, summaryOf, table, withFigures } from "../../scripts/bench/report.ts";
 import { clusterRows, singleNodeRows } from "../../scripts/bench/rows.ts";
@@ -92,10 +93,13 @@ describe("figures", () => {
 
   test("the page has every row that the benchmark measures, and no other", () => {
     const names = [...figuresOf(page).matchAll(/^\| (.*?) \|/gm)].map(([, name]) => name);
-    const namesOf = (rows: typeof clusterRows): string[] => rows.map(({ name }) => name);
+    const namesOf = (rows: typeof clusterRows): string[] =>
+      rows.flatMap((row) => [row, ...(row.details ?? [])]).map(({ name }) => name);
     expect(names).toEqual([
       "one node",
       ...namesOf(singleNodeRows),
+      "a large table",
+      ...namesOf(largeTableRows),
       "three nodes",
       ...namesOf(clusterRows),
       "what features cost",
@@ -149,7 +153,7 @@ describe("figures", () => {
 });
 
 test.each([
-  { flags: [], says: "give --rqlite, --features or --http-threads" },
+  { flags: [], says: "give --rqlite, --baseline, --features or --http-threads" },
   { flags: ["--rqlite", "no/rqlited"], says: "no/rqlited is missing" },
   { flags: ["--http-threads", "2", "--turns", "0"], says: "--turns: expected 1 to" },
   { flags: ["--http-threads", "2", "--only", "nonsense"], says: "matches none of the rows" },

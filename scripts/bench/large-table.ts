@@ -1,0 +1,75 @@
+/** The table "a large table": loads with random keys on more data than the caches hold, with their latency and CPU time. */
+import { setTimeout as pause } from "node:timers/promises";
+import { execute } from "../../test/support/http-calls.ts";
+import { type LoadRequest, randomMark } from "./load.ts";
+import { checkAnswer, leaderUrl, memory, type Row, type Subject, turn } from "./rows.ts";
+
+const rowsPerOwner = 20;
+const fillRows = 100_000;
+const restMs = 60_000;
+
+/** The table is twice as long as that of the other rows. */
+const recordCount = ({ tableRows }: Subject): number => 2 * tableRows;
+
+/** Each row takes about 180 bytes. The rows of one owner are scattered over the whole table. */
+export async function fillLargeTable(subject: Subject): Promise<void> {
+  const [url, count] = [await leaderUrl(subject), recordCount(subject)];
+  await execute(url, ["CREATE TABLE records(id INTEGER PRIMARY KEY, owner INTEGER, n INTEGER, name TEXT, note TEXT)"]);
+  for (let first = 1; first <= count; first += fillRows)
+    await execute(url, [
+      `INSERT INTO records WITH RECURSIVE r(i) AS (SELECT ${first} UNION ALL SELECT i + 1 FROM r WHERE i < min(${first + fillRows - 1}, ${count}))
+        SELECT i, i * 7919 % ${count} / ${rowsPerOwner}, i % 1000, printf('customer %07d', i), printf('%.140c', char(97 + i % 26)) FROM r`,
+    ]);
+  await execute(url, ["CREATE INDEX by_owner ON records(owner)"]);
+}
+
+interface CheckedRequest extends LoadRequest {
+  /** A part of every correct answer. */
+  readonly expected: string;
+}
+
+const request = (path: string, sql: string, expected: string): CheckedRequest => ({
+  path,
+  body: JSON.stringify([[sql, randomMark]]),
+  expected,
+});
+const point = request("/db/query?level=weak", "SELECT * FROM records WHERE id = ?", `"values":[[1,`);
+const range = request("/db/query?level=weak", `SELECT * FROM records WHERE owner = ? / ${rowsPerOwner}`, `"],[`);
+const update = request("/db/execute", "UPDATE records SET n = n + 1 WHERE id = ?", `"rows_affected":1`);
+
+type Mix = readonly (CheckedRequest & { readonly share: number })[];
+
+function load(name: string, clients: number, main: CheckedRequest, mix: Mix = []): Row {
+  const measure = async (subject: Subject): Promise<readonly number[]> => {
+    const url = await leaderUrl(subject);
+    const { server } = subject.cluster.node(1);
+    for (const one of [main, ...mix]) await checkAnswer(url, one, one.expected);
+    const beforeMs = server.usage().cpuMs;
+    const sent = { ...main, mix, clients, randomMax: recordCount(subject), seconds: subject.turnSeconds };
+    const { requests, seconds, p99Ms } = await turn(url, sent);
+    return [requests / seconds, p99Ms, ((server.usage().cpuMs - beforeMs) * 1000) / requests];
+  };
+  const details = [
+    { name: "– p99", unit: " ms" },
+    { name: "– CPU time per request", unit: " µs" },
+  ] as const;
+  return { name, unit: "/s", details, warmUpTurns: 1, measure };
+}
+
+const application: Mix = [
+  { ...range, share: 0.3 },
+  { ...update, share: 0.1 },
+];
+
+const afterRest = memory("resident memory a minute later", "residentBytes");
+
+export const largeTableRows: readonly Row[] = [
+  load("point reads, 64 clients", 64, point),
+  load("point reads with 5 % updates, 64 clients", 64, point, [{ ...update, share: 0.05 }]),
+  load("point reads with 50 % updates, 64 clients", 64, point, [{ ...update, share: 0.5 }]),
+  load(`${rowsPerOwner} rows by an index, 16 clients`, 16, range),
+  load("an application, 16 clients", 16, point, application),
+  load("an application, 1 client", 1, point, application),
+  memory("peak resident memory", "peakResidentBytes"),
+  { ...afterRest, prepare: () => pause(restMs) },
+];
