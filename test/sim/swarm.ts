@@ -229,6 +229,7 @@ export function drawOptions(
     followerBytesMax: 8 * kibibyte,
     captureIdleMsMax: 10_000,
     webhookIdleMsMax: 20_000,
+    idleCheckMs: 500,
   };
   const flags = [
     `-readers=${dice.within(1, 2)}`,

@@ -133,12 +133,19 @@ export function replaceText(files: Files, path: string, text: string, durability
 }
 
 /** Returns the memory of this process that the system can't reclaim, or 0 if the system doesn't tell. */
-export function privateBytes(files: Pick<Files, "exists" | "open">): number {
+export const privateBytes = (files: Pick<Files, "exists" | "open">): number =>
+  1024 * (processCounter(files, "status", /^RssAnon:\s+(\d+) kB$/m) ?? 0);
+
+/** Returns how much the process has read from disks, as opposed to the system's file cache. Null if the system does not tell. */
+export const diskReadBytes = (files: Pick<Files, "exists" | "open">): number | null =>
+  processCounter(files, "io", /^read_bytes: (\d+)$/m);
+
+function processCounter(files: Pick<Files, "exists" | "open">, name: string, line: RegExp): number | null {
   try {
-    const status = readText(files, "/proc/self/status") ?? "";
-    return 1024 * Number(/^RssAnon:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0);
+    const digits = line.exec(readText(files, `/proc/self/${name}`) ?? "")?.[1];
+    return digits === undefined ? null : Number(digits);
   } catch (error) {
-    if (error instanceof FileError) return 0;
+    if (error instanceof FileError) return null;
     throw error;
   }
 }

@@ -15,6 +15,7 @@ export type { Dns, DnsService } from "./dns.ts";
 export { fileStream } from "./file-stream.ts";
 export {
   type DiskSpace,
+  diskReadBytes,
   FileError,
   type FileHandle,
   type Files,

@@ -35,6 +35,7 @@ import { CallerThreads } from "./caller-threads.ts";
 import { ChangesWebhook } from "./changes-webhook.ts";
 import { ClientService, DirectReads } from "./handlers/mod.ts";
 import type { ClientListener, HttpApiOptions } from "./http-api.ts";
+import { IdleMemory } from "./idle-memory.ts";
 import { isMarkedSecured, markSecured, missingKeyError, watchForTokens } from "./missing-key.ts";
 import { Monitoring, Profiles } from "./monitoring/mod.ts";
 import { NodeServices } from "./node-services.ts";
@@ -439,6 +440,13 @@ export class NodeServer {
       closing: this.#closing.signal,
     });
     this.#clientService.attach(this.#services);
+    if (this.#threads === "callerThread") return;
+    new IdleMemory(ports, {
+      intervalMs: sizes.idleCheckMs,
+      isEmbedded: this.#threads === "onDemand",
+      stopping: this.#stopping.signal,
+      dropCaches: () => host.dropCaches(),
+    });
   }
 
   /** Forms or joins the cluster, once the data directory is open. */

@@ -6,18 +6,27 @@ export const isCompiled: boolean = /^(?:\/\$bunfs|[A-Z]:[\\/]~BUN)[\\/]/.test(Bu
 const smallBytes = 256 * 1024 * 1024;
 const leanBytes = 192 * 1024 * 1024;
 const tinyBytes = 128 * 1024 * 1024;
+const ampleSettings = {
+  // Each thread collects after a fixed number of bytes, because its heap would otherwise grow in proportion to SQLite's memory.
+  BUN_JSC_gcMaxHeapSize: String(8 * 1024 * 1024),
+  // By default only eight WASM memories do without bounds checks, and every thread has two or three.
+  BUN_JSC_maxNumWasmFastMemories: "48",
+};
 /**
  * JavaScriptCore counts the executable's 60 MB as used memory, so in a small cgroup it always sees more than 80 % in use and makes
- * every collection a full one. A threshold of 1 turns that off. The second setting makes each thread collect after a fixed number of
- * bytes, because its heap would otherwise grow in proportion to SQLite's memory.
+ * every collection a full one. A threshold of 1 turns that off.
  */
-const settings = { BUN_JSC_criticalGCMemoryThreshold: "1", BUN_JSC_gcMaxHeapSize: String(6 * 1024 * 1024) };
+const smallSettings = {
+  ...ampleSettings,
+  BUN_JSC_criticalGCMemoryThreshold: "1",
+  BUN_JSC_gcMaxHeapSize: String(6 * 1024 * 1024),
+};
 /**
  * Less compiled code and earlier collections save 8 MB during a large import. Optimizing SQLite's largest functions would briefly take
  * 25 MB at an unpredictable time, and the allocator would hold on to 18 MB of freed buffers.
  */
 const leanSettings = {
-  ...settings,
+  ...smallSettings,
   BUN_JSC_gcMaxHeapSize: String(4 * 1024 * 1024),
   BUN_JSC_useFTLJIT: "0",
   BUN_JSC_maximumInliningDepth: "1",
@@ -37,18 +46,19 @@ const leanSettings = {
 const tinySettings = { ...leanSettings, BUN_JSC_useDFGJIT: "0" };
 
 /**
- * Restarts the compiled executable in the same process with settings that are only read from the environment. Returns if there is
- * enough memory, or if the user has set one of them.
+ * Restarts the compiled executable in the same process with settings that are only read from the environment. Returns if the user
+ * has set one of them.
  */
 export function restartWithLeanJsc(): void {
   const { argv, argv0, env, execPath } = process;
   const isSet = Object.keys(tinySettings).some((name) => name.startsWith("BUN_") && env[name] !== undefined);
   const memoryBytes = process.constrainedMemory();
-  if (!isCompiled || isSet || memoryBytes >= smallBytes) return;
-  const fitting = memoryBytes < tinyBytes ? tinySettings : memoryBytes < leanBytes ? leanSettings : settings;
+  if (!isCompiled || isSet) return;
+  const small = memoryBytes < tinyBytes ? tinySettings : memoryBytes < leanBytes ? leanSettings : smallSettings;
+  const fitting = memoryBytes < smallBytes ? small : ampleSettings;
   try {
     process.execve?.(execPath, [argv0, ...argv.slice(2)], { ...env, ...fitting });
   } catch {
-    // Without the restart, the node is only slower.
+    // Without the restart, the node is only slower or needs more memory.
   }
 }

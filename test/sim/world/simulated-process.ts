@@ -214,8 +214,9 @@ export class SimulatedProcess {
       onSignal: (receive) => {
         this.#signals.push(receive);
       },
-      memory: () => ({ residentBytes: 0, heapUsedBytes: 0, heapTotalBytes: 0 }),
-      cpuMs: () => 0,
+      // The process keeps growing and is busy once in five seconds, so that the node drops its caches in the middle of the workload.
+      memory: () => ({ residentBytes: Math.floor(this.#world.nowMs) * 1e5, heapUsedBytes: 0, heapTotalBytes: 0 }),
+      cpuMs: () => Math.floor(this.#world.nowMs / 5_000) * 100,
       authorities: async () => "",
       nodeBuffer: (text) => text,
       networkInterfaces: () => [],

@@ -378,6 +378,16 @@ export class NodeHost implements RequestContext {
       this.#lifeCycle.guard(() => this.#threads.toEngine({ type: "keep-differences", isOn }));
   }
 
+  /** Frees the page caches of all threads. Each takes a moment to do so. */
+  dropCaches(): void {
+    if (!this.isOpen) return;
+    this.#lifeCycle.guard(() => {
+      this.#threads.toEngine({ type: "drop-caches" });
+      this.pool.dropCaches();
+      this.shortReads.dropCaches().catch((error) => this.#lifeCycle.failWith(error));
+    });
+  }
+
   toBackground(message: ToBackground, transfer?: readonly ArrayBuffer[]): void {
     this.#threads.toBackground(message, transfer);
   }

@@ -26,6 +26,8 @@ export interface NodeSizes {
   readonly captureIdleMsMax: number;
   /** The same limit while a webhook has a saved position. */
   readonly webhookIdleMsMax: number;
+  /** Interval at which the node checks whether it is idle and can give memory back (`IdleMemory`). */
+  readonly idleCheckMs: number;
 }
 
 const hourMs = 3_600_000;
@@ -50,6 +52,7 @@ export function nodeSizes({ logSegmentBytes }: Pick<Config, "logSegmentBytes">, 
     leaseAfterWrites: 32,
     captureIdleMsMax: hourMs,
     webhookIdleMsMax: 24 * hourMs,
+    idleCheckMs: 10_000,
   };
 }
 

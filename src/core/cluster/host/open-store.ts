@@ -1,7 +1,7 @@
 import { type LogIndex, present } from "../../base/mod.ts";
 import type { NodeEvent } from "../../consensus/node/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
-import type { RuntimePorts } from "../../ports/mod.ts";
+import { diskReadBytes, type RuntimePorts } from "../../ports/mod.ts";
 import { RecentWrites } from "../../requests/local/mod.ts";
 import type { CheckpointOrder } from "../../storage/files/mod.ts";
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
@@ -49,7 +49,7 @@ export interface OtherReaders {
 /** The main thread's reader number. Reader threads are numbered from 1. */
 const mainReader = 0;
 /** Time budget for inline reads per event loop iteration, since they block Raft. */
-const turnMs = 1;
+const turnMs = 4;
 
 /** The parts of a node that exist once its log is recovered. */
 export class OpenStore {
@@ -86,6 +86,7 @@ export class OpenStore {
       history: this.history,
       turnMs,
       load,
+      diskReadBytes: () => diskReadBytes(ports.files),
       isForNodeOnly: !options.readsInline,
       joined: (through) => dispatch({ type: "reader-joined", reader: mainReader, through }),
       left: () => dispatch({ type: "reader-left", reader: mainReader }),

@@ -31,6 +31,9 @@ export function addNodeGauges(
     gauge("quolite_requests_active", "Requests in flight", ({ requestsInFlight }) => requestsInFlight);
     gauge("quolite_write_queue_requests", "Writes waiting for the writer", ({ node }) => node.writesWaiting);
     gauge("quolite_read_queue_requests", "Reads waiting for a reader thread", ({ pool }) => pool.waiting);
+    counter("quolite_reads_total", "Reads, by the thread that has run them", ({ shortReads, pool }) =>
+      byLabel("thread", { main: shortReads.answeredTotal, reader: pool.addedTotal }),
+    );
     gauge("quolite_readers", "Reader threads, by state", ({ pool: { readers, readersInUse } }) => [
       { labels: { state: "busy" }, value: readersInUse },
       { labels: { state: "idle" }, value: readers - readersInUse },

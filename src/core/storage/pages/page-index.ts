@@ -114,7 +114,7 @@ export class PageIndex {
   /** Returns the page numbers of the versions after `index`, or null if there are more than `countMax`. */
   pagesAfter(index: LogIndex, countMax: number): Uint32Array | null {
     const before = this.#versions.length - countMax - 1;
-    return before >= 0 && this.#versions.index(before) > index ? null : this.#versions.columnsAfter(index).pgnos;
+    return before >= 0 && this.#versions.index(before) > index ? null : this.#versions.pgnosAfter(index);
   }
 
   /** Adds entries of another thread's index. */

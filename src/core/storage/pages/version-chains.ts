@@ -59,13 +59,21 @@ export class VersionChains {
   /** Returns the versions after log index `after`. */
   columnsAfter(after: number): VersionColumns {
     const end = this.#length;
-    const first = partitionPoint(0, end, (version) => this.index(version) <= after);
+    const first = this.#firstAfter(after);
     return {
       indexes: this.#indexes.slice(first, end),
       pgnos: this.#pgnos.slice(first, end),
       segments: this.#segments.slice(first, end),
       positions: new Float64Array(this.#positions.subarray(first, end)),
     };
+  }
+
+  pgnosAfter(after: number): Uint32Array<ArrayBuffer> {
+    return this.#pgnos.slice(this.#firstAfter(after), this.#length);
+  }
+
+  #firstAfter(index: number): number {
+    return partitionPoint(0, this.#length, (version) => this.index(version) <= index);
   }
 
   /** Removes the last version. */

@@ -27,7 +27,7 @@ export type InlineResult = JsonReply | Move<"thread">;
 export class InlineReader extends ReaderView {
   readonly sessions: SessionWorker;
   readonly #limit: StatementDeadline;
-  readonly #refused = new RefusedStatements();
+  readonly #refused = new RefusedStatements(inlineRead.refusedMsMin);
   /** Separate, because direct reads have more time. */
   readonly #refusedDirect = new RefusedStatements();
   readonly #counter: RunCounter;
@@ -45,15 +45,25 @@ export class InlineReader extends ReaderView {
     const bounds = { ...parts.bounds, resultBytesMax };
     super(sqlite, { ...parts, bounds }, base);
     this.#counter = new RunCounter(parts.counts);
-    this.#limit = new StatementDeadline(parts.clock);
+    this.#limit = new StatementDeadline(parts.clock, inlineRead.pausesMax);
     this.sessions = new SessionWorker(this, { ...parts, bounds }, { deadline: new StatementDeadline(parts.clock) });
     this.#direct = new DirectRunner(parts.clock);
     this.#unstopped = parts.isPatient === true ? inline.checksMin : 0;
     const { onPageRead } = this.#limit;
     const cacheBytes = parts.memory.sizes.shortCacheBytes;
-    this.#connections = new SnapshotConnections(this, SnapshotPages, 1, { cacheBytes, isShort: true, onPageRead });
+    const options = { cacheBytes, hasScanCache: true, onPageRead };
+    this.#connections = new SnapshotConnections(this, SnapshotPages, 1, { ...options, isShort: true });
     // Direct reads have foreign keys on (see `foreignKeysOf`), which is visible through `PRAGMA foreign_keys`.
-    this.#directConnections = new SnapshotConnections(this, SnapshotPages, 1, { foreignKeys: true, onPageRead });
+    this.#directConnections = new SnapshotConnections(this, SnapshotPages, 1, {
+      hasScanCache: true,
+      foreignKeys: true,
+      onPageRead,
+    });
+  }
+
+  /** Whether a session is open, which would have to move to a reader thread if this reader were closed. */
+  get hasSessions(): boolean {
+    return this.sessions.uses(this.sqlite);
   }
 
   /** Resets the reader to the database file `base`, with an empty page index. */
@@ -69,8 +79,8 @@ export class InlineReader extends ReaderView {
     this.versions.dropThrough(index);
   }
 
-  /** Reads the snapshot `at`, with the monotonic deadline `dueMs`. If it throws, this reader is unusable but the node continues. */
-  read(at: LogIndex, { endpoint, format, body, options }: InlineRequest, dueMs: number): InlineResult {
+  /** Reads the snapshot `at` within `inlineRead.limitMs`. If it throws, this reader is unusable but the node continues. */
+  read(at: LogIndex, { endpoint, format, body, options }: InlineRequest): InlineResult {
     const parsed = parseBody(format, body);
     if (!parsed.ok || (endpoint !== "query" && endpoint !== "request")) return move("thread");
     const { statements } = parsed.value;
@@ -83,8 +93,7 @@ export class InlineReader extends ReaderView {
       snapshot = this.#connections.take(at);
       const shown = snapshot && showDatabase(snapshot, options);
       if (shown === null) return move("thread");
-      // Extend the deadline by the time spent opening the connection.
-      this.#limit.begin(clock.monotonicMs() - beganMs + dueMs, this.#unstopped);
+      this.#limit.begin(clock.monotonicMs() + inlineRead.limitMs, this.#unstopped);
       const run = shown.runner.startRead(endpoint, parsed.value, options, this.#limit);
       if (!("to" in run)) {
         const first = run.next(inlineRead.resultBytesMax);

@@ -89,6 +89,9 @@ export class ReaderWorker {
       if (step !== null) this.#parts.post({ type: "session", id, step });
       if (order.type === "end") this.#parts.post({ type: "session-ended", id });
     },
+    "drop-caches": () => {
+      if (this.#isInstanceUnused()) this.#recycler.replace((sqlite) => this.#view.renew(sqlite));
+    },
     credit: ({ id }) => this.#streams.advance(id),
     "cancel-stream": ({ id }) => this.#streams.cancel(id),
   };
@@ -101,7 +104,7 @@ export class ReaderWorker {
     this.#connections = new SnapshotConnections(this.#view, SnapshotPages, longAnswersMax, { hasScanCache: true });
     this.#watchedConnections = new SnapshotConnections(this.#view, RecordedPages, 1);
     this.#streams = new ReadStreams(parts.post, longAnswersMax);
-    this.#sessions = new SessionWorker(this.#view, parts, { cells: parts.cells });
+    this.#sessions = new SessionWorker(this.#view, parts, { cells: parts.cells, progress: parts.progress });
     this.#slow = new SlowRequests(parts);
     this.#view.add(parts.frames);
     parts.post({ type: "ready" });
@@ -127,6 +130,7 @@ export class ReaderWorker {
   #handle(message: ToReader): unknown {
     if ("frames" in message) this.#view.add(message.frames);
     const work = handleMessage(this.#handlers, message);
+    Atomics.store(this.#parts.progress, 0, 0);
     this.#connections.trim(this.#parts.memory.sizes.readerSoftHeapBytes);
     if (!this.#sessions.mustKeepInstance)
       this.#recycler.check((sqlite) => this.#view.renew(sqlite), this.#isInstanceUnused);

@@ -15,6 +15,7 @@ import {
   DeadlineExceeded,
   inline,
   inlineSession,
+  type LimitParts,
   MeasuredMemory,
   type PageChanges,
   RequestLimit,
@@ -29,7 +30,7 @@ type RunOrder = Extract<SessionOrder, { readonly type: "run" }>;
 type SessionParts = FolderPorts & StatementSettings & Pick<SqliteData, "memory">;
 
 /** What stops a request: in a reader thread its cancel token, which is in `cells`, and on the main thread a deadline. */
-type SessionPlace = { readonly cells: Int32Array } | { readonly deadline: StatementDeadline };
+type SessionPlace = Omit<LimitParts, "clock"> | { readonly deadline: StatementDeadline };
 
 /** After a conflict, an older connection is closed. The cause may be an ANALYZE, after which the writer returns rows in another order. */
 const refusedAgeMsMax = 1_000;
@@ -220,7 +221,7 @@ export class SessionWorker {
     if (!beginCancelToken(place.cells, cancelToken)) return { type: "stopped" };
     // Apply the database's timeout, because sessions of other databases wait for this thread.
     const timeoutMs = pages.main ? timeoutMsOf({ ...request.options, dbTimeoutMs: 0 }, pages.main.limits, true) : 0;
-    open.limit = new RequestLimit({ cells: place.cells, clock: this.#parts.clock }, cancelToken, timeoutMs);
+    open.limit = new RequestLimit({ ...place, clock: this.#parts.clock }, cancelToken, timeoutMs);
     return session.begin(request, hasLock, open.limit);
   }
 

@@ -9,7 +9,17 @@ import type { FrameHistory } from "./frame-history.ts";
 /** The part of `InlineWriter` that this file uses. */
 export type InlineWriteWorker = Pick<
   InlineWriter,
-  "loadSqlite" | "hasSqlite" | "isShared" | "isFull" | "begin" | "run" | "runDirect" | "append" | "sync" | "end"
+  | "loadSqlite"
+  | "hasSqlite"
+  | "isShared"
+  | "isFull"
+  | "begin"
+  | "run"
+  | "runDirect"
+  | "append"
+  | "sync"
+  | "end"
+  | "dropCaches"
 >;
 
 /** Loads the inline writer into the main thread. `post` receives the messages that the engine thread would otherwise send. */
@@ -213,6 +223,7 @@ export class InlineWrites {
 
   /** Called after a message was posted to the engine thread. Requests a lease once there have been enough short writes. */
   posted({ type }: ToEngine): void {
+    if (type === "drop-caches" && this.#lease === "none") this.#worker?.dropCaches();
     if (type !== "run-group" && type !== "append-entries") return;
     const nowMs = this.#clock.monotonicMs();
     const isReady = this.#worker !== null && (type === "append-entries" || this.#worker.hasSqlite);

@@ -38,7 +38,7 @@ export interface ReaderPoolOptions {
   readonly readersMin: number;
   /** Maximum number of threads, including the extra ones started while others are stuck. */
   readonly readersMax: number;
-  readonly data: Omit<ReaderData, "base" | "calls" | "frames" | "memory">;
+  readonly data: Omit<ReaderData, "base" | "calls" | "frames" | "memory" | "progress">;
   readonly memory: SqlMemory;
   /** Returns false if the process is known to have plenty of memory left. */
   mayBeFull(): boolean;

@@ -36,6 +36,8 @@ type ReadOrder = (left: ReadJob, right: ReadJob) => number;
  * threads that hold sessions of other databases.
  */
 export class ReaderPool {
+  /** Number of reads and backups that the pool has been given. */
+  addedTotal = 0;
   /** The main thread's reader, on which sessions begin. */
   readonly #shortReads: ShortReads | undefined;
   readonly #inline = new Set<InlineSession>();
@@ -112,6 +114,11 @@ export class ReaderPool {
 
   /** Queues a read for the newest snapshot. Call `dispatch` afterwards. */
   add(read: ReadJob): void {
+    this.addedTotal++;
+    this.#enqueue(read);
+  }
+
+  #enqueue(read: ReadJob): void {
     (this.#greedy.size > 0 && this.#greedy.has(databaseOf(read)) ? this.#heldBack : this.#queue).push(read);
   }
 
@@ -161,7 +168,7 @@ export class ReaderPool {
     for (const database of this.#longReads.map(databaseOf)) counts.set(database, (counts.get(database) ?? 0) + 1);
     const countOf = (read: ReadJob): number => counts.get(databaseOf(read)) ?? 0;
     const order: ReadOrder = (left, right) => countOf(left) - countOf(right);
-    for (const read of this.#heldBack.splice(0).concat(this.#queue.splice(0)).sort(order)) this.add(read);
+    for (const read of this.#heldBack.splice(0).concat(this.#queue.splice(0)).sort(order)) this.#enqueue(read);
     this.#longReads.sort(order);
     return order;
   }
@@ -264,6 +271,11 @@ export class ReaderPool {
     for (const reader of this.#readers.values()) reader.dropVersions(base);
   }
 
+  /** Frees the page caches of the threads that have no work. */
+  dropCaches(): void {
+    for (const reader of this.#readers.values()) reader.dropCaches();
+  }
+
   close(): void {
     this.#closed = true;
     this.#cancelWatch?.();
@@ -331,9 +343,10 @@ export class ReaderPool {
       else if (reader.state === "busy") {
         mustWatch = true;
         if (inactiveMs < stuckMs) continue;
+        this.#queue.push(...reader.takeBack());
+        if (!reader.isStuckSince(reader.lastActiveMs)) continue;
         stuck++;
         if (inactiveMs >= extraAfterMs) stuckForLong++;
-        this.#queue.push(...reader.takeBack());
         const { longRead } = reader;
         if (longRead !== undefined && mayYield(longRead) && reader.hasOtherSession(longRead, nowMs - stuckMs))
           this.#yield(longRead);

@@ -5,6 +5,7 @@ import type { BaseShape, EntryFrames, PageList, PageRequest } from "../pages/mod
 import {
   buffersOf,
   CallWatch,
+  createCells,
   type FromReader,
   handleMessage,
   isStopped,
@@ -40,6 +41,11 @@ const bigChunkBytes = 1 << 20;
  * so this bounds how long another database's session has to wait.
  */
 const sessionRequestsMax = 2;
+
+/** A statement that has passed this many checks has run for about 10 ms of CPU time. */
+const longChecksMin = 200;
+/** After this long, a thread counts as stuck whatever it has done, because it may be waiting for a slow disk. */
+const starvedMsMax = 1_000;
 
 /** State that all threads of a pool share. */
 export interface ReaderThreadParts {
@@ -134,6 +140,8 @@ export class ReaderThread {
   readonly isExtra: boolean;
   readonly #handle: { post(message: ToReader, transfer?: readonly ArrayBuffer[]): void; terminate(): void };
   readonly #calls: CallWatch | null;
+  readonly #progress = createCells(1);
+  #callsUserFunctions = false;
   #receivedBytes = 0;
   readonly #parts: ReaderThreadParts;
   readonly #events: ReaderThreadEvents;
@@ -206,7 +214,14 @@ export class ReaderThread {
     const memory = options.memory.share();
     this.#calls = slowFunctions && new CallWatch(slowFunctions);
     const calls = this.#calls?.shared ?? null;
-    const data: ReaderData = { ...options.data, calls, memory, base, frames: history.since(base.index) };
+    const data: ReaderData = {
+      ...options.data,
+      calls,
+      progress: this.#progress,
+      memory,
+      base,
+      frames: history.since(base.index),
+    };
     this.#handle = startSqliteThread<FromReader>(workers, "reader", data, {
       message: (message) => {
         if (this.state !== "terminated") handleMessage(this.#handlers, message);
@@ -227,10 +242,20 @@ export class ReaderThread {
     return oldestMs;
   }
 
+  /**
+   * Whether long-running work has kept the thread since `sinceMs`. Time alone doesn't show that: on a busy machine the thread may be
+   * waiting for a core, and further threads would only take memory.
+   */
+  isStuckSince(sinceMs: number): boolean {
+    const waitedMs = this.#parts.clock.monotonicMs() - sinceMs;
+    const isWorking = this.#callsUserFunctions || Atomics.load(this.#progress, 0) >= longChecksMin;
+    return waitedMs >= (isWorking ? stuckMs : starvedMsMax);
+  }
+
   /** The long-running read that occupies the thread, if any. */
   get longRead(): ReadJob | undefined {
     const [read] = this.batch.values();
-    return read?.lane === "long" || this.#parts.clock.monotonicMs() - this.lastActiveMs >= stuckMs ? read : undefined;
+    return read?.lane === "long" || this.isStuckSince(this.lastActiveMs) ? read : undefined;
   }
 
   /** Whether long-running work of another database blocks the thread, which handles its messages in order. */
@@ -241,7 +266,7 @@ export class ReaderThread {
       : { database, askedMs: this.#parts.clock.monotonicMs() - stuckMs };
     for (const work of [...this.sessions.values(), ...this.streams.values()])
       if (work.askedMs < oldest.askedMs) oldest = work;
-    return oldest.database !== database;
+    return oldest.database !== database && (read !== undefined || this.isStuckSince(oldest.askedMs));
   }
 
   /** Whether the thread has a session of a database other than the read's. With `askedMs`, only one waiting since then counts. */
@@ -365,7 +390,9 @@ export class ReaderThread {
   }
 
   checkCalls(): ReturnType<CallWatch["check"]> {
-    return this.#calls?.check() ?? "idle";
+    const calls = this.#calls?.check() ?? "idle";
+    this.#callsUserFunctions = calls !== "idle";
+    return calls;
   }
 
   /** Reads pages of the snapshot `at`, which must be pinned until `pagesRead` is called. */
@@ -377,6 +404,10 @@ export class ReaderThread {
   /** Tells the thread that the database file now contains all page versions up to `base`. */
   dropVersions(base: BaseShape): void {
     this.#handle.post({ type: "drop-versions", frames: this.#newFrames(), base });
+  }
+
+  dropCaches(): void {
+    if (this.state === "idle") this.#handle.post({ type: "drop-caches" });
   }
 
   /** Flow control: called when the client has consumed a chunk of the stream. */

@@ -9,7 +9,7 @@ import type { FrameHistory } from "./frame-history.ts";
 /** The part of `InlineReader` that this file uses. */
 export type InlineReadWorker = Pick<
   InlineReader,
-  "add" | "restart" | "dropThrough" | "read" | "query" | "sessions" | "close"
+  "add" | "restart" | "dropThrough" | "read" | "query" | "sessions" | "hasSessions" | "close"
 >;
 
 /** The dependencies of one thread's short reads. */
@@ -21,6 +21,8 @@ export interface ShortReadsParts {
   readonly load: () => Promise<(base: BaseShape) => InlineReadWorker>;
   /** Set if memory is too scarce to run clients' SQL here. Only `urgentQuery` then uses the reader. */
   readonly isForNodeOnly?: boolean;
+  /** Set if the thread must not keep waiting for the disk. Returns how much the process has read from it, or null if that is unknown. */
+  readonly diskReadBytes?: () => number | null;
   /** Registers the reader as needing the page versions after `through`, until `left` is called. */
   joined(through: LogIndex): void;
   left(): void;
@@ -40,6 +42,8 @@ type Answered = (answer: JsonReply | null) => void;
 export class ShortReads {
   readonly #ports: Pick<RuntimePorts, "clock" | "timers">;
   readonly #parts: ShortReadsParts;
+  /** Number of reads that have been answered here. */
+  answeredTotal = 0;
   #state: "unused" | "loading" | "ready" | "closed" = "unused";
   /** Resolves once the reader has loaded or failed to load. */
   #loaded: Promise<void> = Promise.resolve();
@@ -50,6 +54,8 @@ export class ShortReads {
   /** The reader has the frames of all entries up to here. */
   #framesThrough: LogIndex;
   readonly #budget = new InlineBudget();
+  /** The result of `diskReadBytes` after the last read that was delayed. */
+  #diskReadBytes: number | null = null;
   /** Reads deferred to the end of this event loop iteration. */
   #waiting: { readonly work: InlineRequest; readonly answered: Answered }[] = [];
   /** Requests of sessions that wait for the next iteration, and the time that sessions have taken in this one. */
@@ -91,16 +97,30 @@ export class ShortReads {
     this.#leftMs = 0;
     try {
       if (!this.#addFrames(reader)) return null;
-      const result = reader.read(this.#framesThrough, work, startedMs + inlineRead.limitMs);
+      const result = reader.read(this.#framesThrough, work);
       if (result.type === "json" || !result.touched) {
-        this.#leftMs = leftMs - (clock.monotonicMs() - startedMs);
-        return result.type === "json" ? result : null;
+        const endedMs = clock.monotonicMs();
+        this.#leftMs = leftMs - (endedMs - startedMs);
+        if (endedMs - startedMs > inlineRead.limitMs && this.#mayHaveWaitedForDisk())
+          this.#budget.add(startedMs, endedMs);
+        if (result.type !== "json") return null;
+        this.answeredTotal++;
+        return result;
       }
     } catch (error) {
       this.#abandon(error);
     }
     this.#budget.add(startedMs, clock.monotonicMs());
     return null;
+  }
+
+  /** Tells a wait for the disk, which a reader thread would spare this thread, from preemption, which it would not. */
+  #mayHaveWaitedForDisk(): boolean {
+    const { diskReadBytes } = this.#parts;
+    if (diskReadBytes === undefined) return false;
+    const beforeBytes = this.#diskReadBytes;
+    this.#diskReadBytes = diskReadBytes();
+    return beforeBytes === null || beforeBytes !== this.#diskReadBytes;
   }
 
   #wantReader(): InlineReadWorker | null {
@@ -184,7 +204,9 @@ export class ShortReads {
     const reader = this.#reader;
     if (reader === null) return null;
     try {
-      return this.#addFrames(reader, isUrgent) ? reader.query(this.#framesThrough, sql, values, limitMs) : null;
+      const rows = this.#addFrames(reader, isUrgent) ? reader.query(this.#framesThrough, sql, values, limitMs) : null;
+      if (rows !== null && !isUrgent) this.answeredTotal++;
+      return rows;
     } catch (error) {
       this.#abandon(error);
       return null;
@@ -200,6 +222,18 @@ export class ShortReads {
       this.#framesThrough = base.index;
     }
     this.#parts.released(base.index);
+  }
+
+  /** Frees the page caches by replacing the reader, because WASM memory never shrinks. Does nothing while a session is open. */
+  async dropCaches(): Promise<void> {
+    const { load, history } = this.#parts;
+    const old = this.#reader;
+    if (old === null) return;
+    const start = await load().catch(() => null);
+    if (start === null || this.#reader !== old || old.hasSessions) return;
+    old.close();
+    this.#reader = start(history.base);
+    this.#framesThrough = history.base.index;
   }
 
   close(): void {

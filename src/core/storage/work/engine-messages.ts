@@ -133,6 +133,8 @@ export type ToEngine =
   | ({ readonly type: "return-write-lease" } & LeasedEntries)
   /** Reply: `pong`, unless the thread is stuck in one step of a statement. */
   | { readonly type: "ping" }
+  /** Frees the page cache of an idle node. */
+  | { readonly type: "drop-caches" }
   /** Reply: `stopped`, once everything is synced and closed. */
   | { readonly type: "stop" };
 

@@ -10,10 +10,16 @@ export const inline = {
   openingMs: 20,
   /** This many deadline checks are a few tenths of a millisecond of work, so an earlier delay is due to the disk or the OS. */
   checksMin: 20,
+  /** A longer time between two deadline checks is a pause. */
+  pauseMs: 0.2,
 };
 
 export const inlineRead = {
   limitMs: 1,
+  /** Pauses that don't count against a read's limit. Preemption and garbage collection cause them, and say nothing about the read. */
+  pausesMax: 2,
+  /** A read that was too slow is at first refused only briefly, because cold code or a busy machine may have been the cause. */
+  refusedMsMin: 100,
   /** Time limit of `ShortReads.urgentQuery`, which may have to read a large schema first. */
   urgentMs: 1_000,
   /** The reader is loaded only after this many reads, because it costs about 40 ms and 5 to 10 MB, which a quiet node can save. */
@@ -102,7 +108,7 @@ export class InlineBudget {
 
 const textsMax = 1_000;
 /** The remembered SQL expires after this long, because the schema or the data may have changed. */
-const keptMs = 10_000;
+const keptMsMax = 10_000;
 const decoder = new TextDecoder();
 
 const textOf = (body: ParsedBody | string): string =>
@@ -111,7 +117,14 @@ const textOf = (body: ParsedBody | string): string =>
 /** Remembers SQL that was too slow to run inline, could not be prepared or crashed SQLite, so that it is not tried again. */
 export class RefusedStatements {
   readonly #texts = new Set<string>();
-  #untilMs = 0;
+  readonly #keptMsMin: number;
+  #keptMs = 0;
+  #untilMs = Number.NEGATIVE_INFINITY;
+
+  /** The SQL expires after `keptMsMin`, and after four times as long whenever more is added right after it has expired. */
+  constructor(keptMsMin = keptMsMax) {
+    this.#keptMsMin = keptMsMin;
+  }
 
   has(body: ParsedBody | string, nowMs: number): boolean {
     if (this.#texts.size === 0) return false;
@@ -120,7 +133,10 @@ export class RefusedStatements {
   }
 
   add(body: ParsedBody | string, nowMs: number): void {
-    if (this.#texts.size === 0) this.#untilMs = nowMs + keptMs;
+    if (this.#texts.size === 0) {
+      this.#keptMs = nowMs - this.#untilMs < this.#keptMs ? Math.min(4 * this.#keptMs, keptMsMax) : this.#keptMsMin;
+      this.#untilMs = nowMs + this.#keptMs;
+    }
     this.#texts.add(textOf(body));
   }
 }

@@ -14,6 +14,8 @@ import type { SharedCalls } from "./watched-calls.ts";
 export interface ReaderData extends ThreadData {
   /** Null if there are no user-defined JavaScript modules. */
   readonly calls: SharedCalls | null;
+  /** The cell for `LimitParts.progress`. It is 0 while the thread has no work. */
+  readonly progress: Int32Array<SharedArrayBuffer>;
   readonly base: BaseShape;
   readonly frames: readonly EntryFrames[];
 }
@@ -66,6 +68,8 @@ export type ToReader =
   | (AtSnapshot & { readonly type: "snapshot-ask"; readonly id: number; readonly ask: PageRequest | PageList })
   /** A command for the session `id`. Statements outside of its transaction see the snapshot `at`. */
   | (AtSnapshot & { readonly type: "session"; readonly id: number; readonly order: SessionOrder })
+  /** Frees the page caches of an idle node. */
+  | { readonly type: "drop-caches" }
   /** Requests the stream's next chunk. A stream starts without credit; send one credit per chunk that may be in flight. */
   | { readonly type: "credit"; readonly id: RequestId }
   /** The client has stopped reading this stream. Reply: `broken`, unless the stream has already ended. */

@@ -7,6 +7,8 @@ export interface LimitParts {
   /** The cells of the cancel tokens. */
   readonly cells: Int32Array;
   readonly clock: Clock;
+  /** A cell in which the running request counts its checks, so that the main thread can tell how much work it has done. */
+  readonly progress?: Int32Array;
 }
 
 /** Tells a running request to stop when the main thread cancels it or its `db_timeout` expires. */
@@ -25,10 +27,13 @@ export class RequestLimit implements RunLimit {
     this.#cancelToken = cancelToken;
     this.#timeoutMs = dbTimeoutMs;
     this.#beganMs = parts.clock.monotonicMs();
+    if (parts.progress !== undefined) Atomics.store(parts.progress, 0, 0);
   }
 
   stopReason(): StopReason | null {
-    if (isStopped(this.#parts.cells, this.#cancelToken)) return "stopped";
+    const { cells, progress } = this.#parts;
+    if (progress !== undefined) Atomics.add(progress, 0, 1);
+    if (isStopped(cells, this.#cancelToken)) return "stopped";
     return this.#timeoutMs > 0 && this.elapsedMs - this.#pausedMs >= this.#timeoutMs ? "timeout" : null;
   }
 

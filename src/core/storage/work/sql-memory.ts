@@ -51,10 +51,10 @@ export function memorySizes(nodeBytes: number): MemorySizes {
   const part = (divisor: number, least: number, most: number): number =>
     Math.min(most * mebibyte, Math.max(least * mebibyte, Math.floor(nodeBytes / divisor)));
   return {
-    writerCacheBytes: part(32, 4, 64),
+    writerCacheBytes: part(32, 4, 16),
     readerCacheBytes: nodeBytes >= 1024 * mebibyte ? null : part(64, 2, 16),
     readerScanBytes: nodeBytes > 1536 * mebibyte ? 52 * mebibyte : 0,
-    shortCacheBytes: part(64, 4, 32),
+    shortCacheBytes: part(64, 4, 16),
     softHeapBytes: nodeBytes >= 1024 * mebibyte ? null : part(12, 10, 128),
     readerSoftHeapBytes: part(12, 10, 64),
     sessionBytes: part(10, 13, 96),

@@ -5,7 +5,7 @@ export class SqliteRecycler {
   readonly #load: () => Promise<Sqlite>;
   /** Null from a crash until the next instance is loaded. */
   #sqlite: Sqlite | null;
-  /** Pending while `check` is replacing the instance. */
+  /** Pending while the instance is being replaced. */
   replacing: Promise<void> | null = null;
   /** Number of replaced instances that connections still keep alive. Each holds memory, so no further one is retired meanwhile. */
   #retired = 0;
@@ -36,8 +36,12 @@ export class SqliteRecycler {
    * not wait for sessions on an even older instance, so that the memory of aborted statements can't pile up.
    */
   check(take: (sqlite: Sqlite) => void, isUnused?: () => boolean): void {
-    if (this.replacing !== null || this.#sqlite === null || !this.#sqlite.isLarge) return;
-    if (this.#retired > 0 && isUnused?.() !== true) return;
+    if (this.#sqlite?.isLarge === true) this.replace(take, isUnused);
+  }
+
+  /** Like `check`, whatever the instance's size. This is the only way to free its page caches. */
+  replace(take: (sqlite: Sqlite) => void, isUnused?: () => boolean): void {
+    if (this.replacing !== null || this.#sqlite === null || (this.#retired > 0 && isUnused?.() !== true)) return;
     // No closure here may capture the old instance, or its memory could not be collected when it is retired.
     const crashes = this.#crashes;
     this.replacing = this.#load()

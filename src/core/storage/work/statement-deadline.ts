@@ -1,5 +1,6 @@
 import type { Clock } from "../../ports/mod.ts";
 import type { RunLimit } from "../../sql/results/mod.ts";
+import { inline } from "./inline-policy.ts";
 
 /** Thrown through SQLite when it reads a page after the deadline, because one bytecode step can read any number of pages. */
 export class DeadlineExceeded extends Error {}
@@ -7,13 +8,19 @@ export class DeadlineExceeded extends Error {}
 /** A deadline for statements on the main thread. */
 export class StatementDeadline implements RunLimit {
   readonly #clock: Clock;
+  readonly #pausesMax: number;
   #dueMs = 0;
+  /** The time of the last check, and the number of pauses that may still extend the deadline. */
+  #checkedMs = 0;
+  #pausesLeft = 0;
   #checksMin = 0;
   #checks = 0;
   #hasStopped = false;
 
-  constructor(clock: Clock) {
+  /** The first `pausesMax` pauses of each statement extend its deadline. */
+  constructor(clock: Clock, pausesMax = 0) {
     this.#clock = clock;
+    this.#pausesMax = pausesMax;
   }
 
   /** Sets the deadline. The first `checksMin` checks always pass: a delay after so little work is due to the disk or the OS. */
@@ -21,6 +28,8 @@ export class StatementDeadline implements RunLimit {
     this.#dueMs = dueMs;
     this.#checksMin = checksMin;
     this.#checks = 0;
+    this.#pausesLeft = checksMin === 0 ? this.#pausesMax : 0;
+    if (this.#pausesLeft > 0) this.#checkedMs = this.#clock.monotonicMs();
     this.#hasStopped = false;
   }
 
@@ -36,8 +45,16 @@ export class StatementDeadline implements RunLimit {
 
   stopReason(): "stopped" | null {
     this.#checks++;
-    this.#hasStopped ||= this.#checks > this.#checksMin && this.#clock.monotonicMs() >= this.#dueMs;
+    this.#hasStopped ||= this.#checks > this.#checksMin && this.#isOverdue();
     return this.#hasStopped ? "stopped" : null;
+  }
+
+  #isOverdue(): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    const sinceCheckMs = nowMs - this.#checkedMs;
+    this.#checkedMs = nowMs;
+    if (sinceCheckMs > inline.pauseMs && this.#pausesLeft-- > 0) this.#dueMs += sinceCheckMs;
+    return nowMs >= this.#dueMs;
   }
 
   /** See `ConnectionOptions`. Throws DeadlineExceeded. */

@@ -87,6 +87,9 @@ export function sqliteLoaders(
       scanCacheBytes: sizes.readerScanBytes,
     }),
     /** For short statements only. */
-    inline: loader(44 * mebibyte + sizes.shortCacheBytes, 4 * mebibyte, { graceMs: 10 }),
+    inline: loader(44 * mebibyte + 2 * sizes.shortCacheBytes, 4 * mebibyte, {
+      graceMs: 10,
+      scanCacheBytes: sizes.shortCacheBytes,
+    }),
   };
 }

@@ -43,6 +43,7 @@ const passing: ReadonlySet<ToEngine["type"]> = new Set<ToEngine["type"]>([
   "spare-failed",
   "try-again",
   "ping",
+  "drop-caches",
   "stop",
 ]);
 
@@ -224,6 +225,7 @@ export class EngineWorker {
         writer.outdate(message.counters);
         storage.endLease(message);
       },
+      "drop-caches": () => this.#recycler.replace((sqlite) => writer.renew(sqlite)),
       ping: () => post({ type: "pong" }),
       stop: () => {
         storage.flush();

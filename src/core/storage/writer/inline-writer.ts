@@ -133,6 +133,13 @@ export class InlineWriter {
     this.#sqlite = await this.#parts.loadSqlite();
   }
 
+  /** Frees SQLite and the page index, between two leases. */
+  dropCaches(): void {
+    this.#sqlite?.abandon();
+    this.#sqlite = null;
+    this.#known = null;
+  }
+
   /** Starts a lease. `frames` covers all entries after `base`, committed or not. */
   begin(lease: WriteLease, base: BaseShape, frames: readonly EntryFrames[]): void {
     assert(this.#state === null, "there is one lease at a time");

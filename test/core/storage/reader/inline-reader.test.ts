@@ -2,10 +2,12 @@ import fc from "fast-check";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { requestId } from "../../../../src/core/base/mod.ts";
 import { wholeSchema } from "../../../../src/core/sql/words/mod.ts";
+import { SnapshotPages } from "../../../../src/core/storage/files/mod.ts";
 import type { InlineReader, InlineResult } from "../../../../src/core/storage/reader/inline-reader.ts";
 import { noResults, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
 import { loadInlineReader } from "../../../../src/core/storage/workers/mod.ts";
 import { makeImage } from "../background/image-fixture.ts";
+import { fill } from "../databases/databases-fixture.ts";
 import { WatchedClock } from "../work/watched-clock.ts";
 import { SmallNode } from "../workers/small-node.ts";
 import { entropy, wasm } from "../workers/worker-double.ts";
@@ -41,7 +43,7 @@ async function startQuick(slowMs = Number.POSITIVE_INFINITY): Promise<InlineRead
 function read(ask: Ask): InlineResult {
   quick.add(node.frames.filter(({ index }) => index > known));
   known = node.committed;
-  return quick.read(node.committed, node.request({ endpoint: "query", ...ask }), clock.passedMs + 1);
+  return quick.read(node.committed, node.request({ endpoint: "query", ...ask }));
 }
 
 function text(end: InlineResult): string {
@@ -218,6 +220,52 @@ describe("a quick reader", () => {
     clock.pollMs = 0;
     expect(quickly("SELECT count(*) FROM t WHERE size > 3")).toContain("[[1976]]");
   });
+
+  test("a slow read is tried again soon, and less often if it stays slow", () => {
+    clock.pollMs = 0.01;
+    const attempts = Array.from({ length: 30 }, () => {
+      clock.passedMs += 100;
+      return quickly("SELECT count(*) FROM t WHERE size > 5");
+    });
+    expect(attempts.flatMap((end, at) => (end === "wasted" ? at : []))).toEqual([0, 1, 5, 21]);
+  });
+
+  test("a read outlasts two pauses, but not three", () => {
+    const afterPauses = (pauses: number): string => {
+      quickly("SELECT 1");
+      const time = vi.spyOn(clock, "monotonicMs");
+      time.mockImplementation(() => clock.passedMs + 5 * Math.max(0, Math.min(pauses, time.mock.calls.length - 10)));
+      const end = quickly("SELECT count(*) FROM t WHERE size > 4");
+      time.mockRestore();
+      return end;
+    };
+    expect(afterPauses(2)).toContain("[[1968]]");
+    expect(afterPauses(3)).toBe("wasted");
+  });
+
+  test.each([undefined, "cached"])(
+    "a commit evicts only the pages that it has changed: database %s",
+    async (database) => {
+      const options = database === undefined ? {} : { database };
+      if (database !== undefined) await node.order({ type: "create", name: database });
+      await node.execute({ sql: ["CREATE TABLE kept(v)", fill(400).replace("INTO t", "INTO kept")], options });
+      const sql = "SELECT count(*) FROM kept WHERE v = 'y'";
+      const reads = vi.spyOn(SnapshotPages.prototype, "readPage");
+      const pagesOf = (run: () => unknown, expected: string): number => {
+        reads.mockClear();
+        expect(JSON.stringify(run())).toContain(expected);
+        return reads.mock.calls.length;
+      };
+      const short = (count: number): number => pagesOf(() => text(read({ sql: [sql], options })), `[[${count}]]`);
+      const direct = (count: number): number => pagesOf(() => quick.query(node.committed, sql, [], 25), `:${count}}`);
+      for (const count of [0, 1, 2]) {
+        for (const pages of database === undefined ? [short(count), direct(count)] : [short(count)])
+          expect(count === 0 ? pages > 90 : pages < 10, `${pages} pages`).toBe(true);
+        await node.execute({ sql: [`UPDATE kept SET v = 'y' WHERE rowid = ${count + 1}00`], options });
+      }
+      reads.mockRestore();
+    },
+  );
 
   test("what is slow by the settings is a reader's, who tells of it", async () => {
     const before = quick;

@@ -67,6 +67,9 @@ const program: InlineWriteWorker = {
     await Promise.resolve();
     hasSqlite = true;
   },
+  dropCaches: () => {
+    hasSqlite = false;
+  },
   begin: () => told.push("begin"),
   run: () => {
     nowMs += 1;

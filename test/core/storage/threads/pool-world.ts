@@ -50,12 +50,15 @@ export class ThreadDouble {
   isReady = false;
   /** Runs functions of users as the real one does. Null: the pool knows of none. */
   readonly calls: ReportedCalls | null;
+  /** Checks that its running statement has passed. Unless a test says otherwise, a thread that doesn't answer is working. */
+  readonly progress: Int32Array;
   readonly #cells: Int32Array;
   readonly #events: WorkerEvents;
   #batch: readonly { readonly id: RequestId; readonly cancelToken: CancelToken }[] = [];
 
-  constructor(cells: Int32Array, data: Pick<ReaderData, "calls" | "frames">, events: WorkerEvents) {
+  constructor(cells: Int32Array, data: Pick<ReaderData, "calls" | "frames" | "progress">, events: WorkerEvents) {
     this.#cells = cells;
+    this.progress = data.progress.fill(1_000);
     this.#events = events;
     this.calls = data.calls && new ReportedCalls(data.calls, () => this.say({ type: "calls-begin" }));
     this.frames = data.frames.map(({ index }) => index);

@@ -82,6 +82,20 @@ test("the age of the oldest snapshot is that of a transaction or a long read", (
   expect(world.pool.snapshotAgeMs).toBe(5);
 });
 
+test("a thread that waits for a core neither starts another nor loses its read, unless that lasts a second", () => {
+  const world = poolOf();
+  world.thread(0).progress[0] = 3;
+  const read = world.add();
+  world.pool.dispatch();
+  world.thread(0).begin(read.id);
+  world.add();
+  world.pool.openSession({ stepped: () => undefined, broken: () => undefined }, "other");
+  world.pass(950);
+  expect([world.threads.length, read.lane]).toEqual([1, "fresh"]);
+  world.pass(100);
+  expect(world.threads.length).toBe(2);
+});
+
 test.each([false, true])("large results make the main thread collect garbage if memory is short: %s", (isShort) => {
   const collect = watchCollections().mockImplementation(() => undefined);
   const world = Object.assign(poolOf(), { mayBeFull: isShort });

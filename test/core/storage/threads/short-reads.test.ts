@@ -27,6 +27,9 @@ class World implements InlineReadWorker {
   end: "answered" | "passed" | "wasted" | Error = "answered";
   nowMs = 0;
   tookMs = 0;
+  hasSessions = false;
+  /** What each read takes from the disk. Null: the system does not tell. */
+  diskBytes: number | null = 0;
   readonly reads: ShortReads;
 
   constructor(isForNodeOnly = false) {
@@ -40,6 +43,7 @@ class World implements InlineReadWorker {
         turnMs: 1,
         load: async () => () => this,
         isForNodeOnly,
+        diskReadBytes: () => this.diskBytes && this.diskBytes * this.told.length,
         joined: (through) => this.events.push(`joined at ${through}`),
         left: () => this.events.push("left"),
         released: (through) => this.events.push(`released ${through}`),
@@ -113,6 +117,30 @@ describe("short reads", () => {
     expect(world.events.at(-1)).toBe("released 2");
     expect(world.turn(3, () => world.reads.close())).toBe(1);
     expect(world.told.at(-1)).toBe("closed");
+  });
+
+  test.each([
+    ["preemption", 0, 100],
+    ["the disk", 4096, 5],
+    ["an unknown cause", null, 5],
+  ])("stay inline after delays only if those are not due to the disk: %s", async (_cause, diskBytes, count) => {
+    const world = await World.loaded();
+    Object.assign(world, { diskBytes, tookMs: 5 });
+    for (let turn = 0; turn < 100; turn++) world.turn();
+    expect(world.reads.answeredTotal).toBe(count);
+  });
+
+  test("get a new reader when the caches are dropped, unless a session uses the old one", async () => {
+    const world = await World.loaded();
+    world.commit(1);
+    world.turn();
+    for (const hasSessions of [true, false]) {
+      world.hasSessions = hasSessions;
+      await world.reads.dropCaches();
+      expect(world.turn()).toBe(1);
+    }
+    expect(world.told).toEqual(["frames 1", "read at 1", "read at 1", "closed", "frames 1", "read at 1"]);
+    expect(world.events).toEqual(["joined at 0"]);
   });
 
   test("an urgent one runs after a commit of any size, also where those of clients don't", async () => {

@@ -245,7 +245,7 @@ export class SmallNode {
   async reader(own: object = {}): Promise<Reader> {
     const { folder, cells, base, frames } = this;
     const data = { folder, cells, wasm, foreignKeys: false, bounds, slowMs: Number.POSITIVE_INFINITY, base, frames };
-    const reader: Reader = new WorkerDouble("reader", { ...data, ...own }, this.files);
+    const reader: Reader = new WorkerDouble("reader", { ...data, progress: new Int32Array(1), ...own }, this.files);
     await reader.next("ready");
     this.#known.set(reader, this.committed);
     return reader;

@@ -1,0 +1,70 @@
+import { garbage } from "../base/mod.ts";
+import type { Process, Timers } from "../ports/mod.ts";
+
+interface IdleMemoryPorts {
+  readonly timers: Pick<Timers, "after">;
+  readonly process: Pick<Process, "cpuMs" | "memory">;
+}
+
+interface IdleMemoryOptions {
+  readonly intervalMs: number;
+  /** True inside an application, whose compiled code must stay. */
+  readonly isEmbedded: boolean;
+  readonly stopping: AbortSignal;
+  dropCaches(): void;
+}
+
+/** An interval is idle if the process uses less than this share of one core. Heartbeats and health checks take less. */
+const idleCpuShare = 0.05;
+/** The caches are dropped after this many idle intervals in a row. */
+const idleIntervalsMin = 3;
+/** A load that is too light to count as busy fills the caches too. It loses them only after this many intervals. */
+const lightIntervalsMin = 60;
+/** Cold caches are not worth it for less than this. */
+const grownBytesMin = 16 * 1024 * 1024;
+
+/**
+ * Gives memory back to the system once the process is idle. It goes by CPU time instead of requests, because that also covers
+ * replication, serving threads and the direct calls of an embedding application.
+ */
+export class IdleMemory {
+  readonly #ports: IdleMemoryPorts;
+  readonly #options: IdleMemoryOptions;
+  #cpuMs: number;
+  #idleIntervals = 0;
+  /** The least memory that the process has had since the caches were last dropped. */
+  #leastBytes: number;
+
+  constructor(ports: IdleMemoryPorts, options: IdleMemoryOptions) {
+    this.#ports = ports;
+    this.#options = options;
+    this.#cpuMs = ports.process.cpuMs();
+    this.#leastBytes = ports.process.memory().residentBytes;
+    this.#checkLater();
+  }
+
+  #checkLater(): void {
+    this.#ports.timers.after(this.#options.intervalMs, () => this.#check(), "background");
+  }
+
+  #check(): void {
+    const { intervalMs, isEmbedded, stopping, dropCaches } = this.#options;
+    if (stopping.aborted) return;
+    this.#checkLater();
+    const cpuMs = this.#ports.process.cpuMs();
+    this.#idleIntervals = cpuMs - this.#cpuMs < idleCpuShare * intervalMs ? this.#idleIntervals + 1 : 0;
+    const { residentBytes } = this.#ports.process.memory();
+    this.#leastBytes = Math.min(this.#leastBytes, residentBytes);
+    this.#cpuMs = cpuMs;
+    const isDue = this.#idleIntervals % lightIntervalsMin === idleIntervalsMin;
+    if (!isDue || residentBytes - this.#leastBytes < grownBytesMin) return;
+    this.#leastBytes = residentBytes;
+    dropCaches();
+    // By then the threads have replaced their SQLite instances.
+    const collect = (): void => {
+      garbage.collect(isEmbedded ? "all" : "everything");
+      if (isEmbedded) garbage.collect("other threads");
+    };
+    this.#ports.timers.after(intervalMs / 10, collect, "background");
+  }
+}
