@@ -48,8 +48,11 @@ export interface OtherReaders {
 
 /** The main thread's reader number. Reader threads are numbered from 1. */
 const mainReader = 0;
-/** Time budget for inline reads per event loop iteration, since they block Raft. */
-const turnMs = 4;
+/**
+ * Time budget for inline reads per event loop iteration, since they block Raft. Further reads go to reader threads. With a single one,
+ * the machine has no core to spare, so that would only cost more CPU time and fill a second cache.
+ */
+const turnMs = { withSpareCores: 1, without: 8 };
 
 /** The parts of a node that exist once its log is recovered. */
 export class OpenStore {
@@ -84,7 +87,7 @@ export class OpenStore {
     const load = () => loadInlineReader({ ...this.readerData(), counts: metrics.db }, ports);
     this.shortReads = new ShortReads(ports, {
       history: this.history,
-      turnMs,
+      turnMs: readers.readersMin > 1 ? turnMs.withSpareCores : turnMs.without,
       load,
       diskReadBytes: () => diskReadBytes(ports.files),
       isForNodeOnly: !options.readsInline,

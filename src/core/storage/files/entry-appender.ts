@@ -136,7 +136,7 @@ export class EntryAppender {
       options.memory?.sizes,
     );
     this.pendingRows = new PendingRows(files, `${pendingPath}-rows`, transactionBytes);
-    this.writerStore = new WriterStore(versions, log.writer, this.#pending, this.pendingRows);
+    this.writerStore = new WriterStore(versions, log.writer, this.#pending, this.pendingRows, transactionBytes / 16);
     this.#changes = new ChangeFinder(hasher, this.writerStore, this.#pending, this.#hashes);
     this.#differences = new DifferenceWriter(this.writerStore);
     this.#transactions = new TransactionWriter(options, log, this.#pending, this.pendingRows, this.#differences);
@@ -176,7 +176,7 @@ export class EntryAppender {
     const { pendingRows } = this;
     const { index, leaderTimeMs } = entryFrames;
     this.newRows.add(index, leaderTimeMs ?? 0, pendingRows.bytes, (into) => pendingRows.read(0, into));
-    this.#add(entryFrames);
+    this.#add(entryFrames, changes.pgnos);
     return done(entryFrames);
   }
 
@@ -319,8 +319,9 @@ export class EntryAppender {
     this.pendingRows.close();
   }
 
-  #add(entryFrames: EntryFrames): void {
+  #add(entryFrames: EntryFrames, pendingPgnos?: Uint32Array): void {
     this.#versions.index.add(entryFrames);
+    if (pendingPgnos !== undefined) this.writerStore.committed(pendingPgnos);
     this.writerStore.restart();
   }
 

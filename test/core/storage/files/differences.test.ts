@@ -1,5 +1,5 @@
 /** The log keeps small changes of a page as differences, whose base a checkpoint may overwrite at any time. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { type LogIndex, logIndex, Prng, present } from "../../../../src/core/base/mod.ts";
 import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts";
 import type { Storage } from "../../../../src/core/storage/files/storage.ts";
@@ -77,6 +77,34 @@ test("a row changed at random takes less than a tenth of its page, and counts as
   const again = reopened(node.files.clone());
   expect(again.logBytes).toBe(100 * 4224);
   expect(differenceAtEnd(node.files, again, node.version)).toBe(null);
+});
+
+test("the writer rebuilds no page that it has committed recently", () => {
+  const node = new Node(20);
+  const updateAll = (): void => {
+    for (let pgno = 1; pgno <= 20; pgno++) node.update(pgno);
+  };
+  updateAll();
+  const reads = vi.spyOn(node.storage.versions, "readVersion");
+  for (let round = 0; round < 5; round++) updateAll();
+  expect(reads).not.toHaveBeenCalled();
+  expect(differenceAtEnd(node.files, reopened(node.files.clone()), node.version)).toBe(null);
+});
+
+test("a checkpoint syncs after 32 scattered pages, so that the log's sync waits for little", () => {
+  const node = new Node(200);
+  node.update(...Array.from({ length: 100 }, (_, nth) => 2 * nth + 2));
+  let steps = "";
+  node.files.onChange = (what) => {
+    if (what.includes("db.sqlite")) steps += what.startsWith("write") ? "w" : " ";
+  };
+  node.checkpoint();
+  expect(
+    steps
+      .trim()
+      .split(" ")
+      .map(({ length }) => length),
+  ).toEqual([32, 32, 32, 4]);
 });
 
 test("a chain has eight versions at most, and a page that every entry changes stays whole", () => {

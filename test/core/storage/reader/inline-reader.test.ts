@@ -243,30 +243,6 @@ describe("a quick reader", () => {
     expect(afterPauses(3)).toBe("wasted");
   });
 
-  test.each([undefined, "cached"])(
-    "a commit evicts only the pages that it has changed: database %s",
-    async (database) => {
-      const options = database === undefined ? {} : { database };
-      if (database !== undefined) await node.order({ type: "create", name: database });
-      await node.execute({ sql: ["CREATE TABLE kept(v)", fill(400).replace("INTO t", "INTO kept")], options });
-      const sql = "SELECT count(*) FROM kept WHERE v = 'y'";
-      const reads = vi.spyOn(SnapshotPages.prototype, "readPage");
-      const pagesOf = (run: () => unknown, expected: string): number => {
-        reads.mockClear();
-        expect(JSON.stringify(run())).toContain(expected);
-        return reads.mock.calls.length;
-      };
-      const short = (count: number): number => pagesOf(() => text(read({ sql: [sql], options })), `[[${count}]]`);
-      const direct = (count: number): number => pagesOf(() => quick.query(node.committed, sql, [], 25), `:${count}}`);
-      for (const count of [0, 1, 2]) {
-        for (const pages of database === undefined ? [short(count), direct(count)] : [short(count)])
-          expect(count === 0 ? pages > 90 : pages < 10, `${pages} pages`).toBe(true);
-        await node.execute({ sql: [`UPDATE kept SET v = 'y' WHERE rowid = ${count + 1}00`], options });
-      }
-      reads.mockRestore();
-    },
-  );
-
   test("what is slow by the settings is a reader's, who tells of it", async () => {
     const before = quick;
     quick = await startQuick(0);
@@ -295,6 +271,30 @@ describe("a quick reader", () => {
     expect(quickly("SELECT name FROM t WHERE id = 300")).toContain("name 300");
     expect(quickly("SELECT count(*) FROM t")).toBe(await slowly("SELECT count(*) FROM t"));
   });
+
+  test.each([undefined, "cached"])(
+    "a commit evicts only the pages that it has changed: database %s",
+    async (database) => {
+      const options = database === undefined ? {} : { database };
+      if (database !== undefined) await node.order({ type: "create", name: database });
+      await node.execute({ sql: ["CREATE TABLE kept(v)", fill(400).replace("INTO t", "INTO kept")], options });
+      const sql = "SELECT count(*) FROM kept WHERE v = 'y'";
+      const reads = vi.spyOn(SnapshotPages.prototype, "readPage");
+      const pagesOf = (run: () => unknown, expected: string): number => {
+        reads.mockClear();
+        expect(JSON.stringify(run())).toContain(expected);
+        return reads.mock.calls.length;
+      };
+      const short = (count: number): number => pagesOf(() => text(read({ sql: [sql], options })), `[[${count}]]`);
+      const direct = (count: number): number => pagesOf(() => quick.query(node.committed, sql, [], 25), `:${count}}`);
+      for (const count of [0, 1, 2]) {
+        for (const pages of database === undefined ? [short(count), direct(count)] : [short(count)])
+          expect(count === 0 ? pages > 90 : pages < 10, `${pages} pages`).toBe(true);
+        await node.execute({ sql: [`UPDATE kept SET v = 'y' WHERE rowid = ${count + 1}00`], options });
+      }
+      reads.mockRestore();
+    },
+  );
 
   test("shows each named database as it is, wherever an earlier read was stopped", async () => {
     const named = (database: string, sql: string): string => text(read({ sql: [sql], options: { database } }));
