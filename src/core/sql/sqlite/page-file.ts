@@ -232,12 +232,17 @@ export class ReaderFile extends PageFile {
   }
 }
 
+/** A transaction that reads this many pages counts as a scan. */
+const scanReads = 2048;
+
 /** A reader's file whose connection has one of the `ScanCaches`. */
 export class ScanFile extends ReaderFile {
   readonly #store: SnapshotStore;
   readonly #scans: ScanCaches;
   /** The stamp of the snapshot whose pages are cached. */
   #stamp = -1;
+  /** Reads in the current transaction. */
+  #reads = 0;
 
   constructor(heap: Heap, store: SnapshotStore, scans: ScanCaches) {
     super(heap, store);
@@ -247,6 +252,8 @@ export class ScanFile extends ReaderFile {
 
   override read(into: number, length: number, offset: number): number {
     const store = this.#store;
+    this.#reads = offset === changeCounterAt ? 0 : this.#reads + 1;
+    if (this.#reads === scanReads) this.#scans.enlarge(store);
     if (offset !== changeCounterAt || store.stamp === this.#stamp) return super.read(into, length, offset);
     // The impossible version guarantees that SQLite's next call clears this file's cache.
     this.heap.bytes.fill(noVersion, into, into + length);

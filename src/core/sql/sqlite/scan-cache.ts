@@ -20,6 +20,9 @@ export class ScanCaches {
   /** The store whose cache SQLite is about to clear, and the pages to evict. Null pages: all of them. */
   clearing: { readonly store: SnapshotStore; readonly pgnos: Iterable<number> | null } | null = null;
   readonly #pageCount: (cache: number) => number;
+  readonly #resize: (store: SnapshotStore) => void;
+  /** Stores that have served a scan. Short reads would fill a large cache too, but gain little from it. */
+  readonly #scanning = new WeakSet<SnapshotStore>();
 
   /** Must run before SQLite is initialized. Allocating would initialize it, so the methods are copied to unused stack. */
   constructor(heap: Heap, bytesMax: number) {
@@ -31,13 +34,18 @@ export class ScanCaches {
     const [resize, truncate] = [method(Method.cacheSize), method(Method.truncate)];
     const [find, unpin] = [method(Method.fetch), method(Method.unpin)];
     this.#pageCount = method(Method.pageCount);
+    this.#resize = (store) => {
+      const cache = this.caches.get(store);
+      const bytes = this.#scanning.has(store) ? bytesMax : Math.min(bytesMax, ordinaryBytes);
+      if (cache !== undefined) resize(cache, Math.floor(bytes / (store.pageSize + headerBytes)));
+    };
     const evict = (cache: number, from: number): void => {
       const { clearing } = this;
       this.clearing = null;
       if (clearing === null || clearing.pgnos === null) truncate(cache, from);
       if (clearing === null) return;
       this.caches.set(clearing.store, cache);
-      resize(cache, Math.floor(bytesMax / (clearing.store.pageSize + headerBytes)));
+      this.#resize(clearing.store);
       // Page 1 always changes, because it carries the snapshot's stamp.
       for (const pgno of [1, ...(clearing.pgnos ?? [])]) {
         const page = find(cache, pgno, 0);
@@ -46,6 +54,12 @@ export class ScanCaches {
     };
     heap.setWord(methods + Method.truncate, heap.install("v(pi)", evict));
     exports.sqlite3__wasm_config_ii(Config.set, methods, 0);
+  }
+
+  /** Lets a store's cache grow beyond the ordinary size. */
+  enlarge(store: SnapshotStore): void {
+    this.#scanning.add(store);
+    this.#resize(store);
   }
 
   /** Memory in use beyond that of ordinary caches. No statement or session is charged for it. */

@@ -124,8 +124,8 @@ export function withExtensionChecks(bytes: Uint8Array): Uint8Array<ArrayBuffer> 
 }
 
 /**
- * Returns SQLite's build with checks, or the same bytes if it has them. A check in every loop would cost 15 % of SQL's time.
- * These exceptions leave about 5 %:
+ * Returns SQLite's build with checks, or the same bytes if it has them. They cost 5 to 20 % of SQL's time, most in `LIKE` and in searches
+ * of a B-tree, despite these exceptions:
  * - A leaf loop passes over one value at most, so it only tallies.
  * - The dispatch loop of the bytecode interpreter, which is the largest function, calls SQLite's own progress handler.
  *

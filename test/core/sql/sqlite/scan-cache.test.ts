@@ -35,8 +35,15 @@ async function started(rows: number) {
 test("a repeated scan of 43 MB fetches only the pages that have changed", async () => {
   const { node, reader, query } = await started(42_000);
   const reads = countReads();
+  // Short reads get no more than the ordinary 16 MiB.
+  const slices = Array.from(
+    { length: 11 },
+    (_, at) => `${scanSql} AND rowid BETWEEN ${at * 4000} AND ${at * 4000 + 3999}`,
+  );
+  await query(slices);
+  reads();
   await query([scanSql]);
-  expect(reads()).toBeGreaterThan(10_000);
+  expect(reads()).toBeGreaterThan(6_000);
   await query([scanSql]);
   expect(reads()).toBe(0);
   for (const row of [1, 2]) {
