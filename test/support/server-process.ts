@@ -201,6 +201,11 @@ export class ServerProcess {
     return this.#readyMs;
   }
 
+  /** 0 if the process could not be started. */
+  get pid(): number {
+    return this.#child.pid ?? 0;
+  }
+
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -231,7 +236,7 @@ export class ServerProcess {
   }
 
   #read(name: string): string {
-    const path = `/proc/${this.#child.pid ?? 0}/${name}`;
+    const path = `/proc/${this.pid}/${name}`;
     return existsSync(path) ? readFileSync(path, "utf8") : "";
   }
 
