@@ -1,5 +1,7 @@
 /** ports: interfaces that a runtime implements. */
+
 export { AsyncFile, AsyncFiles, blockingFiles, type FileCall } from "./async-files.ts";
+export { BufferedFile, type TemporaryFile } from "./buffered-file.ts";
 export {
   type Clock,
   delay,

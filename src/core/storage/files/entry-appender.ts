@@ -128,13 +128,10 @@ export class EntryAppender {
     this.#hasher = hasher;
     this.log = log;
     this.#versions = versions;
-    this.#pending = new PendingPages(
-      files,
-      pendingPath,
-      index.shape(index.newest).pageSize,
-      transactionBytes,
-      options.memory?.sizes,
-    );
+    this.#pending = new PendingPages(files, pendingPath, index.shape(index.newest).pageSize, transactionBytes, {
+      ...options.memory?.sizes,
+      isBuffered: true,
+    });
     this.pendingRows = new PendingRows(files, `${pendingPath}-rows`, transactionBytes);
     this.writerStore = new WriterStore(versions, log.writer, this.#pending, this.pendingRows, transactionBytes / 16);
     this.#changes = new ChangeFinder(hasher, this.writerStore, this.#pending, this.#hashes);

@@ -1,5 +1,5 @@
 import { assert, freeBytes, type Reservation } from "../../base/mod.ts";
-import type { FileHandle, Files } from "../../ports/mod.ts";
+import { BufferedFile, type Files, type TemporaryFile } from "../../ports/mod.ts";
 import { absent, PageMap } from "../pages/mod.ts";
 import type { TransactionChanges } from "./transaction-changes.ts";
 
@@ -15,6 +15,8 @@ interface PendingLimits {
   /** Is charged for the pages in memory. Once it can't grow, further pages spill to the file. */
   readonly reservation?: Reservation;
   readonly transactionPagesMax?: number;
+  /** Buffers the spill file, which is then incomplete, so `layout` must not be used. */
+  readonly isBuffered?: boolean;
 }
 
 /** The dirty pages of an open transaction: in memory up to a limit, then in a spill file. */
@@ -22,7 +24,7 @@ export class PendingPages {
   readonly #files: Files;
   readonly #path: string;
   readonly #memoryBytesMax: number;
-  #file: FileHandle | null = null;
+  #file: TemporaryFile | null = null;
   #pageSize: number;
   readonly #slots = new PageMap();
   #chunks: Uint8Array<ArrayBuffer>[] = [];
@@ -140,8 +142,10 @@ export class PendingPages {
     return chunk.subarray(at, at + this.#pageSize);
   }
 
-  #scratch(): FileHandle {
-    this.#file ??= this.#files.open(this.#path, "create");
+  #scratch(): TemporaryFile {
+    if (this.#file !== null) return this.#file;
+    const file = this.#files.open(this.#path, "create");
+    this.#file = this.#limits.isBuffered === true ? new BufferedFile(file) : file;
     return this.#file;
   }
 }

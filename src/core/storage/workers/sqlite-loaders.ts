@@ -1,9 +1,10 @@
 import {
+  BufferedFile,
   type Entropy,
-  type FileHandle,
   type Files,
   isDiskFull,
   type RuntimePorts,
+  type TemporaryFile,
   unlessDiskFull,
 } from "../../ports/mod.ts";
 import type { Extensions, ScriptPlace } from "../../sql/extensions/mod.ts";
@@ -13,11 +14,11 @@ import { MeasuredMemory, openNameless, type SqliteData, ThreadMemory } from "../
 /** Returns an opener for SQLite's temporary files, which are unlinked files in the data directory. It returns null on a full disk. */
 const scratchDisks = (ports: { readonly files: Files; readonly entropy: Entropy }, folder: string) => () =>
   unlessDiskFull(
-    () => scratchDiskOf(openNameless(ports, folder)),
+    () => scratchDiskOf(new BufferedFile(openNameless(ports, folder))),
     () => null,
   );
 
-const scratchDiskOf = (handle: FileHandle): ScratchDisk => ({
+const scratchDiskOf = (handle: TemporaryFile): ScratchDisk => ({
   readAt: (into, position) => handle.readAt(into, position),
   writeAt(from, position) {
     // Does not use `unlessDiskFull`, which would allocate a closure for every page.
