@@ -255,6 +255,11 @@ export class NodeHost implements RequestContext {
     return this.#watch.writer;
   }
 
+  isBlockedTooLong(waitedMs: number): boolean {
+    const { applyTimeoutMs } = this.#options.config;
+    return applyTimeoutMs > 0 && waitedMs >= applyTimeoutMs && this.writer.busyMs >= applyTimeoutMs;
+  }
+
   get requestsInFlight(): number {
     return this.#requests.size;
   }

@@ -37,6 +37,8 @@ export interface WriteEvent {
   readonly request: RequestId;
   /** True for a direct write from the embedded library, whose group may run inline on the main thread. */
   readonly isDirect?: boolean;
+  /** True for a slow write, which must start a new group so that earlier writes don't wait for it. */
+  readonly isSlow?: boolean;
   readonly bodyBytes: number;
   /** Monotonic time. */
   readonly nowMs: number;

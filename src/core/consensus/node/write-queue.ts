@@ -54,7 +54,7 @@ export class WriteQueue {
     while (this.#head < this.#waiting.length && group.length < this.#limits.groupRequestsMax) {
       const write = this.#waiting[this.#head];
       if (write === undefined) break;
-      if (group.length > 0 && bodyBytes + write.bodyBytes > this.#limits.groupBytesMax) break;
+      if (group.length > 0 && (write.isSlow || bodyBytes + write.bodyBytes > this.#limits.groupBytesMax)) break;
       bodyBytes += write.bodyBytes;
       group.push(write.request);
       this.#head++;

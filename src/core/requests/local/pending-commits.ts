@@ -37,6 +37,7 @@ export class PendingCommits {
     });
     this.#logged.add(ticket, { requests: ids, results: null });
     const post = (): void => {
+      for (const task of tasks) task.isPosted = true;
       const { packed, transfer } = packRequests(requestsOf(tasks));
       this.#threads.toEngine({ type, ticket, term, requests: packed }, transfer);
     };

@@ -37,6 +37,8 @@ export interface RequestContext {
   /** Advertised address of this node's HTTP API, for a response header (`X-Rqlite-Served-By`). */
   readonly servedBy: string;
   nowMs(): number;
+  /** Returns whether the writer's current group has held up a write for `-raft-apply-timeout`, given how long the write has waited. */
+  isBlockedTooLong(waitedMs: number): boolean;
   /** Returns whether a read may run on the latest snapshot immediately. A leader whose process was suspended steps down first. */
   mayReadNow(requestOptions: ReadConsistency): boolean;
   /** Registers a request. Returns false if too many are in flight, overall or for its named database. */

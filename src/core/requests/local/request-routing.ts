@@ -26,6 +26,8 @@ interface WorkTerms {
   watched?(results: WatchedResults): void;
   /** True if another node has sent it. */
   readonly isForwarded?: boolean;
+  /** Monotonic time at which a forwarded write is refused unless it has started. */
+  readonly startByMs?: number;
   /** For writes that must run only once (`IdempotentWrites`), or only in one term. */
   readonly write?: {
     readonly token: bigint | null;

@@ -1,11 +1,17 @@
-import { assert, freeBytes, joinBytes, type LogIndex } from "../../base/mod.ts";
+import { assert, freeBytes, joinBytes, type LogIndex, protocolTexts } from "../../base/mod.ts";
 import type { StopSwitch } from "../../base/streams/mod.ts";
 import type { LossReason, RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import { type RequestSummary, writtenDatabases } from "../../sql/request/mod.ts";
 import { errorReply, failureOfText, plainFailure, unknownOutcome, withRaftIndex } from "../../sql/results/mod.ts";
-import { type StatementRequest, sizeOf, type ThreadResult, type WorkRequest } from "../../storage/work/mod.ts";
+import {
+  reclaimCancelToken,
+  type StatementRequest,
+  sizeOf,
+  type ThreadResult,
+  type WorkRequest,
+} from "../../storage/work/mod.ts";
 import type { DirectEffect, DirectWrite } from "../../storage/writer/mod.ts";
 import { ReadTask } from "./read-task.ts";
 import {
@@ -48,6 +54,8 @@ export class StatementTask extends ReadTask {
   indexWait: StopSwitch | null = null;
   /** Set once the engine thread has transferred a large body back. */
   returnedBody: Uint8Array<ArrayBuffer> | null = null;
+  /** True once the write's group was sent to the engine thread, which unlike the inline writer obeys the cancel token. */
+  isPosted = false;
   readonly #call: NodeWork | ValuesWork;
   readonly #ended: StatementEnded;
   #work: WorkRequest | null = null;
@@ -57,6 +65,9 @@ export class StatementTask extends ReadTask {
   /** Applications send CREATE TABLE IF NOT EXISTS at startup, which must not preempt another instance's running migration. */
   #isPatient = false;
   #isCanceled = false;
+  #isSlow = false;
+  /** Time of the first `checkTime` that found a write. */
+  #seenMs: number | null = null;
   #turn: WriteTurn | null = null;
   #share: WriteTurn | null = null;
   /** Monotonic time until which a write waits for the next leader's decision. */
@@ -117,7 +128,11 @@ export class StatementTask extends ReadTask {
 
   /** Fails a read that is still waiting to start. */
   expire(message: string): void {
-    if (!this.host.isInProgress(this) || this.isReading || this.#isWrite) return;
+    if (this.host.isInProgress(this) && !this.isReading && !this.#isWrite) this.#giveUp(message);
+  }
+
+  /** Fails the request if it is still in one of the node's queues. */
+  #giveUp(message: string): void {
     this.#expiredError = message;
     this.host.dispatch({ type: "gone", request: this.id });
   }
@@ -132,6 +147,7 @@ export class StatementTask extends ReadTask {
     if (this.returnedBody !== null && this.direct === null) this.#call.body = this.returnedBody;
     this.returnedBody = null;
     this.#work = null;
+    this.isPosted = false;
     this.#turn?.leave();
     this.#turn = null;
     this.cancelToken = this.host.cancelTokens.renew(this.cancelToken);
@@ -186,13 +202,22 @@ export class StatementTask extends ReadTask {
     const nowMs = this.host.nowMs();
     if (requestOptions.timeoutMs !== undefined) this.#deadlineMs = nowMs + requestOptions.timeoutMs;
     const bodyBytes = endpoint === "values" ? body.bytes : sizeOf(body);
-    this.host.dispatch({ type: "write", request: this.id, bodyBytes, isDirect: endpoint === "values", nowMs });
+    const isDirect = endpoint === "values";
+    this.host.dispatch({ type: "write", request: this.id, bodyBytes, isDirect, isSlow: this.#isSlow, nowMs });
   }
 
-  /** Fails an overdue write with "outcome unknown", unless this node still leads: a leader finishes it however long that takes. */
+  /** Ends an overdue write. A leader finishes one that has started, however long that takes. */
   override checkTime(nowMs: number): void {
-    if (this.#isWrite && nowMs >= this.#deadlineMs && this.host.cluster.role !== "leader")
-      this.outcomeUnknown("leadership-lost");
+    if (!this.#isWrite) return;
+    const { host } = this;
+    this.#seenMs ??= nowMs;
+    const isHeld = (this.#turn ?? this.#share)?.isWaiting === true;
+    // Writes wait for an open transaction as long as its own limits allow.
+    const isBlocked = host.isBlockedTooLong(nowMs - this.#seenMs) && !(isHeld && host.writeLock.isTaken);
+    if (nowMs >= this.#deadlineMs && host.cluster.role !== "leader") this.outcomeUnknown("leadership-lost");
+    else if (!isBlocked && nowMs < (this.#call.startByMs ?? Number.POSITIVE_INFINITY)) return;
+    else if (!isHeld && !this.isPosted) this.#giveUp(protocolTexts.enqueueTimeout);
+    else if (isHeld || reclaimCancelToken(host.cancelTokens.flags, this.cancelToken)) this.refused("enqueue-timeout");
   }
 
   override read(strongIndex: LogIndex): void {
@@ -226,7 +251,10 @@ export class StatementTask extends ReadTask {
         this.#replied(emptyReply);
         break;
       case "stopped":
-        this.#finish(canceled, "stopped");
+        // The engine also stops a slow write that holds up earlier ones of its group.
+        this.#isSlow = this.#isWrite;
+        if (this.#isSlow) this.#moveToWriter();
+        else this.#finish(canceled, "stopped");
         break;
       case "stream": {
         if (this.#raftIndex !== null) this.#tail = result.body;

@@ -125,6 +125,9 @@ export function heartbeatOf(
 /** Calls for database files and row changes, which `snapshotCalls` and `RowFeed` serve. */
 type ImageCallName = "snapshot-describe" | "snapshot-ask" | "image-ask" | "rows";
 
+/** A waiting write is refused this long before its caller would give up, so that the client learns that it had no effect. */
+const refusalMsMax = 500;
+
 const auditedCalls: ReadonlySet<CallName> = new Set(["join", "remove", "load", "backup"]);
 
 type Answers = { readonly [N in CallName]: (call: IncomingCall<N>) => Promise<OutgoingReply<N>> };
@@ -294,6 +297,7 @@ export class PeerService {
       body,
       requestOptions: { ...requestOptions, level },
       isForwarded: true,
+      startByMs: call.deadlineMs - Math.min(refusalMsMax, requestOptions.timeoutMs / 4),
     } as NodeWork;
     const { local, idempotentWrites, databases } = this.#options;
     const caller = callerOf(call);

@@ -20,6 +20,8 @@ export class RequestLimit implements RunLimit {
   /** Total time of its pauses, and the start of the last one. */
   #pausedMs = 0;
   #pausedAtMs = 0;
+  /** The `elapsedMs` from which the request counts as stopped. 0 means never. */
+  stopAtMs = 0;
 
   /** Starts the timer. A `dbTimeoutMs` of 0 means no timeout. */
   constructor(parts: LimitParts, cancelToken: CancelToken, dbTimeoutMs = 0) {
@@ -34,6 +36,7 @@ export class RequestLimit implements RunLimit {
     const { cells, progress } = this.#parts;
     if (progress !== undefined) Atomics.add(progress, 0, 1);
     if (isStopped(cells, this.#cancelToken)) return "stopped";
+    if (this.stopAtMs > 0 && this.elapsedMs >= this.stopAtMs) return "stopped";
     return this.#timeoutMs > 0 && this.elapsedMs - this.#pausedMs >= this.#timeoutMs ? "timeout" : null;
   }
 

@@ -54,6 +54,13 @@ interface Group {
   resultBytes: number;
 }
 
+/** A request that runs this long behind others of its group is stopped, and the main thread restarts it at the head of a new group. */
+const slowMs = 1_000;
+
+/** Queued writes must stay in order, and a short `db_timeout` ends the wait soon enough. */
+const mayRestart = ({ request: { format, options } }: Job): boolean =>
+  format !== null && format !== "batch" && !(options.dbTimeoutMs > 0 && options.dbTimeoutMs <= 5 * slowMs);
+
 /** Returns the changed pages if a request commits a session in the default database. */
 const defaultChangesOf = (job: Job | undefined): TransactionChanges | null =>
   job?.request.endpoint === "commit" && job.request.body.type === "default" ? job.request.body : null;
@@ -124,7 +131,8 @@ export class GroupRunner {
       packJob(this.#packer, job);
       if (endpoint === "commit" || body.length < longBodyBytes) continue;
       // The sender of an idempotent write keeps a copy of the body. Other writes need theirs back to rerun in a session or on a new leader.
-      if (token === null || options.once !== undefined || job.isPostponed) returned.push({ id, body });
+      if (token === null || options.once !== undefined || job.isPostponed || job.result.type === "stopped")
+        returned.push({ id, body });
       else freeBytes(body);
     }
     const results = this.#jobs.withUses(this.#packer.take());
@@ -192,6 +200,8 @@ export class GroupRunner {
     for (; next < jobs.length; next++) {
       const job = jobs[next];
       if (job === undefined || job.final) continue;
+      // Commit a slow first request now, because a later one may roll the stretch back.
+      if (next === 1 && isOpen && (first?.limit?.elapsedMs ?? 0) >= slowMs) return this.#commit(group, 1) ? 1 : from;
       if (job.alone || (isOpen && foreignKeysFor(job) !== foreignKeys)) break;
       const limit = this.#begin(job, group);
       if (limit === null) continue;
@@ -320,11 +330,12 @@ export class GroupRunner {
   }
 
   /** Starts a request and returns its time limit. Null if it is postponed, or if the main thread has cancelled or reclaimed it. */
-  #begin(job: Job, { resultBytes }: Group): RequestLimit | null {
+  #begin(job: Job, { jobs, resultBytes }: Group): RequestLimit | null {
     const { cancelToken, options } = job.request;
     job.isPostponed = this.#jobs.mustWait(job, resultBytes);
     if (job.limit === null && !job.isPostponed && beginCancelToken(this.#parts.cells, cancelToken))
       job.limit = new RequestLimit(this.#parts, cancelToken, options.dbTimeoutMs);
+    if (job.limit !== null && job !== jobs[0] && mayRestart(job)) job.limit.stopAtMs = job.limit.elapsedMs + slowMs;
     if (!job.isPostponed && job.limit !== null && job.limit.stopReason() !== "stopped") return job.limit;
     settle(job, stoppedResult);
     return null;

@@ -128,6 +128,7 @@ export class JobRunner {
     const isBatch = job.body.parts !== undefined;
     if (isBatch && timeoutMs > 0) job.body = { ...job.body, partMsMax: timeoutMs };
     const own = timeoutMs === 0 || isBatch ? limit : new RequestLimit(this.#parts, cancelToken, leftMs);
+    if (own !== limit) limit.stopAtMs = 0;
     const use = this.#uses.get(name) ?? { name, ms: 0, requests: 0, share: shown.limits.writerShare };
     this.#uses.set(name, use);
     const usedBeforeMs = use.ms;

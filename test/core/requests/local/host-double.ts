@@ -43,6 +43,7 @@ export class HostDouble implements RequestContext {
     },
   };
   readonly mayReadNow = (): boolean => false;
+  readonly isBlockedTooLong = (): boolean => false;
   readonly isOpen = true;
   readonly shortReads: RequestContext["shortReads"] = { add: (_, answered) => answered(null), read: () => null };
   readonly tasks = new Map<RequestId, Task>();

@@ -1,0 +1,98 @@
+/** Tests what docs/limits.md says about maintenance of large tables. */
+import { describe, expect, onTestFinished, test } from "vitest";
+import { postOf } from "../process/node-fixture.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
+import { ask, eventually, execute, later, numberOf, startCluster, threeNodes, write } from "./cluster-fixture.ts";
+import { patient } from "./raft-timeouts.ts";
+
+const table = "CREATE TABLE t(x)";
+const insert = "INSERT INTO t VALUES(1)";
+const endless = "INSERT INTO t WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i FROM c) SELECT max(i) FROM c";
+const refused = `{"results":[],"error":"timed out enqueuing operation"}`;
+
+/** Occupies the writer until the returned function is called. */
+async function occupy(leader: MemberProcess, parameters = ""): Promise<() => void> {
+  const stop = new AbortController();
+  const release = (): void => stop.abort();
+  ask(leader, `/db/execute${parameters}`, { ...postOf([endless]), signal: stop.signal }).catch(() => undefined);
+  onTestFinished(release);
+  await later(500);
+  return release;
+}
+
+/** Sends small writes with pauses, so that they wait in different places: the first in the engine's next group, the others before it. */
+function smallWrites(node: MemberProcess, path: string): Promise<readonly string[]> {
+  const send = async (delayMs: number): Promise<string> => {
+    await later(delayMs);
+    const answer = ask(node, path, { ...postOf([insert]), signal: AbortSignal.timeout(15_000) });
+    return answer.then(({ text }) => text, String);
+  };
+  return Promise.all([0, 100, 200].map(send));
+}
+
+async function expectNoTrace(node: MemberProcess): Promise<void> {
+  await eventually(() => write(node, "INSERT INTO t VALUES(2)"));
+  expect(await numberOf(node, "SELECT count(*) FROM t WHERE x = 1")).toBe(0);
+}
+
+describe("writes that wait behind a long statement fail without effect", () => {
+  test("on a single node, after -raft-apply-timeout", { tags: "gate" }, async () => {
+    const node = await (await startCluster(["bun"], ["-raft-apply-timeout", "1s"])).leader();
+    await write(node, table);
+    const release = await occupy(node);
+    expect(await smallWrites(node, "/db/execute")).toEqual([refused, refused, refused]);
+    release();
+    await expectNoTrace(node);
+  });
+
+  test("in a named database, whose writes wait for its share of the writer", async () => {
+    const node = await (await startCluster(["bun"], ["-raft-apply-timeout", "1s"])).leader();
+    expect((await ask(node, "/databases/shop", { method: "POST" })).status).toBe(201);
+    const slow =
+      "CREATE TABLE t AS WITH RECURSIVE c(x) AS (SELECT 2 UNION ALL SELECT x + 1 FROM c LIMIT 500000) SELECT max(x) x FROM c";
+    await execute(node, [slow], "?db=shop");
+    await occupy(node, "?db=shop");
+    expect(await smallWrites(node, "/db/execute?db=shop")).toEqual([refused, refused, refused]);
+  });
+
+  test.for([
+    ["-raft-apply-timeout", "1s", ""],
+    ["their own timeout", "1m", "?timeout=4s"],
+  ] as const)("through a follower, within %s", async ([, applyTimeout, parameters]) => {
+    const cluster = await startCluster(threeNodes, [...patient, "-raft-apply-timeout", applyTimeout]);
+    const follower = await cluster.follower();
+    await eventually(() => write(follower, table));
+    const release = await occupy(await cluster.leader());
+    expect(await smallWrites(follower, `/db/execute${parameters}`)).toEqual([refused, refused, refused]);
+    release();
+    await expectNoTrace(follower);
+  });
+});
+
+test.for([1, 3])(
+  "writes don't wait for a long statement that follows them in their group (%i nodes)",
+  async (count) => {
+    const cluster = await startCluster(threeNodes.slice(0, count), [...patient, "-raft-apply-timeout", "1m"]);
+    const leader = await cluster.leader();
+    const node = count === 1 ? leader : await cluster.follower();
+    await eventually(() => write(node, table));
+    // Two groups fill the engine's queue, so that the following requests form one group.
+    const releases = [await occupy(leader), await occupy(leader)];
+    const answers = smallWrites(node, "/db/execute");
+    await later(1_000);
+    await occupy(leader);
+    for (const release of releases) release();
+    expect(await answers).toEqual(Array(3).fill(expect.stringContaining(`"rows_affected":1`)));
+    expect(await numberOf(node, "SELECT count(*) FROM t")).toBe(3);
+  },
+);
+
+test("a write on the leader outwaits its timeout, which only limits forwarding", async () => {
+  const node = await (await startCluster(["bun"], ["-raft-apply-timeout", "0"])).leader();
+  await write(node, table);
+  const release = await occupy(node);
+  const answer = execute(node, [insert], "?timeout=100ms");
+  await later(700);
+  release();
+  expect((await answer).text).toContain(`"rows_affected":1`);
+});
