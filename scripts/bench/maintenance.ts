@@ -6,12 +6,13 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, statSync } from "node:fs";
+import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { execute, postFile, queryNumber } from "../../test/support/http-calls.ts";
+import { postFile, queryNumber } from "../../test/support/http-calls.ts";
 import { runtimeNamed, ServerProcess } from "../../test/support/server-process.ts";
 import { median, short } from "./report.ts";
 
@@ -108,10 +109,18 @@ async function runInShell(file: string, folder: string, { sql }: Statement): Pro
   });
 }
 
+/** Does not use `fetch`, which gives up after five minutes. */
+async function post(url: string, body = ""): Promise<void> {
+  const sent = request(url, { method: "POST", agent: false, headers: { "content-type": "application/json" } });
+  const [response] = await once(sent.end(body), "response");
+  const answer = await text(response);
+  if (response.statusCode >= 300 || answer.includes(`"error"`))
+    throw new Error(`expected success from ${url}, found ${response.statusCode} ${answer}`);
+}
+
 /** Runs a checkpoint and waits until the node is idle, so that copying the log into the database file counts too. */
 async function settledCpuMs(server: ServerProcess): Promise<number> {
-  const response = await fetch(`${server.url}/snapshot`, { method: "POST" });
-  if (!response.ok) throw new Error(`expected a checkpoint, found ${response.status} ${await response.text()}`);
+  await post(`${server.url}/snapshot`);
   for (;;) {
     const before = server.usage().cpuMs;
     await pause(500);
@@ -126,7 +135,7 @@ async function runOnNode(file: string, folder: string, { sql, check }: Statement
     const beforeMs = await settledCpuMs(server);
     const cost = await withPeak(folder, server.pid, async () => {
       const startMs = performance.now();
-      await execute(server.url, [sql]);
+      await post(`${server.url}/db/execute`, JSON.stringify([sql]));
       return { wallMs: performance.now() - startMs, cpuMs: (await settledCpuMs(server)) - beforeMs };
     });
     if ((await queryNumber(server.url, check)) !== 1) throw new Error(`expected 1 from ${check}`);

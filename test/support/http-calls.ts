@@ -1,5 +1,6 @@
 /** Plain requests to a node, for tests, benchmarks and stress tests. */
-import { openAsBlob } from "node:fs";
+import { createReadStream, statSync } from "node:fs";
+import { Readable } from "node:stream";
 import { type HttpClientResponse, readResponse, type StreamedBody } from "../../src/core/ports/mod.ts";
 import { ports as nodePorts } from "../../src/runtime/node/ports.ts";
 
@@ -41,8 +42,9 @@ export async function queryNumber(url: string, sql: string, parameters = ""): Pr
 
 /** Streams a file into a POST. */
 export async function postFile(url: string, path: string): Promise<void> {
-  const file = await openAsBlob(path);
-  const response = await request("POST", url, { stream: file.stream(), sizeBytes: file.size });
+  // `openAsBlob` reports a wrong size for files of 4 GiB or more.
+  const stream = Readable.toWeb(createReadStream(path)) as ReadableStream<Uint8Array>;
+  const response = await request("POST", url, { stream, sizeBytes: statSync(path).size });
   const text = Buffer.from(await readResponse(response, answerBytesMax)).toString();
   if (response.status !== 200) throw new Error(`${response.status} ${text}`);
 }
