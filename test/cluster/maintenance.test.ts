@@ -1,6 +1,7 @@
 /** Tests what docs/limits.md says about maintenance of large tables. */
 import { describe, expect, onTestFinished, test } from "vitest";
-import { postOf } from "../process/node-fixture.ts";
+import { postOf, workspace } from "../process/node-fixture.ts";
+import { commandsOf, PageShell } from "../process/page-shell.ts";
 import type { MemberProcess } from "../support/cluster-process.ts";
 import { ask, eventually, execute, later, numberOf, startCluster, threeNodes, write } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
@@ -34,6 +35,22 @@ async function expectNoTrace(node: MemberProcess): Promise<void> {
   await eventually(() => write(node, "INSERT INTO t VALUES(2)"));
   expect(await numberOf(node, "SELECT count(*) FROM t WHERE x = 1")).toBe(0);
 }
+
+test("the manual's loop deletes old rows in batches", async () => {
+  const node = await (await startCluster(["bun"])).leader();
+  await write(
+    node,
+    "CREATE TABLE events(id INTEGER PRIMARY KEY, year)",
+    `INSERT INTO events WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 50000)
+      SELECT i, 2015 + i % 10 FROM c`,
+  );
+  const { blocks, port } = await commandsOf("docs/limits.md");
+  const loop = blocks.find((block) => block.includes("DELETE FROM events")) ?? "";
+  const output = await new PageShell(workspace()).run(loop.replace(`localhost:${port(4001)}`, node.url));
+  expect(output.match(/rows_affected/g)).toHaveLength(2);
+  expect(await numberOf(node, "SELECT count(*) FROM events")).toBe(25_000);
+  expect(await numberOf(node, "SELECT min(year) FROM events")).toBe(2020);
+});
 
 describe("writes that wait behind a long statement fail without effect", () => {
   test("on a single node, after -raft-apply-timeout", { tags: "gate" }, async () => {
