@@ -11,6 +11,8 @@ interface MeasuringPorts {
 /** How long a statement is expected to take to touch the memory it was granted. The OS does not count untouched memory. */
 const fillMs = 1_000;
 const measureIntervalMs = 10;
+/** No process grows this fast, so one with much room needs fewer measurements. Each costs as much as a small request. */
+const growthBytesPerMs = 16 * 1024 * 1024;
 const collectIntervalMs = 250;
 /** A database must leave this multiple of its bytes free, because copies and garbage take several times the counted size. */
 const freeFactor = 4;
@@ -41,7 +43,8 @@ export class MeasuredMemory implements GrowthCheck, ProcessMemory {
   allows(bytes: number, heldBytes: number): boolean {
     const neededBytes = this.#neededBytes(bytes, heldBytes);
     const nowMs = this.#ports.clock.monotonicMs();
-    if (nowMs - this.#measuredMs >= measureIntervalMs) this.#measure();
+    const ageMs = nowMs - this.#measuredMs;
+    if (ageMs >= measureIntervalMs && !this.#hasRoom(neededBytes + ageMs * growthBytesPerMs)) this.#measure();
     if (bytes > 0 && !this.#hasRoom(neededBytes) && nowMs >= this.#collectFromMs) this.#collect();
     if (!this.#hasRoom(neededBytes)) return false;
     this.#usedBytes += bytes;

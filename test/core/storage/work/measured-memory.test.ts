@@ -123,3 +123,18 @@ test("small allocations may use a part of the margin, and a new instance always 
   use(110);
   expect(grow(2)).toBe(true);
 });
+
+test("a process with much room is measured rarely, but before it can have filled that room", () => {
+  const { system } = new SqlMemory(8 * mib, memorySizes(4096 * mib), 4096 * mib);
+  const files = new FaultyFiles();
+  let nowMs = 0;
+  const memory = new MeasuredMemory({ clock: { nowMs: () => nowMs, monotonicMs: () => nowMs }, files }, system);
+  const allowsAt = (atMs: number, usedMebibytes: number, bytes = mib): boolean => {
+    nowMs = atMs;
+    files.put("/proc/self/status", Buffer.from(`RssAnon: ${usedMebibytes * 1024} kB`));
+    return memory.allows(bytes, 0);
+  };
+  watchCollections().mockImplementation(() => undefined);
+  expect([allowsAt(0, 100), allowsAt(100, 4096), allowsAt(250, 4096)]).toEqual([true, true, false]);
+  expect([allowsAt(260, 100), allowsAt(270, 1000, 3800 * mib)]).toEqual([true, false]);
+});
