@@ -36,10 +36,16 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
   #isTaken = false;
 
   /** `rows` records the changed rows if it is on. */
-  constructor(versions: PageVersions, at: LogIndex, pending: PendingPages, rows: PendingRows) {
+  constructor(
+    versions: PageVersions,
+    at: LogIndex,
+    pending: PendingPages,
+    rows: PendingRows,
+    Snapshot = SnapshotPages,
+  ) {
     super(pending);
     this.#versions = versions;
-    this.#snapshot = new SnapshotPages(versions);
+    this.#snapshot = new Snapshot(versions);
     this.#rows = rows;
     this.#since = at;
     this.target(at);
