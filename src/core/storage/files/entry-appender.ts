@@ -128,12 +128,13 @@ export class EntryAppender {
     this.#hasher = hasher;
     this.log = log;
     this.#versions = versions;
+    versions.recent.bytesMax = transactionBytes / 16;
     this.#pending = new PendingPages(files, pendingPath, index.shape(index.newest).pageSize, transactionBytes, {
       ...options.memory?.sizes,
       isBuffered: true,
     });
     this.pendingRows = new PendingRows(files, `${pendingPath}-rows`, transactionBytes);
-    this.writerStore = new WriterStore(versions, log.writer, this.#pending, this.pendingRows, transactionBytes / 16);
+    this.writerStore = new WriterStore(versions, log.writer, this.#pending, this.pendingRows);
     this.#changes = new ChangeFinder(hasher, this.writerStore, this.#pending, this.#hashes);
     this.#differences = new DifferenceWriter(this.writerStore);
     this.#transactions = new TransactionWriter(options, log, this.#pending, this.pendingRows, this.#differences);

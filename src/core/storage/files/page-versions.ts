@@ -3,10 +3,12 @@ import type { Files } from "../../ports/mod.ts";
 import { type BaseShape, isDifference, manyVersions, PageIndex } from "../pages/mod.ts";
 import { BaseFile } from "./base-sums.ts";
 import { type LogBuffer, LogPages } from "./log-pages.ts";
+import { RecentPages } from "./recent-pages.ts";
 
 /** One thread's access to all page versions: its own page index, and its open segment and base files. */
 export class PageVersions {
   readonly index: PageIndex;
+  readonly recent: RecentPages;
   readonly #files: Files;
   readonly #folder: string;
   readonly #hasher: Hasher;
@@ -20,6 +22,7 @@ export class PageVersions {
     this.#hasher = hasher;
     this.#log = new LogPages(files, folder, hasher);
     this.index = new PageIndex(base);
+    this.recent = new RecentPages(this.index);
   }
 
   /** Counts how often versions were dropped or truncated. After each time, a page may be in the base file instead of the log. */
@@ -68,6 +71,7 @@ export class PageVersions {
     if (versionCount >= 4 * manyVersions) garbage.collect("all");
     this.#closeBases(bases);
     for (const file of this.#bases.values()) file.clearCache();
+    this.recent.clear();
     this.#drops++;
     this.#log.close(this.index.segments());
     return bases;
@@ -81,6 +85,7 @@ export class PageVersions {
     const images = this.index.truncateFrom(index);
     this.#closeBases(images);
     this.#log.close(this.index.segments());
+    this.recent.clear();
     this.#drops++;
     return images;
   }

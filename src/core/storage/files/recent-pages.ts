@@ -1,3 +1,6 @@
+import type { LogIndex } from "../../base/mod.ts";
+import type { PageIndex } from "../pages/mod.ts";
+
 interface Slot {
   pgno: number;
   version: number;
@@ -5,43 +8,51 @@ interface Slot {
 }
 
 /**
- * A direct-mapped cache of the pages that the writer has last read or committed. A commit needs each changed page's previous version for
- * its hash and its delta, but SQLite has overwritten its own copy by then, and rebuilding one from the log takes up to nine reads.
+ * A direct-mapped cache of page versions that SQLite's own cache can't supply. A session starts each transaction with that cache empty,
+ * so that all its reads are seen. A commit needs the previous version of each changed page, which SQLite has overwritten by then.
  */
 export class RecentPages {
-  readonly #bytesMax: number;
+  bytesMax = 512 * 1024;
+  readonly #index: PageIndex;
   readonly #slots = new Map<number, Slot>();
 
-  constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
+  constructor(index: PageIndex) {
+    this.#index = index;
   }
 
-  /** Copies a page to `into`, or returns false. `version` is any number that tells the versions of a page apart. */
-  get(pgno: number, version: number, into: Uint8Array): boolean {
+  /** Copies a page of the snapshot `at` to `into`, or returns false. */
+  get(pgno: number, at: LogIndex, into: Uint8Array): boolean {
     const slot = this.#slots.get(this.#placeOf(pgno, into));
-    if (slot?.pgno !== pgno || slot.version !== version) return false;
+    if (slot?.pgno !== pgno || slot.version !== this.#versionOf(pgno, at)) return false;
     into.set(slot.bytes);
     return true;
   }
 
-  put(pgno: number, version: number, page: Uint8Array): void {
+  put(pgno: number, at: LogIndex, page: Uint8Array): void {
     const place = this.#placeOf(pgno, page);
     let slot = this.#slots.get(place);
     if (slot?.bytes.length !== page.length) {
-      slot = { pgno, version, bytes: new Uint8Array(page.length) };
+      if (slot !== undefined) this.#slots.clear();
+      slot = { pgno, version: 0, bytes: new Uint8Array(page.length) };
       this.#slots.set(place, slot);
     }
     slot.pgno = pgno;
-    slot.version = version;
+    slot.version = this.#versionOf(pgno, at);
     slot.bytes.set(page);
   }
 
-  /** Keeps the memory, which would only be allocated again. */
+  /** Must be called when the index removes versions, because their locations are used again. Keeps the memory. */
   clear(): void {
     for (const slot of this.#slots.values()) slot.pgno = 0;
   }
 
+  /** Returns the page's location in the log, or a negative number that identifies its base file. */
+  #versionOf(pgno: number, at: LogIndex): number {
+    const location = this.#index.find(pgno, at);
+    return location === -1 ? -1 - this.#index.shape(at).base.index : location;
+  }
+
   #placeOf(pgno: number, { length }: Uint8Array): number {
-    return pgno % Math.ceil(this.#bytesMax / length);
+    return pgno % Math.ceil(this.bytesMax / length);
   }
 }

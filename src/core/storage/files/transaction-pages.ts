@@ -1,4 +1,4 @@
-import { equalBytes, type LogIndex, logIndex } from "../../base/mod.ts";
+import { equalBytes, type LogIndex, logIndex, present } from "../../base/mod.ts";
 import type { ConnectionOptions, SqlConnection, Sqlite, TransactionStore } from "../../sql/sqlite/mod.ts";
 import { hasOnlyNewSizes } from "./first-page.ts";
 import { OverlaidPages } from "./overlaid-pages.ts";
@@ -36,16 +36,10 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
   #isTaken = false;
 
   /** `rows` records the changed rows if it is on. */
-  constructor(
-    versions: PageVersions,
-    at: LogIndex,
-    pending: PendingPages,
-    rows: PendingRows,
-    Snapshot = SnapshotPages,
-  ) {
+  constructor(versions: PageVersions, at: LogIndex, pending: PendingPages, rows: PendingRows) {
     super(pending);
     this.#versions = versions;
-    this.#snapshot = new Snapshot(versions);
+    this.#snapshot = new SnapshotPages(versions);
     this.#rows = rows;
     this.#since = at;
     this.target(at);
@@ -91,7 +85,12 @@ export class TransactionPages extends OverlaidPages implements TransactionStore 
   }
 
   override readBefore(pgno: number, into: Uint8Array): void {
-    this.#snapshot.readPage(pgno, into);
+    const { recent } = this.#versions;
+    const at = present(this.#snapshot.pinned, "a snapshot is read while it is pinned");
+    if (!recent.get(pgno, at, into)) {
+      this.#snapshot.readPage(pgno, into);
+      recent.put(pgno, at, into);
+    }
     if (pgno !== 1) {
       if (this.#read.size <= readMax) this.#read.add(pgno);
       return;

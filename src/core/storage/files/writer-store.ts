@@ -5,7 +5,6 @@ import { OverlaidPages } from "./overlaid-pages.ts";
 import type { PageVersions } from "./page-versions.ts";
 import type { PendingPages } from "./pending-pages.ts";
 import type { PendingRows } from "./pending-rows.ts";
-import { RecentPages } from "./recent-pages.ts";
 
 /** Most versions that a read of one page combines. The next version of the page is whole. */
 const chainVersionsMax = 8;
@@ -20,56 +19,38 @@ export class WriterStore extends OverlaidPages implements DifferenceBases {
   readonly #versions: PageVersions;
   readonly #log: LogWriter;
   readonly #rows: PendingRows;
-  readonly #recent: RecentPages;
-  /** The value of `PageVersions.drops` for which `#recent` is valid, because a drop renumbers the locations. */
-  #recentDrops = 0;
   #buffer = new Uint8Array(0);
   /** False: all new pages stay whole in the log, as earlier releases need them. */
   keepsDifferences = false;
 
-  constructor(
-    versions: PageVersions,
-    log: LogWriter,
-    pending: PendingPages,
-    rows: PendingRows,
-    recentBytesMax: number,
-  ) {
+  constructor(versions: PageVersions, log: LogWriter, pending: PendingPages, rows: PendingRows) {
     super(pending);
     this.#versions = versions;
     this.#log = log;
     this.#rows = rows;
-    this.#recent = new RecentPages(recentBytesMax);
     this.restart();
   }
 
   override readBefore(pgno: number, into: Uint8Array): void {
-    const { index } = this.#versions;
+    const { index, recent } = this.#versions;
+    if (recent.get(pgno, index.newest, into)) return;
     const location = index.find(pgno, index.newest);
     const { base } = index.shape(index.newest);
-    const version = location === -1 ? -1 - base.index : location;
-    if (this.#validRecent.get(pgno, version, into)) return;
     if (location === -1) {
       const file = this.#versions.baseFile(base);
       const read = file.readAt(into, (pgno - 1) * this.pageSize);
       assert(read === into.length, "the database file holds the page");
       file.verify(pgno, into);
     } else this.#versions.readVersion(pgno, location, base, into, this.#log);
-    this.#recent.put(pgno, version, into);
+    recent.put(pgno, index.newest, into);
   }
 
-  /** Remembers these pending pages, which have just been added to the index. */
+  /** Caches these pending pages, which have just been added to the index. Rebuilding one from the log takes up to nine reads. */
   committed(pgnos: Uint32Array): void {
     if (pgnos.length > rememberedPagesMax) return;
-    const { index } = this.#versions;
+    const { index, recent } = this.#versions;
     if (this.#buffer.length !== this.pageSize) this.#buffer = new Uint8Array(this.pageSize);
-    for (const pgno of pgnos)
-      this.#validRecent.put(pgno, index.find(pgno, index.newest), this.pending.view(pgno, this.#buffer));
-  }
-
-  get #validRecent(): RecentPages {
-    if (this.#recentDrops !== this.#versions.drops) this.#recent.clear();
-    this.#recentDrops = this.#versions.drops;
-    return this.#recent;
+    for (const pgno of pgnos) recent.put(pgno, index.newest, this.pending.view(pgno, this.#buffer));
   }
 
   /** See `DifferenceBases`. A page that every entry changes stays whole, because it is read after each of them. */

@@ -6,7 +6,6 @@ import { PendingPages, PendingRows, SnapshotPages, TransactionPages } from "../f
 import { type MemoryShare, transactionName } from "../work/mod.ts";
 import { RowCapture, TableCatalog } from "../writer/mod.ts";
 import { NamedSession } from "./named-session.ts";
-import { RecentPages } from "./recent-pages.ts";
 import type { SessionMemory } from "./session-memory.ts";
 import { type ReaderView, SnapshotConnections } from "./snapshot-connections.ts";
 
@@ -136,7 +135,7 @@ export class SessionConnections {
     const named = { connections: this.#below, hasher, rows, isConfined, isKept: idleSessionsMax > 0, openPending };
     const pages =
       database === undefined
-        ? new TransactionPages(versions, at, openPending(0, versions.index.shape(at).pageSize), rows, RecentPages)
+        ? new TransactionPages(versions, at, openPending(0, versions.index.shape(at).pageSize), rows)
         : NamedSession.open(database, at, named);
     try {
       return pages && this.#connect(pages, rows, reach);

@@ -1,10 +1,9 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type LogIndex, present } from "../../../../src/core/base/mod.ts";
 import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts";
-import { SnapshotPages } from "../../../../src/core/storage/files/mod.ts";
-import { RecentPages } from "../../../../src/core/storage/reader/recent-pages.ts";
+import { PendingPages, PendingRows, SnapshotPages, TransactionPages } from "../../../../src/core/storage/files/mod.ts";
 import { FaultyFiles } from "../../../sim/faulty-files.ts";
-import { firstTerm, folder, hasher, mustDo, mustOpen, openStorage, putImage } from "../files/storage-fixture.ts";
+import { firstTerm, folder, hasher, mustDo, mustOpen, openStorage, putImage } from "./storage-fixture.ts";
 
 /** Returns a database whose pages are each filled with one byte. Every `read` is that of another session. */
 function start() {
@@ -15,6 +14,7 @@ function start() {
     misses.mockRestore();
     storage.close();
   });
+  storage.versions.recent.bytesMax = 512 * 1024;
   storage.saveHardState(firstTerm, null);
   return {
     storage,
@@ -35,8 +35,8 @@ function start() {
       storage.checkpointed(storage.lastIndex);
     },
     read(pgno: number, at = storage.lastIndex): number {
-      const pages = new RecentPages(storage.versions);
-      pages.target(at);
+      const pending = new PendingPages(files, `${folder}/session`, 4096, 1 << 20);
+      const pages = new TransactionPages(storage.versions, at, pending, new PendingRows(files, `${folder}/rows`, 1));
       pages.pin();
       const page = new Uint8Array(pages.pageSize);
       pages.readPage(pgno, page);
@@ -49,8 +49,9 @@ function start() {
 }
 
 test("sessions read an unchanged page from the files once", () => {
-  const { write, read, misses } = start();
+  const { storage, write, read, misses } = start();
   write(1, 7);
+  storage.versions.recent.clear();
   expect(read(1)).toBe(7);
   write(2, 8);
   expect([read(1), read(1)]).toEqual([7, 7]);
@@ -84,4 +85,13 @@ test("the cache keeps only some pages of a large database", () => {
   load("image-1.sqlite", 4096, bytes);
   for (const _ of [1, 2]) expect(bytes.map((pgno) => read(pgno))).toEqual(bytes);
   expect(misses.mock.calls.length).toBeGreaterThan(1.5 * bytes.length);
+});
+
+test("a page of a truncated entry is not taken for the one that gets its location", () => {
+  const { storage, write, read } = start();
+  write(1, 1);
+  const truncated = write(1, 2);
+  storage.truncateFrom(truncated);
+  vi.spyOn(storage.writerStore, "committed").mockImplementation(() => undefined);
+  expect(read(1, write(1, 3))).toBe(3);
 });
