@@ -28,32 +28,34 @@ const grownBytesMin = 16 * 1024 * 1024;
  * replication, serving threads and the direct calls of an embedding application.
  */
 export class IdleMemory {
-  readonly #ports: IdleMemoryPorts;
+  readonly #timers: IdleMemoryPorts["timers"];
+  readonly #system: IdleMemoryPorts["process"];
   readonly #options: IdleMemoryOptions;
   #cpuMs: number;
   #idleIntervals = 0;
   /** The least memory that the process has had since the caches were last dropped. */
   #leastBytes: number;
 
-  constructor(ports: IdleMemoryPorts, options: IdleMemoryOptions) {
-    this.#ports = ports;
+  constructor({ timers, process: system }: IdleMemoryPorts, options: IdleMemoryOptions) {
+    this.#timers = timers;
+    this.#system = system;
     this.#options = options;
-    this.#cpuMs = ports.process.cpuMs();
-    this.#leastBytes = ports.process.memory().residentBytes;
+    this.#cpuMs = system.cpuMs();
+    this.#leastBytes = system.memory().residentBytes;
     this.#checkLater();
   }
 
   #checkLater(): void {
-    this.#ports.timers.after(this.#options.intervalMs, () => this.#check(), "background");
+    this.#timers.after(this.#options.intervalMs, () => this.#check(), "background");
   }
 
   #check(): void {
     const { intervalMs, isEmbedded, stopping, dropCaches } = this.#options;
     if (stopping.aborted) return;
     this.#checkLater();
-    const cpuMs = this.#ports.process.cpuMs();
+    const cpuMs = this.#system.cpuMs();
     this.#idleIntervals = cpuMs - this.#cpuMs < idleCpuShare * intervalMs ? this.#idleIntervals + 1 : 0;
-    const { residentBytes } = this.#ports.process.memory();
+    const { residentBytes } = this.#system.memory();
     this.#leastBytes = Math.min(this.#leastBytes, residentBytes);
     this.#cpuMs = cpuMs;
     const isDue = this.#idleIntervals % lightIntervalsMin === idleIntervalsMin;
@@ -65,6 +67,6 @@ export class IdleMemory {
       garbage.collect(isEmbedded ? "all" : "everything");
       if (isEmbedded) garbage.collect("other threads");
     };
-    this.#ports.timers.after(intervalMs / 10, collect, "background");
+    this.#timers.after(intervalMs / 10, collect, "background");
   }
 }
