@@ -47,13 +47,16 @@ const tinySettings = { ...leanSettings, BUN_JSC_useDFGJIT: "0" };
 
 /**
  * Restarts the compiled executable in the same process with settings that are only read from the environment. Returns if the user
- * has set one of them.
+ * has set one of them, or names an inherited file descriptor, which the restart would close.
  */
 export function restartWithLeanJsc(): void {
   const { argv, argv0, env, execPath } = process;
   const isSet = Object.keys(tinySettings).some((name) => name.startsWith("BUN_") && env[name] !== undefined);
+  const namesDescriptor = [...argv, ...Object.values(env)].some((text) =>
+    /\/(?:dev|proc\/self)\/fd\//.test(text ?? ""),
+  );
+  if (!isCompiled || isSet || namesDescriptor) return;
   const memoryBytes = process.constrainedMemory();
-  if (!isCompiled || isSet) return;
   const small = memoryBytes < tinyBytes ? tinySettings : memoryBytes < leanBytes ? leanSettings : smallSettings;
   const fitting = memoryBytes < smallBytes ? small : ampleSettings;
   try {
