@@ -438,7 +438,7 @@ export interface Sqlite {
 export interface GrowthCheck {
   /** Returns false if the process can't afford `bytes` more. `isKept` means that they outlive the statement. */
   admit(bytes: number, isKept: boolean): boolean;
-  /** Like `admit`, for the small allocations that every statement needs. Only a process that is about to be killed refuses them. */
+  /** Like `admit`, for the small allocations of a small node. Only a process that is about to be killed refuses them. */
   admitOrdinary(bytes: number): boolean;
   /** Reports that the memory of a large instance was freed. */
   freed(): void;

@@ -55,7 +55,9 @@ export class WasmMemory {
       const isMeasured = !isOrdinary || (sizeBytes > shared.keptBytes && this.sessions.size === 0);
       const isAdmitted = isMeasured
         ? shared.growth?.admit(pages * pageBytes, this.sessions.size > 0)
-        : sizeBytes <= leastBytes || shared.growth?.admitOrdinary(pages * pageBytes);
+        : sizeBytes <= leastBytes ||
+          !Number.isFinite(shared.keptBytes) ||
+          shared.growth?.admitOrdinary(pages * pageBytes);
       if (isAdmitted === false) {
         this.#wasRefused = true;
         return false;
