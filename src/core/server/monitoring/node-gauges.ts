@@ -31,8 +31,10 @@ export function addNodeGauges(
     gauge("quolite_requests_active", "Requests in flight", ({ requestsInFlight }) => requestsInFlight);
     gauge("quolite_write_queue_requests", "Writes waiting for the writer", ({ node }) => node.writesWaiting);
     gauge("quolite_read_queue_requests", "Reads waiting for a reader thread", ({ pool }) => pool.waiting);
-    counter("quolite_reads_total", "Reads, by the thread that has run them", ({ shortReads, pool }) =>
-      byLabel("thread", { main: shortReads.answeredTotal, reader: pool.addedTotal }),
+    counter(
+      "quolite_reads_total",
+      "Reads that ran on the main thread, which is faster, or on a reader thread",
+      ({ shortReads, pool }) => byLabel("thread", { main: shortReads.answeredTotal, reader: pool.addedTotal }),
     );
     gauge("quolite_readers", "Reader threads, by state", ({ pool: { readers, readersInUse } }) => [
       { labels: { state: "busy" }, value: readersInUse },
