@@ -2,7 +2,6 @@ import { join } from "node:path";
 import { defineConfig } from "vitest/config";
 import { LongestFirst } from "./test/support/longest-first.ts";
 import { roomyHeap } from "./test/support/roomy-heap.ts";
-import { isFullTier } from "./test/support/tier.ts";
 
 /** Nodes that a test starts without credentials for a store must not search them outside of this machine. */
 const env = {
@@ -48,8 +47,8 @@ const slow = {
 
 const simulator = "test/sim/sim.test.ts";
 
-// `quick` tests single modules in this process. The other projects start real processes. `slow` often waits for them, so four
-// files run side by side, or three with the heavier tests of the full tier. `alone` runs one file at a time.
+// `quick` tests single modules in this process. The other projects start real processes. `slow` often waits for them, so three
+// files run side by side. `alone` runs one file at a time.
 export default defineConfig({
   test: {
     experimental,
@@ -80,7 +79,7 @@ export default defineConfig({
           name: "slow",
           include: ["test/{contract,browser,process,crash,cluster,clients,releases}/**/*.test.ts", simulator],
           exclude: alone,
-          maxWorkers: isFullTier ? 3 : 4,
+          maxWorkers: 3,
           sequence: { groupOrder: 1 },
         },
       },
