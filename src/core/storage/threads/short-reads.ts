@@ -3,7 +3,7 @@ import { failureText, type RuntimePorts } from "../../ports/mod.ts";
 import type { JsonReply } from "../../sql/results/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
 import type { DirectRow, InlineReader } from "../reader/mod.ts";
-import { InlineBudget, type InlineRequest, inlineRead, inlineSession, mayBeShortRead } from "../work/mod.ts";
+import { InlineBudget, type InlineRequest, inline, inlineRead, inlineSession, mayBeShortRead } from "../work/mod.ts";
 import type { FrameHistory } from "./frame-history.ts";
 
 /** The part of `InlineReader` that this file uses. */
@@ -56,6 +56,8 @@ export class ShortReads {
   readonly #budget = new InlineBudget();
   /** The result of `diskReadBytes` after the last read that was delayed. */
   #diskReadBytes: number | null = null;
+  /** True until the current reader has run a read. */
+  #isCold = true;
   /** Reads deferred to the end of this event loop iteration. */
   #waiting: { readonly work: InlineRequest; readonly answered: Answered }[] = [];
   /** Requests of sessions that wait for the next iteration, and the time that sessions have taken in this one. */
@@ -101,17 +103,23 @@ export class ShortReads {
       if (result.type === "json" || !result.touched) {
         const endedMs = clock.monotonicMs();
         this.#leftMs = leftMs - (endedMs - startedMs);
-        if (endedMs - startedMs > inlineRead.limitMs && this.#mayHaveWaitedForDisk())
-          this.#budget.add(startedMs, endedMs);
+        if (endedMs - startedMs > inlineRead.limitMs && this.#mayHaveWaitedForDisk()) this.#charge(startedMs, endedMs);
         if (result.type !== "json") return null;
         this.answeredTotal++;
+        this.#isCold = false;
         return result;
       }
     } catch (error) {
       this.#abandon(error);
     }
-    this.#budget.add(startedMs, clock.monotonicMs());
+    this.#charge(startedMs, clock.monotonicMs());
     return null;
+  }
+
+  /** A reader's first read is slow because of cold code. On a busy machine, its full charge would switch inline reads off for long. */
+  #charge(startedMs: number, endedMs: number): void {
+    this.#budget.add(this.#isCold ? Math.max(startedMs, endedMs - inline.openingMs) : startedMs, endedMs);
+    this.#isCold = false;
   }
 
   /** Tells a wait for the disk, which a reader thread would spare this thread, from preemption, which it would not. */
@@ -233,6 +241,7 @@ export class ShortReads {
     if (start === null || this.#reader !== old || old.hasSessions) return;
     old.close();
     this.#reader = start(history.base);
+    this.#isCold = true;
     this.#framesThrough = history.base.index;
   }
 

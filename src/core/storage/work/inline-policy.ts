@@ -16,8 +16,8 @@ export const inline = {
 
 export const inlineRead = {
   limitMs: 1,
-  /** Pauses that don't count against a read's limit. Preemption and garbage collection cause them, and say nothing about the read. */
-  pausesMax: 2,
+  /** Pauses that don't count against a read's limit. Preemption, garbage collection and cold code cause them, and say nothing about the read. */
+  pausesMax: 8,
   /** A read that was too slow is at first refused only briefly, because cold code or a busy machine may have been the cause. */
   refusedMsMin: 100,
   /** Time limit of `ShortReads.urgentQuery`, which may have to read a large schema first. */

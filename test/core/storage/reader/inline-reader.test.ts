@@ -230,7 +230,7 @@ describe("a quick reader", () => {
     expect(attempts.flatMap((end, at) => (end === "wasted" ? at : []))).toEqual([0, 1, 5, 21]);
   });
 
-  test("a read outlasts two pauses, but not three", () => {
+  test("a read outlasts eight pauses, but not nine", () => {
     const afterPauses = (pauses: number): string => {
       quickly("SELECT 1");
       const time = vi.spyOn(clock, "monotonicMs");
@@ -239,8 +239,8 @@ describe("a quick reader", () => {
       time.mockRestore();
       return end;
     };
-    expect(afterPauses(2)).toContain("[[1968]]");
-    expect(afterPauses(3)).toBe("wasted");
+    expect(afterPauses(8)).toContain("[[1968]]");
+    expect(afterPauses(9)).toBe("wasted");
   });
 
   test("what is slow by the settings is a reader's, who tells of it", async () => {

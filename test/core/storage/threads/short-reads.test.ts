@@ -130,6 +130,14 @@ describe("short reads", () => {
     expect(world.reads.answeredTotal).toBe(count);
   });
 
+  test("stay inline after a very slow first one", async () => {
+    const world = await World.loaded();
+    Object.assign(world, { end: "wasted", tookMs: 700 });
+    world.turn();
+    Object.assign(world, { end: "answered", tookMs: 0 });
+    expect(world.turn()).toBe(1);
+  });
+
   test("get a new reader when the caches are dropped, unless a session uses the old one", async () => {
     const world = await World.loaded();
     world.commit(1);
