@@ -100,7 +100,7 @@ const chosen = contests
   .map((contest) => ({ ...contest, rows: contest.rows.filter(({ name }) => only.test(`${contest.title}: ${name}`)) }))
   .filter(({ rows }) => rows.length > 0);
 if (chosen.length === 0) {
-  const names = new Set(contests.flatMap(({ rows }) => rows.map(({ name }) => name)));
+  const names = new Set(contests.flatMap(({ title, rows }) => rows.map(({ name }) => `${title}: ${name}`)));
   throw new Error(`--only: "${values.only}" matches none of the rows:\n${[...names].join("\n")}`);
 }
 const [turns, turnSeconds, tableRows] = [count("turns"), count("seconds"), count("rows")];
@@ -125,7 +125,7 @@ function conditions(): string {
     `Node: ${process.version}, running the source`,
     `Executable: ${versionOf(executable)}`,
     ...(rqlited === null ? [] : [`rqlite: ${versionOf(rqlited)}`]),
-    `Load: ${hasWrk ? "`wrk`" : "the built-in client"}; turns for each row: ${turns} of ${turnSeconds} s; rows in the table: ${short(tableRows)}`,
+    `Load: ${hasWrk ? "`wrk`" : "the built-in client"}; turns for each row: ${turns}, with ${turnSeconds} s of load; rows in the table: ${short(tableRows)}`,
   ]
     .map((line) => `- ${line}`)
     .join("\n");

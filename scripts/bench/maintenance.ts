@@ -1,11 +1,7 @@
-/**
- * Runs large maintenance statements on a new node and in the `sqlite3` shell, and compares their CPU time and peak disk use.
- * `npm run bench:maintenance [-- --megabytes 500] [--turns 3] [--only vacuum] [--runtime node] [--program dist/quolite]`
- * Needs Linux, `bash`, `sqlite3`, and five times the size as free space in `TMPDIR`.
- */
+/** Runs large maintenance statements on a new node and in the `sqlite3` shell, and compares their CPU time and peak disk use. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, statSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, statSync } from "node:fs";
 import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -16,6 +12,20 @@ import { postFile, queryNumber } from "../../test/support/http-calls.ts";
 import { runtimeNamed, ServerProcess } from "../../test/support/server-process.ts";
 import { median, short } from "./report.ts";
 
+const usage = `npm run bench:maintenance -- OPTIONS
+  --megabytes N   size of the table (500); an empty node already takes about 50 MB of disk
+  --turns N       turns for each statement (3)
+  --only PATTERN  run only the statements that match this regular expression, such as "vacuum"
+  --runtime NAME  compiled (the default), node, bun or deno
+  --program PATH  the executable (dist/quolite, from npm run compile)
+Needs Linux, bash, sqlite3, and five times the size as free space in TMPDIR.
+`;
+
+// A mistake in the options needs no stack trace.
+process.setUncaughtExceptionCaptureCallback((error) => {
+  console.error(`${error.message}\n\n${usage}`);
+  process.exit(2);
+});
 const { values } = parseArgs({
   options: {
     megabytes: { type: "string", default: "500" },
@@ -23,8 +33,18 @@ const { values } = parseArgs({
     only: { type: "string" },
     runtime: { type: "string", default: "compiled" },
     program: { type: "string", default: "dist/quolite" },
+    help: { type: "boolean", default: false },
   },
 });
+if (values.help) {
+  process.stdout.write(usage);
+  process.exit(0);
+}
+for (const option of ["megabytes", "turns"] as const)
+  if (!/^[1-9]\d*$/.test(values[option]))
+    throw new Error(`--${option}: expected a positive whole number, found "${values[option]}"`);
+if (runtimeNamed(values.runtime) === "compiled" && !existsSync(values.program))
+  throw new Error(`--program: expected an executable, but ${values.program} is missing`);
 
 const rowBytes = 200;
 const rowCount = 10 * Math.round((Number(values.megabytes) * 1e6) / rowBytes / 10);
@@ -52,6 +72,10 @@ const statements: readonly Statement[] = [
   { sql: "CREATE INDEX by_owner ON t(owner)", check: `SELECT count(owner) = ${rowCount} FROM t INDEXED BY by_owner` },
   { sql: "VACUUM", check: `SELECT count(*) = ${rowCount} FROM t` },
 ];
+
+const chosen = statements.filter(({ sql }) => new RegExp(values.only ?? "", "i").test(sql));
+if (chosen.length === 0) throw new Error(`--only: "${values.only}" matches none of the statements`);
+process.setUncaughtExceptionCaptureCallback(null);
 
 interface Cost {
   readonly cpuMs: number;
@@ -150,7 +174,7 @@ type Pair = readonly [node: Cost, shell: Cost];
 function compare(pairs: readonly Pair[], key: keyof Cost, divisor: number, unit: string): string {
   const [node, shell] = ([0, 1] as const).map((side) => short(median(pairs.map((pair) => pair[side][key])) / divisor));
   const ratio = median(pairs.map(([one, other]) => one[key] / other[key]));
-  return `${node}${unit} to ${shell}${unit} (${ratio.toFixed(2)}×)`;
+  return `quolite ${node}${unit}, sqlite3 ${shell}${unit} (ratio ${ratio.toFixed(2)})`;
 }
 
 const home = mkdtempSync(join(tmpdir(), "quolite-maintenance-"));
@@ -158,9 +182,8 @@ try {
   const [file, folder] = [join(home, "rows.sqlite"), join(home, "data")];
   execFileSync("sqlite3", [file, fill]);
   const dataBytes = statSync(file).size;
-  console.log(`${rowCount} rows in ${short(dataBytes / 1e6)} MB; each figure compares the node to sqlite3`);
-  for (const statement of statements) {
-    if (!new RegExp(values.only ?? "", "i").test(statement.sql)) continue;
+  console.log(`${rowCount} rows in ${short(dataBytes / 1e6)} MB`);
+  for (const statement of chosen) {
     const measure = (run: typeof runOnNode): Promise<Cost> =>
       run(file, folder, statement).finally(() => rmSync(folder, { recursive: true, force: true }));
     const pairs: Pair[] = [];
