@@ -47,7 +47,7 @@ test("the manual's loop deletes old rows in batches", async () => {
   const { blocks, port } = await commandsOf("docs/limits.md");
   const loop = blocks.find((block) => block.includes("DELETE FROM events")) ?? "";
   const output = await new PageShell(workspace()).run(loop.replace(`localhost:${port(4001)}`, node.url));
-  expect(output.match(/rows_affected/g)).toHaveLength(2);
+  expect(output.match(/rows_affected/g)).toHaveLength(3);
   expect(await numberOf(node, "SELECT count(*) FROM events")).toBe(25_000);
   expect(await numberOf(node, "SELECT min(year) FROM events")).toBe(2020);
 });
