@@ -123,7 +123,7 @@ export const loadRows: readonly Row[] = [
   ),
   { ...pointReads("point reads, 64 clients", 64), warmUpTurns: 1 },
   pointReads("point reads, 1 client", 1),
-  pointReads("point reads without parameters, 64 clients", 64, literalId),
+  { ...pointReads("point reads without parameters, 64 clients", 64, literalId), warmUpTurns: 2 },
 ];
 
 function longRead(name: string, sql: string): Row {
