@@ -1,3 +1,4 @@
+// @module-tag gate
 import { spawnSync } from "node:child_process";
 import { closeSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
