@@ -452,6 +452,8 @@ export interface SharedMemory {
   readonly unsharedBytes: number;
   /** An instance that grows beyond this size is replaced, as is any instance that needs a reservation. */
   readonly keptBytes: number;
+  /** See `MemorySizes.isSmall`. */
+  readonly isSmall: boolean;
   /**
    * Reserves bytes for a database (null for the default one) before an instance or a buffer grows. Returns false if its
    * quota is exhausted; SQLite then fails with "out of memory".

@@ -39,9 +39,9 @@ export class WasmMemory {
 
   get isLarge(): boolean {
     if (this.#shared === null) return false;
-    const { keptBytes } = this.#shared;
+    const { keptBytes, isSmall } = this.#shared;
     // A small node can't afford a second instance, which the next sessions would fill in the same way.
-    if (this.sessions.size > 0 && !this.#hasHeldLargeValue && Number.isFinite(keptBytes)) return false;
+    if (this.sessions.size > 0 && !this.#hasHeldLargeValue && isSmall) return false;
     return this.hasLeak || this.#wasRefused || this.#reservedBytes > 0 || this.#sizeBytes > keptBytes;
   }
 
@@ -55,9 +55,7 @@ export class WasmMemory {
       const isMeasured = !isOrdinary || (sizeBytes > shared.keptBytes && this.sessions.size === 0);
       const isAdmitted = isMeasured
         ? shared.growth?.admit(pages * pageBytes, this.sessions.size > 0)
-        : sizeBytes <= leastBytes ||
-          !Number.isFinite(shared.keptBytes) ||
-          shared.growth?.admitOrdinary(pages * pageBytes);
+        : sizeBytes <= leastBytes || !shared.isSmall || shared.growth?.admitOrdinary(pages * pageBytes);
       if (isAdmitted === false) {
         this.#wasRefused = true;
         return false;

@@ -117,14 +117,11 @@ export class ReaderWorker {
   receive(message: ToReader): unknown {
     const { replacing } = this.#recycler;
     // A session that began on a large instance would keep all its memory alive, for which a small node has no room.
-    const mustWait = message.type === "session" && replacing !== null && this.#isSmall && this.#isInstanceUnused();
+    const { isSmall } = this.#parts.memory.sizes;
+    const mustWait = message.type === "session" && replacing !== null && isSmall && this.#isInstanceUnused();
     if (!mustWait && this.#held.length === 0) return this.#handle(message);
     if (this.#held.push(message) > 1) return undefined;
     return replacing?.then(() => Promise.all(this.#held.splice(0).map((held) => this.receive(held))));
-  }
-
-  get #isSmall(): boolean {
-    return Number.isFinite(this.#parts.memory.sizes.keptBytes);
   }
 
   #handle(message: ToReader): unknown {

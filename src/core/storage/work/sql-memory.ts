@@ -2,6 +2,8 @@ import type { GrowthCheck, SharedMemory } from "../../sql/sqlite/mod.ts";
 
 /** Sizes of caches and buffers in each thread that runs SQL. */
 interface MemorySizes {
+  /** Whether the node has less than 256 MiB, which is too little for a second instance of SQLite in a thread. */
+  readonly isSmall: boolean;
   /** Page cache of a connection that writes. */
   readonly writerCacheBytes: number;
   /** Page cache of a connection that reads. Null: SQLite's own size, 16 MiB. */
@@ -50,7 +52,9 @@ const mebibyte = 1024 * 1024;
 export function memorySizes(nodeBytes: number): MemorySizes {
   const part = (divisor: number, least: number, most: number): number =>
     Math.min(most * mebibyte, Math.max(least * mebibyte, Math.floor(nodeBytes / divisor)));
+  const isSmall = nodeBytes < 256 * mebibyte;
   return {
+    isSmall,
     writerCacheBytes: part(32, 4, 16),
     readerCacheBytes: nodeBytes >= 1024 * mebibyte ? null : part(64, 2, 16),
     readerScanBytes: nodeBytes > 1536 * mebibyte ? 52 * mebibyte : 0,
@@ -58,7 +62,7 @@ export function memorySizes(nodeBytes: number): MemorySizes {
     softHeapBytes: nodeBytes >= 1024 * mebibyte ? null : part(12, 10, 128),
     readerSoftHeapBytes: part(12, 10, 64),
     sessionBytes: part(10, 13, 96),
-    idleSessionsMax: nodeBytes < 256 * mebibyte ? 0 : Math.min(64, Math.floor(nodeBytes / (32 * mebibyte))),
+    idleSessionsMax: isSmall ? 0 : Math.min(64, Math.floor(nodeBytes / (32 * mebibyte))),
     sessionShare: nodeBytes > 3072 * mebibyte ? 0.9 : 0.25,
     sessionRowBytesMax: Math.min(64, Math.max(12, Math.floor(nodeBytes / mebibyte / 5) - 13)) * mebibyte,
     transactionBytes: part(32, 4, 64),
@@ -66,7 +70,7 @@ export function memorySizes(nodeBytes: number): MemorySizes {
     temporaryBytes: part(128, 1, 8),
     writerFreeBytes: part(4, 48, 192),
     readerFreeBytes: part(8, 32, 96),
-    keptBytes: nodeBytes >= 256 * mebibyte ? Number.POSITIVE_INFINITY : 28.5 * mebibyte,
+    keptBytes: isSmall ? 28.5 * mebibyte : Number.POSITIVE_INFINITY,
     groupResultBytes: part(512, 1 / 4, 2),
     streamChunkBytes: part(4096, 1 / 32, 1 / 4),
     receivedBytesPerCollection: nodeBytes > 128 * mebibyte ? Number.POSITIVE_INFINITY : 2 * mebibyte,
@@ -166,6 +170,7 @@ export class SqlMemory {
 export class ThreadMemory implements SharedMemory {
   readonly unsharedBytes: number;
   readonly keptBytes: number;
+  readonly isSmall: boolean;
   readonly growth: GrowthCheck | undefined;
   readonly #share: MemoryShare;
 
@@ -173,6 +178,7 @@ export class ThreadMemory implements SharedMemory {
     this.growth = growth;
     this.unsharedBytes = freeBytes;
     this.keptBytes = share.sizes.keptBytes;
+    this.isSmall = share.sizes.isSmall;
     this.#share = share;
   }
 

@@ -24,6 +24,7 @@ let takenBytes = 0;
 const memory: SharedMemory = {
   unsharedBytes: 2 ** 30,
   keptBytes: 2 ** 30,
+  isSmall: true,
   reserve: (bytes) => {
     if (takenBytes + bytes > 2 ** 20) return false;
     takenBytes += bytes;

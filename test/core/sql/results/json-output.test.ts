@@ -208,6 +208,7 @@ test("what a big text takes is borrowed, and all of it given back", () => {
   const memory = {
     unsharedBytes: 0,
     keptBytes: 0,
+    isSmall: true,
     reserve(bytes: number) {
       if (lentBytes + bytes > 5_000_000) return false;
       lentBytes += bytes;

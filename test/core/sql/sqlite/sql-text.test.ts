@@ -109,7 +109,7 @@ test("a long statement takes three times its length in SQLite: the text, and two
     reservedBytes += bytes;
     return true;
   };
-  const memory = { unsharedBytes: 0, keptBytes: 0, reserve, release: () => undefined };
+  const memory = { unsharedBytes: 0, keptBytes: 0, isSmall: true, reserve, release: () => undefined };
   const { writer: own } = database(await startSqlite({ memory }), "CREATE TABLE t(a)");
   // A little more than 32 MiB: a window that grew blindly would cut the string off just before its end.
   const length = 34_000_000;

@@ -7,6 +7,7 @@ function grownInFullProcess(keptPages: number, sessions: number[]) {
   const limits = new WasmMemory({
     unsharedBytes: Number.POSITIVE_INFINITY,
     keptBytes: keptPages * pageBytes,
+    isSmall: Number.isFinite(keptPages),
     growth,
     reserve: () => true,
     release: () => undefined,

@@ -203,6 +203,7 @@ test("temporary tables of a small node don't have SQLite's own caches", async ()
   const memory = {
     unsharedBytes: 0,
     keptBytes: 0,
+    isSmall: true,
     reserve: (bytes: number) => {
       wasmBytes += bytes;
       return true;
