@@ -166,7 +166,8 @@ export class ReaderThread {
     results: ({ results, done }) => {
       this.lastActiveMs = this.#parts.clock.monotonicMs();
       this.#events.ran(results.counts);
-      for (const { byteLength } of buffersOf(results)) this.#received(byteLength);
+      if (Number.isFinite(this.#parts.options.memory.sizes.receivedBytesPerCollection))
+        for (const { byteLength } of buffersOf(results)) this.#received(byteLength);
       for (const result of unpackResults(results)) this.#settle(result);
       if (done) this.#becomeIdle();
     },

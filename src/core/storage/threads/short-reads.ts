@@ -236,8 +236,9 @@ export class ShortReads {
   async dropCaches(): Promise<void> {
     const { load, history } = this.#parts;
     const old = this.#reader;
-    if (old === null) return;
+    if (old === null || old.hasSessions) return;
     const start = await load().catch(() => null);
+    // A session may have begun in the meantime.
     if (start === null || this.#reader !== old || old.hasSessions) return;
     old.close();
     this.#reader = start(history.base);
