@@ -128,7 +128,6 @@ export class EntryAppender {
     this.#hasher = hasher;
     this.log = log;
     this.#versions = versions;
-    versions.recent.bytesMax = transactionBytes / 16;
     this.#pending = new PendingPages(files, pendingPath, index.shape(index.newest).pageSize, transactionBytes, {
       ...options.memory?.sizes,
       isBuffered: true,

@@ -16,13 +16,14 @@ export class PageVersions {
   readonly #bases = new Map<string, BaseFile>();
   #drops = 0;
 
-  constructor(files: Files, folder: string, hasher: Hasher, base: BaseShape) {
+  /** A writer passes its memory for dirty pages as `transactionBytes`, and gets a 16th of that for `recent`. */
+  constructor(files: Files, folder: string, hasher: Hasher, base: BaseShape, transactionBytes?: number) {
     this.#files = files;
     this.#folder = folder;
     this.#hasher = hasher;
     this.#log = new LogPages(files, folder, hasher);
     this.index = new PageIndex(base);
-    this.recent = new RecentPages(this.index);
+    this.recent = new RecentPages(this.index, transactionBytes && transactionBytes / 16);
   }
 
   /** Counts how often versions were dropped or truncated. After each time, a page may be in the base file instead of the log. */

@@ -12,12 +12,13 @@ interface Slot {
  * so that all its reads are seen. A commit needs the previous version of each changed page, which SQLite has overwritten by then.
  */
 export class RecentPages {
-  bytesMax = 512 * 1024;
   readonly #index: PageIndex;
+  readonly #bytesMax: number;
   readonly #slots = new Map<number, Slot>();
 
-  constructor(index: PageIndex) {
+  constructor(index: PageIndex, bytesMax = 512 * 1024) {
     this.#index = index;
+    this.#bytesMax = bytesMax;
   }
 
   /** Copies a page of the snapshot `at` to `into`, or returns false. */
@@ -53,6 +54,6 @@ export class RecentPages {
   }
 
   #placeOf(pgno: number, { length }: Uint8Array): number {
-    return pgno % Math.ceil(this.bytesMax / length);
+    return pgno % Math.ceil(this.#bytesMax / length);
   }
 }

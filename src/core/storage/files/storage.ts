@@ -139,7 +139,8 @@ export class Storage {
     this.#past = new PastSegments(files, folder, this.#spares, record.segment);
     this.log = new EntryLog({ files, folder, hasher, entropy, spares: this.#spares }, log, record);
     const { index, pageSize, pageCount } = record;
-    this.versions = new PageVersions(files, folder, options.hasher, { index, file: databaseFile, pageSize, pageCount });
+    const base = { index, file: databaseFile, pageSize, pageCount };
+    this.versions = new PageVersions(files, folder, hasher, base, options.transactionBytes);
     for (const entryFrames of log.frames) this.versions.index.add(entryFrames);
     const pendingPath = `${folder}/${pendingFile}`;
     this.#appender = new EntryAppender({ ...options, pendingPath }, this.log, this.versions, this.#hardState.term);

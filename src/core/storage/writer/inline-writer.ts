@@ -280,7 +280,10 @@ export class InlineWriter {
     const before = this.#known;
     // If the newest indexed entry is still in the log, so are all earlier ones.
     const place = before?.base === base && before.last !== null ? frames.lastIndexOf(before.last) : -1;
-    const versions = before === null || place === -1 ? new PageVersions(files, folder, hasher, base) : before.versions;
+    const versions =
+      before === null || place === -1
+        ? new PageVersions(files, folder, hasher, base, transactionBytes)
+        : before.versions;
     for (const entryFrames of frames.slice(place + 1)) versions.index.add(entryFrames);
     this.#known = { versions, base, last: frames.at(-1) ?? null };
     return this.#known;

@@ -8,13 +8,12 @@ import { firstTerm, folder, hasher, mustDo, mustOpen, openStorage, putImage } fr
 /** Returns a database whose pages are each filled with one byte. Every `read` is that of another session. */
 function start() {
   const files = new FaultyFiles();
-  const storage = mustOpen(openStorage(files, 1 << 20));
+  const storage = mustOpen(openStorage(files, 1 << 20, 1, [], Number.POSITIVE_INFINITY, 16 * 512 * 1024));
   const misses = vi.spyOn(SnapshotPages.prototype, "readPage");
   onTestFinished(() => {
     misses.mockRestore();
     storage.close();
   });
-  storage.versions.recent.bytesMax = 512 * 1024;
   storage.saveHardState(firstTerm, null);
   return {
     storage,

@@ -37,6 +37,7 @@ export function openStorage(
   seed = 1,
   wanted: { path: string; sizeBytes: number }[] = [],
   transactionPagesMax = Number.POSITIVE_INFINITY,
+  transactionBytes = 1 << 26,
 ): Outcome<Storage> {
   const dice = new Prng(seed);
   let nowMs = 1_700_000_000_000;
@@ -46,7 +47,7 @@ export function openStorage(
     hasher,
     segmentBytes,
     keptBytesMax: 1 << 20,
-    transactionBytes: 1 << 26,
+    transactionBytes,
     memory: { sizes: { transactionPagesMax } },
     clock: { nowMs: () => nowMs++, monotonicMs: () => nowMs },
     entropy: { fill: (into) => into.set(into.map(() => dice.below(256))) },
