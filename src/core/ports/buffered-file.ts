@@ -1,7 +1,14 @@
+import { assert } from "../base/mod.ts";
 import type { FileHandle } from "./files.ts";
 
 /** The largest page size, and the size of a `ScratchFile`'s chunks. */
 const blockBytes = 64 * 1024;
+
+function offsetInBlock(position: number, { length }: Uint8Array): number {
+  const at = position % blockBytes;
+  assert(at + length <= blockBytes, "a read or write stays within one block");
+  return at;
+}
 
 /** The calls that a temporary file needs. */
 export type TemporaryFile = Pick<FileHandle, "readAt" | "writeAt" | "truncate" | "close">;
@@ -22,14 +29,14 @@ export class BufferedFile implements TemporaryFile {
 
   /** Bytes that were never written are zero, or missing from the count. */
   readAt(into: Uint8Array, position: number): number {
-    const at = position % blockBytes;
+    const at = offsetInBlock(position, into);
     if (position - at !== this.#tailAt) return this.#file.readAt(into, position);
     into.set(this.#tail.subarray(at, at + into.length));
     return into.length;
   }
 
   writeAt(from: Uint8Array, position: number): void {
-    const blockAt = position - (position % blockBytes);
+    const blockAt = position - offsetInBlock(position, from);
     if (blockAt > this.#tailAt) {
       this.#file.writeAt(this.#tail, this.#tailAt);
       this.#tail.fill(0);

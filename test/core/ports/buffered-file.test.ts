@@ -79,3 +79,9 @@ test("pages are written in blocks, and can be overwritten on a full disk", () =>
   expect(() => file.writeAt(page, 3 * blockBytes)).toThrow("no space left");
   expect(writeAll).not.toThrow();
 });
+
+test("a read or write must not cross the end of a block", () => {
+  const file = new BufferedFile(new PlainFile());
+  expect(() => file.writeAt(new Uint8Array(2), blockBytes - 1)).toThrow("within one block");
+  expect(() => file.readAt(new Uint8Array(2), blockBytes - 1)).toThrow("within one block");
+});
