@@ -11,6 +11,8 @@ const keepUs = 3_600_000_000;
 const bytesMaxDefault = 8 * 1024 * 1024;
 /** Memory charged for each receipt on top of its answer. */
 const overheadBytes = 400;
+/** The most links that a lookup follows. A cache full of renames would otherwise block the main thread for 0.8 s per write. */
+const linksMax = 100;
 const noAnswer = new Uint8Array(0);
 
 /**
@@ -52,10 +54,13 @@ export class ReceiptCache {
     return this.#items.size === 0;
   }
 
-  /** Returns a key's newest receipt in the database that now has this scope, including those from before a rename or copy. */
+  /**
+   * Returns a key's newest receipt in the database that now has this scope, including those from before a rename or copy. If that
+   * takes more than `linksMax` links, forgets everything older, so read `forgottenSeq` afterwards.
+   */
   find(key: bigint, scope = 0n): Receipt | undefined {
     // Each step covers the time from `link` to `end`, in which the database or its original had the scope `source`.
-    for (let source = scope, end = Number.POSITIVE_INFINITY; ; ) {
+    for (let source = scope, end = Number.POSITIVE_INFINITY, links = 0; ; links++) {
       const link = this.#byKey.get(source)?.findLast(({ position }) => position < end);
       let newest: Receipt | undefined;
       for (const { position, receipt } of this.#byKey.get(key ^ scope ^ source) ?? [])
@@ -63,6 +68,7 @@ export class ReceiptCache {
       if (newest !== undefined || link === undefined) return newest;
       const origin = BigInt.asUintN(64, link.receipt.digest);
       if (origin === source) return undefined;
+      if (links === linksMax) return void this.#evict(Number.NEGATIVE_INFINITY, link.position);
       [source, end] = [origin, link.position];
     }
   }
@@ -126,10 +132,10 @@ export class ReceiptCache {
     this.#bytes += overheadBytes + item.receipt.answer.length;
   }
 
-  #evict(expiredSeq: number): void {
+  #evict(expiredSeq: number, throughPosition = 0): void {
     for (const item of this.#items) {
       const { seq } = item.receipt;
-      if (seq > expiredSeq && this.#bytes <= 0.9 * this.#bytesMax) return;
+      if (seq > expiredSeq && item.position > throughPosition && this.#bytes <= 0.9 * this.#bytesMax) return;
       this.forgottenSeq = Math.max(this.forgottenSeq, Math.ceil(seq));
       this.#drop(item);
     }

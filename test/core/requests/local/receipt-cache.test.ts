@@ -93,3 +93,18 @@ test("a reused name hides its former receipts, unless the creation is truncated"
   cache.cut(logIndex(2));
   for (const one of [cache, again]) expect(one.find(1n ^ a, a)).toMatchObject({ seq: 10, answer });
 });
+
+test("a receipt survives 100 renames, and counts as forgotten after more", () => {
+  const cache = new ReceiptCache();
+  const nameAfter = (renames: number) => (renames % 2 === 0 ? "a" : "b");
+  const [a, b] = [scopeOf("a"), scopeOf("b")];
+  const receipt = (seq: number) => encodeReceipt({ seq, digest: 0n, failed: false, size: 6, answer });
+  const rename = (nth: number) => cache.logged(scopeOf(nameAfter(nth)), logIndex(2), encodeLink(nameAfter(nth - 1)));
+  cache.logged(1n ^ a, logIndex(1), receipt(10));
+  rename(1);
+  cache.logged(3n ^ b, logIndex(2), receipt(20));
+  for (let nth = 2; nth <= 100; nth++) rename(nth);
+  expect([cache.find(1n ^ a, a)?.seq, cache.forgottenSeq]).toEqual([10, 0]);
+  rename(101);
+  expect([cache.find(1n ^ b, b), cache.forgottenSeq, cache.find(3n ^ b, b)?.seq]).toEqual([undefined, 10, 20]);
+});
