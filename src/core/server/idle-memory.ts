@@ -62,7 +62,7 @@ export class IdleMemory {
     if (!isDue || residentBytes - this.#leastBytes < grownBytesMin) return;
     this.#leastBytes = residentBytes;
     dropCaches();
-    // By then the threads have replaced their SQLite instances.
+    // Collect after a delay, so that the threads have time to replace their SQLite instances.
     const collect = (): void => {
       garbage.collect(isEmbedded ? "all" : "everything");
       if (isEmbedded) garbage.collect("other threads");

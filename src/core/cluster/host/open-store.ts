@@ -49,8 +49,8 @@ export interface OtherReaders {
 /** The main thread's reader number. Reader threads are numbered from 1. */
 const mainReader = 0;
 /**
- * Time budget for inline reads per event loop iteration, since they block Raft. Further reads go to reader threads. With a single one,
- * the machine has no core to spare, so that would only cost more CPU time and fill a second cache.
+ * Time budget for inline reads per event loop iteration. They block Raft, so further reads go to reader threads. The budget is larger
+ * without spare cores, because a reader thread would then compete with the main thread for the CPU, and fill a second page cache.
  */
 const turnMs = { withSpareCores: 1, without: 8 };
 

@@ -183,7 +183,7 @@ export class NamedDatabases {
     }
     if (database === undefined || this.#known.has(database)) return null;
     const requestOptions = internalOptions("none", { ...plainOptions, ...choiceOf(choice) }, askMsMax);
-    // Any result shows that the database exists, even one with an error.
+    // Any result shows that the database exists, even a failed one, which `OwnSql` would report like a refusal.
     const ask = (endpoint: "query" | "execute"): Reply | Promise<Reply> =>
       this.#service.submit(
         { endpoint, format: "text", body: new TextEncoder().encode("SELECT 1"), requestOptions },

@@ -122,7 +122,10 @@ export class ShortReads {
     this.#isCold = false;
   }
 
-  /** Tells a wait for the disk, which a reader thread would spare this thread, from preemption, which it would not. */
+  /**
+   * Returns whether the process has read from the disk since the last slow read. If not, this read was slow because the system
+   * preempted the thread, and moving reads to a reader thread would not help.
+   */
   #mayHaveWaitedForDisk(): boolean {
     const { diskReadBytes } = this.#parts;
     if (diskReadBytes === undefined) return false;
