@@ -17,7 +17,7 @@ const silence: EventSource = {
 const messages: Readonly<Record<EndReason, string>> = {
   stopping: "the node is stopping",
   busy: "too many streams",
-  denied: "unauthorized",
+  denied: "unauthorized: the credentials no longer grant access to this stream",
   unavailable: "row changes are not available",
 };
 

@@ -159,7 +159,11 @@ export class HranaSession<Pages> {
     if (moved?.stream) [this.#stream, this.#texts] = [moved.stream, moved.stream.texts];
     if (format === "transaction") {
       const continuation = decodeContinuation(body);
-      if (continuation === null) return { type: "refused", message: "invalid request" };
+      if (continuation === null)
+        return {
+          type: "refused",
+          message: "expected a transaction's baton and format in the first line of the request",
+        };
       const parsed = parseBody(continuation.format, continuation.body, this.#memory);
       if (!parsed.ok) return { type: "refused", message: parsed.error };
       if (parsed.value.disallowedPragma) return { type: "refused", message: disallowedPragma };
