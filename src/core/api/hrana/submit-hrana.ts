@@ -163,6 +163,9 @@ function refusalCode(authorization: string | null): string {
 
 /** Returns an error response. Some clients read `error`, and others `message`. */
 export function errorResponse(status: TextReply["status"], message: string, code = codeOfStatus(status)): ApiResponse {
-  const body = JSON.stringify({ message, code: kindOf({ code }).libsqlCode ?? code, error: message });
+  // Released clients expect `UNAVAILABLE` only with the status 503, so the library learns from another field that it may retry.
+  const retryable = (code === "UNAVAILABLE" && status === 500) || undefined;
+  const shown = retryable ? "FAILED" : (kindOf({ code }).libsqlCode ?? code);
+  const body = JSON.stringify({ message, code: shown, error: message, retryable });
   return { status, headers: status === 503 ? retryHeaders : jsonHeaders, body };
 }

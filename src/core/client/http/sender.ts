@@ -369,19 +369,21 @@ function attemptOf(status: number, text: string, isStatement: boolean): Attempt<
   if (status === 401 || status === 403) return refused(failure("UNAUTHORIZED", message));
   if (status === 414 || status === 431) return refused(failure("FAILED", tooLong));
   if (status === 200) return { type: "lost", reason: foreign };
-  if (known?.code === "UNAVAILABLE" || (known?.code === "FAILED" && protocolTexts.lacksLeader(message)))
+  if (
+    known?.code === "UNAVAILABLE" ||
+    (known?.code === "FAILED" && (known.retryable || protocolTexts.lacksLeader(message)))
+  )
     return { type: "unsent", reason: message };
-  if (known === null && status >= 500) return { type: "lost", reason: message };
+  if (known === null ? status >= 500 : known.code === "OUTCOME_UNKNOWN") return { type: "lost", reason: message };
   if (known === null)
     return refused(isStatement ? failure("FAILED", foreign) : failure(refusalCode(status, message), message));
-  if (known.code === "OUTCOME_UNKNOWN") return { type: "lost", reason: message };
   if (known.code === "INVALID_REQUEST" && unknownEnvelope.test(message))
     return refused(failure("IDEMPOTENCY_UNSUPPORTED", tooOld));
-  const isGeneral = known.code === "INVALID_REQUEST" || known.code === "FAILED";
-  return isGeneral ? refused(failure("FAILED", message)) : refused(statementFailure(known), true);
+  if (known.code === "INVALID_REQUEST" || known.code === "FAILED") return refused(failure("FAILED", message));
+  return refused(statementFailure(known), true);
 }
 
-function parseFailure(text: string): HranaFailure | null {
+function parseFailure(text: string): (HranaFailure & { readonly retryable?: true }) | null {
   try {
     const error = JSON.parse(text);
     // Gateways send JSON errors too, but only a node has the same string in `error` and `message`.

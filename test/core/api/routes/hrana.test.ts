@@ -58,6 +58,7 @@ test.each([
   [{ type: "text", status: 400, code: "INVALID_REQUEST", message: "no" }, 400, "INVALID_REQUEST"],
   [{ type: "text", status: 503, code: "UNAVAILABLE", message: "full" }, 503, "UNAVAILABLE"],
   [{ type: "error", code: "FAILED", message: "why" }, 500, "FAILED"],
+  [{ type: "error", code: "UNAVAILABLE", message: "why" }, 500, "FAILED"],
   [{ type: "error", message: "why", code: "OUTCOME_UNKNOWN" }, 500, "OUTCOME_UNKNOWN"],
   [{ type: "no-leader" }, 503, "UNAVAILABLE"],
   [{ type: "not-open" }, 503, "UNAVAILABLE"],

@@ -4,7 +4,17 @@ import { connect, type Fetch } from "../../../../src/core/client/http/mod.ts";
 import { VirtualTime } from "../../cdc/virtual-time.ts";
 
 /** `refused` and `reset` are the errors of Node, `opaque` that of a browser. A number is the status of a proxy's page. */
-type Fault = "refused" | "reset" | "opaque" | "silent" | "no leader" | "not leader" | "half" | "no table" | number;
+type Fault =
+  | "refused"
+  | "reset"
+  | "opaque"
+  | "silent"
+  | "no leader"
+  | "not leader"
+  | "unreached"
+  | "half"
+  | "no table"
+  | number;
 
 const result = { cols: [], rows: [], affected_row_count: 1, last_insert_rowid: null };
 
@@ -19,6 +29,10 @@ function faultyAnswer(fault: Fault, signal: AbortSignal | null | undefined): Pro
     return Promise.resolve(Response.json({ code: "SQLITE_UNKNOWN", message: fault, error: fault }, { status: 500 }));
   if (fault === "no leader")
     return Promise.resolve(Response.json({ code: "UNAVAILABLE", message: fault, error: fault }, { status: 503 }));
+  if (fault === "unreached")
+    return Promise.resolve(
+      Response.json({ code: "FAILED", message: fault, error: fault, retryable: true }, { status: 500 }),
+    );
   if (fault === "not leader")
     return Promise.resolve(Response.json({ code: "FAILED", message: fault, error: fault }, { status: 500 }));
   const code = { refused: "ECONNREFUSED", reset: "ECONNRESET", opaque: undefined }[fault];
@@ -142,6 +156,12 @@ test.for<readonly [Fault, string]>([
   const { db, faults, outcome } = await client("http://a,http://b");
   faults.set("a COMMIT", "reset").set("b", fault);
   expect(await outcome(db.transaction((tx) => tx.execute("DELETE FROM foo")))).toBe(code);
+});
+
+test("a write goes to the next node if the first can't reach its leader", async () => {
+  const { db, faults, outcome } = await client("http://a,http://b");
+  faults.set("a", "unreached");
+  expect(await outcome(db.execute("DELETE FROM foo"))).toBe("done");
 });
 
 test("without a node, calls give up, and the database works again later", async () => {
