@@ -3,7 +3,7 @@ import { isShort } from "../../peers/transport/mod.ts";
 import type { NodeAddress } from "../../peers/wire/mod.ts";
 import type { Caller, Reply, ServiceCall } from "../../service/mod.ts";
 import { isHrana } from "../../sql/results/mod.ts";
-import type { IdempotentWrites, LocalOperations } from "../local/mod.ts";
+import { type IdempotentWrites, type LocalOperations, refusalMsMax } from "../local/mod.ts";
 import type { ForwardedWrite } from "./forwarded-write.ts";
 import { type ForwardingHost, type LeaderClient, localAttempt } from "./leader-client.ts";
 import { afterLostAnswer, attemptOf, keyedAttempt, statementMappings, transactionMapping } from "./leader-replies.ts";
@@ -82,7 +82,9 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
   /** Makes one attempt at another node. May call `settle` before it returns. */
   send(leader: NodeAddress, timeoutMs: number, signal: StopSignal, settle: (attempt: Attempt<Reply>) => void): void {
     const { client } = this.#runners;
-    const { endpoint, format, requestOptions, body } = this.#call;
+    const { endpoint, format, requestOptions: asked, body } = this.#call;
+    const requestOptions = timeoutMs < asked.timeoutMs ? { ...asked, timeoutMs } : asked;
+    const refusalMs = endpoint === "query" ? 0 : Math.min(refusalMsMax, timeoutMs / 4);
     const hasBaton = this.#recognition === "baton";
     const hasKey = this.#recognition === "key";
     const write = typeof this.#recognition === "string" ? null : this.#recognition;
@@ -98,7 +100,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
       isRetryable: write !== null || hasKey || mapping.isRetryable,
     };
     this.#countAttempt();
-    client.send(leader, call, timeoutMs, signal, (result) => {
+    client.send(leader, call, timeoutMs + refusalMs, signal, (result) => {
       if (write !== null) settle(write.remoteAttempt(result, mapping, leader));
       else if (hasKey) settle(this.#judged(keyedAttempt(result, mapping, leader)));
       // The request may have been a COMMIT. The retry finds out its outcome.

@@ -29,6 +29,7 @@ export {
   localSql,
   mustMove,
   needsSession,
+  refusalMsMax,
   summaryOfWork,
   withoutLeader,
 } from "./request-routing.ts";

@@ -70,6 +70,9 @@ export const isRetryable = (work: NodeWork, { baton, commits, isPartial }: Reque
 export const mayArriveAgain = (work: NodeWork, { commits }: RequestSummary): boolean =>
   work.isForwarded === true && !isForSession(work) && commits !== "explicitly";
 
+/** The leader refuses a forwarded write that hasn't started at its timeout. The follower waits up to this much longer for that refusal. */
+export const refusalMsMax = 500;
+
 /** Returns whether a stream request was rolled back because it left a transaction open, and must be rerun in a session. */
 export const mustMove = (reply: LocalReply): boolean => reply.type === "json" && reply.failure?.needsSession === true;
 

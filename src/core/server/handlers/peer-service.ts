@@ -28,6 +28,7 @@ import {
   type LocalOperations,
   type NodeWork,
   type NotLeader,
+  refusalMsMax,
   refusalReply,
 } from "../../requests/local/mod.ts";
 import type { BackupReply, Caller } from "../../service/mod.ts";
@@ -124,9 +125,6 @@ export function heartbeatOf(
 
 /** Calls for database files and row changes, which `snapshotCalls` and `RowFeed` serve. */
 type ImageCallName = "snapshot-describe" | "snapshot-ask" | "image-ask" | "rows";
-
-/** A waiting write is refused this long before its caller would give up, so that the client learns that it had no effect. */
-const refusalMsMax = 500;
 
 const auditedCalls: ReadonlySet<CallName> = new Set(["join", "remove", "load", "backup"]);
 
@@ -288,6 +286,8 @@ export class PeerService {
     if (endpoint === "query") cluster.num_query_req++;
     else if (endpoint === "request") cluster.num_request_req++;
     else cluster.num_execute_req++;
+    // A node's own writes wait longer than their `timeoutMs`.
+    const startByMs = Math.max(this.#options.host.nowMs() + requestOptions.timeoutMs, call.deadlineMs - refusalMsMax);
     const body = call.body instanceof ReadableStream ? await bytesOf(call.body) : (call.body ?? new Uint8Array(0));
     // A forwarded read is for the leader, so "auto" must not become "none" here.
     const level = requestOptions.level === "auto" ? "weak" : requestOptions.level;
@@ -297,7 +297,7 @@ export class PeerService {
       body,
       requestOptions: { ...requestOptions, level },
       isForwarded: true,
-      startByMs: call.deadlineMs - Math.min(refusalMsMax, requestOptions.timeoutMs / 4),
+      startByMs,
     } as NodeWork;
     const { local, idempotentWrites, databases } = this.#options;
     const caller = callerOf(call);
