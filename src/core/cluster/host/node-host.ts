@@ -255,9 +255,12 @@ export class NodeHost implements RequestContext {
     return this.#watch.writer;
   }
 
+  writeStartedMs = 0;
+
   isBlockedTooLong(waitedMs: number): boolean {
     const { applyTimeoutMs } = this.#options.config;
-    return applyTimeoutMs > 0 && waitedMs >= applyTimeoutMs && this.writer.busyMs >= applyTimeoutMs;
+    if (applyTimeoutMs <= 0 || waitedMs < applyTimeoutMs) return false;
+    return Math.min(this.writer.busyMs, this.nowMs() - this.writeStartedMs) >= applyTimeoutMs;
   }
 
   get requestsInFlight(): number {

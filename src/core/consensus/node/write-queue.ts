@@ -38,10 +38,11 @@ export class WriteQueue {
     return this.length >= this.#limits.groupRequestsMax || this.#bodyBytes >= this.#limits.groupBytesMax;
   }
 
-  /** Returns false if a limit is reached. An empty queue accepts a request of any size. */
+  /** Returns false if a limit is reached. An empty queue accepts a request of any size, and a restarted write was accepted before. */
   add(write: WriteEvent): boolean {
-    if (this.length >= this.#limits.queueRequestsMax) return false;
-    if (this.length > 0 && this.#bodyBytes + write.bodyBytes > this.#limits.queueBytesMax) return false;
+    if (!write.isSlow && this.length >= this.#limits.queueRequestsMax) return false;
+    if (!write.isSlow && this.length > 0 && this.#bodyBytes + write.bodyBytes > this.#limits.queueBytesMax)
+      return false;
     this.#waiting.push(write);
     this.#bodyBytes += write.bodyBytes;
     return true;
@@ -73,14 +74,19 @@ export class WriteQueue {
     return true;
   }
 
-  /** Refuses the requests that have waited too long. */
+  /** Refuses the requests that have waited too long, except restarted ones, which have already had their turn. */
   expire(nowMs: number, effects: NodeEffect[]): void {
+    const kept: WriteEvent[] = [];
     for (; this.#head < this.#waiting.length; this.#head++) {
       const write = this.#waiting[this.#head];
       if (write === undefined || nowMs - write.nowMs < this.#limits.enqueueTimeoutMs) break;
-      this.#bodyBytes -= write.bodyBytes;
-      effects.push({ type: "refuse", request: write.request, reason: "enqueue-timeout" });
+      if (write.isSlow) kept.push(write);
+      else {
+        this.#bodyBytes -= write.bodyBytes;
+        effects.push({ type: "refuse", request: write.request, reason: "enqueue-timeout" });
+      }
     }
+    for (const write of kept.reverse()) this.#waiting[--this.#head] = write;
     this.#compact();
   }
 

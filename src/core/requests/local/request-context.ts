@@ -37,7 +37,9 @@ export interface RequestContext {
   /** Advertised address of this node's HTTP API, for a response header (`X-Rqlite-Served-By`). */
   readonly servedBy: string;
   nowMs(): number;
-  /** Returns whether the writer's current group has held up a write for `-raft-apply-timeout`, given how long the write has waited. */
+  /** Monotonic time at which the engine was last seen to have started a write. */
+  writeStartedMs: number;
+  /** Returns whether the writer's current request has held up a write for `-raft-apply-timeout`, given how long the write has waited. */
   isBlockedTooLong(waitedMs: number): boolean;
   /** Returns whether a read may run on the latest snapshot immediately. A leader whose process was suspended steps down first. */
   mayReadNow(requestOptions: ReadConsistency): boolean;

@@ -6,6 +6,7 @@ import type { Reply } from "../../service/mod.ts";
 import { type RequestSummary, writtenDatabases } from "../../sql/request/mod.ts";
 import { errorReply, failureOfText, plainFailure, unknownOutcome, withRaftIndex } from "../../sql/results/mod.ts";
 import {
+  isStopped,
   reclaimCancelToken,
   type StatementRequest,
   sizeOf,
@@ -37,6 +38,9 @@ export type Fate = "written" | "refused" | "stopped" | UnknownOutcome | null;
 
 type StatementEnded = (reply: LocalReply, fate: Fate) => void;
 
+/** A forwarded write with at most this timeout is never restarted for being slow. */
+const urgentMsMax = 5_000;
+
 const leaderLevels: ReadonlySet<string> = new Set(["weak", "linearizable", "strong"]);
 
 /** On a follower: returns `not-leader` if the summary or read level alone shows that the leader is needed, otherwise null. */
@@ -65,7 +69,9 @@ export class StatementTask extends ReadTask {
   /** Applications send CREATE TABLE IF NOT EXISTS at startup, which must not preempt another instance's running migration. */
   #isPatient = false;
   #isCanceled = false;
+  /** True if the engine has restarted the write, which `-raft-apply-timeout` then no longer limits. */
   #isSlow = false;
+  #hasStarted = false;
   /** Time of the first `checkTime` that found a write. */
   #seenMs: number | null = null;
   #turn: WriteTurn | null = null;
@@ -92,7 +98,8 @@ export class StatementTask extends ReadTask {
     const call = this.#call;
     const { id, cancelToken } = this;
     const { endpoint, format, body } = call.endpoint === "values" ? call.encode(call.body) : call;
-    const { options } = call.requestOptions;
+    const { options: asked, timeoutMs = Number.POSITIVE_INFINITY } = call.requestOptions;
+    const options = call.isForwarded && timeoutMs <= urgentMsMax ? { ...asked, isUrgent: true } : asked;
     this.#work = { id, endpoint, format, body, options, cancelToken, token: call.write?.token ?? null } as WorkRequest;
     return this.#work;
   }
@@ -147,7 +154,7 @@ export class StatementTask extends ReadTask {
     if (this.returnedBody !== null && this.direct === null) this.#call.body = this.returnedBody;
     this.returnedBody = null;
     this.#work = null;
-    this.isPosted = false;
+    this.isPosted = this.#hasStarted = false;
     this.#turn?.leave();
     this.#turn = null;
     this.cancelToken = this.host.cancelTokens.renew(this.cancelToken);
@@ -211,9 +218,14 @@ export class StatementTask extends ReadTask {
     if (!this.#isWrite) return;
     const { host } = this;
     this.#seenMs ??= nowMs;
+    if (this.isPosted && !this.#hasStarted && !isStopped(host.cancelTokens.flags, this.cancelToken)) {
+      this.#hasStarted = true;
+      host.writeStartedMs = nowMs;
+    }
     const isHeld = (this.#turn ?? this.#share)?.isWaiting === true;
     // Writes wait for an open transaction as long as its own limits allow.
-    const isBlocked = host.isBlockedTooLong(nowMs - this.#seenMs) && !(isHeld && host.writeLock.isTaken);
+    const isBlocked =
+      !this.#isSlow && host.isBlockedTooLong(nowMs - this.#seenMs) && !(isHeld && host.writeLock.isTaken);
     if (nowMs >= this.#deadlineMs && host.cluster.role !== "leader") this.outcomeUnknown("leadership-lost");
     else if (!isBlocked && nowMs < (this.#call.startByMs ?? Number.POSITIVE_INFINITY)) return;
     else if (!isHeld && !this.isPosted) this.#giveUp(protocolTexts.enqueueTimeout);
@@ -244,6 +256,7 @@ export class StatementTask extends ReadTask {
         this.#replied(result.status === 500 ? { ...result, servedBy: this.host.servedBy } : result);
         break;
       case "move":
+        this.#isSlow ||= result.to === "group";
         this.#moveToWriter();
         break;
       case "watched":
@@ -251,10 +264,7 @@ export class StatementTask extends ReadTask {
         this.#replied(emptyReply);
         break;
       case "stopped":
-        // The engine also stops a slow write that holds up earlier ones of its group.
-        this.#isSlow = this.#isWrite;
-        if (this.#isSlow) this.#moveToWriter();
-        else this.#finish(canceled, "stopped");
+        this.#finish(canceled, "stopped");
         break;
       case "stream": {
         if (this.#raftIndex !== null) this.#tail = result.body;

@@ -18,6 +18,8 @@ export interface StatementOptions {
   readonly raftIndex: boolean;
   /** Time limit in ms for the SQL of the whole request; 0 means none. */
   readonly dbTimeoutMs: number;
+  /** True for a forwarded write whose timeout leaves no time for a restart. It never leaves the leader. */
+  readonly isUrgent?: boolean;
   /** Allows rows in protobuf within the JSON for libSQL's clients (`HranaProtobuf`). Other nodes and sessions ignore it. */
   readonly protobufRows?: boolean;
   /** Absent if the client has not turned foreign keys off in an earlier request. */

@@ -22,6 +22,8 @@ export class RequestLimit implements RunLimit {
   #pausedAtMs = 0;
   /** The `elapsedMs` from which the request counts as stopped. 0 means never. */
   stopAtMs = 0;
+  /** True once it has reached `stopAtMs`. */
+  isSlow = false;
 
   /** Starts the timer. A `dbTimeoutMs` of 0 means no timeout. */
   constructor(parts: LimitParts, cancelToken: CancelToken, dbTimeoutMs = 0) {
@@ -36,7 +38,8 @@ export class RequestLimit implements RunLimit {
     const { cells, progress } = this.#parts;
     if (progress !== undefined) Atomics.add(progress, 0, 1);
     if (isStopped(cells, this.#cancelToken)) return "stopped";
-    if (this.stopAtMs > 0 && this.elapsedMs >= this.stopAtMs) return "stopped";
+    this.isSlow = this.stopAtMs > 0 && this.elapsedMs >= this.stopAtMs;
+    if (this.isSlow) return "stopped";
     return this.#timeoutMs > 0 && this.elapsedMs - this.#pausedMs >= this.#timeoutMs ? "timeout" : null;
   }
 

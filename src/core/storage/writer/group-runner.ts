@@ -52,14 +52,21 @@ interface Group {
   running: Job | null;
   /** Total size of the results so far. They stay in memory until the whole group is committed. */
   resultBytes: number;
+  /** True once a request has run for `slowMs`. */
+  isSlow?: boolean;
 }
 
 /** A request that runs this long behind others of its group is stopped, and the main thread restarts it at the head of a new group. */
 const slowMs = 1_000;
+/** The same limit in a group that has had a slow request, so that further ones don't waste a second each. */
+const laterSlowMs = 250;
 
-/** Queued writes must stay in order, and a short `db_timeout` ends the wait soon enough. */
+/** Queued writes must stay in order, and a short timeout ends the wait soon enough. */
 const mayRestart = ({ request: { format, options } }: Job): boolean =>
-  format !== null && format !== "batch" && !(options.dbTimeoutMs > 0 && options.dbTimeoutMs <= 5 * slowMs);
+  format !== null &&
+  format !== "batch" &&
+  !options.isUrgent &&
+  !(options.dbTimeoutMs > 0 && options.dbTimeoutMs <= 5 * slowMs);
 
 /** Returns the changed pages if a request commits a session in the default database. */
 const defaultChangesOf = (job: Job | undefined): TransactionChanges | null =>
@@ -269,6 +276,7 @@ export class GroupRunner {
     group.running = job;
     const outcome = this.#jobs.run(job, scope, limit);
     group.running = null;
+    group.isSlow ||= limit.elapsedMs >= slowMs;
     if (outcome.type !== "move") job.result = outcome.type === "stopped" ? stoppedResult : outcome.result;
     if (job.result.type === "json") group.resultBytes += job.result.body.length;
     return outcome;
@@ -330,12 +338,13 @@ export class GroupRunner {
   }
 
   /** Starts a request and returns its time limit. Null if it is postponed, or if the main thread has cancelled or reclaimed it. */
-  #begin(job: Job, { jobs, resultBytes }: Group): RequestLimit | null {
+  #begin(job: Job, { jobs, resultBytes, isSlow }: Group): RequestLimit | null {
     const { cancelToken, options } = job.request;
     job.isPostponed = this.#jobs.mustWait(job, resultBytes);
     if (job.limit === null && !job.isPostponed && beginCancelToken(this.#parts.cells, cancelToken))
       job.limit = new RequestLimit(this.#parts, cancelToken, options.dbTimeoutMs);
-    if (job.limit !== null && job !== jobs[0] && mayRestart(job)) job.limit.stopAtMs = job.limit.elapsedMs + slowMs;
+    if (job.limit !== null && job !== jobs[0] && mayRestart(job))
+      job.limit.stopAtMs = job.limit.elapsedMs + (isSlow ? laterSlowMs : slowMs);
     if (!job.isPostponed && job.limit !== null && job.limit.stopReason() !== "stopped") return job.limit;
     settle(job, stoppedResult);
     return null;

@@ -90,10 +90,14 @@ export function settleFailure(job: Job, result: RunResult, isTransient = false):
 }
 
 /** Adds the request's result to the packer and counts its statements. */
-export function packJob(packer: ResultPacker, { request, endpoint, body, result, tally, isPostponed }: Job): void {
+export function packJob(
+  packer: ResultPacker,
+  { request, endpoint, body, result, tally, isPostponed, limit }: Job,
+): void {
   const { id, options } = request;
   const statements = body.statements.length;
-  packer.add(id, isPostponed ? move("writer") : result, statements);
+  const isSlow = result.type === "stopped" && limit?.isSlow === true;
+  packer.add(id, isPostponed ? move("writer") : isSlow ? move("group") : result, statements);
   if (tally === null || result.type === "stopped") return;
   packer.counter.add(endpoint, options.transaction, statements);
   packer.counter.tally(endpoint, tally);

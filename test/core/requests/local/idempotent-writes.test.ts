@@ -198,7 +198,6 @@ describe("the outcome is unknown", () => {
 
 test("a write that a stopping node cancels or refuses goes to the next leader", async () => {
   const stopped = run();
-  host.task.cancel();
   host.task.result({ type: "stopped" });
   expect(await stopped).toBe("not-leader");
   const refused = run();
