@@ -359,6 +359,7 @@ function reasonOf(error: unknown): string {
 /** Classifies an error response. A node reports errors of statements as JSON, so any other body comes from a proxy. */
 function attemptOf(status: number, text: string, isStatement: boolean): Attempt<never> {
   const known = parseFailure(text);
+  const code = known?.code;
   const message = known?.message ?? (text.trim().slice(0, 500) || `status ${status}`);
   const foreign = `status ${status}, which does not come from a quolite node: ${message}`;
   const refused = (error: DatabaseError, isOfTransaction = false): Attempt<never> => ({
@@ -369,17 +370,14 @@ function attemptOf(status: number, text: string, isStatement: boolean): Attempt<
   if (status === 401 || status === 403) return refused(failure("UNAUTHORIZED", message));
   if (status === 414 || status === 431) return refused(failure("FAILED", tooLong));
   if (status === 200) return { type: "lost", reason: foreign };
-  if (
-    known?.code === "UNAVAILABLE" ||
-    (known?.code === "FAILED" && (known.retryable || protocolTexts.lacksLeader(message)))
-  )
+  if (code === "UNAVAILABLE" || (code === "FAILED" && (known?.retryable || protocolTexts.lacksLeader(message))))
     return { type: "unsent", reason: message };
-  if (known === null ? status >= 500 : known.code === "OUTCOME_UNKNOWN") return { type: "lost", reason: message };
+  if (known === null ? status >= 500 : code === "OUTCOME_UNKNOWN") return { type: "lost", reason: message };
   if (known === null)
     return refused(isStatement ? failure("FAILED", foreign) : failure(refusalCode(status, message), message));
-  if (known.code === "INVALID_REQUEST" && unknownEnvelope.test(message))
+  if (code === "INVALID_REQUEST" && unknownEnvelope.test(message))
     return refused(failure("IDEMPOTENCY_UNSUPPORTED", tooOld));
-  if (known.code === "INVALID_REQUEST" || known.code === "FAILED") return refused(failure("FAILED", message));
+  if (code === "INVALID_REQUEST" || code === "FAILED") return refused(failure("FAILED", message));
   return refused(statementFailure(known), true);
 }
 
