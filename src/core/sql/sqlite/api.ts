@@ -416,6 +416,8 @@ export interface Sqlite {
    * `abandon` release what it has reserved from `SqlitePorts.memory`.
    */
   readonly isLarge: boolean;
+  /** Whether it runs on a node with so little memory that every megabyte counts. */
+  readonly isOnSmallNode: boolean;
   /**
    * Opens the writer: exclusive, with a temporary journal, without syncs. Changed pages go to the store. Throws an
    * error with SQLite's message if the database can't be opened.

@@ -226,6 +226,10 @@ class Instance implements Sqlite {
     this.compileOptions = options;
   }
 
+  get isOnSmallNode(): boolean {
+    return this.#memory.isOnSmallNode;
+  }
+
   get isLarge(): boolean {
     return this.#memory.isLarge;
   }

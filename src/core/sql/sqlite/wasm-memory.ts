@@ -37,6 +37,10 @@ export class WasmMemory {
     this.#shared = shared;
   }
 
+  get isOnSmallNode(): boolean {
+    return this.#shared?.isSmall === true;
+  }
+
   get isLarge(): boolean {
     if (this.#shared === null) return false;
     const { keptBytes, isSmall } = this.#shared;

@@ -38,13 +38,15 @@ const cacheBytes = 2 * 1024 * 1024;
 export class NamedConnection {
   readonly rows: DatabaseRows;
   readonly #open: Opener;
+  readonly #isOnSmallNode: boolean;
   /** True while the user may access no other database. */
   #isConfined = true;
   #opened: Opened | null = null;
   /** The default database's stamp at the last `show`. */
   #stamp: number | null = null;
 
-  constructor(rows: DatabaseRows, open: Opener) {
+  constructor(rows: DatabaseRows, open: Opener, isOnSmallNode: boolean) {
+    this.#isOnSmallNode = isOnSmallNode;
     this.rows = rows;
     this.#open = open;
   }
@@ -83,7 +85,7 @@ export class NamedConnection {
     if (opened === null) return;
     opened.connection.resetState();
     opened.pages.clearTrunks();
-    if (opened.schema.wasChangedIn(opened.pages)) opened.schema = new StoredSchema(opened.pages);
+    if (opened.schema.wasChangedIn(opened.pages)) opened.schema = new StoredSchema(opened.pages, this.#isOnSmallNode);
   }
 
   /** If the connection has an open write transaction, the default database's transaction must be rolled back afterwards. */
@@ -106,7 +108,7 @@ export class NamedConnection {
     const { schema, pages, connection } = opened;
     const isOther = name !== opened.name || database.id !== opened.id || database.identity !== identity;
     const isSame = schema.isIn(pages);
-    if (!isSame) opened.schema = new StoredSchema(pages);
+    if (!isSame) opened.schema = new StoredSchema(pages, this.#isOnSmallNode);
     if (!isSame || (isOther && schema.hasOwnState)) connection.forgetSchema();
     opened.name = name;
     opened.id = database.id;
@@ -114,7 +116,7 @@ export class NamedConnection {
 
   #openOn(name: string, database: StoredDatabase): Opened {
     const pages = new DatabasePages(this.rows, database);
-    const schema = new StoredSchema(pages);
+    const schema = new StoredSchema(pages, this.#isOnSmallNode);
     const tenant = () => ({ name: this.#opened?.name ?? name });
     try {
       const opened = this.#open(pages, { cacheBytes, tenant, attach: (other) => this.#attach(other) });

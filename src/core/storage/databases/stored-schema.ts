@@ -3,8 +3,8 @@ import { sizeFieldOffsets } from "../files/mod.ts";
 import { treePages } from "./btree-pages.ts";
 import type { DatabasePages } from "./database-pages.ts";
 
-/** A larger schema is never considered equal to another. */
-const schemaBytesMax = 4 * 1024 * 1024;
+/** A larger schema is never considered equal to another. Every connection has its own copy, so a small node allows less. */
+const schemaBytesMax = { usual: 4 * 1024 * 1024, smallNode: 1024 * 1024 } as const;
 /** Parts of the header that SQLite keeps in an open connection: page size, reserved bytes, and automatic vacuum. */
 const layoutBytes = [16, 17, 20, 52, 53, 54, 55, 67];
 const ownStateTexts = ["CREATE VIRTUAL TABLE", "sqlite_stat1"].map((text) => new TextEncoder().encode(text));
@@ -14,7 +14,8 @@ const ownStateTexts = ["CREATE VIRTUAL TABLE", "sqlite_stat1"].map((text) => new
  * which different databases may share. The bytes are compared instead of a hash, because a false match would corrupt data.
  */
 export class StoredSchema {
-  readonly #pages: Uint8Array[] = [];
+  /** Empty if the schema is too large to compare. */
+  readonly #pages: readonly Uint8Array[];
   readonly #isWhole: boolean;
   readonly #firstPage: Uint8Array;
   readonly #pgnos: number[] = [];
@@ -22,10 +23,14 @@ export class StoredSchema {
   /** Whether it may have virtual tables or statistics, parts of whose content SQLite caches with the parsed schema. */
   readonly hasOwnState: boolean;
 
-  constructor(store: DatabasePages) {
+  constructor(store: DatabasePages, isOnSmallNode = false) {
     this.#firstPage = store.firstPage.slice();
     this.#page = new Uint8Array(store.pageSize);
-    this.#isWhole = this.#walk(store);
+    this.#isWhole = this.#walk(store, isOnSmallNode ? schemaBytesMax.smallNode : schemaBytesMax.usual);
+    this.#pages = (this.#isWhole ? this.#pgnos : []).map((pgno) => {
+      store.readPage(pgno, this.#page);
+      return this.#page.slice();
+    });
     const pages = [this.#firstPage, ...this.#pages];
     this.hasOwnState = ownStateTexts.some((text) => pages.some((page) => contains(page, text)));
   }
@@ -54,13 +59,11 @@ export class StoredSchema {
     return layoutBytes.every((at) => firstPage[at] === this.#firstPage[at]);
   }
 
-  /** Reads the B-tree and its overflow pages. Returns false if there are too many, or if they are damaged. */
-  #walk(store: DatabasePages): boolean {
+  /** Lists the B-tree's pages and its overflow pages. Returns false if there are too many, or if they are damaged. */
+  #walk(store: DatabasePages, bytesMax: number): boolean {
     for (const found of treePages(store, [1])) {
-      if (found === null || this.#pages.length * store.pageSize > schemaBytesMax) return false;
-      if (found.pgno === 1) continue;
-      this.#pages.push(found.page.slice());
-      this.#pgnos.push(found.pgno);
+      if (found === null || this.#pgnos.length * store.pageSize > bytesMax) return false;
+      if (found.pgno !== 1) this.#pgnos.push(found.pgno);
     }
     return true;
   }

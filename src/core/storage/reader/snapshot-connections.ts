@@ -178,7 +178,7 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     try {
       const hasScanCache = this.#options.hasScanCache === true && (this.#scanning?.connection.isAborted ?? true);
       const first = open(pages, { hasScanCache });
-      const named = new NamedConnection(new DatabaseRows(first.connection), open);
+      const named = new NamedConnection(new DatabaseRows(first.connection), open, sqlite.isOnSmallNode);
       const opened = { ...first, limits: {}, pages, named, generation: this.#generation };
       if (hasScanCache) this.#scanning = opened;
       return opened;

@@ -131,8 +131,10 @@ export class Writer {
     const first = running(this.#sqlite.openWriter(store, { ...options, vacuumRefusal: refusal }));
     const nested = observer?.nested() ?? null;
     const shared = { ...this.#options, ...(nested && { observer: nested }), isShared: true };
-    const named = new NamedConnection(new DatabaseRows(first.connection), (pages, own) =>
-      running(this.#sqlite.openSession(pages, { ...shared, ...own })),
+    const named = new NamedConnection(
+      new DatabaseRows(first.connection),
+      (pages, own) => running(this.#sqlite.openSession(pages, { ...shared, ...own })),
+      this.#sqlite.isOnSmallNode,
     );
     return { ...first, named: new NamedWriter(named, store, nested, this.#parts), isCaptured: observer !== null };
   }

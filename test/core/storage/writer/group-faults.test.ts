@@ -15,6 +15,7 @@ async function limited(...pragmas: string[]): Promise<Sqlite> {
     version: inner.version,
     compileOptions: inner.compileOptions,
     isLarge: false,
+    isOnSmallNode: false,
     retire: () => undefined,
     abandon: () => undefined,
     openReader: (store, options) => inner.openReader(store, options),
