@@ -110,15 +110,13 @@ export class ReaderWorker {
     parts.post({ type: "ready" });
   }
 
-  readonly #isInstanceUnused = (): boolean =>
-    this.#view.pools.every(({ isUnused }) => isUnused) && !this.#sessions.uses(this.#view.sqlite);
+  readonly #isInstanceUnused = (): boolean => this.#sessions.isInstanceUnused;
 
   /** Handles a message. Returns a promise if the work continues asynchronously. */
   receive(message: ToReader): unknown {
     const { replacing } = this.#recycler;
-    // A session that began on a large instance would keep all its memory alive, for which a small node has no room.
-    const { isSmall } = this.#parts.memory.sizes;
-    const mustWait = message.type === "session" && replacing !== null && isSmall && this.#isInstanceUnused();
+    // A session or stream that began on a large instance would keep all its memory alive, for which a small node has no room.
+    const mustWait = replacing !== null && this.#parts.memory.sizes.isSmall;
     if (!mustWait && this.#held.length === 0) return this.#handle(message);
     if (this.#held.push(message) > 1) return undefined;
     return replacing?.then(() => Promise.all(this.#held.splice(0).map((held) => this.receive(held))));

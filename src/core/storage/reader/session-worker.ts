@@ -74,10 +74,15 @@ export class SessionWorker {
     this.#connections = new SessionConnections(view, parts.memory.sizes, this.#memory, options);
   }
 
-  /** True if replacing the thread's SQLite instance would only use more memory, because sessions keep the old one alive. */
+  /** True if replacing the thread's SQLite instance would only use more memory, because sessions or streams keep the old one alive. */
   get mustKeepInstance(): boolean {
-    const { sqlite } = this.#view;
-    return this.#memory.isInstanceFull || (sqlite.isLarge && this.uses(sqlite) && this.#memory.isProcessShort);
+    const { isInstanceFull } = this.#memory;
+    return isInstanceFull || (this.#view.sqlite.isLarge && !this.isInstanceUnused && this.#memory.isProcessShort);
+  }
+
+  /** True if no session and no streamed result keeps the thread's SQLite instance alive. */
+  get isInstanceUnused(): boolean {
+    return this.#view.pools.every(({ isUnused }) => isUnused) && !this.uses(this.#view.sqlite);
   }
 
   /** Returns whether a session is open in this instance. */

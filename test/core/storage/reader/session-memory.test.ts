@@ -31,3 +31,15 @@ test("on a small node, a session that follows a large value doesn't keep that va
   expect(await beginning).toContain('"42"');
   await expect.poll(() => all.takenBytes, { timeout: 5_000 }).toBe(0);
 });
+
+test("on a small node, a streamed result that follows a large value doesn't keep that value's memory alive", async () => {
+  const node = await SmallNode.startInMemory();
+  const all = new SqlMemory(64 * mib, memorySizes(128 * mib));
+  const reader = await node.reader({ memory: all.share() });
+  const read = (sql: string) => node.read(reader, [node.request({ endpoint: "query", sql: [sql] })]);
+  const large = read("SELECT length(randomblob(30000000))");
+  expect(all.takenBytes).toBeGreaterThan(0);
+  const endless = read("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n");
+  expect((await Promise.all([large, endless])).flat().map(({ type }) => type)).toEqual(["json", "stream"]);
+  await expect.poll(() => all.takenBytes, { timeout: 5_000 }).toBe(0);
+});
