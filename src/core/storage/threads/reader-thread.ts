@@ -32,9 +32,8 @@ import {
 } from "./read-job.ts";
 import { startSqliteThread } from "./sqlite-thread.ts";
 
-/** Flow control window: chunks of a stream that may be requested ahead of the client. For big chunks the window is 1. */
+/** Flow control window: chunks of a stream that may be requested ahead of the client. It is 1 if a single chunk would fill it. */
 const streamWindow = 4;
-const bigChunkBytes = 1 << 20;
 
 /**
  * Maximum session requests of one named database that a thread has in flight. A thread handles its messages in order,
@@ -490,7 +489,8 @@ export class ReaderThread {
   }
 
   #requestChunks(stream: ReadStream): void {
-    const window = stream.chunkBytes > bigChunkBytes ? 1 : streamWindow;
+    const window =
+      stream.chunkBytes > streamWindow * this.#parts.options.memory.sizes.streamChunkBytes ? 1 : streamWindow;
     for (; stream.ahead < window; stream.ahead++) {
       if (stream.owed++ === 0) stream.askedMs = this.#parts.clock.monotonicMs();
       this.#handle.post({ type: "credit", id: stream.read.id });

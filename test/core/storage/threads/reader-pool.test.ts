@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import type { SessionStep } from "../../../../src/core/sql/executor/mod.ts";
+import { memorySizes } from "../../../../src/core/storage/work/mod.ts";
 import { watchCollections } from "../../collected.ts";
 import { PoolWorld, type ReadDouble } from "./pool-world.ts";
 
@@ -197,6 +198,11 @@ describe("streams", () => {
     thread.say({ type: "chunk", id: read.id, bytes: bytes(5), state: "more" });
     world.pool.credit(read.id);
     expect(credits()).toBe(6);
+  });
+
+  test("the less memory a node has, the smaller the chunks that count as big", () => {
+    const windowBytes = 4 * memorySizes(1e9).streamChunkBytes;
+    expect([windowBytes, windowBytes + 1].map((chunkBytes) => streaming(chunkBytes).credits())).toEqual([4, 1]);
   });
 
   test("chunks come against credit, and end", () => {
