@@ -137,6 +137,7 @@ export class MemoryGuard {
       const isPiling = (): boolean =>
         incompleteBytes + pending * requestBytes + peer.unsentBytes >
         Math.min(piledBytesMax.each, piledBytesMax.all / this.#sockets.size);
+      const isDropped = (): boolean => this.#usedBytes > this.#criticalBytes && isPiling();
       this.#sockets.set(peer, isPiling);
       const listener = app.connected({
         url,
@@ -158,13 +159,13 @@ export class MemoryGuard {
           incompleteBytes = 0;
           pending++;
           this.#passed(requestBytes);
-          listener.received(message, isText);
+          if (isDropped()) peer.terminate();
+          else listener.received(message, isText);
         },
         receiving: (bytes) => {
           this.#passed(Math.max(0, bytes - incompleteBytes));
           incompleteBytes = bytes;
-          const isDropped = this.#usedBytes > this.#criticalBytes && isPiling();
-          return !isDropped && listener.receiving?.(bytes) !== false;
+          return !isDropped() && listener.receiving?.(bytes) !== false;
         },
         leave: () => listener.leave(),
         closed: () => {

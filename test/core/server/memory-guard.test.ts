@@ -282,6 +282,24 @@ test("a WebSocket that piles up data is dropped only when the memory is critical
   expect([mayReceive(900, 10_000, 50), mayReceive(900, 10_000, 500)]).toEqual([true, false]);
 });
 
+test("a burst of messages ends a WebSocket while the memory is critical, before the app has run them all", () => {
+  const taken = (usedKb: number) => {
+    use(usedKb);
+    const seen = { messages: 0, isEnded: false };
+    const listener = { received: () => void seen.messages++, leave: () => undefined, closed: () => undefined };
+    const peer = { url: "", remoteAddress: "", subprotocol: "", unsentBytes: 0, send: () => 0, close: () => 0 };
+    const socket = new MemoryGuard({ clock: time, timers: time, files }, 1000 * 1024)
+      .aroundSockets({ messageBytesMax: 1e6, subprotocolFor: () => "", connected: () => listener })
+      .connected({ ...peer, terminate: () => Object.assign(seen, { isEnded: true }) });
+    for (let sent = 0; sent < 60; sent++) socket.received("{}");
+    return seen;
+  };
+  expect([taken(700), taken(900)]).toEqual([
+    { messages: 60, isEnded: false },
+    { messages: 16, isEnded: true },
+  ]);
+});
+
 test("a container with 512 MiB is guarded, unlike a large machine with -memory-max at that value", () => {
   const guardWith = (systemBytesMax: number) =>
     memoryGuardFor({ clock: time, timers: time, files }, { processBytesMax: 2 ** 29, systemBytesMax }, false);
