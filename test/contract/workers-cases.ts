@@ -61,7 +61,9 @@ export function workersCases(workers: Workers): Cases {
   const dies = async (type: "throw" | "throw-later" | "reject" | "exit", text: RegExp): Promise<void> => {
     const thread = new Thread(workers, { name: "one" });
     thread.post({ type });
-    assert.match((await thread.exit()) ?? "null", text);
+    const reason = (await thread.exit()) ?? "null";
+    assert.match(reason, text);
+    assert.doesNotMatch(reason, /^\d+ \| /m, "the reason quotes no source lines");
     thread.post({ type: "echo", value: 1 });
     thread.terminate();
     await later(50);

@@ -38,9 +38,11 @@ export function threadsOf(source: URL | string): StartThread {
 /** Runs a worker inside a thread that `threadsOf` started. */
 export function runInScope(worker: WorkerMain): void {
   // Bun adds the source line to an error, and in the compiled executable that line is the whole bundle.
-  process.on("uncaughtException", (error) => {
-    throw error.stack ?? String(error);
-  });
+  const end = (error: unknown): never => {
+    throw (error instanceof Error && error.stack) || String(error);
+  };
+  process.on("uncaughtException", end);
+  process.on("unhandledRejection", end);
   const inbox = new Inbox(worker, (message, transfer = []) => self.postMessage(message, { transfer: [...transfer] }));
   self.onmessage = ({ data: message }) => {
     if (message !== endMessage) return inbox.deliver(message);
