@@ -1,4 +1,6 @@
 import fs from "node:fs";
+import { dirname } from "node:path";
+import process from "node:process";
 import { codeOf, messageOf } from "../../core/base/mod.ts";
 import { type DiskSpace, FileError, type FileHandle, type Files, type OpenMode } from "../../core/ports/mod.ts";
 import { sleep } from "./clock.ts";
@@ -8,8 +10,11 @@ type Fs = typeof fs;
 const sharedFileMode = 0o644;
 const privateFileMode = 0o600;
 const privateFolderMode = 0o700;
-/** Each thread keeps this many descriptors in reserve, since a checkpoint opens several files in a row. */
-const sparesMax = 8;
+const isWindows = process.platform === "win32";
+/** Each thread keeps descriptors in reserve, since a checkpoint opens several files in a row. On Windows, sockets don't use them up. */
+const sparesMax = isWindows ? 0 : 8;
+/** How Windows refuses to flush a directory that the user may not write to, such as `C:/`, or whose file system has no such call. */
+const unflushableCodes = ["EPERM", "EACCES", "EISDIR", "EINVAL", "ENOTSUP"];
 const retryMs = 10;
 const { O_RDONLY, O_RDWR, O_CREAT } = fs.constants;
 
@@ -22,7 +27,7 @@ export class PosixFiles implements Files {
     this.#fs = fs;
   }
 
-  open(path: string, mode: OpenMode): FileHandle {
+  open(path: string, mode: OpenMode): PosixFile {
     const flags = mode === "read" ? O_RDONLY : mode === "write" ? O_RDWR : O_RDWR | O_CREAT;
     const permissions = mode === "create-shared" ? sharedFileMode : privateFileMode;
     const descriptor = attempt(() => this.#withDescriptor(() => this.#fs.openSync(path, flags, permissions)));
@@ -74,11 +79,11 @@ export class PosixFiles implements Files {
 
   makeFolder(path: string): void {
     if (unlessMissing(false, () => this.#fs.statSync(path).isDirectory())) return;
-    const parent = path.slice(0, path.lastIndexOf("/"));
+    const parent = dirname(path);
     // With the option `recursive`, Node's call never returns in a directory that accepts no children, such as /proc.
-    if (parent !== "" && !this.exists(parent)) this.makeFolder(parent);
+    if (parent !== path && !this.exists(parent)) this.makeFolder(parent);
     attempt(() => this.#fs.mkdirSync(path, privateFolderMode));
-    this.syncFolder(parent || "/");
+    this.syncFolder(parent);
   }
 
   space(directory: string): DiskSpace {
@@ -87,14 +92,17 @@ export class PosixFiles implements Files {
   }
 
   syncFolder(path: string): void {
-    attempt(() => {
-      const descriptor = this.#withDescriptor(() => this.#fs.openSync(path, O_RDONLY, 0));
+    try {
+      // Windows only flushes handles that may write. Without the slash, `C:` would mean the drive's working directory.
+      const folder = isWindows ? this.open(`${path}/`, "write") : this.open(path, "read");
       try {
-        this.#fs.fsyncSync(descriptor);
+        folder.fullSync();
       } finally {
-        this.#fs.closeSync(descriptor);
+        folder.close();
       }
-    });
+    } catch (error) {
+      if (!isWindows || !unflushableCodes.includes(codeOf(error))) throw error;
+    }
   }
 
   /**
@@ -169,6 +177,10 @@ class PosixFile implements FileHandle {
     } catch (error) {
       throw fileError(error);
     }
+  }
+
+  fullSync(): void {
+    attempt(() => this.#fs.fsyncSync(this.#descriptor));
   }
 
   sizeBytes(): number {
