@@ -116,3 +116,12 @@ export const interfacesOf = (
     hardwareAddress: addresses[0]?.mac ?? "",
     loopback: addresses[0]?.internal ?? false,
   }));
+
+/**
+ * Converts a path of Windows to forward slashes, which Windows accepts too, so that the core can join and split all paths on "/". The
+ * prefix `\\?\` of a drive or share is dropped, since it forbids them. On other systems a backslash is part of a name.
+ */
+export function withSlashes(path: string, os: string): string {
+  if (goName(os) !== "windows") return path;
+  return path.replaceAll("\\", "/").replace(/^\/\/[?.]\/(?:(?=[a-z]:)|(UNC\/))/i, (_, share) => (share ? "//" : ""));
+}

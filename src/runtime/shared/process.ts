@@ -3,7 +3,7 @@ import fs from "node:fs";
 import process from "node:process";
 import type { DatabaseSync } from "node:sqlite";
 import { codeOf, done, failed, messageOf, type Outcome } from "../../core/base/mod.ts";
-import { folderInUse, goName, interfacesOf, type Process, programNamed } from "../../core/ports/mod.ts";
+import { folderInUse, goName, interfacesOf, type Process, programNamed, withSlashes } from "../../core/ports/mod.ts";
 import { withSqliteChecks } from "../../core/sql/wasm/mod.ts";
 import { sleep } from "./clock.ts";
 
@@ -35,7 +35,7 @@ export function createProcess({ wasmFile, ...quirks }: ProcessQuirks): Process {
     cpus: os.availableParallelism(),
     machineMemoryBytes: os.totalmem(),
     env: (name) => process.env[name],
-    resolvePath: (name) => process.getBuiltinModule("node:path").resolve(name),
+    resolvePath: (name) => withSlashes(process.getBuiltinModule("node:path").resolve(name), process.platform),
     lockFolder: lockDirectory,
     // An abstract socket needs no file, and disappears with its process.
     lockName: (name) =>
