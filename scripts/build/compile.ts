@@ -1,9 +1,10 @@
 /**
  * Builds one executable with Bun, which contains SQLite's WASM file, the program of the worker threads and the console.
  * `node scripts/build/compile.ts` builds `dist/quolite` for this machine and tests it from another folder.
+ * Executables for Windows end in `.exe`.
  * `node scripts/build/compile.ts --target linux-arm64` builds `dist/quolite-linux-arm64`. `scripts/check/smoke-arm64.ts` tests it.
  */
-import { spawnSync } from "node:child_process";
+import { execSync, spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,14 +14,18 @@ import { bundleConsole } from "./console-bundle.ts";
 import { sqliteWasm } from "./sqlite-wasm.ts";
 
 const root = join(import.meta.dirname, "../..");
-const bun = join(root, "node_modules/.bin/bun");
+/** The package gives its binary this name on every system. On Windows, `.bin` has only batch files, which need a shell. */
+const bun = join(root, "node_modules/bun/bin/bun.exe");
 
 /** Packages with Bun's binary for other machines. */
 const targets = {
+  "darwin-arm64": "@oven/bun-darwin-aarch64",
+  "darwin-x64": "@oven/bun-darwin-x64",
   "linux-arm64": "@oven/bun-linux-aarch64",
   "linux-arm64-musl": "@oven/bun-linux-aarch64-musl",
   "linux-x64": "@oven/bun-linux-x64",
   "linux-x64-musl": "@oven/bun-linux-x64-musl",
+  "windows-x64": "@oven/bun-windows-x64",
 } as const;
 type TargetName = keyof typeof targets;
 
@@ -37,7 +42,9 @@ const options = [
 
 const { values } = parseArgs({ options: { target: { type: "string" } } });
 const target = values.target === undefined ? null : targetNamed(values.target);
-const out = join(root, "dist", target === null ? "quolite" : `quolite-${values.target}`);
+const system = values.target ?? process.platform;
+const extension = system.startsWith("win") ? ".exe" : "";
+const out = join(root, "dist", `quolite${target === null ? "" : `-${values.target}`}${extension}`);
 
 function targetNamed(name: string): (typeof targets)[TargetName] {
   if (name in targets) return targets[name as TargetName];
@@ -54,11 +61,12 @@ function run(command: string, args: readonly string[], cwd: string): string {
 /** Installs the target's Bun, in the version of this project's, into `folder`. Returns the path of its binary. */
 function fetchBun(packageName: string, folder: string): string {
   const version = run(bun, ["--version"], root).trim();
-  run("npm", ["pack", `${packageName}@${version}`, "--pack-destination", folder], folder);
+  // On Windows npm is a batch file, which needs a shell.
+  execSync(`npm pack ${packageName}@${version} --pack-destination .`, { cwd: folder, stdio: "pipe" });
   const [archive] = readdirSync(folder).filter((name) => name.endsWith(".tgz"));
   if (archive === undefined) throw new Error(`npm pack left no archive of ${packageName}`);
   run("tar", ["-xzf", archive], folder);
-  return join(folder, "package/bin/bun");
+  return join(folder, `package/bin/bun${extension}`);
 }
 
 /** Returns the option with which Bun embeds `sqliteWasm` in place of the package's file. */
@@ -90,7 +98,8 @@ async function tryOut(): Promise<number> {
       });
       tookMs.push(server.readyMs);
       const code = await server.end("SIGTERM");
-      if (code !== 0) throw new Error(`${out} ended with ${code}:\n${server.said}`);
+      // Windows has no SIGTERM, so the process was killed there.
+      if (code !== 0 && process.platform !== "win32") throw new Error(`${out} ended with ${code}:\n${server.said}`);
     }
     return tookMs.sort((a, b) => a - b)[1] ?? Number.NaN;
   } finally {
@@ -105,7 +114,7 @@ try {
     target === null ? [] : [`--target=bun-${values.target}`, `--compile-executable-path=${fetchBun(target, scratch)}`];
   const entries = ["main", "worker", "serving"].map((name) => `src/runtime/bun/${name}.ts`);
   run(bun, ["build", "--compile", ...options, ...foreign, embedWasm(scratch), ...entries, "--outfile", out], root);
-  if (process.platform === "darwin") {
+  if (process.platform === "darwin" && system.startsWith("darwin")) {
     // macOS kills a program whose signature is wrong, and Bun leaves an old one in programs for Intel.
     run("codesign", ["--remove-signature", out], root);
     run("codesign", ["--force", "--sign", "-", out], root);
