@@ -18,6 +18,11 @@ interface Change {
   readonly bytesBefore: Uint8Array;
 }
 
+/** The thread that has opened a file. */
+interface Owner {
+  readonly isDead: boolean;
+}
+
 /** A file without its name. */
 class Inode {
   /** The content that every reader sees. */
@@ -29,6 +34,7 @@ class Inode {
   lastSyncedFrom = 0;
   /** Time of the last change, if it was set. */
   modifiedMs = 1;
+  readonly handles = new Set<FaultyHandle>();
 
   /** Size of the unsynced writes over old bytes. */
   get overwrittenBytes(): number {
@@ -103,7 +109,7 @@ const folderOf = (path: string): string => path.slice(0, Math.max(0, path.lastIn
 /**
  * Files in memory that fail like disks. `crash` loses unsynced data: each write is kept, lost or torn between sectors,
  * independently of the others. Changes of names survive up to some moment, folder by folder. `failAt` makes a call
- * fail, and `roomBytes` fills the disk.
+ * fail, and `roomBytes` fills the disk. Like Windows, it refuses to rename over an open file and to sync a read-only handle.
  */
 export class FaultyFiles implements Files {
   #names = new Map<string, Inode>();
@@ -128,7 +134,8 @@ export class FaultyFiles implements Files {
   onChange: (what: string) => void = () => {};
   sectorBytes = standardSectorBytes;
 
-  open(path: string, mode: OpenMode): FileHandle {
+  /** The handle counts as closed once `owner` is dead. */
+  open(path: string, mode: OpenMode, owner: Owner = { isDead: false }): FileHandle {
     let inode = this.#names.get(path);
     if (inode === undefined) {
       if (!mode.startsWith("create")) throw new FileError("ENOENT", `no such file: ${path}`);
@@ -136,7 +143,7 @@ export class FaultyFiles implements Files {
       inode = new Inode();
       this.#rename(null, path, inode);
     }
-    return new FaultyHandle(this, inode, path);
+    return new FaultyHandle(this, inode, path, mode, owner);
   }
 
   exists(path: string): boolean {
@@ -170,6 +177,8 @@ export class FaultyFiles implements Files {
   rename(from: string, to: string): void {
     const inode = this.#names.get(from);
     if (inode === undefined) throw new FileError("ENOENT", `no such file: ${from}`);
+    if ([...(this.#names.get(to)?.handles ?? [])].some(({ owner }) => !owner.isDead))
+      throw new FileError("EPERM", `Windows can't rename ${from} over the open file ${to}`);
     this.#changing(`rename ${from} ${to}`);
     this.#rename(from, to, inode);
   }
@@ -214,7 +223,10 @@ export class FaultyFiles implements Files {
     });
     this.#nameChanges = [];
     this.#names = new Map(this.#durableNames);
-    for (const inode of new Set(this.#names.values())) inode.crash(random, this.sectorBytes);
+    for (const inode of new Set(this.#names.values())) {
+      inode.crash(random, this.sectorBytes);
+      inode.handles.clear();
+    }
     this.failAt = Number.POSITIVE_INFINITY;
     this.roomBytes = Number.POSITIVE_INFINITY;
   }
@@ -332,11 +344,16 @@ class FaultyHandle implements FileHandle {
   readonly #files: FaultyFiles;
   readonly #inode: Inode;
   readonly #path: string;
+  readonly #mode: OpenMode;
+  readonly owner: Owner;
 
-  constructor(files: FaultyFiles, inode: Inode, path: string) {
+  constructor(files: FaultyFiles, inode: Inode, path: string, mode: OpenMode, owner: Owner) {
     this.#files = files;
     this.#inode = inode;
     this.#path = path;
+    this.#mode = mode;
+    this.owner = owner;
+    inode.handles.add(this);
   }
 
   readAt(into: Uint8Array, position: number): number {
@@ -351,6 +368,7 @@ class FaultyHandle implements FileHandle {
   }
 
   dataSync(): void {
+    if (this.#mode === "read") throw new FileError("EPERM", `Windows can't sync the read-only handle of ${this.#path}`);
     this.#files.sync(this.#inode, this.#path);
   }
 
@@ -362,7 +380,9 @@ class FaultyHandle implements FileHandle {
     this.#files.truncate(this.#inode, this.#path, sizeBytes);
   }
 
-  close(): void {}
+  close(): void {
+    this.#inode.handles.delete(this);
+  }
 }
 
 function applyName(names: Map<string, Inode>, from: string | null, to: string | null, inode: Inode): void {

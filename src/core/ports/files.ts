@@ -9,7 +9,7 @@ export interface FileHandle {
   readAt(into: Uint8Array, position: number): number;
   /** Writes all of `from` at `position`. */
   writeAt(from: Uint8Array, position: number): void;
-  /** Returns once everything that was written through this handle is on the disk (`fdatasync`). */
+  /** Returns once everything that was written through this handle is on the disk (`fdatasync`). Windows refuses this in the mode `read`. */
   dataSync(): void;
   sizeBytes(): number;
   truncate(sizeBytes: number): void;
@@ -35,8 +35,9 @@ export interface Files {
   setModified(path: string, timeMs: number): void;
   /** Returns the sorted names of the files in a directory, or none if it is missing. */
   list(folder: string): readonly string[];
-  /** Removes a file if it exists. */
+  /** Removes a file if it exists. Open handles stay usable, and the name is free at once. */
   remove(path: string): void;
+  /** Replaces `to` atomically. `from` may be open, but Windows refuses with `EPERM` while any thread has `to` open. */
   rename(from: string, to: string): void;
   /** Creates a hard link. Returns false if `to` exists. */
   link(from: string, to: string): boolean;

@@ -4,8 +4,7 @@ import process from "node:process";
 import { codeOf, messageOf } from "../../core/base/mod.ts";
 import { type DiskSpace, FileError, type FileHandle, type Files, type OpenMode } from "../../core/ports/mod.ts";
 import { sleep } from "./clock.ts";
-
-type Fs = typeof fs;
+import { type Fs, forWindows } from "./windows-files.ts";
 
 const sharedFileMode = 0o644;
 const privateFileMode = 0o600;
@@ -18,13 +17,13 @@ const unflushableCodes = ["EPERM", "EACCES", "EISDIR", "EINVAL", "ENOTSUP"];
 const retryMs = 10;
 const { O_RDONLY, O_RDWR, O_CREAT } = fs.constants;
 
-/** The port `Files` over `node:fs`. Each of its calls is one system call on all runtimes. */
+/** The port `Files` over `node:fs`. Except on Windows, each of its calls is one system call on all runtimes. */
 export class PosixFiles implements Files {
   readonly #fs: Fs;
   readonly #spares: number[] = [];
 
   constructor(fs: Fs) {
-    this.#fs = fs;
+    this.#fs = isWindows ? forWindows(fs, sleep) : fs;
   }
 
   open(path: string, mode: OpenMode): PosixFile {

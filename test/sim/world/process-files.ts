@@ -64,7 +64,7 @@ export class ProcessFiles implements Files {
   open(path: string, mode: OpenMode): FileHandle {
     if (mode.startsWith("create") && !this.#disk.exists(path)) this.#change(`create ${path}`, 0);
     else this.#look(0, true);
-    return new ProcessFile(this, this.#disk.open(path, mode), path);
+    return new ProcessFile(this, this.#disk.open(path, mode, this.#thread), path);
   }
 
   exists(path: string): boolean {

@@ -1,4 +1,4 @@
-import { type AsyncFile, AsyncFiles, unlessAborted } from "../../ports/mod.ts";
+import { type AsyncFile, AsyncFiles, FileError, unlessAborted } from "../../ports/mod.ts";
 import type {
   ByteRange,
   ObjectBody,
@@ -13,6 +13,8 @@ import { isScratch, ScratchFiles } from "./scratch-files.ts";
 /** Bytes written between syncs. Syncing a large file all at once would stall other users of the disk for seconds. */
 const syncBytes = 2 * 1024 * 1024;
 const readBytes = 256 * 1024;
+/** How FAT, exFAT and some shares refuse a hard link. libuv reports Windows' "invalid function" as `EISDIR`. */
+const noLinkCodes = ["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EISDIR"];
 
 /** A directory with one file per object. The only metadata that it keeps is the time. */
 export class FileStore implements ObjectStore {
@@ -42,7 +44,7 @@ export class FileStore implements ObjectStore {
       }
       if (options.timeMs !== undefined) await files.call("setModified", scratch, options.timeMs);
       if (options.ifAbsent !== true) await files.call("rename", scratch, path);
-      else if (!(await files.call("link", scratch, path))) return "exists";
+      else if (!(await nameIfAbsent(files, scratch, path))) return "exists";
       await files.call("syncFolder", folder);
       return "stored";
     } finally {
@@ -108,6 +110,18 @@ export class FileStore implements ObjectStore {
       if (this.#scratch.isAbandoned(name, modifiedMs)) await files.call("remove", path);
     }
   }
+}
+
+/** Returns false if `path` exists. Without hard links, a writer in another process can come between the check and the rename. */
+async function nameIfAbsent(files: AsyncFiles, scratch: string, path: string): Promise<boolean> {
+  try {
+    return await files.call("link", scratch, path);
+  } catch (error) {
+    if (!(error instanceof FileError && noLinkCodes.includes(error.code))) throw error;
+  }
+  if (await files.call("exists", path)) return false;
+  await files.call("rename", scratch, path);
+  return true;
 }
 
 async function writeBody(file: AsyncFile, body: ObjectBody, signal: AbortSignal): Promise<void> {

@@ -1,0 +1,62 @@
+import type fs from "node:fs";
+import { dirname, join } from "node:path";
+import { codeOf } from "../../core/base/mod.ts";
+
+/** `node:fs`, with the one form of `readdirSync` that the port uses. */
+export type Fs = Omit<typeof fs, "readdirSync"> & {
+  readdirSync(folder: string, options: { withFileTypes: true }): fs.Dirent[];
+};
+
+/** Virus scanners and indexers open new files for a moment, and keep others from using them. These waits add up to 3 s. */
+const waitsMs = [1, 4, 15, 30, 50, 100, 300, 500, 1000, 1000];
+const removedName = /^\.quolite-removed-[0-9a-z]*$/;
+
+/** Returns a `node:fs` that waits for files which other programs hold, and frees the name of a removed file at once. */
+export function forWindows(system: Fs, sleep: (ms: number) => void): Fs {
+  const retry = <T>(codes: readonly string[], call: () => T): T => {
+    for (const waitMs of waitsMs) {
+      try {
+        return call();
+      } catch (error) {
+        if (!codes.includes(codeOf(error))) throw error;
+        sleep(waitMs);
+      }
+    }
+    return call();
+  };
+  const renameSync: typeof fs.renameSync = (from, to) =>
+    retry(["EBUSY", "EPERM", "EACCES"], () => system.renameSync(from, to));
+  const discard = (path: string): void => {
+    try {
+      system.unlinkSync(path);
+    } catch {
+      // The file is already being deleted, or another program holds it. The next listing tries again.
+    }
+  };
+  // Except on NTFS, a deleted file occupies its name until its last handle is closed. An open file can be renamed, though.
+  const unlinkSync: typeof fs.unlinkSync = (path) => {
+    if (system.lstatSync(path).isDirectory()) return system.unlinkSync(path);
+    const removed = join(dirname(String(path)), `.quolite-removed-${Math.random().toString(36).slice(2)}`);
+    try {
+      renameSync(path, removed);
+    } catch (error) {
+      if (codeOf(error) !== "ENOSPC") throw error;
+      return system.unlinkSync(path);
+    }
+    discard(removed);
+  };
+  const readdirSync: Fs["readdirSync"] = (folder, options) => {
+    const entries = system.readdirSync(folder, options);
+    for (const { name } of entries) if (removedName.test(name)) discard(join(folder, name));
+    return entries.filter(({ name }) => !removedName.test(name));
+  };
+  return {
+    ...system,
+    renameSync,
+    unlinkSync,
+    readdirSync,
+    openSync: (path, flags, mode) => retry(["EBUSY"], () => system.openSync(path, flags, mode)),
+    linkSync: (from, to) => retry(["EBUSY"], () => system.linkSync(from, to)),
+    utimesSync: (path, accessed, modified) => retry(["EBUSY"], () => system.utimesSync(path, accessed, modified)),
+  };
+}
