@@ -20,6 +20,7 @@ if (!has("dist/console/files.js") || !Object.entries(read("package-lock.json").p
   console.error("Installing packages into node_modules. This happens once, and takes a minute or two.");
   // npm would warn of the machine's Node, on which nothing runs afterwards. The standard output stays free for `npm start -- sql`.
   // The options of `npm pack --dry-run` would be inherited.
-  const words = ["install", "--no-save", "--no-dry-run", "--include=dev", "--loglevel=error"];
-  process.exitCode = spawnSync("npm", words, { cwd: root, stdio: ["ignore", 2, 2] }).status ?? 1;
+  const command = "npm install --no-save --no-dry-run --include=dev --loglevel=error";
+  // On Windows npm is a batch file, which needs a shell.
+  process.exitCode = spawnSync(command, { shell: true, cwd: root, stdio: ["ignore", 2, 2] }).status ?? 1;
 }

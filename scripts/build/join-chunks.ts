@@ -3,7 +3,7 @@
  * runtime needs up to a millisecond to find and open each of them.
  */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
-import { basename, dirname, join, relative } from "node:path";
+import { basename, dirname, join, posix, relative } from "node:path";
 import { type BuildOptions, build, type Metafile } from "esbuild";
 
 type Outputs = Metafile["outputs"];
@@ -101,13 +101,14 @@ export async function joinChunks(
   const rest = Object.entries(outputs).filter(([path]) => !group.includes(path));
   for (const [path] of rest) {
     const file = join(root, path);
-    const target = relative(dirname(file), join(folder, name));
+    const target = relative(dirname(file), join(folder, name)).replaceAll("\\", "/");
     const text = readFileSync(file, "utf8");
     writeFileSync(file, redirected(text, `"${target.startsWith(".") ? target : `./${target}`}"`, members, renamed));
   }
   for (const path of group) rmSync(join(root, path));
   const imports = group.flatMap((path) => outputs[path]?.imports ?? []).filter(({ path }) => !group.includes(path));
-  const joinedPath = join(dirname(first), name);
+  // esbuild lists files with forward slashes on every system.
+  const joinedPath = posix.join(dirname(first), name);
   return {
     ...Object.fromEntries(
       rest.map(([path, output]) => [

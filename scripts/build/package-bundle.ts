@@ -82,7 +82,9 @@ export const workerScripts = () => JSON.parse(${texts});`;
 const packedModule: Plugin = {
   name: "packed files",
   setup(bundler) {
-    bundler.onLoad({ filter: /runtime\/shared\/packed-files\.ts$/ }, async () => ({ contents: await packedFiles() }));
+    bundler.onLoad({ filter: /runtime[\\/]shared[\\/]packed-files\.ts$/ }, async () => ({
+      contents: await packedFiles(),
+    }));
   },
 };
 
@@ -148,7 +150,7 @@ function passedOn(mod: string): ReadonlyMap<string, { readonly file: string; rea
 const bytesInText: Plugin = {
   name: "bytes in text",
   setup(bundler) {
-    bundler.onLoad({ filter: /\/xxhash-wasm\.js$/ }, ({ path }) => ({
+    bundler.onLoad({ filter: /[\\/]xxhash-wasm\.js$/ }, ({ path }) => ({
       contents: readFileSync(path, "utf8").replace(/new Uint8Array\(\[([\d,]+)\]\)/, (_, list: string) => {
         const text = Buffer.from(list.split(",").map(Number)).toString("base64");
         return `require("node:buffer").Buffer.from("${text}","base64")`;
@@ -172,7 +174,7 @@ const directImports: Plugin = {
   name: "imports without mod.ts",
   setup(bundler) {
     const known = new Map<string, ReturnType<typeof passedOn>>();
-    bundler.onLoad({ filter: /\/src\/(core|runtime)\/.*\.ts$/ }, ({ path }) => ({
+    bundler.onLoad({ filter: /[\\/]src[\\/](core|runtime)[\\/].*\.ts$/ }, ({ path }) => ({
       loader: "ts",
       contents: builtinImports(readFileSync(path, "utf8")).replace(
         /^(import|export) \{([^{}]*)\} from "(\.[^"]*\/mod\.ts)";$/gm,

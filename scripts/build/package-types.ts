@@ -7,6 +7,7 @@ const joined = (...names: readonly string[]): string =>
   names
     .map((name) => readFileSync(join(import.meta.dirname, `../../src/core/${name}.ts`), "utf8"))
     .join("")
+    .replaceAll("\r\n", "\n")
     .replace(/^import .*\n|^\/\/ .*\n/gm, "");
 
 const functions = (options: string, example: string): string => `

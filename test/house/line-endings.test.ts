@@ -1,0 +1,21 @@
+/** An editor or an archive can give the source CRLF in spite of `.gitattributes`. */
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { expect, onTestFinished, test } from "vitest";
+import { packageTypes } from "../../scripts/build/package-types.ts";
+
+test("source files with CRLF give the same published types", async () => {
+  const copy = mkdtempSync(join(tmpdir(), "quolite-crlf-"));
+  onTestFinished(() => rmSync(copy, { recursive: true }));
+  const script = "scripts/build/package-types.ts";
+  const sources = ["sql/extensions/registry", "client/database", "library/node-options", "library/open-options"];
+  for (const path of ["package.json", script, ...sources.map((name) => `src/core/${name}.ts`)]) {
+    const text = readFileSync(join(import.meta.dirname, "../..", path), "utf8");
+    mkdirSync(dirname(join(copy, path)), { recursive: true });
+    writeFileSync(join(copy, path), text.replace(/\r?\n/g, "\r\n"));
+  }
+  const copied: { packageTypes: typeof packageTypes } = await import(pathToFileURL(join(copy, script)).href);
+  expect(copied.packageTypes()).toEqual(packageTypes());
+});
