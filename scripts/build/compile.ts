@@ -5,12 +5,13 @@
  * `node scripts/build/compile.ts --target linux-arm64` builds `dist/quolite-linux-arm64`. `scripts/check/smoke-arm64.ts` tests it.
  */
 import { execSync, spawnSync } from "node:child_process";
-import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { ServerProcess } from "../../test/support/server-process.ts";
 import { bundleConsole } from "./console-bundle.ts";
+import { withoutSignature } from "./mach-o.ts";
 import { sqliteWasm } from "./sqlite-wasm.ts";
 
 const root = join(import.meta.dirname, "../..");
@@ -118,6 +119,9 @@ try {
     // macOS kills a program whose signature is wrong, and Bun leaves an old one in programs for Intel.
     run("codesign", ["--remove-signature", out], root);
     run("codesign", ["--force", "--sign", "-", out], root);
+  } else if (system === "darwin-x64") {
+    // Intel Macs run programs that have no signature. Bun itself signs those for Apple silicon.
+    writeFileSync(out, withoutSignature(readFileSync(out)));
   }
   const size = `${(statSync(out).size / 1e6).toFixed(1)} MB`;
   const name = out.slice(root.length + 1);
