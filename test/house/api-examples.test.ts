@@ -31,9 +31,12 @@ test.each(["library", "client"])("%s.d.ts and its examples compile", (name) => {
     {${examplesOf(published[name]).join("}\n{")}}`;
   writeFileSync(join(directory, `${name}.d.ts`), published[name] ?? "");
   writeFileSync(join(directory, "examples.mts"), program);
-  const tsc = join(import.meta.dirname, "../../node_modules/.bin/tsc");
+  const tsc = join(import.meta.dirname, "../../node_modules/typescript/bin/tsc");
   const options = ["--noEmit", "--strict", "--target", "es2024", "--module", "nodenext", "examples.mts"];
-  expect(spawnSync(tsc, options, { cwd: directory, encoding: "utf8" })).toMatchObject({ status: 0, stdout: "" });
+  expect(spawnSync(process.execPath, [tsc, ...options], { cwd: directory, encoding: "utf8" })).toMatchObject({
+    status: 0,
+    stdout: "",
+  });
 });
 
 test.each(examplesOf(published.library).filter((code) => /\bdb\./.test(code)))("runs: %s", async (code) => {

@@ -72,7 +72,9 @@ describe("load", () => {
   test("so does the client that stands in for it", async () => {
     const asked = await withServer(async (url) => {
       const client = join(import.meta.dirname, "../../scripts/bench/client.ts");
-      const child = spawn("node", [client, url, JSON.stringify(load)], { stdio: ["ignore", "pipe", "inherit"] });
+      const child = spawn(process.execPath, [client, url, JSON.stringify(load)], {
+        stdio: ["ignore", "pipe", "inherit"],
+      });
       let text = "";
       for await (const bytes of child.stdout) text += String(bytes);
       const result = JSON.parse(text.replace(/^LOAD /, ""));
@@ -160,7 +162,7 @@ test.each([
   { flags: ["--features", "--write"], says: "--write needs a complete run" },
   { flags: ["--http-threads", "2", "--write"], says: "--write needs a complete run" },
 ])("the bench refuses $flags", ({ flags, says }) => {
-  const run = spawnSync("node", [join(import.meta.dirname, "../../scripts/bench/bench.ts"), ...flags], {
+  const run = spawnSync(process.execPath, [join(import.meta.dirname, "../../scripts/bench/bench.ts"), ...flags], {
     encoding: "utf8",
   });
   expect(run.stderr).toContain(says);

@@ -21,7 +21,9 @@ test("each promise of the README has its tests in the gate", () => {
 });
 
 test("a file with real processes has a test in the gate, or the page says why not", () => {
-  const files = globSync("test/{contract,browser,process,crash,cluster,clients,releases}/**/*.test.ts", { cwd: root });
+  const files = globSync("test/{contract,browser,process,crash,cluster,clients,releases}/**/*.test.ts", {
+    cwd: root,
+  }).map((file) => file.replaceAll("\\", "/"));
   expect(files.filter((file) => !isInGate(file)).sort()).toEqual(filesInTable("only in the full tier").sort());
 });
 

@@ -14,9 +14,11 @@ test("npm installs before a start only while something is missing or outdated", 
   const script = join(root, "scripts/build/install-missing.mjs");
   cpSync(join(import.meta.dirname, "../../scripts/build/install-missing.mjs"), script);
   write("bin/npm", '#!/bin/sh\necho "npm $1"\nexit 3\n');
+  write("bin/npm.cmd", "@echo npm %1\r\n@exit /b 3\r\n");
   const packages = { "node_modules/a": { version: "2.0.0" }, "node_modules/b": { version: "1.0.0", optional: true } };
   write("package-lock.json", JSON.stringify({ packages }));
-  const run = (): unknown => spawnSync(process.execPath, [script], { env: { PATH: `${root}/bin` }, encoding: "utf8" });
+  const run = (): unknown =>
+    spawnSync(process.execPath, [script], { env: { PATH: join(root, "bin") }, encoding: "utf8" });
   const installs = { status: 3, stdout: "", stderr: expect.stringContaining("npm install") };
 
   write("node_modules/a/package.json", '{"version":"2.0.0"}');

@@ -1,11 +1,11 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join, posix } from "node:path";
 import { expect, test } from "vitest";
 
 const root = join(import.meta.dirname, "../..");
 const docs = readdirSync(join(root, "docs"), { recursive: true, encoding: "utf8" })
   .filter((name) => name.endsWith(".md"))
-  .map((name) => `docs/${name}`);
+  .map((name) => `docs/${name.replaceAll("\\", "/")}`);
 const textOf = (page: string): string => readFileSync(join(root, page), "utf8").replace(/^```.*?^```$/gms, "");
 
 /** Returns the anchors that GitHub makes of a page's headings. */
@@ -19,7 +19,7 @@ const anchorsOf = (page: string): readonly string[] =>
 
 const linksOf = (page: string): readonly (readonly [path: string, anchor: string | undefined])[] =>
   Array.from(textOf(page).matchAll(/\]\((?!\w+:)([^)#\s]*)(?:#([^)\s]+))?\)/g), ([, path, anchor]) => [
-    path ? join(dirname(page), path) : page,
+    path ? posix.join(posix.dirname(page), path) : page,
     anchor,
   ]);
 

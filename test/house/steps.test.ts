@@ -6,7 +6,10 @@ beforeEach(() => {
   return () => log.mockRestore();
 });
 
-test("a step that this machine can't run is reported as skipped", async () => {
+/** The steps of these tests are commands for `sh`. */
+const withShell = test.skipIf(process.platform === "win32");
+
+withShell("a step that this machine can't run is reported as skipped", async () => {
   const result = await perform(command("limits", "sh", "-c", "exit 77"), "live");
   expect(result).toEqual({ passed: 0, failed: 0, skipped: 1, failures: [] });
   expect(console.log).toHaveBeenLastCalledWith(expect.stringContaining("limits: SKIPPED"));
@@ -18,17 +21,20 @@ function reporting(status: string, assertionResults: readonly object[], ending =
   return ["sh", "-c", `echo '${report}' > "\${2#*=}"; ${ending}`];
 }
 
-test("an error outside of all tests is a failure without a file, so that a resumed run repeats every file", async () => {
-  const vitest = reporting(
-    "failed",
-    [{ status: "failed", fullName: "one", tags: [] }],
-    "echo ' Errors  1 error'; exit 1",
-  );
-  const { failures } = await tests("all", vitest).run("buffered");
-  expect(failures.map(({ file }) => file === undefined)).toEqual([false, true]);
-});
+withShell(
+  "an error outside of all tests is a failure without a file, so that a resumed run repeats every file",
+  async () => {
+    const vitest = reporting(
+      "failed",
+      [{ status: "failed", fullName: "one", tags: [] }],
+      "echo ' Errors  1 error'; exit 1",
+    );
+    const { failures } = await tests("all", vitest).run("buffered");
+    expect(failures.map(({ file }) => file === undefined)).toEqual([false, true]);
+  },
+);
 
-test.each([
+withShell.each([
   [{}, { failed: 0, skipped: 2 }],
   [{ tag: "gate" }, { failed: 0, skipped: 1 }],
   [

@@ -20,7 +20,10 @@ function warningFor(executable: string, machineMb: number, vdaKb: number, sdaKb 
   return readAheadWarning(files, { executable, machineMemoryBytes: machineMb * 2 ** 20 }, root);
 }
 
-test("a node with little memory warns of a disk that reads ahead too much, and says what to set", () => {
+/** The names of disks contain a colon, which Windows refuses in a file name. */
+const withDisks = test.skipIf(process.platform === "win32");
+
+withDisks("a node with little memory warns of a disk that reads ahead too much, and says what to set", () => {
   expect(warningFor("/usr/bin/quolite", 128, 8192)).toBe(
     "the disk with /usr/bin/quolite reads ahead 8192 KB, which is slow with little memory; write 128 into /sys/dev/block/254:0/queue/read_ahead_kb",
   );
@@ -28,7 +31,7 @@ test("a node with little memory warns of a disk that reads ahead too much, and s
   expect(warningFor("/usr/bin/quolite", 4096, 8192)).toBeNull();
 });
 
-test("the disk is that of the program's own mount, also behind a partition", () => {
+withDisks("the disk is that of the program's own mount, also behind a partition", () => {
   expect(warningFor("/opt/my programs/quolite", 128, 128, 4096)).toMatch(/4096 KB.*\/8:1\/\.\.\/queue/);
   expect(warningFor("/opt/my programs/quolite", 128, 4096, 128)).toBeNull();
   expect(warningFor("/opt/my programs (old)/quolite", 128, 4096, 128)).toContain("254:0");

@@ -19,8 +19,10 @@ writeFileSync(join(home, "inner.zip"), zipSync({ "a/b.wasm": new Uint8Array(4) }
 writeFileSync(join(home, "broken.zip"), "PK\x03\x04nonsense");
 writeFileSync(join(home, "broken.tar.gz"), Uint8Array.of(0x1f, 0x8b, 8, 0, 1, 2, 3, 4));
 writeFileSync(join(home, "readme"), "nonsense");
-execFileSync("tar", ["-czf", join(home, "flat.tar.gz"), "-C", folder, "rot13.wasm"]);
-execFileSync("tar", ["-czf", join(home, "deep.tar.gz"), "-C", home, "folder"]);
+// GNU tar takes a drive letter for a host, and the tar of macOS would add a file with each file's attributes.
+const inHome = { cwd: home, env: { ...process.env, COPYFILE_DISABLE: "1" } };
+execFileSync("tar", ["-czf", "flat.tar.gz", "-C", "folder", "rot13.wasm"], inHome);
+execFileSync("tar", ["-czf", "deep.tar.gz", "folder"], inHome);
 
 const damaged = join(home, "damaged");
 

@@ -23,7 +23,7 @@ test("mutants pass the check of types", () => {
   const home = workspace();
   cpSync(join(root, "src/core"), join(home, "src/core"), { recursive: true });
   cpSync(join(root, "package.json"), join(home, "package.json"));
-  symlinkSync(join(root, "node_modules"), join(home, "node_modules"));
+  symlinkSync(join(root, "node_modules"), join(home, "node_modules"), "junction");
   // Each lies beside its original, so that one run checks all.
   const files = mutants.map((mutant) => {
     const path = join(home, mutant.file.replace(/ts$/, `${mutant.name}.ts`));
@@ -33,6 +33,7 @@ test("mutants pass the check of types", () => {
   const compilerOptions = { noUnusedLocals: false, noUnusedParameters: false };
   const project = { extends: join(root, "tsconfig.web.json"), compilerOptions, include: [], files };
   writeFileSync(join(home, "tsconfig.json"), JSON.stringify(project));
-  const { status, stdout } = spawnSync(join(root, "node_modules/.bin/tsc"), { cwd: home, encoding: "utf8" });
+  const tsc = join(root, "node_modules/typescript/bin/tsc");
+  const { status, stdout } = spawnSync(process.execPath, [tsc], { cwd: home, encoding: "utf8" });
   expect([status, stdout]).toEqual([0, ""]);
 });

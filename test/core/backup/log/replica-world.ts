@@ -35,7 +35,8 @@ export class ReplicaWorld {
     if (!opened.ok) throw new Error(opened.error);
     this.place = opened.value;
     if (replica === null) return;
-    for (const path of ltxFiles(replica)) this.put(relative(join(replicas, replica), path), readFixture(path));
+    for (const path of ltxFiles(replica))
+      this.put(relative(join(replicas, replica), path).replaceAll("\\", "/"), readFixture(path));
   }
 
   /** Stores a file: `ltx/0/NAME`. */

@@ -2,6 +2,7 @@ import { spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { compileExtension } from "../../../../src/core/loader/mod.ts";
 import { extensionPorts } from "../../../../src/core/storage/workers/sqlite-loaders.ts";
@@ -14,7 +15,7 @@ const folder = mkdtempSync(join(tmpdir(), "quolite-examples-"));
 const scripts = [...page.matchAll(/```js\n(.*?)```/gs)].map(([, script = ""], at) => {
   const path = join(folder, `${at}.mjs`);
   writeFileSync(path, script);
-  return { name: `${at}.mjs`, module: { url: `file://${path}`, functions: [] } };
+  return { name: `${at}.mjs`, module: { url: pathToFileURL(path).href, functions: [] } };
 });
 const fixture = (name: string): string => `test/fixtures/extensions/${name}`;
 const half = await compileExtension(new Uint8Array(readFileSync(fixture("half.wasm"))));

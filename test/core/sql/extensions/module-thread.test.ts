@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { importMsMax, ModuleThread } from "../../../../src/core/sql/extensions/module-thread.ts";
 import { ports } from "../../../../src/runtime/node/ports.ts";
@@ -12,7 +13,7 @@ afterAll(() => rmSync(home, { recursive: true }));
 function moduleOf(code: string): string {
   const path = join(home, `module${modules++}.mjs`);
   writeFileSync(path, code);
-  return `file://${path}`;
+  return pathToFileURL(path).href;
 }
 let modules = 0;
 

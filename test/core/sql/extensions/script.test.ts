@@ -1,6 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { zipSync } from "fflate";
 import { afterAll, expect, test } from "vitest";
 import { readExtensions } from "../../../../src/core/loader/mod.ts";
@@ -111,7 +112,7 @@ test("a group without rows leaves no state behind, since SQLite never ends it", 
     join(home, "sum.mjs"),
     "export const register = (db) => db.aggregate('sum_of', { start: 0, step: (a, b) => a + b });",
   );
-  const run = runnerFor(await loadScripts([`file://${join(home, "sum.mjs")}`]));
+  const run = runnerFor(await loadScripts([pathToFileURL(join(home, "sum.mjs")).href]));
   const call = (step: "value" | "final", isNew: boolean) => run(["sum_of/1", [], { number: 1, step, isNew }]);
   expect(call("value", true)).toBe(0n);
   expect(() => call("final", false)).toThrow("its thread has ended");
