@@ -15,7 +15,7 @@ jobs:
   executables:
     strategy:
       matrix:
-        machine: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel]
+        machine: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel, windows-2025]
     runs-on: ${{ matrix.machine }}
     steps:
       - uses: actions/checkout@v5
@@ -24,6 +24,7 @@ jobs:
           node-version: 24
       - run: npm ci
       - run: node scripts/build/release-stamp.ts "$GITHUB_REF_NAME"
+        shell: bash
       - run: node scripts/build/release-files.ts
       - uses: actions/upload-artifact@v4
         with:

@@ -1,27 +1,31 @@
 /**
  * Builds one executable with Deno. `deno compile` needs Deno's base binary `denort`, which it downloads or takes from
  * `DENORT_BIN`. Without it, this script checks everything else and reports what it checked.
- * `node scripts/build/compile-deno.ts`
+ * `node scripts/build/compile-deno.ts [--required]` With `--required` it fails instead.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { parseArgs } from "node:util";
 import { freePort } from "../../test/support/free-port.ts";
 import { commandFor, ServerProcess } from "../../test/support/server-process.ts";
 import { bundleConsole } from "./console-bundle.ts";
 
 const root = join(import.meta.dirname, "../..");
-const out = join(root, "dist/quolite-deno");
+const { values } = parseArgs({ options: { required: { type: "boolean", default: false } } });
+const isWindows = process.platform === "win32";
+const name = `dist/quolite-deno${isWindows ? ".exe" : ""}`;
+const out = join(root, name);
 const entry = "src/runtime/deno/main.ts";
 const workers = ["worker", "serving"].map((name) => `src/runtime/deno/${name}.ts`);
 const wasm = "node_modules/@sqlite.org/sqlite-wasm/dist/sqlite3.wasm";
-const [deno = "deno"] = commandFor("deno", entry);
+const [deno = "deno"] = isWindows ? [join(root, "node_modules/deno/deno.exe")] : commandFor("deno", entry);
 /** Exactly the permissions that the server needs. */
 const permissions = ["--allow-net", "--allow-read", "--allow-write", "--allow-env", "--allow-sys"];
 
 function runDeno(args: readonly string[]): { readonly ok: boolean; readonly out: string; readonly error: string } {
-  const ran = spawnSync(deno, args, { cwd: root, encoding: "utf8", timeout: 120_000, maxBuffer: 64 * 1024 * 1024 });
+  const ran = spawnSync(deno, args, { cwd: root, encoding: "utf8", timeout: 600_000, maxBuffer: 64 * 1024 * 1024 });
   return { ok: ran.status === 0, out: ran.stdout, error: ran.stderr };
 }
 
@@ -54,7 +58,8 @@ async function tryOut(command: (folder: string) => readonly string[]): Promise<n
       ],
     });
     const code = await server.end("SIGTERM");
-    if (code !== 0) throw new Error(`ended with ${code}:\n${server.said}`);
+    // Windows has no SIGTERM, so the process was killed there.
+    if (code !== 0 && !isWindows) throw new Error(`ended with ${code}:\n${server.said}`);
     if (!existsSync(join(home, "data/db.sqlite"))) throw new Error("it left no database behind");
     return Math.round(server.readyMs);
   } finally {
@@ -74,8 +79,8 @@ const included = [...workers, wasm].flatMap((file) => ["--include", file]);
 const compiled = runDeno(["compile", "--no-check", ...permissions, ...included, "--output", out, entry]);
 if (compiled.ok) {
   const readyMs = await tryOut(() => [out]);
-  console.log(`dist/quolite-deno: ${(statSync(out).size / 1e6).toFixed(1)} MB, ready ${readyMs} ms after its start`);
-} else if (/denort|dns error|error sending request|client error/i.test(compiled.error)) {
+  console.log(`${name}: ${(statSync(out).size / 1e6).toFixed(1)} MB, ready ${readyMs} ms after its start`);
+} else if (!values.required && /denort|dns error|error sending request|client error/i.test(compiled.error)) {
   console.log("not checked: the executable itself. Deno's base binary denort is not here and could not be downloaded;");
   console.log("set DENORT_BIN to its path, or run this where the network has it");
 } else {

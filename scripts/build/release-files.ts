@@ -3,30 +3,40 @@
  * `node scripts/build/release-files.ts [--without-deno]` Deno's base binary must be downloadable otherwise.
  */
 import { execFileSync } from "node:child_process";
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { zipSync } from "fflate";
 
 const root = join(import.meta.dirname, "../..");
 const out = join(root, "dist/release");
 const { version }: { version: string } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 const { values } = parseArgs({ options: { "without-deno": { type: "boolean", default: false } } });
-const machine = `${process.platform}-${process.arch}`;
+const isWindows = process.platform === "win32";
+const machine = `${isWindows ? "windows" : process.platform}-${process.arch}`;
+const extension = isWindows ? ".exe" : "";
+const licences = ["LICENSE", "third-party-licenses.txt"];
 
 const run = (script: string, ...args: readonly string[]): void => {
   execFileSync(process.execPath, [join(root, "scripts", script), ...args], { stdio: "inherit" });
 };
 
-/** Packs an executable as `quolite`, with the licences. */
+/** Packs an executable as `quolite`, with the licences: in a zip file for Windows, and otherwise in a tar file. */
 function pack(binary: string, name: string): void {
   const folder = mkdtempSync(join(tmpdir(), "quolite-release-"));
   try {
-    copyFileSync(join(root, "dist", binary), join(folder, "quolite"));
-    for (const file of ["LICENSE", "third-party-licenses.txt"])
-      copyFileSync(join(root, "dist/npm", file), join(folder, file));
-    const archive = join(out, `quolite-v${version}-${name}.tar.gz`);
-    execFileSync("tar", ["-czf", archive, "-C", folder, "quolite", "LICENSE", "third-party-licenses.txt"]);
+    const program = `quolite${extension}`;
+    copyFileSync(join(root, "dist", binary + extension), join(folder, program));
+    for (const file of licences) copyFileSync(join(root, "dist/npm", file), join(folder, file));
+    const archive = join(out, `quolite-v${version}-${name}.${isWindows ? "zip" : "tar.gz"}`);
+    const files = [program, ...licences];
+    if (isWindows)
+      writeFileSync(
+        archive,
+        zipSync(Object.fromEntries(files.map((file) => [file, readFileSync(join(folder, file))]))),
+      );
+    else execFileSync("tar", ["-czf", archive, "-C", folder, ...files]);
     console.log(archive.slice(root.length + 1));
   } finally {
     rmSync(folder, { recursive: true, force: true });
@@ -36,15 +46,14 @@ function pack(binary: string, name: string): void {
 mkdirSync(out, { recursive: true });
 run("build/build.ts");
 run("build/compile.ts");
-run("check/smoke.ts");
+run("check/smoke.ts", "--binary", join(root, `dist/quolite${extension}`));
 pack("quolite", machine);
 if (process.platform === "linux") {
   run("build/compile.ts", "--target", `${machine}-musl`);
   pack(`quolite-${machine}-musl`, `${machine}-musl`);
 }
 if (!values["without-deno"]) {
-  run("build/compile-deno.ts");
-  if (!existsSync(join(root, "dist/quolite-deno"))) throw new Error("Deno made no executable");
-  run("check/smoke.ts", "--binary", join(root, "dist/quolite-deno"));
+  run("build/compile-deno.ts", "--required");
+  run("check/smoke.ts", "--binary", join(root, `dist/quolite-deno${extension}`));
   pack("quolite-deno", `${machine}-deno`);
 }

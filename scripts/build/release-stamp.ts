@@ -3,7 +3,7 @@
  * `dist/release-notes.md`. Changes the checkout.
  * `node scripts/build/release-stamp.ts v1.2.3` The tag must be that of the version.
  */
-import { execFileSync } from "node:child_process";
+import { execFileSync, execSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "../../src/core/base/mod.ts";
@@ -32,10 +32,10 @@ for (const [name, value] of Object.entries(values)) {
 writeFileSync(source, text);
 
 const repository = process.env.GITHUB_REPOSITORY;
+// On Windows npm is a batch file, which needs a shell.
 if (repository !== undefined)
-  execFileSync(
-    "npm",
-    ["pkg", "set", "repository.type=git", `repository.url=git+https://github.com/${repository}.git`],
-    { cwd: root, stdio: "inherit" },
-  );
+  execSync(`npm pkg set repository.type=git repository.url=git+https://github.com/${repository}.git`, {
+    cwd: root,
+    stdio: "inherit",
+  });
 console.log(`${tag}: commit ${values.commit} of ${values.buildTime}`);
