@@ -192,6 +192,7 @@ function sftpCases(ports: RuntimePorts, home: string, account: SshAccount, prefi
   const storeAt = (login: string, query: Readonly<Record<string, string>>): ObjectStore => {
     const place = openStoreUrl(`sftp://${login}/replicas?${new URLSearchParams(query)}`, {
       ports,
+      os: ports.process.os,
       sftp: ports.sftp,
       files: ports.files,
       folders: blockingFiles(ports.files),

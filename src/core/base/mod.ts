@@ -43,6 +43,7 @@ export { IdMap } from "./id-map.ts";
 export { type LogFields, logFields, logWord, withoutSecrets } from "./log-text.ts";
 export { nearest } from "./nearest.ts";
 export { isJsonObject, type JsonObject, parseJson } from "./parse-json.ts";
+export { fileNameError, fileUrlOf, homeOf, isAbsolute, parentOf, withSlashes } from "./paths.ts";
 export { Prng } from "./prng.ts";
 export * as protocolTexts from "./protocol/mod.ts";
 export { resultLimitMax } from "./result-limit.ts";

@@ -29,7 +29,7 @@ export async function runNode(ports: RuntimePorts, args: readonly string[], size
   log.log(main, `${main} starting, version ${build.version}, SQLite ${build.sqliteVersion}, commit ${build.commit}`);
   log.log(main, `${system.runtime}, target architecture is ${system.arch}, operating system target is ${system.os}`);
   log.log(main, `launch command: ${shownCommand(system).join(" ")}`);
-  const warning = readAheadWarning(ports.files, system);
+  const warning = system.os === "linux" ? readAheadWarning(ports.files, system) : null;
   if (warning !== null) log.log(main, warning);
   const node = new NodeServer({ ports, config, log, ...(sizes && { sizes }) });
   stopping.addEventListener("abort", () => node.stop());

@@ -40,7 +40,7 @@ export function hostEnvironmentOf({
     arch,
     runtime,
     cpus,
-    memoryBytes: memoryLimit(files, machineMemoryBytes),
+    memoryBytes: os === "linux" ? memoryLimit(files, machineMemoryBytes) : machineMemoryBytes,
     runtimeBytes,
     resolvePath: (path) => system.resolvePath(path),
     exists: (path) => files.exists(path),

@@ -98,7 +98,8 @@ async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: 
   }
 }
 
-function temporaryDirectory({ files }: RuntimePorts, folders: FolderCalls): string {
+function temporaryDirectory({ files, process: system }: RuntimePorts, folders: FolderCalls): string {
+  if (system.os !== "linux") return folders.tmpdir();
   const hasSpace = files.exists(memoryDirectory) && files.space(memoryDirectory).freeBytes >= memoryDirectoryBytesMin;
   return hasSpace ? memoryDirectory : folders.tmpdir();
 }

@@ -1,9 +1,7 @@
-import type { Outcome } from "../base/mod.ts";
+import { fileUrlOf, type Outcome, withSlashes } from "../base/mod.ts";
 import type { RuntimePorts } from "../ports/mod.ts";
 import { type ExtensionFile, ModuleThread } from "../sql/extensions/mod.ts";
 import { readExtensionFiles } from "./extension-files.ts";
-
-const urlOf = (absolutePath: string): string => `file://${absolutePath.split("/").map(encodeURIComponent).join("/")}`;
 
 /** Reads and test-loads the files in `-extensions-path`. Fails if `stopping` aborts. */
 export async function readExtensions(
@@ -13,8 +11,9 @@ export async function readExtensions(
 ): Promise<Outcome<readonly ExtensionFile[]>> {
   const modules = new ModuleThread(ports, stopping);
   try {
-    return await readExtensionFiles(ports.files, paths, async (path) => {
-      const url = urlOf(system.resolvePath(path));
+    const slashed = paths.map((path) => withSlashes(path, system.os));
+    return await readExtensionFiles(ports.files, slashed, async (path) => {
+      const url = fileUrlOf(system.resolvePath(path));
       const functions = await modules.functionsOf(url);
       return functions && { url, functions };
     });

@@ -46,7 +46,7 @@ export interface Process {
   /** Baseline memory of this runtime, in excess of the leanest runtime's. */
   readonly runtimeBytes: number;
   env(name: string): string | undefined;
-  /** Makes a path absolute. */
+  /** Makes a path absolute. The result has forward slashes on Windows too: `C:/data`, `//server/share/data`. */
   resolvePath(path: string): string;
   /**
    * Locks an existing directory against other nodes, in this process and in others. Returns a function that unlocks it. The lock is also
@@ -67,7 +67,7 @@ export interface Process {
   writeError(text: string): void;
   /** Whether stderr is a terminal. */
   hasErrorTerminal(): boolean;
-  /** Sets the receiver of the signals that request a clean stop. It may be called several times. */
+  /** Sets the receiver of the signals that request a clean stop, or of Windows' equivalents. It may be called several times. */
   onSignal(receive: (signal: "SIGINT" | "SIGTERM") => void): void;
   memory(): { readonly residentBytes: number; readonly heapUsedBytes: number; readonly heapTotalBytes: number };
   /** Returns the CPU time that all threads have used since startup. */
@@ -96,7 +96,8 @@ export const goName = (word: string): string => goNames[word] ?? word;
 /** Returns the program's name for the path under which it was started. A file with another name is `quolite`. */
 export function programNamed(path: string): Program {
   const name = /([^\\/.]*)(?:\.\w+)?$/.exec(path)?.[1];
-  return programs.find((one) => one === name) ?? "quolite";
+  // Windows ignores the case of names.
+  return programs.find((one) => one === (/\.exe$/i.test(path) ? name?.toLowerCase() : name)) ?? "quolite";
 }
 
 interface InterfaceAddress {
@@ -116,12 +117,3 @@ export const interfacesOf = (
     hardwareAddress: addresses[0]?.mac ?? "",
     loopback: addresses[0]?.internal ?? false,
   }));
-
-/**
- * Converts a path of Windows to forward slashes, which Windows accepts too, so that the core can join and split all paths on "/". The
- * prefix `\\?\` of a drive or share is dropped, since it forbids them. On other systems a backslash is part of a name.
- */
-export function withSlashes(path: string, os: string): string {
-  if (goName(os) !== "windows") return path;
-  return path.replaceAll("\\", "/").replace(/^\/\/[?.]\/(?:(?=[a-z]:)|(UNC\/))/i, (_, share) => (share ? "//" : ""));
-}

@@ -2,10 +2,12 @@ import { messageOf } from "../base/mod.ts";
 import { type FileError, folderInUse } from "../ports/mod.ts";
 
 /** Returns the listen error with a hint on how to fix it. `flag` is the flag that sets the address. */
-export function listenError(error: unknown, flag: string): string {
+export function listenError(error: unknown, flag: string, os: string): string {
   const reason = messageOf(error);
   if (reason.endsWith("address already in use"))
     return `${reason}; stop the program that has this port, or choose another one with ${flag}`;
+  if (reason.endsWith("permission denied") && os === "windows")
+    return `${reason}; Windows or another program has reserved this port, so choose another one with ${flag}`;
   if (reason.endsWith("permission denied")) return `${reason}; choose a port above 1023 with ${flag}`;
   if (/(?:no such host|cannot assign requested address)$/.test(reason))
     return `${reason}; ${flag} needs an address of this machine, and its -adv-addr the one that others use`;
@@ -19,9 +21,15 @@ const folderHints: Readonly<Record<string, string>> = {
   ENOTDIR: "choose a directory, not a file",
 };
 
+/** Windows reports EPERM both for a missing permission and for a file that is in use. */
+const windowsHints: Readonly<Record<string, string>> = {
+  EPERM: "check that this user can write there, and that no other program, such as a virus scanner, has the file open",
+  EBUSY: "close the program that has the file open",
+};
+
 /** Returns the data directory's error with a hint on how to fix it. */
-export function folderError(error: FileError): string {
-  const hint = folderHints[error.code];
+export function folderError(error: FileError, os: string): string {
+  const hint = (os === "windows" ? windowsHints[error.code] : undefined) ?? folderHints[error.code];
   return hint === undefined ? error.message : `${error.message}; ${hint}`;
 }
 

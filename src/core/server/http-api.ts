@@ -47,7 +47,8 @@ const ownFilesMax = 100;
 const reservedShare = 1 / 8;
 
 /** Returns the number of client connections that the limit on open files allows, or infinity if no limit is known. */
-function connectionsMax(files: Files): number {
+function connectionsMax({ files, process: system }: RuntimePorts): number {
+  if (system.os !== "linux") return Number.POSITIVE_INFINITY;
   const openFilesMax = Number(/^Max open files +(\d+)/m.exec(limitsText(files))?.[1] ?? Number.POSITIVE_INFINITY);
   return Math.max(1, Math.floor(openFilesMax * (1 - reservedShare)) - ownFilesMax);
 }
@@ -172,7 +173,7 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
       host: httpAddress.host,
       port: portOf(httpAddress),
       headerBytesMax: config.httpHeaderBytesMax,
-      connectionsMax: Math.min(config.httpConnectionsMax, connectionsMax(ports.files)),
+      connectionsMax: Math.min(config.httpConnectionsMax, connectionsMax(ports)),
       headMsMax: config.httpRequestTimeoutMs,
       idleMsMax: config.httpIdleTimeoutMs,
       unsentBytesMax: Math.max(unsentBytesLeast, (config.memoryBytesMax - 80 * 1024 * 1024) / 4),
@@ -186,7 +187,8 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
     secured?.watch((renewed) => server.renewTls(renewed));
     return done({ server, threads, boundAddress: boundAddress(httpAddress, server.port) });
   } catch (error) {
-    return failed(`failed to start HTTP server: ${listenError(error, "-http-addr")}`);
+    const { process: system } = ports;
+    return failed(`failed to start HTTP server: ${listenError(error, "-http-addr", system.os)}`);
   }
 }
 

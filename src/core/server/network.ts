@@ -41,13 +41,13 @@ export function createNetwork(
 }
 
 /** Opens the port for other nodes. */
-export async function listenToPeers(network: Network, { raftAddress }: Config): Promise<Outcome<null>> {
+export async function listenToPeers(network: Network, { raftAddress }: Config, os: string): Promise<Outcome<null>> {
   try {
     portOf(raftAddress);
     await network.listen();
     return done(null);
   } catch (error) {
-    return failed(`failed to listen on ${raftAddress.text}: ${listenError(error, "-raft-addr")}`);
+    return failed(`failed to listen on ${raftAddress.text}: ${listenError(error, "-raft-addr", os)}`);
   }
 }
 

@@ -337,7 +337,8 @@ export class NodeServer {
     const config = this.#config;
     if (!this.#closedPorts.includes("raft")) {
       const { listenToPeers } = await import("./network.ts");
-      const peers = await listenToPeers(network, config);
+      const { process: system } = this.#ports;
+      const peers = await listenToPeers(network, config, system.os);
       if (!peers.ok) return { type: "address", message: peers.error };
     }
     this.#api = {

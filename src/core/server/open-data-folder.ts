@@ -47,7 +47,7 @@ export function openDataFolder(
     return done({ identity: identity.value, unlock });
   } catch (error) {
     if (!(error instanceof FileError)) throw error;
-    return refuse(folderError(error));
+    return refuse(folderError(error, system.os));
   }
 }
 

@@ -20,5 +20,14 @@ function googleAddresses({ process: system }: Pick<RuntimePorts, "process">): Go
 export function storeSources(ports: RuntimePorts, folders = new ThreadFiles(ports).files): StoreSources {
   const { files, sftp, process: system } = ports;
   const env = (name: string): string | undefined => system.env(name);
-  return { ports, files, folders, sftp, aws: awsEnvironment(ports), google: googleAddresses(ports), env };
+  return {
+    ports,
+    os: system.os,
+    files,
+    folders,
+    sftp,
+    aws: awsEnvironment(ports),
+    google: googleAddresses(ports),
+    env,
+  };
 }

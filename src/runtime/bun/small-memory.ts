@@ -83,8 +83,8 @@ function execKeepingDescriptors(path: string, args: string[], env: NodeJS.Proces
 export function restartWithLeanJsc(): void {
   const { argv, argv0, env, execPath } = process;
   const isSet = Object.keys(tinySettings).some((name) => name.startsWith("BUN_") && env[name] !== undefined);
-  if (!isCompiled || isSet) return;
-  const memoryBytes = process.constrainedMemory();
+  if (!isCompiled || isSet || process.platform !== "linux") return;
+  const memoryBytes = process.constrainedMemory() || Number.POSITIVE_INFINITY;
   const small = memoryBytes < tinyBytes ? tinySettings : memoryBytes < leanBytes ? leanSettings : smallSettings;
   const fitting = memoryBytes < smallBytes ? small : ampleSettings;
   try {

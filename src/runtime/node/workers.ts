@@ -30,7 +30,8 @@ export function exit(code: number): never {
 export function threadsOf(source: URL | string): StartThread {
   return (events) => {
     const { Worker } = process.getBuiltinModule("node:worker_threads");
-    const isSmall = process.constrainedMemory() < 512 * 1024 * 1024;
+    // Zero means that no limit is known, as on Windows and macOS.
+    const isSmall = (process.constrainedMemory() || Number.POSITIVE_INFINITY) < 512 * 1024 * 1024;
     const worker = new Worker(source, {
       eval: typeof source === "string",
       ...(isSmall && { resourceLimits: smallLimits }),

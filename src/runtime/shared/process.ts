@@ -2,8 +2,8 @@ import { Buffer } from "node:buffer";
 import fs from "node:fs";
 import process from "node:process";
 import type { DatabaseSync } from "node:sqlite";
-import { codeOf, done, failed, messageOf, type Outcome } from "../../core/base/mod.ts";
-import { folderInUse, goName, interfacesOf, type Process, programNamed, withSlashes } from "../../core/ports/mod.ts";
+import { codeOf, done, failed, messageOf, type Outcome, withSlashes } from "../../core/base/mod.ts";
+import { folderInUse, goName, interfacesOf, type Process, programNamed } from "../../core/ports/mod.ts";
 import { withSqliteChecks } from "../../core/sql/wasm/mod.ts";
 import { sleep } from "./clock.ts";
 
@@ -18,6 +18,8 @@ export interface ProcessQuirks extends Partial<Process> {
 
 /** The longest wait for the reader of the log, since a node must keep running without one. */
 const logWaitMsMax = 1000;
+
+const isWindows = process.platform === "win32";
 
 export function createProcess({ wasmFile, ...quirks }: ProcessQuirks): Process {
   // Compiled right away, since the first thread needs it. `loadWasm` reports a failure.
@@ -35,7 +37,7 @@ export function createProcess({ wasmFile, ...quirks }: ProcessQuirks): Process {
     cpus: os.availableParallelism(),
     machineMemoryBytes: os.totalmem(),
     env: (name) => process.env[name],
-    resolvePath: (name) => withSlashes(process.getBuiltinModule("node:path").resolve(name), process.platform),
+    resolvePath: (name) => withSlashes(process.getBuiltinModule("node:path").resolve(name), goName(process.platform)),
     lockFolder: lockDirectory,
     // An abstract socket needs no file, and disappears with its process.
     lockName: (name) =>
@@ -49,15 +51,14 @@ export function createProcess({ wasmFile, ...quirks }: ProcessQuirks): Process {
     hasErrorTerminal: () => process.getBuiltinModule("node:tty").isatty(2),
     onSignal(receive) {
       for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => receive(signal));
+      // Windows never sends SIGTERM. These two stand for Ctrl-Break and for closing the console window.
+      if (isWindows) for (const signal of ["SIGBREAK", "SIGHUP"] as const) process.on(signal, () => receive("SIGTERM"));
     },
     cpuMs() {
       const { user, system } = process.cpuUsage();
       return (user + system) / 1000;
     },
-    memory() {
-      const { rss, heapUsed, heapTotal } = process.memoryUsage();
-      return { residentBytes: rss, heapUsedBytes: heapUsed, heapTotalBytes: heapTotal };
-    },
+    memory,
     async authorities() {
       const { getCACertificates } = process.getBuiltinModule("node:tls");
       return [...new Set([...getCACertificates("default"), ...getCACertificates("system")])].join("\n");
@@ -70,11 +71,28 @@ export function createProcess({ wasmFile, ...quirks }: ProcessQuirks): Process {
   };
 }
 
+function memory(): ReturnType<Process["memory"]> {
+  try {
+    const { rss, heapUsed, heapTotal } = process.memoryUsage();
+    return { residentBytes: rss, heapUsedBytes: heapUsed, heapTotalBytes: heapTotal };
+  } catch {
+    // On Linux, Node needs /proc for that call. The peak stands in for the current size.
+    const heap = process.getBuiltinModule("node:v8").getHeapStatistics();
+    const residentBytes = process.resourceUsage().maxRSS * 1024;
+    return { residentBytes, heapUsedBytes: heap.used_heap_size, heapTotalBytes: heap.total_heap_size };
+  }
+}
+
 /**
  * Writes synchronously to a standard stream, and returns false if its reader is gone. The rest of the string is dropped after any
  * other error, or if a pipe stays full for `waitMsMax`.
  */
 function writeAll(descriptor: number, text: string, waitMsMax: number): boolean {
+  if (isWindows && process.getBuiltinModule("node:tty").isatty(descriptor)) {
+    // A console would read plain bytes in its own code page instead of UTF-8. The stream converts them, and writes at once.
+    (descriptor === 1 ? process.stdout : process.stderr).write(text);
+    return true;
+  }
   let bytes = Buffer.from(text);
   let waitedMs = 0;
   while (bytes.length > 0) {
@@ -82,7 +100,8 @@ function writeAll(descriptor: number, text: string, waitMsMax: number): boolean 
       bytes = bytes.subarray(fs.writeSync(descriptor, bytes));
     } catch (error) {
       const code = codeOf(error);
-      if (code !== "EAGAIN" || waitedMs >= waitMsMax) return code !== "EPIPE";
+      // Windows may report a closed pipe as EOF.
+      if (code !== "EAGAIN" || waitedMs >= waitMsMax) return code !== "EPIPE" && code !== "EOF";
       const pauseMs = waitedMs < 100 ? 1 : 10;
       sleep(pauseMs);
       waitedMs += pauseMs;

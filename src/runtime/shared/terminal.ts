@@ -80,7 +80,8 @@ function historySearch(
 /** The port `Terminal` over `node:readline`. */
 export function openTerminal(options: TerminalOptions): Terminal {
   const { stdin: input, stdout: output, env } = process;
-  const term = env.TERM ?? "";
+  // Windows consoles don't set TERM.
+  const term = env.TERM ?? (process.platform === "win32" ? "console" : "");
   const { historyFile } = options;
   const isOutputTerminal = output.isTTY === true;
   const size = (): ReturnType<Terminal["window"]> =>

@@ -1,3 +1,4 @@
+import { parentOf } from "../../base/mod.ts";
 import { type AsyncFile, AsyncFiles, FileError, unlessAborted } from "../../ports/mod.ts";
 import type {
   ByteRange,
@@ -68,7 +69,7 @@ export class FileStore implements ObjectStore {
   async *list(prefix: string, after: string | null, signal: AbortSignal): AsyncIterable<ObjectInfo> {
     const files = this.#until(signal);
     const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
-    for (const name of await files.call("list", `${this.#root}/${folder}`.replace(/\/$/, ""))) {
+    for (const name of await files.call("list", parentOf(`${this.#root}/${folder}`))) {
       const key = `${folder}${name}`;
       if (key.startsWith(prefix) && !isScratch(name) && (after === null || key > after))
         yield await this.#describe(files, key);
@@ -91,7 +92,7 @@ export class FileStore implements ObjectStore {
 
   #place(key: string): { readonly folder: string; readonly path: string } {
     const path = `${this.#root}/${key}`;
-    return { folder: path.slice(0, path.lastIndexOf("/")), path };
+    return { folder: parentOf(path), path };
   }
 
   async #describe(files: AsyncFiles, key: string): Promise<ObjectInfo> {

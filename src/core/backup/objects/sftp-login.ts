@@ -1,3 +1,4 @@
+import { homeOf } from "../../base/mod.ts";
 import { type Files, type ReceivedHostKey, readText, type SftpLogin } from "../../ports/mod.ts";
 
 /** A server's public key, as listed in a `known_hosts` file. */
@@ -75,6 +76,7 @@ export interface SftpAccount {
 
 /** The files and environment variables in which to look for keys. */
 interface SftpEnvironment {
+  readonly os: string;
   readonly files: Pick<Files, "exists" | "open">;
   env(name: string): string | undefined;
 }
@@ -82,9 +84,9 @@ interface SftpEnvironment {
 const keyNames = ["id_ed25519", "id_ecdsa", "id_rsa"];
 
 /** Collects the login's credentials, or throws. Rereads all files, so that a correction applies to the next connection. */
-export async function sftpLogin(account: SftpAccount, { files, env }: SftpEnvironment): Promise<SftpLogin> {
+export async function sftpLogin(account: SftpAccount, { os, files, env }: SftpEnvironment): Promise<SftpLogin> {
   const { host, port, user, password, keyPath, hostKey } = account;
-  const folder = `${env("HOME") ?? ""}/.ssh`;
+  const folder = `${homeOf(env) ?? ""}/.ssh`;
   const takesAll = password === null && keyPath === null;
   const keys = takesAll ? keyNames.flatMap((name) => readKey(files, `${folder}/${name}`) ?? []) : [];
   if (keyPath !== null) keys.push(readGivenKey(files, keyPath));
@@ -92,7 +94,9 @@ export async function sftpLogin(account: SftpAccount, { files, env }: SftpEnviro
   if (password === null && keys.length === 0 && agent === null)
     throw new Error(`no way to log in on ${host}: no password, no key without a passphrase in ${folder}, and no agent`);
   const name = knownName(host, port);
-  const lists = [`${folder}/known_hosts`, "/etc/ssh/ssh_known_hosts"].map((path) => readIfAllowed(files, path) ?? "");
+  // Any user of Windows could create /etc.
+  const shared = os === "windows" ? [] : ["/etc/ssh/ssh_known_hosts"];
+  const lists = [`${folder}/known_hosts`, ...shared].map((path) => readIfAllowed(files, path) ?? "");
   const known = hostKey === null ? await findHostKeys(lists.join("\n"), name) : [givenHostKey(hostKey)];
   return {
     host,

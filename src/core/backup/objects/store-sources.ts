@@ -15,6 +15,8 @@ import { S3Store } from "./s3-store.ts";
 /** The dependencies needed to open a store. */
 export interface StoreSources {
   readonly ports: StorePorts;
+  /** As in the `Process` port. */
+  readonly os: string;
   readonly sftp: Sftp;
   /** For keys and settings. */
   readonly files: Files;

@@ -1,4 +1,4 @@
-import { done, failed, type Outcome } from "../../base/mod.ts";
+import { done, failed, isAbsolute, type Outcome } from "../../base/mod.ts";
 import { FileStore } from "./file-store.ts";
 import type { ObjectStore } from "./object-store.ts";
 import { SftpConnection } from "./sftp-connection.ts";
@@ -180,14 +180,19 @@ function placeIn(
     : failed(fault);
 }
 
-function openFolder({ host, path }: Parts, { ports, folders }: StoreSources): Outcome<ReplicaPlace> {
-  if (host !== "" || path === "") return failed("a directory's URL must be file:///DIR with an absolute path");
-  const store = new FileStore(folders, ports, `/${path}`);
-  return done({ store, layout: layoutOf("", ltxFolder), name: `file:///${path}` });
+function openFolder({ host, path }: Parts, { ports, os, folders }: StoreSources): Outcome<ReplicaPlace> {
+  const isWindows = os === "windows";
+  const folder = !isWindows ? `/${path}` : host === "" ? `${path}/` : `//${host}/${path}`;
+  if (isWindows && (path === "" || !isAbsolute(folder, os)))
+    return failed("on Windows, a directory's URL must be file:///C:/DIR or file://SERVER/SHARE/DIR");
+  if (!isWindows && (host !== "" || path === ""))
+    return failed("a directory's URL must be file:///DIR with an absolute path");
+  const store = new FileStore(folders, ports, folder);
+  return done({ store, layout: layoutOf("", ltxFolder), name: `file://${host}/${path}` });
 }
 
 /** As in Litestream, the path is relative to the user's home directory. */
-function openSftpFolder(parts: Parts, { ports, files, sftp, env }: StoreSources): Outcome<ReplicaPlace> {
+function openSftpFolder(parts: Parts, { ports, os, files, sftp, env }: StoreSources): Outcome<ReplicaPlace> {
   const { host, port, user, password, path, query } = parts;
   if (host === "" || user === "" || path === "") return failed("an SSH server's URL must be sftp://USER@HOST/DIR");
   const fault = objectError("folder", path);
@@ -200,7 +205,7 @@ function openSftpFolder(parts: Parts, { ports, files, sftp, env }: StoreSources)
     keyPath: query.get("keypath") ?? null,
     hostKey: query.get("hostkey") ?? null,
   };
-  const connection = new SftpConnection(ports, sftp, () => sftpLogin(account, { files, env }));
+  const connection = new SftpConnection(ports, sftp, () => sftpLogin(account, { os, files, env }));
   const name = `sftp://${user}@${host}${port === null ? "" : `:${port}`}/${path}`;
   return done({ store: new SftpStore(ports, connection, path), layout: layoutOf("", ltxFolder), name });
 }

@@ -1,4 +1,4 @@
-import { done, failed, isJsonObject, type Outcome } from "../../base/mod.ts";
+import { done, failed, fileNameError, isAbsolute, isJsonObject, type Outcome, withSlashes } from "../../base/mod.ts";
 import { flag, mismatch, type Parsed, parseObject, type Shape, string } from "../../base/schema/mod.ts";
 import {
   FileStore,
@@ -80,11 +80,13 @@ function placeIn(opened: Outcome<OpenedBucket>, member: string, key: string, idN
   return done({ store, key, name: `${name}/${key}`, id: { type: "metadata", name: idName } });
 }
 
-function openFolder(sub: Parsed<typeof fileFields>, { ports, folders }: StoreSources): Outcome<BackupPlace> {
-  const { dir: folder, name: key } = sub;
-  if (!folder.startsWith("/")) return failed(`directory path must be absolute: ${folder}`);
+function openFolder(sub: Parsed<typeof fileFields>, { ports, os, folders }: StoreSources): Outcome<BackupPlace> {
+  const [folder, key] = [withSlashes(sub.dir, os), sub.name];
+  if (!isAbsolute(folder, os)) return failed(`directory path must be absolute: ${folder}`);
   if (key === "" || key.includes("..") || /[/\\]/.test(key))
     return failed(`invalid file parameter: ${key} (must be a simple filename without path separators)`);
+  const fault = fileNameError(`${folder}/${key}`, os);
+  if (fault !== null) return failed(fault);
   const store = new FileStore(folders, ports, folder);
   return done({ store, key, name: `dir:${folder}, file:${key}`, id: { type: "file", folder } });
 }

@@ -1,7 +1,16 @@
 import { IdentityFile } from "../../backup/age/mod.ts";
 import { ReplicaReader, RestoreProgress, type RestoreTarget } from "../../backup/log/mod.ts";
 import { openStoreUrl } from "../../backup/objects/mod.ts";
-import { createHasher, done, failed, friendlySize, messageOf, type Outcome } from "../../base/mod.ts";
+import {
+  createHasher,
+  done,
+  failed,
+  fileNameError,
+  friendlySize,
+  messageOf,
+  type Outcome,
+  parentOf,
+} from "../../base/mod.ts";
 import { flagsText, parseFlags } from "../../config/mod.ts";
 import { blockingFiles, type FileHandle, type Files, type RuntimePorts } from "../../ports/mod.ts";
 import { storeSources } from "../../server/mod.ts";
@@ -38,7 +47,7 @@ class OutputFile {
     this.handle.dataSync();
     for (const ending of companions) this.#files.remove(`${this.path}${ending}`);
     this.#files.rename(this.#temporaryPath, this.path);
-    this.#files.syncFolder(this.path.slice(0, this.path.lastIndexOf("/")) || "/");
+    this.#files.syncFolder(parentOf(this.path));
     return done(null);
   }
 
@@ -51,7 +60,7 @@ class OutputFile {
 
 /** Returns an error if the folder of a new file is missing, or null. */
 function missingFolder(files: Files, path: string): string | null {
-  const folder = path.slice(0, path.lastIndexOf("/")) || "/";
+  const folder = parentOf(path);
   return files.exists(folder) ? null : `there is no directory ${folder}`;
 }
 
@@ -103,7 +112,10 @@ async function carryOut(
   const reader = new ReplicaReader(place.value, identity, await createHasher(), timers, stopping.signal);
   if (output === null) return listStates(reader, place.value.name);
   const path = system.resolvePath(output);
-  const fault = missingFolder(ports.files, path) ?? (replaces ? null : takenBy(ports.files, path));
+  const fault =
+    fileNameError(path, system.os) ??
+    missingFolder(ports.files, path) ??
+    (replaces ? null : takenBy(ports.files, path));
   if (fault !== null) return failed(fault);
   const file = new OutputFile(ports.files, path, replaces, system.pid);
   // It never gets its name.

@@ -49,7 +49,7 @@ async function download(session: Session, path: string, file: string, done: stri
     if (response.status === 401) throw new CommandError("unauthorized");
     if (response.status !== 200)
       throw new CommandError(`server responded with: ${response.status} ${response.statusText}`);
-    await saveBody(session.files, file, response);
+    await saveBody(session, file, response);
   });
   session.say(done);
 }
@@ -142,7 +142,7 @@ async function dumpSystem(session: Session, file: string): Promise<void> {
       text += `\n${"=".repeat(41)}\nURL: ${url}/${path}\nStatus: ${answer.line}\n\n${answer.text}\n`;
     }
   }
-  const output = openOutput(session.files, file);
+  const output = openOutput(session, file);
   output.writeAt(new TextEncoder().encode(text), 0);
   output.close();
 }

@@ -85,11 +85,11 @@ export class Completion {
 
   /** Returns the choices of a command, such as `[on|off]`, or the files in the folder that `word` names. */
   #argumentsOf(argument: string, word: string): readonly string[] {
-    const { files } = this.#session;
+    const { files, environment } = this.#session;
     if (!argument.includes("FILE")) return /^\[([a-z|]+)\]$/.exec(argument)?.[1]?.split("|") ?? [];
-    const folder = word.slice(0, word.lastIndexOf("/") + 1);
+    const folder = word.replace(environment.os === "windows" ? /[^\\/:]*$/ : /[^/]*$/, "");
     try {
-      return files.list(folder === "" ? "." : folder.slice(0, -1) || "/").map((name) => folder + name);
+      return files.list(folder === "" ? "." : folder.replace(/(?<=[^:])\/$/, "")).map((name) => folder + name);
     } catch {
       return [];
     }

@@ -1,4 +1,4 @@
-import { build } from "../../base/mod.ts";
+import { build, homeOf } from "../../base/mod.ts";
 import {
   type ClientTls,
   delay,
@@ -64,7 +64,7 @@ async function converse(
   const isRqlite = system.program === "rqlite";
   const log = (text: string): void => system.writeError(`[client] ${new Date(clock.nowMs()).toISOString()} ${text}\n`);
   const client = new ApiClient({ ...ports, log }, settings, tls);
-  const home = system.env("HOME") ?? system.env("USERPROFILE");
+  const home = homeOf((name) => system.env(name));
   const keepsHistory = home !== undefined && !(Number(system.env("RQLITE_HISTFILESIZE") ?? 1) <= 0);
   let completion: Completion | null = null;
   const terminal = await ports.openTerminal({
@@ -77,6 +77,7 @@ async function converse(
   const isPerson = !isRqlite && terminal.isTyped;
   let hasReader = true;
   const session = new Session(client, files, {
+    os: system.os,
     isRqlite,
     bails: work.bails,
     exports: !isRqlite && (work.mode !== null || work.lines.length > 0 || terminal.isInteractive),

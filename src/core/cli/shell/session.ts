@@ -22,6 +22,8 @@ type WindowSize = NonNullable<ReturnType<Terminal["window"]>>;
 
 /** Behaviour of a shell that depends on its command line and its terminal. */
 interface ShellEnvironment {
+  /** As in the `Process` port. */
+  readonly os: string;
   /** Whether it has only rqlite's commands. */
   readonly isRqlite: boolean;
   /** Whether the first error ends it. */
@@ -148,7 +150,7 @@ export class Session {
 
   /** Sends the next result to a file. */
   once(path: string | null): void {
-    const file = path === null ? null : openOutput(this.files, path);
+    const file = path === null ? null : openOutput(this, path);
     this.#once?.close();
     this.#once = file;
   }
@@ -215,7 +217,7 @@ export class Session {
 
   /** Sends results to a file from now on, or to stdout. */
   redirect(path: string | null): void {
-    const file = path === null ? null : openOutput(this.files, path);
+    const file = path === null ? null : openOutput(this, path);
     this.#output?.file.close();
     this.#output = file === null ? null : { file, position: 0 };
     this.outputName = path;

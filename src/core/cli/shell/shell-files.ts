@@ -1,3 +1,4 @@
+import { fileNameError } from "../../base/mod.ts";
 import {
   FileError,
   type FileHandle,
@@ -9,16 +10,24 @@ import {
 
 const chunkBytes = 256 * 1024;
 
+/** The parts of a session that writing a file needs. */
+interface Disk {
+  readonly files: Files;
+  readonly environment: { readonly os: string };
+}
+
 /** Empties a file, or creates it. Throws FileError. */
-export function openOutput(files: Files, path: string, mode: OpenMode = "create-shared"): FileHandle {
+export function openOutput({ files, environment }: Disk, path: string, mode: OpenMode = "create-shared"): FileHandle {
+  const fault = fileNameError(path, environment.os);
+  if (fault !== null) throw new FileError("EINVAL", fault);
   const file = files.open(path, mode);
   file.truncate(0);
   return file;
 }
 
 /** Writes a backup to a file that only its owner can read. Throws FileError. */
-export async function saveBody(files: Files, path: string, { body }: HttpClientResponse): Promise<void> {
-  const file = openOutput(files, path, "create");
+export async function saveBody(disk: Disk, path: string, { body }: HttpClientResponse): Promise<void> {
+  const file = openOutput(disk, path, "create");
   try {
     let position = 0;
     const reader = body.getReader();

@@ -31,6 +31,6 @@ export interface DiscoveryPorts {
   readonly timers: Timers;
   readonly dns: Dns;
   readonly httpClient: HttpClient;
-  readonly process: Pick<Process, "env" | "networkInterfaces" | "hostname">;
+  readonly process: Pick<Process, "env" | "networkInterfaces" | "hostname" | "os">;
   readonly log: Logger;
 }

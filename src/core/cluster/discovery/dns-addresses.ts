@@ -115,7 +115,9 @@ export class DnsAddresses implements JoinAddresses {
   async #services(name: string): Promise<readonly DnsService[]> {
     const { dns, files, process: system } = this.#ports;
     let fault: unknown = new Error(`${name} has no SRV records`);
-    for (const searched of searchedNames(name, systemText(files, "/etc/resolv.conf"), system.hostname)) {
+    // On Windows this path is an ordinary one, which any user may create.
+    const settings = system.os === "windows" ? "" : systemText(files, "/etc/resolv.conf");
+    for (const searched of searchedNames(name, settings, system.hostname)) {
       try {
         const services = await dns.services(searched);
         if (services.length > 0) return services;

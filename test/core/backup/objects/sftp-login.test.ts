@@ -15,7 +15,7 @@ function login(
   const files = new FaultyFiles();
   for (const [path, text] of Object.entries(texts)) files.put(path, new TextEncoder().encode(text));
   const env = (name: string): string | undefined => ({ HOME: "/h", ...variables })[name];
-  return sftpLogin({ ...account, ...given }, { files, env });
+  return sftpLogin({ ...account, ...given }, { os: "linux", files, env });
 }
 
 test("takes the keys in ~/.ssh that have no passphrase, and the agent", async () => {

@@ -84,7 +84,7 @@ export function sourcesOf(world: StoreWorld, variables: Readonly<Record<string, 
   const addresses = { tokenService: "", containers: "", instanceMetadata: "" };
   const sftp = { connect: () => Promise.reject(new SftpError("failed", "no SSH servers here")) };
   const [folders, aws, google] = [blockingFiles(files), { files, env, addresses }, { tokens: "", metadata: "" }];
-  return { ports: world.ports, sftp, files, folders, aws, google, env };
+  return { ports: world.ports, os: "linux", sftp, files, folders, aws, google, env };
 }
 
 function bodyOf({ body = "", isCut = false }: Answer): ReadableStream<Uint8Array> {

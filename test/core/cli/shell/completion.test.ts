@@ -7,7 +7,7 @@ import { readShellOptions } from "../../../../src/core/cli/shell/shell-options.t
 import { FaultyFiles } from "../../../sim/faulty-files.ts";
 
 /** A shell whose node has the tables `foo(id, name)` and `my täble(näme)`. */
-function completionOf(): Completion {
+function completionOf(os = "linux"): Completion {
   const options = readShellOptions([], undefined);
   if (!options.ok || options.value.type !== "run") throw new Error("no options are valid");
   const values = [
@@ -32,8 +32,10 @@ function completionOf(): Completion {
   );
   const files = new FaultyFiles();
   files.put("dumps/a.sql", new Uint8Array(0));
+  files.put("dumps\\/b.sql", new Uint8Array(0));
   return new Completion(
     new Session(client, files, {
+      os,
       isRqlite: true,
       bails: false,
       exports: false,
@@ -64,4 +66,9 @@ test("a statement becomes one line unless its line ends count", () => {
   expect(oneLine("SELECT 'a b',\n  2\nFROM t")).toBe("SELECT 'a b', 2 FROM t");
   expect(oneLine("SELECT 'a\nb'")).toBeNull();
   expect(oneLine("SELECT 1 -- one\n, 2")).toBeNull();
+});
+
+test("a backslash ends a directory's name only on Windows", async () => {
+  expect((await completionOf("windows").suggest(".read dumps\\b")).words).toEqual(["dumps\\b.sql"]);
+  expect((await completionOf().suggest(".read dumps\\b")).words).toEqual([]);
 });

@@ -30,7 +30,7 @@ export class DiscoveryWorld {
       files: this.files,
       clock: { nowMs: () => 1, monotonicMs: () => 1 },
       timers: { after: () => () => undefined, soon: (run) => queueMicrotask(run) },
-      process: { env: (name) => this.env[name], networkInterfaces: () => [], hostname: this.hostname },
+      process: { env: (name) => this.env[name], networkInterfaces: () => [], hostname: this.hostname, os: "linux" },
       log: { log: (_, line) => void this.said.push(line) },
       dns: {
         addresses: async (host) => [host],
