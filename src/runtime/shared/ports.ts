@@ -35,8 +35,8 @@ export interface Ports extends RuntimePorts {
 /** Returns the ports of a runtime, and starts to compile SQLite in the background. */
 export function createPorts(quirks: Quirks): Ports {
   const { moduleUrl, sockets = {} } = quirks;
-  // The workers are TypeScript in a checkout, and JavaScript in a bundle.
-  const extension = process.getBuiltinModule("node:path").extname(moduleUrl);
+  // The workers are TypeScript in a checkout, and JavaScript in a bundle. In Bun's executable, the URL is that of the executable.
+  const extension = process.getBuiltinModule("node:path").extname(moduleUrl).replace(".exe", "");
   const threadsOf = (name: string): StartThread => quirks.threadsOf(new URL(`./${name}${extension}`, moduleUrl));
   const dns = () => process.getBuiltinModule("node:dns/promises");
   let httpClient: HttpClient | undefined;
