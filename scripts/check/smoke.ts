@@ -1,6 +1,6 @@
 /**
  * Tests a newcomer's first minute: start a node in an empty folder, send SQL, kill it, start it again, find everything,
- * stop it.
+ * stop it. On Windows it only kills the node, because no signal stops a process gracefully there.
  * `node scripts/check/smoke.ts [--runtime node|bun|deno|compiled] [--binary FILE]` FILE: an executable other than `dist/quolite`.
  */
 import { strict as assert } from "node:assert";
@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { countBytes, execute, query, queryNumber } from "../../test/support/http-calls.ts";
-import { runtimeNamed, ServerProcess } from "../../test/support/server-process.ts";
+import { isWindows, runtimeNamed, ServerProcess } from "../../test/support/server-process.ts";
 
 const { values } = parseArgs({
   options: { runtime: { type: "string", default: "compiled" }, binary: { type: "string" } },
@@ -34,9 +34,12 @@ try {
   assert.equal(await queryNumber(server.url, "SELECT count(*) FROM foo"), 20);
   assert.match(await query(server.url, "PRAGMA integrity_check"), /"values":\[\["ok"\]\]/);
   assert.ok((await countBytes(`${server.url}/db/backup`)) >= 8192);
-  assert.equal(await server.end("SIGTERM"), 0, `SIGTERM must end it with 0; it said:\n${server.said}`);
-  console.log(`${runtime}: every row there, stopped cleanly`);
+  console.log(`${runtime}: every row there`);
+  if (!isWindows) {
+    assert.equal(await server.end("SIGTERM"), 0, `SIGTERM must end it with 0; it said:\n${server.said}`);
+    console.log(`${runtime}: stopped cleanly`);
+  }
 } finally {
   await server?.end("SIGKILL");
-  rmSync(home, { recursive: true, force: true });
+  rmSync(home, { recursive: true, force: true, maxRetries: 10 });
 }

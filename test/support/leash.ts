@@ -25,7 +25,8 @@ function tellWatcher(): void {
 /** Ensures that the child does not outlive this process. */
 export function leash(child: ChildProcess): void {
   const { pid } = child;
-  if (pid === undefined) return;
+  // Windows has no `sh`, and needs none: libuv puts children into a job object that kills them when this process ends.
+  if (pid === undefined || process.platform === "win32") return;
   pids.add(pid);
   tellWatcher();
   child.once("exit", () => {

@@ -14,6 +14,10 @@ export type RuntimeName = (typeof runtimeNames)[number];
 
 const root = join(import.meta.dirname, "../..");
 
+/** On Windows, every signal that one process sends to another kills it, and npm's `.bin` has scripts instead of links. */
+export const isWindows: boolean = process.platform === "win32";
+const exe = isWindows ? ".exe" : "";
+
 /** Returns the named runtime. Throws an error that lists all runtimes. */
 export function runtimeNamed(name: string): RuntimeName {
   const found = runtimeNames.find((known) => known === name);
@@ -38,16 +42,17 @@ export function commandFor(
   const modules = join(process.env.QUOLITE_RUNTIMES_FOLDER ?? root, "node_modules");
   const needsFlag = usesOldestRuntimes && path.endsWith(".ts");
   const flags = needsFlag ? ["--experimental-strip-types", "--disable-warning=ExperimentalWarning"] : [];
-  if (runtime === "node") return [join(modules, ".bin/node"), ...flags, path];
-  if (runtime === "bun") return built === undefined ? [join(modules, ".bin/bun"), path] : [built];
-  const binary = join(modules, "deno/deno");
+  if (runtime === "node") return [join(modules, isWindows ? "node/bin/node.exe" : ".bin/node"), ...flags, path];
+  const bun = join(modules, isWindows ? "bun/bin/bun.exe" : ".bin/bun");
+  if (runtime === "bun") return built === undefined ? [bun, path] : [built];
+  const binary = join(modules, `deno/deno${exe}`);
   return [existsSync(binary) ? binary : join(modules, ".bin/deno"), "run", "--allow-all", path];
 }
 
 function serverCommand({
   runtime,
   checkout,
-  binary = join(root, "dist/quolite"),
+  binary = join(root, `dist/quolite${exe}`),
   emulator = null,
 }: ServerOptions): readonly string[] {
   if (runtime !== "compiled") return commandFor(runtime, `src/runtime/${runtime}/main.ts`, checkout);
@@ -225,7 +230,7 @@ export class ServerProcess {
   }
 
   /** Sends a signal and resolves to the exit code when the process has ended. Null means that the signal ended it. */
-  async end(signal: "SIGTERM" | "SIGKILL"): Promise<number | null> {
+  async end(signal: "SIGINT" | "SIGTERM" | "SIGKILL"): Promise<number | null> {
     this.#child.kill(signal);
     return this.ended;
   }
