@@ -103,6 +103,7 @@ const steps: readonly Step[] = [
   ),
   ...smokeTests,
   script("smoke on arm64", "check/smoke-arm64"),
+  script("windows under wine", "check/wine"),
   script("128 MB of memory", "stress/small-machine"),
   script("encrypted backups in 128 MB", "stress/small-machine", "--encrypted"),
   script("greedy clients", "stress/greedy-clients"),

@@ -188,7 +188,7 @@ export const smokeTests: readonly Step[] = ["node", "bun", "deno", "compiled"].m
 );
 
 /** Returns the steps that `--only` names, or all of them. Throws if it names a step that does not exist. */
-export function chosenNames(steps: readonly Step[], only: string | undefined): ReadonlySet<string> {
+export function chosenNames(steps: readonly Pick<Step, "name">[], only: string | undefined): ReadonlySet<string> {
   const names = steps.map(({ name }) => name);
   const unknown = only?.split(",").find((name) => !names.includes(name));
   if (unknown !== undefined) throw new Error(`there is no step "${unknown}"; the steps are: ${names.join(", ")}`);

@@ -17,7 +17,8 @@ const casesOf = (used: typeof open) => ({ ...libraryCases(used, ports, home), ..
 const verdicts = await (place === "remote"
   ? withNode(open, {}, (url) => judge(remoteCases(open, url, casesOf)))
   : judge(casesOf(open)));
-rmSync(home, { recursive: true, force: true });
 writeSync(1, `${JSON.stringify(verdicts)}\n`);
+// On Windows this throws if a failed case has left a database open, so the verdicts come first.
+rmSync(home, { recursive: true, force: true });
 // Databases that a failed case has left open would keep the process.
 if (verdicts.some(({ error }) => error !== null)) process.exit(1);

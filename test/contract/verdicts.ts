@@ -11,12 +11,12 @@ export interface Verdict {
 const caseTimeoutMs = 120_000;
 
 /** Runs the cases one after another. */
-export async function judge(cases: Cases): Promise<readonly Verdict[]> {
+export async function judge(cases: Cases, timeoutMs = caseTimeoutMs): Promise<readonly Verdict[]> {
   const verdicts: Verdict[] = [];
   for (const [name, run] of Object.entries(cases)) {
     let timer: ReturnType<typeof setTimeout> | undefined;
     const late = new Promise<never>((_, reject) => {
-      timer = setTimeout(() => reject(new Error(`not over after ${caseTimeoutMs} ms`)), caseTimeoutMs);
+      timer = setTimeout(() => reject(new Error(`not over after ${timeoutMs} ms`)), timeoutMs);
     });
     try {
       await Promise.race([run(), late]);
