@@ -141,6 +141,10 @@ export const privateBytes = (files: Pick<Files, "exists" | "open">): number =>
 export const diskReadBytes = (files: Pick<Files, "exists" | "open">): number | null =>
   processCounter(files, "io", /^read_bytes: (\d+)$/m);
 
+/** Returns the limit on open files, or infinity if the system does not tell. */
+export const openFilesMax = (files: Pick<Files, "exists" | "open">): number =>
+  processCounter(files, "limits", /^Max open files +(\d+)/m) ?? Number.POSITIVE_INFINITY;
+
 function processCounter(files: Pick<Files, "exists" | "open">, name: string, line: RegExp): number | null {
   try {
     const digits = line.exec(readText(files, `/proc/self/${name}`) ?? "")?.[1];

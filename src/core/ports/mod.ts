@@ -24,6 +24,7 @@ export {
   failureText,
   isDiskFull,
   type OpenMode,
+  openFilesMax,
   privateBytes,
   readText,
   replaceText,

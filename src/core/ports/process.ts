@@ -45,6 +45,8 @@ export interface Process {
   readonly machineMemoryBytes: number;
   /** Baseline memory of this runtime, in excess of the leanest runtime's. */
   readonly runtimeBytes: number;
+  /** Returns the limit on open files, or infinity if it is unknown. */
+  openFilesMax?(): number;
   env(name: string): string | undefined;
   /** Makes a path absolute. The result has forward slashes on Windows too: `C:/data`, `//server/share/data`. */
   resolvePath(path: string): string;

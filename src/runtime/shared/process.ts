@@ -3,9 +3,10 @@ import fs from "node:fs";
 import process from "node:process";
 import type { DatabaseSync } from "node:sqlite";
 import { codeOf, done, failed, messageOf, type Outcome, withSlashes } from "../../core/base/mod.ts";
-import { folderInUse, goName, interfacesOf, type Process, programNamed } from "../../core/ports/mod.ts";
+import { folderInUse, goName, interfacesOf, openFilesMax, type Process, programNamed } from "../../core/ports/mod.ts";
 import { withSqliteChecks } from "../../core/sql/wasm/mod.ts";
 import { sleep } from "./clock.ts";
+import { files } from "./files.ts";
 
 /** What only the runtime knows about the process, and the members that it has to replace. */
 export interface ProcessQuirks extends Partial<Process> {
@@ -36,6 +37,7 @@ export function createProcess({ wasmFile, ...quirks }: ProcessQuirks): Process {
     arch: goName(process.arch),
     cpus: os.availableParallelism(),
     machineMemoryBytes: os.totalmem(),
+    ...(process.platform === "linux" && { openFilesMax: () => openFilesMax(files) }),
     env: (name) => process.env[name],
     resolvePath: (name) => withSlashes(process.getBuiltinModule("node:path").resolve(name), goName(process.platform)),
     lockFolder: lockDirectory,

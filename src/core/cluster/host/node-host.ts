@@ -62,7 +62,7 @@ import { uploadHandlers } from "./upload-messages.ts";
 export type NodeThreads = "atStart" | "soon" | "onDemand" | "callerThread";
 
 export interface NodeHostOptions extends LifeCycleEvents {
-  readonly ports: Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files" | "workers">;
+  readonly ports: Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files" | "workers" | "process">;
   readonly config: Config;
   readonly sizes: NodeSizes;
   readonly metrics: Metrics;
@@ -462,7 +462,9 @@ export class NodeHost implements RequestContext {
     const node = this.#recover(recovered);
     if (node === null) return;
     const mayBeFull = (): boolean => (privateBytes(this.#ports.files) || Infinity) > 0.7 * config.processBytesMax;
-    const readers = { ...poolLimits(config), data: this.#threadData, memory: this.#threads.memory, mayBeFull };
+    const { process: system } = this.#ports;
+    const limits = poolLimits(config, system.openFilesMax?.());
+    const readers = { ...limits, data: this.#threadData, memory: this.#threads.memory, mayBeFull };
     const common = { ports: this.#ports, cancelTokens: this.cancelTokens, metrics };
     const options = { ...common, readers, readsInline: runsInline(config) };
     const store = new OpenStore(recovered, node.commitIndex, options, {

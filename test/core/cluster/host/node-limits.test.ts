@@ -37,3 +37,12 @@ test.each([
   const config = { ...configOf(["-readers=1"]), memoryBytesMax: mebibytes * 1024 * 1024 };
   expect(poolLimits(config).readersMax).toBe(readersMax);
 });
+
+test.each([
+  [256, 1, 7],
+  [256, 9, 9],
+  [1024, 9, 25],
+])("with %d open files and -readers=%d a node has %d readers at most", (openFilesMax, readers, readersMax) => {
+  const config = { ...configOf([`-readers=${readers}`]), memoryBytesMax: 2 ** 33 };
+  expect(poolLimits(config, openFilesMax).readersMax).toBe(readersMax);
+});
