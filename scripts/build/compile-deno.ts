@@ -9,18 +9,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { freePort } from "../../test/support/free-port.ts";
-import { commandFor, ServerProcess } from "../../test/support/server-process.ts";
+import { commandFor, isWindows, ServerProcess } from "../../test/support/server-process.ts";
 import { bundleConsole } from "./console-bundle.ts";
 
 const root = join(import.meta.dirname, "../..");
 const { values } = parseArgs({ options: { required: { type: "boolean", default: false } } });
-const isWindows = process.platform === "win32";
 const name = `dist/quolite-deno${isWindows ? ".exe" : ""}`;
 const out = join(root, name);
 const entry = "src/runtime/deno/main.ts";
 const workers = ["worker", "serving"].map((name) => `src/runtime/deno/${name}.ts`);
 const wasm = "node_modules/@sqlite.org/sqlite-wasm/dist/sqlite3.wasm";
-const [deno = "deno"] = isWindows ? [join(root, "node_modules/deno/deno.exe")] : commandFor("deno", entry);
+const [deno = "deno"] = commandFor("deno", entry);
 /** Exactly the permissions that the server needs. */
 const permissions = ["--allow-net", "--allow-read", "--allow-write", "--allow-env", "--allow-sys"];
 

@@ -6,7 +6,7 @@
  * between files, modules or top-level directories, counting type imports and dynamic imports. Runtimes never import
  * each other.
  */
-import { dirname, join } from "node:path";
+import { dirname, join } from "node:path/posix";
 import { type Module, table } from "./module-table.ts";
 import { type Finding, importsOf, lineAt, readSources, report, type SourceFile } from "./source-text.ts";
 
@@ -214,7 +214,7 @@ export function drawModules(sources: readonly SourceFile[]): string {
 }
 
 if (import.meta.main) {
-  const sources = readSources(join(import.meta.dirname, "../.."), ["src"]);
+  const sources = readSources(`${import.meta.dirname}/../..`, ["src"]);
   console.log(drawModules(sources));
   process.exitCode = report(checkModules(sources), "modules: all imports are allowed");
 }

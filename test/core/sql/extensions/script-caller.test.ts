@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { afterAll, afterEach, expect, test } from "vitest";
 import type { WorkerHandle } from "../../../../src/core/ports/mod.ts";
 import type { ScriptThreadData } from "../../../../src/core/sql/extensions/mod.ts";
@@ -26,7 +27,8 @@ writeFileSync(
     db.aggregate("joined", { start: () => [], step: (all, text) => [...all, text], result: (all) => all.join("-") });
   }`,
 );
-const functions = await loadScripts([path]);
+const url = pathToFileURL(path).href;
+const functions = await loadScripts([url]);
 
 let threads: WorkerHandle[] = [];
 afterEach(() => {
@@ -41,7 +43,7 @@ function startThread(data: ScriptThreadData): void {
 
 /** Opens a database whose functions run in another thread. */
 async function open(callMsMax?: number): Promise<SqlConnection> {
-  const caller = new ScriptCaller([path], startThread, callMsMax);
+  const caller = new ScriptCaller([url], startThread, callMsMax);
   const sqlite = await startSqlite({
     functions: sqlFunctions(functions, () => (call, context) => caller.run(call, context)),
   });
