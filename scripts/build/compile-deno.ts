@@ -74,8 +74,13 @@ console.log(`${permissions.join(" ")} suffice: served ${tookMs} ms after its sta
 
 rmSync(out, { force: true });
 const included = [...workers, wasm].flatMap((file) => ["--include", file]);
+/** Deno embeds all of `node_modules`, in which these tools take over 500 MB. */
+const tools = ".bin .cache @biomejs @deno @esbuild @oven @rolldown @typescript bun deno node playwright-core".split(
+  " ",
+);
+const excluded = tools.flatMap((tool) => ["--exclude", `node_modules/${tool}`]);
 // `scripts/check/types.ts` checks the same files with Deno's types in a fraction of the time.
-const compiled = runDeno(["compile", "--no-check", ...permissions, ...included, "--output", out, entry]);
+const compiled = runDeno(["compile", "--no-check", ...permissions, ...included, ...excluded, "--output", out, entry]);
 if (compiled.ok) {
   const readyMs = await tryOut(() => [out]);
   console.log(`${name}: ${(statSync(out).size / 1e6).toFixed(1)} MB, ready ${readyMs} ms after its start`);
