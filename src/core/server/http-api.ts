@@ -15,15 +15,7 @@ import {
 } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import { type Config, isUnspecifiedIp } from "../config/mod.ts";
-import {
-  type Files,
-  type HttpServer,
-  type HttpsOptions,
-  type Logger,
-  type RuntimePorts,
-  readText,
-  type ServerTls,
-} from "../ports/mod.ts";
+import type { HttpServer, HttpsOptions, Logger, RuntimePorts, ServerTls } from "../ports/mod.ts";
 import type { Service } from "../service/mod.ts";
 import { MeasuredMemory, openNameless } from "../storage/work/mod.ts";
 import { boundAddress, isLoopback } from "./bound-address.ts";
@@ -40,26 +32,15 @@ import {
 } from "./serving/mod.ts";
 import type { KeyCertificates } from "./tls/mod.ts";
 
-const limitsFile = "/proc/self/limits";
 /** File descriptors reserved for the node's own files. */
 const ownFilesMax = 100;
 /** Fraction of the file descriptors reserved for peers and brief peaks. */
 const reservedShare = 1 / 8;
 
 /** Returns the number of client connections that the limit on open files allows, or infinity if no limit is known. */
-function connectionsMax({ files, process: system }: RuntimePorts): number {
-  if (system.os !== "linux") return Number.POSITIVE_INFINITY;
-  const openFilesMax = Number(/^Max open files +(\d+)/m.exec(limitsText(files))?.[1] ?? Number.POSITIVE_INFINITY);
+function connectionsMax({ process: system }: RuntimePorts): number {
+  const openFilesMax = system.openFilesMax?.() ?? Number.POSITIVE_INFINITY;
   return Math.max(1, Math.floor(openFilesMax * (1 - reservedShare)) - ownFilesMax);
-}
-
-/** Returns an empty string if the file is missing or unreadable, as on Deno without full permissions. */
-function limitsText(files: Files): string {
-  try {
-    return readText(files, limitsFile) ?? "";
-  } catch {
-    return "";
-  }
 }
 
 /** Formats a line of `-http-log`: `127.0.0.1 POST /db/execute 200 1.2ms user=ada`. */
