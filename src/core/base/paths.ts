@@ -37,4 +37,4 @@ export function fileNameError(path: string, os: string): string | null {
 
 /** Returns the user's home directory. On Windows, only shells like Git Bash set `HOME`. */
 export const homeOf = (env: (name: string) => string | undefined): string | undefined =>
-  env("HOME") ?? env("USERPROFILE");
+  env("HOME") || env("USERPROFILE");

@@ -54,6 +54,7 @@ test.each(["C:\\a\\b.db", "C:b.db", "..\\console.db", "null", "com10", "//server
 test("the home directory is HOME, or else USERPROFILE", () => {
   expect(homeOf((name) => name)).toBe("HOME");
   expect(homeOf((name) => (name === "HOME" ? undefined : name))).toBe("USERPROFILE");
+  expect(homeOf((name) => (name === "HOME" ? "" : name))).toBe("USERPROFILE");
 });
 
 test("the case of a program's name counts, except on Windows", () => {

@@ -1,4 +1,4 @@
-import { messageOf, parseJson } from "../../base/mod.ts";
+import { homeOf, messageOf, parseJson } from "../../base/mod.ts";
 import { type Files, readText } from "../../ports/mod.ts";
 import { type AwsKeys, awsHost, queryOf } from "./aws-signature.ts";
 import { busyError, exchange, type StoreRequest, type StoreResponse, withRetries } from "./exchange.ts";
@@ -14,7 +14,7 @@ const unsupported = ["role_arn", "sso_session", "sso_start_url", "credential_pro
  */
 function readProfile(files: Pick<Files, "exists" | "open">, env: (name: string) => string): AwsKeys | null {
   const name = env("AWS_PROFILE") || "default";
-  const folder = `${env("HOME") || env("USERPROFILE")}/.aws`;
+  const folder = `${homeOf(env)}/.aws`;
   const read = (path: string, section: string): ReadonlyMap<string, string> | undefined =>
     parseIni(readText(files, path) ?? "").get(section);
   const settings = read(env("AWS_CONFIG_FILE") || `${folder}/config`, name === "default" ? name : `profile ${name}`);
