@@ -95,6 +95,12 @@ const checkShell = (): Promise<void> =>
     assert.equal(await queryNumber(url, "SELECT count(*) FROM foo"), 2);
   });
 
+/** A console decodes plain bytes in its own code page, which would garble UTF-8. */
+async function checkConsole(): Promise<void> {
+  const shown = await wine.runInConsole([...launcher, binary, "restore", "-o", "C:\\Zoë\\a.db", "file:///C:/replica"]);
+  assert.match(shown, /there is no directory C:\/Zoë/);
+}
+
 async function post(url: string): Promise<void> {
   const response = await fetch(url, { method: "POST" });
   assert.ok(response.ok, `${url}: ${response.status} ${await response.text()}`);
@@ -168,6 +174,7 @@ const checks: Cases = {
   cluster: checkCluster,
   "paths and lock": checkPaths,
   shell: checkShell,
+  console: checkConsole,
 };
 const chosen = chosenNames(
   Object.keys(checks).map((name) => ({ name })),

@@ -1,5 +1,5 @@
 /** macOS and Windows have no /proc, /sys or /dev/shm. */
-import { spawnSync } from "node:child_process";
+import { type SpawnSyncReturns, spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -12,6 +12,12 @@ const hide = `for folder in /proc /sys /dev; do mount -t tmpfs none $folder || e
 mknod /dev/null c 1 3 && mknod /dev/urandom c 1 9 && exec "$0" "$@"`;
 const under = ["unshare", "--mount", "sh", "-c", hide];
 const canHide = spawnSync("unshare", [...under.slice(1), "true"]).status === 0;
+
+/** Runs the folder's `app.mjs` on Node. */
+function runHidden(home: string): SpawnSyncReturns<string> {
+  const command = [...under.slice(1), ...commandFor("node", "app.mjs", home)];
+  return spawnSync("unshare", command, { cwd: home, encoding: "utf8", timeout: 60_000 });
+}
 
 test.skipIf(!canHide)("a node works without Linux's special directories", { tags: "gate" }, async () => {
   const server = await ServerProcess.start({ runtime: "node", folder: join(workspace(), "data"), under });
@@ -40,7 +46,18 @@ test.skipIf(!canHide)("the library works without Linux's special directories", {
       await db.close();
     }`,
   );
-  const command = [...under.slice(1), ...commandFor("node", "app.mjs", home)];
-  const { status, stdout, stderr } = spawnSync("unshare", command, { cwd: home, encoding: "utf8", timeout: 60_000 });
+  const { status, stdout, stderr } = runHidden(home);
   expect({ status, stdout }, stderr).toEqual({ status: 0, stdout: '[{"n":7}]\n[{"n":7}]\n' });
+});
+
+test.skipIf(!canHide)("an unknown memory limit does not shrink the heaps of Node's threads", { tags: "gate" }, () => {
+  const home = workspace();
+  writeFileSync(
+    join(home, "app.mjs"),
+    `import { threadsOf } from "${new URL("../../src/runtime/node/workers.ts", import.meta.url)}";
+    const report = "const t = require('node:worker_threads'); t.parentPort.postMessage(t.resourceLimits.maxYoungGenerationSizeMb)";
+    threadsOf(report)({ message: (size) => console.log(String(size)), error: console.error, ended() {} });`,
+  );
+  const { stdout, stderr } = runHidden(home);
+  expect(Number(stdout), stderr).toBeGreaterThan(4);
 });

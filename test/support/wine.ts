@@ -44,6 +44,8 @@ export class Wine {
   readonly under: readonly string[];
   /** The Linux folder that is `C:\`. */
   readonly driveC: string;
+  /** Prefix of a command that runs a Windows program on the standard streams that it is given. */
+  readonly #direct: readonly string[];
   readonly #server: readonly string[];
 
   private constructor(program: string, prefix: string) {
@@ -52,6 +54,7 @@ export class Wine {
     const env = ["env", `WINEPREFIX=${prefix}`, ...settings];
     this.under = [...env, "sh", "-c", throughFiles, "sh", program];
     this.driveC = join(prefix, "drive_c");
+    this.#direct = [...env, program];
     this.#server = [...env, `${program}server`];
   }
 
@@ -75,6 +78,14 @@ export class Wine {
     child.stdin.end(input);
     const [out, error] = await Promise.all([text(child.stdout), text(child.stderr), once(child, "close")]);
     return { code: child.exitCode, out, error };
+  }
+
+  /** Runs a Windows program in a console, which `script` provides, and returns what the console has shown. */
+  async runInConsole(command: readonly string[]): Promise<string> {
+    const line = [...this.#direct, ...command].map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(" ");
+    const child = spawn("script", ["-qc", line, "/dev/null"], { stdio: ["pipe", "pipe", "inherit"] });
+    leash(child);
+    return text(child.stdout);
   }
 
   /** Kills all programs of this prefix, and waits until its server has ended. */

@@ -1,0 +1,20 @@
+import { expect, test } from "vitest";
+import { FileError } from "../../../src/core/ports/mod.ts";
+import { folderError, listenError } from "../../../src/core/server/error-hints.ts";
+
+test.each([
+  ["linux", "choose a port above 1023 with -http-addr"],
+  ["windows", "has reserved this port, so choose another one with -http-addr"],
+])("the advice for a forbidden port on %s: %s", (os, advice) => {
+  expect(listenError(new Error("bind: permission denied"), "-http-addr", os)).toContain(advice);
+});
+
+test.each([
+  ["EPERM", "linux", /^refused; choose a directory that this user can write to$/],
+  ["EPERM", "windows", /^refused; .*virus scanner/],
+  ["EBUSY", "linux", /^refused$/],
+  ["EBUSY", "windows", /^refused; close the program/],
+  ["EROFS", "windows", /^refused; choose a directory on a writable disk$/],
+])("the advice for %s in the data directory on %s", (code, os, advice) => {
+  expect(folderError(new FileError(code, "refused"), os)).toMatch(advice);
+});
