@@ -43,7 +43,12 @@ export function forWindows(system: Fs, sleep: (ms: number) => void): Fs {
       if (codeOf(error) !== "ENOSPC") throw error;
       return system.unlinkSync(path);
     }
-    discard(removed);
+    try {
+      retry(["EBUSY"], () => system.unlinkSync(removed));
+    } catch (error) {
+      // These two mean that another thread's listing has deleted it first.
+      if (!["ENOENT", "EPERM"].includes(codeOf(error))) throw error;
+    }
   };
   const readdirSync: Fs["readdirSync"] = (folder, options) => {
     const entries = system.readdirSync(folder, options);

@@ -50,6 +50,11 @@ test("a file that outlives its removal frees its name, is not listed, and is del
   expect(fs.readdirSync(folder)).toEqual([]);
 });
 
+test("a removal fails if another program keeps the renamed file from being deleted", () => {
+  const { path, windows } = setUp({ unlinkSync: () => refuse("EBUSY") });
+  expect(() => windows.unlinkSync(path)).toThrow("EBUSY");
+});
+
 test("a file is removed from a disk that is too full for a rename, and a directory is never removed", () => {
   const full = setUp({ renameSync: () => refuse("ENOSPC") });
   full.windows.unlinkSync(full.path);
