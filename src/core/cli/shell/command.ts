@@ -15,6 +15,9 @@ export function needed(argument: string, what: string): string {
   return argument;
 }
 
+/** Returns a path without the quotes that may surround it. */
+export const unquoted = (argument: string): string => argument.replace(/^(["'])(.*)\1$/, "$2");
+
 /** Throws unless the user agrees. */
 export async function confirm(session: Session, question: string): Promise<void> {
   if (!(await session.environment.confirms(question))) throw new CommandError("cancelled: nothing was changed");

@@ -1,5 +1,5 @@
 import { literal } from "../../tabular/writing/mod.ts";
-import { type Command, confirm, needed, userSchema, wordsOf } from "./command.ts";
+import { type Command, confirm, needed, unquoted, userSchema, wordsOf } from "./command.ts";
 import { databases, use } from "./database-commands.ts";
 import { importCommand } from "./import-command.ts";
 import { CommandError, type Session } from "./session.ts";
@@ -52,7 +52,7 @@ const headers: Command = {
 
 /** Returns the path for results without its quotes. Throws for `|less`, which would become a file of that name. */
 function outputPath(argument: string): string {
-  const path = argument.replace(/^(["'])(.*)\1$/, "$2");
+  const path = unquoted(argument);
   if (path.startsWith("|"))
     throw new CommandError("this shell starts no program. Write: quolite sql 'SELECT …' | less");
   return path;
@@ -80,7 +80,9 @@ const dump = (rqlite: Command | undefined): Command => ({
       tables.push(...found);
       if (found.length > 0) continue;
       if (tables.length > 0) throw new CommandError(`no such table: ${pattern}`);
-      const [file = ""] = argument.split(" ");
+      const [file = "", rest = ""] = wordsOf(argument);
+      if (/[\\/]/.test(rest) && (await tablesLike(session, rest)).length === 0)
+        throw new CommandError(`no such table: ${rest}; put a path with spaces in quotes`);
       if (session.files.exists(file)) await confirm(session, `Overwrite the file ${file}?`);
       return rqlite?.run(session, argument);
     }

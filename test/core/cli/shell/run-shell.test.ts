@@ -1,5 +1,5 @@
 /** Tests the shell with a whole node in this process. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test } from "vitest";
@@ -256,6 +256,21 @@ test(".dump prints the tables that it names, and asks a person before it overwri
     await dump();
     expect(readFileSync(file, "utf8")).toMatch(isWritten ? /CREATE TABLE pet/ : /^mine$/);
   }
+});
+
+test("commands take a path with a space in quotes", async () => {
+  const [dump, backup, output] = ["my dump.sql", "my backup.sqlite", "my output.txt"].map((name) => join(folder, name));
+  writeFileSync(join(folder, "my script.sql"), "SELECT 6 * 7;");
+  const input = [`.dump "${dump}" pet`, `.backup "${backup}"`, `.restore '${backup}'`, `.output "${output}"`];
+  expect((await run([], { input: [...input, `.read "${join(folder, "my script.sql")}"`] })).error).toBe("");
+  expect(readFileSync(dump as string, "utf8")).toContain("CREATE TABLE pet");
+  expect(readFileSync(output as string, "utf8")).toContain("42");
+});
+
+test(".dump does not take the rest of an unquoted path for a table", async () => {
+  const { error } = await run([`.dump ${join(folder, "my files", "dump.sql")}`]);
+  expect(error).toContain("put a path with spaces in quotes");
+  expect(existsSync(join(folder, "my"))).toBe(false);
 });
 
 test(".restore and .boot ask a person first", async () => {
