@@ -22,5 +22,7 @@ if (!has("dist/console/files.js") || !Object.entries(read("package-lock.json").p
   // The options of `npm pack --dry-run` would be inherited.
   const command = "npm install --no-save --no-dry-run --include=dev --loglevel=error";
   // On Windows npm is a batch file, which needs a shell.
-  process.exitCode = spawnSync(command, { shell: true, cwd: root, stdio: ["ignore", 2, 2] }).status ?? 1;
+  const { status, error } = spawnSync(command, { shell: true, cwd: root, stdio: ["ignore", 2, 2] });
+  if (error !== undefined) throw error;
+  process.exitCode = status ?? 1;
 }

@@ -18,7 +18,10 @@ test("npm installs before a start only while something is missing or outdated", 
   const packages = { "node_modules/a": { version: "2.0.0" }, "node_modules/b": { version: "1.0.0", optional: true } };
   write("package-lock.json", JSON.stringify({ packages }));
   const run = (): unknown =>
-    spawnSync(process.execPath, [script], { env: { PATH: join(root, "bin") }, encoding: "utf8" });
+    spawnSync(process.execPath, [script], {
+      env: { PATH: join(root, "bin"), ComSpec: process.env.ComSpec },
+      encoding: "utf8",
+    });
   const installs = { status: 3, stdout: "", stderr: expect.stringContaining("npm install") };
 
   write("node_modules/a/package.json", '{"version":"2.0.0"}');
