@@ -8,7 +8,7 @@ test.each([
   ["docs/troubleshooting.md", /^###? (?!Production checklist)(.+)$/gm, 10, "test/cluster"],
   ["docs/clustering.md", /^### (.+)$/gm, 16, "test/cluster"],
   ["docs/backup.md", /^## (.+)$/gm, 4, "test/process"],
-  ["docs/deploying.md", /^## (?!Runtimes)(.+)$/gm, 7, "test/process"],
+  ["docs/deploying.md", /^## (?!Runtimes|Platforms)(.+)$/gm, 7, "test/process"],
 ])("each procedure of %s is a test of that name", (path, heading, countMin, folder) => {
   const page = readFileSync(join(root, path), "utf8");
   const procedures = [...page.matchAll(heading)].map(([, name = ""]) => name.toLowerCase());
