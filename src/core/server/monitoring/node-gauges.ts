@@ -33,7 +33,7 @@ export function addNodeGauges(
     gauge("quolite_read_queue_requests", "Reads waiting for a reader thread", ({ pool }) => pool.waiting);
     counter(
       "quolite_reads_total",
-      "Reads that ran on the main thread, which is faster, or on a reader thread, including backups",
+      "Reads that this node ran, by thread: main, which is faster, or reader, including backups",
       ({ shortReads, pool }) => byLabel("thread", { main: shortReads.answeredTotal, reader: pool.addedTotal }),
     );
     gauge("quolite_readers", "Reader threads, by state", ({ pool: { readers, readersInUse } }) => [
