@@ -436,9 +436,9 @@ describe.each(servers)("closing the HTTP server on %s", (_, runtime, scheme) => 
     const child = new Child(runtime, "http-fixture.ts", [runtime, host, scheme]);
     return { child, port: Number(await child.line(0)) };
   };
-  /** Waits until the app works on a request of `/slow`. */
-  const inFlight = (port: number): Promise<void> =>
-    expect.poll(async () => JSON.parse((await ask(port, "/stats")).body.toString()).slow).toBe(1);
+  /** Waits until the app works on `count` requests of `/slow`. */
+  const inFlight = (port: number, count = 1): Promise<void> =>
+    expect.poll(async () => JSON.parse((await ask(port, "/stats")).body.toString()).slow).toBe(count);
 
   test.each(["", "0.0.0.0", "[::]"])("a server on %j is reached by IPv4 and IPv6", async (host) => {
     const { child, port } = await start(host);
@@ -474,6 +474,18 @@ describe.each(servers)("closing the HTTP server on %s", (_, runtime, scheme) => 
     expect(Number((await child.line(2)).split(" ")[1])).toBeLessThan(30_000);
     child.end();
     silent.leave("reset");
+  });
+
+  test("responses that are ready just as idle connections are closed still arrive", async () => {
+    const { child, port } = await start("localhost");
+    const slow = Array.from({ length: 60 }, (_, at) =>
+      new RawConnection(port).send(`GET /slow?ms=${1_500 + at} HTTP/1.1\r\nHost: x\r\n\r\n`),
+    );
+    await inFlight(port, slow.length);
+    await ask(port, "/close");
+    await Promise.all(slow.map(({ closed }) => closed));
+    expect(slow.filter(({ received }) => !received.includes("slow 15")).length).toBe(0);
+    child.end();
   });
 
   test("busy clients leave without losing a request", async () => {

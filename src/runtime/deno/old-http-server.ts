@@ -33,6 +33,8 @@ const serveHttpOnConnection: (
 const acceptRetryMs = 100;
 /** After this much silence Deno pings a WebSocket's client, and closes the connection unless it replies. */
 const silenceSeconds = 60;
+/** Deno reports a response as completed before it has written it, so a draining server waits this long before it closes the connection. */
+const flushMs = 50;
 const arrived = { complete: true, httpVersion: "1.1", headers: {} };
 const decoder = new TextDecoder();
 
@@ -75,7 +77,8 @@ export const serveHttp: ServeHttp = async (served, options) => {
     tcp.setNoDelay?.(true);
     tcp.setKeepAlive?.(true);
     const connection = new Connection(tcp.remoteAddr.hostname);
-    const ended = (): void => guard.ended(connection);
+    const end = (): void => guard.ended(connection);
+    const ended = (): void => (isListening ? end() : void timers.after(flushMs, end));
     const { closed } = connection;
     const handle: Deno.ServeHandler = (request, { completed }) => {
       connection.bytesRead++;
