@@ -39,7 +39,10 @@ export const relayingApp = (
     const { method, url } = request;
     const { remoteAddress } = connection;
     const body = method === "GET" || method === "HEAD" ? null : request.body;
-    const headers = [...request.headers];
+    // Deno's iterator would join several `Cookie` fields with commas instead of semicolons.
+    const cookie = request.headers.get("cookie");
+    const headers = [...request.headers].filter(([name]) => name !== "cookie");
+    if (cookie !== null) headers.push(["cookie", cookie]);
     const answer = await link.call("relay", { method, url, headers, body, remoteAddress }, connection);
     return new Response(answer.body, answer);
   },
