@@ -69,7 +69,7 @@ export class PipelineSocket implements WebSocketListener {
       this.#authorization = textOf(message);
       // Running requests get until the next poll to finish, so that the client learns their outcome.
       this.#unwatch = this.#api.config.revocations.watch(this.#authorization, () =>
-        this.#isLeaving ? this.#refuse(closing.misused, "unauthorized: the token is no longer valid") : this.leave(),
+        this.#isLeaving ? this.#refuse(closing.misused, "unauthorized") : this.leave(),
       );
       this.#send(0, 200, String(Math.min(messageBytesMax, this.#api.config.bodyBytesMax)));
     }

@@ -173,8 +173,7 @@ class HranaWebSocket implements WebSocketListener {
     const { type, request_id: id, request } = message ?? {};
     if (message === null) this.#peer.close(closing.unreadable, "the message can't be decoded");
     else if (type === "hello" && (this.#greeted === null || this.#version > 1)) this.#greet(message.jwt);
-    else if (type !== "request" || !request)
-      this.#misused("expected a message of the type hello or request, and only one hello in version 1");
+    else if (type !== "request" || !request) this.#misused("unknown message");
     else if (this.#greeted === null) this.#misused("the first message must be hello");
     else if (!hasRequest(this.#version, request.type))
       this.#misused(`version ${this.#version} of the protocol has no such request`);
@@ -258,7 +257,7 @@ class HranaWebSocket implements WebSocketListener {
       await this.#send(encoder.encode(`{"type":"hello_error","error":${error}}`));
       if (access.error.status === 503)
         this.#peer.close(closing.overloaded, "the token can't be checked yet: try again");
-      else this.#misused("unauthorized: the token in hello was rejected");
+      else this.#misused("unauthorized");
     };
     this.#greeted = greet().catch(this.#broken);
   }

@@ -1,5 +1,5 @@
 import { setImmediate as settle } from "node:timers/promises";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { HttpConfig } from "../../../../src/core/api/http/mod.ts";
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
 import { bytesOf, FakeNode } from "../routes/fake-node.ts";
@@ -51,6 +51,19 @@ test("a stopping node finishes the running requests and sends new ones to HTTP",
   calls[0]?.answer(empty);
   await settle();
   expect(heard).toEqual(["2 421", "70000 200 {}", "closed 4421"]);
+});
+
+test("a request that outlasts its token ends with the close reason of 0.2.0", async () => {
+  const { revocations } = new FakeNode().config;
+  const watch = vi.spyOn(revocations, "watch");
+  const { peer, say } = connected({ revocations });
+  const close = vi.spyOn(peer, "close");
+  await say("1 \n{}");
+  const revoked = watch.mock.lastCall?.[1];
+  revoked?.();
+  expect(close).not.toHaveBeenCalled();
+  revoked?.();
+  expect(close).toHaveBeenCalledWith(1008, "unauthorized");
 });
 
 test("every request is authorized", async () => {

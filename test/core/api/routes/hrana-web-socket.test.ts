@@ -35,6 +35,7 @@ class Client {
   readonly bodies: Json[] = [];
   readonly node: FakeNode;
   closedWith: number | null = null;
+  closeReason: string | null = null;
   /** Size of the responses that it has not taken. */
   unsentBytes = 0;
   readonly listener: WebSocketListener;
@@ -65,8 +66,9 @@ class Client {
         const bytes = Buffer.from(message);
         this.received.push(isText ? JSON.parse(bytes.toString()) : serverMessage.decode(bytes));
       },
-      close: (code) => {
+      close: (code, reason) => {
         this.closedWith ??= code;
+        this.closeReason ??= reason;
       },
     });
   }
@@ -244,7 +246,7 @@ test("the token of hello counts for every request, and may be renewed", async ()
     type: "hello_error",
     error: { code: "AUTH_HTTP_HEADER_MISSING" },
   });
-  expect([stranger.closedWith, stranger.bodies]).toEqual([1008, []]);
+  expect([stranger.closedWith, stranger.closeReason, stranger.bodies]).toEqual([1008, "unauthorized", []]);
   const client = new Client([], { authorizer }).say({ type: "hello", jwt: "query" }).ask(open, execute("a"));
   await client.hears(3);
   expect(client.node.asked).toMatchObject({ endpoint: "query" });
@@ -268,6 +270,10 @@ test.each([
   ['{"type":"nonsense"}', 1008],
 ])("the first message %s ends the connection", (message, code) => {
   expect(new Client().say(message).closedWith).toBe(code);
+});
+
+test("a message of an unknown type gets the close reason of 0.2.0", () => {
+  expect(new Client().say({ type: "nonsense" }).closeReason).toBe("unknown message");
 });
 
 test("binary messages and wrong numbers end the connection", () => {
