@@ -18,6 +18,16 @@ export function needed(argument: string, what: string): string {
 /** Returns a path without the quotes that may surround it. */
 export const unquoted = (argument: string): string => argument.replace(/^(["'])(.*)\1$/, "$2");
 
+/** Like `unquoted`, but finds an existing file with quotes in its name, which the same command created in earlier releases. */
+export const pathOf = ({ files }: Session, argument: string): string =>
+  unquoted(argument) === argument || files.exists(argument) ? argument : unquoted(argument);
+
+/** Parses `FILE [TABLE,…]`. As in rqlite, only a plain space separates the two, so names may contain other white space. */
+export function dumpArguments(session: Session, argument: string): { readonly file: string; readonly tables: string } {
+  const [file, tables] = argument.matchAll(/("[^"]*"|'[^']*'|[^ ]*)(?: |$)/g);
+  return { file: pathOf(session, file?.[1] ?? ""), tables: unquoted(tables?.[1] ?? "") };
+}
+
 /** Throws unless the user agrees. */
 export async function confirm(session: Session, question: string): Promise<void> {
   if (!(await session.environment.confirms(question))) throw new CommandError("cancelled: nothing was changed");

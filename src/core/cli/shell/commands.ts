@@ -1,7 +1,7 @@
 import { nearest } from "../../base/mod.ts";
 import { readText } from "../../ports/mod.ts";
 import { type ApiRequest, NoResponseError } from "./api-client.ts";
-import { type Command, confirm, needed, unquoted, userSchema, wordsOf } from "./command.ts";
+import { type Command, confirm, dumpArguments, needed, pathOf, userSchema } from "./command.ts";
 import { isContinuation, isOpen } from "./open-statement.ts";
 import { withOwnCommands } from "./own-commands.ts";
 import { modes } from "./result-text.ts";
@@ -162,7 +162,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
       download(
         session,
         "db/backup",
-        needed(unquoted(file), "an output file for the backup"),
+        needed(pathOf(session, file), "an output file for the backup"),
         "backup file written successfully",
       ),
   },
@@ -170,7 +170,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
   boot: {
     argument: "FILE",
     sentence: "Load a SQLite file into a standalone node",
-    run: (session, file) => boot(session, needed(unquoted(file), "an input file to boot with")),
+    run: (session, file) => boot(session, needed(pathOf(session, file), "an input file to boot with")),
   },
   changes: switchOf("changes", "Show the last inserted ID after writes"),
   consistency: {
@@ -188,7 +188,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
     argument: "FILE [TABLE,…]",
     sentence: "Write the database, or some tables, as SQL text into a file",
     run(session, argument) {
-      const [file = "", tables = ""] = wordsOf(needed(argument, "an output file for the SQL text"));
+      const { file, tables } = dumpArguments(session, needed(argument, "an output file for the SQL text"));
       const only = tables === "" ? "" : `&tables=${encodeURIComponent(tables)}`;
       return download(session, `db/backup?fmt=sql${only}`, file, "SQL text file written successfully");
     },
@@ -253,13 +253,13 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
   output: {
     argument: "[FILE|stdout]",
     sentence: "Send results to a file",
-    run: (session, file) => session.redirect(file === "" || file === "stdout" ? null : unquoted(file)),
+    run: (session, file) => session.redirect(file === "" || file === "stdout" ? null : pathOf(session, file)),
   },
   quit: { sentence: "Leave", run: () => undefined },
   read: {
     argument: "FILE",
     sentence: "Run the statements and commands of a file",
-    run: (session, file) => read(session, needed(unquoted(file), "an input file to read from")),
+    run: (session, file) => read(session, needed(pathOf(session, file), "an input file to read from")),
   },
   ready: {
     sentence: "Show whether the node is ready",
@@ -290,7 +290,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
   restore: {
     argument: "FILE",
     sentence: "Load a SQLite file or SQL text into the cluster",
-    run: (session, file) => restore(session, needed(unquoted(file), "an input file to restore from")),
+    run: (session, file) => restore(session, needed(pathOf(session, file), "an input file to restore from")),
   },
   schema: {
     sentence: "Show the statements that created the tables, indexes, triggers and views",
@@ -330,7 +330,7 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
   sysdump: {
     argument: "FILE",
     sentence: "Write the state of all nodes into a file",
-    run: (session, file) => dumpSystem(session, needed(unquoted(file), "an output file for the sysdump")),
+    run: (session, file) => dumpSystem(session, needed(pathOf(session, file), "an output file for the sysdump")),
   },
   tables: {
     sentence: "List the tables",

@@ -1,5 +1,6 @@
+import { parentOf, withSlashes } from "../../base/mod.ts";
 import { literal } from "../../tabular/writing/mod.ts";
-import { type Command, confirm, needed, unquoted, userSchema, wordsOf } from "./command.ts";
+import { type Command, confirm, dumpArguments, needed, unquoted, userSchema, wordsOf } from "./command.ts";
 import { databases, use } from "./database-commands.ts";
 import { importCommand } from "./import-command.ts";
 import { CommandError, type Session } from "./session.ts";
@@ -80,9 +81,10 @@ const dump = (rqlite: Command | undefined): Command => ({
       tables.push(...found);
       if (found.length > 0) continue;
       if (tables.length > 0) throw new CommandError(`no such table: ${pattern}`);
-      const [file = "", rest = ""] = wordsOf(argument);
-      if (/[\\/]/.test(rest) && (await tablesLike(session, rest)).length === 0)
-        throw new CommandError(`no such table: ${rest}; put a path with spaces in quotes`);
+      const whole = withSlashes(argument, session.environment.os);
+      if (/ .*\//.test(whole) && session.files.exists(parentOf(whole)))
+        throw new CommandError(`put a path with spaces in quotes: .dump "${argument}"`);
+      const { file } = dumpArguments(session, argument);
       if (session.files.exists(file)) await confirm(session, `Overwrite the file ${file}?`);
       return rqlite?.run(session, argument);
     }

@@ -1,5 +1,5 @@
 /** Tests the shell with a whole node in this process. */
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test } from "vitest";
@@ -268,9 +268,31 @@ test("commands take a path with a space in quotes", async () => {
 });
 
 test(".dump does not take the rest of an unquoted path for a table", async () => {
+  mkdirSync(join(folder, "my files"));
   const { error } = await run([`.dump ${join(folder, "my files", "dump.sql")}`]);
   expect(error).toContain("put a path with spaces in quotes");
   expect(existsSync(join(folder, "my"))).toBe(false);
+});
+
+test.each([
+  ["a no-break space in its path", "10\u202fAM.sql", ""],
+  ["an ideographic space in its path", "日本\u3000語.sql", " pet"],
+  ["a slash in its list of tables", "slash.sql", " in/out,pet"],
+])(".dump accepts %s, as in 0.2.0", async (_, name, tables) => {
+  const file = join(folder, name);
+  for (const program of ["quolite", "rqlite"] as const) {
+    expect((await run([], { program, input: [`.dump ${file}${tables}`] })).out).toContain("written successfully");
+    expect(readFileSync(file, "utf8")).toContain("CREATE TABLE pet");
+    rmSync(file);
+  }
+});
+
+test("a file that 0.2.0 saved with quotes in its name is still found", async () => {
+  const before = process.cwd();
+  process.chdir(folder);
+  onTestFinished(() => process.chdir(before));
+  writeFileSync("'quoted.sql'", "SELECT 6 * 7;");
+  expect(await printed(".read 'quoted.sql'")).toBe("42\n");
 });
 
 test(".restore and .boot ask a person first", async () => {
