@@ -1,4 +1,4 @@
-import { done, failed, goDuration, type Hasher, type Outcome } from "../base/mod.ts";
+import { done, failed, fileNameError, goDuration, type Hasher, type Outcome } from "../base/mod.ts";
 import { foreignFolderError, type Identity, openIdentity } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { FileError, type Logger, type RuntimePorts } from "../ports/mod.ts";
@@ -28,8 +28,8 @@ export function openDataFolder(
     return failed(`failed to open store: ${reason}`);
   };
   try {
-    const foreign = foreignFolderError(files, dataFolder);
-    if (foreign !== null) return refuse(foreign);
+    const fault = fileNameError(dataFolder, system.os) ?? foreignFolderError(files, dataFolder);
+    if (fault !== null) return refuse(fault);
     const lockFolder = `${dataFolder}/lock`;
     files.makeFolder(lockFolder);
     const lock = system.lockFolder(lockFolder);

@@ -17,3 +17,14 @@ test("a data folder of rqlite is refused, and stays as it is", async () => {
   expect(opened).toEqual({ ok: false, error: expect.stringContaining("/data is a data directory of rqlite, ") });
   expect(changes).toEqual([]);
 });
+
+test.each(["nul", "data.", "12:30"])("on Windows, no data directory named %j is created", async (name) => {
+  const files = new FaultyFiles();
+  const created: string[] = [];
+  files.makeFolder = (path) => void created.push(path);
+  const system = { ...ports.process, os: "windows", lockFolder: () => done(() => undefined) };
+  const config = { ...configOf([]), dataFolder: `C:/${name}` };
+  const opened = openDataFolder({ ...ports, files, process: system }, config, await createHasher(), { log() {} });
+  expect(opened).toEqual({ ok: false, error: expect.stringContaining(`Windows allows no file named ${name}`) });
+  expect(created).toEqual([]);
+});
