@@ -1,4 +1,4 @@
-import { ConfigurationError, joinBytes } from "../base/mod.ts";
+import { ConfigurationError, joinBytes, parentOf } from "../base/mod.ts";
 
 /**
  * An open file. All calls are synchronous and throw `FileError`. After a failed `writeAt` or `dataSync`, the state on disk of everything
@@ -130,7 +130,7 @@ export function replaceText(files: Files, path: string, text: string, durability
     file.close();
   }
   files.rename(scratch, path);
-  if (isSynced) files.syncFolder(path.slice(0, path.lastIndexOf("/")));
+  if (isSynced) files.syncFolder(parentOf(path));
 }
 
 /** Returns the memory of this process that the system can't reclaim, or 0 if the system doesn't tell. */
