@@ -2,7 +2,7 @@
 
 /**
  * Converts a path of Windows to forward slashes, which Windows accepts too, so that the core can join and split all paths on "/". The
- * prefix `\\?\` of a drive or share is dropped, since it forbids them. On other systems a backslash is part of a name.
+ * prefix `\\?\` of a drive or share is dropped, because only backslashes may follow it. On other systems a backslash is part of a name.
  */
 export function withSlashes(path: string, os: string): string {
   if (os !== "windows") return path;

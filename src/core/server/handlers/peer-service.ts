@@ -286,7 +286,7 @@ export class PeerService {
     if (endpoint === "query") cluster.num_query_req++;
     else if (endpoint === "request") cluster.num_request_req++;
     else cluster.num_execute_req++;
-    // A node's own writes wait longer than their `timeoutMs`.
+    // The call's deadline may be much later than `timeoutMs`, as for a write that the other node makes for itself.
     const startByMs = Math.max(this.#options.host.nowMs() + requestOptions.timeoutMs, call.deadlineMs - refusalMsMax);
     const body = call.body instanceof ReadableStream ? await bytesOf(call.body) : (call.body ?? new Uint8Array(0));
     // A forwarded read is for the leader, so "auto" must not become "none" here.

@@ -454,7 +454,7 @@ export interface SharedMemory {
   readonly unsharedBytes: number;
   /** An instance that grows beyond this size is replaced, as is any instance that needs a reservation. */
   readonly keptBytes: number;
-  /** See `MemorySizes.isSmall`. */
+  /** Whether the node has too little memory for a second instance in a thread. */
   readonly isSmall: boolean;
   /**
    * Reserves bytes for a database (null for the default one) before an instance or a buffer grows. Returns false if its
