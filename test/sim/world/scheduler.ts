@@ -7,15 +7,28 @@ interface Event {
   run: (() => void) | null;
 }
 
+/** No run comes close to this many events at one instant, unless it would never end. */
+const simultaneousMax = 100_000;
+
+/** Returns when a timer fires. As on a real clock, time passes even if the delay is only a deadline's rounding error. */
+export const timeAfter = (nowMs: number, delayMs: number): number =>
+  nowMs + (delayMs > 0 ? Math.max(delayMs, 1e-6) : delayMs);
+
 /** Virtual time and the events in it. Nothing here waits. */
 export class Scheduler {
   #nowMs = 0;
   #lastOrder = 0;
+  #simultaneous = 0;
   /** A binary heap with the next event first. */
   readonly #heap: Event[] = [];
 
   get nowMs(): number {
     return this.#nowMs;
+  }
+
+  /** Whether events keep scheduling each other without letting time pass. */
+  get isStuck(): boolean {
+    return this.#simultaneous > simultaneousMax;
   }
 
   /** Schedules an event, not before now. Returns a function that cancels it. */
@@ -40,6 +53,7 @@ export class Scheduler {
       }
       this.#pop();
       if (first.run === null) continue;
+      this.#simultaneous = first.timeMs === this.#nowMs ? this.#simultaneous + 1 : 0;
       this.#nowMs = first.timeMs;
       return first.run;
     }

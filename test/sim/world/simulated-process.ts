@@ -5,6 +5,7 @@ import type { FromEngine } from "../../../src/core/storage/work/mod.ts";
 import type { FaultyFiles } from "../faulty-files.ts";
 import type { Dice } from "./dice.ts";
 import { type DiskTempo, type FileEvents, type FileFaults, ProcessFiles } from "./process-files.ts";
+import { timeAfter } from "./scheduler.ts";
 import { type NetworkTempo, SimulatedHttp } from "./simulated-http.ts";
 import type { PeerPlace, SimulatedNetwork } from "./simulated-network.ts";
 import type { SimulatedStore } from "./simulated-store.ts";
@@ -113,7 +114,7 @@ export class SimulatedProcess {
       files,
       clock,
       timers: (thread) => ({
-        after: (delayMs, run) => thread.at(world.nowMs + delayMs / options.clockRate, run),
+        after: (delayMs, run) => thread.at(timeAfter(world.nowMs, delayMs / options.clockRate), run),
         soon: (run) => {
           thread.at(world.nowMs + place.delays.next(), run);
         },

@@ -146,6 +146,7 @@ export class World {
   #runNext(untilMs: number): boolean {
     const run = this.#scheduler.take(untilMs);
     if (run === null) return false;
+    if (this.#scheduler.isStuck) this.fail(new Violation("liveness", "events repeat without letting time pass"));
     try {
       run();
     } catch (error) {

@@ -33,8 +33,7 @@ export class LeaderWatch {
       if (leader !== null) return leader;
       const endMs = this.#lostMs === null ? 0 : Math.min(untilMs, this.#lostMs + this.waitMsMax);
       const leftMs = endMs - this.clock.monotonicMs();
-      // A timer for a mere rounding error would not advance a simulated clock, and so repeat forever.
-      if (leftMs < 1e-6 || signal.aborted) return null;
+      if (leftMs <= 0 || signal.aborted) return null;
       await this.change(leftMs, signal);
     }
   }
