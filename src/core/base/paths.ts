@@ -28,11 +28,12 @@ export function fileUrlOf(path: string): string {
 /** Windows forbids some characters, takes `:` for a stream inside another file, drops a final dot or space, and reserves devices' names. */
 const windowsNameFault = /[<>:"|?*\p{Cc}]|[. ]$|^(?:con|prn|aux|nul|com[1-9]|lpt[1-9]) *(?:\.|$)/iu;
 
-/** Returns why a new file can't have the name with which this path ends, or null. */
+/** Returns why a file or directory in this path can't have its name, or null. */
 export function fileNameError(path: string, os: string): string | null {
   if (os !== "windows") return null;
-  const name = path.replace(/^.*[\\/]|^[a-z]:/is, "");
-  return windowsNameFault.test(name) ? `Windows allows no file named ${name}: choose another name` : null;
+  const belowRoot = withSlashes(path, os).replace(/^(?:[A-Z]:|\/\/[^/]*)/, "");
+  const name = belowRoot.split("/").find((one) => one !== "." && one !== ".." && windowsNameFault.test(one));
+  return name === undefined ? null : `Windows allows no file named ${name}: choose another name`;
 }
 
 /** Returns the user's home directory. On Windows, only shells like Git Bash set `HOME`. */

@@ -38,18 +38,34 @@ test.each([
   expect(withSlashes(fileURLToPath(fileUrlOf(path), { windows }), windows ? "windows" : "linux")).toBe(path);
 });
 
-test.each(["12:30.db", "C:\\a\\b?.db", "a/NUL", "con.sqlite", "C:COM1", "a.", "a ", "a|b"])(
-  "only Windows refuses a file named %j",
-  (path) => {
-    expect(fileNameError(path, "windows")).toContain("Windows allows no file named");
-    expect(fileNameError(path, "darwin")).toBeNull();
-  },
-);
+test.each([
+  "12:30.db",
+  "C:\\a\\b?.db",
+  "a/NUL",
+  "con.sqlite",
+  "C:COM1",
+  "a.",
+  "a ",
+  "a|b",
+  "C:/nul/data",
+  "dot.\\data",
+])("only Windows refuses a file named %j", (path) => {
+  expect(fileNameError(path, "windows")).toContain("Windows allows no file named");
+  expect(fileNameError(path, "darwin")).toBeNull();
+});
 
-test.each(["C:\\a\\b.db", "C:b.db", "..\\console.db", "null", "com10", "//server/share/ü 1.db"])(
-  "Windows allows a file named %j",
-  (path) => expect(fileNameError(path, "windows")).toBeNull(),
-);
+test.each([
+  "C:\\a\\b.db",
+  "C:b.db",
+  "..\\console.db",
+  "null",
+  "com10",
+  "//server/share/ü 1.db",
+  "./a",
+  "C:/",
+  "\\\\?\\C:\\a",
+  "//?/Volume{1}/a",
+])("Windows allows a file named %j", (path) => expect(fileNameError(path, "windows")).toBeNull());
 
 test("the home directory is HOME, or else USERPROFILE", () => {
   expect(homeOf((name) => name)).toBe("HOME");

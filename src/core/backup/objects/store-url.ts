@@ -1,4 +1,4 @@
-import { done, failed, isAbsolute, type Outcome } from "../../base/mod.ts";
+import { done, failed, fileNameError, isAbsolute, type Outcome } from "../../base/mod.ts";
 import { FileStore } from "./file-store.ts";
 import type { ObjectStore } from "./object-store.ts";
 import { SftpConnection } from "./sftp-connection.ts";
@@ -187,6 +187,8 @@ function openFolder({ host, path }: Parts, { ports, os, folders }: StoreSources)
     return failed("on Windows, a directory's URL must be file:///C:/DIR or file://SERVER/SHARE/DIR");
   if (!isWindows && (host !== "" || path === ""))
     return failed("a directory's URL must be file:///DIR with an absolute path");
+  const fault = fileNameError(folder, os);
+  if (fault !== null) return failed(fault);
   const store = new FileStore(folders, ports, folder);
   return done({ store, layout: layoutOf("", ltxFolder), name: `file://${host}/${path}` });
 }

@@ -24,6 +24,7 @@ test.each([
   ["file://C:\\copies\\a", "C:/copies/a/x"],
   ["file:///D:/", "D:/x"],
   ["file://server/share/copies", "//server/share/copies/x"],
+  ["file:///C:/aux/copies", "Windows allows no file named aux: choose another name"],
   ["file:///copies", refusal],
   ["file:////server/share/copies", refusal],
   ["file://server/", refusal],
