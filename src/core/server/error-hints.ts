@@ -24,7 +24,7 @@ const folderHints: Readonly<Record<string, string>> = {
 /** Windows reports EPERM both for a missing permission and for a file that is in use. */
 const windowsHints: Readonly<Record<string, string>> = {
   EPERM: "check that this user can write there, and that no other program, such as a virus scanner, has the file open",
-  EBUSY: "close the program that has the file open",
+  ENOENT: "check that the drive or share exists",
 };
 
 /** Returns the data directory's error with a hint on how to fix it. */

@@ -29,7 +29,7 @@ test("a rename waits for a virus scanner, but for no more than 3 s", () => {
   windows.renameSync(path, `${path}b`);
   expect(list()).toEqual(["ab"]);
   [refusals, waitsMs.length] = [Number.POSITIVE_INFINITY, 0];
-  expect(() => windows.renameSync(`${path}b`, path)).toThrow("EPERM");
+  expect(() => windows.renameSync(`${path}b`, path)).toThrow(/^EPERM; .*virus scanner/);
   expect(waitsMs.reduce((sum, ms) => sum + ms)).toBe(3000);
 });
 

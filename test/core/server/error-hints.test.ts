@@ -12,8 +12,8 @@ test.each([
 test.each([
   ["EPERM", "linux", /^refused; choose a directory that this user can write to$/],
   ["EPERM", "windows", /^refused; .*virus scanner/],
-  ["EBUSY", "linux", /^refused$/],
-  ["EBUSY", "windows", /^refused; close the program/],
+  ["ENOENT", "linux", /^refused$/],
+  ["ENOENT", "windows", /^refused; check that the drive/],
   ["EROFS", "windows", /^refused; choose a directory on a writable disk$/],
 ])("the advice for %s in the data directory on %s", (code, os, advice) => {
   expect(folderError(new FileError(code, "refused"), os)).toMatch(advice);
