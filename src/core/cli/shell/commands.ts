@@ -188,7 +188,8 @@ const rqliteCommands: Readonly<Record<string, Command>> = {
     argument: "FILE [TABLE,…]",
     sentence: "Write the database, or some tables, as SQL text into a file",
     run(session, argument) {
-      const { file, tables } = dumpArguments(session, needed(argument, "an output file for the SQL text"));
+      const { file, tables } = dumpArguments(session, argument);
+      needed(file, "an output file for the SQL text");
       const only = tables === "" ? "" : `&tables=${encodeURIComponent(tables)}`;
       return download(session, `db/backup?fmt=sql${only}`, file, "SQL text file written successfully");
     },

@@ -265,6 +265,7 @@ test("commands take a path with a space in quotes", async () => {
   expect((await run([], { input: [...input, `.read "${join(folder, "my script.sql")}"`] })).error).toBe("");
   expect(readFileSync(dump as string, "utf8")).toContain("CREATE TABLE pet");
   expect(readFileSync(output as string, "utf8")).toContain("42");
+  expect((await run(['.dump ""'])).error).toContain("please specify an output file");
 });
 
 test(".dump does not take the rest of an unquoted path for a table", async () => {
