@@ -15,6 +15,7 @@ import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { patient } from "../../test/cluster/raft-timeouts.ts";
 import { type Cases, judge, readVerdicts } from "../../test/contract/verdicts.ts";
+import { replicas } from "../../test/core/storage/ltx/ltx-fixtures.ts";
 import { killUnderLoad } from "../../test/crash/kills.ts";
 import { ClusterProcess, MemberProcess } from "../../test/support/cluster-process.ts";
 import { execute, postFile, query, queryNumber } from "../../test/support/http-calls.ts";
@@ -101,6 +102,21 @@ async function checkConsole(): Promise<void> {
   assert.match(shown, /there is no directory C:\/Zoë/);
 }
 
+/** Windows refuses to replace an open file, and the old database must then keep its write-ahead log. */
+async function checkRestore(): Promise<void> {
+  const log = join(wine.driveC, "held.db-wal");
+  writeFileSync(log, "the newest commits");
+  const replica = `file:///Z:${pathToFileURL(join(replicas, "litestream-blocks")).pathname}`;
+  const restore = [...launcher, binary, "restore", "-force", "-o", "C:\\held.db", replica];
+  const holdAndRun = `fs.openSync("C:/held.db", "w");
+    child_process.spawnSync(process.argv[1], process.argv.slice(2), { stdio: "inherit" })`;
+  const refused = await wine.run([node, "-e", holdAndRun, ...restore]);
+  assert.match(refused.error, /close any program that has the file open/);
+  assert.equal(readFileSync(log, "utf8"), "the newest commits");
+  const { code, error } = await wine.run(restore);
+  assert.deepEqual([code, existsSync(log)], [0, false], error);
+}
+
 async function post(url: string): Promise<void> {
   const response = await fetch(url, { method: "POST" });
   assert.ok(response.ok, `${url}: ${response.status} ${await response.text()}`);
@@ -175,6 +191,7 @@ const checks: Cases = {
   "paths and lock": checkPaths,
   shell: checkShell,
   console: checkConsole,
+  restore: checkRestore,
 };
 const chosen = chosenNames(
   Object.keys(checks).map((name) => ({ name })),

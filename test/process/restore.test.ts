@@ -60,6 +60,18 @@ test("quolite restore replaces a file only if asked, with all that belongs to it
   });
 });
 
+test("quolite restore keeps the write-ahead log of a database that it can't replace", { tags: "gate" }, () => {
+  const home = workspace();
+  const output = join(home, "out.db");
+  // A directory makes the rename fail, as an open file does on Windows.
+  mkdirSync(output);
+  writeFileSync(`${output}-wal`, "the newest commits");
+  const { status, stderr } = restore("node", "-force", "-o", output, url);
+  expect([status, stderr]).toEqual([1, expect.stringContaining("rename")]);
+  expect(readdirSync(home)).toEqual(["out.db", "out.db-wal"]);
+  expect(readFileSync(`${output}-wal`, "utf8")).toBe("the newest commits");
+});
+
 test("quolite restore leaves no file behind if the replica is damaged or missing", () => {
   const home = workspace();
   const level = join(home, "replica/ltx/9");

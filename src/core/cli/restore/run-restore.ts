@@ -45,10 +45,26 @@ class OutputFile {
     const fault = this.#replaces ? null : takenBy(this.#files, this.path);
     if (fault !== null) return failed(fault);
     this.handle.dataSync();
-    for (const ending of companions) this.#files.remove(`${this.path}${ending}`);
-    this.#files.rename(this.#temporaryPath, this.path);
+    this.#replace();
     this.#files.syncFolder(parentOf(this.path));
     return done(null);
+  }
+
+  /** The old database's companions would corrupt the new one, but may hold its newest commits, so they return if the rename fails. */
+  #replace(): void {
+    const [files, path, temporaryPath] = [this.#files, this.path, this.#temporaryPath];
+    const moved: string[] = [];
+    try {
+      for (const ending of companions.filter((one) => files.exists(path + one))) {
+        files.rename(path + ending, temporaryPath + ending);
+        moved.push(ending);
+      }
+      files.rename(temporaryPath, path);
+    } catch (error) {
+      for (const ending of moved) files.rename(temporaryPath + ending, path + ending);
+      throw error;
+    }
+    for (const ending of moved) files.remove(temporaryPath + ending);
   }
 
   /** Closes the file. Removes it unless it has its name. */
