@@ -28,7 +28,8 @@ function builtFile(path: string, bytes: Uint8Array): BuiltFile {
   const isGzip = !path.endsWith(".woff2");
   const hash = createHash("sha256").update(bytes).digest("base64url").slice(0, 16);
   // A lower `memLevel` than the default makes shorter blocks, which compress these files slightly better.
-  const packed = isGzip ? gzipSync(bytes, { level: 9, memLevel: 6 }) : bytes;
+  // Level 9 gains nothing on Node, and compresses them worse on Bun and Deno.
+  const packed = isGzip ? gzipSync(bytes, { level: 8, memLevel: 6 }) : bytes;
   return { type, hash, isGzip, base64: Buffer.from(packed).toString("base64") };
 }
 
