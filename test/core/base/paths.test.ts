@@ -31,11 +31,14 @@ test("the parent of a file in a root is the root", () => {
 });
 
 test.each([
-  ["/a b/c:#?%\\.js", false],
-  ["C:/a b/ü#%.js", true],
-  ["//server/share/a b.js", true],
-])("Node reads the URL of %s as that path", (path, windows) => {
-  expect(withSlashes(fileURLToPath(fileUrlOf(path), { windows }), windows ? "windows" : "linux")).toBe(path);
+  ["/a b/c:#?%\\.js", "file:///a%20b/c%3A%23%3F%25%5C.js", false],
+  ["C:/a b/ü#%.js", "file:///C:/a%20b/%C3%BC%23%25.js", true],
+  ["//server/share/a b.js", "file://server/share/a%20b.js", true],
+])("the URL of %s is %s, which the runtime reads as that path", (path, url, windows) => {
+  expect(fileUrlOf(path)).toBe(url);
+  // Deno ignores the option `windows`.
+  if ("Deno" in globalThis && windows !== (process.platform === "win32")) return;
+  expect(withSlashes(fileURLToPath(url, { windows }), windows ? "windows" : "linux")).toBe(path);
 });
 
 test.each([
