@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer";
+import { parentOf } from "../../src/core/base/mod.ts";
 import { type DiskSpace, FileError, type FileHandle, type Files, type OpenMode } from "../../src/core/ports/mod.ts";
 
 /** Unit of the disk by default. A torn write is torn between sectors. */
@@ -104,7 +105,7 @@ interface NameChange {
   readonly inode: Inode;
 }
 
-const folderOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf("/")));
+const folderOf = (path: string): string => (path.includes("/") ? parentOf(path) : "");
 
 /**
  * Files in memory that fail like disks. `crash` loses unsynced data: each write is kept, lost or torn between sectors,
@@ -163,7 +164,8 @@ export class FaultyFiles implements Files {
 
   list(folder: string): readonly string[] {
     const names: string[] = [];
-    for (const path of this.#names.keys()) if (folderOf(path) === folder) names.push(path.slice(folder.length + 1));
+    for (const path of this.#names.keys())
+      if (folderOf(path) === folder) names.push(path.slice(path.lastIndexOf("/") + 1));
     return names.sort();
   }
 

@@ -76,5 +76,5 @@ test("the simulated disk refuses what Windows refuses", () => {
   expect(() => disk.rename("/source", "/target")).toThrow("over the open file");
   thread.isDead = true;
   disk.rename("/source", "/target");
-  expect(disk.list("")).toEqual(["target"]);
+  expect(disk.list("/")).toEqual(["target"]);
 });
