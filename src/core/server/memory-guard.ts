@@ -111,16 +111,18 @@ export class MemoryGuard {
   around(app: HttpApp): HttpApp {
     return {
       fetch: (request, connection) => {
-        this.#handedOver = Math.max(0, this.#handedOver - 1);
         const take = (): Response | Promise<Response> => this.#count(app.fetch(request, connection));
         if (this.#isNext(request)) return take();
         return this.#mayWait(request) ? this.#wait(take, request.headers.get("authorization")) : responseOf(refusal);
       },
       fastPath: (request, connection) => {
+        // A request that was handed over comes here a second time, as a standard `Request`, on its way to `fetch`.
+        const hasArrived = "signal" in request;
+        if (hasArrived) this.#handedOver = Math.max(0, this.#handedOver - 1);
         if (!this.#isNext(request)) {
           if (!this.#mayWait(request, this.#handedOver)) return refusal;
           // Returning null falls back to `fetch`, which can wait.
-          this.#handedOver++;
+          if (!hasArrived) this.#handedOver++;
           return null;
         }
         const answer = app.fastPath(request, connection);

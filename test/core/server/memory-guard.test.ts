@@ -1,6 +1,12 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import { garbage } from "../../../src/core/base/mod.ts";
-import type { ConnectionInfo, HttpApp, HttpRequest, HttpResponse } from "../../../src/core/ports/mod.ts";
+import {
+  answerRequest,
+  type ConnectionInfo,
+  type HttpApp,
+  type HttpRequest,
+  type HttpResponse,
+} from "../../../src/core/ports/mod.ts";
 import { MemoryGuard, memoryGuardFor } from "../../../src/core/server/memory-guard.ts";
 import { FaultyFiles } from "../../sim/faulty-files.ts";
 import { VirtualTime } from "../cdc/virtual-time.ts";
@@ -75,6 +81,19 @@ test.each([
   send();
   const answers = Array.from({ length: 900 }, () => app.fastPath({ ...request, method: "GET" }, connection));
   expect(answers).toEqual([...Array(count).fill(null), ...Array(900 - count).fill(refused)]);
+});
+
+test("requests that have finished waiting don't count against later ones", async () => {
+  use(900);
+  send();
+  for (let round = 0; round < 300; round++) {
+    // As in the HTTP server, the fast path sees the request both before and after it has become a `Request`.
+    expect(app.fastPath({ ...request, method: "GET" }, connection)).toBeNull();
+    const waiting = answerRequest(app, new Request(request.url), connection);
+    finish({ status: 200, headers: {}, body: null });
+    expect((await waiting).status).toBe(200);
+    send();
+  }
 });
 
 test("garbage is collected before anything is refused", () => {
