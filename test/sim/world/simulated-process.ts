@@ -91,7 +91,8 @@ export class SimulatedProcess {
       events.exited(code);
     };
     const fileEvents: FileEvents = {
-      calling: (thread, byName) => options.standstills.before(thread, byName),
+      // The main thread measures its memory after it has settled promises, whose continuations would run during a pause.
+      calling: (thread, byName, isOnDisk) => options.standstills.before(thread, byName, isOnDisk || thread !== main),
       changing: (thread, what) => events.changing(thread, what),
       written: (path, bytes, position) => events.written(path, bytes, position),
       synced: (path) => events.synced(path),
