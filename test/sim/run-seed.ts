@@ -260,13 +260,7 @@ class Run {
       await this.#do("live results are the final ones", watchMsMax, null, (client) =>
         this.#watchClients.settle(client, (writing) => this.#marks.single(writing)),
       );
-    await this.#settle();
-    await this.#stop();
-    for (const { node, faults } of this.#machines) {
-      faults.isHeld = false;
-      node.start();
-    }
-    await this.#settle();
+    await this.#compareAcrossRestart(await this.#settle());
     for (const workload of this.#workloads) workload.judge();
     this.#streamClients.judge(this.#received);
     const lostBefore = Math.max(...this.#machines.map(({ node }) => node.changesLostBefore));
@@ -341,8 +335,8 @@ class Run {
     return false;
   }
 
-  /** Waits until all nodes run, agree and show all data. */
-  async #settle(): Promise<void> {
+  /** Waits until all nodes run, agree and show all data. Returns the commit index on which they agreed. */
+  async #settle(): Promise<number> {
     const client = new Client(this.#lab, 0);
     await this.#do("the cluster takes requests again", answerMsMax, client, (asking) => this.#setRight(asking));
     for (const { name } of this.#machines)
@@ -376,6 +370,7 @@ class Run {
       });
     }
     this.#lab.isQuiet = false;
+    return commitIndex;
   }
 
   /** Writes in a row, first alone, so that the leader's main thread does it, then beside entries without changes. */
@@ -589,6 +584,22 @@ class Run {
     this.#world.line("world", what);
   }
 
+  /** Stops all nodes, compares their databases, and restarts them. Repeats that if only some had a background write after `settledIndex`. */
+  async #compareAcrossRestart(settledIndex: number, attemptsLeft = 3): Promise<void> {
+    await this.#stop();
+    const indexes = this.#machines.flatMap(({ stored }) => stored?.index ?? []);
+    const wasOvertaken = new Set(indexes).size > 1 && indexes.every((index) => index >= settledIndex);
+    const difference = this.#compareDatabases();
+    if (difference !== null && !(wasOvertaken && attemptsLeft > 1))
+      throw new Violation("databases are the same, byte by byte", difference);
+    for (const { node, faults } of this.#machines) {
+      faults.isHeld = false;
+      node.start();
+    }
+    const laterIndex = await this.#settle();
+    if (difference !== null) await this.#compareAcrossRestart(laterIndex, attemptsLeft - 1);
+  }
+
   async #stop(): Promise<void> {
     for (const machine of this.#machines) {
       machine.faults.isHeld = true;
@@ -600,13 +611,12 @@ class Run {
     const areDown = (): boolean => this.#machines.every(({ node }) => !node.isUp);
     if (!(await this.#world.run(areDown, this.#world.nowMs + stopMsMax)))
       throw new Violation("a stop comes to an end", `SIGTERM, and after ${stopMsMax} ms it still runs`);
-    this.#compareDatabases();
-  }
-
-  /** Compares the databases after clean stops of nodes that had all data. */
-  #compareDatabases(): void {
     const difference = this.#copies.compare();
     if (difference !== null) throw new Violation(sameRows, difference);
+  }
+
+  /** Returns how the databases differ after clean stops of nodes that had all data, or null. */
+  #compareDatabases(): string | null {
     // A node whose disk had failed may have less data.
     const sound = this.#machines.filter(({ stored, faults }) => stored !== null || !faults.hasExcuse);
     const [first] = sound;
@@ -616,8 +626,8 @@ class Run {
       const describe = (database: typeof stored): string =>
         database === null ? "none" : `${database.bytes.length} bytes at entry ${database.index}`;
       const at = one?.bytes.findIndex((byte, position) => byte !== stored?.bytes[position]);
-      const message = `${first?.name}: ${describe(one)}; ${name}: ${describe(stored)}; they part at byte ${at}`;
-      throw new Violation("databases are the same, byte by byte", message);
+      return `${first?.name}: ${describe(one)}; ${name}: ${describe(stored)}; they part at byte ${at}`;
     }
+    return null;
   }
 }
