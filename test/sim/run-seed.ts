@@ -584,7 +584,10 @@ class Run {
     this.#world.line("world", what);
   }
 
-  /** Stops all nodes, compares their databases, and restarts them. Repeats that if only some had a background write after `settledIndex`. */
+  /**
+   * Stops all nodes, compares their databases, and restarts them. A background write after `settledIndex` may reach only some nodes before
+   * they stop, so the comparison is retried if they stopped at different entries.
+   */
   async #compareAcrossRestart(settledIndex: number, attemptsLeft = 3): Promise<void> {
     await this.#stop();
     const indexes = this.#machines.flatMap(({ stored }) => stored?.index ?? []);

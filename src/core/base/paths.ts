@@ -28,7 +28,7 @@ export function fileUrlOf(path: string): string {
 /** Windows forbids some characters, takes `:` for a stream inside another file, drops a final dot or space, and reserves devices' names. */
 const windowsNameFault = /[<>:"|?*\p{Cc}]|[. ]$|^(?:con|prn|aux|nul|com[1-9]|lpt[1-9]) *(?:\.|$)/iu;
 
-/** Returns why a file or directory in this path can't have its name, or null. */
+/** Returns an error message if the system forbids any name in this path, or null. */
 export function fileNameError(path: string, os: string): string | null {
   if (os !== "windows") return null;
   const belowRoot = withSlashes(path, os).replace(/^(?:[A-Z]:|\/\/[^/]*)/, "");

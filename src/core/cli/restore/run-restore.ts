@@ -50,7 +50,10 @@ class OutputFile {
     return done(null);
   }
 
-  /** The old database's companions would corrupt the new one, but may hold its newest commits, so they return if the rename fails. */
+  /**
+   * Moves the old database's WAL and journal aside first, because SQLite would apply them to the new file. If the rename fails, they are
+   * moved back, because the old database is incomplete without them.
+   */
   #replace(): void {
     const [files, path, temporaryPath] = [this.#files, this.path, this.#temporaryPath];
     const moved: string[] = [];
