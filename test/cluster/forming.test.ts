@@ -186,6 +186,24 @@ describe("growing a cluster", () => {
     await move(...cluster.nodes);
   });
 
+  test("moving the second of two nodes before it has learned where the first one went", async () => {
+    const cluster = await startCluster(["node", "node"]);
+    await write(await cluster.leader(), table);
+    await Promise.all(cluster.nodes.map((node) => node.stop()));
+    const move = async (node: MemberProcess, other: MemberProcess): Promise<void> => {
+      node.ports = { http: await freePort(), raft: await freePort() };
+      const server = await node.launch(["-join", other.raftAddress, "-join-attempts", "1"]);
+      await server.ready("/readyz?noleader");
+    };
+    await move(cluster.node(1), cluster.node(2));
+    await move(cluster.node(2), cluster.node(1));
+    const addresses = cluster.nodes.map(({ raftAddress }) => raftAddress);
+    for (const node of cluster.nodes)
+      await eventually(async () => expect((await node.view())?.members.map(({ addr }) => addr)).toEqual(addresses));
+    await write(await cluster.leader(), insert);
+    await expectSame(cluster, ["n1", "n2"]);
+  });
+
   test("renaming a node: the new name takes the place of the one that had its address", async () => {
     const { cluster } = shared;
     const third = cluster.node(3);

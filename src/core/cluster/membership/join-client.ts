@@ -13,7 +13,7 @@ import type { JoinAddresses } from "../discovery/mod.ts";
 /** The parts of a node that form a cluster. */
 export interface FormingNode {
   readonly cluster: ClusterState;
-  readonly network: Pick<PeerNetwork, "call" | "claim" | "dialMembers">;
+  readonly network: Pick<PeerNetwork, "call" | "claim" | "dialMembers" | "memberAddress">;
   /** ID of this node's data directory. */
   readonly nonce: string;
   readonly credentials: Pick<NodeCredentials, "own">;

@@ -1,4 +1,4 @@
-import { isOnlyVoter } from "../../consensus/raft/mod.ts";
+import { isOnlyVoter, votersOf } from "../../consensus/raft/mod.ts";
 import { faultOf, type JoinClient } from "./join-client.ts";
 
 /** Interval at which a member redials an unresponsive one. */
@@ -138,16 +138,28 @@ export class OwnMembership {
    * if only this node had the entry when its term ended, no vote would reach it.
    */
   async #keepRecorded(): Promise<void> {
-    const { node, signal } = this.#joining;
-    let isLasting = this.#isRecorded;
-    while (!signal.aborted && !isLasting) {
-      const { leaderMember, role } = node.cluster;
-      if (role === "leader") await node.recordSelf();
-      else if (leaderMember !== null) await this.#joining.joinThrough(leaderMember.address);
-      // The others may have restarted, in which case they know only the old address.
-      else await this.#joining.tryAddresses(false);
-      isLasting = this.#isRecorded && node.cluster.configurationIndex <= node.commitIndex();
-      if (!isLasting) await this.#joining.pause(recordPauseMs);
+    const { node, signal, hasAddresses } = this.#joining;
+    const { cluster } = node;
+    const isCommitted = (): boolean => this.#isRecorded && cluster.configurationIndex <= node.commitIndex();
+    // The entry may be from before a restart. Two voters can't elect a leader while one of them has the other's old address.
+    const isFollowing = cluster.leader !== null && cluster.role !== "leader";
+    const mayBlockElections = hasAddresses && !isFollowing && votersOf(cluster.configuration).length === 2;
+    if (this.#isRecorded && !mayBlockElections) return;
+    while (!signal.aborted && !isCommitted()) {
+      if (cluster.role === "leader") await node.recordSelf();
+      else if (cluster.leaderMember !== null) await this.#joining.joinThrough(cluster.leaderMember.address);
+      else await this.#announceAddress();
+      if (!isCommitted()) await this.#joining.pause(recordPauseMs);
     }
+  }
+
+  /** The others may have restarted, and know only this node's old address. One may also have moved away from its `-join` address. */
+  async #announceAddress(): Promise<void> {
+    const { cluster, network } = this.#joining.node;
+    for (const { id, address } of cluster.others) {
+      const current = network.memberAddress(id) ?? address;
+      if (current !== address && (await this.#joining.joinThrough(current)) === null) return;
+    }
+    await this.#joining.tryAddresses(false);
   }
 }

@@ -38,6 +38,39 @@ test("a member that has moved tells the others its address until a majority has 
   n1.stop.abort();
 });
 
+describe("one of two voters that restarts while only its own log has its new address", () => {
+  const moved = { ...voter("n1"), folder: "n1" };
+  const before = { members: [{ ...moved, address: "n1:4001" }, voter("n2")] };
+
+  async function restart() {
+    const machines = new Machines();
+    const n1 = await machines.add("n1", "-join n2:4002 -join-attempts 1", before);
+    const latest = { index: logIndex(2), configuration: { members: [moved, voter("n2")] } };
+    n1.cluster.setConfiguration({ type: "tell-configuration", latest, joining: null });
+    n1.run();
+    await machines.world.run(10_000);
+    expect(n1.end).toEqual(formed);
+    const n2 = await machines.add("n2", "", before);
+    n2.cluster.setRole({ type: "tell-role", role: "leader", term: term(2), leader: n2.cluster.id, ticking: true });
+    return { machines, n1, n2 };
+  }
+
+  test("tells the other one when that is back", async () => {
+    const { machines, n1, n2 } = await restart();
+    await machines.world.run(10_000);
+    expect(n2.joined).toEqual([moved]);
+    n1.stop.abort();
+  });
+
+  test("stops joining once the address is committed, so that a later removal lasts", async () => {
+    const { machines, n1, n2 } = await restart();
+    n1.commitIndex = () => logIndex(2);
+    await machines.world.run(10_000);
+    expect(n2.joined).toEqual([]);
+    n1.stop.abort();
+  });
+});
+
 test("a removed node is told so as soon as it has no leader", async () => {
   const machines = new Machines();
   const members = [voter("n1"), replica("r1")];
