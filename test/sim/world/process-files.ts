@@ -29,8 +29,8 @@ export interface FileFaults {
 
 /** Events of a disk. */
 export interface FileEvents {
-  /** Called before each call. `byName` is true for calls with a file name instead of an open file, and `isOnDisk` false for `/proc`. */
-  calling(thread: Thread, byName: boolean, isOnDisk: boolean): void;
+  /** Called before each call. `byName` is true for calls with a file name instead of an open file. */
+  calling(thread: Thread, byName: boolean): void;
   /** Called before each call that changes the disk. */
   changing(thread: string, what: string): void;
   /** Called after a write to a file. */
@@ -68,7 +68,7 @@ export class ProcessFiles implements Files {
   }
 
   exists(path: string): boolean {
-    this.#look(0, true, !path.startsWith("/proc/"));
+    this.#look(0, true);
     return this.#disk.exists(path);
   }
 
@@ -158,8 +158,8 @@ export class ProcessFiles implements Files {
     return handle.sizeBytes();
   }
 
-  #look(bytes: number, byName = false, isOnDisk = true): void {
-    this.#events.calling(this.#thread, byName, isOnDisk);
+  #look(bytes: number, byName = false): void {
+    this.#events.calling(this.#thread, byName);
     if (this.#thread.isDead) throw ended();
     this.#thread.spend(this.#tempo.callMs + bytes / this.#tempo.bytesPerMs);
   }

@@ -91,8 +91,7 @@ export class SimulatedProcess {
       events.exited(code);
     };
     const fileEvents: FileEvents = {
-      // The main thread measures its memory after it has settled promises, whose continuations would run during a pause.
-      calling: (thread, byName, isOnDisk) => options.standstills.before(thread, byName, isOnDisk || thread !== main),
+      calling: (thread, byName) => options.standstills.before(thread, byName),
       changing: (thread, what) => events.changing(thread, what),
       written: (path, bytes, position) => events.written(path, bytes, position),
       synced: (path) => events.synced(path),

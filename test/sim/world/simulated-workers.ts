@@ -135,10 +135,7 @@ export class SimulatedWorkers implements Workers {
         if (thread.isDead) return;
         this.#place.posted(role, message, thread);
         toMain.post(message, transfer, (copy) => {
-          if (exited) return;
-          // A serving thread sends several requests in one message.
-          if (role === "serving") world.withoutStandstills(() => events.message(copy));
-          else events.message(copy);
+          if (!exited) events.message(copy);
         });
       },
       onMessage: (receive: (message: unknown) => void): void => {

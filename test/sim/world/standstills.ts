@@ -23,13 +23,13 @@ export class Standstills {
   }
 
   /** Called before a thread's disk access. `byName` is false for a file that it has open. */
-  before(thread: Thread, byName: boolean, mayPause: boolean): void {
+  before(thread: Thread, byName: boolean): void {
     if (this.#meanCalls === null) return;
     this.#callsLeft -= byName ? callsPerName : 1;
     if (this.#callsLeft > 0) return;
     const dice = this.#dice;
     this.#callsLeft = dice.below(2 * this.#meanCalls);
-    const pauseMs = dice.random() * dice.pick([0.1, 3, 30]);
-    if (mayPause && this.#world.standStill(thread, pauseMs)) this.#world.coverage.hit("thread overtaken in a call");
+    if (this.#world.standStill(thread, dice.random() * dice.pick([0.1, 3, 30])))
+      this.#world.coverage.hit("thread overtaken in a call");
   }
 }

@@ -1,4 +1,5 @@
 import { setImmediate } from "node:timers";
+import { promiseHooks } from "node:v8";
 import { Coverage } from "./coverage.ts";
 import { Dice } from "./dice.ts";
 import { Scheduler } from "./scheduler.ts";
@@ -73,7 +74,8 @@ export class World {
 
   /**
    * Pauses the running thread in the middle of its work while everything else goes on. Returns whether anything
-   * happened meanwhile. Does nothing while promises run, because those of other threads could not run then.
+   * happened meanwhile. Does nothing once this event has settled a promise. All threads share one queue of continuations, so
+   * the paused thread's own would run in the middle of its call, which no real thread does.
    */
   standStill(thread: Thread, ms: number): boolean {
     if (this.#running !== thread || this.#hasPromises || this.#standing === standingMax) return false;
@@ -83,22 +85,10 @@ export class World {
     let hasHappened = false;
     while (this.#failure === null && this.#runNext(untilMs)) hasHappened = true;
     this.#running = thread;
+    this.#hasPromises = false;
     this.#standing--;
     thread.spend(Math.max(0, this.#scheduler.nowMs - thread.localMs));
     return hasHappened;
-  }
-
-  /**
-   * Runs work that may access the disk after it has settled a promise. All threads share one queue of continuations, so a
-   * standstill there would run the continuation in the middle of that access, which no real thread does.
-   */
-  withoutStandstills(run: () => void): void {
-    this.#hasPromises = true;
-    try {
-      run();
-    } finally {
-      this.#hasPromises = false;
-    }
   }
 
   /** Ends the simulation with this error. Only the first one counts. */
@@ -120,12 +110,16 @@ export class World {
   async run(isOver: () => boolean, untilMs: number): Promise<boolean> {
     const rejected = (error: unknown): void => this.fail(error);
     process.on("unhandledRejection", rejected);
+    const unhook = promiseHooks.onSettled(() => {
+      this.#hasPromises = true;
+    });
     try {
       for (;;) {
         const end = await inTurn(() => this.#runSome(isOver, untilMs));
         if (end !== "not yet") return end === "over";
       }
     } finally {
+      unhook();
       process.off("unhandledRejection", rejected);
     }
   }
@@ -147,12 +141,14 @@ export class World {
     const run = this.#scheduler.take(untilMs);
     if (run === null) return false;
     if (this.#scheduler.isStuck) this.fail(new Violation("liveness", "events repeat without letting time pass"));
+    this.#hasPromises = false;
     try {
       run();
     } catch (error) {
       this.fail(error);
     }
-    this.withoutStandstills(keepPromises);
+    this.#hasPromises = true;
+    keepPromises();
     this.#running?.left();
     this.#running = null;
     return true;
