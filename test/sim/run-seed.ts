@@ -7,6 +7,7 @@ import { type Election, RaftSafety } from "./checks/raft-safety.ts";
 import { ReplicaCheck } from "./checks/replica-check.ts";
 import { RowCopies, sameRows } from "./checks/row-copies.ts";
 import { type RowsNode, RowsReader } from "./checks/rows-reader.ts";
+import { compareDatabases } from "./checks/same-databases.ts";
 import { StreamClients } from "./checks/stream-clients.ts";
 import { WatchClients, watchedQueries } from "./checks/watch-clients.ts";
 import { WebhookReceiver } from "./checks/webhook-receiver.ts";
@@ -590,11 +591,11 @@ class Run {
    */
   async #compareAcrossRestart(settledIndex: number, attemptsLeft = 3): Promise<void> {
     await this.#stop();
-    const indexes = this.#machines.flatMap(({ stored }) => stored?.index ?? []);
-    const wasOvertaken = new Set(indexes).size > 1 && indexes.every((index) => index >= settledIndex);
-    const difference = this.#compareDatabases();
-    if (difference !== null && !(wasOvertaken && attemptsLeft > 1))
-      throw new Violation("databases are the same, byte by byte", difference);
+    // A node whose disk had failed may have less data.
+    const sound = this.#machines.filter(({ stored, faults }) => stored !== null || !faults.hasExcuse);
+    const difference = compareDatabases(sound, settledIndex);
+    if (difference !== null && !(difference.mayBeLag && attemptsLeft > 1))
+      throw new Violation("databases are the same, byte by byte", difference.message);
     for (const { node, faults } of this.#machines) {
       faults.isHeld = false;
       node.start();
@@ -616,21 +617,5 @@ class Run {
       throw new Violation("a stop comes to an end", `SIGTERM, and after ${stopMsMax} ms it still runs`);
     const difference = this.#copies.compare();
     if (difference !== null) throw new Violation(sameRows, difference);
-  }
-
-  /** Returns how the databases differ after clean stops of nodes that had all data, or null. */
-  #compareDatabases(): string | null {
-    // A node whose disk had failed may have less data.
-    const sound = this.#machines.filter(({ stored, faults }) => stored !== null || !faults.hasExcuse);
-    const [first] = sound;
-    for (const { name, stored } of sound) {
-      const one = first?.stored ?? null;
-      if (one !== null && stored !== null && Buffer.compare(one.bytes, stored.bytes) === 0) continue;
-      const describe = (database: typeof stored): string =>
-        database === null ? "none" : `${database.bytes.length} bytes at entry ${database.index}`;
-      const at = one?.bytes.findIndex((byte, position) => byte !== stored?.bytes[position]);
-      return `${first?.name}: ${describe(one)}; ${name}: ${describe(stored)}; they part at byte ${at}`;
-    }
-    return null;
   }
 }
