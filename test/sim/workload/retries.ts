@@ -112,6 +112,12 @@ export class Retries implements Workload {
       await world.sleep(dice.random() * 200);
     }
     await Promise.all(copies);
+    if (write.answer?.rows !== describeRows([])) return;
+    // The write had no effect, but would have one if it ran again after another client's row.
+    for (let copy = 0; copy < 2; copy++) {
+      await world.sleep(periodMs);
+      await this.#send(client, write);
+    }
   }
 
   /** Sends a write and its retry to a leader that is cut off, so that the retry finds a key which may never be committed. */
@@ -148,7 +154,7 @@ export class Retries implements Workload {
       [["BEGIN"], statement, ["COMMIT"]],
     ]);
     const query = new URLSearchParams(database === null ? {} : { db: database });
-    if (statements.length === 1 && dice.chance(0.3)) query.set("transaction", "true");
+    if (statements.length === 1 && dice.chance(statement[0] === mayFail ? 0.7 : 0.3)) query.set("transaction", "true");
     const target = `/db/${dice.pick(["execute", "request"])}?${query}`;
     return { ...write, isHrana: false, target, body: JSON.stringify(statements) };
   }
