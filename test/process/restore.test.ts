@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { gunzipSync, gzipSync } from "node:zlib";
@@ -52,6 +52,7 @@ test("quolite restore replaces a file only if asked, with all that belongs to it
     status: 1,
     stderr: `fatal: ${output}-wal exists; -force replaces it\n`,
   });
+  symlinkSync("missing", `${output}-shm`);
   expect(restore("node", "-force", "-o", output, url).status).toBe(0);
   expect(readdirSync(home)).toEqual(["out.db"]);
   expect(restore("node", "-o", join(home, "none/out.db"), url)).toMatchObject({

@@ -62,6 +62,8 @@ class OutputFile {
         files.rename(path + ending, temporaryPath + ending);
         moved.push(ending);
       }
+      // Only dangling links remain.
+      for (const ending of companions) files.remove(path + ending);
       files.rename(temporaryPath, path);
     } catch (error) {
       for (const ending of moved) files.rename(temporaryPath + ending, path + ending);
