@@ -74,7 +74,15 @@ export type {
   PeerTls,
   ServerTls,
 } from "./peers.ts";
-export { folderInUse, goName, interfacesOf, type Process, type Program, programNamed } from "./process.ts";
+export {
+  folderInUse,
+  goName,
+  heldFileHint,
+  interfacesOf,
+  type Process,
+  type Program,
+  programNamed,
+} from "./process.ts";
 export { sampleCpu } from "./profiler.ts";
 export type { RuntimePorts } from "./runtime-ports.ts";
 export {

@@ -19,6 +19,9 @@ export type Program = (typeof programs)[number];
 /** The error that `lockFolder` returns if another node holds the lock. */
 export const folderInUse = "already in use";
 
+/** Advice for a file that Windows refuses because it is in use. */
+export const heldFileHint = "close any program that has the file open, and exclude the directory from virus scanners";
+
 /** This process, its machine and its runtime. */
 export interface Process {
   /** The arguments, without the program's name. */

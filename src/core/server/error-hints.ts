@@ -1,5 +1,5 @@
 import { messageOf } from "../base/mod.ts";
-import { type FileError, folderInUse } from "../ports/mod.ts";
+import { type FileError, folderInUse, heldFileHint } from "../ports/mod.ts";
 
 /** Returns the listen error with a hint on how to fix it. `flag` is the flag that sets the address. */
 export function listenError(error: unknown, flag: string, os: string): string {
@@ -24,13 +24,14 @@ const folderHints: Readonly<Record<string, string>> = {
 /** Windows reports EPERM both for a missing permission and for a file that is in use. */
 const windowsHints: Readonly<Record<string, string>> = {
   EPERM: "check that this user can write there, and that no other program, such as a virus scanner, has the file open",
+  EBUSY: heldFileHint,
   ENOENT: "check that the drive or share exists",
 };
 
 /** Returns the data directory's error with a hint on how to fix it. */
 export function folderError(error: FileError, os: string): string {
   const hint = (os === "windows" ? windowsHints[error.code] : undefined) ?? folderHints[error.code];
-  return hint === undefined ? error.message : `${error.message}; ${hint}`;
+  return hint === undefined || error.message.endsWith(hint) ? error.message : `${error.message}; ${hint}`;
 }
 
 /** Returns the locking error with a hint on how to fix it. */

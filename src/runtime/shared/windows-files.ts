@@ -1,7 +1,7 @@
 import type fs from "node:fs";
 import { dirname, join } from "node:path";
 import { codeOf, messageOf } from "../../core/base/mod.ts";
-import { FileError } from "../../core/ports/mod.ts";
+import { FileError, heldFileHint } from "../../core/ports/mod.ts";
 
 /** `node:fs`, with the one form of `readdirSync` that the port uses. */
 export type Fs = Omit<typeof fs, "readdirSync"> & {
@@ -10,7 +10,6 @@ export type Fs = Omit<typeof fs, "readdirSync"> & {
 
 /** Virus scanners and indexers open new files for a moment, and keep others from using them. These waits add up to 3 s. */
 const waitsMs = [1, 4, 15, 30, 50, 100, 300, 500, 1000, 1000];
-const heldHint = "close any program that has the file open, and exclude the directory from virus scanners";
 const removedName = /^\.quolite-removed-[0-9a-z]*$/;
 
 /** Returns a `node:fs` that waits for files which other programs hold, and frees the name of a removed file at once. */
@@ -22,7 +21,7 @@ export function forWindows(system: Fs, sleep: (ms: number) => void): Fs {
       } catch (error) {
         const [code, waitMs] = [codeOf(error), waitsMs[attempt]];
         if (!codes.includes(code)) throw error;
-        if (waitMs === undefined) throw new FileError(code, `${messageOf(error)}; ${heldHint}`);
+        if (waitMs === undefined) throw new FileError(code, `${messageOf(error)}; ${heldFileHint}`);
         sleep(waitMs);
       }
     }

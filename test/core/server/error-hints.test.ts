@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FileError } from "../../../src/core/ports/mod.ts";
+import { FileError, heldFileHint } from "../../../src/core/ports/mod.ts";
 import { folderError, listenError } from "../../../src/core/server/error-hints.ts";
 
 test.each([
@@ -12,9 +12,16 @@ test.each([
 test.each([
   ["EPERM", "linux", /^refused; choose a directory that this user can write to$/],
   ["EPERM", "windows", /^refused; .*virus scanner/],
+  ["EBUSY", "linux", /^refused$/],
+  ["EBUSY", "windows", /^refused; close any program/],
   ["ENOENT", "linux", /^refused$/],
   ["ENOENT", "windows", /^refused; check that the drive/],
   ["EROFS", "windows", /^refused; choose a directory on a writable disk$/],
 ])("the advice for %s in the data directory on %s", (code, os, advice) => {
   expect(folderError(new FileError(code, "refused"), os)).toMatch(advice);
+});
+
+test("advice that an error already has is not repeated", () => {
+  const message = `refused; ${heldFileHint}`;
+  expect(folderError(new FileError("EBUSY", message), "windows")).toBe(message);
 });
