@@ -73,6 +73,17 @@ test("quolite restore keeps the write-ahead log of a database that it can't repl
   expect(readFileSync(`${output}-wal`, "utf8")).toBe("the newest commits");
 });
 
+test("quolite restore refuses to replace the database of a running node", async () => {
+  const folder = join(workspace(), "data");
+  const server = await startNode("node", folder);
+  const output = join(folder, "db.sqlite");
+  const { status, stderr } = restore("node", "-force", "-o", output, url);
+  expect([status, stderr]).toEqual([1, expect.stringContaining(`${output} belongs to a running node`)]);
+  expect(restore("node", "-o", join(folder, "other.db"), url).status).toBe(0);
+  await server.end("SIGKILL");
+  expect(restore("node", "-force", "-o", output, url).status).toBe(0);
+});
+
 test("quolite restore leaves no file behind if the replica is damaged or missing", () => {
   const home = workspace();
   const level = join(home, "replica/ltx/9");

@@ -12,7 +12,7 @@ import {
   parentOf,
 } from "../../base/mod.ts";
 import { flagsText, parseFlags } from "../../config/mod.ts";
-import { blockingFiles, type FileHandle, type Files, type RuntimePorts } from "../../ports/mod.ts";
+import { blockingFiles, type FileHandle, type Files, folderInUse, type RuntimePorts } from "../../ports/mod.ts";
 import { storeSources } from "../../server/mod.ts";
 import { importFileChecks, type VerifiedFile } from "../../storage/background/mod.ts";
 import { txidText } from "../../storage/ltx/mod.ts";
@@ -22,7 +22,7 @@ import { verifyBackup } from "./verify-backup.ts";
 /** Endings of files that SQLite would take for parts of the database. */
 const companions = ["-wal", "-shm", "-journal"] as const;
 
-/** A database file that gets its name once it is complete. Throws FileError. */
+/** A database that is written to a temporary file, and renamed once it is complete. Throws FileError. */
 class OutputFile {
   readonly handle: FileHandle;
   readonly path: string;
@@ -40,13 +40,12 @@ class OutputFile {
     this.handle.truncate(0);
   }
 
-  /** Gives the file its name. It is durable then. The error is `takenBy`. */
+  /** Syncs and renames the file. Fails if a database that may not be replaced is in the way. */
   finish(): Outcome<null> {
     const fault = this.#replaces ? null : takenBy(this.#files, this.path);
     if (fault !== null) return failed(fault);
     this.handle.dataSync();
     this.#replace();
-    this.#files.syncFolder(parentOf(this.path));
     return done(null);
   }
 
@@ -69,10 +68,11 @@ class OutputFile {
       for (const ending of moved) files.rename(temporaryPath + ending, path + ending);
       throw error;
     }
+    files.syncFolder(parentOf(path));
     for (const ending of moved) files.remove(temporaryPath + ending);
   }
 
-  /** Closes the file. Removes it unless it has its name. */
+  /** Closes the file. Removes it unless it was renamed. */
   close(): void {
     this.handle.close();
     this.#files.remove(this.#temporaryPath);
@@ -89,6 +89,16 @@ function missingFolder(files: Files, path: string): string | null {
 function takenBy(files: Files, path: string): string | null {
   const ending = ["", ...companions].find((one) => files.exists(`${path}${one}`));
   return ending === undefined ? null : `${path}${ending} exists; -force replaces it`;
+}
+
+/** Returns an error if the file is a running node's database, or null. */
+function usedByNode({ files, process: system }: RuntimePorts, path: string): string | null {
+  const lockPath = `${parentOf(path)}/lock`;
+  if (!path.endsWith("/db.sqlite") || !files.exists(`${lockPath}/held`)) return null;
+  const lock = system.lockFolder(lockPath);
+  if (lock.ok) lock.value();
+  if (lock.ok || lock.error !== folderInUse) return null;
+  return `${path} belongs to a running node; restore to another file, and send that to /db/load`;
 }
 
 /** Intervals between reports of the progress: for a person, and for a log. */
@@ -136,10 +146,10 @@ async function carryOut(
   const fault =
     fileNameError(path, system.os) ??
     missingFolder(ports.files, path) ??
-    (replaces ? null : takenBy(ports.files, path));
+    (replaces ? usedByNode(ports, path) : takenBy(ports.files, path));
   if (fault !== null) return failed(fault);
   const file = new OutputFile(ports.files, path, replaces, system.pid);
-  // It never gets its name.
+  // This file is only temporary.
   const whole =
     database === undefined ? null : { database, file: new OutputFile(ports.files, `${path}.all`, false, system.pid) };
   try {
