@@ -204,6 +204,23 @@ describe("growing a cluster", () => {
     await expectSame(cluster, ["n1", "n2"]);
   });
 
+  test("undoing the move of one of two nodes to an address that it doesn't have", async () => {
+    const cluster = await startCluster(["node", "node"]);
+    const [first, second] = [cluster.node(1), cluster.node(2)];
+    await second.stop();
+    await eventually(async () => expect((await ask(first, "/readyz")).text).toContain("leader does not exist"));
+    const { ports } = second;
+    const wrong = `localhost:${await freePort()}`;
+    second.ports = { ...ports, raft: await freePort() };
+    await second.launch(["-join", first.raftAddress, "-raft-adv-addr", wrong]);
+    await eventually(async () => expect(first.server.said).toContain(`can't reach node n2 at ${wrong}`));
+    await second.kill();
+    second.ports = ports;
+    await second.start(["-join", first.raftAddress]);
+    await write(await cluster.leader(), table);
+    await expectSame(cluster, ["n1", "n2"]);
+  });
+
   test("renaming a node: the new name takes the place of the one that had its address", async () => {
     const { cluster } = shared;
     const third = cluster.node(3);

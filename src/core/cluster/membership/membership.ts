@@ -109,12 +109,13 @@ export class Membership {
   async #followMember(joiner: Member, { deadlineMs, signal }: WaitLimit): Promise<void> {
     const { cluster, network } = this.#host;
     const known = memberOf(cluster.configuration, joiner.id);
-    if (known === undefined || known.address === joiner.address) return;
+    if (known === undefined || [known.address, network.memberAddress(known.id)].every((at) => at === joiner.address))
+      return;
     if (!mayFollow(cluster.configuration, cluster.id, joiner)) return;
     // Not if the member still responds at its old address: that is an alias or a running copy, and two copies could vote twice in a term.
     let address = known.address;
     for (;;) {
-      if ((await this.#findNodeAt(address)) === known.id) return;
+      if (address !== joiner.address && (await this.#findNodeAt(address)) === known.id) return;
       const followed = network.memberAddress(joiner.id) ?? address;
       if (followed === address || followed === joiner.address) break;
       address = followed;

@@ -93,8 +93,8 @@ export class RaftLinks {
   #updateMembers(): ReadonlyMap<NodeId, NodeAddress> {
     this.#members.clear();
     for (const [id, member] of this.#configured) {
-      const moved = this.#moved.get(id);
-      this.#members.set(id, moved?.from === member.address ? { ...member, address: moved.to } : member);
+      if (this.#moved.get(id)?.from !== member.address) this.#moved.delete(id);
+      this.#members.set(id, { ...member, address: this.#moved.get(id)?.to ?? member.address });
     }
     for (const [id, link] of [...this.#links]) {
       const member = this.#members.get(id);

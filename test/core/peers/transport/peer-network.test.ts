@@ -377,6 +377,8 @@ describe("who is let in", () => {
       expect(received()).toHaveLength(2);
       a.network.setMembers([{ id: b.id, address: "older:4002" }]);
       await sendVote();
+      a.network.setMembers([{ id: b.id, address: "old:4002" }]);
+      await sendVote();
       expect(received()).toHaveLength(2);
     });
   });
