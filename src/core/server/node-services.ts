@@ -161,6 +161,7 @@ export class NodeServices {
       clusterId: () => host.clusterId,
       isRestoring: () => options.isRestoring(),
       commitIndex: () => host.node.commitIndex,
+      committedConfiguration: () => host.node.raftStatus.committed.configuration,
       bootstrap: (...[clusterId, configuration]: Parameters<LocalOperations["bootstrap"]>) =>
         this.local.bootstrap(clusterId, configuration),
       recordSelf: () => this.membership.recordSelf({ deadlineMs: host.nowMs() + recordMsMax, signal: stopping }),

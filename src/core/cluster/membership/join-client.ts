@@ -24,6 +24,7 @@ export interface FormingNode {
   isRestoring(): boolean;
   /** The newest entry that this node knows to be committed. */
   commitIndex(): LogIndex;
+  committedConfiguration(): Configuration;
   /** Writes the first entry of the log. Declined if the log has one. */
   bootstrap(clusterId: string, configuration: Configuration): Promise<ClusterEnd>;
   recordSelf(): Promise<ChangeResult>;
@@ -87,14 +88,15 @@ export class JoinClient {
     return this.config.join.length > 0 || this.config.discovery !== null;
   }
 
-  /** Tries each address once, in order. Fails permanently if all of them belong to another cluster. */
-  async tryAddresses(isLogged: boolean): Promise<JoinEnd> {
+  /** Tries each address once, in order, until `isDone`. Fails permanently if all of them belong to another cluster. */
+  async tryAddresses(isLogged: boolean, isDone?: () => boolean): Promise<JoinEnd> {
     const { joinAddresses } = this.node;
     await joinAddresses.update();
     const others = joinAddresses.known.filter((address) => address !== this.self.address);
     let foreign = 0;
     this.wasRefused = false;
     for (const address of others) {
+      if (isDone?.()) break;
       const fault = await this.joinThrough(address);
       if (this.signal.aborted) return { type: "not-joined" };
       if (fault === null) {

@@ -1,4 +1,4 @@
-import { isOnlyVoter, votersOf } from "../../consensus/raft/mod.ts";
+import { isOnlyVoter, memberOf, votersOf } from "../../consensus/raft/mod.ts";
 import { faultOf, type JoinClient } from "./join-client.ts";
 
 /** Interval at which a member redials an unresponsive one. */
@@ -138,28 +138,28 @@ export class OwnMembership {
    * if only this node had the entry when its term ended, no vote would reach it.
    */
   async #keepRecorded(): Promise<void> {
-    const { node, signal, hasAddresses } = this.#joining;
+    const { node, self, signal, hasAddresses } = this.#joining;
     const { cluster } = node;
     const isCommitted = (): boolean => this.#isRecorded && cluster.configurationIndex <= node.commitIndex();
-    // The entry may be from before a restart. Two voters can't elect a leader while one of them has the other's old address.
-    const isFollowing = cluster.leader !== null && cluster.role !== "leader";
-    const mayBlockElections = hasAddresses && !isFollowing && votersOf(cluster.configuration).length === 2;
-    if (this.#isRecorded && !mayBlockElections) return;
+    // A restart may have interrupted a move. Two voters can't elect a leader while one has the other's old address.
+    const isMoving = (memberOf(node.committedConfiguration(), self.id) ?? self).address !== self.address;
+    const isOneOfTwo = cluster.own?.voter === true && votersOf(cluster.configuration).length === 2;
+    if (this.#isRecorded && !(hasAddresses && isMoving && isOneOfTwo)) return;
     while (!signal.aborted && !isCommitted()) {
       if (cluster.role === "leader") await node.recordSelf();
       else if (cluster.leaderMember !== null) await this.#joining.joinThrough(cluster.leaderMember.address);
-      else await this.#announceAddress();
+      else await this.#announceAddress(isCommitted);
       if (!isCommitted()) await this.#joining.pause(recordPauseMs);
     }
   }
 
-  /** The others may have restarted, and know only this node's old address. One may also have moved away from its `-join` address. */
-  async #announceAddress(): Promise<void> {
+  /** Tells the `-join` nodes, and any member that has moved too. Stops at the commit, because a later join could undo a removal. */
+  async #announceAddress(isCommitted: () => boolean): Promise<void> {
     const { cluster, network } = this.#joining.node;
     for (const { id, address } of cluster.others) {
       const current = network.memberAddress(id) ?? address;
       if (current !== address && (await this.#joining.joinThrough(current)) === null) return;
     }
-    await this.#joining.tryAddresses(false);
+    await this.#joining.tryAddresses(false, isCommitted);
   }
 }

@@ -324,6 +324,7 @@ export interface RaftStatus {
   readonly durableIndex: LogIndex;
   readonly commitIndex: LogIndex;
   readonly latest: IndexedConfiguration;
+  readonly committed: IndexedConfiguration;
   readonly joining: Member | null;
   /** On a leader, all servers that it replicates to, in order of their IDs. Empty on others. */
   readonly peers: readonly PeerStatus[];
@@ -344,6 +345,7 @@ export function statusOf(server: Server): RaftStatus {
     durableIndex: server.durableIndex,
     commitIndex: server.commitIndex,
     latest: log.latest,
+    committed: log.configurationAt(server.commitIndex),
     joining: leader?.joining?.member ?? null,
     peers: peers.map(([id, progress]) => ({
       id,

@@ -75,6 +75,7 @@ export class Machine {
   refusal: string | null = null;
   clusterId: () => string | null = () => null;
   commitIndex = () => logIndex(1);
+  readonly committedConfiguration: () => Configuration;
   isRestoring = () => false;
   isOpen = true;
   end: FormationEnd | null = null;
@@ -92,6 +93,7 @@ export class Machine {
       status: () => null,
     };
     this.nonce = id;
+    this.committedConfiguration = () => members;
     this.cluster = new ClusterState(id, members);
     const log = { log: (_module: string, text: string) => this.said.push(text) };
     const ports = { clock: world.clock, timers: world.timers };

@@ -148,6 +148,7 @@ describe("reaping", () => {
     durableIndex: logIndex(1),
     commitIndex: logIndex(1),
     latest: { index: logIndex(1), configuration: configurationOf("n1 n2 n3 r1") },
+    committed: { index: logIndex(1), configuration: configurationOf("n1 n2 n3 r1") },
     joining: null,
     peers: Object.entries(silent).map(([id, silentTicks]) => ({
       id: nodeId(id),

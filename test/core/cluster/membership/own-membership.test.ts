@@ -42,10 +42,10 @@ describe("one of two voters that restarts while only its own log has its new add
   const moved = { ...voter("n1"), folder: "n1" };
   const before = { members: [{ ...moved, address: "n1:4001" }, voter("n2")] };
 
-  async function restart() {
+  async function restart(committed = before, members = [moved, voter("n2")]) {
     const machines = new Machines();
-    const n1 = await machines.add("n1", "-join n2:4002 -join-attempts 1", before);
-    const latest = { index: logIndex(2), configuration: { members: [moved, voter("n2")] } };
+    const n1 = await machines.add("n1", "-join n2:4002 -join-attempts 1", committed);
+    const latest = { index: logIndex(2), configuration: { members } };
     n1.cluster.setConfiguration({ type: "tell-configuration", latest, joining: null });
     n1.run();
     await machines.world.run(10_000);
@@ -59,6 +59,30 @@ describe("one of two voters that restarts while only its own log has its new add
     const { machines, n1, n2 } = await restart();
     await machines.world.run(10_000);
     expect(n2.joined).toEqual([moved]);
+    n1.stop.abort();
+  });
+
+  test("doesn't join if the uncommitted entry has left its address alone", async () => {
+    const { machines, n1, n2 } = await restart({ members: [moved] });
+    await machines.world.run(10_000);
+    expect(n2.joined).toEqual([]);
+    n1.stop.abort();
+  });
+
+  test("differs from a read replica of the two, which no election needs", async () => {
+    const { machines, n1, n2 } = await restart(before, [{ ...moved, voter: false }, voter("n2"), voter("n3")]);
+    await machines.world.run(10_000);
+    expect(n2.joined).toEqual([]);
+    n1.stop.abort();
+  });
+
+  test("abandons a round of joins if the address is committed meanwhile", async () => {
+    const { machines, n1, n2 } = await restart();
+    n1.joinAddresses.update = async () => {
+      n1.commitIndex = () => logIndex(2);
+    };
+    await machines.world.run(10_000);
+    expect([n1.commitIndex(), n2.joined]).toEqual([2, []]);
     n1.stop.abort();
   });
 
