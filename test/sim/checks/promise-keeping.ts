@@ -29,8 +29,6 @@ class Debts {
 export interface StepContext {
   /** The highest index that any node knew as committed before the step. */
   readonly committedIndex: number;
-  /** Returns the term of a committed entry. */
-  termOf(index: number): number;
   /** Returns the last entry on a node's disk. */
   durableIndexOf(name: string): number;
 }
@@ -43,6 +41,8 @@ export interface StepContext {
 export class PromiseKeeping {
   readonly #nodes = new Map<string, Debts>();
   readonly #fail: Fail;
+  /** The highest index that any node knew as committed while it was in a term, by that term. */
+  readonly #committedInTerm = new Map<number, number>();
 
   constructor(fail: Fail) {
     this.#fail = fail;
@@ -103,11 +103,10 @@ export class PromiseKeeping {
         break;
       case "read-index": {
         // A majority of this leader and a requester in its term needs no heartbeats (`formsMajority`). The requester's read began
-        // before a later term, whose entries it need not see. Any other read sees all that was committed when the leader was asked.
-        const isOfTerm = event.requester?.term === node.raftStatus.hardState.term;
-        let least = committedIndex;
-        while (isOfTerm && context.termOf(least) > node.raftStatus.hardState.term) least--;
-        reads.set(event.request, least);
+        // before a later term, whose commits it need not see, even those of older entries. Any other read sees all that was committed
+        // when the leader was asked.
+        const { term } = node.raftStatus.hardState;
+        reads.set(event.request, event.requester?.term === term ? this.#committedThrough(term) : committedIndex);
         break;
       }
       case "read-at":
@@ -124,9 +123,18 @@ export class PromiseKeeping {
     }
   }
 
+  #committedThrough(lastTerm: number): number {
+    return Math.max(0, ...[...this.#committedInTerm].map(([term, index]) => (term <= lastTerm ? index : 0)));
+  }
+
   #kept(name: string, debts: Debts, node: ClusterNode, effect: NodeEffect, context: StepContext): void {
     const { reads, ends, joins } = debts;
     switch (effect.type) {
+      case "commit": {
+        const { term } = node.raftStatus.hardState;
+        this.#committedInTerm.set(term, Math.max(effect.through, this.#committedInTerm.get(term) ?? 0));
+        break;
+      }
       case "run-read":
         this.#sees(name, reads.get(effect.request) ?? 0, node.commitIndex);
         this.#isFresh(name, debts, effect.request);

@@ -226,11 +226,7 @@ export class RaftSafety {
       }
     }
     const durableIndexOf = (other: string): number => this.#records.get(other)?.mirror.durableIndex ?? 0;
-    this.#promises.stepped(name, node, event, effects, {
-      committedIndex,
-      termOf: (index) => this.termOf(index),
-      durableIndexOf,
-    });
+    this.#promises.stepped(name, node, event, effects, { committedIndex, durableIndexOf });
     if (record.role === "leader" && committing.has(event.type)) this.#backed(name, record, node);
   }
 
