@@ -39,6 +39,25 @@ async function fill(node: MemberProcess): Promise<void> {
 }
 
 describe("losing nodes", () => {
+  test.each(["lost its quorum", "been removed"])(
+    "a node that has %s can't leave on shutdown, and says so",
+    async (cause) => {
+      const cluster = await startCluster(["node", "node"], [...rather, "-raft-cluster-remove-shutdown"]);
+      const [leader, follower] = [await cluster.leader(), await cluster.follower()];
+      if (cause === "lost its quorum") await leader.kill();
+      else
+        await fetch(`http://${leader.httpAddress}/remove`, {
+          method: "DELETE",
+          body: JSON.stringify({ id: follower.id }),
+        });
+      await eventually(async () => expect((await ask(follower, "/readyz")).text).toContain("leader does not exist"));
+      expect(await follower.stop()).toBe(1);
+      expect(follower.server.said).toMatch(
+        /failed to remove this node from cluster before shutdown: timeout waiting for leader\n$/,
+      );
+    },
+  );
+
   test("losing a minority: the rest goes on, and who comes back catches up", { tags: "gate" }, async () => {
     const cluster = await startCluster(threeNodes, rather);
     await fill(await cluster.leader());

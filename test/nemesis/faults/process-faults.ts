@@ -75,6 +75,8 @@ export async function stopInOrder(nemesis: Pick<Nemesis, "check">, member: Membe
   const exit = await member.stop(stopLimitMs);
   // A node that is still looking for its cluster logs that it is in none.
   if (exit !== null && /clustering failure: (?:join operation|boot) canceled\s*$/.test(exit.said)) return;
+  // A visitor can't remove itself if another fault has cut it off from the leader, or has removed it first.
+  if (exit?.code === 1 && /failed to remove this node from cluster before shutdown: .*\s*$/.test(exit.said)) return;
   if (exit === null) {
     nemesis.check("a node stops when told to", false, `${member.id} was still there after ${stopLimitMs} ms`);
     await member.kill();
