@@ -45,11 +45,7 @@ describe("losing nodes", () => {
       const cluster = await startCluster(["node", "node"], [...rather, "-raft-cluster-remove-shutdown"]);
       const [leader, follower] = [await cluster.leader(), await cluster.follower()];
       if (cause === "lost its quorum") await leader.kill();
-      else
-        await fetch(`http://${leader.httpAddress}/remove`, {
-          method: "DELETE",
-          body: JSON.stringify({ id: follower.id }),
-        });
+      else await ask(leader, "/remove", { method: "DELETE", body: JSON.stringify({ id: follower.id }) });
       await eventually(async () => expect((await ask(follower, "/readyz")).text).toContain("leader does not exist"));
       expect(await follower.stop()).toBe(1);
       expect(follower.server.said).toMatch(

@@ -16,6 +16,9 @@ export interface FileHandle {
   close(): void;
 }
 
+/** Advice for a file that Windows refuses because it is in use. */
+export const heldFileHint = "close any program that has the file open, and exclude the directory from virus scanners";
+
 /** Size of a file system. A quota may allow less. */
 export interface DiskSpace {
   /** Bytes that this process may still use. */

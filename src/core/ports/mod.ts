@@ -22,6 +22,7 @@ export {
   type FileHandle,
   type Files,
   failureText,
+  heldFileHint,
   isDiskFull,
   type OpenMode,
   openFilesMax,
@@ -77,11 +78,11 @@ export type {
 export {
   folderInUse,
   goName,
-  heldFileHint,
   interfacesOf,
   type Process,
   type Program,
   programNamed,
+  tryNodeLock,
 } from "./process.ts";
 export { sampleCpu } from "./profiler.ts";
 export type { RuntimePorts } from "./runtime-ports.ts";

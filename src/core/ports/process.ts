@@ -1,4 +1,5 @@
 import type { Outcome } from "../base/mod.ts";
+import type { Files } from "./files.ts";
 
 /** One network interface of the machine, for `/status`. */
 export interface NetworkInterface {
@@ -19,8 +20,15 @@ export type Program = (typeof programs)[number];
 /** The error that `lockFolder` returns if another node holds the lock. */
 export const folderInUse = "already in use";
 
-/** Advice for a file that Windows refuses because it is in use. */
-export const heldFileHint = "close any program that has the file open, and exclude the directory from virus scanners";
+/**
+ * Takes a lock that a node has created. Returns a function that releases it, or null if the node is running. A lock that is missing or can't
+ * be taken, as on a read-only disk, counts as free, because no node can hold it either.
+ */
+export function tryNodeLock(files: Files, system: Process, folder: string): (() => void) | null {
+  const lock = files.exists(`${folder}/held`) ? system.lockFolder(folder) : null;
+  if (lock?.ok) return lock.value;
+  return lock?.error === folderInUse ? null : () => undefined;
+}
 
 /** This process, its machine and its runtime. */
 export interface Process {

@@ -1,7 +1,6 @@
-import { done } from "../../base/mod.ts";
 import { readIdentity, type StoredIdentity } from "../../cluster/host/mod.ts";
 import { defaultFolder, flagsText, type Options, type ParsedFlags, parseFlags } from "../../config/mod.ts";
-import { FileError, folderInUse, type RuntimePorts } from "../../ports/mod.ts";
+import { FileError, folderInUse, type RuntimePorts, tryNodeLock } from "../../ports/mod.ts";
 
 /** The data folder of a node that does not run, and will not start until `unlock`. */
 interface StoppedFolder<Flags extends Options> {
@@ -64,11 +63,9 @@ function identityIn({ files }: RuntimePorts, path: string): StoredIdentity {
   return identity.value;
 }
 
-/** Locks a folder against nodes. A folder that can't be locked, as on a read-only disk, can't be used by a node either. */
+/** Locks a folder against nodes. */
 function lock({ files, process: system }: RuntimePorts, path: string): () => void {
-  const isLockable = files.exists(`${path}/lock/held`);
-  const locked = isLockable ? system.lockFolder(`${path}/lock`) : done(() => undefined);
-  if (locked.ok) return locked.value;
-  if (locked.error !== folderInUse) return () => undefined;
+  const unlock = tryNodeLock(files, system, `${path}/lock`);
+  if (unlock !== null) return unlock;
   throw new RefusalError(`${path}: ${folderInUse}. Stop the node first, or copy the data directory of a stopped one.`);
 }

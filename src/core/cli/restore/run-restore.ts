@@ -12,7 +12,7 @@ import {
   parentOf,
 } from "../../base/mod.ts";
 import { flagsText, parseFlags } from "../../config/mod.ts";
-import { blockingFiles, type FileHandle, type Files, folderInUse, type RuntimePorts } from "../../ports/mod.ts";
+import { blockingFiles, type FileHandle, type Files, type RuntimePorts, tryNodeLock } from "../../ports/mod.ts";
 import { storeSources } from "../../server/mod.ts";
 import { importFileChecks, type VerifiedFile } from "../../storage/background/mod.ts";
 import { txidText } from "../../storage/ltx/mod.ts";
@@ -61,7 +61,7 @@ class OutputFile {
         files.rename(path + ending, temporaryPath + ending);
         moved.push(ending);
       }
-      // Only dangling links remain.
+      // `exists` is false for dangling symbolic links, so those were not moved.
       for (const ending of companions) files.remove(path + ending);
       files.rename(temporaryPath, path);
     } catch (error) {
@@ -93,12 +93,11 @@ function takenBy(files: Files, path: string): string | null {
 
 /** Returns an error if the file is a running node's database, or null. */
 function usedByNode({ files, process: system }: RuntimePorts, path: string): string | null {
-  const lockPath = `${parentOf(path)}/lock`;
-  if (!path.endsWith("/db.sqlite") || !files.exists(`${lockPath}/held`)) return null;
-  const lock = system.lockFolder(lockPath);
-  if (lock.ok) lock.value();
-  if (lock.ok || lock.error !== folderInUse) return null;
-  return `${path} belongs to a running node; restore to another file, and send that to /db/load`;
+  if (!path.endsWith("/db.sqlite")) return null;
+  const unlock = tryNodeLock(files, system, `${parentOf(path)}/lock`);
+  if (unlock === null) return `${path} belongs to a running node; restore to another file, and send that to /db/load`;
+  unlock();
+  return null;
 }
 
 /** Intervals between reports of the progress: for a person, and for a log. */

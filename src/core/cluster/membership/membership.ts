@@ -109,8 +109,8 @@ export class Membership {
   async #followMember(joiner: Member, { deadlineMs, signal }: WaitLimit): Promise<void> {
     const { cluster, network } = this.#host;
     const known = memberOf(cluster.configuration, joiner.id);
-    if (known === undefined || [known.address, network.memberAddress(known.id)].every((at) => at === joiner.address))
-      return;
+    if (known === undefined) return;
+    if (known.address === joiner.address && network.memberAddress(known.id) === joiner.address) return;
     if (!mayFollow(cluster.configuration, cluster.id, joiner)) return;
     // Not if the member still responds at its old address: that is an alias or a running copy, and two copies could vote twice in a term.
     let address = known.address;

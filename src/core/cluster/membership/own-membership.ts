@@ -153,7 +153,10 @@ export class OwnMembership {
     }
   }
 
-  /** Tells the `-join` nodes, and any member that has moved too. Stops at the commit, because a later join could undo a removal. */
+  /**
+   * Sends this node's address, as a join request, to members that have moved too and then to the `-join` addresses. Stops once the address
+   * is committed, because a later request would add the node again if it had been removed meanwhile.
+   */
   async #announceAddress(isCommitted: () => boolean): Promise<void> {
     const { cluster, network } = this.#joining.node;
     for (const { id, address } of cluster.others) {
