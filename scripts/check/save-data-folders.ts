@@ -5,7 +5,7 @@
  *
  * Run it for each release that changes a format on disk. Each file is compressed separately.
  */
-import { createHash } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
@@ -90,6 +90,22 @@ interface Held {
   readonly leases: { id: number; name: string; query: string }[];
 }
 
+/**
+ * Returns an automatic key as `KeySlots` makes it, but by a clock that is a year behind. Its receipt is therefore long past its hour
+ * when it is saved, and a test of the folders can't pass at first and fail once they have aged.
+ */
+const automaticKey = (): readonly [string, number] => [
+  `quolite-at-${randomBytes(16).toString("hex")}`,
+  (Date.now() - 365 * 86_400_000) * 1000,
+];
+
+/** Throws if the node has stored an automatic key in a table, as it does while it doubts that all members know receipts. */
+async function requireReceipts(node: MemberProcess, query: string, storedCount: number): Promise<void> {
+  const { results } = JSON.parse(await post(node, `/db/query${query}`, ["SELECT count(*) FROM sqlite_requests"]));
+  const found = results[0].values[0][0];
+  if (found !== storedCount) throw new Error(`expected ${storedCount} keys in sqlite_requests, found ${found}`);
+}
+
 /** Adds writes with explicit and automatic keys, and leases, in the default database and a named one. */
 async function hold(node: MemberProcess, held: Held, name: string): Promise<void> {
   const request = ["CREATE TABLE IF NOT EXISTS paid(n)", "INSERT INTO paid VALUES(random()) RETURNING n"];
@@ -99,6 +115,7 @@ async function hold(node: MemberProcess, held: Held, name: string): Promise<void
       { headers: { "idempotency-key": name }, body: request },
       { headers: { "idempotency-key": `slot-${name}`, "idempotency-seq": "7" }, body: request },
       { headers: {}, body: { once: [`client-${name}`, 1], request } },
+      { headers: {}, body: { once: automaticKey(), request } },
     ];
     for (const { headers, body } of keyed)
       held.writes.push({ path, headers, body, answer: await post(node, path, body, "POST", headers) });
@@ -117,6 +134,7 @@ async function fill(node: MemberProcess): Promise<Held> {
   await post(node, "/snapshot", []);
   await changeDatabases(node);
   await hold(node, held, "in-the-log");
+  for (const query of ["", "?db=acme"]) await requireReceipts(node, query, 6);
   for (let count = 0; count < 20; count++) await post(node, "/db/execute", [insertItem]);
   return held;
 }

@@ -1,7 +1,7 @@
 // @module-tag gate
 /** Data folders that earlier releases wrote open whole in this one. `scripts/check/save-data-folders.ts` made them. */
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
@@ -11,6 +11,7 @@ import { clusterKey } from "../support/cluster-key.ts";
 import { MemberProcess } from "../support/cluster-process.ts";
 import type { RuntimeName } from "../support/server-process.ts";
 import { runtimesFor } from "../support/tier.ts";
+import { releaseCommits } from "./releases.ts";
 import { savedFolders, unpack } from "./saved-folders.ts";
 
 const texts = z.record(z.string(), z.string());
@@ -62,14 +63,22 @@ async function expectDatabases(
   }
 }
 
-/** Expects that a repeated write gets its first answer, which has a random number, and that each lease is still held. */
-async function expectHeld(node: MemberProcess, { writes, leases }: z.infer<typeof Held>): Promise<void> {
-  for (const { path, headers, body, answer } of writes)
-    expect(
-      (await ask(node, path, { method: "POST", headers: { ...json, ...headers }, body: JSON.stringify(body) })).text,
-    ).toBe(answer);
+type HeldWrite = z.infer<typeof Held>["writes"][number];
+
+async function repeat(node: MemberProcess, { path, headers, body }: HeldWrite): Promise<string> {
+  return (await ask(node, path, { method: "POST", headers: { ...json, ...headers }, body: JSON.stringify(body) })).text;
+}
+
+/** Expects one row for each saved write. Half of the writes went to each database. */
+async function expectAppliedOnce(node: MemberProcess, writes: readonly HeldWrite[]): Promise<void> {
   for (const query of ["", "?db=acme"])
     expect(await numberOf(node, "SELECT count(*) FROM paid", query)).toBe(writes.length / 2);
+}
+
+/** Expects that a repeated write gets its first answer, which has a random number, and that each lease is still held. */
+async function expectHeld(node: MemberProcess, { writes, leases }: z.infer<typeof Held>): Promise<void> {
+  for (const sent of writes) expect(await repeat(node, sent)).toBe(sent.answer);
+  await expectAppliedOnce(node, writes);
   for (const { id, name, query } of leases) {
     const grant = () => ask(node, `/db/leases${query}`, { method: "POST", body: JSON.stringify({ ttl: "1s", name }) });
     expect(await grant()).toMatchObject({ status: 409, text: expect.stringContaining('"holder":"a release"') });
@@ -152,4 +161,18 @@ describe.each(readdirSync(savedFolders))("data folders of %s", (release) => {
       expect((await query(node, "PRAGMA integrity_check", "?level=none")).text).toContain(`[["ok"]]`);
     }
   });
+});
+
+test("a node of 0.3.0 that has lost the file `receipts` replays the receipts in its log, and applies no write again", async () => {
+  const [release, home] = [releaseCommits["0.3.0"], workspace()];
+  rmSync(join(unpack(release, "killed", home), "receipts"));
+  const node = await member("killed", "node", home);
+  await node.start();
+  const { writes } = Held.parse(contentOf(release).held?.killed);
+  const areReplayed: boolean[] = [];
+  for (const sent of writes.filter(({ body }) => JSON.stringify(body).includes("quolite-at-")))
+    areReplayed.push((await repeat(node, sent)) === sent.answer);
+  // The first two writes came before the checkpoint.
+  expect(areReplayed).toEqual([false, false, true, true]);
+  await expectAppliedOnce(node, writes);
 });

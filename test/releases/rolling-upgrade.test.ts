@@ -24,7 +24,7 @@ const megabytes = 68;
 const startTimeoutMs = 120_000;
 
 const checkoutFor = releaseCheckout("last");
-const olderCheckoutFor = releaseCheckout("0.1.0");
+const earlierCheckouts = { "0.1.0": releaseCheckout("0.1.0"), "0.2.0": releaseCheckout("0.2.0") };
 const firstCheckoutFor = releaseCheckout("first");
 
 /** Stops a node, if it runs, and starts it from this checkout. */
@@ -96,9 +96,11 @@ test(
   async (context) => upgradeUnderLoad(await checkoutFor(context)),
 );
 
-test("so is a cluster of 0.1.0", { timeout: 400_000 }, async (context) =>
-  upgradeUnderLoad(await olderCheckoutFor(context)),
-);
+for (const [version, earlierCheckoutFor] of Object.entries(earlierCheckouts)) {
+  test(`so is a cluster of ${version}`, { timeout: 400_000 }, async (context) =>
+    upgradeUnderLoad(await earlierCheckoutFor(context)),
+  );
+}
 
 test("database files are loaded through old nodes and new ones", async (context) => {
   const cluster = await idleCluster(["node", "node"], patient);
@@ -137,7 +139,7 @@ test("clients of libSQL write once the leader is upgraded", async (context) => {
 test("leases are granted once all members are upgraded", async (context) => {
   const cluster = await idleCluster(["node", "node"], patient);
   const [oldNode, node] = [cluster.node(1), cluster.node(2)];
-  oldNode.checkout = await olderCheckoutFor(context);
+  oldNode.checkout = await earlierCheckouts["0.1.0"](context);
   await oldNode.start([], startTimeoutMs);
   await node.start(["-join", oldNode.raftAddress], startTimeoutMs);
   const grant = (): Promise<Answer> => ask(node, "/db/leases", { method: "POST", body: '{"ttl":"1s"}' });

@@ -37,6 +37,8 @@ const masks: readonly (readonly [RegExp, string])[] = [
   [/(?<=quolite-login-PORT=)[^;]+/g, "TOKEN"],
   [/qlt_[0-9a-f]+/g, "SECRET"],
   [/(?<="id":)\d{16}(?=,"ttl_ms")|(?<=no such lease: )\d{16}/g, "LEASE"],
+  [/\b\d{16}( for this idempotency key, found )\d{16}/g, "TIME$1TIME"],
+  [/restore point \S+, age \S+/g, "restore point TIME, age TIME"],
   [/(?<="(?:created|expires)":)"[^"]+"/g, "TIME"],
   [/("version": ?"|-version: )[^"\n]+/g, "$1VERSION"],
 ];

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { pathToFileURL } from "node:url";
 import { type Answer, linesOf } from "./answers.ts";
 import { answerOf, post, read, runHttpCases } from "./http-runner.ts";
 import type { Stage } from "./stage.ts";
@@ -37,6 +38,7 @@ const wrongFlags = [
   ["-http-cert", "cert.pem"],
   ["-bootstrap-expect", "3", "-raft-non-voter"],
   ["one", "two"],
+  ["-memory-max", "512XB"],
 ];
 
 /** Flags whose effects `flagEffects` shows, in each form that Go's syntax allows. */
@@ -101,7 +103,23 @@ export async function flagAnswers(stage: Stage): Promise<readonly Answer[]> {
   return [
     ...answers,
     outputAnswer("quolite check n1", { ...check, stdout: check.stdout.replace(/(?<=log: .*)\d+/g, "NUMBER") }),
+    ...(await replicaAnswers(stage)),
   ];
+}
+
+/** Returns the answers of a node with a replica and a size with a unit, and the verification of that replica. */
+async function replicaAnswers(stage: Stage): Promise<readonly Answer[]> {
+  const urlOf = (name: string): string => pathToFileURL(join(stage.folder, name)).href;
+  const { port, server } = await stage.node("n2", ["-http-body-max", "1MiB", "-replicate", urlOf("replica")]);
+  const large = [`SELECT '${"x".repeat(1024 * 1024)}'`];
+  const cases = [post("/db/execute", ["CREATE TABLE t(x)"]), post("/db/query", large, { name: "a body beyond 1MiB" })];
+  const answers = (await runHttpCases(port, cases)).map(answerOf);
+  await server.end("SIGTERM");
+  for (const name of ["replica", "missing"]) {
+    const output = await run(stage, [...stage.subject.program, "restore", "-verify", urlOf(name)]);
+    answers.push(outputAnswer(`quolite restore -verify ${name}`, output));
+  }
+  return answers;
 }
 
 interface Script {

@@ -294,6 +294,10 @@ const operations: readonly HttpCase[] = [
   read("SELECT 1", "", { name: "the node's own page", headers: { "sec-fetch-site": "same-origin" } }),
 ];
 
+const settings: readonly HttpCase[] = ["", "&pragmas=case_sensitive_like", "&pragmas=unknown"].map((query) =>
+  get(`/db/watch?q=SELECT+'a'+LIKE+'A'${query}`, { until: /"result".*\n/, headers: ndjson }),
+);
+
 /** rqlite's API and its additions, on a node with default flags. */
 export const apiCases: readonly HttpCase[] = [
   ...writes,
@@ -303,6 +307,7 @@ export const apiCases: readonly HttpCase[] = [
   ...streams,
   ...databases,
   ...operations,
+  ...settings,
 ];
 
 /** Requests to the follower `n2` of the leader `n1`. */

@@ -66,9 +66,6 @@ export async function runHttpCases(port: number, cases: readonly HttpCase[]): Pr
 /** These headers belong to the connection or the clock. */
 const transportHeaders = new Set(["date", "connection", "keep-alive", "transfer-encoding", "content-length", "etag"]);
 
-/** Version 0.2.0 has no error codes. `test/cluster/error-codes.test.ts` checks them. */
-const addedHeader = "x-quolite-error";
-
 /** Nearly every response has these headers, so an answer mentions them only if they are missing or different. */
 const usualHeaders = [
   "access-control-allow-headers: Content-Type, Authorization, Last-Event-ID",
@@ -79,7 +76,7 @@ const usualHeaders = [
 /** Returns the status and the headers that carry meaning. */
 export function headLines(status: number, headers: IncomingHttpHeaders): readonly string[] {
   const lines = Object.entries(headers).flatMap(([name, value]) =>
-    transportHeaders.has(name) || name === addedHeader ? [] : masked(`${name}: ${value}`),
+    transportHeaders.has(name) ? [] : masked(`${name}: ${value}`),
   );
   const missing = usualHeaders.filter((line) => !lines.includes(line)).map((line) => `without ${line.split(":")[0]}`);
   return [String(status), ...lines.filter((line) => !usualHeaders.includes(line)).sort(), ...missing];

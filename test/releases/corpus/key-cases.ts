@@ -11,7 +11,7 @@ const withHeaders = (label: string, headers: Readonly<Record<string, string>>, s
 
 const withToken = (sent: HttpCase): HttpCase => withHeaders("token", { authorization: "Bearer {SECRET}" }, sent);
 
-const withKey = (key: string, sent: HttpCase, seq?: number): HttpCase =>
+export const withKey = (key: string, sent: HttpCase, seq?: number): HttpCase =>
   seq === undefined
     ? withHeaders(`key ${key}`, { "idempotency-key": key }, sent)
     : withHeaders(`key ${key} ${seq}`, { "idempotency-key": key, "idempotency-seq": String(seq) }, sent);
@@ -94,5 +94,6 @@ export const keyCases: readonly HttpCase[] = [
     post("/erase"),
     withToken(count()),
     get("/tokens"),
+    get("/status?key=cluster_key", { form: "members" }),
   ].map(asAdmin),
 ];

@@ -118,6 +118,11 @@ async function use(place: string, db: Database): Promise<void> {
       return [held[1]?.rows, await db.query("SELECT name FROM quolite_leases")];
     },
     "tokens without a cluster key": () => db.tokens.create("shop", { perms: ["query"] }),
+    "a setting in a later call": () => db.query("SELECT 'a' LIKE 'A' AS alike"),
+    "an import with a key": async () => {
+      const load = () => db.import("people", "name\nAda\n", { key: "import-1" });
+      return [await load(), await load(), await db.query("SELECT count(*) FROM people")];
+    },
     close: () => db.close(),
     "a call after close": () => db.query("SELECT 1"),
   };
@@ -127,6 +132,15 @@ async function use(place: string, db: Database): Promise<void> {
 for (const entry of ["", "/client", "/prisma"]) noteMembers(`exports of quolite${entry}`, await load(entry));
 await use("embedded", await library.open({ dir: "embedded" }));
 await use("remote", await (await load("/client")).open({ url: process.argv[2] }));
+await note("a function as auth", async () => {
+  const sent = new Set<string | null>();
+  const watching: typeof fetch = (url, init) => {
+    sent.add(new Headers(init?.headers).get("authorization"));
+    return fetch(url, init);
+  };
+  const db = await (await load("/client")).open({ url: process.argv[2], auth: async () => "a-token", fetch: watching });
+  return [await db.query("SELECT 1").finally(() => db.close()), [...sent]];
+});
 await note("an unknown option", () => library.open({ memory: true, ...{ colour: 1 } }));
 await note("a database in memory with a schema", async () => {
   const db = await library.open({ memory: true, schema: "CREATE TABLE IF NOT EXISTS s(x)" });

@@ -8,6 +8,7 @@ import { keyCases } from "./key-cases.ts";
 import { libsqlCases, type SocketCase, socketCases, userSocketCases } from "./libsql-cases.ts";
 import { packageAnswers } from "./package-cases.ts";
 import { rawCases } from "./raw-cases.ts";
+import { retryCases } from "./retry-cases.ts";
 import { runRawCase, runSocketCase } from "./socket-runner.ts";
 import { Stage, type StagedNode } from "./stage.ts";
 import { userCases } from "./user-cases.ts";
@@ -30,6 +31,7 @@ const parts: Readonly<Record<string, (stage: Stage) => Promise<readonly Answer[]
   libsql: async (stage) => ask(await stage.node("n1"), libsqlCases, socketCases),
   users: async (stage) => ask(await stage.node("n1", stage.authFlags()), userCases, userSocketCases),
   keys: async (stage) => ask(await stage.node("n1", ["-cluster-key", stage.file("cluster.key", clusterKey)]), keyCases),
+  retries: async (stage) => ask(await stage.node("n1"), retryCases),
   async follower(stage) {
     const { raftAddress } = await stage.node("n1", patient);
     return ask(await stage.node("n2", [...patient, "-join", raftAddress]), followerCases);
