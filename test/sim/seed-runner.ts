@@ -2,7 +2,7 @@ import { Inspector } from "./checks/inspector.ts";
 import { runSeed, type SeedReport } from "./run-seed.ts";
 import type { Wishes } from "./swarm.ts";
 import { formatLine, Trace } from "./world/trace.ts";
-import { startWasmAtOnce } from "./world/wasm.ts";
+import { forgetSqliteUsers, startWasmAtOnce } from "./world/wasm.ts";
 
 /** The seeds to run, and options. */
 export interface SeedRange {
@@ -38,6 +38,7 @@ export async function runSeeds(range: SeedRange, report: (result: SeedResult) =>
   for (let done = 0; done < range.count && performance.now() - startedMs < range.msMax; done++) {
     const seed = range.first + done * range.stride;
     report(await runOne(seed, range, inspector));
+    forgetSqliteUsers();
   }
 }
 

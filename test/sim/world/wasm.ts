@@ -1,4 +1,5 @@
 import { sqliteWasm } from "../../../scripts/build/sqlite-wasm.ts";
+import { Heap } from "../../../src/core/sql/sqlite/heap.ts";
 import { SqlitePool } from "./sqlite-pool.ts";
 
 let compiled: WebAssembly.Module | null = null;
@@ -18,6 +19,11 @@ export function releaseSqlite(module: object): void {
   pool?.release(module);
 }
 
+/** Lets the garbage collector have the processes that have ended. Call this between two runs. */
+export function forgetSqliteUsers(): void {
+  pool?.forgetUsers();
+}
+
 /** Starts WASM modules synchronously. The runtimes do it on other threads, whose timing a seed can't control. */
 export function startWasmAtOnce(): void {
   if (pool !== null) return;
@@ -31,5 +37,13 @@ export function startWasmAtOnce(): void {
     const module = new WebAssembly.Module(new Uint8Array(what));
     return { module, instance: new WebAssembly.Instance(module, imports) };
   };
-  Object.assign(WebAssembly, { instantiate });
+  // Only SQLite imports its memory, and it makes that right before its instance.
+  const Memory = new Proxy(WebAssembly.Memory, {
+    construct: (Real, [limits]) => sqlite.nextMemory ?? new Real(limits),
+  });
+  Object.assign(WebAssembly, { instantiate, Memory });
+  const { install } = Heap.prototype;
+  Heap.prototype.install = function (signature, callback) {
+    return sqlite.install(this.exports, signature, callback) ?? install.call(this, signature, callback);
+  };
 }
