@@ -7,8 +7,10 @@ interface Event {
   run: (() => void) | null;
 }
 
-/** No run comes close to this many events at one instant, unless it would never end. */
+/** No run comes close to this many events within `instantMs`, unless it would never end. */
 const simultaneousMax = 100_000;
+/** Events this close together count as simultaneous, because a loop of timers for rounding errors advances the time a little. */
+const instantMs = 1;
 
 /** Returns when a timer fires. As on a real clock, time passes even if the delay is only a deadline's rounding error. */
 export const timeAfter = (nowMs: number, delayMs: number): number =>
@@ -19,6 +21,7 @@ export class Scheduler {
   #nowMs = 0;
   #lastOrder = 0;
   #simultaneous = 0;
+  #instantEndMs = 0;
   /** A binary heap with the next event first. */
   readonly #heap: Event[] = [];
 
@@ -53,7 +56,11 @@ export class Scheduler {
       }
       this.#pop();
       if (first.run === null) continue;
-      this.#simultaneous = first.timeMs === this.#nowMs ? this.#simultaneous + 1 : 0;
+      if (first.timeMs < this.#instantEndMs) this.#simultaneous++;
+      else {
+        this.#simultaneous = 0;
+        this.#instantEndMs = first.timeMs + instantMs;
+      }
       this.#nowMs = first.timeMs;
       return first.run;
     }

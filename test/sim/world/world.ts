@@ -2,6 +2,7 @@ import { setImmediate } from "node:timers";
 import { promiseHooks } from "node:v8";
 import { Coverage } from "./coverage.ts";
 import { Dice } from "./dice.ts";
+import { abortMicrotasks, withRealTimeLimit } from "./endless-loops.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { Thread } from "./thread.ts";
 import type { Trace } from "./trace.ts";
@@ -30,9 +31,14 @@ export class World {
   #standing = 0;
   /** Whether continuations of promises run or may be waiting. */
   #hasPromises = false;
+  /** Number of promises that the continuations after the current event have settled. Null while none run. */
+  #settled: number | null = null;
   #failure: unknown = null;
+  readonly #turnRealMsMax: number;
 
-  constructor(seed: number, trace: Trace) {
+  /** `turnRealMsMax` limits the real time of `eventsInTurn` events, which ends the loops that neither settle promises nor schedule events. */
+  constructor(seed: number, trace: Trace, turnRealMsMax = 60_000) {
+    this.#turnRealMsMax = turnRealMsMax;
     this.seed = seed;
     this.trace = trace;
   }
@@ -112,10 +118,17 @@ export class World {
     process.on("unhandledRejection", rejected);
     const unhook = promiseHooks.onSettled(() => {
       this.#hasPromises = true;
+      if (this.#settled === null || ++this.#settled !== settledMax) return;
+      this.#failStuck(`promises repeat without letting time pass\n${new Error().stack}`);
+      abortMicrotasks();
     });
     try {
       for (;;) {
-        const end = await inTurn(() => this.#runSome(isOver, untilMs));
+        const end = await inTurn(() => withRealTimeLimit(this.#turnRealMsMax, () => this.#runSome(isOver, untilMs)));
+        if (end === null) {
+          this.#failStuck(`an event has not ended after ${this.#turnRealMsMax} ms of real time`);
+          throw this.#failure;
+        }
         if (end !== "not yet") return end === "over";
       }
     } finally {
@@ -140,7 +153,7 @@ export class World {
   #runNext(untilMs: number): boolean {
     const run = this.#scheduler.take(untilMs);
     if (run === null) return false;
-    if (this.#scheduler.isStuck) this.fail(new Violation("liveness", "events repeat without letting time pass"));
+    if (this.#scheduler.isStuck) this.#failStuck("events repeat without letting time pass");
     this.#hasPromises = false;
     try {
       run();
@@ -148,14 +161,24 @@ export class World {
       this.fail(error);
     }
     this.#hasPromises = true;
+    this.#settled = 0;
     keepPromises();
+    this.#settled = null;
     this.#running?.left();
     this.#running = null;
     return true;
   }
+
+  #failStuck(what: string): void {
+    const where = this.#running === null ? "" : ` in ${this.#running.name}`;
+    this.fail(new Violation("virtual time never stands still", `at ${this.nowMs.toFixed(3)} ms${where}: ${what}`));
+  }
 }
 
 const standingMax = 4;
+
+/** No event comes close to settling this many promises, unless it would never end. */
+const settledMax = 1_000_000;
 
 /** Number of events before the real event loop gets a turn. */
 const eventsInTurn = 1_000;
