@@ -616,6 +616,7 @@ export class Connection implements NativeConnection {
         const answer = this.#trust(() => this.#prepare(query, 0, false));
         return answer.ok ? done({ statement: answer.value.statement, tail: from + length }) : answer;
       }
+      if (this.#searchesRows) this.schemaFilter.noteJoins(heap.string(heap.exports.sqlite3_sql(pointer)));
       const listsTables = this.schemaFilter.isRead;
       const found = listsTables ? this.#filtered(pointer, compile) : { pointer, filteredSchema: null };
       if (found === null) return failed(this.isAborted ? interrupted : { code: ResultCode.auth, message: notShort });

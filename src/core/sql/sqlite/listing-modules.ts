@@ -1,5 +1,6 @@
-/** Virtual tables that stand in for `sqlite_schema` and `pragma_table_list`. They scan the original and skip quolite's own tables. */
+/** Virtual tables that stand in for `sqlite_schema` and `pragma_table_list` without quolite's own tables, and add `pragma_encoding`. */
 
+import { present } from "../../base/mod.ts";
 import { foldCase, quotedName } from "../words/mod.ts";
 import { StorageClass } from "./api.ts";
 import { ResultCode, transientDestructor } from "./codes.ts";
@@ -24,15 +25,19 @@ const tableListing = {
   columns: "schema, name, type, ncol, wr, strict, arg HIDDEN",
   tableColumn: 1,
 };
+const encodingListing = { names: ["pragma_encoding"], columns: "encoding", tableColumn: 0 };
 const [rowIdColumn, argumentColumn] = [5, 6];
-/** The columns of the schema table by which a join can look rows up. Its plan's number is the column times this, plus the database. */
-const [keyColumns, columnFactor] = [[1, 2], 256];
+
+/** The part of a cursor that lives in JavaScript. `indexes` has row IDs by column and key, as a virtual table gets no automatic index. */
+type Scan = { rowId: number; argument?: string | null; indexes: (ReadonlyMap<string, readonly bigint[]> | null)[] };
 
 /** Offsets of the fields that we append to `sqlite3_vtab` and `sqlite3_vtab_cursor`, and of the public ones in `sqlite3_index_info`. */
 const table = { error: 8, owner: 12, database: 16, bytes: 20 } as const;
 const cursor = { table: 0, statement: 4, isAtEnd: 8, bytes: 12 } as const;
-const plan = { count: 0, constraints: 4, constraintBytes: 12, uses: 16, useBytes: 8, number: 20, cost: 40 } as const;
-const [equals, innocuous, unusablePlan, moduleWords] = [2, 2, 19, 25];
+const plan = { constraints: 4, constraintBytes: 12, uses: 16, number: 20, cost: 40, rows: 48, columns: 64 } as const;
+/** Offsets in the private `HiddenIndexInfo`, `WhereClause`, `WhereTerm`, `WhereInfo` and `SrcList`. The tests fail if they move. */
+const hidden = { clause: 72, outer: 4, terms: 24, termBytes: 48, operator: 12, joined: 32, from: 4, joinType: 20 };
+const [equals, is, inList, beforeRightJoin, innocuous, unusablePlan, moduleWords] = [2, 72, 1, 0x40, 2, 19, 25];
 
 const encoder = new TextEncoder();
 
@@ -52,32 +57,30 @@ export function listingModules(
     return pointer;
   };
   const statementOf = (at: number): number => heap.word(at + cursor.statement);
-  /** Row IDs by key, under a cursor's address plus the key's column. SQLite builds no automatic index on a virtual table. */
-  const indexes = new Map<number, ReadonlyMap<string, readonly bigint[]>>();
-  const dropIndexes = (at: number): void => {
-    for (const column of keyColumns) indexes.delete(at + column);
-  };
+  const scans = new Map<number, Scan>();
+  const scanOf = (at: number): Scan => present(scans.get(at), "SQLite has opened the cursor");
   // The keys are the positions of the methods in `sqlite3_module`: xDisconnect, xOpen, xClose, xEof, xColumn and xRowid.
   const shared = {
     4: callback("i(p)", exports.sqlite3_free),
-    6: callback("i(pp)", (_: number, out: number) => (create(cursor.bytes, out) ? null : ResultCode.noMemory)),
+    6: callback("i(pp)", (_: number, out: number) =>
+      create(cursor.bytes, out) ? void scans.set(heap.word(out), { rowId: 0, indexes: [] }) : ResultCode.noMemory,
+    ),
     7: callback("i(p)", (at: number) => {
-      dropIndexes(at);
+      scans.delete(at);
       exports.sqlite3_finalize(statementOf(at));
       exports.sqlite3_free(at);
     }),
     10: callback("i(p)", (at: number) => heap.word(at + cursor.isAtEnd)),
     11: callback("i(ppi)", (at: number, context: number, column: number) => {
       const statement = statementOf(at);
-      const type = column === argumentColumn ? StorageClass.null : exports.sqlite3_column_type(statement, column);
-      if (type === StorageClass.integer)
-        exports.sqlite3_result_int64(context, exports.sqlite3_column_int64(statement, column));
-      else if (type !== StorageClass.null)
-        exports.sqlite3_result_text(context, exports.sqlite3_column_text(statement, column), -1, transientDestructor);
+      const argument = column === argumentColumn ? (scanOf(at).argument ?? null) : null;
+      if (argument === null && exports.sqlite3_column_type(statement, column) === StorageClass.integer)
+        return exports.sqlite3_result_int64(context, exports.sqlite3_column_int64(statement, column));
+      const text =
+        argument === null ? exports.sqlite3_column_text(statement, column) : scratch.takeText(encoder.encode(argument));
+      return exports.sqlite3_result_text(context, text, -1, transientDestructor);
     }),
-    12: callback("i(pp)", (at: number, out: number) =>
-      heap.setInt64(out, Number(exports.sqlite3_column_int64(statementOf(at), rowIdColumn))),
-    ),
+    12: callback("i(pp)", (at: number, out: number) => heap.setInt64(out, scanOf(at).rowId)),
   };
 
   /** Returns the module and its names. `choose` is its `xBestIndex`, and `queryOf` returns the SQL of the scan that was chosen. */
@@ -94,7 +97,11 @@ export function listingModules(
         heap.setWord(at + cursor.isAtEnd, Number(code !== ResultCode.row));
         if (code !== ResultCode.row) return code === ResultCode.done ? ResultCode.ok : code;
         const name = heap.stringOrNull(exports.sqlite3_column_text(statement, tableColumn));
-        if (!ownTableContents.has(name ?? "")) return ResultCode.ok;
+        if (ownTableContents.has(name ?? "")) continue;
+        // The rows of a PRAGMA are numbered consecutively.
+        const id = names === schemaListing.names ? exports.sqlite3_column_int64(statement, rowIdColumn) : null;
+        scanOf(at).rowId = Number(id ?? scanOf(at).rowId + 1);
+        return ResultCode.ok;
       }
     };
     const connect = (database: number, number: number, _count: number, _words: number, out: number): number => {
@@ -108,6 +115,7 @@ export function listingModules(
     const filter = (at: number, chosen: number, _text: number, _count: number, values: number): number => {
       const own = heap.word(at + cursor.table);
       ownerOf(heap.word(own + table.owner)).reveal();
+      scanOf(at).rowId = 0;
       const sql = scratch.takeText(encoder.encode(queryOf(at, chosen, values)));
       if (sql === 0) return ResultCode.noMemory;
       exports.sqlite3_finalize(statementOf(at));
@@ -124,26 +132,45 @@ export function listingModules(
     return names.map((name) => [heap.permanentString(name), module]);
   }
 
-  /** Returns the constraints with `=` of a plan. `use` points to the place for the decision about one. */
+  /** Returns the constraints with `=` or `IS` of a plan. `use` points to the place for the decision about one. */
   const equalities = (info: number) =>
-    Array.from({ length: heap.word(info + plan.count) }, (_, at) => {
+    Array.from({ length: heap.word(info) }, (_, at) => {
       const constraint = heap.word(info + plan.constraints) + at * plan.constraintBytes;
       const [operator, usable] = heap.view(constraint + 4, 2);
-      const use = heap.word(info + plan.uses) + at * plan.useBytes;
-      return { at, column: heap.word(constraint), operator, isUsable: usable !== 0, use };
-    }).filter(({ operator }) => operator === equals);
+      const [use, term] = [heap.word(info + plan.uses) + at * 8, heap.word(constraint + 8)];
+      return { at, column: heap.word(constraint), operator, isUsable: usable !== 0, use, term };
+    }).filter(({ operator }) => operator === equals || operator === is);
+  const estimate = (info: number, cost: number, rows = cost): void => {
+    heap.setDouble(info + plan.cost, cost);
+    heap.setInt64(info + plan.rows, rows);
+  };
+  /**
+   * Plans a scan that returns rows in the same order as the real table. The plan's number has one byte each for the database, the key's
+   * column plus 1, and the set of columns to sort by.
+   */
   const chooseSchema = (own: number, info: number): number => {
     const index = ownerOf(heap.word(own + table.owner)).plan();
-    const key = equalities(info).find(
-      ({ at, column, isUsable }) =>
+    const clause = heap.word(info + hidden.clause);
+    const fieldOf = (term: number, field: number) =>
+      heap.word(heap.word(clause + hidden.terms) + term * hidden.termBytes + field);
+    // A lookup for each value of an IN or each branch of an OR would return the rows in the order of those.
+    const keys = (heap.word(clause + hidden.outer) === 0 ? equalities(info) : []).filter(
+      ({ at, isUsable, term }) =>
         isUsable &&
-        keyColumns.includes(column) &&
+        (fieldOf(term, hidden.operator) & inList) === 0 &&
         /^(?:binary|nocase)$/i.test(heap.string(exports.sqlite3_vtab_collation(info, at))),
     );
+    const joined = keys.find(({ term }) => fieldOf(term, hidden.joined) !== 0);
+    const key = joined ?? keys[0];
     // SQLite checks the constraint again, so the lookup may ignore case.
     if (key !== undefined) heap.setWord(key.use, 1);
-    heap.setWord(info + plan.number, (key?.column ?? 0) * columnFactor + (index ?? 0));
-    heap.setDouble(info + plan.cost, key === undefined ? 1000 : 10);
+    // Except in a RIGHT JOIN, the real table would get an automatic index, which is sorted by all columns that the query uses.
+    const joinType = heap.word(heap.word(heap.word(clause) + hidden.from) + hidden.joinType);
+    const sorted = joined === undefined || (joinType & beforeRightJoin) !== 0 ? 0 : heap.word(info + plan.columns);
+    heap.view(info + plan.number, 3).set([index ?? 0, (key?.column ?? -1) + 1, sorted]);
+    // With the estimates for a real table, SQLite joins the tables in the same order.
+    if (joined === undefined) estimate(info, 3_200_000, 2 ** (key === undefined ? 20 : 18));
+    else estimate(info, joined.column < 0 ? 16 : 180, joined.column < 0 ? 1 : 20);
     if (index !== null) return ResultCode.ok;
     // SQLite also looks for a module if the name is qualified by a database that doesn't exist. It frees the message.
     heap.setWord(own + table.error, heap.permanentString("no such table: sqlite_master of that database"));
@@ -165,38 +192,37 @@ export function listingModules(
   }
   const schemaQuery = (at: number, chosen: number, values: number): string => {
     const database = heap.word(heap.word(at + cursor.table) + table.database);
-    const name = heap.string(exports.sqlite3_db_name(database, chosen % columnFactor));
-    const [scan, column] = [
-      `SELECT *, rowid FROM ${quotedName(name)}.sqlite_master`,
-      Math.floor(chosen / columnFactor),
-    ];
+    const name = heap.string(exports.sqlite3_db_name(database, chosen & 0xff));
+    const [scan, column] = [`SELECT *, rowid FROM ${quotedName(name)}.sqlite_master`, ((chosen >> 8) & 0xff) - 1];
+    if (column < 0) return scan;
+    const sorted = [1, 2, 3, 4, 5].filter((place) => chosen & (0x8000 << place));
+    const [order, { indexes }] = [sorted.length === 0 ? "" : `ORDER BY ${sorted}, rowid`, scanOf(at)];
     // An index pays from a cursor's second lookup on.
-    if (statementOf(at) === 0) dropIndexes(at);
-    if (statementOf(at) === 0 || column === 0 || exports.sqlite3_value_type(heap.word(values)) !== StorageClass.text)
-      return scan;
-    const index = indexes.get(at + column) ?? indexOf(database, scan, column);
-    if (index === null) return scan;
-    indexes.set(at + column, index);
+    const isLookup = statementOf(at) !== 0 && exports.sqlite3_value_type(heap.word(values)) === StorageClass.text;
+    if (isLookup) indexes[column] ??= indexOf(database, scan, column);
+    if (!isLookup || indexes[column] === null) return `${scan} ${order}`;
     const key = foldCase(heap.stringOrNull(exports.sqlite3_value_text(heap.word(values))) ?? "");
-    return `${scan} WHERE rowid IN (${index.get(key) ?? ""})`;
+    return `${scan} WHERE rowid IN (${indexes[column]?.get(key) ?? ""}) ${order}`;
   };
   const chooseArgument = (_: number, info: number): number => {
-    const argument = equalities(info).find(({ column }) => column === argumentColumn);
+    const argument = equalities(info).findLast((one) => one.column === argumentColumn && one.operator === equals);
     if (argument?.isUsable === false) return unusablePlan;
     // The constraint becomes the first argument of `xFilter`, and SQLite doesn't check it again.
     if (argument !== undefined)
       for (const field of [argument.use, argument.use + 4, info + plan.number]) heap.setWord(field, 1);
     // With the original's costs, a join runs the whole PRAGMA once instead of for each row.
-    heap.setDouble(info + plan.cost, heap.word(info + plan.number) === 1 ? 20 : 0x7fffffff);
+    estimate(info, argument === undefined ? 0x7fffffff : 20);
     return ResultCode.ok;
   };
-  const listQuery = (_: number, hasArgument: number, values: number): string => {
+  const listQuery = (at: number, hasArgument: number, values: number): string => {
     const name = hasArgument ? heap.stringOrNull(exports.sqlite3_value_text(heap.word(values))) : null;
+    scanOf(at).argument = name;
     return `PRAGMA table_list${name === null ? "" : `(${quotedName(name)})`}`;
   };
   const modules = [
     ...define(schemaListing, chooseSchema, schemaQuery),
     ...define(tableListing, chooseArgument, listQuery),
+    ...define(encodingListing, chooseArgument, () => "SELECT 'UTF-8'"),
   ];
   return (database, number) =>
     modules.every(([name, module]) => exports.sqlite3_create_module(database, name, module, number) === ResultCode.ok);

@@ -15,6 +15,7 @@ import { mayBeReserved, ownTableContents } from "./own-tables.ts";
 /** Offsets in SQLite's private structures `sqlite3`, `Db`, `Schema` and `HashElem`. The tests fail if a new SQLite moves them. */
 const at = { databases: 16, databaseCount: 20, databaseBytes: 16, schema: 12, tables: 16, data: 8, key: 12 } as const;
 const tempIndex = 1;
+const schemaTables = /(?:\b([\w-]{1,64})\W?\.\W?)?\bsqlite_(?:master|schema)\b(?!\W?\.)/g;
 
 /** One for each connection. The authorizer tells it which schema tables a statement reads. */
 export class SchemaFilter implements ListingOwner {
@@ -54,6 +55,12 @@ export class SchemaFilter implements ListingOwner {
     const name = foldCase(heap.stringOrNull(database) ?? (/temp/i.test(heap.string(table)) ? "temp" : "main"));
     if (action !== Action.read) this.#isChanging = true;
     else if (!this.#isChanging && name !== "temp") this.#read.add(name);
+  }
+
+  /** Call after a query is prepared. The authorizer isn't told about a table whose columns are only read by USING or NATURAL. */
+  noteJoins(sql: string): void {
+    if (this.#isChanging || !/using|natural/i.test(sql)) return;
+    for (const [, name = "main"] of foldCase(sql).matchAll(schemaTables)) if (name !== "temp") this.#read.add(name);
   }
 
   /**

@@ -147,3 +147,14 @@ test("a join on a name does not scan the schema for each row", () => {
   const sql = "SELECT count(*) FROM sqlite_master a LEFT JOIN sqlite_master b ON b.tbl_name = a.name";
   expect(rows(writer, sql)).toEqual([[300]]);
 });
+
+test.each([
+  ["SELECT * FROM pragma_encoding", [["UTF-8"]]],
+  ["SELECT rowid, encoding FROM pragma_encoding()", [[1, "UTF-8"]]],
+  ["SELECT encoding, page_size FROM pragma_encoding, pragma_page_size", [["UTF-8", 4096]]],
+  ["SELECT name, arg FROM pragma_table_list WHERE arg = 'T'", [["t", "T"]]],
+  ["SELECT arg FROM t, pragma_table_list(a)", [["t"], ["T"]]],
+])("%s", (sql, expected) => {
+  const { writer, reader } = database(sqlite, "CREATE TABLE t(a); INSERT INTO t VALUES('t'), ('gone'), ('T')");
+  for (const connection of [writer, reader().connection]) expect(rows(connection, sql)).toEqual(expected);
+});
