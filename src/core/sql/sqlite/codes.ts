@@ -56,7 +56,7 @@ export const DatabaseConfig = {
 export const configPageCache = 7;
 
 /** `SQLITE_LIMIT_*`. */
-export const LimitId = { length: 0, sqlLength: 1, expressionDepth: 3, attached: 7, likePatternLength: 8 } as const;
+export const LimitId = { length: 0, sqlLength: 1, expressionDepth: 3, attached: 7 } as const;
 
 /** `SQLITE_DBSTATUS_DEFERRED_FKS`. */
 export const statusDeferredForeignKeys = 10;

@@ -34,11 +34,6 @@ import { Watchdog } from "./watchdog.ts";
 
 /** Length limit of strings, blobs and rows. */
 const valueBytesMax = 256 * 1024 * 1024;
-/**
- * Length limit of LIKE patterns. Each `%` is a level of recursion, and 5000 levels can overflow the stack of a worker
- * thread.
- */
-const likePatternBytesMax = 2_000;
 const writerCacheBytesDefault = 64 * 1024 * 1024;
 
 const stackAlignment = 16;
@@ -340,7 +335,6 @@ class Instance implements Sqlite {
     config(DatabaseConfig.foreignKeys, options.foreignKeys);
     exports.sqlite3_limit(database, LimitId.length, valueBytesMax);
     if (options.sqlBytesMax !== undefined) exports.sqlite3_limit(database, LimitId.sqlLength, options.sqlBytesMax);
-    exports.sqlite3_limit(database, LimitId.likePatternLength, likePatternBytesMax);
     // VACUUM attaches a database of its own.
     exports.sqlite3_limit(database, LimitId.attached, options.attach === undefined ? 1 : attachedMax);
     exports.sqlite3_drop_modules(database, this.#modules);

@@ -24,6 +24,7 @@ export const Instruction = {
   loop: 0x03,
   if: 0x04,
   end: 0x0b,
+  branchIf: 0x0d,
   return: 0x0f,
   call: 0x10,
   callIndirect: 0x11,

@@ -3,7 +3,7 @@
 // is left, the module calls a host function, which may throw.
 
 import { assert, joinBytes, present } from "../../base/mod.ts";
-import { Instruction } from "./instructions.ts";
+import { Instruction, skipInstruction } from "./instructions.ts";
 import { type FunctionBody, Kind, type Loop, type Parts, WasmModule, withLength } from "./wasm-module.ts";
 import { WasmReader } from "./wasm-reader.ts";
 import { functionType, number, Section, text } from "./wasm-writer.ts";
@@ -42,6 +42,11 @@ const constant = (value: number): Code => {
 
 const indexed = (instruction: number, index: number): Code => [instruction, ...number(index)];
 const when = (condition: Code, then: Code): Code => [...condition, Instruction.if, noResult, ...then, Instruction.end];
+const newGlobal: Code = [int32, 1, ...constant(0), Instruction.end];
+const codeSection = (bodies: readonly Parts[]): Parts => [
+  Uint8Array.from(number(bodies.length)),
+  ...bodies.map((body) => joinBytes(withLength(body))),
+];
 
 /** Returns a list, such as a section, with more items. */
 function append(list: Uint8Array, ...items: readonly Code[]): Parts {
@@ -99,15 +104,13 @@ function addChecks(module: WasmModule, functions: readonly FunctionBody[], planO
       [...refuel, ...callHost, ...number(module.count(Section.types)), 0],
     ),
   ];
-  const global = [int32, 1, ...constant(0), Instruction.end];
   const exported = (name: string, index: number): Code => [...text(name), ...indexed(Kind.global, index)];
   return module.rewrite((id, section) => {
     if (id === Section.types) return append(section, [functionType, 0, 0]);
-    if (id === Section.globals) return append(section, global, global);
+    if (id === Section.globals) return append(section, newGlobal, newGlobal);
     if (id === Section.exports) return append(section, exported(checkExport, check), exported(fuelExport, fuel));
     if (id !== Section.code) return [section];
-    const bodies = functions.map((body) => joinBytes(withLength(checkFunction(body, planOf(body), spend))));
-    return [Uint8Array.from(number(bodies.length)), ...bodies];
+    return codeSection(functions.map((body) => checkFunction(body, planOf(body), spend)));
   });
 }
 
@@ -124,6 +127,43 @@ export function withExtensionChecks(bytes: Uint8Array): Uint8Array<ArrayBuffer> 
 }
 
 /**
+ * Turns the recursion of the matcher for LIKE and GLOB into a loop, because a level for each of 25,000 wildcards would overflow the
+ * runtime's stack. A call that gets past a wildcard decides the whole match, since its callers never backtrack. So where the second
+ * level would recurse, it returns 3, which is none of SQLite's results, and the match starts again with that level's arguments.
+ */
+function withoutMatchRecursion(module: WasmModule): WasmModule {
+  const { branchIf, call, end, getGlobal, getLocal, isGreater, loop, setGlobal, setLocal, teeLocal } = Instruction;
+  const [functions, first] = [module.functions(), module.imported(Kind.function)];
+  const [index = -1] = functions[(module.exports().get("sqlite3_strglob") ?? -1) - first]?.callees ?? [];
+  const { bytes, code } = present(functions[index - first], "sqlite3_strglob calls the matcher");
+  const callAdded = (place: number): Code => indexed(call, first + functions.length + place);
+  const level = (prologue: Code, recursion: Code): Code => {
+    const [copy, reader] = [[...bytes.subarray(0, code), ...prologue], new WasmReader(bytes)];
+    for (reader.at = code; !reader.isAtEnd; ) {
+      const [at, instruction] = [reader.at, skipInstruction(reader)];
+      const isRecursion = instruction === call && reader.numberAt(at + 1) === index;
+      copy.push(...(isRecursion ? recursion : bytes.subarray(at, reader.at)));
+    }
+    return copy;
+  };
+  // Two new globals hold the first two arguments: the rest of the pattern and of the string.
+  const kept = [0, 1].map((at) => module.imported(Kind.global) + module.count(Section.globals) + at);
+  const save = kept.flatMap((global, at) => [getLocal, at, ...indexed(setGlobal, global)]);
+  const restore = kept.flatMap((global, at) => [...indexed(getGlobal, global), setLocal, at]);
+  const round = [...[0, 1, 2, 3].flatMap((at) => [getLocal, at]), ...callAdded(0), teeLocal, 4, ...restore];
+  const driver = [1, 1, int32, loop, int32, ...round, getLocal, 4, ...constant(2), isGreater, branchIf, 0, end, end];
+  const added = [level([], callAdded(1)), level(save, callAdded(2)), [0, ...constant(3), end]];
+  const bodies = [...functions.map((body, at) => (at === index - first ? driver : body.bytes)), ...added];
+  const rewritten = module.rewrite((id, section) => {
+    if (id === Section.types) return append(section, [functionType, 4, int32, int32, int32, int32, 1, int32]);
+    if (id === Section.functions) return append(section, ...added.map(() => number(module.count(Section.types))));
+    if (id === Section.globals) return append(section, newGlobal, newGlobal);
+    return id === Section.code ? codeSection(bodies.map((body) => [Uint8Array.from(body)])) : [section];
+  });
+  return new WasmModule(rewritten);
+}
+
+/**
  * Returns SQLite's build with checks, or the same bytes if it has them. They cost 5 to 20 % of SQL's time, most in `LIKE` and in searches
  * of a B-tree, despite these exceptions:
  * - A leaf loop passes over one value at most, so it only tallies.
@@ -133,9 +173,9 @@ export function withExtensionChecks(bytes: Uint8Array): Uint8Array<ArrayBuffer> 
  * halfway harms no connection but the running one.
  */
 export function withSqliteChecks(bytes: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
-  const module = new WasmModule(bytes);
-  const exports = module.exports();
+  const exports = new WasmModule(bytes).exports();
   if (exports.has(fuelExport)) return bytes;
+  const module = withoutMatchRecursion(new WasmModule(bytes));
   const functions = module.functions();
   const first = module.imported(Kind.function);
   const bodyOf = (index = -1): FunctionBody | undefined => functions[index - first];

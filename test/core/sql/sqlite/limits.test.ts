@@ -81,7 +81,7 @@ test("texts and patterns too deep for the stack are refused", () => {
     nested("abs(", ")", 900),
     nested("NOT ", "", 5_000),
     `SELECT 1${"+1".repeat(100_000)}`,
-    `SELECT 'a' LIKE '${"%a".repeat(20_000)}'`,
+    `SELECT 'a' LIKE '${"%a".repeat(25_001)}'`,
     `SELECT json('${"[".repeat(100_000)}')`,
   ]) {
     expect(refusal(writer, sql).code).toBe(1);
