@@ -39,7 +39,10 @@ const otherDatabase: Failure = {
   message: "The stream has expired: it began in another database, or in one that has lost this name",
 };
 const noStatement: Failure = { code: "SQL_NO_STATEMENT", message: "the text has no SQL statement" };
-const manyStatements: Failure = { code: "SQL_MANY_STATEMENTS", message: "the text has more than one SQL statement" };
+const manyStatements: Failure = {
+  code: "SQL_MANY_STATEMENTS",
+  message: "the text has more than one SQL statement: send one statement at a time",
+};
 
 /** Whether the writer rejected a temporary object, which only sessions support. */
 const isTemporaryRefused = ({ code, message }: SqlError): boolean =>

@@ -180,6 +180,7 @@ test.each([
   [" -- nothing", "SQL_NO_STATEMENT", "no SQL statement"],
   ["SELECT 1; SELECT 2", "SQL_MANY_STATEMENTS", "more than one"],
   ["BEGIN; SELECT 2", "SQL_MANY_STATEMENTS", "more than one"],
+  ["SELECT 1; SELECT 3", "SQL_MANY_STATEMENTS", "one statement"],
   ["SELECT ?, ?", "ARGS_INVALID", "got 1 instead of 2 values"],
   ["SELECT 1", "ARGS_INVALID", "got 1 instead of 0 values"],
 ])("%s: %s", (sql, code, message) => {
