@@ -18,7 +18,7 @@ export { leaseAnswer, leaseIdOf, leaseRoute } from "./lease-routes.ts";
 export { sql } from "./sql-template.ts";
 export { tokenFailure } from "./tokens.ts";
 export { beginSql, checkedMode, retryConflicts, type TransactionAttempt } from "./transaction-modes.ts";
-export { TransactionQueue } from "./transaction-queue.ts";
+export { TransactionQueue, tooManyWaiting } from "./transaction-queue.ts";
 export {
   type BatonHolder,
   type DirectCalls,

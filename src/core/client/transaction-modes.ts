@@ -1,17 +1,22 @@
 import type { TransactionMode } from "./database.ts";
 import { failure } from "./failure.ts";
 
+/** `yielding` is a deferred transaction that begins with the write lock, and gives it up if it only reads for long. */
+export type AttemptMode = TransactionMode | "yielding";
+
 /**
  * Older nodes ignore a transaction's name, so they run `parallel` as `concurrent`. The name `locked` keeps the lock on
  * a node that turns a plain BEGIN IMMEDIATE into a parallel transaction.
  */
-export const beginSql: Readonly<Record<TransactionMode, string>> = {
+export const beginSql: Readonly<Record<AttemptMode, string>> = {
   immediate: "BEGIN IMMEDIATE TRANSACTION locked",
   deferred: "BEGIN DEFERRED",
   concurrent: "BEGIN CONCURRENT",
   parallel: "BEGIN CONCURRENT TRANSACTION parallel",
   readonly: "BEGIN READONLY",
+  yielding: "BEGIN EXCLUSIVE TRANSACTION yielding",
 };
+const modes = Object.keys(beginSql).filter((mode) => mode !== "yielding");
 
 /** After this many conflicts a parallel transaction takes the write lock, so that it can't starve. */
 const conflictsMax = 3;
@@ -20,21 +25,21 @@ const runsMax = 20;
 
 /** Validates a mode that the application has given, and applies the default. */
 export function checkedMode(mode: TransactionMode = "immediate"): TransactionMode {
-  if (typeof mode === "string" && Object.hasOwn(beginSql, mode)) return mode;
+  if (modes.includes(mode)) return mode;
   const found = typeof mode === "string" ? `"${mode}"` : `a value of type ${typeof mode}`;
-  throw failure("ARGS_INVALID", `expected one of the modes ${Object.keys(beginSql).join(", ")}, found ${found}`);
+  throw failure("ARGS_INVALID", `expected one of the modes ${modes.join(", ")}, found ${found}`);
 }
 
 /** One run of a transaction's function. */
 export interface TransactionAttempt {
-  readonly mode: TransactionMode;
+  readonly mode: AttemptMode;
   /** Set by the transaction after a conflict or a failover, because ORMs and applications wrap or replace its errors. */
   hasConflict?: true;
 }
 
 /** Calls `run` once, or in the mode `parallel` until it ends without a conflict. */
 export async function retryConflicts<T>(
-  mode: TransactionMode,
+  mode: AttemptMode,
   run: (attempt: TransactionAttempt) => Promise<T>,
 ): Promise<T> {
   for (let conflicts = 0; ; conflicts++) {

@@ -1,7 +1,7 @@
 import type { Timers } from "../ports/mod.ts";
 import { ConcurrencyLimiter } from "./concurrency-limiter.ts";
-import type { TransactionMode } from "./database.ts";
 import { failure } from "./failure.ts";
+import type { AttemptMode } from "./transaction-modes.ts";
 
 /** The number of transactions that may wait in each queue. */
 const waitingMax = 10_000;
@@ -10,7 +10,7 @@ const writersMax = 2;
 /** Added to the time after which the node ends a transaction that blocks other writers. */
 const marginMs = 1_000;
 
-const full = (): Error =>
+export const tooManyWaiting = (): Error =>
   failure("TRANSACTION_BUSY", `${waitingMax} transactions are waiting already: begin fewer at a time`);
 
 interface QueueLimits {
@@ -43,7 +43,7 @@ export class TransactionQueue {
     this.timers = timers;
     const writers = Math.max(1, Math.min(writersMax, openMax - 1));
     const others = openMax - writers;
-    const limits = { waitingMax, stallTimeoutMs: lockMsMax + marginMs, full };
+    const limits = { waitingMax, stallTimeoutMs: lockMsMax + marginMs, full: tooManyWaiting };
     const limiter = (runningMax: number) => new ConcurrencyLimiter(timers, { ...limits, runningMax });
     this.#writers = limiter(writers);
     this.#others = others > 0 ? limiter(others) : this.#writers;
@@ -53,12 +53,12 @@ export class TransactionQueue {
   }
 
   /** Runs transactions in the order of the calls, as slots become free. */
-  run<T>(mode: TransactionMode, transaction: () => Promise<T>, database: string | null = null): Promise<T> {
+  run<T>(mode: AttemptMode, transaction: () => Promise<T>, database: string | null = null): Promise<T> {
     if (database !== null) return this.#runNamed(mode, transaction, database);
     return (mode === "immediate" ? this.#writers : this.#others).run(transaction);
   }
 
-  async #runNamed<T>(mode: TransactionMode, transaction: () => Promise<T>, database: string): Promise<T> {
+  async #runNamed<T>(mode: AttemptMode, transaction: () => Promise<T>, database: string): Promise<T> {
     const queues = this.#named.get(database) ?? this.#newNamed();
     this.#named.set(database, queues);
     queues.count++;

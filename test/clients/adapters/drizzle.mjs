@@ -97,6 +97,7 @@ await withEach(async (db) => {
       (work) => orm.transaction((tx) => tx.transaction((inner) => work(runOn(inner))), { behavior: "parallel" }),
     ],
     reading: [
+      (work) => orm.transaction((tx) => work(runOn(tx)), { behavior: "deferred" }),
       (work) => overlapping.transaction((tx) => work(runOn(tx)), { behavior: "deferred" }),
       (work) =>
         drizzle(db, { transactionMode: "deferred" }).transaction((tx) => work(runOn(tx)), { behavior: "deferred" }),

@@ -22,6 +22,7 @@ import {
   type StreamRequest,
   type TransactionAttempt,
   type TransactionMode,
+  tooManyWaiting,
 } from "../mod.ts";
 import { readsCounters, Stream } from "./stream.ts";
 
@@ -68,6 +69,8 @@ export class Pool {
   /** The stream with the temporary objects, or null. Only one connection at a time can use it. */
   session: Stream | null = null;
   readonly #limiter: ConcurrencyLimiter;
+  /** Yielding transactions wait for the lock here, where a burst can't time out. Those that have begun may be long reads, and don't count. */
+  readonly #begins: ConcurrencyLimiter;
   #isLent = false;
 
   constructor(database: Database, mode?: TransactionMode) {
@@ -76,6 +79,7 @@ export class Pool {
     if (this.database === undefined)
       throw failure("ARGS_INVALID", "an adapter takes a database: the result of await open(…)");
     this.#limiter = new ConcurrencyLimiter(this.database, sessionLimits);
+    this.#begins = new ConcurrencyLimiter(this.database, { ...sessionLimits, full: tooManyWaiting });
   }
 
   get state(): HranaStream {
@@ -98,7 +102,10 @@ export class Pool {
   /** Returns a connection with an open transaction, for `commit` or `rollback` and then `release`. */
   async begin(attempt: TransactionAttempt): Promise<Connection> {
     const connection = new Connection(this);
-    await connection.begin(attempt).catch((error) => connection.release().then(() => Promise.reject(error)));
+    const begin = (): Promise<void> => connection.begin(attempt);
+    await (attempt.mode === "yielding" ? this.#begins.run(begin) : begin()).catch((error) =>
+      connection.release().then(() => Promise.reject(error)),
+    );
     return connection;
   }
 

@@ -43,9 +43,9 @@ export function drizzle(database: Database, { transactionMode, ...config }: Adap
   };
   const orm = construct(client, config);
   const runOnce = orm.transaction.bind(orm);
-  // Programs write SQLite's default without expecting conflicts, so it means the default mode unless that can't stand in for it.
-  const deferred = pool.mode === "immediate" || pool.mode === "parallel" ? pool.mode : "deferred";
-  const modeOf = (behavior: Behavior = pool.mode): TransactionMode =>
+  // Programs expect of SQLite's default both that a write doesn't conflict and that a long read doesn't block other writes.
+  const deferred = pool.mode === "immediate" ? "yielding" : pool.mode === "parallel" ? pool.mode : "deferred";
+  const modeOf = (behavior: Behavior = pool.mode): TransactionAttempt["mode"] =>
     behavior === "deferred" ? deferred : behavior === "exclusive" ? "immediate" : checkedMode(behavior);
   const transaction = async (work: unknown, options?: { readonly behavior?: Behavior } | null) =>
     retryConflicts(modeOf(options?.behavior), (attempt) => {

@@ -22,6 +22,11 @@ export class LockQueue {
     return this.#writes.length > 0 || this.#transactions.length > 0;
   }
 
+  /** Like `isWanted`, but without the patient transactions. */
+  get isNeeded(): boolean {
+    return this.#writes.length > 0 || this.#transactions.some(({ isPatient }) => !isPatient);
+  }
+
   /** Whether a transaction holds the lock. */
   get isTaken(): boolean {
     return this.#isTaken;
@@ -55,8 +60,9 @@ export class LockQueue {
   }
 
   /** Takes the lock exclusively, from `granted` until the turn's `leave`. `isFirst` goes ahead of all waiting transactions. */
-  acquire(granted: () => void, isFirst = false): WriteTurn {
+  acquire(granted: () => void, isFirst = false, isPatient = false): WriteTurn {
     const turn = new WriteTurn(granted, this.#transactionLeft);
+    turn.isPatient = isPatient;
     if (isFirst) this.#transactions.unshift(turn);
     else this.#transactions.push(turn);
     this.#advance();

@@ -18,6 +18,8 @@ import type { WriteTurn } from "./write-turn.ts";
 const lockCheckMs = 250;
 /** Grace period in which a client whose node has died can fail over to another node while other writes wait. */
 const moveMsMax = 1_000;
+/** How long a yielding transaction that has only read keeps the lock from a waiting write. */
+const yieldMs = 1_000;
 
 export const failure = (message: string, code: string): Failure => ({ message, code });
 export const expired = failure("The stream has expired due to inactivity", "STREAM_EXPIRED");
@@ -83,6 +85,8 @@ export class OpenTransaction {
   readonly #locks: Locks[] = [];
   /** Monotonic time at which the write lock was granted, or null. */
   #lockedMs: number | null = null;
+  /** True while it has the lock only as a precaution. The session isn't told, so it asks for the lock before its first write. */
+  #isYielding = false;
   /** True once the client has sent a CREATE, ALTER or DROP. */
   #isMigration = false;
   /** Monotonic time at which the last request ended. */
@@ -155,10 +159,11 @@ export class OpenTransaction {
   }
 
   /** Waits up to `waitMsMax` for the exclusive write lock. Returns the error, or null. */
-  acquireLock(waitMsMax = Number.POSITIVE_INFINITY, attached: readonly string[] = []): Promise<Failure | null> {
+  acquireLock(waitMsMax = Infinity, attached: readonly string[] = [], isYielding = false): Promise<Failure | null> {
     if (this.#isOver) return Promise.resolve(this.#error ?? expired);
     const { host, timers, limits } = this.#parts;
     const names = this.#unlocked(attached);
+    this.#isYielding = isYielding;
     return new Promise((resolve) => {
       const cancelWait = timers.after(Math.min(waitMsMax, limits.waitMsMax), () => this.#lockRefused?.(lockTimeout));
       const settle = (error: Failure | null): void => {
@@ -179,7 +184,7 @@ export class OpenTransaction {
         settle(null);
       };
       const hasAll = names.length === 0 && this.#hasLock;
-      this.#locks.push({ names, turn: hasAll ? null : host.writeLock.acquire(granted, names) });
+      this.#locks.push({ names, turn: hasAll ? null : host.writeLock.acquire(granted, names, isYielding) });
       if (hasAll) granted();
     });
   }
@@ -230,12 +235,19 @@ export class OpenTransaction {
     caller: ConnectionInfo,
   ): Promise<Reply> {
     const { host } = this.#parts;
-    const session = this.#session;
     // The server aborted the transaction before its session was opened.
-    if (session === null) return failedReply(this.#error ?? expired);
+    if (this.#session === null) return failedReply(this.#error ?? expired);
     const task = new EventTask(impatient(caller), (event) => this.#gone(event));
     if (!host.admit(task)) return this.#fail(failure("too many requests in progress", "TRANSACTION_BUSY"));
     this.#task = task;
+    if (summary.isYielding && endpoint !== "query" && !this.#hasLock && (this.baton === "" || this.#isWaking)) {
+      // After a timeout it begins without the lock, which is enough for reading.
+      await this.acquireLock(Infinity, [], true);
+      // The snapshot must not be older than the lock. A resting session moves on by itself.
+      if (!this.#isWaking) this.#session.order({ type: "end" }, false);
+      if (!this.#isWaking && !this.open()) this.abort(expired);
+    }
+    const session = this.#session;
     if (this.#hasLock) host.cancelTokens.discount();
     this.#isMigration ||= summary.changesSchema;
     if (this.#isClientNodeLost) {
@@ -246,7 +258,7 @@ export class OpenTransaction {
     const request = { endpoint: rules, format, body, options: requestOptions.options, ...sessionOptions } as const;
     const wasResting = this.#isWaking;
     this.#isWaking = false;
-    const [hasLock, { isCapturing }] = [this.#hasLock, host];
+    const [hasLock, { isCapturing }] = [this.#hasLock && !this.#isYielding, host];
     const order = { type: "run", request, cancelToken: task.cancelToken, hasLock, isCapturing } as const;
     let step = await this.#next(() => session.order(order, wasResting));
     while (isNeed(step)) {
@@ -399,16 +411,26 @@ export class OpenTransaction {
       const mustYield = this.#isClientNodeLost
         ? writeLock.isWantedIn(names)
         : !this.#isMigrating && writeLock.preempts(names, writerShares);
-      if (mustYield) this.abort(tookTooLong);
-      else this.#watchLock(lockCheckMs);
+      if (!mustYield) this.#watchLock(lockCheckMs);
+      else if (this.#isYielding) this.#release();
+      else this.abort(tookTooLong);
     });
   }
 
   #watchNode(): void {
     this.#cancelNodeCheck = this.#parts.timers.after(lockCheckMs, () => {
       if (this.#parts.isNodeSilent()) this.clientNodeLost();
-      this.#watchNode();
+      if (this.#hasReadTooLong) this.#release();
+      else this.#watchNode();
     });
+  }
+
+  /** An idle transaction may be about to write, so at first it doesn't give way to another yielding one, which may only read. */
+  get #hasReadTooLong(): boolean {
+    const { host } = this.#parts;
+    const dueMs = (this.#lockedMs ?? 0) + yieldMs;
+    const how = this.isBusy || this.#idleSinceMs >= dueMs || this.#lockMsLeft === 0 ? "isWanted" : "isNeeded";
+    return this.#isYielding && host.nowMs() >= dueMs && host.writeLock.isWantedIn(this.#lockedNames, how);
   }
 
   #gone(event: TaskEvent): void {

@@ -5,7 +5,6 @@ import type { WriterShares } from "./writer-shares.ts";
 /** Joins one lock queue, and calls `reached` when the lock is granted. */
 type Queue = (lockQueue: LockQueue, reached: () => void) => WriteTurn;
 
-const asTransaction: Queue = (lockQueue, reached) => lockQueue.acquire(reached);
 const asNextTransaction: Queue = (lockQueue, reached) => lockQueue.acquire(reached, true);
 const noNames: readonly string[] = [];
 
@@ -24,8 +23,8 @@ export class WriteLock {
   }
 
   /** Returns whether a write or a transaction waits for one of these locks. */
-  isWantedIn(names: readonly string[]): boolean {
-    return names.length === 0 ? this.#first.isWanted : names.some((name) => this.#named.get(name)?.isWanted === true);
+  isWantedIn(names: readonly string[], how: "isWanted" | "isNeeded" = "isWanted"): boolean {
+    return names.length === 0 ? this.#first[how] : names.some((name) => this.#named.get(name)?.[how] === true);
   }
 
   /** Returns whether the transaction that has held these locks for too long must be rolled back. See `LockQueue.preempts`. */
@@ -47,8 +46,9 @@ export class WriteLock {
   }
 
   /** Takes exclusive locks on these databases, from `granted` until the turn's `leave`. */
-  acquire(granted: () => void, names = noNames): WriteTurn {
-    return names.length === 0 ? this.#first.acquire(granted) : this.#pass(names.toSorted(), asTransaction, granted);
+  acquire(granted: () => void, names = noNames, isPatient = false): WriteTurn {
+    const queue: Queue = (lockQueue, reached) => lockQueue.acquire(reached, false, isPatient);
+    return names.length === 0 ? queue(this.#first, granted) : this.#pass(names.toSorted(), queue, granted);
   }
 
   /** Acquires all locks now held, ahead of waiting transactions. The default database's comes last, because a holder's COMMIT needs it. */

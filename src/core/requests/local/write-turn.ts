@@ -1,6 +1,6 @@
 /** A write's or transaction's position in a queue, from waiting through running until it leaves. */
 export class WriteTurn {
-  /** True for a write that waits for a long transaction instead of preempting it. */
+  /** True for a write that waits for a long transaction instead of preempting it, and for a transaction that may never write. */
   isPatient = false;
   #state: "waiting" | "running" | "left" = "waiting";
   readonly #begin: (turn: WriteTurn) => void;

@@ -24,6 +24,8 @@ export interface RequestSummary {
   readonly needsLock: boolean;
   /** True if it begins a transaction to which `-tx-parallel` applies. */
   readonly mayBeParallel: boolean;
+  /** True if it begins a deferred transaction that holds the write lock until it has only read for long. */
+  readonly isYielding: boolean;
   /** True if the body is too large to scan completely. The unscanned rest may commit anything. */
   readonly isPartial: boolean;
   /** The PRAGMAs with an argument. For rqlite's requests the list ends at the first write. */
@@ -50,6 +52,7 @@ const unread: RequestSummary = {
   commits: "never",
   needsLock: false,
   mayBeParallel: false,
+  isYielding: false,
   isPartial: false,
   pragmas: [],
   loneForeignKeys: null,
@@ -79,6 +82,7 @@ export class SummaryBuilder {
   #hasOthers = false;
   #writes = false;
   #isLocked = false;
+  #isYielding = false;
   #isTemporary = false;
   #commits: RequestSummary["commits"] = "never";
   #mode: TransactionMode | null = null;
@@ -126,6 +130,7 @@ export class SummaryBuilder {
         this.#mode ??= words.mode;
         this.#begun = this.#mode;
         this.#isLocked ||= words.isLocked === true;
+        this.#isYielding = words.isYielding === true;
         break;
       case "savepoint":
         if (this.#mode === null) this.#outermost = words.name;
@@ -184,6 +189,7 @@ export class SummaryBuilder {
       commits: isTemporary ? "explicitly" : this.#commits,
       needsLock: writes && !isTemporary && !this.hasTimeout && !isOptimistic(this.#begun),
       mayBeParallel: this.#mode === "immediate" && !this.#isLocked && this.#commits === "never" && !isPartial,
+      isYielding: this.#isYielding,
       isPartial,
       pragmas: this.#pragmas,
       loneForeignKeys: this.#hasOthers || isPartial ? null : this.#loneForeignKeys(),

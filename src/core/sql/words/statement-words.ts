@@ -13,7 +13,7 @@ export const isOptimistic = (mode: TransactionMode | null): boolean => mode === 
 export type TransactionVerb = {
   readonly end: number;
 } /** `isLocked` is set by the name `locked`, which exempts a transaction from `-tx-parallel`. */ & (
-  | { readonly type: "begin"; readonly mode: TransactionMode; readonly isLocked?: true }
+  | { readonly type: "begin"; readonly mode: TransactionMode; readonly isLocked?: true; readonly isYielding?: true }
   | { readonly type: "commit" | "rollback" }
 );
 
@@ -33,6 +33,7 @@ export function readTransactionVerb(sql: Uint8Array, from = 0): TransactionVerb 
   // Our clients use these names, which earlier releases ignore.
   if (mode === "concurrent" && name === "parallel") return { type: verb, mode: name, end };
   if (mode === "immediate" && name === "locked") return { type: verb, mode, end, isLocked: true };
+  if (mode === "exclusive" && name === "yielding") return { type: verb, mode: "deferred", end, isYielding: true };
   // libSQL's clients begin with BEGIN TRANSACTION READONLY, which is a mere name for SQLite.
   return { type: verb, mode: name === "readonly" ? name : (mode ?? "deferred"), end };
 }
