@@ -86,6 +86,74 @@ describe("writes that wait behind a long statement fail without effect", () => {
   });
 });
 
+describe("a COMMIT behind a long statement", () => {
+  const committed = expect.stringMatching(/^200 (?!.*error)/s);
+
+  /** Begins a transaction with one insert. The returned function commits it, and returns the status and the body. */
+  async function begin(node: MemberProcess, mode: string, parameters = "", sql = insert) {
+    const { text } = await ask(node, `/db/transaction?mode=${mode}${parameters}`, { method: "POST" });
+    const own = `?tx=${Object.values(JSON.parse(text))[0]}${parameters}`;
+    expect((await execute(node, [sql], `${own}&seq=1`)).text).toContain(`"rows_affected":1`);
+    return async (more = ""): Promise<string> => {
+      const answer = await ask(node, `/db/transaction/commit${own}&seq=2${more}`, { method: "POST" });
+      return `${answer.status} ${answer.text}`;
+    };
+  }
+
+  test.for([1, 3])("outwaits -raft-apply-timeout in every mode and database (%i nodes)", async (count) => {
+    const flags = [...patient, "-raft-apply-timeout", "1s", "-tx-idle-max", "1m", "-tx-lock-max", "1m"];
+    const cluster = await startCluster(threeNodes.slice(0, count), flags);
+    const leader = await cluster.leader();
+    const node = count === 1 ? leader : await cluster.follower();
+    await eventually(() => write(node, table, "CREATE TABLE u(x)", "CREATE TABLE v(x)"));
+    for (const name of ["shop", "locked"]) {
+      expect((await ask(leader, `/databases/${name}`, { method: "POST" })).status).toBe(201);
+      await execute(node, [table], `?db=${name}`);
+    }
+    const commits = [
+      await begin(node, "parallel"),
+      await begin(node, "parallel"),
+      await begin(node, "concurrent", "", "INSERT INTO u VALUES(1)"),
+      // This one is too large for a replay, and commits its pages.
+      await begin(node, "concurrent", "", `INSERT INTO v VALUES(1 /*${" ".repeat(1_100_000)}*/)`),
+      await begin(node, "parallel", "&db=shop"),
+      await begin(node, "immediate", "&db=locked"),
+    ];
+    const release = await occupy(leader);
+    const answers = Promise.all(commits.map((commit, at) => later(100 * at).then(() => commit())));
+    await later(1_000);
+    expect(await smallWrites(leader, "/db/execute")).toEqual([refused, refused, refused]);
+    release();
+    expect(await answers).toEqual(commits.map(() => committed));
+    expect(await numberOf(node, "SELECT count(*) FROM (SELECT x FROM t UNION ALL SELECT u.x FROM u, v)")).toBe(3);
+    for (const name of ["shop", "locked"]) expect(await numberOf(node, "SELECT x FROM t", `&db=${name}`)).toBe(1);
+  });
+
+  test("is rolled back at the timeout of a follower, which tells its client so", async () => {
+    const cluster = await startCluster(threeNodes, patient);
+    const follower = await cluster.follower();
+    await eventually(() => write(follower, table));
+    const commits = [await begin(follower, "parallel"), await begin(follower, "parallel")];
+    const release = await occupy(await cluster.leader());
+    const answers = await Promise.all(commits.map((commit, at) => later(100 * at).then(() => commit("&timeout=3s"))));
+    expect(answers).toEqual(commits.map(() => expect.stringMatching(/^503 .*timed out enqueuing operation/)));
+    release();
+    await expectNoTrace(follower);
+  });
+
+  test("is rolled back if its leader loses the majority", async () => {
+    const cluster = await startCluster(threeNodes);
+    const leader = await cluster.leader();
+    await write(leader, table);
+    const commit = await begin(leader, "parallel");
+    await occupy(leader);
+    const answer = commit();
+    await later(200);
+    await Promise.all((await cluster.followers()).map((node) => node.kill()));
+    expect(await answer).toMatch(/^409 .*leader/);
+  });
+});
+
 test.for([1, 3])(
   "writes don't wait for a long statement that follows them in their group (%i nodes)",
   async (count) => {

@@ -39,6 +39,8 @@ export interface WriteEvent {
   readonly isDirect?: boolean;
   /** True for a slow write, which must start a new group so that earlier writes don't wait for it. */
   readonly isSlow?: boolean;
+  /** True for the COMMIT of an open transaction, which never expires, because its client can't simply send it again. */
+  readonly isCommit?: boolean;
   readonly bodyBytes: number;
   /** Monotonic time. */
   readonly nowMs: number;

@@ -74,13 +74,13 @@ export class WriteQueue {
     return true;
   }
 
-  /** Refuses the requests that have waited too long, except restarted ones, which have already had their turn. */
+  /** Refuses the requests that have waited too long, except commits, and restarted writes, which have already had their turn. */
   expire(nowMs: number, effects: NodeEffect[]): void {
     const kept: WriteEvent[] = [];
     for (; this.#head < this.#waiting.length; this.#head++) {
       const write = this.#waiting[this.#head];
       if (write === undefined || nowMs - write.nowMs < this.#limits.enqueueTimeoutMs) break;
-      if (write.isSlow) kept.push(write);
+      if (write.isSlow || write.isCommit) kept.push(write);
       else {
         this.#bodyBytes -= write.bodyBytes;
         effects.push({ type: "refuse", request: write.request, reason: "enqueue-timeout" });

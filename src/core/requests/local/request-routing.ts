@@ -27,7 +27,7 @@ interface WorkTerms {
   /** True if another node has sent it. */
   readonly isForwarded?: boolean;
   /** Monotonic time at which a forwarded write is refused unless it has started. */
-  readonly startByMs?: number;
+  readonly startByMs?: number | undefined;
   /** For writes that must run only once (`IdempotentWrites`), or only in one term. */
   readonly write?: {
     readonly token: bigint | null;

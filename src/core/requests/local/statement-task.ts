@@ -62,6 +62,7 @@ export class StatementTask extends ReadTask {
   isPosted = false;
   readonly #call: NodeWork | ValuesWork;
   readonly #ended: StatementEnded;
+  readonly #isCommit: boolean;
   #work: WorkRequest | null = null;
   /** The `raft_index` to add to a strong read's result, or null. For writes the engine adds it. */
   #raftIndex: LogIndex | null = null;
@@ -87,6 +88,7 @@ export class StatementTask extends ReadTask {
     super(host, connection, call.requestOptions.options.database);
     this.#call = call;
     this.#ended = ended;
+    this.#isCommit = call.endpoint === "commit" || call.endpoint === "record";
   }
 
   get direct(): DirectWrite | null {
@@ -209,8 +211,8 @@ export class StatementTask extends ReadTask {
     const nowMs = this.host.nowMs();
     if (requestOptions.timeoutMs !== undefined) this.#deadlineMs = nowMs + requestOptions.timeoutMs;
     const bodyBytes = endpoint === "values" ? body.bytes : sizeOf(body);
-    const isDirect = endpoint === "values";
-    this.host.dispatch({ type: "write", request: this.id, bodyBytes, isDirect, isSlow: this.#isSlow, nowMs });
+    const [isDirect, isSlow, isCommit] = [endpoint === "values", this.#isSlow, this.#isCommit];
+    this.host.dispatch({ type: "write", request: this.id, bodyBytes, isDirect, isSlow, isCommit, nowMs });
   }
 
   /** Ends an overdue write. A leader finishes one that has started, however long that takes. */
@@ -224,8 +226,8 @@ export class StatementTask extends ReadTask {
     }
     const isHeld = (this.#turn ?? this.#share)?.isWaiting === true;
     // Writes wait for an open transaction as long as its own limits allow.
-    const isBlocked =
-      !this.#isSlow && host.isBlockedTooLong(nowMs - this.#seenMs) && !(isHeld && host.writeLock.isTaken);
+    const mayWait = this.#isSlow || this.#isCommit || (isHeld && host.writeLock.isTaken);
+    const isBlocked = !mayWait && host.isBlockedTooLong(nowMs - this.#seenMs);
     if (nowMs >= this.#deadlineMs && host.cluster.role !== "leader") this.outcomeUnknown("leadership-lost");
     else if (!isBlocked && nowMs < (this.#call.startByMs ?? Number.POSITIVE_INFINITY)) return;
     else if (!isHeld && !this.isPosted) this.#giveUp(protocolTexts.enqueueTimeout);
@@ -348,7 +350,9 @@ export class StatementTask extends ReadTask {
   }
 
   #lose(reason: string, code?: UnknownOutcome["code"]): void {
-    this.#finish(errorReply(unknownOutcome(reason)), { type: "unknown", reason, code });
+    const mayReclaim = this.#isCommit && this.isPosted;
+    if (mayReclaim && reclaimCancelToken(this.host.cancelTokens.flags, this.cancelToken)) this.refused("no-leader");
+    else this.#finish(errorReply(unknownOutcome(reason)), { type: "unknown", reason, code });
   }
 
   #finish(reply: LocalReply, fate: Fate): void {

@@ -94,6 +94,8 @@ interface OpenStream {
   id: string;
   /** Address that the last request came from: the client's, or the forwarding node's. */
   origin: string;
+  /** The deadline of the last request, if it was forwarded. */
+  startByMs?: number | undefined;
   /** The ID to use after a COMMIT, if a new transaction is open or temporary objects remain. */
   nextId: string;
   /** Number of commits under the current ID, including autocommitted statements. */
@@ -375,6 +377,7 @@ export class Transactions {
     const { commitIndex } = this.#host.node;
     if (work.format === "transaction") stream.isOfOwnApi = true;
     if (stream.nextId === id) stream.nextId = randomHex(this.#ports.entropy, idBytes);
+    stream.startByMs = work.startByMs;
     transaction.number++;
     const baton = `1.${id}.${transaction.number}.${transaction.since}`;
     const next = `${stream.nextId}.0.${commitIndex}`;
@@ -437,15 +440,14 @@ export class Transactions {
     return body === null ? failedReply(answerLost) : { type: "json", body, failure: null, statements: 1 };
   }
 
-  async #commit(token: bigint, { term, database }: OpenStream, work: CommitWork): Promise<Failure | null> {
+  async #commit(token: bigint, { term, database, startByMs }: OpenStream, work: CommitWork): Promise<Failure | null> {
     const write = { token, isAllowed: () => leadsIn(this.#host, term) };
     const requestOptions = internalOptions("weak", database === null ? plainOptions : { ...plainOptions, database });
-    const reply = await this.#operations.statements({ ...work, requestOptions, write }, ownCaller);
+    const reply = await this.#operations.statements({ ...work, requestOptions, write, startByMs }, ownCaller);
     if (reply.type === "json") return reply.failure;
     if (reply.type === "not-leader") return leaderChanged;
-    // A `text` reply is a refusal before the commit started, so it is definite.
-    const code = reply.type === "text" ? "TRANSACTION_BUSY" : "OUTCOME_UNKNOWN";
-    return failure("message" in reply ? reply.message : "the node is not open", code);
+    const { message, code } = "message" in reply ? reply : failure(protocolTexts.notOpen, "UNAVAILABLE");
+    return failure(message, code === "OUTCOME_UNKNOWN" ? code : "TRANSACTION_BUSY");
   }
 
   #closed(stream: OpenStream, error: Failure | null): void {
