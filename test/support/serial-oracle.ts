@@ -37,7 +37,7 @@ export function* interpret(statements: readonly string[]): Generator<string, str
  *
  * If `isOrdered`, statements depend on the order of the IDs, and the stored order must be that of the serial run. A transaction then
  * has one INSERT with reserved IDs, and reads only values that it also changes, because IDs follow the order of INSERTs that have
- * nothing to do with each other. Otherwise transactions insert and read freely, and any order of the IDs is right.
+ * nothing to do with each other. The audit trail and the shop's stamps follow the order of the commits instead. Otherwise transactions insert and read freely, and any order of the IDs is right.
  */
 export class Ledger {
   readonly schema: readonly string[];
@@ -47,18 +47,31 @@ export class Ledger {
   readonly #suffix: string;
   readonly #isOrdered: boolean;
   readonly #isAutoincrement: boolean;
+  readonly #hasVirtualTables: boolean;
   #tags = 0;
 
   /** `suffix` is appended to the names of the tables. */
-  constructor(dice: Dice, suffix = "") {
+  constructor(dice: Dice, suffix = "", isOrdered = dice.chance(0.75)) {
     this.#dice = dice;
     this.#suffix = suffix;
-    this.#isOrdered = dice.chance(0.75);
+    this.#isOrdered = isOrdered;
     this.#isAutoincrement = dice.chance(0.5);
+    this.#hasVirtualTables = dice.chance(0.5);
     const key = `id INTEGER PRIMARY KEY${this.#isAutoincrement ? " AUTOINCREMENT" : ""}`;
     const before = `CREATE TRIGGER guard# BEFORE INSERT ON entry# BEGIN
       INSERT INTO note# SELECT new.tag, new.id WHERE new.kind = 'watched';
       SELECT RAISE(FAIL, 'too much') WHERE new.value = 'too much'; END`;
+    const virtual = [
+      "CREATE VIRTUAL TABLE search# USING fts5(tag)",
+      "CREATE VIRTUAL TABLE latest# USING fts5(tag)",
+      "CREATE VIRTUAL TABLE place# USING rtree(id, low, high)",
+      "CREATE TRIGGER indexed# AFTER INSERT ON entry# BEGIN INSERT INTO search#(rowid, tag) VALUES(new.id, new.tag); END",
+      "CREATE TRIGGER removed# AFTER DELETE ON entry# BEGIN DELETE FROM search# WHERE rowid = old.id; END",
+      `CREATE TRIGGER quoted# AFTER INSERT ON entry# WHEN new.kind = 'quoted' BEGIN
+        REPLACE INTO latest#(rowid, tag) VALUES(1, new.tag); END`,
+      `CREATE TRIGGER placed# AFTER INSERT ON entry# WHEN new.kind = 'placed' BEGIN
+        REPLACE INTO place# VALUES(1, substr(new.tag, 2), 1e6); END`,
+    ];
     this.schema = this.#named([
       `CREATE TABLE entry#(${key}, tag, kind, value, twice AS (tag || tag))`,
       "CREATE INDEX kinds# ON entry#(kind)",
@@ -67,6 +80,10 @@ export class Ledger {
       "CREATE TABLE note#(tag PRIMARY KEY, value) WITHOUT ROWID",
       "CREATE TABLE cell#(name TEXT PRIMARY KEY, value CHECK (value IS NOT 97))",
       "CREATE TABLE word#(word PRIMARY KEY ON CONFLICT FAIL) WITHOUT ROWID",
+      "CREATE TABLE shop#(id INTEGER PRIMARY KEY, orders, updated_at, clerk)",
+      ...(this.#isAutoincrement
+        ? ["CREATE VIEW counter# AS SELECT seq FROM sqlite_sequence WHERE name = 'entry#'"]
+        : []),
       "CREATE VIEW words# AS SELECT 0 AS list",
       "CREATE VIEW newest# AS SELECT * FROM entry# ORDER BY id DESC LIMIT 1",
       "CREATE TRIGGER split# INSTEAD OF INSERT ON words# BEGIN INSERT INTO word# SELECT value FROM json_each(new.list); END",
@@ -76,13 +93,23 @@ export class Ledger {
       `CREATE TRIGGER chained# INSTEAD OF INSERT ON newest# BEGIN
         INSERT INTO note# SELECT new.tag, tag FROM entry# WHERE id = (SELECT max(id) FROM entry#); END`,
       ...(dice.chance(0.5) ? [before] : []),
+      ...(this.#hasVirtualTables ? virtual : []),
+      "INSERT INTO shop#(id, orders) VALUES(1, 0)",
       "INSERT INTO cell# VALUES('entries', 0), ('hits', 0), ('from', 10.5), ('to', 0), ('stock', 100), ('last', '')",
       "INSERT INTO entry#(tag, kind) VALUES('first', 'a'), ('second', 'b')",
     ]);
     const order = this.#isOrdered ? "id" : "tag";
     this.dump = this.#named([
       `SELECT tag, kind, value FROM entry# ORDER BY ${order}`,
-      `SELECT tag, value FROM audit# ORDER BY ${order}`,
+      "SELECT tag, value FROM audit# ORDER BY tag",
+      `SELECT ${this.#isOrdered ? "orders" : "*"} FROM shop#`,
+      ...(this.#hasVirtualTables
+        ? [
+            `SELECT tag FROM search# ORDER BY ${this.#isOrdered ? "rowid" : "tag"}`,
+            "SELECT tag FROM latest#",
+            "SELECT low FROM place#",
+          ]
+        : []),
       "SELECT tag, (SELECT tag FROM entry# WHERE id = entry) AS parent FROM line# ORDER BY 1",
       "SELECT * FROM note# ORDER BY 1",
       "SELECT * FROM cell# ORDER BY 1",
@@ -92,8 +119,9 @@ export class Ledger {
 
   /** Statements that remove the schema. */
   get removal(): readonly string[] {
-    const tables = ["line", "entry", "audit", "note", "cell", "word"].map((name) => `DROP TABLE ${name}#`);
-    return this.#named(["DROP VIEW words#", "DROP VIEW newest#", ...tables]);
+    const tables = ["line", "entry", "audit", "note", "cell", "word", "shop", "search", "latest", "place"];
+    const views = ["words", "newest", "counter"].map((name) => `DROP VIEW IF EXISTS ${name}#`);
+    return this.#named([...views, ...tables.map((name) => `DROP TABLE IF EXISTS ${name}#`)]);
   }
 
   /** Draws a transaction's statements. */
@@ -107,11 +135,21 @@ export class Ledger {
     return this.#named((parts.length > 0 ? parts : [this.#words()]).flatMap(guarded));
   }
 
+  /** Draws a transaction that only inserts an entry. */
+  drawInsert(): readonly string[] {
+    return this.#named([`INSERT INTO entry#(tag, kind) VALUES(${this.#tag()}, ${this.#kind()})`]);
+  }
+
+  /** Draws a write that notes a value that depends on the order of the entries. */
+  drawMark(): readonly string[] {
+    return this.#named([`INSERT INTO note# VALUES(${this.#tag()}, (${this.#byOrder()}))`]);
+  }
+
   /** Draws a transaction that must never conflict with another of its kind. */
   drawIndependent(): readonly string[] {
     return this.#named([
       ...this.#blind(),
-      `INSERT INTO entry#(tag, kind) VALUES(${this.#tag()}, 'a') RETURNING id`,
+      `INSERT INTO entry#(tag, kind) VALUES(${this.#tag()}, '${this.#dice.pick(["a", "audited"])}') RETURNING id`,
       "SELECT tag FROM entry# WHERE id = $id LIMIT 1",
       `INSERT INTO line# VALUES(${this.#tag()}, $id)`,
       "SELECT tag FROM line# WHERE entry = $id",
@@ -119,10 +157,15 @@ export class Ledger {
     ]);
   }
 
+  #kind(): string {
+    const virtual = this.#hasVirtualTables ? ["quoted", "quoted", "placed", "placed"] : [];
+    return `'${this.#dice.pick(["a", "a", "b", "audited", "watched", ...virtual])}'`;
+  }
+
   #insert(): readonly string[] {
     const dice = this.#dice;
     const tag = this.#tag();
-    const kind = `'${dice.pick(["a", "a", "b", "audited", "watched"])}'`;
+    const kind = this.#kind();
     const into = `${dice.pick(["INSERT", "INSERT", "REPLACE"])} INTO entry#(tag, kind, value)`;
     const row = (value: string): string => `${into} VALUES(${tag}, ${kind}, ${value}) RETURNING id`;
     const line = (id: string): string => `INSERT INTO line# VALUES(${tag}, ${id})`;
@@ -151,7 +194,7 @@ export class Ledger {
     const end = `(SELECT ${dice.pick(["max", "min"])}(id) FROM entry#)`;
     const ordered = [
       [this.#byOrder()],
-      [`INSERT INTO note# VALUES(${tag}, (${this.#byOrder()}))`],
+      this.drawMark(),
       [`INSERT INTO newest#(tag) VALUES(${tag})`],
       [`UPDATE entry# SET value = ${tag} WHERE id = ${end}`],
       [`DELETE FROM entry# WHERE id = ${end} RETURNING tag`],
@@ -169,7 +212,9 @@ export class Ledger {
   #blind(): readonly string[] {
     const add = (name: string, amount: string): string =>
       `UPDATE cell# SET value = value ${amount} WHERE name = '${name}'`;
+    const stamps = `updated_at = datetime(${++this.#tags}, 'unixepoch'), clerk = ${this.#tag()}`;
     return this.#dice.pick<readonly string[]>([
+      [`UPDATE shop# SET orders = orders + 1, ${stamps} WHERE id = 1`],
       [add("hits", "+ 1000")],
       [add("from", "- 0.1"), add("to", "+ 0.1")],
       ["INSERT INTO cell# VALUES('hits', 0) ON CONFLICT DO UPDATE SET value = value + 1000"],
@@ -184,14 +229,18 @@ export class Ledger {
 
   /** Draws a query for one value that depends on the order of the entries. */
   #byOrder(): string {
-    return this.#dice.pick([
+    const query = this.#dice.pick([
       "SELECT tag FROM entry# ORDER BY id DESC LIMIT 1",
       "SELECT tag FROM entry# WHERE kind = 'a' ORDER BY id DESC LIMIT 1",
       "SELECT tag FROM entry# WHERE id = (SELECT max(id) FROM entry#)",
       "SELECT tag FROM entry# LIMIT 1 OFFSET 2",
       "SELECT group_concat(tag) FROM entry#",
       "SELECT tag FROM newest#",
+      ...(this.#isAutoincrement ? ["SELECT tag FROM counter#, entry# WHERE id = seq"] : []),
+      ...(this.#hasVirtualTables ? ["SELECT tag FROM search# ORDER BY rowid DESC LIMIT 1"] : []),
     ]);
+    // A statement over 128 KiB is not examined.
+    return this.#dice.chance(0.1) ? `/*${" ".repeat(132_000)}*/ ${query}` : query;
   }
 
   #tag(): string {

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Database, Transaction, TransactionMode } from "../../../src/core/client/mod.ts";
 import { Dice } from "../../sim/world/dice.ts";
 import { interpret, Ledger, type Run, SerialOracle } from "../../support/serial-oracle.ts";
@@ -33,16 +33,23 @@ async function begin(db: Database, mode: TransactionMode = "parallel") {
   return { tx: await began.promise, end };
 }
 
-const rowsOf = async (db: Transaction, sql: string): Promise<unknown[][]> => (await db.query(sql)).map(Object.values);
+type Queries = { query(sql: string): Promise<readonly object[]> };
 
-/** Runs the transactions, interleaved statement by statement. Returns those that have committed. */
-async function overlap(db: Database, dice: Dice, drawn: readonly (readonly [TransactionMode, readonly string[]])[]) {
+const rowsOf = async (db: Queries, sql: string): Promise<unknown[][]> => (await db.query(sql)).map(Object.values);
+
+/** Runs the transactions, interleaved statement by statement. Returns those that have committed. Single statements may go to `plain`. */
+async function overlap(
+  db: Database,
+  plain: Queries,
+  dice: Dice,
+  drawn: readonly (readonly [TransactionMode, readonly string[]])[],
+) {
   const committed: Run[] = [];
   let now = 0;
   async function* perform(mode: TransactionMode, statements: readonly string[]) {
     const calledAt = now++;
     const isPlain = mode === "immediate" && statements.length === 1;
-    const { tx, end } = isPlain ? { tx: db, end: async () => true } : await begin(db, mode);
+    const { tx, end } = isPlain ? { tx: plain, end: async () => true } : await begin(db, mode);
     const steps = interpret(statements);
     let step = steps.next();
     while (!step.done) {
@@ -63,7 +70,11 @@ async function overlap(db: Database, dice: Dice, drawn: readonly (readonly [Tran
 
 const directory = mkdtempSync(join(tmpdir(), "quolite-parallel-"));
 const [inMemory, onDisk] = await Promise.all([open({ memory: true }), open({ dir: directory })]);
-await inMemory.databases.create("named");
+for (const name of ["named", "outside"]) await inMemory.databases.create(name);
+/** Reaches the tables of `named` from another database. */
+const attaching: Queries = {
+  query: async (sql) => (await inMemory.database("outside").batch(["ATTACH 'named' AS s", sql]))[1]?.rows ?? [],
+};
 // From here on, the node on disk captures row changes.
 const changes = onDisk.changes()[Symbol.asyncIterator]();
 await changes.next();
@@ -74,41 +85,51 @@ afterAll(async () => {
 });
 
 describe.each([
-  ["the default database", inMemory],
-  ["a named database", inMemory.database("named")],
-  ["with threads and change capture", onDisk],
-])("%s", (place, db) => {
+  ["the default database", inMemory, inMemory],
+  ["a named database", inMemory.database("named"), attaching],
+  ["with threads and change capture", onDisk, onDisk],
+])("%s", (place, db, marker) => {
   let tables = 0;
-  async function play(seed: number, isIndependent: boolean): Promise<number> {
+  async function play(seed: number, kind: "random" | "independent" | "overtaking"): Promise<number> {
     const dice = new Dice(seed, place);
-    const ledger = new Ledger(dice, `${++tables}`);
+    const ledger = new Ledger(dice, `${++tables}`, kind === "overtaking" || undefined);
     const oracle = new SerialOracle(ledger);
     await db.batch(ledger.schema);
     let commits = 0;
     for (let round = 0; round < rounds; round++) {
-      const drawn = Array.from({ length: 4 }, () =>
-        isIndependent
-          ? (["parallel", ledger.drawIndependent()] as const)
-          : ([dice.pick(["parallel", "parallel", "parallel", "concurrent", "immediate"]), ledger.draw()] as const),
+      const drawn = Array.from(
+        { length: kind === "overtaking" ? 6 : 4 },
+        (_, at): [TransactionMode, readonly string[]] => {
+          if (kind === "independent") return ["parallel", ledger.drawIndependent()];
+          if (kind === "overtaking")
+            return at < 4 ? ["parallel", ledger.drawInsert()] : ["immediate", ledger.drawMark()];
+          return [dice.pick(["parallel", "parallel", "parallel", "concurrent", "immediate"]), ledger.draw()];
+        },
       );
-      const runs = await overlap(db, dice, drawn);
+      const runs = await overlap(db, kind === "overtaking" ? marker : db, dice, drawn);
       const stored = await Promise.all(ledger.dump.map((sql) => rowsOf(db, sql)));
       if (!oracle.explains(runs, stored)) expect.fail(`seed ${seed}: ${JSON.stringify({ runs, stored }, null, 1)}`);
-      commits += runs.length;
+      commits += runs.length / drawn.length;
     }
     oracle.close();
     await db.batch(ledger.removal);
-    return commits / (4 * rounds);
+    return commits / rounds;
   }
 
   test("random transactions are serializable", { timeout: seeds * 10_000 }, async () => {
     let share = 0;
-    for (let seed = firstSeed; seed < firstSeed + seeds; seed++) share += (await play(seed, false)) / seeds;
+    for (let seed = firstSeed; seed < firstSeed + seeds; seed++) share += (await play(seed, "random")) / seeds;
     expect(share).toBeGreaterThan(0.5);
   });
 
-  test("transfers, increments and independent inserts never conflict", async () => {
-    for (const seed of [firstSeed, firstSeed + 1]) expect(await play(seed, true)).toBe(1);
+  test("transactions are serializable with writes that take the newest row", { timeout: seeds * 10_000 }, async () => {
+    for (let seed = firstSeed; seed < firstSeed + seeds; seed++)
+      expect(await play(seed, "overtaking")).toBeGreaterThan(0.5);
+  });
+
+  test("transfers, increments, audit trails and independent inserts never conflict", async () => {
+    for (const seed of [firstSeed, firstSeed + 1, firstSeed + 2, firstSeed + 3])
+      expect(await play(seed, "independent")).toBe(1);
   });
 
   const table = (rest = "") =>
@@ -138,6 +159,102 @@ describe.each([
     for (const sql of own) await tx.query(sql);
     await db.batch(other);
     expect(await end()).toBe(false);
+  });
+
+  const [draft, final] = ["INSERT INTO t(v) VALUES(10)", "INSERT INTO t(v) VALUES(20)"];
+  const onInsert = (change: string): string => `CREATE TRIGGER kept AFTER INSERT ON t BEGIN ${change}; END`;
+  const virtual = (module: string, change: string): string =>
+    `CREATE VIRTUAL TABLE x USING ${module}; ${onInsert(change)}`;
+
+  /** Commits `other` between the statements of a parallel transaction and its COMMIT, and returns whether that succeeds. */
+  async function overtaken(schema: string, own: readonly string[], other: readonly string[]): Promise<boolean> {
+    await db.exec("DROP VIEW IF EXISTS w; DROP TABLE IF EXISTS x");
+    await table(schema);
+    const { tx, end } = await begin(db);
+    for (const sql of own) await tx.query(sql);
+    for (const sql of other) await db.query(sql);
+    return end();
+  }
+
+  describe.each(["", "; INSERT INTO t(v) VALUES(5)"])("a trigger keeps the newest value%s", (first) => {
+    const replace = "REPLACE INTO x(rowid, v) VALUES(7, new.v)";
+    const update = "INSERT INTO x(rowid, v) SELECT 7, 0 WHERE NOT EXISTS (SELECT 1 FROM x); UPDATE x SET v = new.v";
+    test.each([
+      onInsert("UPDATE c SET v = new.v * 3"),
+      onInsert("REPLACE INTO c(rowid, v) VALUES(7, 'is ' || new.v)"),
+      virtual("fts5(v)", replace),
+      virtual("fts5(v)", update),
+      virtual("fts5(v, columnsize=0)", replace),
+      virtual("fts5(v, content='', contentless_delete=1)", replace),
+      virtual("rtree(id, v, high)", "REPLACE INTO x VALUES(7, new.v, new.v)"),
+      virtual("rtree_i32(id, v, high, +more)", "DELETE FROM x; INSERT INTO x VALUES(7, 0, 0, new.v)"),
+      virtual("rtree(id, v, high)", "UPDATE c SET v = v + 1; INSERT INTO x SELECT new.id, v, v FROM c"),
+    ])("and conflicts: %s", async (schema) => {
+      expect(await overtaken(schema + first, [draft], [final])).toBe(false);
+    });
+  });
+
+  const mark = (query: string): string => `UPDATE c SET v = (${query})`;
+  const sequence = "SELECT seq FROM sqlite_sequence WHERE name = 't'";
+  const indexed = virtual("fts5(v, content=t)", "INSERT INTO x(rowid, v) VALUES(new.id, new.v)");
+
+  test.each([
+    ["sqlite_sequence", "", mark(sequence)],
+    ["a view of sqlite_sequence", `CREATE VIEW w AS ${sequence}`, "UPDATE c SET v = seq FROM w"],
+    ["a trigger", `CREATE TRIGGER marked AFTER DELETE ON c BEGIN INSERT INTO c ${sequence}; END`, "DELETE FROM c"],
+    ["a statement over 128 KiB", "", `${mark("SELECT max(id) FROM t")} WHERE v <> '${"x".repeat(140_000)}'`],
+    ["FTS5", indexed, mark("SELECT rowid FROM x('20') ORDER BY rowid DESC")],
+    ["R-Tree", virtual("rtree(id, a, b)", "INSERT INTO x VALUES(new.id, 0, 0)"), mark("SELECT max(id) FROM x")],
+  ])("an older ID does not commit after a write has found the newest one through %s", async (_, schema, other) => {
+    expect(await overtaken(schema, [draft], [final, other])).toBe(false);
+  });
+
+  const shops = "CREATE TABLE x(id INTEGER PRIMARY KEY, orders, at); INSERT INTO x VALUES(1, 1, NULL)";
+  const touch = (at: string): string => `UPDATE x SET orders = orders + 1, at = ${at} WHERE id = 1`;
+  const audit = (columns: string): string =>
+    `CREATE TABLE x(${columns}); INSERT INTO x(rowid) VALUES(1); ${onInsert("INSERT INTO x(t, v) VALUES(new.id, new.v)")}`;
+  const seconds = Math.floor(Date.now() / 1000);
+
+  test.each<[string, string, (n: number) => string]>([
+    ["an audit trigger", audit("id INTEGER PRIMARY KEY, t, v, at DEFAULT CURRENT_TIMESTAMP"), () => ""],
+    ["an audit trigger and AUTOINCREMENT", audit("t, v, id INTEGER PRIMARY KEY AUTOINCREMENT"), () => ""],
+    ["an audit trigger and implicit IDs", audit("t, v"), () => draft],
+    ["an audit trigger for FTS5", virtual("fts5(v)", "INSERT INTO x VALUES(new.v)"), () => ""],
+    ["a timestamp", shops, (n) => touch(`'2026-01-01 10:00:0${n}'`)],
+    ["a label", shops, (n) => touch(`'clerk ${n}'`)],
+    ["a number", shops, (n) => touch(`${1000 + n}`)],
+    ["an upsert", shops, (n) => `INSERT INTO x VALUES(1, 1, 'clerk ${n}') ON CONFLICT DO UPDATE SET at = excluded.at`],
+    ["the same flag from a trigger", `${shops}; ${onInsert(touch("'open'"))}`, () => ""],
+    ["a timestamp from a trigger", `${shops}; ${onInsert(touch("datetime('now', new.v || ' seconds')"))}`, () => ""],
+    ["a Unix time from a trigger", `${shops}; ${onInsert(touch("unixepoch() + new.v"))}`, () => ""],
+    [
+      "the Unix time of the new row",
+      shops,
+      (n) => `INSERT INTO t(v) VALUES(${seconds + n}); ${touch(`${seconds + n}`)}`,
+    ],
+    ["a sorted JSON array", indexed, () => "INSERT INTO c(rowid) SELECT 9 FROM json_each('[]') ORDER BY value"],
+    [
+      "an update of another FTS5 row",
+      "CREATE VIRTUAL TABLE x USING fts5(v); INSERT INTO x VALUES(1), (2)",
+      (n) => `UPDATE x SET v = 'new' WHERE rowid = ${n} AND length(v) > 0`,
+    ],
+    [
+      "enough R-Tree entries to split a node",
+      virtual("rtree(id, a, b, +c)", "INSERT INTO x VALUES(new.id, new.id, new.id, new.v)"),
+      () => `INSERT INTO t(v) VALUES${Array(200).fill("(1)")}`,
+    ],
+    ["a REPLACE of new R-Tree entries", virtual("rtree(id, a, b)", "REPLACE INTO x VALUES(new.id, 0, 0)"), () => ""],
+  ])("inserts with %s commit in any order", async (_, schema, more) => {
+    const statements = (n: number): string[] =>
+      `INSERT INTO t(v) VALUES(${10 * n}); ${more(n)}`.split("; ").filter(Boolean);
+    expect(await overtaken(schema, statements(1), statements(2))).toBe(true);
+  });
+
+  test.each([
+    ["after its INSERT", [draft, touch("10")], [final, touch("20")]],
+    ["before its INSERT", [touch("10"), draft], [touch("20"), final]],
+  ])("a transaction that copies a value of its new row %s conflicts", async (_, own, other) => {
+    expect(await overtaken(shops, own, other)).toBe(false);
   });
 
   test("rows that are indexed for full-text search are independent", async () => {
@@ -185,5 +302,27 @@ describe.each([
       expect((await db.execute(insert)).lastInsertId).toBeLessThan(10);
       await holder.end(false);
     }
+  });
+});
+
+describe("a write to another database", () => {
+  const [db, reports] = [inMemory.database("events"), inMemory.database("reports")];
+  const attach = "ATTACH 'events' AS s";
+  beforeAll(() => Promise.all(["events", "reports"].map((name) => inMemory.databases.create(name))));
+
+  test.each([
+    ["takes the largest ID through ATTACH", false, [attach, "UPDATE mark SET v = (SELECT max(id) FROM s.t)"]],
+    ["reads an attached sequence", false, [attach, "UPDATE mark SET v = seq FROM s.sqlite_sequence"]],
+    ["updates an attached row by its key", true, [attach, "UPDATE s.t SET v = 2 WHERE id = 1"]],
+    ["only inserts into an attached table", true, [attach, "INSERT INTO s.other VALUES(1)"]],
+    ["is too long to be examined", true, [`UPDATE mark SET v = '${"x".repeat(140_000)}'`]],
+  ])("that %s lets an older ID commit: %s", async (_, commits, other) => {
+    await reports.exec("CREATE TABLE IF NOT EXISTS mark AS SELECT 0 AS v");
+    await db.exec(`CREATE TABLE IF NOT EXISTS other(v); DROP TABLE IF EXISTS t;
+      CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, v); INSERT INTO t DEFAULT VALUES`);
+    const { tx, end } = await begin(db);
+    for (const writer of [tx, db]) await writer.execute("INSERT INTO t(v) VALUES(1)");
+    await reports.batch(other);
+    expect(await end()).toBe(commits);
   });
 });

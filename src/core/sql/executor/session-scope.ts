@@ -126,7 +126,7 @@ export class SessionScope extends Scope {
     if (this.change("begin", record.mode) !== null) return false;
     this.#record &&= record;
     this.#chooseRowIds();
-    return replay(this.connection, record, "same") === null;
+    return replay(this.context, record, "same") === null;
   }
 
   #chooseRowIds(): void {
@@ -137,7 +137,7 @@ export class SessionScope extends Scope {
   override prepare(sql: Uint8Array, from: number): Outcome<PreparedText, SqlError> {
     const { record } = this;
     if (record === null) this.#leaveMainThread();
-    const tape = record && new Tape(this.connection, this.#tape?.bytes ?? 0);
+    const tape = record && new Tape(this.connection, this.#tape);
     if (tape !== null) record?.statements.push(tape.record);
     this.#tape = tape;
     this.#beganMs = this.context.clock.monotonicMs();

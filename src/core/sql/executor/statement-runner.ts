@@ -112,7 +112,7 @@ export class StatementRunner {
     const dueMs = clock.monotonicMs() + replayMsMax;
     context.setLimit({ stopReason: () => limit.stopReason() ?? (clock.monotonicMs() < dueMs ? null : "timeout") });
     let outcome = context.runWatched("SAVEPOINT quolite_replay");
-    const different = outcome.ok ? replay(connection, record, "newer") : null;
+    const different = outcome.ok ? replay(context, record, "newer") : null;
     const isSame = outcome.ok && different === null && !connection.hasDeferredViolations;
     if (isSame) outcome = context.runWatched("RELEASE quolite_replay");
     context.setLimit(null);

@@ -19,6 +19,7 @@ import type {
 } from "../sqlite/mod.ts";
 import { StorageClass } from "../sqlite/mod.ts";
 import type { TransactionMode } from "../words/mod.ts";
+import type { RunContext } from "./run-context.ts";
 
 /** A transaction's statements, including failed and undone ones, and the state of its connection at the BEGIN. */
 export interface TransactionRecord {
@@ -36,17 +37,26 @@ const [statementBytes, valueBytes] = [256, 48];
 /** The hasher copies its input into memory that never shrinks. */
 const hashedBytesMax = 64 * 1024;
 const comparedDigits = 6;
+/** Limits for a transaction's `cells`: their number, and the length from which a text is hashed. */
+const [cellsMax, cellBytesMax] = [2048, 40];
 /** `SQLITE_ERROR`, `SQLITE_TOOBIG` and `SQLITE_MISMATCH`. Like violated constraints, they depend only on the SQL and the data. */
 const repeatableCodes = [1, 18, 20];
 
 const noSql = new Uint8Array(0);
-const encoder = new TextEncoder();
+const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const numberBytes = new Uint8Array(8);
 const numberView = new DataView(numberBytes.buffer);
 const packer = new Packr({ useRecords: false });
 
 export const encodeRecord = (record: TransactionRecord): Uint8Array<ArrayBuffer> => new Uint8Array(packer.pack(record));
 export const decodeRecord = (bytes: Uint8Array): TransactionRecord => packer.unpack(bytes);
+
+function changeOf(before: bigint | number | string, after: bigint | number | string): string {
+  if (typeof before === "string" || typeof after === "string") return before === after ? "0" : `${before}>${after}`;
+  if (typeof before === "bigint" && typeof after === "bigint") return `${after - before}`;
+  // The rounding error of a sum depends on the old value.
+  return `${Number((Number(after) - Number(before)).toPrecision(comparedDigits))}`;
+}
 
 /** Records one run of a statement. */
 export class Tape implements StatementTape {
@@ -59,6 +69,7 @@ export class Tape implements StatementTape {
     steps: 0,
     hash: 0n,
     effects: null,
+    cells: [],
     isLate: false,
     isFailedWrite: false,
   };
@@ -67,11 +78,16 @@ export class Tape implements StatementTape {
   bytes: number;
   /** An error that is due to the circumstances, such as a timeout or a lack of memory. */
   accident: SqlError | null = null;
+  /** In a replay: the values of rows with reserved IDs, and the values that have overwritten a change since the snapshot. */
+  readonly inserted: string[] = [];
+  readonly assigned: (readonly [value: string, isIndirect: boolean])[] = [];
   readonly #connection: SqlConnection;
+  #cellCount: number;
 
-  constructor(connection: SqlConnection, bytesBefore: number, original?: RecordedStatement) {
+  constructor(connection: SqlConnection, previous: Tape | null, original?: RecordedStatement) {
     this.#connection = connection;
-    this.bytes = bytesBefore + statementBytes;
+    this.bytes = (previous?.bytes ?? 0) + statementBytes;
+    this.#cellCount = previous === null ? 0 : previous.#cellCount;
     this.original = original;
   }
 
@@ -103,19 +119,26 @@ export class Tape implements StatementTape {
     return value;
   }
 
-  /** Hashes what a change does to its row. Of a number that is updated, only the difference counts, because additions commute. */
-  changed(row: RowChange): void {
+  /** Hashes what a change does to its row. Additions commute, and so do a trigger's inserts, so only their differences and values count. */
+  changed(row: RowChange, isIndirect: boolean): void {
     if (!this.isReplayable) return;
-    const { operation, tableName, oldRowId, newRowId } = row;
-    let text = `${operation} ${tableName} ${oldRowId} ${newRowId}`;
+    const [{ operation, tableName, oldRowId, newRowId }, { original }] = [row, this];
+    const isAppended = operation === "insert" && isIndirect;
+    const inserted = operation === "insert" && !isIndirect && original?.rowIds.length ? this.inserted : null;
+    inserted?.push(`${newRowId}`);
+    let text = `${operation} ${tableName} ${isAppended ? "" : [oldRowId, newRowId]}`;
     for (let column = 0, count = row.columnCount; column < count; column++) {
       const before = this.#comparable(operation === "insert" ? null : row.oldValue(column));
       const after = this.#comparable(operation === "delete" ? null : row.newValue(column));
-      if (typeof before === "string" || typeof after === "string")
-        text += before === after ? " 0" : ` ${before}>${after}`;
-      else if (typeof before === "bigint" && typeof after === "bigint") text += ` ${after - before}`;
-      // The rounding error of a sum depends on the old value.
-      else text += ` ${Number((Number(after) - Number(before)).toPrecision(comparedDigits))}`;
+      const [value, change] = [`${after}`, isAppended && after === BigInt(newRowId) ? "id" : changeOf(before, after)];
+      const at = isAppended || operation === "update" ? this.#cellCount++ : Number.POSITIVE_INFINITY;
+      if (original === undefined && at < cellsMax) this.record.cells.push([value, change]);
+      // The same value as in the first run, but from another old one, is an assignment.
+      const [firstValue, firstChange] = original?.cells[at] ?? [];
+      const isAssigned = value === firstValue && change !== firstChange;
+      if (isAssigned && !isAppended && before !== after) this.assigned.push([value, isIndirect]);
+      inserted?.push(value);
+      text += ` ${isAssigned ? firstChange : change}`;
     }
     this.record.effects = this.#hashed(this.record.effects ?? 0n, encoder.encode(text));
   }
@@ -124,7 +147,10 @@ export class Tape implements StatementTape {
     if (value === null || value.type === StorageClass.null) return "null";
     if (value.type <= StorageClass.real) return value.type === StorageClass.real ? value.number : value.bigInt;
     const { type, start, length, memory } = value;
-    return `${type}:${this.#hashed(0n, memory.subarray(start, start + length))}`;
+    const bytes = memory.subarray(start, start + length);
+    return type === StorageClass.text && length < cellBytesMax
+      ? decoder.decode(bytes)
+      : `${type}:${this.#hashed(0n, bytes)}`;
   }
 
   stepped(statement: SqlStatement, step: "row" | "done" | SqlError): void {
@@ -176,13 +202,18 @@ export class Tape implements StatementTape {
 /**
  * Runs recorded statements in the connection's open transaction. Returns the tape of the first one whose result differs, or null.
  * Reads on the `same` snapshot are not compared, because another query plan may return the same rows in another order.
- * A transaction whose IDs place it before newer rows must also change what it changed on its snapshot, which lacks those rows.
+ * A transaction whose IDs place it before newer rows must also change what it changed on its snapshot, which lacks those rows. It may
+ * overwrite newer changes with a timestamp, or with a value that comes neither from a trigger nor from one of its new rows.
  */
-export function replay(connection: SqlConnection, record: TransactionRecord, snapshot: "same" | "newer"): Tape | null {
+export function replay(
+  { connection, clock }: RunContext,
+  record: TransactionRecord,
+  snapshot: "same" | "newer",
+): Tape | null {
   restoreCounters(connection, record);
   let [isLate, hasOtherEffects] = [false, false];
-  for (const original of record.statements) {
-    const tape = new Tape(connection, 0, original);
+  const tapes = new Map(record.statements.map((original) => [original, new Tape(connection, null, original)]));
+  for (const [original, tape] of tapes) {
     const prepared = connection.prepare(original.sql, 0, tape);
     const statement = prepared.ok ? prepared.value.statement : null;
     if (statement !== null) runAgain(statement, original);
@@ -191,8 +222,16 @@ export function replay(connection: SqlConnection, record: TransactionRecord, sna
     hasOtherEffects ||= tape.record.effects !== original.effects;
     if (!isSame || (isLate && hasOtherEffects) || !tape.isReplayable || !connection.inTransaction) return tape;
   }
-  return null;
+  const late = isLate ? [...tapes.values()] : [];
+  const inserted = new Set(late.flatMap((tape) => tape.inserted));
+  const isStale = ([value, isIndirect]: Tape["assigned"][number]): boolean =>
+    (isIndirect || inserted.has(value)) && !isTimestamp(value, clock.nowMs());
+  return late.find((tape) => tape.assigned.some(isStale)) ?? null;
 }
+
+/** Recognizes ISO 8601, and a Unix time in seconds or milliseconds that is within a day of now. */
+const isTimestamp = (value: string, nowMs: number): boolean =>
+  /^\d{4}-\d\d-\d\d[ T]\d\d:/.test(value) || [1, 1e3].some((ms) => Math.abs(Number(value) * ms - nowMs) < 864e5);
 
 function runAgain(statement: SqlStatement, { bindings, steps }: RecordedStatement): void {
   for (const [index, type, value] of bindings) {

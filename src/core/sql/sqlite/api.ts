@@ -128,6 +128,8 @@ export interface RecordedStatement {
   hash: bigint;
   /** A hash of the row changes, also of triggers. Null unless the transaction is parallel and the statement writes. */
   effects: bigint | null;
+  /** The new value and the hashed change of each column in its first updates and triggers' inserts. */
+  readonly cells: (readonly [value: string, change: string])[];
   /** True if it has inserted a reserved ID below a newer one. */
   isLate: boolean;
   /** True for a write that has failed. It may have kept rows that `total_changes()` doesn't count. */
@@ -144,7 +146,8 @@ export interface StatementTape {
   bound(index: number, storageClass: number, value: number | bigint | Uint8Array): void;
   /** Returns the value that the first run got from `source` at this point, or else `fresh`. */
   draw<T extends SqlResult>(source: string, fresh: T): T;
-  changed(row: RowChange): void;
+  /** `isIndirect` is true for the change of a trigger, a foreign key action or a virtual table. */
+  changed(row: RowChange, isIndirect: boolean): void;
   stepped(statement: SqlStatement, step: "row" | "done" | SqlError): void;
   /** Reports that the run can't be replayed. */
   spoil(): void;

@@ -51,6 +51,18 @@ interface Insert {
 }
 
 /**
+ * Whether a change of a shadow table counts among a statement's effects. FTS5 keeps comparable rows. Other modules don't, so their changes
+ * count only in the replay, which makes it differ, if they may overwrite a row or depend on a read.
+ */
+function isRowOfVirtual(change: string, { virtualWrite }: StatementPlan, isReplay: boolean): boolean {
+  if (/_(?:content|docsize|data|idx|config)$/.test(change)) return /_content$|^delete .*_docsize$/.test(change);
+  return (
+    isReplay &&
+    (virtualWrite === "read" || (virtualWrite === "replace" && /^delete .*(?<!_node|_parent)$/.test(change)))
+  );
+}
+
+/**
  * Takes a connection's new row IDs from shared sequences. SQLite would give the same next ID to all transactions on one snapshot, and
  * clients see that ID, so any two inserts into a table would conflict. A reserved ID may commit below a newer one, unless a write has
  * relied on the order of the table's rows in the meantime.
@@ -113,10 +125,11 @@ export class ReservedRowIds implements RowIds {
 
   #explain(statement: Statement, sql: Uint8Array, schemaChanges: number): StatementPlan | null {
     const { tenant, attached } = this.#connection;
-    const known = this.#plans.get(statement);
+    // An alias may stand for another database next time.
+    const known = attached.size > 0 ? undefined : this.#plans.get(statement);
     const plan = (known?.schemaChanges === schemaChanges ? known.plan : null) ?? planOf(this.#connection, sql);
     if (plan !== known?.plan) this.#plans.set(statement, { plan, schemaChanges });
-    this.#isAllOrdered ||= this.queries.has(statement) && (plan === null || attached.size > 0);
+    this.#isAllOrdered ||= this.queries.has(statement) && !plan?.ordered;
     for (const table of plan?.ordered ?? []) this.#ordered.add(this.#keyOf(tenant?.name, table));
     return plan;
   }
@@ -138,7 +151,9 @@ export class ReservedRowIds implements RowIds {
     const table = foldCase(row.tableName);
     const isNew = row.operation === "insert" || oldRowId !== newRowId || table === "sqlite_sequence";
     if (isNew) this.#gave(table, newRowId);
-    if (this.#plan?.tables.has(table) !== false) this.#connection.tape?.changed(row);
+    const [{ heap, database, tape }, plan] = [this.#connection, this.#plan];
+    if (plan?.tables.has(table) !== false) tape?.changed(row, heap.exports.sqlite3_preupdate_depth(database) > 0);
+    else if (isRowOfVirtual(`${row.operation} ${table}`, plan, tape?.original !== undefined)) tape?.changed(row, true);
   }
 
   #gave(table: string, id: bigint): void {
@@ -147,13 +162,14 @@ export class ReservedRowIds implements RowIds {
 
   /** Call after each statement. */
   ended(): void {
-    const { heap, shared, database, number, observed, isAborted } = this.#connection;
+    const { heap, shared, database, number, observed, isAborted, tenant, attached } = this.#connection;
     if (this.#row !== null && observed?.isOn !== true && !isAborted)
       heap.exports.sqlite3_preupdate_hook(database, 0, number);
     this.insert = this.#row = null;
     if (!this.#hasWritten) return;
     for (const key of this.#ordered) shared.sequences.find(key)?.fixOrder();
-    if (this.#isAllOrdered) for (const sequence of this.#watched.values()) sequence?.fixOrder();
+    if (this.#isAllOrdered && shared.sequences.isInUse)
+      for (const name of [tenant?.name, ...attached.values()]) shared.sequences.fixOrder(this.#keyOf(name, ""));
   }
 
   /** Call before each statement that changes rows. Returns false if no sequence can concern it. */
@@ -182,7 +198,7 @@ export class ReservedRowIds implements RowIds {
     const key = this.#keyOf(tenant?.name, name);
     let sequence = this.source === "reserved" ? null : shared.sequences.find(key);
     // A write that depends on the order of the rows may also count on the next ID.
-    const isUsual = sequence?.isHeld !== true || this.#ordered.has(key);
+    const isUsual = sequence?.isHeld !== true || this.#ordered.has(key) || this.#isAllOrdered;
     if (this.source === "shared" && original === undefined && isUsual) return null;
     const version = this.#integer("PRAGMA main.schema_version");
     const table = version === null ? null : this.#table(name, `${version} ${schemaChanges}`);
@@ -192,8 +208,9 @@ export class ReservedRowIds implements RowIds {
     }
     const largest = table && known.sql && this.#integer(table.largestSql);
     if (version === null || table === null || largest === null) return null;
+    const schema = (BigInt(settings.identity) << 10n) ^ version;
     if (this.source === "reserved")
-      sequence = this.#hold(shared.sequences.use(key, (BigInt(settings.identity) << 10n) ^ version));
+      sequence = this.#hold(shared.sequences.use(key, schema, () => this.#keyOf(tenant?.name, "")));
     // Only a connection that sees all writes knows the table's largest ID.
     const voided = this.source === "shared" ? sequence?.voidedThrough(largest) : undefined;
     const isOwn = sequence?.generation === original?.generation;

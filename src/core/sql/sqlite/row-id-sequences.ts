@@ -1,7 +1,7 @@
 import type { Clock } from "../../ports/mod.ts";
 
 /** The fields of a slot. Slot 0 has the time of the node's last reservation, and the last generation. */
-const Field = { key: 0, generation: 1, usedMs: 2, schema: 3, last: 4, voided: 5, holders: 6 } as const;
+const Field = { key: 0, generation: 1, usedMs: 2, schema: 3, last: 4, voided: 5, holders: 6, database: 7 } as const;
 const slotLength = 8;
 /** Number of slots in which a key may be. If all are in use, the table gets no sequence, and its inserts conflict. */
 const probes = 8;
@@ -93,8 +93,15 @@ export class RowIdSequences {
     return slot && new RowIdSequence(slot);
   }
 
+  /** Fixes the order of all tables of a database, given the hash of its name. */
+  fixOrder(databaseKey: bigint): void {
+    const slots = this.#slots;
+    for (let at = slots.indexOf(databaseKey); at >= 0; at = slots.indexOf(databaseKey, at + 1))
+      if (at % slotLength === Field.database) new RowIdSequence(slots.subarray(at - Field.database)).fixOrder();
+  }
+
   /** Finds or creates a sequence, and extends its life. One without holders restarts if `schema` has changed: the table may be new. */
-  use(key: bigint, schema: bigint): RowIdSequence | null {
+  use(key: bigint, schema: bigint, databaseKey: () => bigint): RowIdSequence | null {
     const nowMs = BigInt(Math.ceil(this.#clock.nowMs()));
     Atomics.store(this.#slots, Field.usedMs, nowMs);
     const claims = (at: number): boolean => {
@@ -109,8 +116,8 @@ export class RowIdSequences {
     if (known === null || (slot[Field.schema] !== schema && slot[Field.holders] === 0n)) {
       Atomics.store(slot, Field.key, 0n);
       slot[Field.generation] = Atomics.add(this.#slots, Field.generation, 1n) + 1n;
-      slot[Field.last] = 0n;
-      slot[Field.holders] = 0n;
+      slot[Field.database] = databaseKey();
+      slot[Field.last] = slot[Field.holders] = 0n;
       // Nobody has watched the table so far, so any ID may have been taken.
       slot[Field.voided] = idMax;
       Atomics.store(slot, Field.key, key);

@@ -7,8 +7,10 @@ import { textRows } from "./text-rows.ts";
 export interface StatementPlan {
   /** The tables that it opens. The shadow tables of a virtual table are not among them. */
   readonly tables: ReadonlySet<string>;
-  /** The tables that it scans, if its result may depend on the order of their rows. */
-  readonly ordered: readonly string[];
+  /** The tables that it scans, if its result may depend on the order of their rows. Null if that may be any table. */
+  readonly ordered: readonly string[] | null;
+  /** Whether it writes to a virtual table after reading, as each UPDATE and DELETE of one does, or else with REPLACE. */
+  readonly virtualWrite: "read" | "replace" | null;
 }
 
 const explainedBytesMax = 128 * 1024;
@@ -18,6 +20,7 @@ const opening = ["OpenRead", "OpenWrite", "ReopenIdx"];
 /** The opcodes of LIMIT and scalar subqueries, of descending scans, of window functions and of inequalities. */
 const ordering = /^(?:DecrJumpZero|IfNotZero|Prev|OpenDup|[LG][te]|Seek[LG][TE])$/;
 const unorderedAggregate = /^(?:count|sum|total|avg)\(/;
+const jsonTables = "SELECT 1 FROM json_each, json_tree, jsonb_each, jsonb_tree";
 const decoder = new TextDecoder();
 
 /** Returns the address, the opcode and the operands of each instruction, or null if that fails or there are too many. */
@@ -32,20 +35,31 @@ function bytecode(connection: SqlConnection, sql: string): readonly (readonly st
 /** Returns null if it is unknown which tables the statement depends on. */
 export function planOf(connection: SqlConnection, bytes: Uint8Array): StatementPlan | null {
   const sql = bytes.length > explainedBytesMax ? "" : decoder.decode(bytes);
-  const program = sql === "" || /sqlite_sequence/i.test(sql) ? null : bytecode(connection, sql);
+  const program = sql === "" ? null : bytecode(connection, sql);
   if (program === null) return null;
+  // A cursor is on a root page of `main`, on the address of a virtual table, or on an attached database.
   const rootOf = new Map<string | undefined, string | undefined>();
   const [opened, scanned] = [new Set<string | undefined>(), new Set<string | undefined>()];
-  let isOrdered = /\border\b/i.test(sql);
+  let [isOrdered, hasRead] = [/\border\b/i.test(sql), false];
+  let virtualWrite: StatementPlan["virtualWrite"] = null;
   for (let at = 0; at < program.length; at++) {
-    const [address, opcode = "", p1, p2, p3, p4 = ""] = program[at] ?? [];
+    const [address, opcode = "", p1, p2, p3, p4 = "", p5] = program[at] ?? [];
+    // AUTOINCREMENT loads its counters in the setup at the end of the main program, and stores each after a comparison.
+    const isStoring = opcode === "Le" && program[at + 1]?.[1] === "OpenWrite" && program[at + 2]?.[1] === "NotNull";
+    if (isStoring) at++;
+    if (isStoring || (at >= Number(program[0]?.[3]) && at === Number(address))) continue;
     // This skips the search for the children of a new parent row.
     if (opcode === "FkIfZero") at += Math.max(0, Number(p2) - Number(address) - 1);
     else if (opening.includes(opcode) && p3 === "0") {
       opened.add(p2);
       rootOf.set(p1, p2);
-    } else if (opcode.startsWith("Open")) rootOf.delete(p1);
-    else if (opcode === "Next" || opcode === "Prev") scanned.add(rootOf.get(p1));
+    } else if (opening.includes(opcode) && p3 !== "1") rootOf.set(p1, "attached");
+    else if (opcode.includes("Open")) rootOf.set(p1, opcode === "VOpen" ? p4 : undefined);
+    // `=` is FTS5's lookup by row ID.
+    else if (opcode === "Next" || opcode === "Prev" || (opcode === "VFilter" && p4 !== "="))
+      scanned.add(rootOf.get(p1));
+    else if (opcode === "VUpdate") virtualWrite = hasRead ? "read" : (virtualWrite ?? (p5 === "5" ? "replace" : null));
+    hasRead = address !== "0" && (hasRead || opcode === "OpenRead" || opcode === "VOpen");
     // A search for equal keys in an index is a range whose end directly follows its start.
     const isEquality = opcode === "SeekGE" && program[at + 1]?.[1] === "IdxGT" && program[at + 1]?.[5] === p4;
     isOrdered ||= (ordering.test(opcode) && !isEquality) || (opcode === "AggStep" && !unorderedAggregate.test(p4));
@@ -53,8 +67,14 @@ export function planOf(connection: SqlConnection, bytes: Uint8Array): StatementP
   const trees = textRows(connection, `SELECT rootpage, tbl_name FROM sqlite_schema WHERE rootpage IN (${[...opened]})`);
   if (!trees.ok) return null;
   const nameOf = ([, name = ""]: readonly string[]): string => foldCase(name);
+  const tables = new Set(trees.value.map(nameOf));
+  // A virtual table may index the rows of any table, unless it only unpacks JSON.
+  const isIndex = (root = ""): boolean =>
+    root.startsWith("vtab") && !bytecode(connection, jsonTables)?.flat().includes(root);
+  const isUnknown =
+    tables.has("sqlite_sequence") || scanned.has("attached") || (isOrdered && [...scanned].some(isIndex));
   const ordered = trees.value.filter(([root]) => isOrdered && scanned.has(root));
-  return { tables: new Set(trees.value.map(nameOf)), ordered: ordered.map(nameOf) };
+  return { tables, ordered: isUnknown ? null : ordered.map(nameOf), virtualWrite };
 }
 
 /** Whether a table with row IDs has a BEFORE INSERT trigger. Null on failure. */

@@ -88,6 +88,7 @@ export interface WasmExports {
     tail: number,
   ): number;
   sqlite3_preupdate_count(database: number): number;
+  sqlite3_preupdate_depth(database: number): number;
   sqlite3_preupdate_hook(database: number, callback: number, argument: number): number;
   sqlite3_preupdate_new(database: number, column: number, value: number): number;
   sqlite3_preupdate_old(database: number, column: number, value: number): number;
