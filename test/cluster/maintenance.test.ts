@@ -126,7 +126,7 @@ describe("a COMMIT behind a long statement", () => {
     release();
     expect(await answers).toEqual(commits.map(() => committed));
     expect(await numberOf(node, "SELECT count(*) FROM (SELECT x FROM t UNION ALL SELECT u.x FROM u, v)")).toBe(3);
-    for (const name of ["shop", "locked"]) expect(await numberOf(node, "SELECT x FROM t", `&db=${name}`)).toBe(1);
+    for (const name of ["shop", "locked"]) expect(await numberOf(node, "SELECT x FROM t", `?db=${name}`)).toBe(1);
   });
 
   test("is rolled back at the timeout of a follower, which tells its client so", async () => {
