@@ -3,6 +3,33 @@ import { createInterface } from "node:readline";
 import { roomyHeap } from "../support/roomy-heap.ts";
 import type { SeedRange, SeedResult } from "./seed-runner.ts";
 
+/**
+ * The simulator runs much code only briefly and makes many short-lived buffers. These settings of V8 and of glibc's allocator suit
+ * that: buffers are freed on the thread that allocates the next ones, and freed memory is reused instead of being returned to the system.
+ */
+const v8Flags = process.versions.v8.startsWith("13.")
+  ? [
+      "--no-concurrent-array-buffer-sweeping",
+      "--no-parallel-scavenge",
+      "--no-lazy-feedback-allocation",
+      "--max-valid-polymorphic-map-count=10",
+      "--no-wasm-inlining",
+    ]
+  : [];
+/**
+ * V8 counts the whole memory of each SQLite instance against twice this limit, although most of it is an untouched stack. A large cluster
+ * has hundreds of instances, so with the default limit V8 would collect garbage without pause.
+ */
+const heapLimit = "--max-old-space-size=16384";
+const mebibyte = 1024 * 1024;
+const mallocTunables = Object.entries({
+  hugetlb: 1,
+  tcache_count: 10_000,
+  mmap_threshold: 32 * mebibyte,
+  top_pad: 16 * mebibyte,
+  trim_threshold: 1024 * mebibyte,
+}).map(([name, value]) => `glibc.malloc.${name}=${value}`);
+
 /** Runs seeds in a separate process. Resolves when it has ended. Other output of the process is printed. */
 export function runInProcess(
   program: string,
@@ -10,9 +37,14 @@ export function runInProcess(
   hear: (result: SeedResult) => "go on" | "stop",
 ): Promise<void> {
   return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [...roomyHeap, program, "--range", JSON.stringify(range)], {
-      stdio: ["ignore", "pipe", "inherit"],
-    });
+    const child = spawn(
+      process.execPath,
+      [...roomyHeap, heapLimit, ...v8Flags, program, "--range", JSON.stringify(range)],
+      {
+        env: { GLIBC_TUNABLES: mallocTunables.join(":"), ...process.env },
+        stdio: ["ignore", "pipe", "inherit"],
+      },
+    );
     let isStopped = false;
     createInterface({ input: child.stdout }).on("line", (line) => {
       if (isStopped) return;

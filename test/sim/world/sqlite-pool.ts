@@ -22,6 +22,9 @@ interface Trampoline {
 /** Instances with more memory are not reused. */
 const memoryBytesMax = 128 * 1024 * 1024;
 
+/** Enough for most runs. The instances that only the largest cluster so far has needed would otherwise stay for good. */
+const keptInstancesMax = 200;
+
 const noUser = (): never => {
   throw new Error("SQLite calls back although its user has ended");
 };
@@ -72,8 +75,9 @@ export class SqlitePool {
     this.#given.delete(module);
   }
 
-  /** Drops the free instances' references to their last users, each of which keeps a whole simulated cluster alive. */
+  /** Drops surplus instances, and the others' references to their last users, each of which keeps a whole simulated cluster alive. */
   forgetUsers(): void {
+    this.#free.splice(keptInstancesMax);
     for (const one of this.#free) one.forgetUser();
   }
 }
