@@ -110,7 +110,7 @@ export class EntryAppender {
   readonly #files: Files;
   readonly #hasher: Hasher;
   readonly log: EntryLog;
-  readonly #versions: PageVersions;
+  readonly versions: PageVersions;
   readonly #pending: PendingPages;
   readonly #changes: ChangeFinder;
   readonly #differences: DifferenceWriter;
@@ -127,7 +127,7 @@ export class EntryAppender {
     this.#files = files;
     this.#hasher = hasher;
     this.log = log;
-    this.#versions = versions;
+    this.versions = versions;
     this.#pending = new PendingPages(files, pendingPath, index.shape(index.newest).pageSize, transactionBytes, {
       ...options.memory?.sizes,
       isBuffered: true,
@@ -193,13 +193,13 @@ export class EntryAppender {
 
   /** Conflict check: whether every page that the transaction has read is still unchanged. */
   #isCurrent({ since, read, pgnos }: TransactionChanges): boolean {
-    const { index } = this.#versions;
+    const { index } = this.versions;
     const { newest } = index;
     if (read === "all") return index.lastChangeAt(since) === newest;
     if (!index.isSame(read, since, newest)) return false;
     if (index.isSame([1], since, newest)) return true;
     if (pgnos.includes(1)) return false;
-    const before = new SnapshotPages(this.#versions);
+    const before = new SnapshotPages(this.versions);
     before.target(since);
     before.pin();
     const [first, now] = [new Uint8Array(before.pageSize), new Uint8Array(before.pageSize)];
@@ -295,7 +295,7 @@ export class EntryAppender {
   /** Adds entries that another thread has written to the log. */
   addLeased(entries: IndexedEntries): void {
     assert(!this.writerStore.isTouched, "the lease ends between transactions");
-    this.#versions.index.addAll(entries);
+    this.versions.index.addAll(entries);
     for (const pgno of entries.versions.pgnos) this.#hashes.set(pgno, 0n);
     this.writerStore.restart();
   }
@@ -317,7 +317,7 @@ export class EntryAppender {
   }
 
   #add(entryFrames: EntryFrames, pendingPgnos?: Uint32Array): void {
-    this.#versions.index.add(entryFrames);
+    this.versions.index.add(entryFrames);
     if (pendingPgnos !== undefined) this.writerStore.committed(pendingPgnos);
     this.writerStore.restart();
   }

@@ -1,5 +1,5 @@
 import { assert, equalBytes, type LogIndex, logIndex, type Outcome, type SegmentId } from "../../base/mod.ts";
-import type { FileHandle } from "../../ports/mod.ts";
+import { FileError, type FileHandle } from "../../ports/mod.ts";
 import {
   type CheckpointRecord,
   checksumAfter,
@@ -7,7 +7,6 @@ import {
   type EntryColumns,
   EntryKind,
   type EntryTable,
-  encodeTruncation,
   entryHeaderBytes,
   type FrameIndexer,
   hasSettings,
@@ -16,7 +15,6 @@ import {
   type PreviousPages,
   type RecoveredLog,
   type SettingsEntry,
-  SlotKind,
   type StoredBody,
   segmentHeaderBytes,
   type VerifiedEntry,
@@ -25,10 +23,9 @@ import type { EntryFrames } from "../pages/mod.ts";
 import { canSendAsChanges, EntryCollector } from "./entry-collector.ts";
 import { LogReader } from "./log-reader.ts";
 import { LogWriter, type LogWriterOptions, type SealedEntry } from "./log-writer.ts";
-import { segmentPath, truncationFile } from "./paths.ts";
-import { clearAfterEnd, markEnd } from "./recovery.ts";
+import { hardStateFile, segmentPath } from "./paths.ts";
+import { clearAfterEnd, markEnd, newestAt, saveLogEnd } from "./recovery.ts";
 import type { EntryBatch } from "./shapes.ts";
-import { SlotFile } from "./slot-file.ts";
 
 /** Tracks the log's membership entries or its settings entries. At any index, the newest one applies. */
 class NewestEntries<T extends { readonly index: LogIndex }> {
@@ -236,6 +233,16 @@ export class EntryLog {
     return bytes;
   }
 
+  /** Throws FileError if a file that a restart needs was deleted. Writes to an open file would still succeed, and then be lost. */
+  checkFiles(base: string): void {
+    const { files, folder } = this.#options;
+    const { table, last } = this;
+    const oldest = table.at(logIndex(Math.min(table.start.index + 1, last.index)));
+    const segments = [oldest, last].filter(({ position }) => position > 0).map((at) => segmentPath(folder, at.segment));
+    const lost = [...segments, `${folder}/${hardStateFile}`, `${folder}/${base}`].find((path) => !files.exists(path));
+    if (lost !== undefined) throw new FileError("ENOENT", `${lost} was deleted, so this node can't keep any write`);
+  }
+
   read(from: LogIndex, through: LogIndex, bytesMax: number): EntryBatch | "compacted" {
     if (from <= this.table.start.index) return "compacted";
     const last = logIndex(Math.min(through, this.#flushedIndex));
@@ -250,13 +257,10 @@ export class EntryLog {
     this.flush();
     const last = this.table.at(logIndex(index - 1));
     const { files, folder, hasher } = this.#options;
-    const opened = SlotFile.open(files, folder, truncationFile, SlotKind.truncation, hasher);
-    assert(opened.ok, "the file was whole when the node started");
-    opened.value.save(encodeTruncation(last));
+    saveLogEnd(this.#options, last);
     this.writer.restart(last, last);
     clearAfterEnd(files, folder, hasher, last, last, this.#tail(last.segment, last.position));
-    opened.value.save(encodeTruncation(null));
-    opened.value.close();
+    saveLogEnd(this.#options, newestAt(files, folder, last));
     this.table.truncateFrom(index);
     this.memberships.truncateFrom(index);
     this.settings.truncateFrom(index);

@@ -9,7 +9,7 @@ import {
   segmentId,
   type Term,
 } from "../../base/mod.ts";
-import { type Entropy, type FileHandle, type Files, isDiskFull } from "../../ports/mod.ts";
+import { type Entropy, type FileHandle, type Files, isDiskFull, unlessDiskFull } from "../../ports/mod.ts";
 import {
   aligned,
   decodeSegmentHeader,
@@ -23,6 +23,7 @@ import {
 } from "../log/mod.ts";
 import type { EntryCollector } from "./entry-collector.ts";
 import { logFolder, segmentPath } from "./paths.ts";
+import { saveLogEnd } from "./recovery.ts";
 import { freeDiskSpace, noteReserveSpent, withReserve } from "./reserve.ts";
 import type { SegmentSource } from "./spare-segments.ts";
 
@@ -244,6 +245,9 @@ export class LogWriter {
       this.#writeAgain(this.#handle, error);
     }
     this.#isDirty = false;
+    // Record a new segment after its first sync, so that recovery notices if it is lost. A full disk costs only that protection.
+    const record = (): void => saveLogEnd(this.#options, { segment: this.#segment, sizeBytes: this.#capacity });
+    if (this.#groupStart === 0) unlessDiskFull(record, () => undefined);
     this.#groupStart = this.position;
   }
 

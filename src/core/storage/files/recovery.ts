@@ -9,6 +9,7 @@ import {
   entryHeaderBytes,
   type LogEnd,
   LogRecovery,
+  type NewestSegment,
   possibleEntryPositions,
   type RecoveredLog,
   repairAdvice,
@@ -19,6 +20,9 @@ import {
 import { pageHash } from "../pages/mod.ts";
 import { databaseFile, logFolder, segmentIdsOf, segmentPath, truncationFile } from "./paths.ts";
 import { SlotFile } from "./slot-file.ts";
+
+type Disk = { readonly files: Files; readonly folder: string; readonly hasher: Hasher };
+const isTruncation = (saved: object | null): saved is Truncation => saved !== null && "index" in saved;
 
 /** Reads whole segments, one at a time, into a reused buffer. */
 class SegmentReader {
@@ -63,23 +67,39 @@ export function recoverLog(
   const { payload } = slots.value;
   const truncation = payload === null ? done(null) : decodeTruncation(payload);
   if (!truncation.ok) return failed(`the file ${truncationFile} ${truncation.error}`);
-  const log = recoverEntries(files, folder, hasher, record, truncation.value);
-  if (log.ok && truncation.value !== null) slots.value.save(encodeTruncation(null));
+  const saved = truncation.value;
+  const log = recoverEntries(files, folder, hasher, record, saved);
+  if (log.ok && (isTruncation(saved) || (log.value.end.position > 0 && log.value.end.segment !== saved?.segment)))
+    slots.value.save(encodeTruncation(newestAt(files, folder, log.value.end)));
   slots.value.close();
   return log;
 }
 
+/** Describes the segment in which the log ends. Its size is 0 if it has no header yet, and perhaps no file. */
+export function newestAt(files: Files, folder: string, { segment, position }: LogEnd): NewestSegment {
+  return { segment, sizeBytes: position === 0 ? 0 : (sizeOf(files, segmentPath(folder, segment)) ?? 0) };
+}
+
+/** Durably records a truncation that is about to begin, or else the newest segment. Throws FileError. */
+export function saveLogEnd({ files, folder, hasher }: Disk, state: Truncation | NewestSegment): void {
+  const slots = SlotFile.open(files, folder, truncationFile, SlotKind.truncation, hasher);
+  assert(slots.ok, "the file was whole when the node started");
+  slots.value.save(encodeTruncation(state));
+  slots.value.close();
+}
+
 /**
- * Recovers the entries after the checkpoint and clears everything after the log's end. `truncation` is the one that was
- * in progress. The error says why the node must not start; nothing was changed then. Throws FileError.
+ * Recovers the entries after the checkpoint and clears everything after the log's end. `saved` is the content of the
+ * truncation file. The error says why the node must not start; nothing was changed then. Throws FileError.
  */
 function recoverEntries(
   files: Files,
   folder: string,
   hasher: Hasher,
   record: CheckpointRecord,
-  truncation: Truncation | null,
+  saved: Truncation | NewestSegment | null,
 ): Outcome<RecoveredLog> {
+  const truncation = isTruncation(saved) ? saved : null;
   const ids = segmentIdsOf(files.list(logFolder(folder))).filter((id) => id >= record.segment);
   if (record.position > 0 && ids[0] !== record.segment)
     return failed(
@@ -98,6 +118,13 @@ function recoverEntries(
     return failed(
       `the log was to be cut after entry ${truncation.index}, but ends at entry ${log.entries.lastIndex}. Nothing was changed. ${repairAdvice}`,
     );
+  if (saved !== null && "sizeBytes" in saved && saved.segment >= record.segment) {
+    const isBlank = log.end.segment === saved.segment && log.end.position === 0;
+    if ((isBlank ? 0 : (sizeOf(files, segmentPath(folder, saved.segment)) ?? 0)) < saved.sizeBytes)
+      return failed(
+        `segment ${saved.segment} of the log, which has its newest entries, is missing or incomplete. Nothing was changed. ${repairAdvice}`,
+      );
+  }
   const trusted = checkFolder(files, folder, record, log);
   if (!trusted.ok) return trusted;
   // A killed process may have deleted segments without syncing the directory, and they could reappear after a power loss.

@@ -76,7 +76,7 @@ export {
   recordBytesMax,
   type StoredBody,
 } from "./stored-differences.ts";
-export { decodeTruncation, encodeTruncation, type Truncation } from "./truncation.ts";
+export { decodeTruncation, encodeTruncation, type NewestSegment, type Truncation } from "./truncation.ts";
 export { checksumAfter, type VerifiedEntry, verifyEntry } from "./verify-entry.ts";
 export {
   changedBodyBytesMax,

@@ -13,31 +13,37 @@ export interface Truncation {
   readonly position: number;
 }
 
+/**
+ * The newest segment with a header on disk, which is recorded while no truncation is in progress. Earlier releases ignore it, and
+ * reset it to segment 0 (unknown) when they truncate the log, so it never names a segment that they have deleted.
+ */
+export interface NewestSegment {
+  readonly segment: SegmentId;
+  readonly sizeBytes: number;
+}
+
 const version = 1;
 const at = { version: 0, isInProgress: 2, segment: 4, index: 8, position: 16, end: 24 } as const;
 
-/** Encodes the payload of a slot. Null means that no truncation is in progress. */
-export function encodeTruncation(truncation: Truncation | null): Uint8Array<ArrayBuffer> {
+/** Encodes the payload of a slot. */
+export function encodeTruncation(state: Truncation | NewestSegment): Uint8Array<ArrayBuffer> {
   const payload = new Uint8Array(at.end);
   const view = new DataView(payload.buffer);
   view.setUint16(at.version, version, true);
-  if (truncation === null) return payload;
+  view.setUint32(at.segment, state.segment, true);
+  setNatural(view, at.position, "index" in state ? state.position : state.sizeBytes);
+  if (!("index" in state)) return payload;
   view.setUint8(at.isInProgress, 1);
-  view.setUint32(at.segment, truncation.segment, true);
-  setNatural(view, at.index, truncation.index);
-  setNatural(view, at.position, truncation.position);
+  setNatural(view, at.index, state.index);
   return payload;
 }
 
 /** Decodes the payload of an undamaged slot. */
-export function decodeTruncation(payload: Uint8Array<ArrayBuffer>): Outcome<Truncation | null> {
+export function decodeTruncation(payload: Uint8Array<ArrayBuffer>): Outcome<Truncation | NewestSegment> {
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength);
   if (payload.length < at.end || view.getUint16(at.version, true) !== version)
     return failed("was written by a newer version");
-  if (view.getUint8(at.isInProgress) === 0) return done(null);
-  return done({
-    index: logIndex(getNatural(view, at.index)),
-    segment: segmentId(view.getUint32(at.segment, true)),
-    position: getNatural(view, at.position),
-  });
+  const [segment, position] = [segmentId(view.getUint32(at.segment, true)), getNatural(view, at.position)];
+  if (view.getUint8(at.isInProgress) === 0) return done({ segment, sizeBytes: position });
+  return done({ index: logIndex(getNatural(view, at.index)), segment, position });
 }

@@ -11,8 +11,11 @@ type Executed = Report<"executed">;
 export type Written = Pick<Executed, "ticket" | "term"> & Partial<Executed>;
 
 /** The engine's `Storage`, or the `EntryAppender` of a write lease. */
-type Appender = Pick<Storage, "log" | "newRows" | "appendNoop">;
+type Appender = Pick<Storage, "log" | "newRows" | "appendNoop" | "versions">;
 type PageSink = Pick<Storage, "takeTransaction" | "discardPending">;
+
+/** Shortest time between two checks that the node's files still exist. */
+const checkIntervalMs = 1_000;
 
 /** Makes a session's changed pages the pending ones. If they are rejected, settles the job and returns false. */
 export function commitPages(sink: PageSink, job: Job, changes: TransactionChanges): boolean {
@@ -31,6 +34,7 @@ export class LogTail {
   readonly #appender: Appender;
   readonly #ports: ThreadPorts<FromEngine>;
   #unsynced: ((Executed | Report<"appended">) & { logBytes: number; syncMs: number })[] = [];
+  #checkedMs = Number.NEGATIVE_INFINITY;
 
   constructor(appender: Appender, ports: ThreadPorts<FromEngine>) {
     this.#appender = appender;
@@ -92,6 +96,10 @@ export class LogTail {
     const beganMs = clock.monotonicMs();
     reports[0].logBytes = this.#appender.log.flush();
     reports[0].syncMs = clock.monotonicMs() - beganMs;
+    if (beganMs - this.#checkedMs >= checkIntervalMs) {
+      this.#checkedMs = beganMs;
+      this.#appender.log.checkFiles(this.#appender.versions.index.base.file);
+    }
     this.#unsynced = [];
     for (const report of reports)
       post(report, report.type === "executed" && report.results !== noResults ? buffersOf(report.results) : []);

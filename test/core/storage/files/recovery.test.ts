@@ -56,6 +56,8 @@ test("cut at any byte: exactly the entries before it, or a refusal where the che
       const files = run.files.clone();
       for (const later of segments.slice(number + 1)) files.remove(later);
       files.put(path, bytes.slice().fill(0, at));
+      // As in a directory of an earlier release, nothing records that there were later segments.
+      files.remove(`${folder}/truncation`);
       const judged = judge(files, `cut at ${at} of ${path}`, at % 101 === 0);
       const isBefore = (end: { path: string; position: number }): boolean =>
         end.path < path || (end.path === path && end.position <= at);
@@ -66,6 +68,49 @@ test("cut at any byte: exactly the entries before it, or a refusal where the che
     }
   }
   expect(cuts).toBeGreaterThan(10_000 / step);
+});
+
+const lost = /segment \d+ of the log, which has its newest entries, is missing or incomplete/;
+
+test.each<[string, (files: FaultyFiles, path: string) => void]>([
+  ["deleted", (files, path) => files.remove(path)],
+  ["emptied", (files, path) => files.put(path, new Uint8Array(0))],
+  ["zeroed", (files, path) => files.put(path, files.bytes(path).fill(0))],
+  ["copied in part", (files, path) => files.put(path, files.part(path, 0, 512))],
+])("a newest segment that was %s is noticed, and its return repairs the log", (what, damage) => {
+  const files = run.files.clone();
+  const path = segments.at(-1) ?? "";
+  damage(files, path);
+  expect(judge(files, what, false)).toMatch(lost);
+  files.put(path, run.files.bytes(path));
+  expect(judge(files, "returned", true)).toBe(run.lastIndex);
+});
+
+test("the loss of the only segment is noticed, also in a directory from a release that did not record it", () => {
+  const files = new FaultyFiles();
+  const storage = mustOpen(openStorage(files, segmentBytes));
+  storage.saveHardState(firstTerm, null);
+  mustDo(storage.appendNoop(firstTerm));
+  storage.flush();
+  storage.close();
+  const upgraded = files.clone();
+  upgraded.remove(`${folder}/truncation`);
+  mustOpen(openStorage(upgraded, segmentBytes)).close();
+  for (const disk of [files, upgraded]) {
+    disk.remove(`${folder}/log/0000000000000001.log`);
+    expect(openStorage(disk, segmentBytes)).toEqual({ ok: false, error: expect.stringMatching(lost) });
+  }
+});
+
+test("after a truncation, the segment in which the log ends counts as the newest", () => {
+  const files = run.files.clone();
+  const storage = mustOpen(openStorage(files, segmentBytes));
+  const kept = run.groups.findLast(({ end }) => end.path !== segments.at(-1));
+  storage.truncateFrom(logIndex((kept?.index ?? 0) + 1));
+  storage.close();
+  expect(judge(files.clone(), "truncated", true)).toBe(kept?.index);
+  files.put(kept?.end.path ?? "", files.part(kept?.end.path ?? "", 0, (kept?.end.position ?? 0) - 64));
+  expect(judge(files, "shortened", false)).toMatch(lost);
 });
 
 test("a byte wrong anywhere in the log: all entries, or all but those of the last write, or a refusal", () => {
