@@ -57,6 +57,14 @@ groups:
           summary: "Syncs of {{ $labels.instance }} take up to {{ $value | humanizeDuration }}."
           description: Each write waits for the disks of a majority.
 
+      - alert: QuoliteDiskNearlyFull
+        expr: quolite_disk_free_bytes < quolite_disk_size_bytes / 10 or quolite_disk_free_bytes < 128 * 1024 * 1024
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B left."
+          description: The database stops growing before the disk is full. See docs/troubleshooting.md#a-full-disk.
+
       - alert: QuoliteClockWrong
         expr: abs(quolite_clock_seconds - timestamp(quolite_clock_seconds)) > 10
         for: 5m

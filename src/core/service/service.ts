@@ -300,6 +300,7 @@ export type Readiness =
   | { readonly type: "disk-full"; readonly isAlone: boolean }
   /** The writer has been busy with one group of writes for `busyMs`. */
   | { readonly type: "writer-stalled"; readonly busyMs: number }
+  | { readonly type: "disk-failed"; readonly reason: string }
   | { readonly type: "sync-timeout" };
 
 /** Values of `/debug/vars` that are not counters. */

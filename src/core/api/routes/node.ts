@@ -80,6 +80,8 @@ function readinessLines(readiness: Readiness, sync: boolean): readonly string[] 
   switch (readiness.type) {
     case "stopping":
       return ["[+]node is stopping"];
+    case "disk-failed":
+      return [node, `[+]${readiness.reason}`];
     case "no-leader":
       return [node, "[+]leader does not exist"];
     case "leader-not-contactable":

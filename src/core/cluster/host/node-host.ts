@@ -25,7 +25,7 @@ import {
   StorageThreads,
   type StorageThreadsEvents,
 } from "../../storage/threads/mod.ts";
-import { type FromEngine, memorySizes, SqlMemory, type ToBackground } from "../../storage/work/mod.ts";
+import { DiskWatch, type FromEngine, memorySizes, SqlMemory, type ToBackground } from "../../storage/work/mod.ts";
 import {
   type FileEraser,
   type FullDisk,
@@ -79,6 +79,8 @@ export interface NodeHostOptions extends LifeCycleEvents {
 
 /** A request whose client has read nothing for this long is cancelled if its snapshot prevents the log from being recycled. */
 const idleMsMax = 60_000;
+/** Shorter disk accesses are not reported to the node, so that a leadership transfer still waits for an ordinary sync. */
+const stallMsMin = 1_000;
 
 /**
  * Drives one `ClusterNode`: turns its effects into messages to the worker threads and results for requests, and turns the threads' messages
@@ -93,6 +95,7 @@ export class NodeHost implements RequestContext {
   readonly apiUrl: string;
   readonly sizes: DataFolderSizes;
   readonly disk: FullDisk;
+  readonly space: NodeDisk;
   readonly eraser: FileEraser;
   /** Packs files for backup replicas. */
   readonly packer: FilePacker;
@@ -106,7 +109,7 @@ export class NodeHost implements RequestContext {
   readonly #threads: StorageThreads;
   readonly #watch: StorageMetrics;
   readonly #timers: NodeTimers;
-  readonly #space: NodeDisk;
+  readonly #diskWatch = new DiskWatch();
   readonly #requests = new RequestTable(this.cancelTokens);
   readonly #logged: PendingCommits;
   readonly #lifeCycle: LifeCycle;
@@ -118,6 +121,7 @@ export class NodeHost implements RequestContext {
   /** Starts the engine. `opened` or `failed` is called later. */
   constructor(identity: Identity, options: NodeHostOptions) {
     const { config, ports, sizes } = options;
+    const { segmentBytes, keptBytesMax } = sizes;
     this.#options = options;
     this.#identity = identity;
     this.network = options.network;
@@ -142,6 +146,9 @@ export class NodeHost implements RequestContext {
         this.#lifeCycle.guard(() => {
           for (let given = 0; given < count && !this.#lifeCycle.isOver; given++)
             this.#events.dispatch({ type: "tick" });
+          const { diskWaitMs } = this;
+          if (diskWaitMs >= stallMsMin && !this.#lifeCycle.isOver)
+            this.#events.dispatch({ type: "disk-stalled", ticks: Math.floor(diskWaitMs / raft.tickMs) });
         }),
       ticksAtOnce: () => this.node.ticksAtOnce,
     });
@@ -183,7 +190,7 @@ export class NodeHost implements RequestContext {
     );
     this.#threads = new StorageThreads(
       workers,
-      { ...this.#threadData, segmentBytes: sizes.segmentBytes, keptBytesMax: sizes.keptBytesMax },
+      { ...this.#threadData, segmentBytes, keptBytesMax, diskCalls: this.#diskWatch.calls },
       new SqlMemory(config.sqlMemoryBytesMax, memorySizes(config.memoryBytesMax), config.systemBytesMax),
       this.#watch,
       {
@@ -214,7 +221,7 @@ export class NodeHost implements RequestContext {
       options,
     );
     this.disk = this.#replication.disk;
-    this.#space = new NodeDisk(ports.files, config.dataFolder, sizes.segmentBytes);
+    this.space = new NodeDisk(ports.files, config.dataFolder, sizes.segmentBytes);
     this.eraser = this.#replication.eraser;
     this.packer = new FilePacker((message, transfer) => this.toBackground(message, transfer));
     this.sizes = new DataFolderSizes(ports, () => this.toBackground({ type: "measure" }));
@@ -255,6 +262,11 @@ export class NodeHost implements RequestContext {
     return this.#watch.writer;
   }
 
+  /** Time that the engine has been waiting for one disk access, as far as this getter has observed it. */
+  get diskWaitMs(): number {
+    return this.#diskWatch.poll(this.#ports.clock);
+  }
+
   writeStartedMs = 0;
 
   isBlockedTooLong(waitedMs: number): boolean {
@@ -278,12 +290,12 @@ export class NodeHost implements RequestContext {
   }
 
   get roomBytes(): number {
-    return this.#space.spaceForGrowth(this.node.logBytes);
+    return this.space.spaceForGrowth(this.node.logBytes);
   }
 
   get databaseBytesMax(): number {
     const { pageSize, pageCount } = this.store.history.base;
-    return this.#space.databaseBytesMax(pageSize * pageCount);
+    return this.space.databaseBytesMax(pageSize * pageCount);
   }
 
   get databaseBytes(): number {
@@ -625,7 +637,7 @@ export class NodeHost implements RequestContext {
       if (this.node.isBusy) this.dispatch({ type: "time-passed", nowMs });
       this.#requests.checkTime(nowMs);
       this.#replication.check();
-      this.#watch.writer.check();
+      this.#watch.writer.check(this.diskWaitMs);
       // A streamed result pins the log from its snapshot on, so a client that stops reading could fill the disk.
       const isLogHeld = this.node.logBytes >= this.#options.sizes.logBytesMax * 2;
       this.#requests.cancelAbandoned(nowMs, isLogHeld ? idleMsMax : Number.POSITIVE_INFINITY);

@@ -1,6 +1,7 @@
 import type { NodeId } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import { defaultRaftOptions, type RaftOptions } from "../../consensus/raft/mod.ts";
+import { diskStallMs } from "../replication/mod.ts";
 
 /** Raft's options in ticks, and the length of a tick. */
 export interface RaftSettings {
@@ -33,6 +34,7 @@ export function raftSettings(config: Config, id: NodeId): RaftSettings {
     heartbeatTicks,
     commitTicks: ticks(commitMs),
     transferTicks: candidateTimeoutTicks,
+    diskStallTicks: Math.max(electionTimeoutTicks, ticks(diskStallMs)),
   };
   return { options, tickMs };
 }

@@ -16,6 +16,8 @@ export class FullDisk {
   reason: string | null = null;
   /** True if replicated entries or a vote are waiting for space, so that this node falls behind. */
   isWaiting = false;
+  /** Why the leader's database did not fit. Null once the log has advanced, because only that shows that the node is catching up. */
+  downloadError: string | null = null;
 
   constructor({ timers, log }: { readonly timers: Timers; readonly log: Logger }, retry: () => void) {
     this.#timers = timers;

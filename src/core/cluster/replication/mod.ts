@@ -3,7 +3,7 @@
 export type { FullDisk } from "./full-disk.ts";
 export type { LogFeed } from "./log-feed.ts";
 export { decodeConfiguration } from "./membership-codec.ts";
-export { NodeDisk } from "./node-disk.ts";
+export { diskStallMs, NodeDisk } from "./node-disk.ts";
 export { type FileEraser, Replication } from "./replication.ts";
 export type { RowFeed } from "./row-feed.ts";
 export { snapshotCalls } from "./snapshot-calls.ts";

@@ -1,15 +1,17 @@
 import type { DiskSpace, Files } from "../../ports/mod.ts";
 import { reservedSpaceBytes } from "../../storage/log/mod.ts";
 
+/** A disk access that takes this long makes a node unready, and may cost it the leadership. */
+export const diskStallMs = 5_000;
 const asSize = (bytes: number): number => Math.min(Math.max(0, Math.floor(bytes)), Number.MAX_SAFE_INTEGER);
 
-/** Measures this node's free disk space, for reporting to peers. */
+/** Reports this node's free disk space to peers and metrics, and the disk's faults to readiness probes. */
 export class NodeDisk {
-  readonly #files: Pick<Files, "space">;
+  readonly #files: Pick<Files, "space" | "exists">;
   readonly #folder: string;
   readonly #segmentBytes: number;
 
-  constructor(files: Pick<Files, "space">, folder: string, segmentBytes: number) {
+  constructor(files: Pick<Files, "space" | "exists">, folder: string, segmentBytes: number) {
     this.#files = files;
     this.#folder = folder;
     this.#segmentBytes = segmentBytes;
@@ -20,21 +22,28 @@ export class NodeDisk {
    * again, and twice the reserve, so that a nearly full disk reports none.
    */
   spaceForGrowth(logBytes: number): number {
-    const space = this.#space();
+    const space = this.measure();
     return space === null ? 0 : asSize(space.freeBytes - logBytes - 2 * this.#keptBytes(space));
   }
 
   /** Returns the database size at which a leader with this disk would refuse to grow. `fileBytes` is the current file size. */
   databaseBytesMax(fileBytes: number): number {
-    const space = this.#space();
+    const space = this.measure();
     return asSize(space === null ? Number.POSITIVE_INFINITY : fileBytes + space.freeBytes - this.#keptBytes(space));
+  }
+
+  /** Returns why the disk is unusable, or null. `waitMs` is how long the engine has been waiting for it. */
+  fault(waitMs: number): string | null {
+    if (waitMs >= diskStallMs) return `disk stalled: an access has not finished for ${Math.floor(waitMs / 1000)}s`;
+    return this.#files.exists(`${this.#folder}/hard-state`) ? null : "data directory is missing";
   }
 
   #keptBytes({ totalBytes }: DiskSpace): number {
     return reservedSpaceBytes(this.#segmentBytes, totalBytes);
   }
 
-  #space(): DiskSpace | null {
+  /** Returns null if the file system does not tell. */
+  measure(): DiskSpace | null {
     try {
       return this.#files.space(this.#folder);
     } catch {

@@ -166,7 +166,10 @@ export class Replication {
     "fetch-ask": (message) => this.#receiver.receive(message),
     "fetch-done": (message) => this.#receiver.receive(message),
     "fetch-damaged": (message) => this.#receiver.receive(message),
-    "fetch-failed": (message) => this.#receiver.receive(message),
+    "fetch-failed": (message) => {
+      if (message.isDiskFull) this.disk.downloadError = `no room for the leader's database: ${message.reason}`;
+      this.#receiver.receive(message);
+    },
     "image-chunk": ({ id, bytes }) => this.snapshots.pagesRead(id, bytes),
     "rows-read": ({ id, found }) => this.rows.found(id, found),
     "rows-erased": ({ isDone }) => this.eraser.answered(isDone),
@@ -271,6 +274,7 @@ export class Replication {
 
   /** Records entries that the engine has appended (see `UncommittedItems.logged`). */
   logged({ ticket, frames = [], answers = [], settings = [], rows = [] }: LoggedEntries): void {
+    this.disk.downloadError = null;
     const { ahead } = this.#host.history();
     ahead.logged(ticket, frames);
     this.#host.recent().logged(ahead.valid(answers));

@@ -219,6 +219,10 @@ export class ClusterNode {
       case "tick":
         this.#step({ type: "tick" });
         return;
+      case "disk-stalled":
+        this.#transfer.tryStart(true);
+        this.#step(event);
+        return;
       case "time-passed":
         this.#timePassed(event.nowMs);
         return;

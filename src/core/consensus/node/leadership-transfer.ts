@@ -35,10 +35,10 @@ export class LeadershipTransfer {
     this.tryStart();
   }
 
-  /** Starts the transfer once the engine is idle. */
-  tryStart(): void {
+  /** Starts the transfer once the engine is idle, or once its disk has stalled, since it may never become idle then. */
+  tryStart(isDiskStalled = false): void {
     const transfer = this.#waiting;
-    if (transfer === null || this.#context.inFlight.groupsRunning > 0) return;
+    if (transfer === null || (this.#context.inFlight.groupsRunning > 0 && !isDiskStalled)) return;
     this.#waiting = null;
     this.#context.writes.isPaused = false;
     this.#context.raftRequests.add(transfer.request, "operation");

@@ -5,6 +5,7 @@ import type {
   HardState,
   LogSummary,
   Message,
+  RaftInput,
   ReadRequester,
   Snapshot,
 } from "../raft/mod.ts";
@@ -159,6 +160,7 @@ export type NodeEvent =
   | { readonly type: "group-delay-passed" }
   /** One unit of Raft's time has passed. */
   | { readonly type: "tick" }
+  | Extract<RaftInput, { type: "disk-stalled" }>
   /** Sent at intervals while `isBusy`. */
   | { readonly type: "time-passed"; readonly nowMs: number }
   /** Drains the requests in flight, takes a final checkpoint, then closes the log. */

@@ -54,6 +54,8 @@ export interface RaftOptions {
   readonly snapshotRetryTicks: number;
   /** Timeout of a leadership transfer. Thesis §3.10 suggests one election timeout. */
   readonly transferTicks: number;
+  /** A leader steps down once its disk has stalled for this long on entries that a majority has stored without it. */
+  readonly diskStallTicks: number;
 }
 
 /** Options for a tick of 50 ms. Equal to rqlite's defaults where it has the same option. */
@@ -73,6 +75,7 @@ export const defaultRaftOptions: Omit<RaftOptions, "id"> = {
   catchUpSilenceTicks: 200,
   snapshotRetryTicks: 20,
   transferTicks: 20,
+  diskStallTicks: 100,
 };
 
 /** Validates the options. The error names the first violated constraint. */
@@ -139,6 +142,8 @@ export type RaftInput =
   | { readonly type: "receive"; readonly message: Message; readonly bodies: unknown }
   /** A peer's address refuses connections, so its process has probably died. */
   | { readonly type: "peer-gone"; readonly id: NodeId }
+  /** The engine has been waiting for one disk access for `ticks`. Repeated as long as it does. */
+  | { readonly type: "disk-stalled"; readonly ticks: number }
   /** The hard state of this ticket is on disk, and so are all earlier ones. */
   | { readonly type: "hard-state-saved"; readonly ticket: Ticket }
   /**

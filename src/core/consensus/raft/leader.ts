@@ -1,7 +1,7 @@
 /** The leader's rules (§5.3 and §5.4): taking office, handling responses, and advancing the commit index. */
 import { assert, logIndex, type NodeId } from "../../base/mod.ts";
 import { becomeFollower } from "./follower.ts";
-import { advanceJoining, configurationCommitted, tickJoining, trackMembers } from "./membership.ts";
+import { advanceJoining, configurationCommitted, resign, tickJoining, trackMembers } from "./membership.ts";
 import type { AppendEntriesResponse } from "./messages.ts";
 import { hasMajority, heldByMajority, type Progress, ReadQueue, ReadQuorum } from "./progress.ts";
 import { advanceReads, tickReads } from "./reads.ts";
@@ -118,6 +118,21 @@ const hasMajorityContact = (server: Server, leader: Leader): boolean =>
     return server.nowTick - contactTick <= server.options.leaderLeaseTicks;
   });
 
+/**
+ * Steps down if the disk has stalled while a majority of other voters respond and have not been waiting for theirs. Without an entry that
+ * they have stored meanwhile, their disks may be just as slow, so the leader waits twice as long.
+ */
+export function diskStalled(server: Server, ticks: number): void {
+  const { role, nowTick, options } = server;
+  const ticksMax = options.diskStallTicks * (server.commitIndex > server.durableIndex ? 1 : 2);
+  if (role.name !== "leader" || role.transfer !== null || ticks < ticksMax) return;
+  const isHealthy = (voter: NodeId): boolean => {
+    const { contactTick = Number.NEGATIVE_INFINITY, syncingTick = nowTick } = role.progress.get(voter) ?? {};
+    return nowTick - contactTick <= options.leaderLeaseTicks && nowTick - syncingTick >= ticksMax;
+  };
+  if (hasMajority(server.voters, isHealthy)) resign(server, role);
+}
+
 /** Handles the result of AppendEntries: updates nextIndex and matchIndex (Figure 2, Rules for Servers, Leaders). */
 export function receiveAppendEntriesResponse(server: Server, message: AppendEntriesResponse): void {
   const leader = server.role;
@@ -130,6 +145,7 @@ export function receiveAppendEntriesResponse(server: Server, message: AppendEntr
   let advanced = false;
   if (message.success) {
     assert(message.matchIndex <= server.log.lastIndex, `I7: ${message.from} matches beyond the leader's log`);
+    if (message.matchIndex < message.prevLogIndex) progress.syncingTick = server.nowTick;
     advanced = progress.advanceMatch(message.matchIndex);
     startReplicating(server, progress, message);
   } else backtrack(server, leader, progress, message);

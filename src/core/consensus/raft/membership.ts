@@ -123,6 +123,11 @@ export function configurationCommitted(server: Server, leader: Leader): void {
     server.outbox.push({ type: "completed", request: change.request });
   }
   if (server.log.latest.index > server.commitIndex || isVoter(server.configuration, server.id)) return;
+  resign(server, leader);
+}
+
+/** Steps down, and tells the best voter to stand for election, so that the cluster need not wait for a timeout. */
+export function resign(server: Server, leader: Leader): void {
   for (const id of leader.progress.keys()) heartbeat(server, leader, id);
   const successor = bestVoter(server, leader);
   if (successor !== null) server.send(successor, { type: "timeout-now" });

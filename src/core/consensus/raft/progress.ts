@@ -101,6 +101,8 @@ export class Progress {
   round = 0;
   /** Tick of the follower's last response, whatever its result. */
   contactTick: number;
+  /** Tick of the last response which showed that the follower had entries that were not on its disk yet. */
+  syncingTick = Number.NEGATIVE_INFINITY;
   /** Tick of the last message to the follower. */
   sentTick: number;
   /** Tick of the last out-of-band heartbeat, or at which the window became non-empty if that is later. */

@@ -38,7 +38,7 @@ import {
   type RoleName,
 } from "./interface.ts";
 import { checkInvariants } from "./invariants.ts";
-import { advanceCommit, leaderTicksAtOnce, receiveAppendEntriesResponse, tickLeader } from "./leader.ts";
+import { advanceCommit, diskStalled, leaderTicksAtOnce, receiveAppendEntriesResponse, tickLeader } from "./leader.ts";
 import { configurationAppended, requestChange } from "./membership.ts";
 import type { AppendEntries, Message } from "./messages.ts";
 import { requestRead } from "./reads.ts";
@@ -320,6 +320,9 @@ export class Raft {
         break;
       case "peer-gone":
         leaderGone(server, input.id);
+        break;
+      case "disk-stalled":
+        diskStalled(server, input.ticks);
         break;
       case "hard-state-saved":
         server.hardStateSaved(input.ticket);

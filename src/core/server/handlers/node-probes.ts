@@ -35,6 +35,8 @@ export class NodeProbes {
   readonly #closing: AbortSignal;
   /** A node that removed itself never received that entry, so its log wrongly lists it until it has caught up once. */
   #mayHaveLeft: boolean;
+  /** Whether this node's membership is on its disk. Stays true during later changes, which concern other nodes. */
+  #isMember = false;
 
   constructor(host: NodeHost, fullLeader: FullLeader, clock: Clock, timers: Timers, closing: AbortSignal) {
     this.#host = host;
@@ -67,7 +69,9 @@ export class NodeProbes {
   }
 
   async readiness({ sync, timeoutMs, retries }: ReadinessCall): Promise<Readiness> {
-    const { cluster, node, disk } = this.#host;
+    const { cluster, node, disk, space } = this.#host;
+    const reason = space.fault(this.#host.diskWaitMs);
+    if (reason !== null) return { type: "disk-failed", reason };
     const leader = cluster.leaderMember;
     const percent = this.#host.downloadPercent;
     if (percent !== null && (cluster.own === null || this.#mayHaveLeft)) return { type: "copying", percent };
@@ -79,7 +83,9 @@ export class NodeProbes {
     if (this.#mayHaveLeft && (await this.#reaches(index, sync ? timeoutMs : commitLagMs)))
       this.#mayHaveLeft &&= cluster.own === null || cluster.configurationIndex > node.commitIndex;
     // A joining node knows the leader before it is a member.
-    if (cluster.own === null || this.#mayHaveLeft || disk.isWaiting) return { type: "store-not-ready" };
+    this.#isMember = cluster.own !== null && (this.#isMember || cluster.configurationIndex <= node.lastIndex);
+    const isBehind = disk.isWaiting || disk.downloadError !== null;
+    if (!this.#isMember || this.#mayHaveLeft || isBehind) return { type: "store-not-ready" };
     if (this.#fullLeader.isStuck) return { type: "disk-full", isAlone: cluster.others.length === 0 };
     if (this.#host.writer.isStalled) return { type: "writer-stalled", busyMs: this.#host.writer.busyMs };
     if (!sync) return { type: "ready" };

@@ -8,6 +8,7 @@ import type { FolderSizes } from "../../storage/work/mod.ts";
 /** Returns the section `store` of `/status` for an open store. It names a leader only if the node `hasBegun`. */
 export function storeReport(config: Config, host: NodeHost, sizes: FolderSizes, hasBegun: boolean): PlainObject {
   const { commitIndex } = host.node;
+  const diskFull = host.disk.reason ?? host.disk.downloadError;
   const leader = hasBegun ? host.cluster.leaderMember : null;
   return {
     addr: config.raftAdvertised.text,
@@ -22,7 +23,7 @@ export function storeReport(config: Config, host: NodeHost, sizes: FolderSizes, 
     dir: config.dataFolder,
     dir_size: sizes.folderBytes,
     dir_size_friendly: friendlySize(sizes.folderBytes),
-    ...(host.disk.reason === null ? {} : { disk_full: host.disk.reason }),
+    ...(diskFull === null ? {} : { disk_full: diskFull }),
     election_timeout: goDuration(config.electionTimeoutMs),
     fsm_index: commitIndex,
     fsm_term: host.cluster.term,

@@ -177,6 +177,9 @@ export function addNodeGauges(
         other: last.folderBytes - last.logBytes - last.changeBytes,
       }),
     );
+    const disk = (open: NodeHost, part: "freeBytes" | "totalBytes"): Reading => open.space.measure()?.[part] ?? null;
+    gauge("quolite_disk_free_bytes", "Free space on the data directory's disk", (open) => disk(open, "freeBytes"));
+    gauge("quolite_disk_size_bytes", "Size of the data directory's disk", (open) => disk(open, "totalBytes"));
     gauge(
       "quolite_page_index_versions",
       "Page versions in the log that have not been checkpointed into db.sqlite",

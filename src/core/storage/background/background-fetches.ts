@@ -60,7 +60,7 @@ export class BackgroundFetches {
   #withDiskSpace(id: number, act: () => void): void {
     unlessDiskFull(act, (reason) => {
       this.drop(false);
-      this.#ports.post({ type: "fetch-failed", id, reason });
+      this.#ports.post({ type: "fetch-failed", id, reason, isDiskFull: true });
     });
   }
 }

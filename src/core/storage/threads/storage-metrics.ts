@@ -47,13 +47,14 @@ class WriterWatch {
   }
 
   /** Logs each stall once. Call it periodically while requests are in flight. */
-  check(): void {
+  check(diskWaitMs: number): void {
     if (this.#isLogged || !this.isStalled) return;
     this.#isLogged = true;
-    this.#log(
-      `the writer has made no progress for ${goDuration(stalledMs)}, and all writes wait. Either the disk hangs, or a statement ` +
-        "without a time limit is running: disconnect its client, and set db_timeout or the database's timeout_ms",
-    );
+    const cause =
+      diskWaitMs > stalledMs / 2
+        ? "the disk does not respond"
+        : "all writes wait. If a statement without a time limit is running, disconnect its client, and set db_timeout or the database's timeout_ms";
+    this.#log(`the writer has made no progress for ${goDuration(stalledMs)}, and ${cause}`);
   }
 }
 

@@ -129,7 +129,7 @@ export type FromBackground =
   | { readonly type: "fetch-done"; readonly id: number; readonly image: CheckedImage }
   /** The chunk for this request was unusable. The request remains open. */
   | { readonly type: "fetch-damaged"; readonly id: number; readonly ask: PageRequest }
-  | { readonly type: "fetch-failed"; readonly id: number; readonly reason: string }
+  | { readonly type: "fetch-failed"; readonly id: number; readonly reason: string; readonly isDiskFull?: boolean }
   /** Null if the file no longer exists. */
   | { readonly type: "image-chunk"; readonly id: number; readonly bytes: Uint8Array<ArrayBuffer> | null }
   /** The next bytes of a file. */

@@ -13,6 +13,7 @@ import type {
 import type { EntryReplies, MembershipEntry, SettingsChange, SettingsEntry } from "../log/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 import type { EntryRows } from "../rows/mod.ts";
+import type { DiskWatch } from "./disk-watch.ts";
 import type { PackedRequests } from "./packed-requests.ts";
 import type { PackedResults } from "./packed-results.ts";
 import { createCells } from "./shared-cells.ts";
@@ -43,6 +44,7 @@ export interface EngineData extends ThreadData {
   /** Maximum bytes of entries retained in the log after a checkpoint. */
   readonly keptBytesMax: number;
   readonly appendsPosted: AppendsPosted;
+  readonly diskCalls: DiskWatch["calls"];
 }
 
 /** Reason of an `install-refused`. */

@@ -21,6 +21,7 @@ export {
   setPageCount,
   setRollbackJournal,
 } from "./database-header.ts";
+export { countCalls, DiskWatch } from "./disk-watch.ts";
 export {
   countAppend,
   createAppendsPosted,

@@ -25,7 +25,7 @@ import type {
   StartScripts,
   ToBackground,
 } from "../work/mod.ts";
-import { handleMessage, ReportedCalls, type SharedCalls } from "../work/mod.ts";
+import { countCalls, handleMessage, ReportedCalls, type SharedCalls } from "../work/mod.ts";
 import type { InlineWriter, InlineWriterOptions } from "../writer/mod.ts";
 import { importEngineWorker, importInlineWriter } from "../writer/mod.ts";
 import { sqliteLoaders, type WorkerPorts } from "./sqlite-loaders.ts";
@@ -113,8 +113,9 @@ function scriptPlace({ isThread, post }: WorkerScope, shared: SharedCalls | null
   };
 }
 
-async function startEngine(scope: WorkerScope, ports: WorkerPorts, post: Post): Promise<Outcome<Receive>> {
+async function startEngine(scope: WorkerScope, own: WorkerPorts, post: Post): Promise<Outcome<Receive>> {
   const data = scope.data as EngineData;
+  const ports = { ...own, files: countCalls(own.files, data.diskCalls) };
   const loadSqlite = sqliteLoaders(data, ports, scriptPlace(scope)).writer;
   const loading = loadSqlite();
   // Avoids an unhandled rejection until the promise is awaited below.

@@ -128,6 +128,7 @@ describe("the engine", () => {
       segmentBytes: 256 * 1024,
       keptBytesMax: 1 << 20,
       appendsPosted: node.appendsPosted,
+      diskCalls: new Int32Array(1),
     });
     expect(await engine.receive()).toMatchObject({ type: "failed" });
   });

@@ -13,6 +13,7 @@ import {
   type CommitWork,
   createAppendsPosted,
   createCancelTokens,
+  DiskWatch,
   type FromBackground,
   type FromEngine,
   type FromReader,
@@ -99,6 +100,7 @@ export class SmallNode {
         segmentBytes: this.#segmentBytes,
         keptBytesMax: 1 << 20,
         appendsPosted: this.appendsPosted,
+        diskCalls: new DiskWatch().calls,
       },
       this.files,
     );

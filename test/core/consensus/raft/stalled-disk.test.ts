@@ -1,0 +1,62 @@
+import { expect, test } from "vitest";
+import { logIndex, type NodeId, term } from "../../../../src/core/base/mod.ts";
+import { OneServer, s1, s2, s3, s4, s5 } from "./one-server.ts";
+
+const diskStallTicks = 30;
+
+/** Returns a leader whose log ends with its committed no-op, entry 1. */
+const leaderOf = (...followers: readonly NodeId[]): OneServer =>
+  new OneServer({ voters: [s1, ...followers], options: { diskStallTicks } }).begin(followers);
+
+/** Responds to a heartbeat as a follower that has entry 2, but not on its disk. */
+function syncing(server: OneServer, from: NodeId): void {
+  const indexes = { prevLogIndex: logIndex(2), matchIndex: logIndex(1), hintIndex: logIndex(2) };
+  server.receive(from, 1, { type: "append-entries-response", success: true, ...indexes, hintTerm: term(1), round: 0 });
+}
+
+/** Stalls the disk while the followers `respond` at each tick. Returns the tick at which the leader steps down, or null. */
+function stall(server: OneServer, respond: (ticks: number) => unknown): number | null {
+  for (let ticks = 1; ticks <= 10 * diskStallTicks; ticks++) {
+    respond(ticks);
+    server.tick(1).step({ type: "disk-stalled", ticks });
+    if (server.raft.role !== "leader") return ticks;
+  }
+  return null;
+}
+
+test("a leader hands over when its followers have stored what its own disk stalls on", () => {
+  const server = leaderOf(s2, s3).appendOwn();
+  expect(stall(server, () => server.match(s2, 2).match(s3, 2))).toBe(diskStallTicks);
+  expect(server.sent("timeout-now")).toHaveLength(1);
+});
+
+test("it waits twice as long if the followers have had nothing to store", () => {
+  const server = leaderOf(s2, s3);
+  expect(stall(server, () => server.match(s2, 1).match(s3, 1))).toBe(2 * diskStallTicks);
+});
+
+test("the wait begins only when slow followers have finished their own syncs", () => {
+  const server = leaderOf(s2, s3).appendOwn();
+  const respond = (ticks: number): void => {
+    for (const id of [s2, s3])
+      if (ticks <= 100) syncing(server, id);
+      else server.match(id, 2);
+  };
+  expect(stall(server, respond)).toBe(99 + diskStallTicks);
+});
+
+test("three healthy voters of five are enough", () => {
+  const server = leaderOf(s2, s3, s4, s5).appendOwn();
+  expect(stall(server, () => syncing(server.match(s2, 2).match(s3, 2).match(s4, 2), s5))).toBe(diskStallTicks);
+  expect(server.sent("timeout-now")[0]?.to).not.toBe(s5);
+});
+
+test.each<[string, readonly NodeId[], (server: OneServer) => unknown]>([
+  ["it is alone", [], () => undefined],
+  ["it has one follower", [s2], (server) => server.match(s2, 2)],
+  ["one of two followers is down", [s2, s3], (server) => server.match(s2, 2)],
+  ["the disk of one of two followers stalls too", [s2, s3], (server) => syncing(server.match(s2, 2), s3)],
+])("a leader stays if %s", (_, followers, respond) => {
+  const server = leaderOf(...followers).appendOwn();
+  expect(stall(server, () => respond(server))).toBeNull();
+});
