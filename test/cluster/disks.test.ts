@@ -71,14 +71,6 @@ test("a leader is replaced if its disk hangs before a large write could be repli
   expect(await cluster.leader()).not.toBe(leader);
 });
 
-test("a leader is replaced if its main thread hangs in a sync", async ({ skip }) => {
-  const { leader, follower } = await clusterWithTable();
-  for (let row = 0; row < 300; row++) await write(leader, "INSERT INTO foo VALUES(1)");
-  await hang(leader, skip);
-  await write(follower, "INSERT INTO foo VALUES(2)");
-  expect((await follower.view())?.leader).not.toBe(leader.id);
-});
-
 test("a transfer of the leadership does not wait for a hung disk", async ({ skip }) => {
   const { cluster, leader, follower } = await clusterWithTable();
   await hang(leader, skip);
@@ -91,9 +83,11 @@ test("a transfer of the leadership does not wait for a hung disk", async ({ skip
 
 test("while all disks hang, the leader stays and every node says why it isn't ready", async ({ skip }) => {
   const { cluster, leader } = await clusterWithTable();
+  // After so many small writes, a single node would sync on its main thread.
+  for (let row = 0; row < 300; row++) await write(leader, "INSERT INTO foo VALUES(1)");
   const term = await metric(leader, "quolite_raft_term");
   const resumes = await Promise.all(cluster.nodes.map((node) => hang(node, skip)));
-  const writing = write(leader, insert);
+  const writing = write(leader, "INSERT INTO foo VALUES(2)");
   await later(12_000);
   for (const node of cluster.nodes) expect(await readiness(node)).toMatch(stalled);
   for (const resume of resumes) resume();

@@ -206,7 +206,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/threads/frame-history.ts",
     from: "return [...this.#committed, ...this.ahead.items];",
     to: "return this.#committed;",
-    where: three,
+    where: { ...alone, replicas: 2 },
     seedsMax: 120,
   },
   {

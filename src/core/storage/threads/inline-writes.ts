@@ -39,6 +39,8 @@ export interface InlineWritesEvents {
   message(message: FromEngine): void;
   /** Returns the number of requests that the node has accepted so far. */
   requestsTotal(): number;
+  /** Returns true if other voters wait for this node's heartbeats or responses, which a slow sync on the main thread would hold up. */
+  isInQuorum(): boolean;
   /** Registers the main thread as a reader of the log after `base`, until `left` is called. */
   joined(base: FrameHistory["base"]["index"]): void;
   left(): void;
@@ -335,12 +337,12 @@ export class InlineWrites {
     return this.#syncMs >= inlineWrite.syncMsMax || nowMs < this.#slowDiskUntilMs;
   }
 
-  /** Whether, on average, more than `othersMax` other requests would have to wait for a write of `ownRequests` requests. */
+  /** Whether other voters, or on average more than `othersMax` other requests, would have to wait for a write of `ownRequests` requests. */
   #isBusy(ownRequests: number, othersMax = inlineWrite.otherRequestsMax): boolean {
     const total = this.#events.requestsTotal();
     this.#otherRequests += (total - this.#requestsTotal - ownRequests - this.#otherRequests) / 8;
     this.#requestsTotal = total;
-    return this.#otherRequests > othersMax;
+    return this.#otherRequests > othersMax || this.#events.isInQuorum();
   }
 
   #orBreak<T>(write: () => T): T {

@@ -1,4 +1,4 @@
-import type { NodeEvent } from "../../consensus/node/mod.ts";
+import type { ClusterState, NodeEvent } from "../../consensus/node/mod.ts";
 import { failureText, type RuntimePorts, type Timers, type WorkerHandle, type Workers } from "../../ports/mod.ts";
 import {
   type BackgroundData,
@@ -45,6 +45,7 @@ type InlinePorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files">;
 interface InlineContext {
   readonly cancelTokens: Pick<CancelTokenPool, "takenTotal">;
   readonly store: { readonly history: FrameHistory };
+  readonly cluster: ClusterState;
   dispatch(event: NodeEvent): void;
 }
 
@@ -131,6 +132,7 @@ export class StorageThreads {
       loadInlineWriter({ ...this.#engineData, memory: this.memory.share() }, ports, post);
     const events: InlineWritesEvents = {
       requestsTotal: () => node.cancelTokens.takenTotal,
+      isInQuorum: () => node.cluster.others.some(({ voter }) => voter) && node.cluster.own?.voter === true,
       post: (message) => this.#engine.post(message),
       message: (message) => this.#fromEngine(message),
       joined: (through) => node.dispatch({ type: "reader-joined", reader: inlineWriter, through }),

@@ -44,6 +44,7 @@ let isShared: boolean;
 let breaks: boolean;
 let hasSqlite: boolean;
 let isFull: boolean;
+let isInQuorum: boolean;
 let soon: (() => void)[];
 let history: FrameHistory;
 let requests: number;
@@ -152,6 +153,7 @@ beforeEach(async () => {
   [isRun, isShared, breaks, requests] = [true, true, false, 0];
   hasSqlite = false;
   isFull = false;
+  isInQuorum = false;
   [hear, said] = [() => undefined, null];
   quick = new InlineWrites(
     { clock: { nowMs: () => 0, monotonicMs: () => nowMs }, timers: { soon: (run) => soon.push(run) } },
@@ -164,6 +166,7 @@ beforeEach(async () => {
       post: ({ type }) => told.push(type),
       message: (message) => hear(message),
       requestsTotal: () => requests,
+      isInQuorum: () => isInQuorum,
       joined: (index) => told.push(`joined at ${index}`),
       left: () => told.push("left"),
     },
@@ -194,6 +197,16 @@ describe("inline writes", () => {
     expect(take()).toEqual([]);
     turn();
     expect(take()).toEqual(["sync"]);
+  });
+
+  test("end for good once the node is one of several voters", () => {
+    lent();
+    take();
+    isInQuorum = true;
+    write();
+    expect(take()).toEqual(["sync", "return-write-lease", "left", "run-group"]);
+    for (let written = 0; written < 50; written++) write();
+    expect(new Set(take())).toEqual(new Set(["run-group"]));
   });
 
   test("are synced at once if there is no other node", () => {
