@@ -15,6 +15,8 @@ const slotUsedBytes = 200;
 const hardStateUsedBytes = 40;
 /** Mean time between the end of an ambush and the next one. */
 const ambushMs = 500;
+/** Mean times between two hangs of a disk. Null means never. */
+const hangMeansMs = [null, null, null, 10_000, 40_000] as const;
 
 /** The faults of one machine, and the restarts of its node. */
 export class Faults {
@@ -25,6 +27,8 @@ export class Faults {
   readonly #dice: Dice;
   /** The longest pause of a thread so far. */
   pauseMostMs = 0;
+  /** Set when the main thread waits for a hung disk, which pauses the whole node. */
+  isFrozen = false;
   #isOver = false;
   #stopsAtCommit = false;
   /** The remaining steps of the current ambush. */
@@ -72,6 +76,7 @@ export class Faults {
     this.#every(ioErrorMs, () => this.#failInCall(dice.pick([3, 30, 300])));
     this.#every(fullDiskMs, () => this.#fillDisk());
     this.#every(slowDiskMs, () => this.#slowDown());
+    this.#every(dice.pick(hangMeansMs), () => this.hang(dice.random() * dice.pick([500, 3_000, 12_000])));
     this.#every(clockMs, () => node.shiftClock((dice.random() - 0.5) * dice.pick([100, 10_000, 10_000_000])));
     this.#every(stopMs, () => {
       if (!node.isUp) return;
@@ -129,6 +134,26 @@ export class Faults {
     this.#node.pause(ms);
     if (clocks === "frozen") this.#node.process?.freezeClocks(ms);
     return true;
+  }
+
+  /** Makes the syncs of the current process hang until `ms` from now. */
+  hang(ms: number): void {
+    const { process, name } = this.#node;
+    if (process === null || process.faults.hangsUntilMs > this.#world.nowMs) return;
+    this.#world.line(name, `disk hangs for ${Math.round(ms)} ms`);
+    process.faults.hangsUntilMs = this.#world.nowMs + ms;
+    process.onHang = (thread, hungMs) => {
+      this.#hit("disk hangs");
+      if (!thread.name.endsWith("/main")) return;
+      this.isFrozen = true;
+      this.pauseMostMs = Math.max(this.pauseMostMs, hungMs);
+      this.#hit("main thread hangs in a sync");
+    };
+  }
+
+  /** Whether a sync that begins now would hang. */
+  get isHanging(): boolean {
+    return (this.#node.process?.faults.hangsUntilMs ?? 0) > this.#world.nowMs;
   }
 
   /** Pauses all reader threads, so that their messages pile up while the other threads go on. */

@@ -11,6 +11,8 @@ export const sometimes: readonly string[] = [
   "I/O error",
   "disk full",
   "disk slow",
+  "disk hangs",
+  "main thread hangs in a sync",
   "thread paused",
   "serving thread crashed",
   "thread overtaken in a call",
@@ -70,6 +72,9 @@ export const sometimes: readonly string[] = [
   "all disks full",
   "growth stopped for the followers' disks",
   "leader with a full disk hands over",
+  "leader with a hung disk replaced",
+  "leader with a hung disk has no successor",
+  "leadership transferred from a hung disk",
   "declined: leadership transfer timeout",
   // Logs and snapshots.
   "logs found to differ",

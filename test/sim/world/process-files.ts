@@ -25,6 +25,8 @@ export interface FileFaults {
   stopLosesPower: boolean;
   /** Factor for the duration of each call. */
   slowness: number;
+  /** No sync returns before this time. */
+  hangsUntilMs: number;
 }
 
 /** Events of a disk. */
@@ -37,6 +39,8 @@ export interface FileEvents {
   written(path: string, bytes: Uint8Array, position: number): void;
   /** Called when the written data of a file is on the disk. */
   synced(path: string): void;
+  /** Called when a thread begins a sync that hangs until `untilMs`. */
+  hanging(thread: Thread, untilMs: number): void;
   /** Called when a fault was injected. */
   faulted(what: string): void;
   /** Ends the process at once, in the middle of the call. */
@@ -185,6 +189,11 @@ export class ProcessFiles implements Files {
 
   #sync(): void {
     const { syncMs, stallChance } = this.#tempo;
+    const { hangsUntilMs } = this.#faults;
+    if (hangsUntilMs > this.#thread.localMs) {
+      this.#events.hanging(this.#thread, hangsUntilMs);
+      this.#thread.spend(hangsUntilMs - this.#thread.localMs);
+    }
     const stalledMs = this.#dice.chance(stallChance) ? stallMs : 0;
     this.#thread.spend(syncMs * this.#faults.slowness * (0.5 + this.#dice.random()) + stalledMs);
   }

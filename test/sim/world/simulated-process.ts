@@ -1,7 +1,7 @@
 import { runQuolite } from "../../../src/core/cli/mod.ts";
 import type { NodeSizes } from "../../../src/core/cluster/host/mod.ts";
 import { type Clock, type Process, type RuntimePorts, SftpError } from "../../../src/core/ports/mod.ts";
-import type { FromEngine } from "../../../src/core/storage/work/mod.ts";
+import type { EngineData, FromEngine } from "../../../src/core/storage/work/mod.ts";
 import type { FaultyFiles } from "../faulty-files.ts";
 import type { Dice } from "./dice.ts";
 import { type DiskTempo, type FileEvents, type FileFaults, ProcessFiles } from "./process-files.ts";
@@ -65,7 +65,13 @@ export class SimulatedProcess {
     stopsAtSyncs: false,
     stopLosesPower: true,
     slowness: 1,
+    hangsUntilMs: 0,
   };
+  /** Called when a thread begins a sync that hangs for `ms`. */
+  onHang: (thread: Thread, ms: number) => void = () => {};
+  readonly #hanging = new Set<Thread>();
+  /** The engine's count of its disk accesses, which the main thread reads. */
+  #diskCalls: Int32Array = new Int32Array(1);
   readonly threads: Thread[] = [];
   readonly #signals: ((signal: "SIGINT" | "SIGTERM") => void)[] = [];
   readonly #main: Thread;
@@ -91,7 +97,11 @@ export class SimulatedProcess {
       events.exited(code);
     };
     const fileEvents: FileEvents = {
-      calling: (thread, byName) => options.standstills.before(thread, byName),
+      calling: (thread, byName) => {
+        // A standstill would last until the end of the hang, and so would any other that it interrupts.
+        if (!this.#hanging.has(thread)) options.standstills.before(thread, byName);
+      },
+      hanging: (thread, untilMs) => this.#hang(thread, untilMs),
       changing: (thread, what) => events.changing(thread, what),
       written: (path, bytes, position) => events.written(path, bytes, position),
       synced: (path) => events.synced(path),
@@ -131,6 +141,7 @@ export class SimulatedProcess {
         if (role === "engine") events.engineSaid(message as FromEngine);
       },
     };
+    const workers = new SimulatedWorkers(place);
     const ports: RuntimePorts = {
       dns: { addresses: noDns, services: noDns },
       openTerminal: () => Promise.reject(new Error("a node has no terminal")),
@@ -139,7 +150,12 @@ export class SimulatedProcess {
       clock: clock(main),
       timers: place.timers(main),
       entropy: place.entropy,
-      workers: new SimulatedWorkers(place),
+      workers: {
+        start: (role, data, workerEvents) => {
+          if (role === "engine") this.#diskCalls = (data as EngineData).diskCalls;
+          return workers.start(role, data, workerEvents);
+        },
+      },
       serveHttp: place.serveHttp(main),
       httpClient: options.store.clientOf(main),
       sftp: { connect: () => Promise.reject(new SftpError("disconnected", "no other services here")) },
@@ -175,6 +191,20 @@ export class SimulatedProcess {
   freezeClocks(ms: number): void {
     const fromMs = Math.max(this.#world.nowMs, this.#freezes.at(-1)?.toMs ?? 0);
     this.#freezes.push({ fromMs, toMs: fromMs + ms });
+  }
+
+  /** A thread's work runs ahead of virtual time, so its shared memory is set back to the state in the sync until that returns. */
+  #hang(thread: Thread, untilMs: number): void {
+    this.onHang(thread, untilMs - thread.localMs);
+    this.#hanging.add(thread);
+    this.#world.at(untilMs, () => this.#hanging.delete(thread));
+    if (!thread.name.includes("/engine")) return;
+    const calls = this.#diskCalls;
+    const during = Atomics.load(calls, 0);
+    this.#world.at(thread.localMs, () => {
+      const after = Atomics.exchange(calls, 0, during);
+      this.#world.at(untilMs, () => Atomics.store(calls, 0, after));
+    });
   }
 
   #look(thread: Thread, { clockMs, clockRate }: ProcessOptions): number {
