@@ -49,7 +49,7 @@ async function metric(node: MemberProcess, name: string): Promise<number> {
 
 const stalled = /^503 \[\+\]disk stalled: /;
 
-test("a leader whose disk hangs is replaced, says why, and catches up later", { tags: "gate" }, async ({ skip }) => {
+test("a disk that hangs: its leader is replaced, says why, and catches up", { tags: "gate" }, async ({ skip }) => {
   const { cluster, leader, follower } = await clusterWithTable();
   const resume = await hang(leader, skip);
   const sinceMs = performance.now();
