@@ -1,6 +1,7 @@
 import { Inspector } from "./checks/inspector.ts";
 import { runSeed, type SeedReport } from "./run-seed.ts";
 import type { Wishes } from "./swarm.ts";
+import { releaseCombinedSignals } from "./world/combined-signals.ts";
 import { formatLine, Trace } from "./world/trace.ts";
 import { forgetSqliteUsers, startWasmAtOnce } from "./world/wasm.ts";
 
@@ -29,6 +30,9 @@ export interface SeedResult extends Omit<SeedReport, "coverage"> {
 }
 
 const timelineLines = 60;
+const garbageBytesMax = 400 * 1024 * 1024;
+/** Memory in use after the last collection. */
+let keptBytes = 0;
 
 /** Runs seeds one after the other. Calls `report` after each. */
 export async function runSeeds(range: SeedRange, report: (result: SeedResult) => void): Promise<void> {
@@ -39,7 +43,21 @@ export async function runSeeds(range: SeedRange, report: (result: SeedResult) =>
     const seed = range.first + done * range.stride;
     report(await runOne(seed, range, inspector));
     forgetSqliteUsers();
+    releaseCombinedSignals();
+    collectIfGrown();
   }
+}
+
+/** Collects garbage once enough of it may have piled up. V8 would wait for gigabytes, because of its high limit in `runInProcess`. */
+function collectIfGrown(): void {
+  if (usedBytes() < keptBytes + garbageBytesMax) return;
+  globalThis.gc?.();
+  keptBytes = usedBytes();
+}
+
+function usedBytes(): number {
+  const { heapUsed, arrayBuffers } = process.memoryUsage();
+  return heapUsed + arrayBuffers;
 }
 
 async function runOne(

@@ -39,7 +39,7 @@ export function runInProcess(
   return new Promise((resolve, reject) => {
     const child = spawn(
       process.execPath,
-      [...roomyHeap, heapLimit, ...v8Flags, program, "--range", JSON.stringify(range)],
+      [...roomyHeap, heapLimit, "--expose-gc", ...v8Flags, program, "--range", JSON.stringify(range)],
       {
         env: { GLIBC_TUNABLES: mallocTunables.join(":"), ...process.env },
         stdio: ["ignore", "pipe", "inherit"],
