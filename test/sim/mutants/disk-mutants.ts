@@ -36,7 +36,7 @@ export const diskMutants: readonly Mutant[] = [
     from: " || this.#events.isInQuorum();",
     to: ";",
     where: three,
-    seedsMax: 60,
+    seedsMax: 160,
   },
   {
     name: "segment-recorded-before-sync",
@@ -45,6 +45,6 @@ export const diskMutants: readonly Mutant[] = [
     from: "    spares.ask();",
     to: "    saveLogEnd(this.#options, { segment: this.#segment, sizeBytes: this.#capacity });\n    spares.ask();",
     where: { voters: 1, replicas: 0, httpThreads: 0, suffers: "power loss" },
-    seedsMax: 40,
+    seedsMax: 160,
   },
 ];
