@@ -30,24 +30,27 @@ export class Machine {
   readonly #site: MachineSite;
   /** The database after its last clean stop. Null after another end. */
   stored: StoredDatabase | null = null;
+  /** Whether its disk and its engine are checked against Raft's rules, which a recovery or a restore sets aside. */
+  isWatched = true;
 
   constructor(site: MachineSite, options: NodeOptions, rates: FaultRates) {
-    const { world, network, store, safety } = site;
+    const { world, network, store } = site;
+    const safety = (): RaftSafety | null => (this.isWatched ? site.safety : null);
     const { name } = options;
     this.#site = site;
     this.node = new SimulatedNode(world, network, store, options, {
       exited: (code, words) => this.#exited(code, words),
       stopped: () => this.faults.restartLater(),
-      ended: () => safety.ended(name),
+      ended: () => safety()?.ended(name),
       changing: (what) => this.faults.changing(what),
       faulted: (what) => {
         world.coverage.hit("I/O error");
         this.faults.excuse(`I/O error: ${what}`);
       },
       written: (path, bytes, position) =>
-        safety.written(name, path, bytes, position, (from, length) => this.node.disk.part(path, from, length)),
-      synced: (path) => safety.synced(name, path),
-      engineSaid: (message) => safety.engineSaid(name, message),
+        safety()?.written(name, path, bytes, position, (from, length) => this.node.disk.part(path, from, length)),
+      synced: (path) => safety()?.synced(name, path),
+      engineSaid: (message) => safety()?.engineSaid(name, message),
     });
     this.faults = new Faults(world, site.tides, this.node, rates);
   }

@@ -11,11 +11,12 @@ import { compareDatabases } from "./checks/same-databases.ts";
 import { StreamClients } from "./checks/stream-clients.ts";
 import { WatchClients, watchedQueries } from "./checks/watch-clients.ts";
 import { WebhookReceiver } from "./checks/webhook-receiver.ts";
+import { type DisasterName, Disasters } from "./disasters.ts";
 import type { Faults } from "./faults.ts";
 import { fillLeader } from "./full-leader.ts";
 import { Machine } from "./machine.ts";
 import { Operator } from "./operator.ts";
-import { drawAction, drawOptions, drawWeights, type SwarmOptions, type Wishes } from "./swarm.ts";
+import { drawAction, drawOptions, drawWeights, type SwarmOptions, type Wishes, withDrawnWorkloads } from "./swarm.ts";
 import { Tides } from "./tides.ts";
 import { Weather } from "./weather.ts";
 import { Bank } from "./workload/bank.ts";
@@ -29,6 +30,7 @@ import { Lists } from "./workload/lists.ts";
 import { Locks } from "./workload/locks.ts";
 import { Marks } from "./workload/marks.ts";
 import { OvertakenReads } from "./workload/overtaken-reads.ts";
+import { Payments } from "./workload/payments.ts";
 import { Queue } from "./workload/queue.ts";
 import { Registers } from "./workload/registers.ts";
 import { Retries } from "./workload/retries.ts";
@@ -62,6 +64,7 @@ const stopMsMax = 60_000;
 const answerMsMax = 30_000;
 const convergeMsMax = 60_000;
 const watchMsMax = 300_000;
+const disastersMsMax = 3_600_000;
 /** Probability that the disks of a cluster fill up after the faults. */
 const fullLeaderChance = 0.5;
 /** Number of reads that go through the log beside other writes. */
@@ -84,7 +87,7 @@ export async function runSeed(
   wishes: Wishes = { voters: null, replicas: null },
 ): Promise<SeedReport> {
   const world = new World(seed, trace);
-  const run = new Run(world, inspector, wishes);
+  const run = new Run(world, inspector, withDrawnWorkloads(world.dice("workloads"), wishes));
   let violation: SeedReport["violation"] = null;
   try {
     await run.live();
@@ -127,6 +130,9 @@ class Run {
   readonly #marks: Marks;
   readonly #images: Images;
   readonly #tenants: Tenants;
+  readonly #payments: Payments;
+  readonly #inspector: Inspector;
+  readonly #wishedDisasters: readonly DisasterName[] | undefined;
   readonly #workloads: readonly Workload[];
   readonly #streamClients: StreamClients;
   readonly #watchClients: WatchClients;
@@ -147,6 +153,8 @@ class Run {
 
   constructor(world: World, inspector: Inspector, wishes: Wishes) {
     this.#world = world;
+    this.#inspector = inspector;
+    this.#wishedDisasters = wishes.disasters;
     const dice = world.dice("options");
     const others = {
       shipping: world.dice("shipping options"),
@@ -208,6 +216,7 @@ class Run {
     this.#store.hook = (body) => this.#webhook.received(body);
     this.#marks = new Marks(lab, this.#epochs);
     this.#registers = new Registers(lab);
+    this.#payments = new Payments(lab);
     const content: Workload[] = [
       this.#marks,
       this.#registers,
@@ -216,6 +225,7 @@ class Run {
       new Families(lab, this.#marks),
       new Bulk(lab, this.#marks),
       new Queue(lab),
+      this.#payments,
       ...interactiveWorkloads(lab),
       ...(this.#options.nodes.every(({ flags }) => flags.includes("-http-threads=0")) ? [] : [new Serving(lab)]),
     ];
@@ -251,7 +261,7 @@ class Run {
     for (const workload of this.#workloads)
       if (workload.beforeFaults !== undefined)
         await this.#do("named databases are set up", setupMsMax, null, workload.beforeFaults.bind(workload));
-    await this.#disasters();
+    await this.#sufferFaults();
     await this.#until("the operator is done", setupMsMax, () => this.#operator.isIdle);
     await this.#do("marks are written in a row", setupMsMax, null, (client) => this.#writeInARow(client));
     await this.#fillDisks();
@@ -268,6 +278,18 @@ class Run {
     this.#webhook.judge(this.#streamClients.commits, lostBefore);
     this.#replica?.judge();
     this.#judgeBounds();
+    await this.#sufferDisasters();
+  }
+
+  async #sufferDisasters(): Promise<void> {
+    watchServers(null);
+    this.#store.hook = () => undefined;
+    const parts = { lab: this.#lab, network: this.#network, machines: this.#machines, payments: this.#payments };
+    const disasters = new Disasters({ ...parts, inspector: this.#inspector });
+    await this.#do("the disasters are over", disastersMsMax, null, async () => {
+      await disasters.run(this.#wishedDisasters);
+      return true;
+    });
   }
 
   close(): void {
@@ -450,7 +472,7 @@ class Run {
   }
 
   /** Runs clients during the faults. */
-  async #disasters(): Promise<void> {
+  async #sufferFaults(): Promise<void> {
     const { clients, durationMs } = this.#options;
     this.#tides.start();
     for (const { faults } of this.#machines) faults.start();

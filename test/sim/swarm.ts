@@ -2,6 +2,7 @@ import { present } from "../../src/core/base/mod.ts";
 import type { NodeSizes } from "../../src/core/cluster/host/mod.ts";
 import type { AmbushName } from "./ambushes.ts";
 import { webhookFlag } from "./checks/webhook-receiver.ts";
+import type { DisasterName } from "./disasters.ts";
 import type { OperatorRates } from "./operator.ts";
 import type { TickTiming } from "./tides.ts";
 import type { WeatherRates } from "./weather.ts";
@@ -99,7 +100,7 @@ export interface Wishes {
   readonly opensOften?: boolean;
   /** Number of serving threads of every node. */
   readonly httpThreads?: number | null;
-  /** Features that every seed uses. Otherwise half of the seeds or more do without each, and all without the last three. */
+  /** Features that every seed uses. Otherwise half of the seeds or more do without each, and all without overtaken reads. */
   readonly uses?: readonly (
     | "shipping"
     | "webhook"
@@ -117,6 +118,14 @@ export interface Wishes {
   readonly suffers?: keyof typeof frequentFaults;
   /** Faults at chosen disk accesses. No seed has them otherwise. */
   readonly ambush?: AmbushName;
+  /** The disasters that end every run. */
+  readonly disasters?: readonly DisasterName[];
+}
+
+/** Adds the workloads of idempotency keys and of leases to three seeds in ten each, unless the caller favors loads. */
+export function withDrawnWorkloads(dice: Dice, wishes: Wishes): Wishes {
+  const drawn = (["idempotency keys", "leases"] as const).filter(() => dice.chance(0.3));
+  return wishes.favors?.includes("load") ? wishes : { ...wishes, uses: [...(wishes.uses ?? []), ...drawn] };
 }
 
 const frequentFaults = {

@@ -134,7 +134,7 @@ export class Weather {
           const [one, other] = this.#two();
           this.#network.block(one, other);
           this.#world.after(dice.random() * span, () => this.#network.unblock(one, other));
-        } else this.#stop(this.#shuffled(this.#machines).slice(0, 1));
+        } else this.#stop(this.#dice.shuffled(this.#machines).slice(0, 1));
       });
   }
 
@@ -175,7 +175,7 @@ export class Weather {
     this.#every(majorityMs, () => {
       const most = Math.floor(machines.length / 2) + 1;
       this.#hit("majority killed");
-      this.#stop(this.#shuffled(machines).slice(0, most));
+      this.#stop(this.#dice.shuffled(machines).slice(0, most));
     });
     this.#every(allMs, () => {
       this.#hit("all killed");
@@ -217,15 +217,8 @@ export class Weather {
   }
 
   #two(): readonly [string, string] {
-    const [one, other] = this.#shuffled(this.#machines);
+    const [one, other] = this.#dice.shuffled(this.#machines);
     return [present(one, "there are two").name, present(other, "there are two").name];
-  }
-
-  #shuffled<T>(items: readonly T[]): readonly T[] {
-    return items
-      .map((item) => ({ item, rank: this.#dice.random() }))
-      .sort((left, right) => left.rank - right.rank)
-      .map(({ item }) => item);
   }
 
   #every(meanMs: number | null, run: () => void): void {

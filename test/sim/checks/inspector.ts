@@ -44,6 +44,14 @@ export class Inspector {
     this.#check(store, audits, what);
   }
 
+  /** Returns the first value of a query in a database file, as text. */
+  valueIn(image: Uint8Array, sql: string): string {
+    const reader = this.sqlite.openReader(new MemorySnapshots(storeOf(image).store), { foreignKeys: false });
+    const value = firstValue(reader, sql);
+    reader.close();
+    return value;
+  }
+
   /** Checks a database as SQL text. */
   checkText(sql: string, audits: readonly string[], what: string): void {
     const store = this.#fill(4096, [sql]);

@@ -32,6 +32,13 @@ export class Dice {
     return choices[this.below(choices.length)] ?? choices[0];
   }
 
+  shuffled<T>(items: readonly T[]): readonly T[] {
+    return items
+      .map((item) => ({ item, rank: this.random() }))
+      .sort((left, right) => left.rank - right.rank)
+      .map(({ item }) => item);
+  }
+
   /** Returns the time until the next event of a kind that happens every `meanMs` on average. */
   wait(meanMs: number): number {
     return -Math.log(1 - this.random()) * meanMs;
