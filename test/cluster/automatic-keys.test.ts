@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { MemberProcess } from "../support/cluster-process.ts";
 import { open } from "../support/packaged-library.ts";
-import { ask, handOver, numberOf, sharedCluster, write } from "./cluster-fixture.ts";
+import { ask, handOver, numberOf, sharedCluster, startCluster, write } from "./cluster-fixture.ts";
 
 const gate = { tags: "gate" };
 const bump = "UPDATE counter SET n = n + 1 RETURNING n";
@@ -172,5 +172,94 @@ describe("automatic keys", () => {
     const db = await behindProxy(node);
     await db.execute(bump);
     expect(await count()).toBe(before + 1);
+  });
+});
+
+/** Returns a client whose next `bump` is sent twice by a proxy, with `between` in between. With `isLost`, the client gets no response to it. */
+async function interrupted(first: MemberProcess) {
+  const proxy = { target: first, between: null as (() => Promise<unknown>) | null, isLost: false };
+  const forward = (url: string, init?: RequestInit) => fetch(url.replace(first.url, proxy.target.url), init);
+  const db = await open({
+    url: first.url,
+    async fetch(url, init) {
+      const { between } = proxy;
+      if (between === null || !String(init?.body).includes(bump)) return forward(String(url), init);
+      proxy.between = null;
+      await (await forward(String(url), init)).text();
+      await between();
+      // A refusal of the key ends the call at once, whereas a broken connection would be retried for ten seconds.
+      const lost = { code: "IDEMPOTENCY_SEQ_STALE", message: "lost", error: "lost" };
+      return proxy.isLost ? Response.json(lost, { status: 409 }) : forward(String(url), init);
+    },
+  });
+  onTestFinished(() => db.close());
+  return { db, proxy };
+}
+
+const backupOf = async ({ url }: MemberProcess, query = "") =>
+  new Uint8Array(await (await fetch(`${url}/db/backup${query}`)).arrayBuffer());
+const unknown = { code: "OUTCOME_UNKNOWN", key: expect.any(String) };
+
+describe("a call of the client is applied once", () => {
+  test("if its second copy reaches a leader that has just installed a snapshot", gate, async () => {
+    const cluster = await startCluster(["node"], ["-raft-snap", "1"]);
+    const first = cluster.node(1);
+    const { db, proxy } = await interrupted(first);
+    await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
+    proxy.between = async () => {
+      await ask(first, "/snapshot", { method: "POST" });
+      proxy.target = await cluster.add("bun");
+      await proxy.target.start(["-join", first.raftAddress]);
+      expect(proxy.target.server.said).toContain("fetching snapshot");
+      await handOver(cluster, proxy.target);
+    };
+    expect(await db.query(bump)).toEqual([{ n: 1 }]);
+    expect(await db.query(bump)).toEqual([{ n: 2 }]);
+  });
+
+  test("if the cluster is booted from a backup between its copies, and again with error.key", gate, async () => {
+    const node = (await startCluster(["bun"])).node(1);
+    const { db, proxy } = await interrupted(node);
+    await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
+    proxy.between = async () => {
+      const body = await backupOf(node);
+      await node.kill();
+      node.wipe();
+      await node.start();
+      expect((await ask(node, "/boot", { method: "POST", body })).status).toBe(200);
+    };
+    const error = await db.query(bump).catch((reason) => reason);
+    expect(error).toMatchObject(unknown);
+    await expect(db.query(bump, { key: error.key })).rejects.toMatchObject({ ...unknown, key: error.key });
+    expect(await db.query(bump)).toEqual([{ n: 2 }]);
+  });
+
+  test.each(["", "&fmt=sql"])("if error.key is used after a load (%s) has moved or undone it", gate, async (format) => {
+    const node = (await startCluster(["node"])).node(1);
+    const { db, proxy } = await interrupted(node);
+    for (const name of ["old", "idle"]) await createCounter(node, name);
+    await ask(node, "/databases/new", { method: "POST" });
+    const before = await backupOf(node, `?db=old${format}`);
+    const lose = async (name: string) => {
+      Object.assign(proxy, { isLost: true, between: async () => undefined });
+      return (
+        await db
+          .database(name)
+          .query(bump)
+          .catch((reason) => reason)
+      ).key;
+    };
+    const [key, idleKey] = [await lose("old"), await lose("idle")];
+    await ask(node, "/db/load?db=new", { method: "POST", body: await backupOf(node, `?db=old${format}`) });
+    await db.database("old").exec("DROP TABLE counter");
+    await ask(node, "/db/load?db=old", { method: "POST", body: before });
+    for (const [name, n] of [
+      ["new", 1],
+      ["old", 0],
+    ] as const) {
+      await expect(db.database(name).query(bump, { key })).rejects.toMatchObject(unknown);
+      expect(await db.database(name).query(bump)).toEqual([{ n: n + 1 }]);
+    }
+    expect(await db.database("idle").query(bump, { key: idleKey })).toEqual([{ n: 1 }]);
   });
 });

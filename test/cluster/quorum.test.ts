@@ -191,6 +191,56 @@ describe("getting a quorum back with raft/peers.json", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
+  test("a survivor with writes that were never acknowledged saves them, and follows", { tags: "gate" }, async () => {
+    const cluster = await startCluster(threeNodes, raftTimeouts("1s"));
+    const deposed = await cluster.leader();
+    await write(deposed, table);
+    await expectSame(cluster, ["n1", "n2", "n3"]);
+    const others = await cluster.followers();
+    for (const node of others) node.pause();
+    const tail = Array.from({ length: 30 }, async (_, at) => {
+      await later(10 * at);
+      await execute(deposed, ["INSERT INTO foo(name) VALUES('never acknowledged')"]).catch(() => null);
+    });
+    await later(350);
+    await cluster.end();
+    await Promise.all(tail);
+    await Promise.all(others.map((node) => node.start()));
+    const newest = await cluster.leader();
+    await write(newest, insert);
+    await cluster.end();
+    const survivors = [deposed, newest];
+    for (const node of survivors) recover(node, survivors);
+    await Promise.all(survivors.map((node) => node.start()));
+    await eventually(async () => expect(await numberOf(deposed, count, "?level=linearizable")).toBe(1));
+    await write(deposed, insert);
+    await expectSame(cluster, survivors.map(({ id }) => id).sort());
+    const copies = readdirSync(deposed.folder).filter((name) => name.startsWith("before-recovery"));
+    const saved = new DatabaseSync(join(deposed.folder, ...copies));
+    expect(saved.prepare("SELECT DISTINCT name FROM foo").all()).toEqual([{ name: "never acknowledged" }]);
+    saved.close();
+  });
+
+  test("a change stream gets a reset after each recovery with the same list", { tags: "gate" }, async () => {
+    const node = (await startCluster(["bun"])).node(1);
+    await write(node, table);
+    /** Returns the first event of a stream that resumes after `id`. */
+    const resume = async (id: string) => {
+      const headers = { accept: "application/x-ndjson", "last-event-id": id };
+      const { body } = await fetch(`${node.url}/db/changes`, { headers });
+      for await (const chunk of body ?? []) return JSON.parse(Buffer.from(chunk).toString().split("\n")[0] ?? "");
+    };
+    let { id } = await resume("");
+    for (const isRecovery of [true, true, false]) {
+      await node.stop();
+      if (isRecovery) recover(node, [node]);
+      await node.start();
+      const event = await resume(id);
+      expect([event.type, event.reason]).toEqual(isRecovery ? ["reset", "cluster"] : ["position", undefined]);
+      id = event.id;
+    }
+  });
+
   test("a late survivor saves its database before a snapshot replaces it, and stops if it can't", async () => {
     const cluster = await startCluster(threeNodes, raftTimeouts("1s"));
     await fill(await cluster.leader());

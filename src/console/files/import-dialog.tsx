@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
-import { keyParameter } from "../../core/client/protocol/mod.ts";
+import { keyParameter, ticketBody, withKey } from "../../core/client/protocol/mod.ts";
 import {
   type Choices,
   creationOf,
@@ -14,7 +14,7 @@ import {
   textIn,
 } from "../../core/tabular/reading/mod.ts";
 import { tableNameOf } from "../../core/tabular/writing/mod.ts";
-import { NoResponse, sendOnce, slots } from "../client/connection.ts";
+import { NoResponse, send, sendOnce, slots } from "../client/connection.ts";
 import { unknownOutcome } from "../client/statements.ts";
 import { useAction } from "../parts/action.ts";
 import { Button, Fault } from "../parts/controls.tsx";
@@ -116,6 +116,9 @@ async function store(file: File, source: Source, table: string, choices: Choices
   const given = { table, decimal, header, lossless, sheet, columns: JSON.stringify(columns), ...others };
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(given)) if (value !== undefined) query.set(name, String(value));
+  await slots.refresh((once) =>
+    send("db/execute", { body: JSON.parse(withKey(once, ticketBody)) }, (answer) => answer.text()).catch(String),
+  );
   const { rows } = await sendOnce<{ rows: number }>(`db/import?${query}&${keyParameter(slots.take())}`, {
     body: file,
   }).catch((error) => {

@@ -47,7 +47,8 @@ export class FeedForm implements ChangeSelection {
 /** The node whose changes are sent. */
 export interface FeedNode {
   readonly rowChanges: RowChanges;
-  readonly clusterId: string;
+  /** Names the history of the committed entries. Another cluster has another one, and so has this cluster after a recovery. */
+  readonly history: string;
 }
 
 /** A client's position in the feed. */
@@ -133,7 +134,7 @@ export class ChangeFeed {
   }
 
   #event(format: EventFormat, type: string, place: RowPosition, data: object): Uint8Array<ArrayBuffer> {
-    const id = eventId(place, this.#node.clusterId);
+    const id = eventId(place, this.#node.history);
     return encodeEvent(format, { type, id, data: encoder.encode(JSON.stringify(data)) });
   }
 
@@ -168,7 +169,7 @@ export class ChangeFeed {
           readBytes += reader.piece.changes.length;
           if (!reader.isAtEnd && reset === undefined) this.#begin(next, reader);
           place = { ...next, isBegun: hasMore && (place.isBegun || json !== null) };
-          const id = eventId(place, this.#node.clusterId);
+          const id = eventId(place, this.#node.history);
           if (json !== null) add(encodeEvent(form.format, { type: "commit", id, data: json }));
           if (reset !== undefined) add(this.reset(place, form, { reason: reset }));
           if (reset === "dropped") return { events: joinBytes(events), next: place, isNewest, isDropped: true };

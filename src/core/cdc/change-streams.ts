@@ -136,10 +136,10 @@ export class ChangeStreams {
   }
 
   #wantedStart({ since, lastEventId }: ChangesCall): StreamStart {
-    const { commitIndex, clusterId } = this.#node;
+    const { commitIndex, history } = this.#node;
     const newest = { index: commitIndex, row: 0 };
     if (lastEventId === null) return { place: since === null ? newest : { index: since, row: 0 }, reset: null };
-    const place = placeOf(lastEventId, clusterId);
+    const place = placeOf(lastEventId, history);
     return { place: place ?? newest, reset: place === null ? { reason: "cluster" } : null };
   }
 
@@ -147,7 +147,7 @@ export class ChangeStreams {
   async #checkFuture(client: FollowingClient, caller: Caller): Promise<void> {
     while (client.isAhead) {
       if (await this.#node.catchUp(caller)) {
-        if (client.isAhead) client.restart();
+        if (client.isAhead) client.restart("gap");
         return;
       }
       await delay(this.#timers, retryMs);
@@ -158,8 +158,14 @@ export class ChangeStreams {
     if (this.#endFollowing !== null) return;
     // Commits since the last client left were not reported.
     this.#feed.committed();
+    let { history } = this.#node;
     const unsubscribe = this.#node.rowChanges.onCommit(() => {
       this.#feed.committed();
+      if (this.#node.history !== history) {
+        history = this.#node.history;
+        this.#feed.release();
+        for (const client of this.#clients) client.restart("cluster");
+      }
       for (const client of this.#clients) client.committed();
     });
     const cancelRenewal = this.#renewLater();

@@ -1,22 +1,21 @@
 import { joinBytes, logIndex } from "../base/mod.ts";
 import type { RowPosition } from "../service/mod.ts";
 
-const clusterDigits = 8;
 const pattern = /^(\d{1,15})(?:\.(\d{1,15}))?-([^-]+)$/;
 
 /**
  * Returns the event ID for a position in the feed. IDs are valid on every node: `812-3fa94c1e` means after all of entry 812, and
  * `812.1000-3fa94c1e` means after its first thousand changes.
  */
-export function eventId({ index, row }: RowPosition, clusterId: string): string {
+export function eventId({ index, row }: RowPosition, history: string): string {
   const entry = row === 0 ? `${index}` : `${index + 1}.${row}`;
-  return `${entry}-${clusterId.slice(0, clusterDigits)}`;
+  return `${entry}-${history}`;
 }
 
-/** Returns the position that an event ID stands for, or null if the ID is malformed or from another cluster. */
-export function placeOf(id: string, clusterId: string): RowPosition | null {
+/** Returns the position that an event ID stands for, or null if the ID is malformed or from another history. */
+export function placeOf(id: string, history: string): RowPosition | null {
   const [, index, row, cluster] = pattern.exec(id) ?? [];
-  if (index === undefined || cluster !== clusterId.slice(0, clusterDigits)) return null;
+  if (index === undefined || cluster !== history) return null;
   return row === undefined || Number(index) === 0
     ? { index: logIndex(Number(index)), row: 0 }
     : { index: logIndex(Number(index) - 1), row: Number(row) };

@@ -65,10 +65,11 @@ export class FollowingClient implements EventSource {
   }
 
   /** Restarts at the newest entry, because the client's position is invalid. */
-  restart(): void {
+  restart(reason: "gap" | "cluster"): void {
     const index = this.#events.index();
     this.#place = { index, row: 0, isBegun: false };
-    this.#reset = this.#feed.reset(this.#place, this.#form, { reason: "gap", oldest: index });
+    this.#reset = this.#feed.reset(this.#place, this.#form, reason === "gap" ? { reason, oldest: index } : { reason });
+    if (this.#hasBegun) this.#ready = this.#reset;
     this.#events.changed();
   }
 
@@ -115,7 +116,10 @@ export class FollowingClient implements EventSource {
     try {
       for (let isNewest = false; !isNewest && this.#ready === null && !this.#isClosed; ) {
         this.#isStale = false;
-        const batch = await this.#feed.read(this.#place, this.#form);
+        const from = this.#place;
+        const batch = await this.#feed.read(from, this.#form);
+        // The client was restarted meanwhile.
+        if (this.#place !== from) continue;
         this.#place = batch.next;
         if (batch.events.length > 0) this.#ready = batch.events;
         // Stay in the reading state, so that the client never sees a later database with the same name.

@@ -1,7 +1,7 @@
 import { build } from "../base/mod.ts";
 import { readAheadWarning, shownCommand } from "../config/mod.ts";
 import type { RuntimePorts } from "../ports/mod.ts";
-import { NodeServer, type NodeSizes } from "../server/mod.ts";
+import { type NodeExit, NodeServer, type NodeSizes, supersededReason } from "../server/mod.ts";
 import { LineLog } from "./line-log.ts";
 import { readNodeConfig, stopSignal } from "./node-config.ts";
 
@@ -31,10 +31,13 @@ export async function runNode(ports: RuntimePorts, args: readonly string[], size
   log.log(main, `launch command: ${shownCommand(system).join(" ")}`);
   const warning = system.os === "linux" ? readAheadWarning(ports.files, system) : null;
   if (warning !== null) log.log(main, warning);
-  const node = new NodeServer({ ports, config, log, ...(sizes && { sizes }) });
-  stopping.addEventListener("abort", () => node.stop());
-  node.start();
-  const end = await node.ended;
+  let end: NodeExit;
+  do {
+    const node = new NodeServer({ ports, config, log, ...(sizes && { sizes }) });
+    stopping.addEventListener("abort", () => node.stop());
+    node.start();
+    end = await node.ended;
+  } while (!end.ok && end.error.message === supersededReason && !stopping.aborted);
   if (end.ok) log.log(main, `${main} server stopped`);
   return end.ok ? 0 : 1;
 }

@@ -1,5 +1,6 @@
 import { plainMessage, protocolTexts } from "../base/mod.ts";
 import type { DatabaseError } from "./database.ts";
+import { isUndecided } from "./protocol/mod.ts";
 
 /** An error in Hrana, the protocol of libSQL's clients. */
 export interface HranaFailure {
@@ -33,6 +34,7 @@ export const statementFailure = ({ message, code, extended_code }: HranaFailure)
 /** Returns the error code for a plain-text error response. */
 export function refusalCode(status: number, message: string): string {
   if (status === 404 && message.startsWith(protocolTexts.noSuchDatabase)) return "NO_SUCH_DATABASE";
+  if (isUndecided(status, message)) return "OUTCOME_UNKNOWN";
   return status === 503 ? "UNAVAILABLE" : "FAILED";
 }
 

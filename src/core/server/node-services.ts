@@ -184,7 +184,7 @@ export class NodeServices {
       clusterWatch: this.clusterWatch,
       isRestoring: () => options.isRestoring(),
       notified: (founder) => this.formation.notified(founder),
-      images: { ...snapshotCalls(host.snapshots, config.compressSnapshots), ...host.rowChanges.calls },
+      images: { ...snapshotCalls(host.snapshots, host.receiptsAt, config.compressSnapshots), ...host.rowChanges.calls },
     });
     this.leave = new GracefulLeave(this, config, clock, timers);
     this.maintenance = new Maintenance(

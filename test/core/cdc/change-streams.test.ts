@@ -17,7 +17,7 @@ interface ChangeEvent {
   readonly events: readonly { readonly op: string; readonly table: string; readonly new_row_id: number }[];
 }
 
-const clusterId = "3fa94c1e00000000";
+const history = "3fa94c1e";
 const items = tableOf("items", ["name"]);
 const notes = tableOf("notes", ["text"]);
 const internal = tableOf("sqlite_stat1", ["stat"], { isInternal: true });
@@ -50,7 +50,7 @@ function start(streamsMax = 100): void {
   const node = {
     rowChanges: rows,
     settings,
-    clusterId,
+    history,
     get commitIndex() {
       return rows.commitIndex;
     },

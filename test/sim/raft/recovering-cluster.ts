@@ -20,7 +20,7 @@ export class RecoveringCluster {
   readonly nodes: readonly SimulatedNode[];
   /** Positions of the nodes that have ever led. */
   readonly leaders = new Set<number>();
-  /** Positions of the nodes that have stopped because the leader lacks their entries. */
+  /** Positions of the nodes whose entries the leader lacks. They stop here, whereas a real node saves and discards its data. */
   readonly leftOut = new Set<number>();
   readonly #remains: readonly Remains[];
   readonly #dice: Prng;

@@ -13,7 +13,7 @@ import {
   type Snapshot,
 } from "../../../src/core/consensus/raft/mod.ts";
 import { type ChainOf, ModelEngine } from "./model-engine.ts";
-import { lastOfLog, type ModelEntry, type ModelLog, summaryOf } from "./model-log.ts";
+import { type ModelEntry, type ModelLog, summaryOf } from "./model-log.ts";
 
 /** A message in transit, with the bodies of its entries. */
 export interface Letter {
@@ -86,7 +86,7 @@ export class SimulatedNode {
   start(entropy: number, forcedIndex?: number): void {
     this.#raft = new Raft(this.#options);
     const { log, hardState } = this.engine;
-    const isForced = lastOfLog(log).index === forcedIndex;
+    const isForced = log.base.index === forcedIndex;
     this.step({ type: "start", hardState, log: summaryOf(log), commitIndex: log.base.index, entropy, isForced });
   }
 

@@ -102,13 +102,13 @@ export class ApiClient {
 
   /** Sends statements through `ask` with an idempotency key, and retries them on the next hosts. Throws NoResponseError. */
   async sendStatements<R extends { readonly status: number; readonly text: string }>(
-    json: string,
+    statements: readonly string[],
     ask: (body: string) => Promise<R>,
   ): Promise<R> {
     const [{ clock, timers }, { hosts }] = [this.#ports, this.#settings];
     let endMs: number | undefined;
     let reason = "no leader has answered";
-    const response = await sendIdempotent(this.slots, json, {
+    const response = await sendIdempotent(this.slots, statements, {
       post: (body, mayHaveRun) =>
         ask(body).catch((error) => {
           // With one host, a retry would only defeat the user's time limit.

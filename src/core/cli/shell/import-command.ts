@@ -1,5 +1,5 @@
 import type { ImportResult } from "../../client/mod.ts";
-import { keyParameter } from "../../client/protocol/mod.ts";
+import { keyParameter, ticketBody, withKey } from "../../client/protocol/mod.ts";
 import { tableNameOf } from "../../tabular/writing/mod.ts";
 import { type Command, needed, wordsOf } from "./command.ts";
 import { CommandError, type Session, upload } from "./session.ts";
@@ -37,6 +37,10 @@ async function importFile(session: Session, argument: string): Promise<void> {
   const { separator } = session.style;
   // The first value of a parameter counts.
   if (separator !== null) parameters.push(`separator=${encodeURIComponent(separator)}`);
+  await session.client.slots.refresh(async (once) => {
+    const body = new TextEncoder().encode(withKey(once, ticketBody));
+    return (await session.ask({ method: "POST", path: "db/execute", type: "application/json", body })).text;
+  });
   const path = `db/import?${[`table=${encodeURIComponent(table)}`, ...parameters, keyParameter(session.client.slots.take())].join("&")}`;
   const { status, line, text } = await upload(session, needed(file, "a file to import"), path, false);
   if (status === 404) throw new CommandError("this node is too old to import files");

@@ -253,7 +253,7 @@ export class Session {
         this.ask({ method: "POST", path, type, body: new TextEncoder().encode(body), isUnlimited: isLoad });
       return isLoad || route === "query" || this.environment.isRqlite
         ? ask(text)
-        : this.client.sendStatements(text, ask);
+        : this.client.sendStatements(statements, ask);
     };
     if (endpoint !== "request" || this.environment.isRqlite) return resultsOf(await post(endpoint));
     if (!this.#hasOnePermission) {

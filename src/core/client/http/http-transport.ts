@@ -23,7 +23,7 @@ import {
   type Transport,
   tokenFailure,
 } from "../mod.ts";
-import { type Once, withDatabase } from "../protocol/mod.ts";
+import { keyParameter, type Once, withDatabase } from "../protocol/mod.ts";
 import { beginsTransaction, kindOf, type RequestKind } from "./retry-rules.ts";
 import type { Exchange, Sender } from "./sender.ts";
 
@@ -130,7 +130,7 @@ export class HttpTransport implements Transport {
   #send<T>(exchange: Exchange<T>): Promise<T> {
     if (this.#named === null) return this.#sender.send(exchange);
     const path = withDatabase(exchange.path, this.#named.name);
-    return this.#named.root.#requireNames().then(() => this.#sender.send({ ...exchange, path }));
+    return this.#named.root.#requireNames().then(() => this.#sender.send({ ...exchange, path }, this.#named?.name));
   }
 
   /** Rejects if the nodes are too old, because they would ignore the name and use the default database. */
@@ -187,7 +187,7 @@ export class HttpTransport implements Transport {
         await this.#send({ ...exchange, read: (got, node, stop) => node.watch(leaseAnswer(got), stop) }),
       );
     };
-    return request.type === "grant" ? this.#sender.withAutomaticKey(send) : send(null);
+    return request.type === "grant" ? this.#sender.withAutomaticKey(send, signal, this.#named?.name) : send(null);
   }
 
   /** Finds a node that accepts the credentials, and discovers the other members. */
@@ -267,8 +267,10 @@ export class HttpTransport implements Transport {
 
   async import(path: string, data: ImportData, signal: AbortSignal | null): Promise<ImportResponse> {
     const init = { method: "POST", body: await blobOf(data, signal) };
+    // A proxy may send the request twice.
+    const hasKey = path.includes("&once=");
     return this.#send({
-      path: this.#sender.withImportKey(path),
+      path: hasKey ? path : `${path}&${keyParameter(await this.#sender.takeKey(signal, this.#named?.name))}`,
       init,
       kind: "write",
       signal,

@@ -8,7 +8,16 @@ import {
   refusalCode,
   statementFailure,
 } from "../mod.ts";
-import { backoffMs, KeySlots, keyParameter, type Once, renewalsMax, retryMs, withKey } from "../protocol/mod.ts";
+import {
+  backoffMs,
+  KeySlots,
+  type Once,
+  retryMs,
+  ticketMs,
+  ticketSql,
+  withDatabase,
+  withKey,
+} from "../protocol/mod.ts";
 import type { Credentials } from "./credentials.ts";
 import type { NodeList } from "./node-list.ts";
 import type { RemoteNode, SilenceTimeouts, WebPorts } from "./remote-node.ts";
@@ -74,36 +83,50 @@ export class Sender {
     return this.#nodes.failovers + this.#credentials.renewals;
   }
 
-  /** Returns the result of the first attempt that has one. */
-  async send<T>(exchange: Exchange<T>): Promise<T> {
-    const { keyed } = exchange;
+  /** Returns the result of the first attempt that has one. `database` is the one that its path names. */
+  async send<T>(exchange: Exchange<T>, database?: string): Promise<T> {
+    const { keyed, signal } = exchange;
     if (keyed === undefined) return this.#retry(exchange, null);
     if (keyed.key !== undefined) return this.#retry(exchange, parseKey(keyed.key));
-    return this.withAutomaticKey((once) => this.#retry(exchange, once));
+    return this.withAutomaticKey((once) => this.#retry(exchange, once), signal, database);
   }
 
-  /** Calls `write` with an automatic key, and again if the leader refuses its number. As a last resort, the write goes without a key. */
-  async withAutomaticKey<T>(write: (once: Once | null) => Promise<T>): Promise<T> {
-    for (let [once, renewals] = [this.#slots.take(), 0]; renewals <= renewalsMax; renewals++) {
-      try {
-        const result = await write(once);
-        this.#slots.release(once);
-        return result;
-      } catch (error) {
-        const { key, message } = Object(error);
-        const renewed = this.#slots.renew(String(message));
-        // The application may repeat the write with the error's key, which a higher number would make stale.
-        if (renewed === null && key === undefined) this.#slots.release(once);
-        if (renewed === null) throw error;
-        once = renewed;
-      }
+  /** Returns an automatic key for a write to a database. Fails only if the write would find no node either. */
+  async takeKey(signal: AbortSignal | null, database: string | null = null): Promise<Once> {
+    const ask = (once: Once): Promise<string> => {
+      const init = {
+        method: "POST",
+        headers: { "content-type": "application/json" },
+        body: withKey(once, `{"stmt":{"sql":"${ticketSql}"}}`),
+      };
+      const read: Exchange<string>["read"] = (response, node, stop) => node.watch(response.text(), stop);
+      const path = withDatabase("/v1/execute", database);
+      return this.#retry({ path, init, kind: "read", signal: null, errors: "codes", read }, null).catch((error) => {
+        if (error.code === "UNAVAILABLE") throw error;
+        return error.code === "UNAUTHORIZED" ? "" : messageOf(error);
+      });
+    };
+    await this.#until(signal, new AbortController(), () => this.#slots.refresh(ask));
+    // A busy client fetches the next ticket in the background.
+    this.#slots.refresh(ask, ticketMs / 2).catch(() => undefined);
+    return this.#slots.take();
+  }
+
+  async withAutomaticKey<T>(
+    write: (once: Once) => Promise<T>,
+    signal: AbortSignal | null,
+    database?: string,
+  ): Promise<T> {
+    const once = await this.takeKey(signal, database);
+    try {
+      const result = await write(once);
+      this.#slots.release(once);
+      return result;
+    } catch (error) {
+      // The application may repeat the write with the error's key, which a higher number would make stale.
+      if (Object(error).key === undefined) this.#slots.release(once);
+      throw error;
     }
-    return write(null);
-  }
-
-  /** Adds an automatic key to the path of an import, unless it has one, because a proxy may send the request twice. */
-  withImportKey(path: string): string {
-    return path.includes("&once=") ? path : `${path}&${keyParameter(this.#slots.take())}`;
   }
 
   async #retry<T>(exchange: Exchange<T>, once: Once | null): Promise<T> {
@@ -132,7 +155,7 @@ export class Sender {
       const { count } = this.#nodes;
       const isOver = this.isClosed || (failures >= count && clock.monotonicMs() >= endMs);
       if (lost !== null && (isOver || (exchange.kind === "write" && keyed === null)))
-        throw Object.assign(unknown(lost), keyed && { key: once?.join("#") });
+        throw Object.assign(unknown(lost), keyed && { key: exchange.keyed?.key ?? once?.join("#") });
       if (isOver) throw failure("UNAVAILABLE", `no node is available. The last one tried was ${reason}`);
       if (failures % count === 0) await this.pause(failures / count - 1, exchange.signal);
     }
@@ -154,6 +177,9 @@ export class Sender {
     if (attempt.type === "done") this.#acceptsKeys = true;
     if (attempt.type !== "refused") return attempt;
     const { code, message } = attempt.error;
+    // Even a first attempt may have run, as a copy from a proxy.
+    if (code === "IDEMPOTENCY_SEQ_STALE")
+      throw Object.assign(failure("OUTCOME_UNKNOWN", message), { key: key ?? once.join("#") });
     if (code === "IDEMPOTENCY_UNSUPPORTED") {
       this.#acceptsKeys = false;
       // A new node may refuse just this request's key, so the other writes keep theirs.
@@ -338,10 +364,13 @@ export class Sender {
 const unknown = (reason: string): DatabaseError =>
   failure("OUTCOME_UNKNOWN", `the write may have happened, but there was no response from ${reason}`);
 
-/** Parses the application's key, which may be an automatic one with its number, from an `OUTCOME_UNKNOWN`. */
+/**
+ * Parses the application's key, which may be an automatic one with its number, from an `OUTCOME_UNKNOWN`. Marks its ticket as resumed,
+ * without changing its length, which counts for the request's digest.
+ */
 function parseKey(key: string): Once {
-  const [, slot, seq] = /^(quolite-(?:at-)?[\da-f]{32})#(\d{1,16})$/.exec(key) ?? [];
-  return slot === undefined ? [key] : [slot, Number(seq)];
+  const [, slot, ticket, seq] = /^(quolite-(?:at-)?[\da-f]{32})(?:([\da-f]{22})0)?#(\d{1,16})$/.exec(key) ?? [];
+  return slot === undefined ? [key] : [ticket === undefined ? slot : `${slot}${ticket}1`, Number(seq)];
 }
 
 /** A node also ends a transaction whose token expires. Its retry fails again, but renews the token for a replay. */

@@ -1,4 +1,6 @@
-import { answerLost, outcomeUnknown, wrongClock } from "../../base/protocol/mod.ts";
+import { answerLost, outcomeUnknown } from "../../base/protocol/mod.ts";
+import { readStatement, WordReader } from "../../sql/words/mod.ts";
+
 /** An idempotency key, with a sequence number if the client reuses it. */
 export type Once = readonly [key: string, seq?: number];
 
@@ -8,42 +10,57 @@ export const withKey = (once: Once, body: string): string => `{"once":${JSON.str
 /** The query parameter with the key of an import, whose body is the file. Nodes that don't know it ignore it. */
 export const keyParameter = (once: Once): string => `once=${encodeURIComponent(JSON.stringify(once))}`;
 
-/** How often a write is renumbered before it goes without a key. */
-export const renewalsMax = 2;
+/** Asks for a ticket. Releases that have none refuse the number and name a better one, or fail to parse the statement. */
+const ticketKey: Once = [`quolite-at-${"0".repeat(55)}`, Number.MAX_SAFE_INTEGER];
+export const ticketSql = "INSERT";
+export const ticketBody = '["INSERT"]';
+const ticketAnswer = /(?:"seq":|close to )(\d+)(?:,"ticket":"(\w+))?/;
+/** Shorter than any restore or recovery, because the outcome of a write whose ticket predates one is unknown. */
+export const ticketMs = 250;
+/** The length of a key without its ticket. */
+const slotLength = 43;
 
 /**
  * A client's automatic keys. Nodes remember the last write of each, so there are only as many as there were writes in flight at once.
- * A write's number is the time in microseconds, by which a node can tell a new write from one that it has forgotten.
+ * A key ends with a recent ticket (see `AutomaticKeys`). Once a write has its key, that never changes, because a proxy may hold a copy.
  */
 export class KeySlots {
   readonly #randomHex: () => string;
   readonly #nowMs: () => number;
   readonly #free: Once[] = [];
-  /** How far the leader's clock is ahead of ours. */
+  /** How far the leader's clock is ahead of ours. A leader of 0.3.0 expects its time as a write's number. */
   #offsetUs = 0;
+  #ticket = "";
+  #ticketSinceMs = Number.NEGATIVE_INFINITY;
+  #asking: Promise<void> | null = null;
 
   constructor(randomHex: () => string, nowMs: () => number) {
     this.#randomHex = randomHex;
     this.#nowMs = nowMs;
   }
 
+  /** Fetches a ticket unless the last one is recent. `ask` sends `ticketSql` with a key, and returns the text of the response. */
+  async refresh(ask: (once: Once) => Promise<string>, ageMsMax = ticketMs): Promise<void> {
+    if (Math.abs(this.#nowMs() - this.#ticketSinceMs) < ageMsMax) return;
+    this.#asking ??= ask(ticketKey)
+      .then((text) => {
+        const [, seq, ticket = ""] = ticketAnswer.exec(text) ?? [];
+        // A user without the permission gets no text, and may have it for another route or database.
+        if (text !== "") this.#ticketSinceMs = this.#nowMs();
+        if (seq !== undefined) [this.#ticket, this.#offsetUs] = [ticket, Number(seq) - this.#nowMs() * 1000];
+      })
+      .finally(() => (this.#asking = null));
+    await this.#asking;
+  }
+
   take(): Once {
     const [key = `quolite-at-${this.#randomHex()}`, seq = 0] = this.#free.pop() ?? [];
-    return [key, Math.max(seq, Math.ceil(this.#nowMs() * 1000 + this.#offsetUs))];
+    return [key + this.#ticket, Math.max(seq, Math.ceil(this.#nowMs() * 1000 + this.#offsetUs))];
   }
 
   /** The write may still be under way, because nodes refuse it once they have seen a higher number. */
   release([key, seq = 0]: Once): void {
-    this.#free.push([key, seq + 1]);
-  }
-
-  /** If a refusal asks for another number, corrects the clock and returns a new key for the write. Otherwise returns null. */
-  renew(refusal: string): Once | null {
-    const [, advised] = new RegExp(`^${wrongClock}(\\d+)`).exec(refusal) ?? [];
-    if (advised === undefined) return null;
-    this.#offsetUs = Number(advised) - this.#nowMs() * 1000;
-    this.#free.length = 0;
-    return this.take();
+    this.#free.push([key.slice(0, slotLength), seq + 1]);
   }
 }
 
@@ -59,29 +76,52 @@ interface Attempts<R> {
   prepareRetry(rounds: number): Promise<boolean>;
 }
 
+/** Retrying BEGIN is harmless, because the first transaction is rolled back when nobody uses its baton. */
+export function changesNothing(sql: string): boolean {
+  const bytes = new TextEncoder().encode(sql);
+  const { type } = readStatement(bytes);
+  return ["read", "begin", "commit", "rollback"].includes(type) || new WordReader(bytes).take("explain");
+}
+
+/** Returns whether a refusal means that the leader can't tell whether the write of an automatic key has run. */
+export const isUndecided = (status: number, text: string): boolean =>
+  status === 409 && text.includes("idempotency key");
+
 /** Sends statements to `/db/execute` or `/db/request` until their outcome is known. Returns null if it stays unknown. */
 export async function sendIdempotent<R extends TextResponse>(
   slots: KeySlots,
+  statements: readonly string[],
+  attempts: Attempts<R>,
+): Promise<R | null> {
+  const body = JSON.stringify(statements);
+  // Reads need no ticket, which only a leader has.
+  if (statements.every((sql) => changesNothing(sql) || /^\s*pragma\b[^=]*$/i.test(sql)))
+    return repeat(body, null, attempts);
+  let asked: R | null | undefined;
+  await slots.refresh(async (once) => {
+    asked = await repeat(ticketBody, once, attempts);
+    return asked?.text ?? "";
+  });
+  if (asked === null || asked?.status === 503) return asked;
+  const once = slots.take();
+  return repeat(body, once, attempts).finally(() => slots.release(once));
+}
+
+async function repeat<R extends TextResponse>(
   body: string,
+  once: Once | null,
   { post, prepareRetry }: Attempts<R>,
 ): Promise<R | null> {
-  let once = slots.take();
-  try {
-    for (let [rounds, renewals, mayHaveRun] = [0, 0, false]; ; rounds++) {
-      const response = await post(withKey(once, body), mayHaveRun);
-      const { status, text } = response ?? { status: 502, text: "" };
-      const error = status !== 200 || text.startsWith('{"results":[],"error":') ? text : null;
-      if (error === null || error.includes(answerLost)) return response;
-      // A proxy may respond with 503 after the commit, and it does so with a page or with JSON.
-      mayHaveRun ||= status === 503 ? /^\s*[<{]/.test(text) : status > 501 || error.includes(outcomeUnknown);
-      const renewed = mayHaveRun || status !== 409 ? null : slots.renew(text);
-      once = renewed ?? once;
-      if (renewed !== null && renewals++ < renewalsMax) continue;
-      const needsNoKey = renewed !== null || status === 400 || status === 501;
-      if (!mayHaveRun && status !== 503) return needsNoKey ? await post(body, false) : response;
-      if (!(await prepareRetry(rounds))) return mayHaveRun ? null : response;
-    }
-  } finally {
-    slots.release(once);
+  for (let [rounds, mayHaveRun] = [0, false]; ; rounds++) {
+    const response = await post(once === null ? body : withKey(once, body), mayHaveRun);
+    const { status, text } = response ?? { status: 502, text: "" };
+    const error = status !== 200 || text.startsWith('{"results":[],"error":') ? text : null;
+    if (error === null || error.includes(answerLost)) return response;
+    if (isUndecided(status, text)) return once === ticketKey ? response : null;
+    // A proxy may respond with 503 after the commit, and it does so with a page or with JSON.
+    mayHaveRun ||= status === 503 ? /^\s*[<{]/.test(text) : status > 501 || error.includes(outcomeUnknown);
+    const needsNoKey = once !== null && once !== ticketKey && (status === 400 || status === 501);
+    if (!mayHaveRun && status !== 503) return needsNoKey ? await post(body, false) : response;
+    if (!(await prepareRetry(rounds))) return mayHaveRun ? null : response;
   }
 }

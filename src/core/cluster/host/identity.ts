@@ -12,6 +12,7 @@ import {
 import type { Config } from "../../config/mod.ts";
 import { type Configuration, configuration, type Member } from "../../consensus/raft/mod.ts";
 import { type Entropy, type Files, randomHex, readText, replaceText } from "../../ports/mod.ts";
+import { discardSuperseded, isSuperseded } from "./survivor-copy.ts";
 
 /** An initial member of a cluster. */
 export interface Founder {
@@ -138,16 +139,17 @@ export function openIdentity(ports: IdentityPorts, config: Config): Outcome<Iden
   // A single node needs no agreement about the ID.
   const found = stored.value?.cluster ?? (members.length > 0 ? nonce : null);
   const clusterId = forced === null ? found : forcedClusterId(forced.members, nonce, ports.hasher);
-  const index = stored.value?.index ?? logIndex(0);
+  const index = isSuperseded(files, config.dataFolder) ? logIndex(0) : (stored.value?.index ?? logIndex(0));
   const text = identityText({ id, nonce, cluster: clusterId, members: checked.value.members, index });
   if (text !== stored.value?.text) replaceText(files, `${folder}/node.json`, text, "synced");
+  discardSuperseded(files, config.dataFolder);
   if (forced !== null) notices.push(`cluster configuration set from ${folder}/peers.json`);
   return done({
     id,
     nonce,
     clusterId,
     configuration: forced ?? checked.value,
-    configurationIndex: stored.value?.index ?? logIndex(0),
+    configurationIndex: index,
     forced,
     isNew: stored.value === null,
     notices,

@@ -1,7 +1,7 @@
-import { type LogIndex, messageOf, type NodeId, present } from "../../base/mod.ts";
+import { type LogIndex, messageOf, type NodeId, present, type Term } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import { ClusterNode, ClusterState, type NodeEffect, type NodeEvent } from "../../consensus/node/mod.ts";
-import type { Message } from "../../consensus/raft/mod.ts";
+import { eraOf, type Message } from "../../consensus/raft/mod.ts";
 import type { Metrics, Registry } from "../../metrics/mod.ts";
 import type { EntryPayload, Network } from "../../peers/transport/mod.ts";
 import { type Logger, privateBytes, type RuntimePorts, randomInteger, type Workers } from "../../ports/mod.ts";
@@ -15,6 +15,7 @@ import {
   WriterShares,
 } from "../../requests/local/mod.ts";
 import type { ExtensionFile } from "../../sql/extensions/mod.ts";
+import type { SavedReceipts } from "../../storage/files/mod.ts";
 import {
   CancelTokenPool,
   DataFolderSizes,
@@ -51,8 +52,8 @@ import {
 import { type NodeTimerEvent, NodeTimers } from "./node-timers.ts";
 import { OpenStore, type RecoveredStore } from "./open-store.ts";
 import { raftSettings } from "./raft-settings.ts";
-import { firstElectionNotice, leftOutReason, toRecoveredNode } from "./recovered-event.ts";
-import { saveSurvivorCopy } from "./survivor-copy.ts";
+import { firstElectionNotice, toRecoveredNode } from "./recovered-event.ts";
+import { markSuperseded, saveSurvivorCopy, supersededReason } from "./survivor-copy.ts";
 import { uploadHandlers } from "./upload-messages.ts";
 
 /**
@@ -114,7 +115,8 @@ export class NodeHost implements RequestContext {
   readonly #logged: PendingCommits;
   readonly #lifeCycle: LifeCycle;
   readonly #events: EventLoop;
-  #survivorCopy: "none" | "saving" | "saved" = "none";
+  /** The index at which this node has saved its database, because a recovery may replace it. */
+  #survivorCopy: LogIndex | "none" | "saving" = "none";
   /** Null until the log is recovered. */
   #store: OpenStore | null = null;
 
@@ -253,6 +255,9 @@ export class NodeHost implements RequestContext {
     return this.store.recent;
   }
 
+  readonly receiptsAt = (index: LogIndex): SavedReceipts =>
+    this.recent.receipts.save(index, this.store.settings.current.erasure);
+
   /** Number of write requests that this node has run as leader. */
   get writes(): number {
     return this.#watch.writes;
@@ -313,6 +318,11 @@ export class NodeHost implements RequestContext {
     return this.#replication.clusterId;
   }
 
+  historyAt(term: Term): string {
+    const cluster = Number.parseInt(present(this.clusterId, "a log belongs to a cluster").slice(0, 8), 16);
+    return ((cluster ^ eraOf(term)) >>> 0).toString(16).padStart(8, "0");
+  }
+
   /** Progress of a copy of the database from the leader, or null if there is none. */
   get downloadPercent(): number | null {
     return this.#replication.downloadPercent;
@@ -365,16 +375,24 @@ export class NodeHost implements RequestContext {
   receive(message: Message, batch: EntryPayload | null): void {
     this.#lifeCycle.guard(() => {
       if (this.#store === null || this.cluster.isShutDown) return;
-      if (this.node.isContradictedBy(message)) this.#lifeCycle.fail(leftOutReason(message.from));
-      else if (this.#survivorCopy === "saved" || !this.node.mayLoseEntriesTo(message))
-        this.#replication.receive(message, batch);
-      else if (this.#survivorCopy === "none" && this.isOpen) this.#receiveAfterCopy(message);
+      const isContradicted = this.node.isContradictedBy(message);
+      if (!isContradicted && !this.node.mayLoseEntriesTo(message)) this.#replication.receive(message, batch);
+      else if (this.#survivorCopy === this.node.commitIndex) {
+        if (isContradicted) this.#discardData();
+        else this.#replication.receive(message, batch);
+      } else if (this.#survivorCopy !== "saving" && this.isOpen) this.#receiveAfterCopy(message);
     });
   }
 
-  async #receiveAfterCopy(offer: Message): Promise<void> {
+  #discardData(): void {
+    markSuperseded(this.#ports.files, this.#options.config.dataFolder);
+    this.#lifeCycle.fail(supersededReason);
+  }
+
+  async #receiveAfterCopy(message: Message): Promise<void> {
     const { ports, config, log } = this.#options;
-    const risk = `node ${offer.from} leads the recovered cluster, and may lack entries that this node has`;
+    const risk = `node ${message.from} leads the recovered cluster, and may lack entries that this node has`;
+    const { commitIndex } = this.node;
     this.#survivorCopy = "saving";
     try {
       const path = await saveSurvivorCopy(this.snapshots, ports.files, config.dataFolder);
@@ -382,8 +400,9 @@ export class NodeHost implements RequestContext {
         "store",
         `${risk}. This node's database is saved as ${path}: check it for missing writes, then delete it`,
       );
-      this.#survivorCopy = "saved";
-      this.receive(offer, null);
+      this.#survivorCopy = commitIndex;
+      // Entries are sent again anyway.
+      if (message.type === "install-snapshot") this.receive(message, null);
     } catch (error) {
       if (this.isOpen)
         this.#lifeCycle.fail(
@@ -429,6 +448,11 @@ export class NodeHost implements RequestContext {
   #engineHandlers(): StorageThreadsEvents["fromEngine"] {
     return {
       ...this.#replication.fromEngine,
+      "snapshot-installed": (message) => {
+        // The archived row changes may come from entries that the recovered cluster lacks.
+        if (this.#survivorCopy !== "none") this.toBackground({ type: "drop-rows" });
+        this.#replication.fromEngine["snapshot-installed"](message);
+      },
       recovered: (message) => this.#open(message),
       "hard-state-saved": ({ ticket }) => this.dispatch({ type: "hard-state-saved", ticket }),
       executed: (message) => this.#executed(message),
@@ -506,7 +530,9 @@ export class NodeHost implements RequestContext {
       return null;
     }
     this.#replication.setFirstMembership(known);
-    if (node.value.event.isForced) this.#options.log.log("store", firstElectionNotice(recovered.lastIndex));
+    const isWaiting = recovered.lastIndex === node.value.event.commitIndex && configuration.members.length > 1;
+    if (node.value.event.isForced && isWaiting)
+      this.#options.log.log("store", firstElectionNotice(recovered.lastIndex));
     if (isForced) {
       this.metrics.store.num_recoveries++;
       this.#options.peersForced(recovered.lastIndex);
@@ -577,7 +603,7 @@ export class NodeHost implements RequestContext {
       case "copy-checkpoint":
         this.rowChanges.beforeCheckpoint();
         this.store.beginCheckpoint((order) => {
-          const receipts = this.recent.receipts.save(order.index, this.store.settings.current.erasure);
+          const receipts = this.receiptsAt(order.index);
           if (!this.#lifeCycle.isOver) this.toBackground({ type: "checkpoint", order, receipts });
         });
         break;

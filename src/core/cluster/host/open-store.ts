@@ -78,10 +78,10 @@ export class OpenStore {
     this.recovered = recovered;
     this.history = new FrameHistory(recovered.base, recovered.baseChecksum, recovered.frames);
     this.history.commit(commitIndex);
-    this.recent = new RecentWrites(recovered.checkpointIndex);
+    this.recent = new RecentWrites(recovered.checkpointIndex, ports.clock);
     const { receipts, checkpointIndex, lastIndex } = recovered;
-    this.recent.receipts.restore(receipts, checkpointIndex, lastIndex, ports.clock.nowMs());
-    this.recent.logged(recovered.answers);
+    this.recent.receipts.restore(receipts, checkpointIndex, lastIndex);
+    this.recent.logged(recovered.answers, recovered.frames);
     this.recent.commit(commitIndex);
     this.settings = new SettingsHistory(recovered.log.settings, commitIndex);
     const load = () => loadInlineReader({ ...this.readerData(), counts: metrics.db }, ports);

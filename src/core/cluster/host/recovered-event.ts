@@ -1,14 +1,15 @@
-import { done, type LogIndex, logIndex, type NodeId, nodeId, type Outcome, term } from "../../base/mod.ts";
+import { done, type LogIndex, logIndex, nodeId, type Outcome, term } from "../../base/mod.ts";
 import type { Recovered } from "../../consensus/node/mod.ts";
 import {
   type Configuration,
   forceConfiguration,
   type IndexedConfiguration,
+  isForcedAt,
   type LogSummary,
   type TermRun,
 } from "../../consensus/raft/mod.ts";
 import type { FromEngine } from "../../storage/work/mod.ts";
-import { decodeConfiguration } from "../replication/mod.ts";
+import { decodeConfiguration, supersedes } from "../replication/mod.ts";
 
 type RecoveredMessage = Extract<FromEngine, { type: "recovered" }>;
 
@@ -37,10 +38,11 @@ export function toRecoveredNode(
   const { hardState, log, lastIndex, checkpointIndex, readableFrom, frames, logBytes } = recovered;
   const configurations: IndexedConfiguration[] = [{ index: known.index, configuration: known.configuration }];
   let clusterId: string | null = null;
-  for (const { index, body } of log.memberships) {
+  for (const membership of log.memberships) {
+    const { index, body } = membership;
     const decoded = decodeConfiguration(body);
     if (!decoded.ok) return decoded;
-    if (index < known.index || (index === known.index && index > 0)) continue;
+    if (!supersedes(membership, known.index, log.start)) continue;
     clusterId = decoded.value.clusterId;
     // The configuration of a snapshot may never have been an entry.
     if (index === known.index) configurations.pop();
@@ -52,6 +54,7 @@ export function toRecoveredNode(
     : done({ log: withoutEntries(summary, known.index), commitIndex: atLeast(readableFrom, known.index, lastIndex) });
   if (!start.ok) return start;
   const { votedFor } = hardState;
+  const wasForced = known.index > 0 || known.configuration.members.length > 1;
   const event: Recovered = {
     type: "recovered",
     hardState: { term: hardState.term, votedFor: votedFor === null ? null : nodeId(votedFor) },
@@ -62,8 +65,8 @@ export function toRecoveredNode(
     pagesIndex: frames[frames.length - 1]?.index ?? checkpointIndex,
     logBytes,
     entropy,
-    // Also true after a restart, when `peers.json` is gone but no leader has added an entry yet.
-    isForced: known.configuration.members.length > 1 && lastIndex === known.index,
+    // Also true after a restart, when `peers.json` is gone but nothing later is known to be committed.
+    isForced: wasForced && start.value.log.configurations.some((one) => isForcedAt(one, start.value.commitIndex)),
   };
   return done({ event, clusterId });
 }
@@ -73,10 +76,6 @@ export const firstElectionNotice = (lastIndex: LogIndex): string =>
   lastIndex === 0
     ? "this node has no data, so it waits for the other nodes of peers.json: start all of them, or list only those that are left"
     : `this node has data through entry ${lastIndex}, and waits for the other nodes of peers.json to find the newest`;
-
-/** Explains why a survivor stops instead of following `leader`. */
-export const leftOutReason = (leader: NodeId): string =>
-  `node ${leader} leads the recovered cluster without entries that this node has. This node's data is unchanged: to keep it, recover again from this node alone; to discard it, start with an empty data directory and -join`;
 
 /** Hides the entries through `index` from Raft. They predate the forced membership, so other nodes get a snapshot instead. */
 function withoutEntries(summary: LogSummary, index: LogIndex): LogSummary {

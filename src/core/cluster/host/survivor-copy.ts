@@ -1,8 +1,9 @@
 import { present } from "../../base/mod.ts";
-import type { Files } from "../../ports/mod.ts";
+import { type Files, replaceText } from "../../ports/mod.ts";
 import type { SnapshotServer } from "../replication/mod.ts";
 
 const chunkBytes = 1024 * 1024;
+const dataFiles = /^(?:db\.sqlite|db\.sums|checkpoint|snapshot|truncation|receipts)$/;
 
 /** Durably saves the database of a survivor that is about to get the recovered cluster's. Resolves to the path of the SQLite file. */
 export async function saveSurvivorCopy(snapshots: SnapshotServer, files: Files, dataFolder: string): Promise<string> {
@@ -28,4 +29,31 @@ export async function saveSurvivorCopy(snapshots: SnapshotServer, files: Files, 
     file.close();
     files.remove(scratch);
   }
+}
+
+/** The reason for which a node stops, and should be started again at once. */
+export const supersededReason =
+  "the recovered cluster lacks entries of this node, so this node has to start again and copy the leader's database";
+
+const markOf = (dataFolder: string): string => `${dataFolder}/raft/superseded`;
+
+export const isSuperseded = (files: Files, dataFolder: string): boolean => files.exists(markOf(dataFolder));
+
+/** Makes the next start discard this node's data. Only the leader's snapshot can replace it, and that may end at an earlier index. */
+export function markSuperseded(files: Files, dataFolder: string): void {
+  replaceText(files, markOf(dataFolder), "", "synced");
+}
+
+/** Deletes the log and the database if they are marked. The node keeps its ID, term and vote. Throws FileError. */
+export function discardSuperseded(files: Files, dataFolder: string): void {
+  if (!isSuperseded(files, dataFolder)) return;
+  for (const folder of [`${dataFolder}/log`, `${dataFolder}/changes`, dataFolder].filter((path) =>
+    files.exists(path),
+  )) {
+    const isData = (name: string): boolean => folder !== dataFolder || dataFiles.test(name);
+    for (const name of files.list(folder).filter(isData)) files.remove(`${folder}/${name}`);
+    files.syncFolder(folder);
+  }
+  files.remove(markOf(dataFolder));
+  files.syncFolder(`${dataFolder}/raft`);
 }

@@ -1,5 +1,5 @@
-import { done, failed, nodeId, type Outcome } from "../../base/mod.ts";
-import { type Configuration, configuration, type Member } from "../../consensus/raft/mod.ts";
+import { done, failed, type LogIndex, nodeId, type Outcome } from "../../base/mod.ts";
+import { type Configuration, configuration, type EntryId, eraOf, type Member } from "../../consensus/raft/mod.ts";
 
 /** Content of a membership entry: the cluster's ID, and its members from this entry on. */
 interface StoredConfiguration {
@@ -8,6 +8,15 @@ interface StoredConfiguration {
 }
 
 const version = 1;
+
+/**
+ * Returns whether a membership entry replaces the members that were forced at an index. `base` is a checkpoint or snapshot that has the
+ * entry. A survivor that has got the leader's snapshot has entries of the recovered cluster even below its own forced index.
+ */
+export const supersedes = (entry: EntryId, forced: LogIndex, base: EntryId): boolean =>
+  forced === 0 ||
+  entry.index > forced ||
+  (base.index > forced && eraOf(base.term) > 0 && eraOf(entry.term) === eraOf(base.term));
 
 /** Encodes the body of a membership entry. */
 export function encodeConfiguration({ clusterId, configuration }: StoredConfiguration): Uint8Array<ArrayBuffer> {

@@ -158,6 +158,8 @@ export class Replication {
       this.committedLog.installed(entryFrames.index);
       this.rows.installed(entryFrames.index);
       this.#host.dispatch({ type: "restored", ticket });
+      // Only a checkpoint saves the snapshot's receipts.
+      this.#host.dispatch({ type: "checkpoint", request: null });
     },
   } satisfies Partial<MessageHandlers<FromEngine>>;
 
@@ -277,7 +279,7 @@ export class Replication {
     this.disk.downloadError = null;
     const { ahead } = this.#host.history();
     ahead.logged(ticket, frames);
-    this.#host.recent().logged(ahead.valid(answers));
+    this.#host.recent().logged(ahead.valid(answers), ahead.valid(frames));
     this.#host.settings().logged(ahead.valid(settings));
     this.rows.logged(ahead.valid(rows));
   }
@@ -319,9 +321,9 @@ export class Replication {
         const { ticket } = effect;
         this.#truncate(ticket, logIndex(host.node.commitIndex + 1));
         host.recent().skip(effect.snapshot.index);
-        host.recent().receipts.skip(effect.snapshot.index, host.clock.nowMs());
         this.#sender.clearCache();
-        const { snapshot, image } = this.#receiver.takeSnapshot(effect.snapshot);
+        const { shape: snapshot, image, receipts } = this.#receiver.takeSnapshot(effect.snapshot);
+        host.recent().receipts.restore(receipts, snapshot.index, snapshot.index);
         if (snapshot.membership !== null) this.#learnClusterId([snapshot.membership]);
         host.toEngine({ type: "install-snapshot", ticket, snapshot, image });
         break;

@@ -4,7 +4,7 @@ import type { NodeEvent } from "../../consensus/node/mod.ts";
 import type { AppendEntries, Message, Snapshot } from "../../consensus/raft/mod.ts";
 import type { CallResult, EntryPayload, PeerNetwork } from "../../peers/transport/mod.ts";
 import type { Clock, Timers } from "../../ports/mod.ts";
-import type { CheckedImage, ImageEntry, SnapshotShape } from "../../storage/files/mod.ts";
+import type { CheckedImage, ImageEntry, SavedReceipts, SnapshotShape } from "../../storage/files/mod.ts";
 import type { FromBackground, ToBackground } from "../../storage/work/mod.ts";
 import { ImageDownload } from "./image-download.ts";
 
@@ -39,7 +39,8 @@ interface AwaitedImage {
   image: CheckedImage | null;
 }
 
-type Fetched = { readonly shape: SnapshotShape; readonly image: CheckedImage };
+/** `receipts` is null if the sender is too old to provide them. */
+type Fetched = { readonly shape: SnapshotShape; readonly image: CheckedImage; readonly receipts: SavedReceipts | null };
 
 /** Downloads databases from peers: Raft snapshots, and the files of image entries, which replace the whole database. */
 export class SnapshotReceiver {
@@ -99,12 +100,17 @@ export class SnapshotReceiver {
       return;
     }
     const { network } = this.#ports;
-    const answer = await network.call(address, "snapshot-describe", { index, term }, chunkOptions);
+    const [answer, sent] = await Promise.all([
+      network.call(address, "snapshot-describe", { index, term }, chunkOptions),
+      network.call(address, "snapshot-receipts", { index, term }, chunkOptions),
+    ]);
     if (answer.type !== "answered") {
       missed(answer.type === "failed" ? "it is not there any more" : answer.reason);
       return;
     }
     const shape = answer.value;
+    const replies = sent.type === "answered" && sent.body instanceof Uint8Array ? sent.body : null;
+    const receipts = sent.type === "answered" && replies !== null ? { index, ...sent.value, replies } : null;
     this.#events.log(
       `fetching snapshot of ${from} at index ${index}: ${shape.pageCount} pages of ${shape.pageSize} bytes`,
     );
@@ -114,7 +120,7 @@ export class SnapshotReceiver {
       request: async (ask) => chunkOf(await network.call(address, "snapshot-ask", { index, ask }, chunkOptions)),
       fetched: (image) => {
         this.#drop();
-        this.#fetched = { shape, image };
+        this.#fetched = { shape, image, receipts };
         this.#events.log(`snapshot at index ${index} fetched`);
         this.#events.dispatch({ type: "snapshot-fetched", snapshot });
       },
@@ -124,11 +130,11 @@ export class SnapshotReceiver {
   }
 
   /** Returns the fetched snapshot, which is about to be installed. */
-  takeSnapshot({ index }: Snapshot): { readonly snapshot: SnapshotShape; readonly image: CheckedImage } {
-    const { shape, image } = present(this.#fetched, "a snapshot was fetched");
-    assert(shape.index === index, "the snapshot that was fetched is the one that is awaited");
+  takeSnapshot({ index }: Snapshot): Fetched {
+    const fetched = present(this.#fetched, "a snapshot was fetched");
+    assert(fetched.shape.index === index, "the snapshot that was fetched is the one that is awaited");
     this.#fetched = null;
-    return { snapshot: shape, image };
+    return fetched;
   }
 
   discard({ index }: Snapshot): void {

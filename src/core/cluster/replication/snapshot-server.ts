@@ -5,6 +5,7 @@ import type { SnapshotShape } from "../../storage/files/mod.ts";
 import type { PageList, PageRequest } from "../../storage/pages/mod.ts";
 import type { FrameHistory } from "../../storage/threads/mod.ts";
 import type { ToBackground, ToEngine } from "../../storage/work/mod.ts";
+import { supersedes } from "./membership-codec.ts";
 
 /** The node whose database is read. */
 interface SnapshotServerHost {
@@ -181,7 +182,7 @@ export class SnapshotServer implements Snapshots {
   #withMembership(shape: SnapshotShape): SnapshotShape {
     const { index, body } = this.#host.firstMembership();
     const { membership, term } = shape;
-    if (membership !== null && (membership.index > index || index === 0)) return shape;
+    if (membership !== null && supersedes(membership, index, shape)) return shape;
     return { ...shape, membership: { index, term, body } };
   }
 

@@ -148,3 +148,7 @@ function votersOnlyIn(one: Configuration, other: Configuration): number {
   };
   return one.members.filter((member) => member.voter && isMissing(member)).length;
 }
+
+/** Returns whether a configuration was forced at this index. Only such a configuration knows none of its members' data directories. */
+export const isForcedAt = ({ index, configuration }: IndexedConfiguration, at: LogIndex): boolean =>
+  index === at && configuration.members.every(({ folder }) => folder === undefined);

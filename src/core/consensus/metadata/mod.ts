@@ -6,6 +6,7 @@ export {
   changed,
   configuration,
   type IndexedConfiguration,
+  isForcedAt,
   isOnlyVoter,
   isOtherFolder,
   isVoter,

@@ -1,4 +1,4 @@
-import { assert, type LogIndex, type RequestId } from "../../base/mod.ts";
+import { assert, type LogIndex, type RequestId, term } from "../../base/mod.ts";
 import {
   type AppendEntries,
   type Message,
@@ -51,6 +51,8 @@ export class ClusterNode {
   /** Messages that wait until the hard state is saved, by ticket. */
   readonly #heldMessages = new Map<number, readonly Message[]>();
   #isRecovered = false;
+  /** The term of the entry at `commitIndex`. */
+  commitTerm = term(0);
 
   constructor(options: NodeOptions) {
     this.#raft = new Raft(options.raft);
@@ -290,6 +292,7 @@ export class ClusterNode {
     this.#log.recovered(event);
     this.#checkpoints.recovered(checkpointIndex, commitIndex, logBytes);
     this.#step({ type: "start", hardState, log, commitIndex, entropy, isForced });
+    this.commitTerm = this.#raft.termAt(commitIndex) ?? this.commitTerm;
   }
 
   #acceptsWrite(request: RequestId): boolean {
@@ -318,6 +321,7 @@ export class ClusterNode {
 
   /** Handles entries that are committed and on this node's disk. */
   #readable(index: LogIndex, pagesIndex: LogIndex): void {
+    this.commitTerm = this.#raft.termAt(index) ?? this.commitTerm;
     this.#effects.push({ type: "commit", through: index });
     this.#checkpoints.committed(index, pagesIndex);
     this.#inFlight.settle(index, this.#effects);

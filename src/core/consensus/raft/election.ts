@@ -1,6 +1,7 @@
 /** Leader election (§5.2 and §5.4.1), with the PreVote phase (thesis §9.6). */
 import { assert, type LogIndex, type NodeId, type Term, term } from "../../base/mod.ts";
 import { type EntryId, isOnlyVoter } from "../metadata/mod.ts";
+import { beginsEra, eraOf } from "./first-election.ts";
 import { becomeFollower } from "./follower.ts";
 import { becomeLeader } from "./leader.ts";
 import type { PreVote, PreVoteResponse, RequestVote, RequestVoteResponse } from "./messages.ts";
@@ -43,7 +44,7 @@ function maySupport({ firstElection, configuration, voters, nowTick }: Server, e
  */
 function becomeCandidate(server: Server, leadershipTransfer: boolean): void {
   assert(server.mayLead && server.role.name !== "leader", "only voters stand for election");
-  server.setHardState(term(Math.max(server.currentTerm + 1, server.firstElection?.termMin ?? 0)), server.id);
+  server.setHardState(server.nextTerm(), server.id);
   server.role = { name: "candidate", votes: new Map(), ticket: server.ticket };
   server.leader = null;
   server.resetElectionTimer(server.options.candidateTimeoutTicks);
@@ -92,7 +93,10 @@ function handleRivalCandidate(server: Server, rival: NodeId): void {
 /** Handles RequestVote (Figure 2, receiver implementation 2). The response waits until the vote is on disk. */
 export function receiveRequestVote(server: Server, message: RequestVote): void {
   const free = server.votedFor === null || server.votedFor === message.from;
-  const voteGranted = free && isUpToDate(server, message);
+  // A survivor that has missed the recovery may have higher terms, from an earlier one, and still lacks this one's entries.
+  const isLate = beginsEra(message.term) && server.firstElection === null;
+  const isForeign = isLate && eraOf(message.lastLogTerm) !== eraOf(server.log.lastTerm);
+  const voteGranted = free && !isForeign && (isUpToDate(server, message) || isAhead(server, message.from));
   if (voteGranted) {
     if (server.votedFor === null) server.setHardState(server.currentTerm, message.from);
     if (server.role.name === "pre-candidate") becomeFollower(server, server.currentTerm, null);
@@ -106,6 +110,7 @@ export function receiveRequestVote(server: Server, message: RequestVote): void {
 export function receiveRequestVoteResponse(server: Server, message: RequestVoteResponse): void {
   const { role } = server;
   if (role.name !== "candidate") return;
+  if (!message.voteGranted) server.firstElection?.ahead.add(message.from);
   role.votes.set(message.from, message.voteGranted);
   countVotes(server);
 }
@@ -119,12 +124,15 @@ function isUpToDate(server: Server, message: { readonly lastLogIndex: LogIndex; 
   return message.lastLogTerm > lastTerm || (message.lastLogTerm === lastTerm && message.lastLogIndex >= lastIndex);
 }
 
+const isAhead = ({ firstElection }: Server, id: NodeId): boolean => firstElection?.ahead.has(id) ?? false;
+
 /** Tells the sender whether this server would vote for it. A pre-vote is not binding and changes no state (thesis §9.6). */
 export function receivePreVote(server: Server, message: PreVote): void {
   const proposedTerm = term(message.term + 1);
   const end = { index: message.lastLogIndex, term: message.lastLogTerm };
   server.firstElection?.recordLog(message.from, end);
-  const voteGranted = proposedTerm > server.currentTerm && isUpToDate(server, message) && maySupport(server, end);
+  const isFit = (isUpToDate(server, message) && maySupport(server, end)) || isAhead(server, message.from);
+  const voteGranted = proposedTerm > server.currentTerm && isFit;
   server.send(message.from, { type: "pre-vote-response", proposedTerm, voteGranted });
 }
 

@@ -1,13 +1,21 @@
-/** The first election after a forced configuration (`raft/peers.json`). */
-import type { NodeId } from "../../base/mod.ts";
-import type { EntryId } from "../metadata/mod.ts";
+/** The first election after a forced configuration (`raft/peers.json`), and what tells the histories of recoveries apart. */
+import { logIndex, type NodeId, type Term, term } from "../../base/mod.ts";
+import { type EntryId, lastOf } from "../metadata/mod.ts";
 import type { Message } from "./messages.ts";
 
 /** Election timeouts for which a server waits for voters that it hasn't heard from. Without data, it has less reason to trust a majority. */
 const graceTimeouts = { withData: 10, withoutData: 30 };
 
-/** Terms that the first leader skips. A silent survivor may have entries of the next few, which would pass for that leader's. */
-const skippedTerms = 1_000;
+/**
+ * The terms of one *era*. A server whose log ends where its configuration was forced campaigns in the first term of a random later era.
+ * So an era names one continuation of one survivor's log, and its entries can't be taken for those of a silent survivor or another recovery.
+ */
+const eraTerms = 2 ** 20;
+export const eraChoices = 2 ** 16;
+
+export const eraOf = (of: Term): number => Math.floor(of / eraTerms);
+export const beginsEra = (of: Term): boolean => of % eraTerms === 0;
+export const laterEraStart = (current: Term, skipped: number): Term => term((eraOf(current) + 1 + skipped) * eraTerms);
 
 const isBehind = (log: EntryId, other: EntryId): boolean =>
   log.term < other.term || (log.term === other.term && log.index < other.index);
@@ -18,8 +26,10 @@ const isBehind = (log: EntryId, other: EntryId): boolean =>
  * pre-votes, which is always safe.
  */
 export class FirstElection {
-  /** The last entry of this server's log when the configuration was forced. */
+  /** The last entry of the log when the configuration was forced: this server's, or that of the survivor whose snapshot it has installed. */
   readonly end: EntryId;
+  /** The servers that already continue another log. This server votes for them, even if its own log looks newer. */
+  readonly ahead = new Set<NodeId>();
   readonly #graceTicks: number;
   readonly #logEnds = new Map<NodeId, EntryId>();
 
@@ -27,11 +37,6 @@ export class FirstElection {
     this.end = end;
     this.#graceTicks = electionTimeoutTicks * graceTimeouts[end.index === 0 ? "withoutData" : "withData"];
     this.#logEnds.set(id, end);
-  }
-
-  /** The lowest term in which this server may lead. */
-  get termMin(): number {
-    return this.end.term + skippedTerms;
   }
 
   recordLog(id: NodeId, end: EntryId): void {
@@ -51,21 +56,25 @@ export class FirstElection {
   mayLoseEntriesTo(message: Message): boolean {
     const { end } = this;
     if (message.type !== "install-snapshot" || end.index === 0 || message.snapshot.index <= end.index) return false;
-    const leader = this.#logEnds.get(message.from);
+    // A later leader may have given up the log that it has told of.
+    const leader = beginsEra(message.term) ? this.#logEnds.get(message.from) : undefined;
     return leader?.term !== end.term || leader.index < end.index;
   }
+}
 
-  /** Returns whether the message proves that its sender leads without entries that this server treats as committed. */
-  isContradictedBy(message: Message): boolean {
-    const { end } = this;
-    const conflicts = ({ index, term }: EntryId): boolean =>
-      index === end.index ? term !== end.term : index < end.index && term > end.term;
-    if (message.type === "install-snapshot") return message.term < end.term || conflicts(message.snapshot);
-    if (message.type !== "append-entries") return false;
-    return (
-      message.term < end.term ||
-      conflicts({ index: message.prevLogIndex, term: message.prevLogTerm }) ||
-      message.entries.runs.some(({ first, term }) => conflicts({ index: first, term }))
-    );
-  }
+/**
+ * Returns whether a leader's message proves that its log lacks the entry `own`. If that entry is where the configuration was forced,
+ * any earlier index is proof, because a leader's log begins no earlier than the entry from which its recovery continues.
+ */
+export function contradicts(message: Message, own: EntryId, isForced: boolean): boolean {
+  const conflicts = ({ index, term }: EntryId): boolean =>
+    index === own.index ? term !== own.term : index > 0 && index < own.index && (isForced || term > own.term);
+  if (message.type === "install-snapshot") return conflicts(message.snapshot);
+  if (message.type !== "append-entries") return false;
+  const { prevLogIndex, prevLogTerm, entries } = message;
+  const index = logIndex(Math.min(own.index, lastOf(entries)));
+  const run = entries.runs.findLast(({ first }) => first <= index);
+  return (
+    conflicts({ index: prevLogIndex, term: prevLogTerm }) || (run !== undefined && conflicts({ index, term: run.term }))
+  );
 }

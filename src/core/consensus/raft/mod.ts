@@ -7,6 +7,7 @@ export {
   type EntryId,
   type EntryRange,
   type IndexedConfiguration,
+  isForcedAt,
   isOnlyVoter,
   isOtherFolder,
   isVoter,
@@ -20,6 +21,7 @@ export {
   type TermRun,
   votersOf,
 } from "../metadata/mod.ts";
+export { eraOf } from "./first-election.ts";
 export {
   type Admission,
   checkRaftOptions,

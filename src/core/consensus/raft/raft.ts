@@ -27,6 +27,7 @@ import {
   receiveTimeoutNow,
   requestPreVotes,
 } from "./election.ts";
+import { contradicts, eraOf } from "./first-election.ts";
 import { becomeFollower, leaderGone } from "./follower.ts";
 import {
   type Admission,
@@ -292,14 +293,22 @@ export class Raft {
     return this.#started.log.isSameUpTo(prevLogIndex, prevLogTerm);
   }
 
-  /** See `FirstElection.isContradictedBy`. The host must not deliver such a message, because Raft can't reconcile the two logs. */
+  /**
+   * Returns whether the message comes from the leader of a recovered cluster that lacks entries which this server treats as committed.
+   * The host must not deliver it, because Raft can't reconcile the two logs. Within one era, that would be a bug, and fails an assertion.
+   */
   isContradictedBy(message: Message): boolean {
-    return this.#started.firstElection?.isContradictedBy(message) ?? false;
+    const { unsettledRecovery, commitIndex: index, currentTerm, log } = this.#started;
+    const own = { index, term: present(log.termAt(index), "the commit index is in the log, or is its base") };
+    const isForced = unsettledRecovery !== null;
+    if (message.term < currentTerm || (!isForced && eraOf(message.term) === eraOf(own.term))) return false;
+    return contradicts(message, own, isForced);
   }
 
   /** See `FirstElection.mayLoseEntriesTo`. The host saves its database before it delivers such a message. */
   mayLoseEntriesTo(message: Message): boolean {
-    return this.#started.firstElection?.mayLoseEntriesTo(message) ?? false;
+    const { unsettledRecovery, currentTerm } = this.#started;
+    return message.term >= currentTerm && (unsettledRecovery?.mayLoseEntriesTo(message) ?? false);
   }
 
   get status(): RaftStatus {

@@ -1,16 +1,17 @@
 /** The state of a Raft server (Figure 2), and the status that callers see. */
-import { assert, type LogIndex, logIndex, type NodeId, Prng, type RequestId, type Term } from "../../base/mod.ts";
+import { assert, type LogIndex, logIndex, type NodeId, Prng, type RequestId, type Term, term } from "../../base/mod.ts";
 import {
   type Configuration,
   type EntryId,
   type IndexedConfiguration,
+  isForcedAt,
   isVoter,
   LogMetadata,
   type Member,
   type Snapshot,
   votersOf,
 } from "../metadata/mod.ts";
-import { FirstElection } from "./first-election.ts";
+import { eraChoices, FirstElection, laterEraStart } from "./first-election.ts";
 import {
   type Epoch,
   type HardState,
@@ -123,7 +124,7 @@ export class Server {
   #votersFrom: Configuration | null = null;
   #voters: readonly NodeId[] = [];
   readonly #random: Prng;
-  readonly #firstElection: FirstElection | null;
+  #firstElection: FirstElection | null;
 
   constructor(options: RaftOptions, start: Extract<RaftInput, { type: "start" }>) {
     const { hardState, log, commitIndex, entropy, isForced } = start;
@@ -193,6 +194,17 @@ export class Server {
     return this.#firstElection?.end.index === this.log.lastIndex ? this.#firstElection : null;
   }
 
+  /** Non-null until a later entry is known to be committed. Until then, another survivor's log may still prevail. */
+  get unsettledRecovery(): FirstElection | null {
+    return this.#firstElection?.end.index === this.#commitIndex ? this.#firstElection : null;
+  }
+
+  /** Returns the term in which this server stands for election. */
+  nextTerm(): Term {
+    if (this.firstElection === null) return term(this.#currentTerm + 1);
+    return laterEraStart(this.#currentTerm, this.#random.below(eraChoices));
+  }
+
   /** True for a leader that has committed an entry in its own term, so that its commit index is up to date (thesis §6.4). */
   get hasCommittedInTerm(): boolean {
     return this.role.name === "leader" && this.log.termAt(this.#commitIndex) === this.#currentTerm;
@@ -211,6 +223,8 @@ export class Server {
       term > this.#currentTerm || this.#votedFor === null || this.#votedFor === votedFor,
       `I1: second vote in term ${term}`,
     );
+    // An earlier leader's snapshot may continue another survivor's log than the next leader does.
+    if (term > this.#currentTerm && this.unsettledRecovery !== null) this.fetching = null;
     this.#currentTerm = term;
     this.#votedFor = votedFor;
     if (this.#unsaved) return;
@@ -249,6 +263,8 @@ export class Server {
   /** Replaces the log by a snapshot. Returns the new epoch. */
   restore(snapshot: Snapshot): Epoch {
     assert(snapshot.index > this.#commitIndex, `I12: snapshot ${snapshot.index}, committed ${this.#commitIndex}`);
+    if (this.unsettledRecovery !== null && isForcedAt(snapshot.configuration, snapshot.index))
+      this.#firstElection = new FirstElection(this.id, snapshot, this.options.electionTimeoutTicks);
     this.log.reset(snapshot);
     this.#commitIndex = snapshot.index;
     this.durableIndex = logIndex(0);

@@ -7,6 +7,7 @@ import type { CallName } from "../wire/mod.ts";
 const forMembers: ReadonlySet<CallName> = new Set([
   "heartbeat",
   "snapshot-describe",
+  "snapshot-receipts",
   "snapshot-ask",
   "image-ask",
   "rows",

@@ -91,6 +91,11 @@ const importCodec: Codec<CallArguments["import"]> = {
   },
 };
 
+const snapshotIdCodec: Codec<CallArguments["snapshot-describe"]> = {
+  write: ({ index, term }) => [index, term],
+  read: (reader) => ({ index: reader.index(), term: reader.term() }),
+};
+
 function readDatabase(reader: HeadReader): string {
   const database = reader.text();
   if (databaseNameError(database) !== null) reader.reject("no database's name");
@@ -187,10 +192,8 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
       clusterId: reader.textOrNull(),
     }),
   },
-  "snapshot-describe": {
-    write: ({ index, term }) => [index, term],
-    read: (reader) => ({ index: reader.index(), term: reader.term() }),
-  },
+  "snapshot-describe": snapshotIdCodec,
+  "snapshot-receipts": snapshotIdCodec,
   "snapshot-ask": {
     write: ({ index, ask }) => [index, ...writePageRequest(ask)],
     read: (reader) => ({ index: reader.index(), ask: readPageRequest(reader) }),
@@ -309,6 +312,10 @@ const valueCodecs: { readonly [N in CallName]: Codec<CallValues[N]> } = {
       membership: readEntry(reader),
       settings: reader.isAtEnd ? null : readEntry(reader),
     }),
+  },
+  "snapshot-receipts": {
+    write: ({ forgottenSeq: seq }) => [seq],
+    read: (reader) => ({ forgottenSeq: reader.natural() }),
   },
   "snapshot-ask": nothing,
   "image-ask": nothing,

@@ -163,6 +163,8 @@ export interface CallArguments {
     readonly clusterId: string | null;
   };
   readonly "snapshot-describe": { readonly index: LogIndex; readonly term: number };
+  /** The reply's body has the receipts as of the snapshot (`SavedReceipts`). Nodes up to 0.3.0 reply `unsupported`. */
+  readonly "snapshot-receipts": CallArguments["snapshot-describe"];
   /** The reply's body is a chunk of pages. */
   readonly "snapshot-ask": { readonly index: LogIndex; readonly ask: PageRequest };
   /** The reply's body is a chunk of pages. */
@@ -206,6 +208,7 @@ export interface CallValues {
   readonly join: Nothing;
   readonly notify: Nothing;
   readonly "snapshot-describe": SnapshotShape;
+  readonly "snapshot-receipts": { readonly forgottenSeq: number };
   readonly "snapshot-ask": Nothing;
   readonly "image-ask": Nothing;
   readonly rows: RowsValue;

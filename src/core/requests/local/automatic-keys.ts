@@ -17,15 +17,28 @@ export interface MemberSupport {
 type Ended = (reply: LocalReply) => void;
 type Start = (work: NodeWork, ended: Ended) => void;
 
-/** The number after the line break is the try of a lease's grant. */
-const automaticKey = /^0:quolite-at-([\da-f]{16})[\da-f]*(?:\n(\d+))?$/;
+/** The random part, then a ticket's history and index and 1 for a resumed call. The number after the line break is the try of a lease's grant. */
+const automaticKey = /^0:quolite-at-([\da-f]{16})(?:[\da-f]{16}([\da-f]{8})([\da-f]{14})([01])|[\da-f]*)(?:\n(\d+))?$/;
+/** A key with a ticket and a higher number asks for a new ticket. */
+const seqMax = 2 ** 52;
+
+const unknownWrite = refusal(
+  "IDEMPOTENCY_SEQ_STALE",
+  `this idempotency key is older than the leader's receipts, or than a restore, load or recovery${protocolTexts.unknownEnding}`,
+);
+
+/** For a request that a follower begins. If it turns out to write, it must pass `AutomaticKeys`, even if this node leads by then. */
+export const onlyReading = (work: NodeWork): NodeWork => ({ ...work, write: { token: null, isAllowed: () => false } });
 
 /**
  * Deduplicates the writes of quolite's own clients by receipts in the log, so that their keys leave nothing in the database.
  *
- * A client reuses a few random keys, and numbers its writes by its clock, in microseconds. A write with a known key is new if its number
- * is higher than the receipt's. A write with an unknown key is new if its number is higher than that of every receipt which this node has
- * forgotten. Otherwise it is refused, and a client that has not sent it before corrects its clock.
+ * A client reuses a few random keys, and numbers their writes. A write with a known key is new if its number is higher than the receipt's.
+ * To judge an unknown key, the leader needs to know when the write began. So the key ends with a *ticket*, which the client has fetched
+ * beforehand: the name of the cluster's history, and an index that was committed in it. The write is new if the leader has all receipts
+ * after that index. Otherwise its outcome is unknown.
+ *
+ * Clients of 0.3.0 have no tickets. Their numbers are their clocks, in microseconds, and they take a new key if the leader refuses one.
  */
 export class AutomaticKeys {
   /** Set once the node is fully constructed. Until all members have the ability, the keys are stored like explicit ones. */
@@ -44,11 +57,13 @@ export class AutomaticKeys {
   run(work: NodeWork, caller: ConnectionInfo, start: Start, ended: Ended): void {
     const { options } = work.requestOptions;
     const { once, database = "" } = options;
-    const [, hex, tries = 0] = (once !== undefined && automaticKey.exec(once.key)) || [];
+    const [, hex, history, since, resumed, tries = 0] = (once !== undefined && automaticKey.exec(once.key)) || [];
     if (once === undefined || once.seq === null || hex === undefined) return void start(work, ended);
     const scope = scopeOf(database);
     const key = BigInt.asUintN(64, (BigInt(`0x${hex}`) | 1n) + 2n * BigInt(tries)) ^ scope;
     const host = this.#host;
+    if (host.cluster.role !== "leader") return void start(onlyReading(work), ended);
+    if (since !== undefined && once.seq > seqMax) return void ended(this.#ticket());
     const { receipts } = host.recent;
     const state = this.members.states.receipts;
     const wait = this.#running.get(key) ?? (state === "unknown" && receipts.isEmpty ? this.members.asking : null);
@@ -58,14 +73,26 @@ export class AutomaticKeys {
     const isLogged = state === "all" || (state === "unknown" && !receipts.isEmpty);
     const [receipt, seq] = [receipts.find(key, scope), once.seq];
     const isRepeated = receipt !== undefined && receipt.seq >= seq;
-    const refusal = isRepeated ? null : this.#refusalOf(seq, receipt === undefined);
-    if (refusal !== null) return void ended(refusal);
     const { term } = host.cluster;
+    if (since === undefined) {
+      const refusal = isRepeated ? null : this.#refusalOf(seq, receipt === undefined);
+      if (refusal !== null) return void ended(refusal);
+    } else {
+      const index = Number.parseInt(since, 16);
+      // The application may repeat a call in another database, to which a load has brought the write. A load may also have undone it.
+      if (resumed === "1" && index < receipts.lastLoad(scope)) return void ended(unknownWrite);
+      const isOurs = history === host.historyAt(term) && index <= host.node.lastIndex;
+      const isNew = isOurs && !receipts.hasRun(key, seq) && (receipt !== undefined || index >= receipts.forgottenIndex);
+      if (!isRepeated && !isNew) return void ended(unknownWrite);
+    }
+    const judged = {
+      ...once,
+      key: resumed === "1" ? once.key.replace(/1$/, "0") : once.key,
+      receipt: isRepeated ? receipt : undefined,
+    };
     const keyed: NodeWork = {
       ...work,
-      requestOptions: isRepeated
-        ? { ...work.requestOptions, options: { ...options, once: { ...once, receipt } } }
-        : work.requestOptions,
+      requestOptions: { ...work.requestOptions, options: { ...options, once: judged } },
       write: { token: isLogged ? key : null, isAllowed: () => leadsIn(host, term) },
     };
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -78,12 +105,19 @@ export class AutomaticKeys {
     });
   }
 
+  /** `seq` is for a leader of 0.3.0 that takes over, which expects the time. */
+  #ticket(): LocalReply {
+    const host = this.#host;
+    const ticket = `${host.historyAt(host.cluster.term)}${host.node.commitIndex.toString(16).padStart(14, "0")}0`;
+    const body = JSON.stringify({ seq: Math.floor(this.#clock.nowMs() * 1000), ticket });
+    return { type: "json", body: new TextEncoder().encode(body), failure: null };
+  }
+
   /** Clients read the number in the message. */
   #refusalOf(seq: number, isUnknown: boolean): LocalReply | null {
     const { forgottenSeq } = this.#host.recent.receipts;
     const nowUs = Math.floor(this.#clock.nowMs() * 1000);
-    const seqMax = Math.max(nowUs, forgottenSeq) + aheadUsMax;
-    if (seq <= seqMax && (seq > forgottenSeq || !isUnknown)) return null;
+    if (seq <= Math.max(nowUs, forgottenSeq) + aheadUsMax && (seq > forgottenSeq || !isUnknown)) return null;
     const advised = nowUs > forgottenSeq ? nowUs : Math.max(forgottenSeq + 1, nowUs + aheadUsMax);
     const message = `${protocolTexts.wrongClock}${advised} for this idempotency key, found ${seq}`;
     return refusal("IDEMPOTENCY_SEQ_STALE", message);

@@ -9,7 +9,7 @@ import type { RequestSummary } from "../../sql/request/mod.ts";
 import { errorReply } from "../../sql/results/mod.ts";
 import type { SettingsChange } from "../../storage/log/mod.ts";
 import type { BackupOrder } from "../../storage/work/mod.ts";
-import { AutomaticKeys } from "./automatic-keys.ts";
+import { AutomaticKeys, onlyReading } from "./automatic-keys.ts";
 import { BackupTask } from "./backup-task.ts";
 import { type ChangeResult, membersOutcome, stepdownError, stepdownOutcome, type WaitLimit } from "./cluster-change.ts";
 import { askNode, type EventTask } from "./event-task.ts";
@@ -157,9 +157,7 @@ export class LocalOperations {
       cancelTimer();
       answer.resolve(reply);
     };
-    // If it turns out to write, it must pass `AutomaticKeys`, even if this node has become the leader by then.
-    const read = hasKey(work) ? { ...work, write: { token: null, isAllowed: () => false } } : work;
-    const task = new StatementTask(host, read, caller, ended);
+    const task = new StatementTask(host, hasKey(work) ? onlyReading(work) : work, caller, ended);
     if (!host.admit(task)) return refusalReply("full");
     const signal = new StopSwitch();
     task.indexWait = signal;

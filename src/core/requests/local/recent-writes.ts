@@ -1,4 +1,5 @@
 import { type LogIndex, logIndex } from "../../base/mod.ts";
+import type { Clock } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import { decodeReplies, type EntryReplies, isReceipt, type LoggedReply } from "../../storage/log/mod.ts";
 import { ReceiptCache } from "./receipt-cache.ts";
@@ -30,7 +31,7 @@ const givenBytesMax = 1024;
  * up here to find out whether it has already been applied.
  */
 export class RecentWrites {
-  readonly receipts: ReceiptCache = new ReceiptCache();
+  readonly receipts: ReceiptCache;
   readonly #limits: RecentWritesLimits;
   /** In insertion order, oldest first. */
   readonly #byToken = new Map<bigint, RecentWrite>();
@@ -43,7 +44,8 @@ export class RecentWrites {
   #bytes = 0;
 
   /** Writes up to the entry `start` are unknown. */
-  constructor(start: LogIndex, limits: RecentWritesLimits = defaultLimits) {
+  constructor(start: LogIndex, clock: Clock, limits: RecentWritesLimits = defaultLimits) {
+    this.receipts = new ReceiptCache(clock);
     this.#knownAfter = start;
     this.#committed = start;
     this.#limits = limits;
@@ -65,11 +67,12 @@ export class RecentWrites {
   }
 
   /** Adds the writes in newly logged entries. The caller must filter out truncated entries. */
-  logged(entries: readonly EntryReplies[]): void {
+  logged(entries: readonly EntryReplies[], frames: readonly { index: LogIndex; image: string | null }[] = []): void {
     for (const { index, bytes } of entries)
       for (const { token, response } of decodeReplies(bytes) ?? [])
         if (response !== null && isReceipt(response.bytes)) this.receipts.logged(token, index, response.bytes);
         else this.#remember({ token, index, answer: { type: "logged", response } });
+    for (const { index, image } of frames) if (image !== null) this.receipts.replaced(index);
   }
 
   /** Forgets the writes in the entries from `from` on, which are being truncated. */

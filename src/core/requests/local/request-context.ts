@@ -1,4 +1,4 @@
-import type { LogIndex } from "../../base/mod.ts";
+import type { LogIndex, Term } from "../../base/mod.ts";
 import type { HeldMemory } from "../../base/streams/mod.ts";
 import type { ClusterState, NodeEvent, ReadConsistency } from "../../consensus/node/mod.ts";
 import type { RaftStatus } from "../../consensus/raft/mod.ts";
@@ -51,6 +51,8 @@ export interface RequestContext {
   /** Removes a finished request and frees its cancel token. */
   end(task: Task): void;
   isInProgress(task: Task): boolean;
+  /** Returns eight hex digits that name the history to which a term belongs. They differ between clusters, and after each recovery. */
+  historyAt(term: Term): string;
   /** Sets the cluster ID, before this node bootstraps a cluster. */
   found(clusterId: string): void;
 }

@@ -68,6 +68,7 @@ const needs: Needs = {
   join: ({ voter }) => [voter ? "join" : "join-read-only"],
   notify: () => ["join"],
   "snapshot-describe": () => [],
+  "snapshot-receipts": () => [],
   "snapshot-ask": () => [],
   "image-ask": () => [],
   rows: () => [],
@@ -124,7 +125,7 @@ export function heartbeatOf(
 }
 
 /** Calls for database files and row changes, which `snapshotCalls` and `RowFeed` serve. */
-type ImageCallName = "snapshot-describe" | "snapshot-ask" | "image-ask" | "rows";
+type ImageCallName = "snapshot-describe" | "snapshot-receipts" | "snapshot-ask" | "image-ask" | "rows";
 
 const auditedCalls: ReadonlySet<CallName> = new Set(["join", "remove", "load", "backup"]);
 

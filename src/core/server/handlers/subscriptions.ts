@@ -1,4 +1,4 @@
-import { createHasher, memoryShare, type ProcessMemory, present } from "../../base/mod.ts";
+import { createHasher, memoryShare, type ProcessMemory } from "../../base/mod.ts";
 import type { ChangeStreams, ClusterStreams, EventStreams, LiveQueries } from "../../cdc/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { Config } from "../../config/mod.ts";
@@ -80,8 +80,8 @@ export class Subscriptions {
         rowChanges,
         settings,
         renewMs,
-        get clusterId() {
-          return present(host.clusterId, "a node that records changes is in a cluster");
+        get history() {
+          return host.historyAt(host.node.commitTerm);
         },
         get commitIndex() {
           return host.node.commitIndex;

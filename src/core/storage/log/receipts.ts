@@ -53,3 +53,9 @@ export const scopeOf = (name: string): bigint =>
  */
 export const encodeLink = (source: string): Uint8Array =>
   encodeReceipt({ seq: 0, digest: scopeOf(source), failed: false, size: 0, answer: new Uint8Array(0) });
+
+/** The token of a load mark is this number XOR the scope. It is even, so that 0.3.0 takes the mark for the link of a name that nobody has. */
+export const loadMarkKey = 2n;
+
+/** A load mark says that a database has got data from elsewhere, so that earlier receipts no longer tell which writes it contains. */
+export const loadMark = encodeReceipt({ seq: 0, digest: 0n, failed: true, size: 0, answer: new Uint8Array(0) });

@@ -2,7 +2,7 @@ import { AssertionError } from "../../base/mod.ts";
 import { type DatabaseOrder, noSuchDatabase } from "../../sql/request/mod.ts";
 import { changedError, commitResult, type GroupRunResult, move, type TransactionScope } from "../../sql/results/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
-import { encodeLink, type LoggedReply, scopeOf } from "../log/mod.ts";
+import { encodeLink, type LoggedReply, loadMark, loadMarkKey, scopeOf } from "../log/mod.ts";
 import {
   type LimitParts,
   type MemoryShare,
@@ -44,6 +44,7 @@ export class JobRunner {
   run(job: Job, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
     const { endpoint, body, options } = job.request;
     job.mayHaveChanged = false;
+    if (endpoint === "load") job.link = loadMarkOf(options.database);
     switch (endpoint) {
       case "catalog": {
         const order: DatabaseOrder = JSON.parse(new TextDecoder().decode(body));
@@ -56,6 +57,7 @@ export class JobRunner {
       case "commit": {
         const outcome = this.#writer.named.takeCommit(body);
         job.mayHaveChanged = outcome.type === "done";
+        if (body.type === "load" && body.through === body.pageCount) job.link = loadMarkOf(body.name);
         return outcome;
       }
       case "record":
@@ -153,6 +155,11 @@ export class JobRunner {
     return outcome;
   }
 }
+
+const loadMarkOf = (database = ""): LoggedReply => ({
+  token: loadMarkKey ^ scopeOf(database),
+  response: { kind: "json", bytes: loadMark },
+});
 
 /** Returns the link that a command leaves in the log if it gives a name to a database, or null for other commands. */
 function linkOf(order: DatabaseOrder): LoggedReply | null {

@@ -27,7 +27,7 @@ export interface Job {
   failure: JsonReply | null;
   /** What the log entry stores for the request's automatic key (`encodeReceipt`), or null. */
   receipt: Uint8Array | null;
-  /** What the log entry stores if the request has created, copied or renamed a database (`encodeLink`), or null. */
+  /** What the log entry stores if the request has created, copied or renamed a database (`encodeLink`) or loaded one (`loadMark`), or null. */
   link: LoggedReply | null;
   /** Whether the log entry may contain its changes. Even a failed statement can leave some. */
   mayHaveChanged: boolean;

@@ -1,6 +1,7 @@
 import { randomFillSync } from "node:crypto";
 import { expect, test } from "vitest";
 import { connect, type Fetch } from "../../../../src/core/client/http/mod.ts";
+import { ticketSql } from "../../../../src/core/client/protocol/mod.ts";
 import { VirtualTime } from "../../cdc/virtual-time.ts";
 
 /** `refused` and `reset` are the errors of Node, `opaque` that of a browser. A number is the status of a proxy's page. */
@@ -14,6 +15,7 @@ type Fault =
   | "unreached"
   | "half"
   | "no table"
+  | "stale key"
   | number;
 
 const result = { cols: [], rows: [], affected_row_count: 1, last_insert_rowid: null };
@@ -27,6 +29,10 @@ function faultyAnswer(fault: Fault, signal: AbortSignal | null | undefined): Pro
   if (fault === "half") return Promise.resolve(new Response('{"result":'));
   if (fault === "no table")
     return Promise.resolve(Response.json({ code: "SQLITE_UNKNOWN", message: fault, error: fault }, { status: 500 }));
+  if (fault === "stale key") {
+    const message = "expected a sequence number close to 7 for this idempotency key, found 0";
+    return Promise.resolve(Response.json({ code: "IDEMPOTENCY_SEQ_STALE", message, error: message }, { status: 409 }));
+  }
   if (fault === "no leader")
     return Promise.resolve(Response.json({ code: "UNAVAILABLE", message: fault, error: fault }, { status: 503 }));
   if (fault === "unreached")
@@ -53,6 +59,8 @@ async function client(url: string, members: readonly string[] = []) {
   const faults = new Map<string, Fault>();
   const seen: string[] = [];
   const keys: (readonly [string, number])[] = [];
+  /** Requests for tickets have their own faults. */
+  const tickets = { current: `${"a".repeat(22)}0`, asked: [] as string[], faults: new Map<string, Fault>() };
   /** Nodes of a release without idempotency keys. */
   const old = new Set<string>();
   const streams: { readonly at: string; send(event: object): void; end(): void; isOpen: boolean }[] = [];
@@ -60,6 +68,12 @@ async function client(url: string, members: readonly string[] = []) {
     const { hostname, pathname } = new URL(address);
     const sent = JSON.parse(pathname.includes("/v") ? await textOf(body) : "{}");
     const { stmt, requests = [{ stmt }] } = sent.request ?? sent;
+    if (stmt?.sql === ticketSql) {
+      const fault = tickets.faults.get(hostname);
+      tickets.asked.push(hostname);
+      if (fault !== undefined) return faultyAnswer(fault, signal);
+      return Response.json({ seq: time.nowMs() * 1000, ticket: tickets.current });
+    }
     if (sent.once !== undefined) keys.push(sent.once);
     const message = "stmt or batch is missing";
     if (sent.once !== undefined && old.has(hostname))
@@ -97,7 +111,7 @@ async function client(url: string, members: readonly string[] = []) {
     await time.pass(60_000);
     return code;
   };
-  return { db, time, faults, seen, keys, old, streams, outcome };
+  return { db, time, faults, seen, keys, tickets, old, streams, outcome };
 }
 
 test.for<readonly [Fault, string]>([
@@ -130,8 +144,8 @@ test.for<readonly [Fault, string]>([
 test.for<Fault>(["opaque", "silent", 502])(
   "no write goes to a node that has had the fault %s for a while",
   async (fault) => {
-    const { db, time, faults, seen, outcome } = await client("http://a,http://b");
-    faults.set("a", fault);
+    const { db, time, faults, tickets, seen, outcome } = await client("http://a,http://b");
+    for (const all of [faults, tickets.faults]) all.set("a", fault);
     await time.pass(2_000);
     expect(await outcome(db.execute("DELETE FROM foo"))).toBe("done");
     expect(seen).toEqual(["b DELETE FROM foo"]);
@@ -197,8 +211,30 @@ test("writes reuse a key with growing numbers, until an unknown outcome hands it
   await db.execute("DELETE FROM foo", { key });
   expect(keys).toEqual([
     [expect.not.stringContaining(`${slot}`), 60_000_000],
-    [slot, 1],
+    [slot?.replace(/0$/, "1"), 1],
   ]);
+});
+
+test("a write whose key is refused has an unknown outcome, and gets no other key", async () => {
+  const { db, faults, keys } = await client("http://a,http://b");
+  faults.set("a", "stale key");
+  const error = await db.execute("DELETE FROM foo").catch((reason) => reason);
+  expect([error.code, error.key]).toEqual(["OUTCOME_UNKNOWN", ...keys.map((once) => once.join("#"))]);
+});
+
+test("concurrent writes share a ticket, and a later write fetches a new one", async () => {
+  const { db, time, keys, tickets } = await client("http://a");
+  await Promise.all([1, 2].map(() => db.execute("DELETE FROM foo")));
+  tickets.current = `${"b".repeat(22)}0`;
+  await time.pass(250);
+  await db.execute("DELETE FROM foo");
+  expect([tickets.asked.length, keys.map(([key]) => key.at(-2))]).toEqual([2, ["a", "a", "b"]]);
+});
+
+test("a write is not sent while no leader gives it a ticket", async () => {
+  const { db, seen, tickets, outcome } = await client("http://a");
+  tickets.faults.set("a", "no leader");
+  expect([await outcome(db.execute("DELETE FROM foo")), seen]).toEqual(["UNAVAILABLE", []]);
 });
 
 test.for(["refused", "no leader", 401] as const)("an outcome stays unknown if its repeat fails: %s", async (fault) => {

@@ -98,12 +98,21 @@ test.each<[string, Remains, Remains]>([
   ["has more entries", newest, older],
   ["has entries of the very next term", { index: 100, term: 4 }, older],
   ["has entries of a later term", { index: 100, term: 9 }, oldest],
+  ["has entries of an earlier recovery, with higher terms", { index: 100, term: 2 ** 40 }, older],
   ["has uncommitted entries of an earlier term", { index: 120, term: 2 }, newest],
-])("a late survivor that %s stops, and neither log changes", (_name, late, early) => {
+])("a late survivor that %s is contradicted by the leader, and neither log changes", (_name, late, early) => {
   const cluster = started([late, early, empty], [1, 2], 45);
   cluster.start(0);
   cluster.pass(15);
   expect([[...cluster.leftOut], cluster.leaders.has(0)]).toEqual([[0], false]);
   expect(cluster.nodes.map(({ engine }) => lastOfLog(engine.durable))[0]).toMatchObject(late);
   expectContinued(cluster, early, [1, 2]);
+});
+
+test("a late survivor with the higher terms of an earlier recovery is not elected by nodes that have gone on", () => {
+  const cluster = started([{ index: 100, term: 2 ** 40 }, older, empty], [1, 2], 45);
+  cluster.nodes[1]?.crash(() => 0);
+  cluster.start(0);
+  cluster.pass(60);
+  expect([[...cluster.leaders], [...cluster.leftOut]]).toEqual([[1, 2], [0]]);
 });

@@ -112,6 +112,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
   join: { id: nodeId("n"), address: "h:1", voter: false, folder: "f" },
   notify: { id: nodeId("n"), address: "h:1", nonce: "x", clusterId: null },
   "snapshot-describe": { index: logIndex(2 ** 40), term: 7 },
+  "snapshot-receipts": { index: logIndex(2 ** 40), term: 7 },
   "snapshot-ask": { index: logIndex(5), ask },
   "image-ask": { checksum: 2n ** 64n - 1n, file: "image-5.sqlite", ask },
   rows: { after: { index: logIndex(5), row: 7 }, bytesMax: 1_048_576 },
@@ -177,6 +178,7 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
   stepdown: [{}],
   join: [{}],
   notify: [{}],
+  "snapshot-receipts": [{ forgottenSeq: 0 }, { forgottenSeq: 2 ** 52 }],
   "snapshot-describe": [
     {
       index: logIndex(1),
@@ -214,7 +216,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("every call's arguments and values come out as they went in", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(28);
+  expect(names.length).toBe(29);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });

@@ -8,26 +8,32 @@ import { onceOf, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { encodeReceipt } from "../../../../src/core/storage/log/mod.ts";
 
 const nowMs = 1_000_000;
+const clock = { nowMs: () => nowMs, monotonicMs: () => 0 };
 const caller = { isClosed: () => false, remoteAddress: "" };
 
-function workOf(seq: number) {
+function workOf(seq: number, ticket = "") {
   const requestOptions = internalOptions("weak", {
     ...plainOptions,
-    once: onceOf("", `quolite-at-${"a".repeat(32)}`, seq),
+    once: onceOf("", `quolite-at-${"a".repeat(32)}${ticket}`, seq),
   });
   return { endpoint: "execute", format: "json", body: new Uint8Array(), requestOptions } as const;
 }
 
 function leader(state: MemberSupport["states"]["receipts"]) {
-  const recent = new RecentWrites(logIndex(0));
-  const host = { recent, cluster: { role: "leader", term: 1 } } as unknown as RequestContext;
-  const keys = new AutomaticKeys(host, { nowMs: () => nowMs, monotonicMs: () => 0 });
+  const recent = new RecentWrites(logIndex(0), clock);
+  const host = {
+    recent,
+    cluster: { role: "leader", term: 1 },
+    node: { lastIndex: 20 },
+    historyAt: () => "0000000a",
+  } as unknown as RequestContext;
+  const keys = new AutomaticKeys(host, clock);
   keys.members = { states: { receipts: state }, asking: null };
   /** Returns where the write's key goes, or that it is refused. */
-  function send(seq = nowMs * 1000): string {
+  function send(seq = nowMs * 1000, ticket = ""): string {
     let outcome = "refused";
     keys.run(
-      workOf(seq),
+      workOf(seq, ticket),
       caller,
       ({ write }, ended) => {
         outcome = write?.token === null ? "table" : "log";
@@ -58,11 +64,23 @@ test.each([
   },
 );
 
-test.each(["all", "unknown", "not-all"] as const)("after a snapshot, an earlier write is refused (%s)", (state) => {
-  const { receipts, send } = leader(state);
-  receipts.skip(logIndex(9), nowMs);
-  expect(send()).toBe("refused");
-  expect(send(receipts.forgottenSeq + 1)).not.toBe("refused");
+test.each(["all", "unknown", "not-all"] as const)(
+  "without the receipts of a snapshot, an earlier write is refused (%s)",
+  (state) => {
+    const { receipts, send } = leader(state);
+    receipts.restore(null, logIndex(9), logIndex(9));
+    expect(send()).toBe("refused");
+    expect(send(receipts.forgottenSeq + 1)).not.toBe("refused");
+  },
+);
+
+const ticketAt = (index: number, history = "0000000a") => `${history}${index.toString(16).padStart(14, "0")}0`;
+
+test.each([1, 2 ** 51])("a ticket alone decides whether a write with the number %i is new", (seq) => {
+  const { receipts, send } = leader("all");
+  receipts.restore(null, logIndex(9), logIndex(9));
+  const tickets = [ticketAt(9), ticketAt(8), ticketAt(21), ticketAt(9, "0000000b")];
+  expect(tickets.map((ticket) => send(seq, ticket))).toEqual(["log", "refused", "refused", "refused"]);
 });
 
 test("a write does not start if its client has left while it waited for its key", async () => {

@@ -33,7 +33,8 @@ export class HostDouble implements RequestContext {
   readonly writeLock = new WriteLock();
   readonly writerShares = new WriterShares({ clock: new VirtualTime(), timers: new VirtualTime() });
   readonly isCapturing = false;
-  readonly recent = new RecentWrites(logIndex(10));
+  readonly historyAt = () => "0000000a";
+  readonly recent = new RecentWrites(logIndex(10), { nowMs: () => 0, monotonicMs: () => 0 });
   readonly node = {
     commitIndex: logIndex(10),
     lastIndex: logIndex(10),

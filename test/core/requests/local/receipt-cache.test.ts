@@ -1,20 +1,28 @@
 import { expect, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import { aheadUsMax, ReceiptCache } from "../../../../src/core/requests/local/receipt-cache.ts";
-import { encodeLink, encodeReceipt, scopeOf } from "../../../../src/core/storage/log/mod.ts";
+import {
+  encodeLink,
+  encodeReceipt,
+  encodeReplies,
+  loadMark,
+  loadMarkKey,
+  scopeOf,
+} from "../../../../src/core/storage/log/mod.ts";
 
+const clock = { nowMs: () => 1000, monotonicMs: () => 0 };
 const answer = new TextEncoder().encode("answer");
 const log = (cache: ReceiptCache, key: number, index: number, seq: number) =>
   cache.logged(BigInt(key), logIndex(index), encodeReceipt({ seq, digest: -7n, failed: true, size: 6, answer }));
 
 function restarted(saved: ReturnType<ReceiptCache["save"]> | null, base: number, last = base) {
-  const cache = new ReceiptCache();
-  cache.restore(saved, logIndex(base), logIndex(last), 1000);
+  const cache = new ReceiptCache(clock);
+  cache.restore(saved, logIndex(base), logIndex(last));
   return cache;
 }
 
 test("a truncated write may run again, but not an earlier one of its key", () => {
-  const cache = new ReceiptCache();
+  const cache = new ReceiptCache(clock);
   log(cache, 1, 1, 10);
   log(cache, 1, 2, 20);
   cache.cut(logIndex(2));
@@ -24,10 +32,10 @@ test("a truncated write may run again, but not an earlier one of its key", () =>
 });
 
 test("a checkpoint saves only committed receipts, and no answer from before an erasure", () => {
-  const cache = new ReceiptCache();
-  for (const at of [1, 2, 3]) log(cache, at, at, at * 10);
+  const cache = new ReceiptCache(clock);
+  for (const at of [1, 2, 3]) log(cache, 2 * at - 1, at, at * 10);
   const again = restarted(cache.save(logIndex(2), 1), 2);
-  expect([1n, 2n, 3n].map((key) => [again.find(key)?.seq, again.find(key)?.answer.length])).toEqual([
+  expect([1n, 3n, 5n].map((key) => [again.find(key)?.seq, again.find(key)?.answer.length])).toEqual([
     [10, 0],
     [20, 6],
     [29.5, 0],
@@ -36,29 +44,61 @@ test("a checkpoint saves only committed receipts, and no answer from before an e
 });
 
 test("receipts that are missing, older than the checkpoint or newer than the log count as forgotten", () => {
-  const cache = new ReceiptCache();
+  const cache = new ReceiptCache(clock);
   log(cache, 1, 1, 10);
   const saved = cache.save(logIndex(5));
   for (const again of [restarted(null, 5), restarted(saved, 6), restarted(saved, 3, 4)])
     expect([again.isEmpty, again.forgottenSeq]).toEqual([true, 1_000_000 + aheadUsMax]);
+  expect([restarted(null, 5).forgottenIndex, restarted(saved, 5).forgottenIndex]).toEqual([5, 0]);
   expect(restarted(null, 0).forgottenSeq).toBe(0);
 });
 
-test("every receipt that is dropped, for its age or for space, raises the forgotten number", () => {
-  for (const [cache, stepUs] of [
-    [new ReceiptCache(10_000), 1],
-    [new ReceiptCache(), 10_000_000],
-  ] as const) {
-    const keys = Array.from({ length: 3000 }, (_, at) => at + 1);
-    for (const key of keys) log(cache, key, key, key * stepUs);
+test("every receipt that is dropped, for its age or for space, raises the forgotten number and index", () => {
+  let elapsedMs = 0;
+  const aging = { ...clock, monotonicMs: () => (elapsedMs += 10_000) };
+  for (const cache of [new ReceiptCache(clock, 10_000), new ReceiptCache(aging)]) {
+    const keys = Array.from({ length: 3000 }, (_, at) => 2 * at + 1);
+    for (const key of keys) log(cache, key, key, key * 10);
     const dropped = keys.filter((key) => cache.find(BigInt(key)) === undefined);
     expect(dropped.length).toBeGreaterThan(1000);
-    expect(cache.forgottenSeq).toBe(Math.max(...dropped) * stepUs);
+    expect([cache.forgottenIndex, cache.forgottenSeq]).toEqual([Math.max(...dropped), Math.max(...dropped) * 10]);
+    expect(restarted(cache.save(logIndex(6000)), 6000).forgottenIndex).toBe(cache.forgottenIndex);
   }
 });
 
+test("a client's number from the far future drops no receipt of others", () => {
+  const cache = new ReceiptCache(clock);
+  log(cache, 1, 1, 10);
+  for (let index = 2; index < 3000; index++) log(cache, 3, index, 2 ** 51 + index);
+  expect([cache.find(1n)?.seq, cache.forgottenIndex]).toEqual([10, 0]);
+});
+
+test("a file of 0.3.0, which has no indexes, counts as incomplete through its checkpoint if it has dropped anything", () => {
+  const bytes = encodeReceipt({ seq: 10, digest: 0n, failed: false, size: 6, answer });
+  const replies = encodeReplies([{ token: 1n, response: { kind: "json", bytes } }]);
+  const caches = [0, 5].map((forgottenSeq) => restarted({ index: logIndex(7), forgottenSeq, replies }, 7));
+  expect(caches.map((cache) => [cache.find(1n)?.seq, cache.forgottenIndex])).toEqual([
+    [10, 0],
+    [10, 7],
+  ]);
+});
+
+test("a load is remembered through a rename and a restart, unless it is truncated", () => {
+  const cache = new ReceiptCache(clock);
+  const [a, b, c] = [scopeOf("a"), scopeOf("b"), scopeOf("c")];
+  log(cache, 1, 1, 10);
+  cache.replaced(logIndex(2));
+  cache.logged(loadMarkKey ^ a, logIndex(3), loadMark);
+  cache.logged(b, logIndex(4), encodeLink("a"));
+  cache.logged(loadMarkKey ^ b, logIndex(5), loadMark);
+  expect(cache.lastLoad(b)).toBe(5);
+  cache.cut(logIndex(5));
+  for (const one of [cache, restarted(cache.save(logIndex(4)), 4)])
+    expect([b, c, 0n].map((scope) => one.lastLoad(scope))).toEqual([3, 2, 2]);
+});
+
 test("a link passes on only earlier receipts, also after a restart, and only if it is committed", () => {
-  const cache = new ReceiptCache();
+  const cache = new ReceiptCache(clock);
   const [a, b, c] = [scopeOf("a"), scopeOf("b"), scopeOf("c")];
   const receipt = encodeReceipt({ seq: 10, digest: 0n, failed: false, size: 6, answer });
   cache.logged(a, logIndex(1), encodeLink("template"));
@@ -81,7 +121,7 @@ test("a link passes on only earlier receipts, also after a restart, and only if 
 });
 
 test("a reused name hides its former receipts, unless the creation is truncated", () => {
-  const cache = new ReceiptCache();
+  const cache = new ReceiptCache(clock);
   const a = scopeOf("a");
   const receipt = encodeReceipt({ seq: 10, digest: 0n, failed: false, size: 6, answer });
   cache.logged(1n ^ a, logIndex(1), receipt);
@@ -95,7 +135,7 @@ test("a reused name hides its former receipts, unless the creation is truncated"
 });
 
 test("a receipt survives 100 renames, and counts as forgotten after more", () => {
-  const cache = new ReceiptCache();
+  const cache = new ReceiptCache(clock);
   const nameAfter = (renames: number) => (renames % 2 === 0 ? "a" : "b");
   const [a, b] = [scopeOf("a"), scopeOf("b")];
   const receipt = (seq: number) => encodeReceipt({ seq, digest: 0n, failed: false, size: 6, answer });

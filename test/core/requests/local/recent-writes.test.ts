@@ -4,6 +4,8 @@ import { RecentWrites } from "../../../../src/core/requests/local/recent-writes.
 import { plainFailure } from "../../../../src/core/sql/results/mod.ts";
 import { type EntryReplies, encodeReplies } from "../../../../src/core/storage/log/mod.ts";
 
+const clock = { nowMs: () => 0, monotonicMs: () => 0 };
+
 /** An entry that keeps these keys, with answers of so many bytes. */
 const entry = (index: number, keys: readonly number[], answerBytes = 2): EntryReplies => ({
   index: logIndex(index),
@@ -25,7 +27,7 @@ async function stateOf(recent: RecentWrites, token: number): Promise<"unknown" |
 
 describe("writes with tokens in the log", () => {
   test("are known once appended, and committed with their entry", async () => {
-    const recent = new RecentWrites(start);
+    const recent = new RecentWrites(start, clock);
     recent.logged([entry(11, [1, 2]), entry(13, [3])]);
     expect(recent.find(2n)).toEqual({
       token: 2n,
@@ -38,7 +40,7 @@ describe("writes with tokens in the log", () => {
   });
 
   test("are forgotten on truncation, which notifies those who wait", async () => {
-    const recent = new RecentWrites(start);
+    const recent = new RecentWrites(start, clock);
     recent.logged([entry(11, [1]), entry(12, [2])]);
     const write = recent.find(2n);
     if (write === null) throw new Error("it is in the log");
@@ -52,7 +54,7 @@ describe("writes with tokens in the log", () => {
   });
 
   test("can reappear at another index after a truncation", async () => {
-    const recent = new RecentWrites(start);
+    const recent = new RecentWrites(start, clock);
     recent.logged([entry(11, [1])]);
     recent.cut(logIndex(11));
     recent.logged([entry(12, [1])]);
@@ -64,21 +66,21 @@ describe("writes with tokens in the log", () => {
 
 describe("the range of remembered writes", () => {
   test("begins with the log", () => {
-    const recent = new RecentWrites(start);
+    const recent = new RecentWrites(start, clock);
     expect([recent.covers(logIndex(9)), recent.covers(start)]).toEqual([false, true]);
     recent.skip(logIndex(20));
     expect([recent.covers(logIndex(19)), recent.covers(logIndex(20))]).toEqual([false, true]);
   });
 
   test("is bounded by how many there are", () => {
-    const recent = new RecentWrites(start, { writesMax: 3, bytesMax: 1e6 });
+    const recent = new RecentWrites(start, clock, { writesMax: 3, bytesMax: 1e6 });
     recent.logged([entry(11, [1, 2]), entry(12, [3, 4])]);
     expect([recent.find(1n), recent.find(2n)?.index]).toEqual([null, 11]);
     expect([recent.covers(logIndex(10)), recent.covers(logIndex(11))]).toEqual([false, true]);
   });
 
   test("is bounded by their size, which a truncation frees", () => {
-    const recent = new RecentWrites(start, { writesMax: 100, bytesMax: 3000 });
+    const recent = new RecentWrites(start, clock, { writesMax: 100, bytesMax: 3000 });
     recent.logged([entry(11, [1], 1000), entry(12, [2], 1000)]);
     recent.cut(logIndex(12));
     recent.logged([entry(12, [3], 1000)]);
@@ -91,7 +93,7 @@ describe("the range of remembered writes", () => {
 
 describe("the final reply to a write that is not in the log", () => {
   test("is remembered, unless it is short", async () => {
-    const recent = new RecentWrites(start);
+    const recent = new RecentWrites(start, clock);
     recent.given(1n, reply);
     recent.given(2n, { type: "json", body: new Uint8Array(1025), failure: plainFailure("no"), statements: 1 });
     expect(recent.find(1n)?.answer).toEqual({ type: "given", reply });
@@ -102,14 +104,14 @@ describe("the final reply to a write that is not in the log", () => {
   });
 
   test("does not take the place of what the log says", () => {
-    const recent = new RecentWrites(start);
+    const recent = new RecentWrites(start, clock);
     recent.logged([entry(11, [1])]);
     recent.given(1n, reply);
     expect(recent.find(1n)?.answer.type).toBe("logged");
   });
 
   test("once evicted, makes the outcome of equally old writes unknown", () => {
-    const recent = new RecentWrites(start, { writesMax: 1, bytesMax: 1e6 });
+    const recent = new RecentWrites(start, clock, { writesMax: 1, bytesMax: 1e6 });
     recent.given(1n, reply);
     recent.given(2n, reply);
     expect([recent.covers(logIndex(10)), recent.covers(logIndex(11))]).toEqual([false, true]);
