@@ -9,8 +9,9 @@
  *   --replace-often        replaces a member every few seconds, often with an empty disk
  *   --open-often           lets all clients keep most of their transactions open
  *   --interactive          gives every seed the workloads for optimistic transactions
- *   --keys                 adds clients that retry writes with idempotency keys
- *   --leases               adds clients that compete for locks
+ *   --keys                 gives every seed the clients that retry writes with idempotency keys
+ *   --leases               gives every seed the clients that compete for locks
+ *   --disaster NAME        ends every run with this disaster: recovery, restore, load or "lost receipts". Can be repeated
  *   --favor ACTION         lets clients choose this action much more often than others
  *   --http-threads N       number of serving threads of every node
  *   --jobs J               number of processes (1)
@@ -22,6 +23,7 @@
  *   --remember             with --mutants: saves the seeds that found the bugs in last-catches.json
  */
 import { parseArgs } from "node:util";
+import { disasterNamed } from "../../test/sim/disaster-names.ts";
 import { buildSimulator } from "../../test/sim/mutants/build-simulator.ts";
 import { catchMutant, rememberCatch } from "../../test/sim/mutants/catch-mutant.ts";
 import { mutants } from "../../test/sim/mutants/mutants.ts";
@@ -43,6 +45,7 @@ const { values, positionals } = parseArgs({
     "replace-often": { type: "boolean", default: false },
     "http-threads": { type: "string" },
     favor: { type: "string", multiple: true, default: [] },
+    disaster: { type: "string", multiple: true },
     "open-often": { type: "boolean", default: false },
     interactive: { type: "boolean", default: false },
     keys: { type: "boolean", default: false },
@@ -63,6 +66,7 @@ const wishes = {
   httpThreads: values["http-threads"] === undefined ? null : Number(values["http-threads"]),
   opensOften: values["open-often"],
   favors: values.favor,
+  disasters: values.disaster?.map(disasterNamed),
   uses: [
     ...(values.interactive ? (["interactive workloads"] as const) : []),
     ...(values.keys ? (["idempotency keys"] as const) : []),

@@ -1,6 +1,7 @@
 import { present } from "../../src/core/base/mod.ts";
 import type { Inspector } from "./checks/inspector.ts";
 import { ResumedStream } from "./checks/resumed-stream.ts";
+import type { DisasterName } from "./disaster-names.ts";
 import type { Machine } from "./machine.ts";
 import { Client, type Lab } from "./workload/lab.ts";
 import type { Payments } from "./workload/payments.ts";
@@ -9,8 +10,6 @@ import { watchNodes } from "./world/node-watch.ts";
 import type { HttpRequest } from "./world/simulated-http.ts";
 import type { SimulatedNetwork } from "./world/simulated-network.ts";
 import { Violation, type World } from "./world/world.ts";
-
-export type DisasterName = "recovery" | "restore" | "load" | "lost receipts";
 
 /** The parts of a run that go on after its ordinary faults. */
 interface DisasterSite {

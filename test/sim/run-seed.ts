@@ -11,9 +11,11 @@ import { compareDatabases } from "./checks/same-databases.ts";
 import { StreamClients } from "./checks/stream-clients.ts";
 import { WatchClients, watchedQueries } from "./checks/watch-clients.ts";
 import { WebhookReceiver } from "./checks/webhook-receiver.ts";
-import { type DisasterName, Disasters } from "./disasters.ts";
+import type { DisasterName } from "./disaster-names.ts";
+import { Disasters } from "./disasters.ts";
 import type { Faults } from "./faults.ts";
 import { fillLeader } from "./full-leader.ts";
+import { hangDisks } from "./hung-disks.ts";
 import { Machine } from "./machine.ts";
 import { Operator } from "./operator.ts";
 import { drawAction, drawOptions, drawWeights, type SwarmOptions, type Wishes, withDrawnWorkloads } from "./swarm.ts";
@@ -265,6 +267,9 @@ class Run {
     await this.#until("the operator is done", setupMsMax, () => this.#operator.isIdle);
     await this.#do("marks are written in a row", setupMsMax, null, (client) => this.#writeInARow(client));
     await this.#fillDisks();
+    await this.#do("hung disks are dealt with", watchMsMax, null, () =>
+      hangDisks(this.#lab, this.#safety, this.#machines, () => this.#hasConverged()),
+    );
     this.#captureRequests.end();
     this.#isAllWritten = true;
     if (this.#watchers > 0)

@@ -2,7 +2,7 @@ import { present } from "../../src/core/base/mod.ts";
 import type { NodeSizes } from "../../src/core/cluster/host/mod.ts";
 import type { AmbushName } from "./ambushes.ts";
 import { webhookFlag } from "./checks/webhook-receiver.ts";
-import type { DisasterName } from "./disasters.ts";
+import type { DisasterName } from "./disaster-names.ts";
 import type { OperatorRates } from "./operator.ts";
 import type { TickTiming } from "./tides.ts";
 import type { WeatherRates } from "./weather.ts";
@@ -119,7 +119,7 @@ export interface Wishes {
   /** Faults at chosen disk accesses. No seed has them otherwise. */
   readonly ambush?: AmbushName;
   /** The disasters that end every run. */
-  readonly disasters?: readonly DisasterName[];
+  readonly disasters?: readonly DisasterName[] | undefined;
 }
 
 /** Adds the workloads of idempotency keys and of leases to three seeds in ten each, unless the caller favors loads. */

@@ -2,6 +2,8 @@ import { archiveMutants } from "./archive-mutants.ts";
 import { captureMutants } from "./capture-mutants.ts";
 import { databaseMutants } from "./database-mutants.ts";
 import { differenceMutants } from "./difference-mutants.ts";
+import { disasterMutants } from "./disaster-mutants.ts";
+import { diskMutants } from "./disk-mutants.ts";
 import { keyMutants } from "./key-mutants.ts";
 import { leaseMutants } from "./lease-mutants.ts";
 import { logMutants } from "./log-mutants.ts";
@@ -31,4 +33,6 @@ export const mutants: readonly Mutant[] = [
   ...databaseMutants,
   ...keyMutants,
   ...leaseMutants,
+  ...disasterMutants,
+  ...diskMutants,
 ];

@@ -64,6 +64,7 @@ export class Payments implements Workload {
     } catch (error) {
       const { code, message, key: given } = Object(error);
       if (typeof code !== "string") throw error;
+      this.#lab.check(!code.startsWith("IDEMPOTENCY_"), "an automatic key is accepted", `${code}: ${message}`);
       // After an erasure, a retry learns only that it was applied.
       const isUnknown = key !== null || code === "OUTCOME_UNKNOWN" || code === "ANSWER_TOO_LONG";
       call.state = isUnknown ? "unknown" : "failed";

@@ -1,0 +1,10 @@
+const names = ["recovery", "restore", "load", "lost receipts"] as const;
+
+/** The disasters with which a run can end (see `Disasters`). */
+export type DisasterName = (typeof names)[number];
+
+export function disasterNamed(text: string): DisasterName {
+  const name = names.find((one) => one === text);
+  if (name === undefined) throw new Error(`expected one of the disasters ${names.join(", ")}, found "${text}"`);
+  return name;
+}
