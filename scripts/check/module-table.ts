@@ -429,7 +429,7 @@ export const table: Readonly<Record<string, Module>> = {
     ],
     types: ["ports"],
   },
-  "client/protocol": { modules: ["base/protocol", "sql/words"] },
+  "client/protocol": { modules: ["base/protocol"] },
   client: {
     modules: ["client/protocol", "base", "ports", "sql/words", "sql/results", "sql/request"],
     types: ["sql/extensions", "sql/executor"],

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { MemberProcess } from "../support/cluster-process.ts";
 import { open } from "../support/packaged-library.ts";
-import { ask, handOver, numberOf, sharedCluster, startCluster, write } from "./cluster-fixture.ts";
+import { ask, handOver, later, numberOf, sharedCluster, startCluster, write } from "./cluster-fixture.ts";
 
 const gate = { tags: "gate" };
 const bump = "UPDATE counter SET n = n + 1 RETURNING n";
@@ -232,6 +232,34 @@ describe("a call of the client is applied once", () => {
     expect(error).toMatchObject(unknown);
     await expect(db.query(bump, { key: error.key })).rejects.toMatchObject({ ...unknown, key: error.key });
     expect(await db.query(bump)).toEqual([{ n: 2 }]);
+  });
+
+  test("and a standby goes on waiting for its lock while the cluster is replaced", gate, async () => {
+    const node = (await startCluster(["bun"])).node(1);
+    const [holder, standby] = [await open({ url: node.url }), await open({ url: node.url })];
+    onTestFinished(() => standby.close());
+    await holder.lock("job");
+    const waiting = standby.lock("job");
+    await later(500);
+    await node.kill();
+    node.wipe();
+    await node.start();
+    expect((await waiting).signal.aborted).toBe(false);
+    await holder.close();
+  });
+
+  test("if error.key comes back as an ordinary key, as from an older client", gate, async () => {
+    const node = (await startCluster(["node"])).node(1);
+    const { db, proxy } = await interrupted(node);
+    await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
+    Object.assign(proxy, { isLost: true, between: async () => undefined });
+    const { key } = await db.query(bump).catch((reason) => reason);
+    const headers = { "content-type": "application/json", "idempotency-key": key };
+    expect((await ask(node, "/db/execute", { method: "POST", headers, body: JSON.stringify([bump]) })).status).toBe(
+      422,
+    );
+    expect(await db.query(bump, { key })).toEqual([{ n: 1 }]);
+    expect(await numberOf(node, "SELECT n FROM counter")).toBe(1);
   });
 
   test.each(["", "&fmt=sql"])("if error.key is used after a load (%s) has moved or undone it", gate, async (format) => {

@@ -211,7 +211,9 @@ describe("getting a quorum back with raft/peers.json", () => {
     await cluster.end();
     const survivors = [deposed, newest];
     for (const node of survivors) recover(node, survivors);
-    await Promise.all(survivors.map((node) => node.start()));
+    // A node that discards its data must not take that for a reason to restore.
+    const restoring = [`-restore-from=file://${join(deposed.folder, "no-replica")}`];
+    await Promise.all(survivors.map((node) => node.start(restoring)));
     await eventually(async () => expect(await numberOf(deposed, count, "?level=linearizable")).toBe(1));
     await write(deposed, insert);
     await expectSame(cluster, survivors.map(({ id }) => id).sort());

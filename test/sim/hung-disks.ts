@@ -111,14 +111,14 @@ class HungCluster {
     faults.hang(transferMs);
     const writing = this.write(asked);
     await world.sleep(pollMs);
-    const hasMoved = (): boolean => this.#safety.leader !== null && this.#safety.leader !== name;
-    while (faults.isHanging && !hasMoved()) {
-      await this.#client.send({ method: "POST", target: "/leader?wait", waitMsMax: transferMs }, asked.name);
+    // The successor's first election can fail on a stale connection, and the next one may come after the hang.
+    while (faults.isHanging && this.#safety.isLeader(name)) {
+      await this.#client.send({ method: "POST", target: "/leader", waitMsMax: pollMs }, asked.name);
       await world.sleep(pollMs);
     }
     this.#lab.check(faults.isHanging, "a transfer does not wait for a hung disk", `${name} has waited`);
     world.coverage.hit("leadership transferred from a hung disk");
-    await writing;
+    await Promise.all([writing, this.#expectProgress(asked, resumeMsMax)]);
   }
 
   /** Returns whether a transaction that leaves no rows was committed. */

@@ -143,7 +143,7 @@ export const slots: KeySlots = new KeySlots(
 export async function sendStatements<T>(path: string, statements: readonly string[], stop?: AbortSignal): Promise<T> {
   const json = JSON.stringify(statements);
   let endMs: number | undefined;
-  const response = await sendIdempotent(slots, statements, {
+  const response = await sendIdempotent(slots, json, {
     post(body) {
       const signal = body === json ? stop : AbortSignal.any([leaving.signal, stop ?? leaving.signal]);
       const read = async (answer: Response) => ({ status: 200, text: await answer.text() });

@@ -68,7 +68,9 @@ export class HeldLeases {
     const ask = (request: LeaseRequest): Promise<LeaseId | null> =>
       transport.lease(request, signal).catch((error) => {
         const lasting = [protocolTexts.tooManyLeases, protocolTexts.upgradeFirst];
-        const isOutage = hasCode(error, "UNAVAILABLE") && !lasting.some((text) => messageOf(error).includes(text));
+        // A grant from before a restore or recovery may hold the name, but it expires like any other lease.
+        const mayPass = hasCode(error, "UNAVAILABLE") || hasCode(error, "OUTCOME_UNKNOWN");
+        const isOutage = mayPass && !lasting.some((text) => messageOf(error).includes(text));
         if (isOutage && terms.name !== null && clock.monotonicMs() < deadlineMs) return null;
         throw error;
       });

@@ -110,7 +110,7 @@ function restoredNode(
   };
   const caller = { isClosed: () => signal.aborted, remoteAddress: "this node" };
   return {
-    isEmpty: () => host.store.history.isEmpty,
+    isEmpty: () => host.store.history.isEmpty && !host.hasDiscardedData,
     isLeader: () => host.isOpen && host.cluster.role === "leader",
     hasLeader: () => host.cluster.leader !== null,
     async check(body) {

@@ -213,6 +213,19 @@ describe.each([
   const touch = (at: string): string => `UPDATE x SET orders = orders + 1, at = ${at} WHERE id = 1`;
   const audit = (columns: string): string =>
     `CREATE TABLE x(${columns}); INSERT INTO x(rowid) VALUES(1); ${onInsert("INSERT INTO x(t, v) VALUES(new.id, new.v)")}`;
+
+  test.each([
+    ["last_insert_rowid()", shops, [touch("'invoice ' || last_insert_rowid()")]],
+    ["a text that only begins with a time", `${shops}; ${onInsert(touch("'2026-01-01 10:00 order ' || new.id"))}`, []],
+  ])("an older ID does not overwrite a newer value that comes from %s", async (_, schema, more) => {
+    expect(await overtaken(schema, [draft, ...more], [final, ...more])).toBe(false);
+  });
+
+  test("a trigger does not overwrite a newer time with that of an older row", async () => {
+    const at = (second: number) => `INSERT INTO t(v) VALUES('2026-01-01 10:00:0${second}')`;
+    expect(await overtaken(`${shops}; ${onInsert(touch("new.v"))}`, [at(1)], [at(2)])).toBe(false);
+  });
+
   const seconds = Math.floor(Date.now() / 1000);
 
   test.each<[string, string, (n: number) => string]>([

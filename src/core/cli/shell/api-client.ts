@@ -1,6 +1,13 @@
 import { basicHeader } from "../../auth/mod.ts";
 import { protocolTexts } from "../../base/mod.ts";
-import { backoffMs, KeySlots, nextNode, sendIdempotent, withDatabase } from "../../client/protocol/mod.ts";
+import {
+  type Attempts,
+  backoffMs,
+  KeySlots,
+  nextNode,
+  sendIdempotent,
+  withDatabase,
+} from "../../client/protocol/mod.ts";
 import {
   type ClientTls,
   type Clock,
@@ -14,12 +21,19 @@ import {
   type Timers,
   withTimeLimit,
 } from "../../ports/mod.ts";
+import { readStatement } from "../../sql/words/mod.ts";
 import type { ShellSettings } from "./shell-options.ts";
 
 const redirectsMax = 21;
 /** How long statements are retried after their first failure. */
 const retryMs = 10_000;
 const { unknownEnding } = protocolTexts;
+
+/** Returns whether a text changes no data. After a semicolon it may go on with a write. */
+export function isRead(sql: string): boolean {
+  const isSetting = /^\s*(?:explain|pragma(?!.*(?:user_version|application_id)\s*[=(]))\b/is.test(sql);
+  return !/;\s*\S/.test(sql) && (isSetting || readStatement(new TextEncoder().encode(sql)).type === "read");
+}
 /** After these faults the request may have been carried out. */
 const uncertainErrors: readonly string[] = ["reset", "timeout", "protocol"];
 
@@ -108,7 +122,7 @@ export class ApiClient {
     const [{ clock, timers }, { hosts }] = [this.#ports, this.#settings];
     let endMs: number | undefined;
     let reason = "no leader has answered";
-    const response = await sendIdempotent(this.slots, statements, {
+    const attempts: Attempts<R> = {
       post: (body, mayHaveRun) =>
         ask(body).catch((error) => {
           // With one host, a retry would only defeat the user's time limit.
@@ -126,7 +140,8 @@ export class ApiClient {
         this.#running = null;
         return !signal.aborted && clock.monotonicMs() < endMs;
       },
-    });
+    };
+    const response = await sendIdempotent(this.slots, JSON.stringify(statements), attempts, statements.every(isRead));
     if (response === null) throw new NoResponseError(reason + unknownEnding);
     return response;
   }

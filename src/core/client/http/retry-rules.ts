@@ -1,12 +1,14 @@
 import { hasOpenTransaction, isResting } from "../../sql/request/mod.ts";
+import { readStatement, WordReader } from "../../sql/words/mod.ts";
 import { beginSql, type HranaRequest } from "../mod.ts";
-import { changesNothing } from "../protocol/mod.ts";
 
 /**
  * Determines whether a request may be retried after its response is lost. A `read` changes nothing. A `continuation`
  * has the baton of a session, by which any node can deduplicate it. A `write` could be applied twice, unless it has a key.
  */
 export type RequestKind = "read" | "continuation" | "write";
+
+const encoder = new TextEncoder();
 
 /** Classifies a request, conservatively as a write when in doubt. */
 export function kindOf(request: HranaRequest): RequestKind {
@@ -28,6 +30,13 @@ export function beginsTransaction(request: HranaRequest): boolean {
   const first = "requests" in request && request.requests.length === 1 ? request.requests[0] : undefined;
   if (first?.type === "batch") return first.batch.steps[0]?.stmt.sql === beginSql.parallel;
   return first?.type === "execute" && begins.has(first.stmt.sql);
+}
+
+/** Retrying BEGIN is harmless, because the first transaction is rolled back when nobody uses its baton. */
+function changesNothing(sql: string): boolean {
+  const bytes = encoder.encode(sql);
+  const { type } = readStatement(bytes);
+  return ["read", "begin", "commit", "rollback"].includes(type) || new WordReader(bytes).take("explain");
 }
 
 /** Our code for a refusal, and Node's and Bun's codes and Deno's message for a connection that was never established. */

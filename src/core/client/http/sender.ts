@@ -1,5 +1,6 @@
 import { messageOf, protocolTexts } from "../../base/mod.ts";
 import { randomHex, unlessAborted } from "../../ports/mod.ts";
+import { resumedKey } from "../../sql/results/mod.ts";
 import {
   closedFailure,
   type DatabaseError,
@@ -8,16 +9,7 @@ import {
   refusalCode,
   statementFailure,
 } from "../mod.ts";
-import {
-  backoffMs,
-  KeySlots,
-  type Once,
-  retryMs,
-  ticketMs,
-  ticketSql,
-  withDatabase,
-  withKey,
-} from "../protocol/mod.ts";
+import { backoffMs, KeySlots, type Once, retryMs, ticketSql, withDatabase, withKey } from "../protocol/mod.ts";
 import type { Credentials } from "./credentials.ts";
 import type { NodeList } from "./node-list.ts";
 import type { RemoteNode, SilenceTimeouts, WebPorts } from "./remote-node.ts";
@@ -87,7 +79,7 @@ export class Sender {
   async send<T>(exchange: Exchange<T>, database?: string): Promise<T> {
     const { keyed, signal } = exchange;
     if (keyed === undefined) return this.#retry(exchange, null);
-    if (keyed.key !== undefined) return this.#retry(exchange, parseKey(keyed.key));
+    if (keyed.key !== undefined) return this.#retry(exchange, resumedKey(keyed.key) ?? [keyed.key]);
     return this.withAutomaticKey((once) => this.#retry(exchange, once), signal, database);
   }
 
@@ -108,7 +100,7 @@ export class Sender {
     };
     await this.#until(signal, new AbortController(), () => this.#slots.refresh(ask));
     // A busy client fetches the next ticket in the background.
-    this.#slots.refresh(ask, ticketMs / 2).catch(() => undefined);
+    this.#slots.refresh(ask, true).catch(() => undefined);
     return this.#slots.take();
   }
 
@@ -363,15 +355,6 @@ export class Sender {
 /** Returns the error for a write whose response was lost. */
 const unknown = (reason: string): DatabaseError =>
   failure("OUTCOME_UNKNOWN", `the write may have happened, but there was no response from ${reason}`);
-
-/**
- * Parses the application's key, which may be an automatic one with its number, from an `OUTCOME_UNKNOWN`. Marks its ticket as resumed,
- * without changing its length, which counts for the request's digest.
- */
-function parseKey(key: string): Once {
-  const [, slot, ticket, seq] = /^(quolite-(?:at-)?[\da-f]{32})(?:([\da-f]{22})0)?#(\d{1,16})$/.exec(key) ?? [];
-  return slot === undefined ? [key] : [ticket === undefined ? slot : `${slot}${ticket}1`, Number(seq)];
-}
 
 /** A node also ends a transaction whose token expires. Its retry fails again, but renews the token for a replay. */
 const isAboutCredentials = ({ code, message }: DatabaseError): boolean =>

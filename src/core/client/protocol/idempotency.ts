@@ -1,5 +1,4 @@
 import { answerLost, outcomeUnknown } from "../../base/protocol/mod.ts";
-import { readStatement, WordReader } from "../../sql/words/mod.ts";
 
 /** An idempotency key, with a sequence number if the client reuses it. */
 export type Once = readonly [key: string, seq?: number];
@@ -16,7 +15,7 @@ export const ticketSql = "INSERT";
 export const ticketBody = '["INSERT"]';
 const ticketAnswer = /(?:"seq":|close to )(\d+)(?:,"ticket":"(\w+))?/;
 /** Shorter than any restore or recovery, because the outcome of a write whose ticket predates one is unknown. */
-export const ticketMs = 250;
+const ticketMs = 250;
 /** The length of a key without its ticket. */
 const slotLength = 43;
 
@@ -27,11 +26,12 @@ const slotLength = 43;
 export class KeySlots {
   readonly #randomHex: () => string;
   readonly #nowMs: () => number;
-  readonly #free: Once[] = [];
+  #free: Once[] = [];
   /** How far the leader's clock is ahead of ours. A leader of 0.3.0 expects its time as a write's number. */
   #offsetUs = 0;
   #ticket = "";
   #ticketSinceMs = Number.NEGATIVE_INFINITY;
+  #tripMs = 0;
   #asking: Promise<void> | null = null;
 
   constructor(randomHex: () => string, nowMs: () => number) {
@@ -39,15 +39,23 @@ export class KeySlots {
     this.#nowMs = nowMs;
   }
 
-  /** Fetches a ticket unless the last one is recent. `ask` sends `ticketSql` with a key, and returns the text of the response. */
-  async refresh(ask: (once: Once) => Promise<string>, ageMsMax = ticketMs): Promise<void> {
-    if (Math.abs(this.#nowMs() - this.#ticketSinceMs) < ageMsMax) return;
+  /**
+   * Fetches a ticket unless the last one is recent, or with `isEarly` will still be so after a round trip. `ask` sends `ticketSql` with a
+   * key, and returns the text of the response.
+   */
+  async refresh(ask: (once: Once) => Promise<string>, isEarly = false): Promise<void> {
+    const askedMs = this.#nowMs();
+    if (Math.abs(askedMs - this.#ticketSinceMs) < (isEarly ? ticketMs / 2 - this.#tripMs : ticketMs)) return;
     this.#asking ??= ask(ticketKey)
       .then((text) => {
         const [, seq, ticket = ""] = ticketAnswer.exec(text) ?? [];
-        // A user without the permission gets no text, and may have it for another route or database.
+        // A 401 has no text. The user may still have the permission for another route or database.
         if (text !== "") this.#ticketSinceMs = this.#nowMs();
-        if (seq !== undefined) [this.#ticket, this.#offsetUs] = [ticket, Number(seq) - this.#nowMs() * 1000];
+        this.#tripMs = this.#nowMs() - askedMs;
+        if (seq === undefined) return;
+        [this.#ticket, this.#offsetUs] = [ticket, Number(seq) - this.#nowMs() * 1000];
+        // The leader may refuse the numbers of a clock that was ahead.
+        this.#free = this.#free.filter(([, next = 0]) => next < Number(seq) + 1e6);
       })
       .finally(() => (this.#asking = null));
     await this.#asking;
@@ -69,34 +77,29 @@ interface TextResponse {
   readonly text: string;
 }
 
-interface Attempts<R> {
+/** How a caller sends and retries a request. */
+export interface Attempts<R> {
   /** Returns null if the response is lost. `mayHaveRun` refers to the earlier attempts. */
   post(body: string, mayHaveRun: boolean): Promise<R | null>;
   /** Chooses the next node and backs off. Returns false to give up. */
   prepareRetry(rounds: number): Promise<boolean>;
 }
 
-/** Retrying BEGIN is harmless, because the first transaction is rolled back when nobody uses its baton. */
-export function changesNothing(sql: string): boolean {
-  const bytes = new TextEncoder().encode(sql);
-  const { type } = readStatement(bytes);
-  return ["read", "begin", "commit", "rollback"].includes(type) || new WordReader(bytes).take("explain");
-}
-
 /** Returns whether a refusal means that the leader can't tell whether the write of an automatic key has run. */
 export const isUndecided = (status: number, text: string): boolean =>
   status === 409 && text.includes("idempotency key");
 
-/** Sends statements to `/db/execute` or `/db/request` until their outcome is known. Returns null if it stays unknown. */
+/**
+ * Sends statements to `/db/execute` or `/db/request` until their outcome is known. Returns null if it stays unknown. With `isRead`, they
+ * go without a key, whose ticket would need a leader.
+ */
 export async function sendIdempotent<R extends TextResponse>(
   slots: KeySlots,
-  statements: readonly string[],
+  body: string,
   attempts: Attempts<R>,
+  isRead = false,
 ): Promise<R | null> {
-  const body = JSON.stringify(statements);
-  // Reads need no ticket, which only a leader has.
-  if (statements.every((sql) => changesNothing(sql) || /^\s*pragma\b[^=]*$/i.test(sql)))
-    return repeat(body, null, attempts);
+  if (isRead) return repeat(body, null, attempts);
   let asked: R | null | undefined;
   await slots.refresh(async (once) => {
     asked = await repeat(ticketBody, once, attempts);
@@ -117,7 +120,7 @@ async function repeat<R extends TextResponse>(
     const { status, text } = response ?? { status: 502, text: "" };
     const error = status !== 200 || text.startsWith('{"results":[],"error":') ? text : null;
     if (error === null || error.includes(answerLost)) return response;
-    if (isUndecided(status, text)) return once === ticketKey ? response : null;
+    if (isUndecided(status, text)) return once === ticketKey || text.includes(outcomeUnknown) ? response : null;
     // A proxy may respond with 503 after the commit, and it does so with a page or with JSON.
     mayHaveRun ||= status === 503 ? /^\s*[<{]/.test(text) : status > 501 || error.includes(outcomeUnknown);
     const needsNoKey = once !== null && once !== ticketKey && (status === 400 || status === 501);

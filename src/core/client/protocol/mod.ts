@@ -1,14 +1,13 @@
 /** client/protocol: the parts of an HTTP client that the library, the shell and the console share. */
 export { noLeader } from "../../base/protocol/mod.ts";
 export {
-  changesNothing,
+  type Attempts,
   isUndecided,
   KeySlots,
   keyParameter,
   type Once,
   sendIdempotent,
   ticketBody,
-  ticketMs,
   ticketSql,
   withKey,
 } from "./idempotency.ts";

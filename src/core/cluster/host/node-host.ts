@@ -53,7 +53,7 @@ import { type NodeTimerEvent, NodeTimers } from "./node-timers.ts";
 import { OpenStore, type RecoveredStore } from "./open-store.ts";
 import { raftSettings } from "./raft-settings.ts";
 import { firstElectionNotice, toRecoveredNode } from "./recovered-event.ts";
-import { markSuperseded, saveSurvivorCopy, supersededReason } from "./survivor-copy.ts";
+import { hasSurvivorCopy, markSuperseded, saveSurvivorCopy, supersededReason } from "./survivor-copy.ts";
 import { uploadHandlers } from "./upload-messages.ts";
 
 /**
@@ -318,6 +318,11 @@ export class NodeHost implements RequestContext {
     return this.#replication.clusterId;
   }
 
+  /** Whether this node has given up its data for a recovered cluster's, and so must not restore a backup instead. */
+  get hasDiscardedData(): boolean {
+    return this.cluster.term > 0 && hasSurvivorCopy(this.#ports.files, this.#options.config.dataFolder);
+  }
+
   historyAt(term: Term): string {
     const cluster = Number.parseInt(present(this.clusterId, "a log belongs to a cluster").slice(0, 8), 16);
     return ((cluster ^ eraOf(term)) >>> 0).toString(16).padStart(8, "0");
@@ -451,6 +456,7 @@ export class NodeHost implements RequestContext {
       "snapshot-installed": (message) => {
         // The archived row changes may come from entries that the recovered cluster lacks.
         if (this.#survivorCopy !== "none") this.toBackground({ type: "drop-rows" });
+        if (this.#survivorCopy !== "saving") this.#survivorCopy = "none";
         this.#replication.fromEngine["snapshot-installed"](message);
       },
       recovered: (message) => this.#open(message),

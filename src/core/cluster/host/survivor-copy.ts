@@ -31,6 +31,9 @@ export async function saveSurvivorCopy(snapshots: SnapshotServer, files: Files, 
   }
 }
 
+export const hasSurvivorCopy = (files: Files, dataFolder: string): boolean =>
+  files.list(dataFolder).some((name) => name.startsWith("before-recovery-"));
+
 /** The reason for which a node stops, and should be started again at once. */
 export const supersededReason =
   "the recovered cluster lacks entries of this node, so this node has to start again and copy the leader's database";

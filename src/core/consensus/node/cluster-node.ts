@@ -1,6 +1,7 @@
 import { assert, type LogIndex, type RequestId, term } from "../../base/mod.ts";
 import {
   type AppendEntries,
+  eraOf,
   type Message,
   Raft,
   type RaftInput,
@@ -321,9 +322,12 @@ export class ClusterNode {
 
   /** Handles entries that are committed and on this node's disk. */
   #readable(index: LogIndex, pagesIndex: LogIndex): void {
+    const era = eraOf(this.commitTerm);
     this.commitTerm = this.#raft.termAt(index) ?? this.commitTerm;
     this.#effects.push({ type: "commit", through: index });
     this.#checkpoints.committed(index, pagesIndex);
+    // Only a checkpoint tells the next start that a recovery is settled.
+    if (eraOf(this.commitTerm) !== era) this.#checkpoints.handle({ type: "checkpoint-forced" }, this.#effects);
     this.#inFlight.settle(index, this.#effects);
     this.#writes.settled();
     this.#reads.readable(index);

@@ -22,8 +22,8 @@ const isBehind = (log: EntryId, other: EntryId): boolean =>
 
 /**
  * Raft elects a leader with all committed entries only because a majority has stored them, which is no longer true after a loss of quorum.
- * So until its log grows, a server learns the others' logs from their PreVote requests, and supports only the newest. This only withholds
- * pre-votes, which is always safe.
+ * So until its log grows, a server learns the others' logs from their PreVote requests, and supports only the newest. Any choice among such
+ * logs is safe for Raft, because none has an entry of the recovered cluster.
  */
 export class FirstElection {
   /** The last entry of the log when the configuration was forced: this server's, or that of the survivor whose snapshot it has installed. */

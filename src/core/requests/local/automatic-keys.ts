@@ -19,8 +19,10 @@ type Start = (work: NodeWork, ended: Ended) => void;
 
 /** The random part, then a ticket's history and index and 1 for a resumed call. The number after the line break is the try of a lease's grant. */
 const automaticKey = /^0:quolite-at-([\da-f]{16})(?:[\da-f]{16}([\da-f]{8})([\da-f]{14})([01])|[\da-f]*)(?:\n(\d+))?$/;
-/** A key with a ticket and a higher number asks for a new ticket. */
-const seqMax = 2 ** 52;
+/** The random part of the key with which a client asks for a ticket. */
+const ticketRequest = "0".repeat(16);
+/** A ticket's number decides nothing, but it becomes `forgottenSeq` one day, which clients of 0.3.0 then have to exceed. */
+const ticketAheadUsMax = 7 * 86_400_000_000;
 
 const unknownWrite = refusal(
   "IDEMPOTENCY_SEQ_STALE",
@@ -63,7 +65,7 @@ export class AutomaticKeys {
     const key = BigInt.asUintN(64, (BigInt(`0x${hex}`) | 1n) + 2n * BigInt(tries)) ^ scope;
     const host = this.#host;
     if (host.cluster.role !== "leader") return void start(onlyReading(work), ended);
-    if (since !== undefined && once.seq > seqMax) return void ended(this.#ticket());
+    if (since !== undefined && hex === ticketRequest) return void ended(this.#ticket());
     const { receipts } = host.recent;
     const state = this.members.states.receipts;
     const wait = this.#running.get(key) ?? (state === "unknown" && receipts.isEmpty ? this.members.asking : null);
@@ -83,7 +85,8 @@ export class AutomaticKeys {
       if (resumed === "1" && index < receipts.lastLoad(scope)) return void ended(unknownWrite);
       const isOurs = history === host.historyAt(term) && index <= host.node.lastIndex;
       const isNew = isOurs && !receipts.hasRun(key, seq) && (receipt !== undefined || index >= receipts.forgottenIndex);
-      if (!isRepeated && !isNew) return void ended(unknownWrite);
+      const isTooHigh = seq > this.#clock.nowMs() * 1000 + ticketAheadUsMax;
+      if (!isRepeated && (!isNew || isTooHigh)) return void ended(unknownWrite);
     }
     const judged = {
       ...once,

@@ -425,11 +425,11 @@ export class OpenTransaction {
     });
   }
 
-  /** An idle transaction may be about to write, so at first it doesn't give way to another yielding one, which may only read. */
+  /** The transaction may still write, so until `-tx-lock-max` it doesn't give way to another yielding one, which may only read. */
   get #hasReadTooLong(): boolean {
     const { host } = this.#parts;
     const dueMs = (this.#lockedMs ?? 0) + yieldMs;
-    const how = this.isBusy || this.#idleSinceMs >= dueMs || this.#lockMsLeft === 0 ? "isWanted" : "isNeeded";
+    const how = this.#lockMsLeft === 0 ? "isWanted" : "isNeeded";
     return this.#isYielding && host.nowMs() >= dueMs && host.writeLock.isWantedIn(this.#lockedNames, how);
   }
 

@@ -446,8 +446,12 @@ export class Transactions {
     const reply = await this.#operations.statements({ ...work, requestOptions, write, startByMs }, ownCaller);
     if (reply.type === "json") return reply.failure;
     if (reply.type === "not-leader") return leaderChanged;
-    const { message, code } = "message" in reply ? reply : failure(protocolTexts.notOpen, "UNAVAILABLE");
-    return failure(message, code === "OUTCOME_UNKNOWN" ? code : "TRANSACTION_BUSY");
+    // Only a refusal before the commit started is definite.
+    const isRefused = reply.type === "text" || (reply.type === "error" && protocolTexts.lacksLeader(reply.message));
+    return failure(
+      "message" in reply ? reply.message : "the node is not open",
+      isRefused ? "TRANSACTION_BUSY" : "OUTCOME_UNKNOWN",
+    );
   }
 
   #closed(stream: OpenStream, error: Failure | null): void {

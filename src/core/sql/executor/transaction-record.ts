@@ -203,7 +203,7 @@ export class Tape implements StatementTape {
  * Runs recorded statements in the connection's open transaction. Returns the tape of the first one whose result differs, or null.
  * Reads on the `same` snapshot are not compared, because another query plan may return the same rows in another order.
  * A transaction whose IDs place it before newer rows must also change what it changed on its snapshot, which lacks those rows. It may
- * overwrite newer changes with a timestamp, or with a value that comes neither from a trigger nor from one of its new rows.
+ * overwrite newer changes with a timestamp that no trigger has copied, or with a value that comes neither from a trigger, nor from one of its new rows or their IDs.
  */
 export function replay(
   { connection, clock }: RunContext,
@@ -224,14 +224,17 @@ export function replay(
   }
   const late = isLate ? [...tapes.values()] : [];
   const inserted = new Set(late.flatMap((tape) => tape.inserted));
+  const usesId =
+    isLate && record.statements.some(({ sql }) => /last_insert_rowid/i.test(new TextDecoder().decode(sql)));
   const isStale = ([value, isIndirect]: Tape["assigned"][number]): boolean =>
-    (isIndirect || inserted.has(value)) && !isTimestamp(value, clock.nowMs());
+    isTimestamp(value, clock.nowMs()) ? isIndirect && inserted.has(value) : isIndirect || usesId || inserted.has(value);
   return late.find((tape) => tape.assigned.some(isStale)) ?? null;
 }
 
 /** Recognizes ISO 8601, and a Unix time in seconds or milliseconds that is within a day of now. */
 const isTimestamp = (value: string, nowMs: number): boolean =>
-  /^\d{4}-\d\d-\d\d[ T]\d\d:/.test(value) || [1, 1e3].some((ms) => Math.abs(Number(value) * ms - nowMs) < 864e5);
+  /^\d{4}-\d\d-\d\d[ T]\d\d:[\d:.+ -]*(?:Z|UTC)?$/.test(value) ||
+  [1, 1e3].some((ms) => Math.abs(Number(value) * ms - nowMs) < 864e5);
 
 function runAgain(statement: SqlStatement, { bindings, steps }: RecordedStatement): void {
   for (const [index, type, value] of bindings) {

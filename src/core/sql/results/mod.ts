@@ -29,7 +29,7 @@ export { HranaProtobuf } from "./hrana-protobuf.ts";
 export { JsonOutput } from "./json-output.ts";
 export { jsonString } from "./json-string.ts";
 export { type DirectRow, ObjectSink } from "./object-sink.ts";
-export { answerTooLong, isAutomatic, keyLengthMax, onceOf, sessionWrite } from "./once.ts";
+export { answerTooLong, isAutomatic, keyLengthMax, onceOf, resumedKey, sessionWrite } from "./once.ts";
 export {
   type BodyFormat,
   choiceOf,

@@ -4,11 +4,21 @@ import { protocolTexts } from "../../base/mod.ts";
 import type { Failure } from "./failure.ts";
 import type { Once } from "./options.ts";
 
-/** Returns a user's key. The user is "" if the client is anonymous. */
-export const onceOf = (user: string, key: string, seq: number | null): Once => ({
-  key: `${user.length}:${user}${key}`,
-  seq,
-});
+/**
+ * Parses the `key` of an `OUTCOME_UNKNOWN`, which is an automatic key with its number. Returns null for other keys. Marks the ticket as
+ * resumed without changing its length, which counts for the request's digest.
+ */
+export function resumedKey(key: string): readonly [key: string, seq: number] | null {
+  const [, slot, ticket, seq] = /^(quolite-(?:at-)?[\da-f]{32})(?:([\da-f]{22})0)?#(\d{1,16})$/.exec(key) ?? [];
+  return slot === undefined ? null : [ticket === undefined ? slot : `${slot}${ticket}1`, Number(seq)];
+}
+
+/** Returns a user's key. The user is "" if the client is anonymous. Embedded and older clients pass `error.key` on like any other key. */
+export function onceOf(user: string, key: string, seq: number | null): Once {
+  const resumed = seq === null ? resumedKey(key) : null;
+  if (resumed !== null && Number.isSafeInteger(resumed[1])) return onceOf("", ...resumed);
+  return { key: `${user.length}:${user}${key}`, seq };
+}
 
 /** Whether a client of quolite has made the key, which it uses for one call only. */
 export const isAutomatic = ({ key, seq }: Once): boolean => seq !== null && key.startsWith("0:quolite-");

@@ -27,6 +27,8 @@ const tableListing = {
 };
 const encodingListing = { names: ["pragma_encoding"], columns: "encoding", tableColumn: 0 };
 const [rowIdColumn, argumentColumn] = [5, 6];
+/** Its numbers can equal a text that is spelled differently. */
+const rootPageColumn = 3;
 
 /** The part of a cursor that lives in JavaScript. `indexes` has row IDs by column and key, as a virtual table gets no automatic index. */
 type Scan = { rowId: number; argument?: string | null; indexes: (ReadonlyMap<string, readonly bigint[]> | null)[] };
@@ -198,7 +200,10 @@ export function listingModules(
     const sorted = [1, 2, 3, 4, 5].filter((place) => chosen & (0x8000 << place));
     const [order, { indexes }] = [sorted.length === 0 ? "" : `ORDER BY ${sorted}, rowid`, scanOf(at)];
     // An index pays from a cursor's second lookup on.
-    const isLookup = statementOf(at) !== 0 && exports.sqlite3_value_type(heap.word(values)) === StorageClass.text;
+    const isLookup =
+      column !== rootPageColumn &&
+      statementOf(at) !== 0 &&
+      exports.sqlite3_value_type(heap.word(values)) === StorageClass.text;
     if (isLookup) indexes[column] ??= indexOf(database, scan, column);
     if (!isLookup || indexes[column] === null) return `${scan} ${order}`;
     const key = foldCase(heap.stringOrNull(exports.sqlite3_value_text(heap.word(values))) ?? "");

@@ -60,7 +60,8 @@ export class SchemaFilter implements ListingOwner {
   /** Call after a query is prepared. The authorizer isn't told about a table whose columns are only read by USING or NATURAL. */
   noteJoins(sql: string): void {
     if (this.#isChanging || !/using|natural/i.test(sql)) return;
-    for (const [, name = "main"] of foldCase(sql).matchAll(schemaTables)) if (name !== "temp") this.#read.add(name);
+    const code = foldCase(sql).replace(/'[^']*'|--.*|\/\*[\s\S]*?(?:\*\/|$)/g, " ");
+    for (const [, name = "main"] of code.matchAll(schemaTables)) if (name !== "temp") this.#read.add(name);
   }
 
   /**

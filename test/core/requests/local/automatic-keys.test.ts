@@ -76,11 +76,15 @@ test.each(["all", "unknown", "not-all"] as const)(
 
 const ticketAt = (index: number, history = "0000000a") => `${history}${index.toString(16).padStart(14, "0")}0`;
 
-test.each([1, 2 ** 51])("a ticket alone decides whether a write with the number %i is new", (seq) => {
+test.each([1, 86_400_000_000])("a ticket alone decides whether a write with the number %i is new", (seq) => {
   const { receipts, send } = leader("all");
   receipts.restore(null, logIndex(9), logIndex(9));
   const tickets = [ticketAt(9), ticketAt(8), ticketAt(21), ticketAt(9, "0000000b")];
   expect(tickets.map((ticket) => send(seq, ticket))).toEqual(["log", "refused", "refused", "refused"]);
+});
+
+test("a number from the far future is refused even with a ticket, so that it never becomes the forgotten number", () => {
+  expect(leader("all").send(2 ** 52, ticketAt(9))).toBe("refused");
 });
 
 test("a write does not start if its client has left while it waited for its key", async () => {

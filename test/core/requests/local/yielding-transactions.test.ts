@@ -48,8 +48,8 @@ test("after its first write, it holds the lock like any other transaction", asyn
 
 test.each([
   ["an immediate transaction", beginSql.immediate, false, 1_000],
-  ["another one if it is idle, and so may be about to write,", beginSql.yielding, false, 5_000],
-  ["another one if it keeps reading", beginSql.yielding, true, 1_250],
+  ["another one if it is idle", beginSql.yielding, false, 5_000],
+  ["another one if it keeps reading, and so may still write,", beginSql.yielding, true, 5_000],
 ])("it gives way to %s in time", async (_, begin, keepsReading, ms) => {
   const leader = new Leader();
   let baton = await leader.send(beginSql.yielding);

@@ -158,3 +158,11 @@ test.each([
   const { writer, reader } = database(sqlite, "CREATE TABLE t(a); INSERT INTO t VALUES('t'), ('gone'), ('T')");
   for (const connection of [writer, reader().connection]) expect(rows(connection, sql)).toEqual(expected);
 });
+
+test.each([
+  "SELECT name FROM sqlite_master WHERE sql NOT LIKE '%USING fts5%' -- Skip virtual tables. sqlite_master lists them",
+  "SELECT name FROM (SELECT '2' AS k UNION ALL SELECT '3.0') LEFT JOIN sqlite_master ON rootpage = CAST(k AS TEXT)",
+])("internal tables make no difference to %s", (sql) => {
+  const { plain, marked } = pair();
+  expect(rows(marked.writer, sql)).toEqual(rows(plain.writer, sql));
+});

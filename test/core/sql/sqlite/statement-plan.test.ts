@@ -11,6 +11,10 @@ test("a short statement that views expand into a huge program has no plan", () =
   );
   const first = `CREATE VIEW v0(a) AS SELECT ${Array(30).fill("abs(a)").join(" + ")} FROM t`;
   const { writer } = database(sqlite, ["CREATE TABLE t(a)", first, ...views].join(";"));
-  expect(planOf(writer, utf8("SELECT * FROM v2"))).toEqual({ tables: new Set(["t"]), ordered: ["t"] });
+  expect(planOf(writer, utf8("SELECT * FROM v2"))).toEqual({
+    tables: new Set(["t"]),
+    ordered: ["t"],
+    virtualWrite: null,
+  });
   expect(planOf(writer, utf8("SELECT * FROM v9"))).toBeNull();
 });

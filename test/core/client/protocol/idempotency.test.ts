@@ -1,0 +1,57 @@
+import { expect, test } from "vitest";
+import { isRead } from "../../../../src/core/cli/shell/api-client.ts";
+import { KeySlots, sendIdempotent } from "../../../../src/core/client/protocol/mod.ts";
+
+const ticket = "a".repeat(23);
+
+/** Sends a text whose first response is lost. Returns the key of each copy, or null for a copy without one. */
+async function keysOf(sql: string, slots = new KeySlots(() => "b".repeat(32), Date.now)) {
+  const keys: (string | null)[] = [];
+  const attempts = {
+    async post(body: string) {
+      if (!body.includes(JSON.stringify(sql))) return { status: 200, text: JSON.stringify({ seq: 7, ticket }) };
+      return keys.push(JSON.parse(body).once?.join("#") ?? null) === 1 ? null : { status: 200, text: "{}" };
+    },
+    prepareRetry: async () => true,
+  };
+  await sendIdempotent(slots, JSON.stringify([sql]), attempts, isRead(sql));
+  return keys;
+}
+
+test.each([
+  "UPDATE t SET n = n + 1",
+  "BEGIN; UPDATE t SET n = n + 1; COMMIT",
+  "SELECT 1; DELETE FROM t",
+  "PRAGMA user_version = 2",
+  "PRAGMA table_info(t); DELETE FROM t",
+])("all copies of `%s` have one key, with the leader's ticket", async (sql) => {
+  const [first, ...others] = await keysOf(sql);
+  expect([first, others]).toEqual([expect.stringContaining(`${ticket}#`), [first]]);
+});
+
+test.each(["SELECT 1;", "PRAGMA foreign_keys=ON", "PRAGMA table_info(t)", "EXPLAIN DELETE FROM t"])(
+  "`%s` needs no key",
+  async (sql) => {
+    expect(await keysOf(sql)).toEqual([null, null]);
+  },
+);
+
+test("a key whose number is ahead of the leader's corrected clock is not reused", async () => {
+  let [made, nowMs] = [0, 0];
+  const slots = new KeySlots(
+    () => String(made++).padStart(32, "0"),
+    () => nowMs,
+  );
+  const takeAt = async (seq: number) => {
+    nowMs += 1_000;
+    await slots.refresh(async () => JSON.stringify({ seq, ticket }));
+    const once = slots.take();
+    slots.release(once);
+    return [made, once[1]];
+  };
+  expect([await takeAt(9e9), await takeAt(9e9), await takeAt(5)]).toEqual([
+    [1, 9e9],
+    [1, 9e9 + 1],
+    [2, 5],
+  ]);
+});
