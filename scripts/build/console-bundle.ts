@@ -27,9 +27,10 @@ function builtFile(path: string, bytes: Uint8Array): BuiltFile {
   // Fonts are compressed already. Browsers accept Brotli only over HTTPS and from localhost.
   const isGzip = !path.endsWith(".woff2");
   const hash = createHash("sha256").update(bytes).digest("base64url").slice(0, 16);
-  // A lower `memLevel` than the default makes shorter blocks, which compress these files slightly better.
+  // A lower `memLevel` than the default makes shorter blocks, which compress some of these files slightly better.
   // Level 9 gains nothing on Node, and compresses them worse on Bun and Deno.
-  const packed = isGzip ? gzipSync(bytes, { level: 8, memLevel: 6 }) : bytes;
+  const choices = isGzip ? [5, 6, 7].map((memLevel) => gzipSync(bytes, { level: 8, memLevel })) : [bytes];
+  const packed = choices.reduce((best, other) => (other.length < best.length ? other : best));
   return { type, hash, isGzip, base64: Buffer.from(packed).toString("base64") };
 }
 

@@ -1,7 +1,6 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef } from "preact/hooks";
-import { exportQuery } from "../files/download.ts";
 import { Cursor } from "../grid/cursor.ts";
 import { useAction } from "../parts/action.ts";
 import { Button, Choice, Fault, LiveSwitch } from "../parts/controls.tsx";
@@ -96,6 +95,8 @@ export function TableView({ table }: { readonly table: Table }): VNode {
       ? []
       : cursor.rows.flatMap((place) => (window?.keyAt(place) ? [window.rows.value.get(place) ?? []] : []));
   const sql = window?.queries.plain ?? "";
+  const exportAs = (format: "csv" | "lossless.csv"): Promise<void> =>
+    import("../frame/later-parts.ts").then(({ exportQuery }) => exportQuery(table.name, format, sql)).catch(complain);
   return (
     <div class={isLoading ? "page waiting" : "page"}>
       <header class="bar">
@@ -127,10 +128,10 @@ export function TableView({ table }: { readonly table: Table }): VNode {
           chosen={structure === undefined ? 0 : 1}
           choose={(at) => change({ structure: at === 0 ? undefined : "" })}
         />
-        <Button class="wide" onClick={() => exportQuery(table.name, "csv", sql).catch(complain)}>
+        <Button class="wide" onClick={() => exportAs("csv")}>
           Export
         </Button>
-        <Button class="wide" onClick={() => exportQuery(table.name, "lossless.csv", sql).catch(complain)}>
+        <Button class="wide" onClick={() => exportAs("lossless.csv")}>
           Lossless CSV
         </Button>
         {isEditable(table) && selected.length > 1 && (

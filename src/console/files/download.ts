@@ -1,37 +1,8 @@
-/** Files that the page hands to the browser. */
-
-import { csvParts, jsonParts } from "../../core/tabular/writing/mod.ts";
-import { type Result, readOne } from "../client/statements.ts";
-import { counted } from "../parts/wording.ts";
-import { notify } from "../state/notice.ts";
-
+/** Hands a file to the browser. */
 export function download(name: string, parts: BlobPart[]): void {
   const link = document.createElement("a");
   link.href = URL.createObjectURL(new Blob(parts, { type: "application/octet-stream" }));
   link.download = name;
   link.click();
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
-}
-
-/** Rows that a tab can hold as a result and as text. */
-const exportRowsMax = 2_000_000;
-
-export type Format = "csv" | "lossless.csv" | "json";
-
-export function exportResult(name: string, format: Format, { columns = [], values = [] }: Result): void {
-  const isLossless = format === "lossless.csv";
-  download(
-    `${name}.${format}`,
-    format === "json" ? jsonParts(columns, values) : csvParts(columns, values, { isLossless }),
-  );
-  notify(`Exported ${counted(values.length, "row")}`);
-}
-
-/** Runs a query again for all its rows and whole values, and saves them. */
-export async function exportQuery(name: string, format: Format, sql: string): Promise<void> {
-  notify("Reading all rows…");
-  const result = await readOne(sql, { rowsMax: exportRowsMax });
-  if (result.more)
-    throw new Error(`A browser can export ${counted(exportRowsMax, "row")}. Filter them, or download a backup.`);
-  exportResult(name, format, result);
 }

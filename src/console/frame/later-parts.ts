@@ -2,6 +2,7 @@
 export { ChangesView } from "../changes/changes-view.tsx";
 export { ClusterView } from "../cluster/cluster-view.tsx";
 export { TokensView } from "../cluster/tokens-view.tsx";
+export { exportQuery } from "../files/export.ts";
 export { ImportDialog } from "../files/import-dialog.tsx";
 export { QueryView } from "../query/query-view.tsx";
 export { Welcome } from "./welcome.tsx";

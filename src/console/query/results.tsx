@@ -5,7 +5,7 @@ import { cutBytes } from "../../core/tabular/writing/mod.ts";
 import { apiUrl } from "../client/connection.ts";
 import type { Result } from "../client/statements.ts";
 import { watch } from "../client/stream.ts";
-import { exportQuery, exportResult, type Format } from "../files/download.ts";
+import { exportQuery, exportResult, type Format } from "../files/export.ts";
 import { Button, Choice, Empty, Fault, LiveSwitch } from "../parts/controls.tsx";
 import { counted, durationText } from "../parts/wording.ts";
 import { isRead, type Statement } from "../sql/statements.ts";
