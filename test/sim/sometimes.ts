@@ -156,4 +156,12 @@ export const sometimes: readonly string[] = [
   "load of 512-byte pages",
   "load of unknown outcome",
   "broken image refused",
+  "request resent by the proxy",
+  "call settled with error.key",
+  "disaster: restore",
+  "recovery interrupted after an election",
+  "recovery repeated before its end",
+  "survivor late for a recovery",
+  "survivor saved a copy",
+  "stream reset: cluster",
 ];

@@ -9,7 +9,16 @@ import {
   refusalCode,
   statementFailure,
 } from "../mod.ts";
-import { backoffMs, KeySlots, type Once, retryMs, ticketSql, withDatabase, withKey } from "../protocol/mod.ts";
+import {
+  backoffMs,
+  KeySlots,
+  type Once,
+  retryMs,
+  ticketMs,
+  ticketSql,
+  withDatabase,
+  withKey,
+} from "../protocol/mod.ts";
 import type { Credentials } from "./credentials.ts";
 import type { NodeList } from "./node-list.ts";
 import type { RemoteNode, SilenceTimeouts, WebPorts } from "./remote-node.ts";
@@ -62,6 +71,7 @@ export class Sender {
   );
   /** Whether the last write with a key was accepted. */
   #acceptsKeys = false;
+  #ticketTripMs = 0;
   #discoveredMs = Number.POSITIVE_INFINITY;
   isClosed = false;
 
@@ -91,7 +101,12 @@ export class Sender {
         headers: { "content-type": "application/json" },
         body: withKey(once, `{"stmt":{"sql":"${ticketSql}"}}`),
       };
-      const read: Exchange<string>["read"] = (response, node, stop) => node.watch(response.text(), stop);
+      const { clock } = this.#ports;
+      const askedMs = clock.monotonicMs();
+      const read: Exchange<string>["read"] = (response, node, stop) => {
+        this.#ticketTripMs = clock.monotonicMs() - askedMs;
+        return node.watch(response.text(), stop);
+      };
       const path = withDatabase("/v1/execute", database);
       return this.#retry({ path, init, kind: "read", signal: null, errors: "codes", read }, null).catch((error) => {
         if (error.code === "UNAVAILABLE") throw error;
@@ -99,8 +114,8 @@ export class Sender {
       });
     };
     await this.#until(signal, new AbortController(), () => this.#slots.refresh(ask));
-    // A busy client fetches the next ticket in the background.
-    this.#slots.refresh(ask, true).catch(() => undefined);
+    // A busy client fetches the next ticket in the background, early enough for its distance from the leader.
+    this.#slots.refresh(ask, ticketMs / 2 - this.#ticketTripMs).catch(() => undefined);
     return this.#slots.take();
   }
 

@@ -15,7 +15,7 @@ export const ticketSql = "INSERT";
 export const ticketBody = '["INSERT"]';
 const ticketAnswer = /(?:"seq":|close to )(\d+)(?:,"ticket":"(\w+))?/;
 /** Shorter than any restore or recovery, because the outcome of a write whose ticket predates one is unknown. */
-const ticketMs = 250;
+export const ticketMs = 250;
 /** The length of a key without its ticket. */
 const slotLength = 43;
 
@@ -31,7 +31,6 @@ export class KeySlots {
   #offsetUs = 0;
   #ticket = "";
   #ticketSinceMs = Number.NEGATIVE_INFINITY;
-  #tripMs = 0;
   #asking: Promise<void> | null = null;
 
   constructor(randomHex: () => string, nowMs: () => number) {
@@ -39,19 +38,14 @@ export class KeySlots {
     this.#nowMs = nowMs;
   }
 
-  /**
-   * Fetches a ticket unless the last one is recent, or with `isEarly` will still be so after a round trip. `ask` sends `ticketSql` with a
-   * key, and returns the text of the response.
-   */
-  async refresh(ask: (once: Once) => Promise<string>, isEarly = false): Promise<void> {
-    const askedMs = this.#nowMs();
-    if (Math.abs(askedMs - this.#ticketSinceMs) < (isEarly ? ticketMs / 2 - this.#tripMs : ticketMs)) return;
+  /** Fetches a ticket unless the last one is recent. `ask` sends `ticketSql` with a key, and returns the text of the response. */
+  async refresh(ask: (once: Once) => Promise<string>, ageMsMax = ticketMs): Promise<void> {
+    if (Math.abs(this.#nowMs() - this.#ticketSinceMs) < ageMsMax) return;
     this.#asking ??= ask(ticketKey)
       .then((text) => {
         const [, seq, ticket = ""] = ticketAnswer.exec(text) ?? [];
         // A 401 has no text. The user may still have the permission for another route or database.
         if (text !== "") this.#ticketSinceMs = this.#nowMs();
-        this.#tripMs = this.#nowMs() - askedMs;
         if (seq === undefined) return;
         [this.#ticket, this.#offsetUs] = [ticket, Number(seq) - this.#nowMs() * 1000];
         // The leader may refuse the numbers of a clock that was ahead.

@@ -8,6 +8,7 @@ export {
   type Once,
   sendIdempotent,
   ticketBody,
+  ticketMs,
   ticketSql,
   withKey,
 } from "./idempotency.ts";
