@@ -26,6 +26,7 @@ const progressMsMax = 60_000;
 /** Numbers of the clients that pay, and of the others. */
 const payingFrom = 2_000;
 const operatorNumber = 2_010;
+const touch = '["UPDATE paid SET epoch = epoch"]';
 const encoder = new TextEncoder();
 
 /**
@@ -47,6 +48,7 @@ export class Disasters {
   #leader: Machine | null = null;
   #elections = 0;
   #isBusy = false;
+  #isStreamAway = false;
   #busyClients = 0;
 
   constructor(site: DisasterSite) {
@@ -109,12 +111,14 @@ export class Disasters {
   async #recover(): Promise<(numbers: readonly number[]) => void> {
     const dice = this.#dice;
     const held = await this.#diverge();
-    for (let isAgain = false; !isAgain || dice.chance(0.25); isAgain = true) {
+    // A stream that resumes at once is ahead of the recovered log, which alone causes a reset.
+    this.#isStreamAway = dice.chance(0.7);
+    for (let isAgain = false; !isAgain || dice.chance(0.2); isAgain = true) {
       if (isAgain) this.#world.coverage.hit("recovery repeated before its end");
       this.#stop(this.#members);
       this.#site.network.heal();
       this.#force(held);
-      while (dice.chance(0.5)) await this.#interrupt();
+      for (let left = dice.pick([0, 1, 1, 1, 2, 4]); left > 0; left--) await this.#interrupt();
     }
     await this.#startOneLate();
     return (numbers) => {
@@ -138,16 +142,20 @@ export class Disasters {
         network.block(name, leader.name);
       }
       for (let left = dice.pick([1, 30]); left > 0; left--) {
-        void this.#post(leader, "/db/execute", '["UPDATE paid SET epoch = epoch"]');
+        void this.#post(leader, "/db/execute", touch);
         await this.#world.sleep(this.#electionMs / 100);
       }
       await this.#world.sleep(3 * this.#electionMs);
     }
     const held = new Map<Machine, readonly number[]>();
-    for (const machine of dice.shuffled(this.#members)) {
+    const last = dice.chance(0.6) ? this.#members.filter((machine) => machine === this.#leader) : [];
+    for (const machine of [...dice.shuffled(this.#members.filter((one) => !last.includes(one))), ...last]) {
+      // A leader that outlives the others has the only copy of its last entries.
+      if (last.includes(machine)) void this.#post(machine, "/db/execute", touch);
+      await this.#world.sleep(30);
       held.set(machine, (await payments.read(this.#client, machine.name, "none")) ?? []);
       this.#stop([machine]);
-      await this.#pause(dice.pick([0, 2_000]));
+      await this.#pause(dice.pick([0, 0, 2_000]));
     }
     return held;
   }
@@ -182,17 +190,17 @@ export class Disasters {
       const faults = present(machine.node.process, "it was started").faults;
       if (dice.chance(0.2)) Object.assign(faults, { callsUntilStop: dice.below(60), stopLosesPower: dice.chance(0.5) });
     }
-    await this.#waitFor(() => this.#elections > elections, dice.pick([1, 5, 5, 15]) * this.#electionMs, 1);
+    await this.#waitFor(() => this.#elections > elections, dice.pick([1, 5, 15, 15]) * this.#electionMs, 1);
     if (this.#elections > elections) this.#world.coverage.hit("recovery interrupted after an election");
-    await this.#pause(dice.pick([2, 10, 50, 500]));
+    await this.#pause(dice.pick([2, 2, 10, 50, 500]));
     this.#stop(this.#members);
   }
 
   /** Starts all nodes. One of them, preferably the last leader, may come only after the others have stopped waiting for it. */
   async #startOneLate(): Promise<void> {
     const [dice, members, elections] = [this.#dice, this.#members, this.#elections];
-    const chosen = members.find((machine) => machine === this.#leader && dice.chance(0.7));
-    const late = members.length > 2 && dice.chance(0.6) ? (chosen ?? this.#someone()) : null;
+    const chosen = members.find((machine) => machine === this.#leader && dice.chance(0.85));
+    const late = members.length > 2 && dice.chance(0.75) ? (chosen ?? this.#someone()) : null;
     for (const machine of members) if (machine !== late) this.#start(machine);
     if (late === null) return;
     await this.#waitFor(() => this.#elections > elections, (graceTimeouts + 5) * this.#electionMs);
@@ -264,7 +272,7 @@ export class Disasters {
 
   #startClients(): void {
     const { lab, payments } = this.#site;
-    this.#isBusy = true;
+    [this.#isBusy, this.#isStreamAway] = [true, false];
     const repeat = async (client: Client, pauseMsMax: number, act: (client: Client) => Promise<unknown>) => {
       this.#busyClients++;
       while (this.#isBusy) {
@@ -276,7 +284,7 @@ export class Disasters {
     for (const payer of this.#payers) void repeat(payer, 1_000, (client) => payments.pay(client));
     const reader = new Client(lab, operatorNumber + 2);
     void repeat(reader, 1_000, () => payments.read(reader, reader.anyNode(), "linearizable"));
-    void repeat(reader, 200, () => this.#stream.follow(reader.anyNode(), 1_500));
+    void repeat(reader, 200, async () => this.#isStreamAway || this.#stream.follow(reader.anyNode(), 1_500));
   }
 
   /** Waits until every member serves, lets the proxy and the applications repeat their calls, and stops the clients. */

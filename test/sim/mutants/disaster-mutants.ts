@@ -34,11 +34,11 @@ export const disasterMutants: readonly Mutant[] = [
   {
     name: "first-election-ends-early",
     about: "a survivor that was elected, but never copied, joins the next leader with a different database",
-    file: "src/core/cluster/host/recovered-event.ts",
-    from: "isForced: wasForced &&",
-    to: "isForced: wasForced && lastIndex === known.index &&",
+    file: "src/core/consensus/raft/raft.ts",
+    from: "(!isForced && eraOf(message.term) === eraOf(own.term))",
+    to: "this.#started.firstElection === null || eraOf(own.term) < 0",
     where: recoveries,
-    seedsMax: 80,
+    seedsMax: 160,
   },
   {
     name: "contradicted-survivor-exits",
@@ -56,6 +56,6 @@ export const disasterMutants: readonly Mutant[] = [
     from: "cluster ^ eraOf(term)",
     to: "cluster ^ (0 * eraOf(term))",
     where: recoveries,
-    seedsMax: 80,
+    seedsMax: 160,
   },
 ];

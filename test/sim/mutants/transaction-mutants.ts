@@ -18,7 +18,7 @@ export const transactionMutants: readonly Mutant[] = [
     from: "return pageHash(hasher, pgno, page) === hashes[place];",
     to: "return true;",
     where: { ...alone, opensOften: true, uses: ["named databases"] },
-    seedsMax: 40,
+    seedsMax: 160,
   },
   {
     name: "stamps-in-steps-of-one",

@@ -67,7 +67,9 @@ export class Payments implements Workload {
       this.#lab.check(!code.startsWith("IDEMPOTENCY_"), "an automatic key is accepted", `${code}: ${message}`);
       // After an erasure, a retry learns only that it was applied.
       const isUnknown = key !== null || code === "OUTCOME_UNKNOWN" || code === "ANSWER_TOO_LONG";
-      call.state = isUnknown ? "unknown" : "failed";
+      // A refusal of one copy says nothing about another.
+      const isCopied = this.proxy.copied.some((body) => new RegExp(`"value":"?${number}\\b`).test(body));
+      call.state = isUnknown || isCopied ? "unknown" : "failed";
       if (key === null || client.dice.chance(0.5)) call.key = given ?? null;
       world.detail(client.name, `${code}: ${message}`);
     }

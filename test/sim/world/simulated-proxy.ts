@@ -20,6 +20,8 @@ export class SimulatedProxy {
   #held: PromiseWithResolvers<void> | null = null;
   /** Number of requests that are still on their way. */
   inFlight = 0;
+  /** The bodies of the requests that were sent twice, of which the client saw only one response. */
+  readonly copied: string[] = [];
 
   constructor(world: World, backends: Backends) {
     this.#world = world;
@@ -55,6 +57,7 @@ export class SimulatedProxy {
     const fault = dice.pick(["resent", "duplicated", "delayed", "lost"]);
     this.#world.coverage.hit(`request ${fault} by the proxy`);
     if (fault === "delayed") return this.#forwardLater(request);
+    if (fault !== "lost") this.copied.push(new TextDecoder().decode(request.body as Uint8Array));
     if (fault === "duplicated") void this.#forwardLater(request);
     const first = await this.#forward(request);
     if (fault === "resent") return this.#forwardLater(request);
