@@ -18,16 +18,17 @@ const scenarios = [null, null, null, null, "leader", "leader", "transfer", "foll
 
 /**
  * Makes disks of a calm cluster hang, and checks that the leadership moves if that helps, and only then. Returns false if the cluster
- * is not calm yet.
+ * is not calm yet. With `isAfterSmallWrites`, all disks hang when a node is most likely to have the write lease.
  */
 export async function hangDisks(
   lab: Lab,
   safety: RaftSafety,
   machines: readonly Machine[],
   hasConverged: () => boolean,
+  isAfterSmallWrites = false,
 ): Promise<boolean> {
   const dice = lab.world.dice("hung disks");
-  const scenario = dice.pick(scenarios);
+  const scenario = isAfterSmallWrites ? "all" : dice.pick(scenarios);
   if (scenario === null) return true;
   const leader = machines.find(({ name }) => name === safety.leader);
   const isBusy = machines.some(({ node, faults }) => node.isStopping || faults.isHanging);
@@ -35,7 +36,7 @@ export async function hangDisks(
   const voters = safety.membersOf(leader.name).filter(({ voter }) => voter);
   const others = machines.filter((machine) => machine !== leader && voters.some(({ id }) => id === machine.name));
   // A small write is fit for the write lease, and a large one often needs a new segment before it can be replicated.
-  const isSmall = dice.chance(0.5);
+  const isSmall = isAfterSmallWrites || dice.chance(0.5);
   const cluster = new HungCluster(lab, safety, leader, isSmall ? 10 : 70_000);
   for (let left = isSmall ? leaseWrites : 0; left > 0; left--) await cluster.write(leader);
   if (safety.leader !== leader.name) return false;

@@ -11,7 +11,6 @@ import { compareDatabases } from "./checks/same-databases.ts";
 import { StreamClients } from "./checks/stream-clients.ts";
 import { WatchClients, watchedQueries } from "./checks/watch-clients.ts";
 import { WebhookReceiver } from "./checks/webhook-receiver.ts";
-import type { DisasterName } from "./disaster-names.ts";
 import { Disasters } from "./disasters.ts";
 import type { Faults } from "./faults.ts";
 import { fillLeader } from "./full-leader.ts";
@@ -134,7 +133,7 @@ class Run {
   readonly #tenants: Tenants;
   readonly #payments: Payments;
   readonly #inspector: Inspector;
-  readonly #wishedDisasters: readonly DisasterName[] | undefined;
+  readonly #wishes: Wishes;
   readonly #workloads: readonly Workload[];
   readonly #streamClients: StreamClients;
   readonly #watchClients: WatchClients;
@@ -156,7 +155,7 @@ class Run {
   constructor(world: World, inspector: Inspector, wishes: Wishes) {
     this.#world = world;
     this.#inspector = inspector;
-    this.#wishedDisasters = wishes.disasters;
+    this.#wishes = wishes;
     const dice = world.dice("options");
     const others = {
       shipping: world.dice("shipping options"),
@@ -268,7 +267,13 @@ class Run {
     await this.#do("marks are written in a row", setupMsMax, null, (client) => this.#writeInARow(client));
     await this.#fillDisks();
     await this.#do("hung disks are dealt with", watchMsMax, null, () =>
-      hangDisks(this.#lab, this.#safety, this.#machines, () => this.#hasConverged()),
+      hangDisks(
+        this.#lab,
+        this.#safety,
+        this.#machines,
+        () => this.#hasConverged(),
+        this.#wishes.hangsAfterSmallWrites,
+      ),
     );
     this.#captureRequests.end();
     this.#isAllWritten = true;
@@ -292,7 +297,7 @@ class Run {
     const parts = { lab: this.#lab, network: this.#network, machines: this.#machines, payments: this.#payments };
     const disasters = new Disasters({ ...parts, inspector: this.#inspector });
     await this.#do("the disasters are over", disastersMsMax, null, async () => {
-      await disasters.run(this.#wishedDisasters);
+      await disasters.run(this.#wishes.disasters);
       return true;
     });
   }

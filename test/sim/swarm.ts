@@ -118,6 +118,8 @@ export interface Wishes {
   readonly suffers?: keyof typeof frequentFaults;
   /** Faults at chosen disk accesses. No seed has them otherwise. */
   readonly ambush?: AmbushName;
+  /** Whether all disks hang after a run of small writes, once the faults are over. */
+  readonly hangsAfterSmallWrites?: boolean;
   /** The disasters that end every run. */
   readonly disasters?: readonly DisasterName[] | undefined;
 }

@@ -35,7 +35,7 @@ export const diskMutants: readonly Mutant[] = [
     file: "src/core/storage/threads/inline-writes.ts",
     from: " || this.#events.isInQuorum();",
     to: ";",
-    where: three,
+    where: { ...three, hangsAfterSmallWrites: true },
     seedsMax: 160,
   },
   {
