@@ -244,8 +244,11 @@ export class Disasters {
   async #load(): Promise<void> {
     const backup = await this.#backup();
     await this.#pause(1_000);
+    const { payments } = this.#site;
+    payments.isBeingReplaced = true;
     await this.#insist("the backup is loaded", () => this.#post(this.#someone(), "/db/load", backup));
-    this.#site.payments.mayLoseAll();
+    payments.mayLoseAll();
+    payments.isBeingReplaced = false;
   }
 
   async #backup(): Promise<Uint8Array<ArrayBuffer>> {

@@ -28,6 +28,8 @@ export class Payments implements Workload {
   readonly #lab: Lab;
   readonly #calls: Call[] = [];
   readonly #connections = new Map<number, Database>();
+  /** True while a load may take effect at any moment, so that a read owes nothing. */
+  isBeingReplaced = false;
   readonly audits = [];
   readonly actions = [];
   readonly loops = [0, 1].map(() => async (client: Client) => {
@@ -108,7 +110,7 @@ export class Payments implements Workload {
       const isElsewhere = call.state === "failed" || (call.epoch !== null && call.epoch !== epoch);
       lab.check(count <= (isElsewhere && !call.mayBeLost ? 0 : 1), atMostOnce, found);
       const isOwed = level !== "none" && succeeded.includes(call) && call.epoch === epoch && !call.mayBeLost;
-      lab.check(count === 1 || !isOwed, "a call that has succeeded is applied", found);
+      lab.check(count === 1 || !isOwed || this.isBeingReplaced, "a call that has succeeded is applied", found);
     }
     return numbers;
   }
