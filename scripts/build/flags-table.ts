@@ -19,7 +19,7 @@ export function flagsPage(): string {
 Start a node with \`quolite [flags] [DIR]\`. DIR is its data directory, and defaults to \`./quolite-data\`. When the program is invoked as
 \`rqlited\`, DIR is required.
 
-- \`-name VALUE\`, \`-name=VALUE\` and \`--name VALUE\` are equivalent. If a flag is repeated, the last value applies.
+- \`-name VALUE\`, \`-name=VALUE\` and \`--name VALUE\` are equivalent. If a flag is repeated, the last value applies, except for \`-backup-identity\`.
 - Enable a boolean flag with \`-name\`, and disable it with \`-name=false\`.
 - Write numbers as \`4096\`, \`0x1000\` or \`4_096\`, and durations as \`10s\`, \`1h30m\` or \`50ms\`.
 - \`BYTES\` can have a unit: \`512MiB\`, \`512Mi\` and \`512M\` are powers of 1,024, and \`1.5GB\` is a power of 1,000.

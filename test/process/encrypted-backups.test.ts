@@ -109,6 +109,17 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     }
   });
 
+  test("a repeated identity flag uses the keys of all its files", { tags: "gate" }, async () => {
+    const [{ key, backups }, other] = [await backedUp("bun"), newKey()];
+    const flags = (flag: string, ...paths: string[]) => paths.flatMap((path) => [flag, path]);
+    const verify = (...paths: string[]) => restore("bun", ...flags("-identity", ...paths), "-verify", backups.url);
+    expect(verify(key.identity, other.identity).status).toBe(0);
+    expect(verify(key.identity, other.recipients).stderr).toContain(`${other.recipients}: line 1: expected a private`);
+    const identities = flags("-backup-identity", key.identity, other.identity);
+    const server = await startNode("bun", join(workspace(), "data"), ["-restore-from", backups.url, ...identities]);
+    expect(await post(server.url, "/db/query", ["SELECT a FROM t"])).toContain(secret);
+  });
+
   test("a new recipient can restore at once, although the database is idle", async () => {
     const [old, next, backups, data] = [newKey(), newKey(), newBackups(), join(workspace(), "data")];
     writeFileSync(next.recipients, readFileSync(old.recipients), { flag: "a" });

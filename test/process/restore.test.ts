@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { gunzipSync, gzipSync } from "node:zlib";
@@ -82,6 +82,39 @@ test("quolite restore refuses to replace the database of a running node", async 
   expect(restore("node", "-o", join(folder, "other.db"), url).status).toBe(0);
   await server.end("SIGKILL");
   expect(restore("node", "-force", "-o", output, url).status).toBe(0);
+});
+
+test("-if-db-not-exists leaves an existing file alone, without opening the replica", { tags: "gate" }, () => {
+  const output = join(workspace(), "out.db");
+  expect(restore("bun", "-if-db-not-exists", "-if-replica-exists", "-o", output, url).status).toBe(0);
+  expect(sha256(output)).toBe(newestState?.sha256);
+  writeFileSync(output, "mine");
+  expect(restore("bun", "-if-db-not-exists", "-force", "-o", output, "unknown://store")).toMatchObject({
+    status: 0,
+    stdout: "database already exists, skipping\n",
+  });
+  expect(readFileSync(output, "utf8")).toBe("mine");
+});
+
+test("-if-replica-exists excuses a missing replica, but not an unusable one", { tags: "gate" }, () => {
+  const home = workspace();
+  for (const folder of ["empty/ltx/0", "old/generations/1", "gap/ltx/0", "cut/ltx/9"])
+    mkdirSync(join(home, folder), { recursive: true });
+  writeFileSync(join(home, "gap/ltx/0/0000000000000002-0000000000000002.ltx"), "");
+  writeFileSync(join(home, "cut/ltx/9/0000000000000001-0000000000000001.ltx"), "");
+  writeFileSync(join(home, "file"), "");
+  const run = (name: string) => restore("bun", "-if-replica-exists", "-o", `${home}/out.db`, `file://${home}/${name}`);
+  for (const name of ["none", "empty"])
+    expect(run(name)).toMatchObject({ status: 0, stdout: "no matching backups found\n", stderr: "" });
+  for (const name of ["old", "gap", "cut", "file"]) expect(run(name), name).toMatchObject({ status: 1, stdout: "" });
+  expect(readdirSync(home)).toEqual(["cut", "empty", "file", "gap", "old"]);
+});
+
+test("a restored file follows the umask", { tags: "gate" }, () => {
+  const home = workspace();
+  writeFileSync(join(home, "usual"), "", { mode: 0o644 });
+  restore("bun", "-o", join(home, "out.db"), url);
+  expect(statSync(join(home, "out.db")).mode).toBe(statSync(join(home, "usual")).mode);
 });
 
 test("quolite restore leaves no file behind if the replica is damaged or missing", () => {

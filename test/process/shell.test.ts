@@ -1,6 +1,6 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -54,6 +54,9 @@ describe.each(runtimesFor("node"))("the shell on %s", (runtime) => {
     // The first host is down.
     const hosts = ["-p", String(await freePort()), "-a", `127.0.0.1:${port}`];
     const ran = spawnSync(program, [...args, ...hosts], { cwd: home, input: script, encoding: "utf8" });
+    writeFileSync(join(home, "usual"), "", { mode: 0o644 });
+    for (const name of ["backup.sqlite", "dump.sql", "out.csv"])
+      expect(statSync(join(home, name)).mode, `${name} follows the umask`).toBe(statSync(join(home, "usual")).mode);
     const prompt = `127.0.0.1:${port}> `;
     expect(ran.stderr).toMatch(/^\[client\] \S+ host '127\.0\.0\.1:\d+' is unavailable .*\n$/);
     expect(ran.stdout.split(prompt)).toEqual([

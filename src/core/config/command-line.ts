@@ -164,7 +164,7 @@ export function parseCommandLine(
     processBytesMax,
     memoryBytesMax,
   };
-  return { type: "run", config: buildConfig(fitted, identity, timing, dataFolder, machine) };
+  return { type: "run", config: buildConfig({ values: fitted, given, rest }, identity, timing, dataFolder, machine) };
 }
 
 /** Returns the limits that follow from the node's memory. Flags on the command line keep their values. */
@@ -261,7 +261,7 @@ type Machine = Pick<HostEnvironment, "os" | "cpus"> &
   Pick<Config, "systemBytesMax" | "processBytesMax" | "memoryBytesMax">;
 
 function buildConfig(
-  values: OptionValues,
+  { values, given }: NodeFlags,
   identity: Identity,
   timing: RaftTiming,
   dataFolder: string,
@@ -326,7 +326,7 @@ function buildConfig(
     webhook: values["cdc-config"] || null,
     replicate: replicate(values),
     backupRecipientsFile: values["backup-recipients"] || null,
-    backupIdentityFile: values["backup-identity"] || null,
+    backupIdentityFiles: Object.freeze((given.get("backup-identity") ?? []).filter(Boolean)),
     restoreFrom:
       values["restore-from"] === "" ? null : { url: values["restore-from"], at: values["restore-at"] || null },
     systemBytesMax,

@@ -189,8 +189,8 @@ export interface Config {
 
   /** Path of the public keys for which backups are encrypted, or null. */
   readonly backupRecipientsFile: string | null;
-  /** Path of the private keys for a restore, or null. */
-  readonly backupIdentityFile: string | null;
+  /** Paths of the private keys for a restore. */
+  readonly backupIdentityFiles: readonly string[];
 
   /** Null: commits are not shipped. */
   readonly replicate: ReplicateConfig | null;

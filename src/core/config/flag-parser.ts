@@ -4,8 +4,8 @@ import type { Options, ValuesOf } from "./option.ts";
 /** A command line, parsed by the rules of Go's `flag` package. */
 export interface ParsedFlags<Table extends Options> {
   readonly values: ValuesOf<Table>;
-  /** The flags on the command line. */
-  readonly given: ReadonlySet<keyof Table>;
+  /** The flags on the command line, each with all of its values as they were written. */
+  readonly given: ReadonlyMap<keyof Table, readonly string[]>;
   /** The arguments after the flags. */
   readonly rest: readonly string[];
 }
@@ -20,7 +20,7 @@ export function parseFlags<Table extends Options>(
 ): Outcome<ParsedFlags<Table>, ParseStop> {
   const defaults = Object.entries(table).map(([name, option]) => [name, option.initial]);
   const values: Record<string, boolean | string | bigint> = Object.fromEntries(defaults);
-  const given = new Set<string>();
+  const given = new Map<string, readonly string[]>();
   const fault = (message: string) => failed({ type: "error", message } as const);
   let at = 0;
   while (at < commandLine.length) {
@@ -49,7 +49,7 @@ export function parseFlags<Table extends Options>(
       return fault(`invalid ${what} -${name}: ${parsed.error}`);
     }
     values[name] = parsed.value;
-    given.add(name);
+    given.set(name, [...(given.get(name) ?? []), value]);
   }
   return done({ values: values as ValuesOf<Table>, given, rest: commandLine.slice(at) });
 }

@@ -262,9 +262,14 @@ const backup = {
   "backup-recipients": string("", "FILE", "Encrypt -replicate and -auto-backup for the age public keys in this file.", {
     ours: true,
   }),
-  "backup-identity": string("", "FILE", "File with the age private keys for -restore-from and -auto-restore.", {
-    ours: true,
-  }),
+  "backup-identity": string(
+    "",
+    "FILE",
+    "File with age private keys for -restore-from and -auto-restore. Can be repeated.",
+    {
+      ours: true,
+    },
+  ),
   "cdc-config": string("", "URL|FILE", "Destination for change data capture, which sends every row change."),
   "cdc-keep": size(
     8_589_934_592n,

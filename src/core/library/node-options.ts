@@ -182,7 +182,7 @@ export interface NodeOptions {
   readonly restoreAt?: string | undefined;
   /** `-backup-recipients`: Encrypt -replicate and -auto-backup for the age public keys in this file. */
   readonly backupRecipients?: string | undefined;
-  /** `-backup-identity`: File with the age private keys for -restore-from and -auto-restore. */
+  /** `-backup-identity`: File with age private keys for -restore-from and -auto-restore. Can be repeated. */
   readonly backupIdentity?: string | undefined;
   /** `-cdc-config`: Destination for change data capture, which sends every row change. */
   readonly cdcConfig?: string | undefined;

@@ -10,7 +10,7 @@ import { storeSources } from "./store-sources.ts";
 
 const retryMs = 5_000;
 
-type RestoreConfig = Pick<Config, "autoRestoreFile" | "restoreFrom" | "backupIdentityFile" | "dataFolder">;
+type RestoreConfig = Pick<Config, "autoRestoreFile" | "restoreFrom" | "backupIdentityFiles" | "dataFolder">;
 
 /** Restores a new node's initial database from `-auto-restore` or `-restore-from`. The code is loaded only with those flags. */
 export class AutoRestore {
@@ -19,7 +19,7 @@ export class AutoRestore {
   readonly #metrics: Metrics;
   #source: RestoreSource | null = null;
   #restore: Restore | null = null;
-  #identityPath: string | null = null;
+  #identityPaths: readonly string[] = [];
   #restoredFrom: string | null = null;
 
   constructor(ports: RuntimePorts, log: Logger, metrics: Metrics) {
@@ -39,8 +39,8 @@ export class AutoRestore {
   }
 
   /** Finds out what to restore. An error is fatal. */
-  async load({ autoRestoreFile, restoreFrom, backupIdentityFile, dataFolder }: RestoreConfig): Promise<Outcome<null>> {
-    this.#identityPath = backupIdentityFile;
+  async load({ autoRestoreFile, restoreFrom, dataFolder, ...config }: RestoreConfig): Promise<Outcome<null>> {
+    this.#identityPaths = config.backupIdentityFiles;
     if (autoRestoreFile !== null) {
       const source = await this.#readFile(autoRestoreFile);
       if (!source.ok) return failed(`failed to download auto-restore file: ${source.error}`);
@@ -79,7 +79,7 @@ export class AutoRestore {
     const { Restore } = await import("../backup/scheduled/mod.ts");
     const { IdentityFile } = await import("../backup/age/mod.ts");
     const { clock, timers, files } = this.#ports;
-    const identity = new IdentityFile(files, "-backup-identity", this.#identityPath);
+    const identity = new IdentityFile(files, "-backup-identity", this.#identityPaths);
     const ports = { identity, clock, timers, log: this.#log, metrics: this.#metrics, signal };
     this.#restore = new Restore(this.#source, restoredNode(host, local, ports), ports);
     const prepared = await this.#restore.prepare();

@@ -389,7 +389,7 @@ describe("the settings", () => {
       replicate: null,
       restoreFrom: null,
       backupRecipientsFile: null,
-      backupIdentityFile: null,
+      backupIdentityFiles: [],
       systemBytesMax: 2 ** 33,
       processBytesMax: 2 ** 33,
       memoryBytesMax: 2 ** 33,

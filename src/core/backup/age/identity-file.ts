@@ -10,18 +10,18 @@ type Body = ReadableStream<Uint8Array>;
 /** A backup can't be decrypted, so downloading it again would not help. */
 export class DecryptionError extends Error {}
 
-/** The private keys for a restore. The file is read when a backup needs it, so a node that has data starts without it. */
+/** The private keys for a restore. Their files are read when a backup needs them, so a node that has data starts without them. */
 export class IdentityFile {
   readonly #files: Files;
   readonly #flag: string;
-  readonly #path: string | null;
+  readonly #paths: readonly string[];
   #decrypter: Promise<Decrypter> | null = null;
 
-  /** `flag` is the flag that gives the path, for error messages. */
-  constructor(files: Files, flag: string, path: string | null) {
+  /** `flag` is the flag that gives the paths, for error messages. */
+  constructor(files: Files, flag: string, paths: readonly string[]) {
     this.#files = files;
     this.#flag = flag;
-    this.#path = path;
+    this.#paths = paths;
   }
 
   /** Decrypts the file `name` if it is encrypted. Both the call and the stream fail with the error of `body`, or with `DecryptionError`. */
@@ -35,7 +35,7 @@ export class IdentityFile {
       await cancel(error);
       if (error instanceof DecryptionError) throw error;
       if (error !== noMatch) throw damaged(name);
-      throw new DecryptionError(`${name} is encrypted for other keys than those in ${this.#path}`);
+      throw new DecryptionError(`${name} is encrypted for other keys than those in ${this.#paths.join(", ")}`);
     };
     this.#decrypter ??= this.#load();
     const encrypted = pulled(() => source.read(), cancel);
@@ -44,13 +44,17 @@ export class IdentityFile {
   }
 
   async #load(): Promise<Decrypter> {
-    const [flag, path] = [this.#flag, this.#path];
-    if (path === null) throw new DecryptionError(`the backup is encrypted: pass its private key with ${flag} FILE`);
+    const [flag, paths] = [this.#flag, this.#paths];
+    if (paths.length === 0)
+      throw new DecryptionError(`the backup is encrypted: pass its private key with ${flag} FILE`);
     const { Decrypter } = await import("age-encryption");
     const decrypter = new Decrypter();
-    const text = readNamedFile(this.#files, path);
-    const keys = text.ok ? parseKeys(text.value, privateKey, (key) => decrypter.addIdentity(key)) : text;
-    if (!keys.ok) throw new DecryptionError(`failed to read the file of ${flag}: ${keys.error}`);
+    for (const path of paths) {
+      const text = readNamedFile(this.#files, path);
+      const keys = text.ok ? parseKeys(text.value, privateKey, (key) => decrypter.addIdentity(key)) : text;
+      const which = paths.length > 1 ? `${flag} ${path}` : flag;
+      if (!keys.ok) throw new DecryptionError(`failed to read the file of ${which}: ${keys.error}`);
+    }
     // Identities are tried in order, so this one tells a wrong key from a damaged file.
     decrypter.addIdentity({ unwrapFileKey: () => Promise.reject(noMatch) });
     return decrypter;

@@ -7,7 +7,9 @@ export const restoreOptions = {
   d: string("", "NAME", "The same as -database."),
   database: string("", "NAME", "Restore only this named database, as an ordinary SQLite file."),
   force: bool(false, "Replace FILE if it exists."),
-  identity: string("", "FILE", "File with the age private keys for an encrypted backup."),
+  identity: string("", "FILE", "File with age private keys for an encrypted backup. Can be repeated."),
+  "if-db-not-exists": bool(false, "If FILE exists, do nothing and exit with 0."),
+  "if-replica-exists": bool(false, "If the replica has no files yet, do nothing and exit with 0."),
   list: bool(false, "Only list the states that can be restored."),
   o: string("", "FILE", "File to write."),
   timestamp: string("", "TIME", "Restore the newest state before this time, such as 2026-01-31T09:30:00Z."),
@@ -25,10 +27,12 @@ export interface RestoreOrder {
   /** Path of the new file. Null: only list the states, or verify one. */
   readonly output: string | null;
   readonly replaces: boolean;
+  readonly skipsExisting: boolean;
+  readonly allowsNoReplica: boolean;
   /** Absent: the whole file, with all named databases. */
   readonly database?: string;
-  /** Path of the private keys. */
-  readonly identityFile?: string;
+  /** Paths of the private keys. */
+  readonly identityFiles: readonly string[];
   /** Whether to restore into a temporary file and check it. `url` may then be the path of an `-auto-backup` file. */
   readonly verifies: boolean;
 }
@@ -37,14 +41,16 @@ export interface RestoreOrder {
 export const isUrl = (source: string): boolean => source.includes("://");
 
 /** Checks the flags against each other. */
-export function restoreOrder({ values, rest }: ParsedFlags<typeof restoreOptions>): Outcome<RestoreOrder> {
+export function restoreOrder({ values, given, rest }: ParsedFlags<typeof restoreOptions>): Outcome<RestoreOrder> {
   const [url, ...excess] = rest;
   const { force: replaces, list, o, timestamp, txid, verify: verifies } = values;
+  const { "if-db-not-exists": skipsExisting, "if-replica-exists": allowsNoReplica } = values;
+  const identityFiles = (given.get("identity") ?? []).filter(Boolean);
   const d = values.database || values.d;
   if (url === undefined)
     return failed("the replica's URL is missing: s3://BUCKET/PREFIX, gs://…, sftp://… or file:///DIR");
   if (excess.length > 0) return failed(`expected the URL to come last, found more arguments: ${excess.join(" ")}`);
-  if (values.identity.includes("AGE-SECRET-KEY-")) return failed("-identity must be the path of a file, not a key");
+  if (/AGE-SECRET-KEY-/.test(identityFiles.join())) return failed("-identity must be the path of a file, not a key");
   if (timestamp !== "" && txid !== "") return failed("-timestamp and -txid can't be used together");
   if (list && o !== "") return failed("-list writes no file, so it can't be used with -o");
   if (verifies && (list || o !== "" || d !== ""))
@@ -52,6 +58,8 @@ export function restoreOrder({ values, rest }: ParsedFlags<typeof restoreOptions
   if (verifies && !isUrl(url) && (timestamp || txid) !== "")
     return failed("-timestamp and -txid need a replica's URL, not the configuration file of -auto-backup");
   if (!list && !verifies && o === "") return failed("-o FILE is missing");
+  if ((skipsExisting || allowsNoReplica) && o === "")
+    return failed("-if-db-not-exists and -if-replica-exists need -o FILE");
   if (list && d !== "") return failed("-list shows the states of all databases, so it can't be used with -d");
   const nameError = d === "" ? null : databaseNameError(d);
   if (nameError !== null) return failed(nameError);
@@ -68,8 +76,10 @@ export function restoreOrder({ values, rest }: ParsedFlags<typeof restoreOptions
     target: target.value,
     output: o || null,
     replaces,
+    skipsExisting,
+    allowsNoReplica,
+    identityFiles,
     verifies,
-    ...(values.identity === "" ? {} : { identityFile: values.identity }),
     ...(d === "" ? {} : { database: d }),
   });
 }

@@ -31,12 +31,12 @@ class OutputFile {
   readonly #replaces: boolean;
 
   /** `path` is absolute. `replaces`: whether a database of this name may be replaced. `pid`: of this process. */
-  constructor(files: Files, path: string, replaces: boolean, pid: number) {
+  constructor(files: Files, path: string, replaces: boolean, pid: number, mode: "create" | "create-shared") {
     this.#files = files;
     this.path = path;
     this.#replaces = replaces;
     this.#temporaryPath = `${path}.${pid}.tmp`;
-    this.handle = files.open(this.#temporaryPath, "create");
+    this.handle = files.open(this.#temporaryPath, mode);
     this.handle.truncate(0);
   }
 
@@ -129,13 +129,15 @@ export async function runRestore(ports: RuntimePorts, args: readonly string[]): 
 /** Returns the text for the output. Rejects if the store or the disk fails. */
 async function carryOut(
   ports: RuntimePorts,
-  { url, target, output, replaces, database, identityFile, verifies }: RestoreOrder,
+  { url, target, output, replaces, database, identityFiles, verifies, skipsExisting, allowsNoReplica }: RestoreOrder,
 ): Promise<Outcome<string>> {
   const { process: system, timers } = ports;
+  if (skipsExisting && output !== null && ports.files.exists(output))
+    return done("database already exists, skipping\n");
   const sources = storeSources(ports, blockingFiles(ports.files));
   const stopping = new AbortController();
   system.onSignal(() => stopping.abort(new Error("interrupted")));
-  const identity = new IdentityFile(ports.files, "-identity", identityFile ?? null);
+  const identity = new IdentityFile(ports.files, "-identity", identityFiles);
   if (verifies) return verifyBackup(url, target, { ports, sources, identity, signal: stopping.signal });
   const place = openStoreUrl(url, sources);
   if (!place.ok) return place;
@@ -147,12 +149,14 @@ async function carryOut(
     missingFolder(ports.files, path) ??
     (replaces ? usedByNode(ports, path) : takenBy(ports.files, path));
   if (fault !== null) return failed(fault);
-  const file = new OutputFile(ports.files, path, replaces, system.pid);
-  // This file is only temporary.
-  const whole =
-    database === undefined ? null : { database, file: new OutputFile(ports.files, `${path}.all`, false, system.pid) };
+  const file = new OutputFile(ports.files, path, replaces, system.pid, "create-shared");
+  const scratch = (): OutputFile => new OutputFile(ports.files, `${path}.all`, false, system.pid, "create");
+  const whole = database === undefined ? null : { database, file: scratch() };
   try {
     const restored = await restoreInto(file, whole, reader, target, ports);
+    // A replica that is damaged, or of an older format, fails with another error.
+    if (allowsNoReplica && !restored.ok && restored.error === "no LTX files were found")
+      return done("no matching backups found\n");
     return restored.ok ? restored : failed(`${place.value.name}: ${restored.error}`);
   } finally {
     file.close();

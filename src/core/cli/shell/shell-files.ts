@@ -1,12 +1,5 @@
 import { fileNameError } from "../../base/mod.ts";
-import {
-  FileError,
-  type FileHandle,
-  type Files,
-  type HttpClientResponse,
-  type OpenMode,
-  type StreamedBody,
-} from "../../ports/mod.ts";
+import { FileError, type FileHandle, type Files, type HttpClientResponse, type StreamedBody } from "../../ports/mod.ts";
 
 const chunkBytes = 256 * 1024;
 
@@ -17,17 +10,17 @@ interface Disk {
 }
 
 /** Empties a file, or creates it. Throws FileError. */
-export function openOutput({ files, environment }: Disk, path: string, mode: OpenMode = "create-shared"): FileHandle {
+export function openOutput({ files, environment }: Disk, path: string): FileHandle {
   const fault = fileNameError(path, environment.os);
   if (fault !== null) throw new FileError("EINVAL", fault);
-  const file = files.open(path, mode);
+  const file = files.open(path, "create-shared");
   file.truncate(0);
   return file;
 }
 
-/** Writes a backup to a file that only its owner can read. Throws FileError. */
+/** Writes a backup to a file. Throws FileError. */
 export async function saveBody(disk: Disk, path: string, { body }: HttpClientResponse): Promise<void> {
-  const file = openOutput(disk, path, "create");
+  const file = openOutput(disk, path);
   try {
     let position = 0;
     const reader = body.getReader();

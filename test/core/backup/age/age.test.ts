@@ -32,7 +32,7 @@ function identityOf(bytes: Uint8Array) {
   const file = files.open("/keys/key.txt", "create");
   file.writeAt(bytes, 0);
   file.close();
-  return new IdentityFile(files, "-identity", "/keys/key.txt");
+  return new IdentityFile(files, "-identity", ["/keys/key.txt"]);
 }
 
 const recipients = await recipientsOf(key);

@@ -12,7 +12,7 @@ import { expectedStates, ReplicaWorld } from "./replica-world.ts";
 const hasher = await createHasher();
 const { signal } = new AbortController();
 const timers = { soon: (run: () => void) => void setImmediate(run) };
-const identity = new IdentityFile(new ReplicaWorld().files, "-identity", null);
+const identity = new IdentityFile(new ReplicaWorld().files, "-identity", []);
 const readerOf = (place: ReplicaPlace): ReplicaReader => new ReplicaReader(place, identity, hasher, timers, signal);
 const newest: RestoreTarget = { type: "newest" };
 

@@ -15,8 +15,12 @@ test("a command line names a state, a file and a replica", () => {
     target: { type: "newest" },
     output: "a",
     replaces: false,
+    skipsExisting: false,
+    allowsNoReplica: false,
+    identityFiles: [],
     verifies: false,
   });
+  expect(read("-identity a -identity= -identity b -list u")).toMatchObject({ identityFiles: ["a", "b"] });
   expect(read("-verify backup.json")).toMatchObject({ url: "backup.json", output: null, verifies: true });
   expect(read("-force -txid 000000000000000a -o a u")).toMatchObject({
     target: { type: "txid", txid: 10 },
@@ -35,6 +39,9 @@ test.each([
   ["-verify -d a u", "can't be used with -o, -d or -list"],
   ["-verify -list u", "can't be used with -o, -d or -list"],
   ["-verify -txid 000000000000000a backup.json", "need a replica's URL"],
+  ["-verify -if-replica-exists u", "need -o FILE"],
+  ["-list -if-db-not-exists u", "need -o FILE"],
+  ["-identity AGE-SECRET-KEY-1A -identity a -list u", "not a key"],
   ["-list -o a u", "-list writes no file"],
   ["-txid 000000000000000a -timestamp 2026-01-31T09:30:00Z -o a u", "can't be used together"],
   ["-txid 10 -o a u", 'found "10"'],
