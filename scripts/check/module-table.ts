@@ -337,6 +337,7 @@ export const table: Readonly<Record<string, Module>> = {
   "server/handlers": {
     modules: [
       "base",
+      "base/streams",
       "ports",
       "config",
       "sql/results",

@@ -74,6 +74,7 @@ test("the logs say who changed databases and members, and hold no secret", { tag
     "POST /databases/acme 201 user=ada%0Al outcome=ok",
     "PATCH /databases/acme 200 user=ada%0Al to=globex outcome=ok",
     "DELETE /databases/globex 401 user=reader outcome=refused",
+    "GET /db/backup 200 user=ada%0Al db=globex outcome=started",
     "GET /db/backup 200 user=ada%0Al db=globex outcome=ok",
     "POST /db/load 200 user=ada%0Al outcome=error",
     "POST /boot 401 outcome=refused",

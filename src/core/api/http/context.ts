@@ -27,6 +27,8 @@ export interface ApiEnv {
     readonly hasFailed?: boolean;
     /** What the audit log should say about the request beyond its path. */
     readonly details?: LogFields;
+    /** The outcome for the audit log, if it is known only at the end of the response. */
+    readonly ended?: Promise<string>;
   };
 }
 

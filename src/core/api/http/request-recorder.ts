@@ -19,6 +19,8 @@ export interface FinishedRequest {
   readonly user?: string | null | Promise<string | null> | undefined;
   /** Present if the request belongs in the audit log. */
   readonly details?: LogFields | null;
+  /** The outcome for the audit log, if it is known only at the end of the response. */
+  readonly ended?: Promise<string> | undefined;
 }
 
 /** `refused`: a status from 400 to 499. */
@@ -60,7 +62,8 @@ export class RequestRecorder {
     return user instanceof Promise ? user.catch(() => null) : user;
   }
 
-  record({ method, path, route, caller, status, hasFailed, startedMs, user, details = null }: FinishedRequest): void {
+  record(request: FinishedRequest): void {
+    const { method, path, route, caller, status, hasFailed, startedMs, user, details = null, ended } = request;
     const { clock, answered, audited } = this.#config;
     const elapsedMs = clock.monotonicMs() - startedMs;
     let histograms = this.#routes.get(route);
@@ -76,7 +79,11 @@ export class RequestRecorder {
       const about = { remoteAddress, method, path, status, elapsedMs, user: name };
       answered?.(about);
       // A redirect is logged where the client repeats the request.
-      if (details !== null && status !== 301) audited?.(about, { ...details, outcome: details.outcome ?? outcome });
+      if (details === null || status === 301) return;
+      audited?.(about, { ...details, outcome: ended === undefined ? (details.outcome ?? outcome) : "started" });
+      void ended?.then((outcome) =>
+        audited?.({ ...about, elapsedMs: clock.monotonicMs() - startedMs }, { ...details, outcome }),
+      );
     });
   }
 }

@@ -80,7 +80,7 @@ async function serve(api: Api, endpoint: Endpoint<Route>, c: ApiContext, next: N
   };
   const own = await respond().catch((error: unknown) => send(c, internalError(error, api.config)));
   const response = exchange.lateRefusal === null ? own : send(c, exchange.lateRefusal);
-  exchange.finish(response.status, c.get("hasFailed") === true, c.get("details"));
+  exchange.finish(response.status, c.get("hasFailed") === true, c.get("details"), c.get("ended"));
   return response;
 }
 

@@ -1,7 +1,7 @@
 /** Routes for the database as a whole: backups, loads and checkpoints. */
 
 import { protocolTexts } from "../../base/mod.ts";
-import { gzip } from "../../base/streams/mod.ts";
+import { gzip, reported } from "../../base/streams/mod.ts";
 import { choiceOf, unavailable } from "../../sql/results/mod.ts";
 import {
   type ApiContext,
@@ -34,8 +34,11 @@ export const backup: ApiHandler = async (c) => {
   const choice = choiceOf(parameters.requestOptions.query.options);
   const reply = await service.backup({ ...choice, format, vacuum, tables, noleader, timeoutMs, redirect }, caller);
   if (reply.type !== "stream") return refuse(c, reply, { status: 500, message: protocolTexts.notOpen });
+  const sent = untilRevoked(compress ? gzip(reply.body) : reply.body, c.var);
+  const { body, ended } = reported(sent, (reason) => c.var.config.notice(`a backup is incomplete: ${reason}`));
+  c.set("ended", ended);
   c.header("Content-Type", format === "sql" ? contentTypes.sql : contentTypes.binary);
-  return c.body(untilRevoked(compress ? gzip(reply.body) : reply.body, c.var), 200, servedBy(reply.servedBy));
+  return c.body(body, 200, servedBy(reply.servedBy));
 };
 
 /** One byte more than SQLite's magic string. */

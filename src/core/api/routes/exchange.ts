@@ -122,7 +122,7 @@ export class Exchange {
   }
 
   /** Records the request in the metrics and the logs. */
-  finish(status: number, hasFailed: boolean, details?: LogFields): void {
+  finish(status: number, hasFailed: boolean, details?: LogFields, ended?: Promise<string>): void {
     this.#api.recorder.record({
       method: this.#request.method,
       path: this.#target.path,
@@ -133,6 +133,7 @@ export class Exchange {
       startedMs: this.#startedMs,
       user: this.#user,
       details: this.#endpoint.rules.isAudited ? { db: this.#database, ...details } : null,
+      ended,
     });
   }
 

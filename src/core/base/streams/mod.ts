@@ -5,6 +5,7 @@ export { gather } from "./gather.ts";
 export { beginsAsGzip, compress, decompress, gunzip, gzip } from "./gzip.ts";
 export { interleave } from "./interleave.ts";
 export { peek, pulled } from "./peek.ts";
+export { reported } from "./reported.ts";
 export { RetryableBody } from "./retryable-body.ts";
 export { type StopSignal, StopSwitch } from "./stop-switch.ts";
 export { type HeldMemory, StreamBody } from "./stream-body.ts";

@@ -69,6 +69,11 @@ export class StreamBody {
     return nowMs - this.#idleSinceMs;
   }
 
+  /** Whether the reader is waiting for a chunk. */
+  get isStarved(): boolean {
+    return this.#isPulled && this.#controller !== null;
+  }
+
   chunk(bytes: Uint8Array): void {
     if (this.#controller !== null) this.#hold(bytes);
     this.#chunks.push(bytes);

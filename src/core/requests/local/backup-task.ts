@@ -7,11 +7,18 @@ import { ReadTask } from "./read-task.ts";
 import { type NotLeader, refusalReply } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
 
+/** A backup fails if its client has waited this long for the next chunk. */
+const stalledMsMax = 60_000;
+/** A longer gap between two checks means that the process was paused, so only this much of it counts. */
+const checkMsMax = 1_000;
+
 /** A backup in progress: one long read. */
 export class BackupTask extends ReadTask {
   readonly work: BackupOrder;
   readonly #reply = Promise.withResolvers<BackupReply | NotLeader>();
   readonly #finished: () => void;
+  #stalledMs = 0;
+  #checkedMs = 0;
 
   /** `finished` is called when the last byte has been produced. */
   constructor(host: RequestContext, order: BackupOrder, connection: ConnectionInfo, finished: () => void) {
@@ -41,6 +48,19 @@ export class BackupTask extends ReadTask {
       this.#reply.resolve(textReply(result));
       this.host.end(this);
     } else this.broken(result.type === "text" ? result.message : "context canceled");
+  }
+
+  override chunk(bytes: Uint8Array<ArrayBuffer>): void {
+    this.#stalledMs = 0;
+    super.chunk(bytes);
+  }
+
+  override checkTime(nowMs: number): void {
+    if (this.body?.isStarved) this.#stalledMs += Math.min(nowMs - this.#checkedMs, checkMsMax);
+    this.#checkedMs = nowMs;
+    if (!this.body?.isStarved || this.#stalledMs < stalledMsMax) return;
+    this.body.fail(`no progress for ${stalledMsMax / 1000} s: look for a disk that hangs, or a query that never ends`);
+    this.cancel();
   }
 
   override end(): void {

@@ -11,7 +11,7 @@ export abstract class ReadTask extends Task implements ReadJob {
   protected readonly host: RequestContext;
   /** True while the request is in the reader pool, rather than with the node or the engine. */
   protected isReading = false;
-  #body: StreamBody | null = null;
+  protected body: StreamBody | null = null;
 
   constructor(host: RequestContext, connection: ConnectionInfo, database: string | undefined) {
     super(connection, database);
@@ -29,30 +29,30 @@ export abstract class ReadTask extends Task implements ReadJob {
   /** Starts a streamed result. */
   protected stream(first: Uint8Array | null): ReadableStream<Uint8Array> {
     const { pool } = this.host;
-    this.#body = new StreamBody(
+    this.body = new StreamBody(
       first,
       { taken: () => pool.credit(this.id), cancelled: () => this.cancel() },
       pool.memory.heldFor(this.namedDatabase ?? null),
     );
-    return this.#body.stream;
+    return this.body.stream;
   }
 
   chunk(bytes: Uint8Array<ArrayBuffer>): void {
-    this.#body?.chunk(bytes);
+    this.body?.chunk(bytes);
   }
 
   end(): void {
-    this.#body?.end();
+    this.body?.end();
     this.host.end(this);
   }
 
   broken(reason: string): void {
-    if (this.#body === null) this.fail(reason);
-    else this.#body.fail(reason);
+    if (this.body === null) this.fail(reason);
+    else this.body.fail(reason);
     this.host.end(this);
   }
 
   override idleMs(nowMs: number): number {
-    return this.#body?.idleMs(nowMs) ?? 0;
+    return this.body?.idleMs(nowMs) ?? 0;
   }
 }

@@ -1,5 +1,6 @@
 import type { Authorizer, Decision, FindUser, Permission } from "../../auth/mod.ts";
 import { andThen, isUnchecked, logFields, logIndex, logWord, nodeId, uncheckedTexts } from "../../base/mod.ts";
+import { reported } from "../../base/streams/mod.ts";
 import type { Founder, NodeHost } from "../../cluster/host/mod.ts";
 import type { Membership } from "../../cluster/membership/mod.ts";
 import type { SharedSettings } from "../../cluster/settings/mod.ts";
@@ -129,6 +130,7 @@ type ImageCallName = "snapshot-describe" | "snapshot-receipts" | "snapshot-ask" 
 
 const auditedCalls: ReadonlySet<CallName> = new Set(["join", "remove", "load", "backup"]);
 
+type AuditedReply = OutgoingReply<CallName> & { readonly ended?: Promise<string> };
 type Answers = { readonly [N in CallName]: (call: IncomingCall<N>) => Promise<OutgoingReply<N>> };
 
 interface PeerServiceOptions {
@@ -209,15 +211,16 @@ export class PeerService {
     return reply;
   }
 
-  async #audit(call: IncomingCall<CallName>, replied: Promise<OutgoingReply<CallName>>): Promise<void> {
+  async #audit(call: IncomingCall<CallName>, replied: Promise<AuditedReply>): Promise<void> {
     const { name, from, args, authorization } = call;
     const { userOf, log } = this.#options;
     const [user, reply] = await Promise.all([userOf({ authorization, remoteAddress: "another node" }), replied]);
     // The caller will ask the leader, which logs the call.
     if (reply.type === "failed" && ["not-leader", "not-open"].includes(reply.error.type)) return;
     const outcome = ({ answered: "ok", failed: "refused", unanswered: "error" } as const)[reply.type];
-    const fields = { user, db: databaseOf(args), node: "id" in args ? String(args.id) : null, outcome };
-    log.log("audit", `node ${logWord(from.id)} ${name}${logFields(fields)}`);
+    const fields = logFields({ user, db: databaseOf(args), node: "id" in args ? String(args.id) : null });
+    for (const state of reply.ended === undefined ? [outcome] : ["started", reply.ended])
+      log.log("audit", `node ${logWord(from.id)} ${name}${fields} outcome=${await state}`);
   }
 
   #judged<N extends CallName>(decision: Decision, name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>> {
@@ -347,8 +350,9 @@ export class PeerService {
   async #backup(call: IncomingCall<"backup">): Promise<OutgoingReply<"backup">> {
     this.#options.host.metrics.cluster.num_backup_req++;
     const reply: BackupReply | NotLeader = await this.#options.local.backup(call.args, callerOf(call));
-    if (reply.type === "stream") return { type: "answered", value: {}, body: reply.body };
-    return this.#refused(reply);
+    if (reply.type !== "stream") return this.#refused(reply);
+    const warn = (reason: string): void => this.#options.log.log("cluster", `a backup is incomplete: ${reason}`);
+    return { type: "answered", value: {}, ...reported(reply.body, warn) };
   }
 
   async #load(call: IncomingCall<"load">): Promise<OutgoingReply<"load">> {

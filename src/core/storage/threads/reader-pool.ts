@@ -33,7 +33,7 @@ type ReadOrder = (left: ReadJob, right: ReadJob) => number;
  * tokens bound the queue.
  *
  * For fairness, a named database's long reads may occupy only as many threads as remain free of long reads, and a long read avoids
- * threads that hold sessions of other databases.
+ * threads that hold backups, or sessions of other databases.
  */
 export class ReaderPool {
   /** Number of reads and backups that the pool has been given. */
@@ -143,7 +143,7 @@ export class ReaderPool {
     const canGrow = this.#readers.size < this.#readersMax;
     for (const read of [...this.#longReads]) {
       if (idle.length <= 1 || this.#greedy.has(databaseOf(read))) continue;
-      const reader = idle.findLast((one) => !one.hasOtherSession(read)) ?? (canGrow ? undefined : idle.at(-1));
+      const reader = idle.findLast((one) => !one.isNeededBesides(read)) ?? (canGrow ? undefined : idle.at(-1));
       if (reader === undefined) continue;
       takeOut(idle, reader);
       takeOut(this.#longReads, read);
@@ -348,7 +348,7 @@ export class ReaderPool {
         stuck++;
         if (inactiveMs >= extraAfterMs) stuckForLong++;
         const { longRead } = reader;
-        if (longRead !== undefined && mayYield(longRead) && reader.hasOtherSession(longRead, nowMs - stuckMs))
+        if (longRead !== undefined && mayYield(longRead) && reader.isNeededBesides(longRead, nowMs - stuckMs))
           this.#yield(longRead);
       } else if (reader.isExtra && reader.streams.size + reader.sessions.size === 0) {
         if (inactiveMs > extraIdleMs && reader.pageRequests.size === 0) this.#endThread(id, reader);
@@ -359,7 +359,7 @@ export class ReaderPool {
     const order = this.#sortReads();
     const next = this.#longReads.find((read) => !this.#greedy.has(databaseOf(read)));
     const isAvoided = (reader: ReaderThread): boolean =>
-      reader.longRead !== undefined || (next !== undefined && reader.hasOtherSession(next));
+      reader.longRead !== undefined || (next !== undefined && reader.isNeededBesides(next));
     const isCrowded = next !== undefined && (free <= 1 || [...this.#readers.values()].every(isAvoided));
     const needsThread = stuckForLong === this.#readers.size || isCrowded;
     if (needsThread && !isStarting && this.#readers.size < this.#readersMax) this.#startReader(true);

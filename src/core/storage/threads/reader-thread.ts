@@ -176,7 +176,8 @@ export class ReaderThread {
       stream.chunkBytes = bytes.length;
       this.#received(bytes.length);
       stream.askedMs = --stream.owed > 0 ? this.#parts.clock.monotonicMs() : Infinity;
-      if (bytes.length > 0) stream.read.chunk(bytes);
+      // An empty chunk has used a credit too, which returns only when the client takes the chunk.
+      if (bytes.length > 0 || state === "more") stream.read.chunk(bytes);
       if (state === "done") this.#endStream(id)?.end();
     },
     broken: ({ id, reason }) => this.#endStream(id)?.broken(reason),
@@ -269,8 +270,9 @@ export class ReaderThread {
     return oldest.database !== database && (read !== undefined || this.isStuckSince(oldest.askedMs));
   }
 
-  /** Whether the thread has a session of a database other than the read's. With `askedMs`, only one waiting since then counts. */
-  hasOtherSession(read: ReadJob, askedMs = Infinity): boolean {
+  /** Whether the read would hold up a backup, or another database's session. With `askedMs`, only one waiting since then counts. */
+  isNeededBesides(read: ReadJob, askedMs = Infinity): boolean {
+    if ([...this.streams.values()].some((one) => isBackup(one.read.work) && one.askedMs <= askedMs)) return true;
     return [...this.sessions.values()].some((one) => one.database !== databaseOf(read) && one.askedMs <= askedMs);
   }
 

@@ -215,6 +215,13 @@ describe("streams", () => {
     expect(read.told).toEqual(["stream", "chunk 5", "chunk 6", "end"]);
   });
 
+  test("empty chunks reach the client, which returns their credit", () => {
+    const { read, thread } = streaming(0);
+    thread.say({ type: "chunk", id: read.id, bytes: bytes(0), state: "more" });
+    thread.say({ type: "chunk", id: read.id, bytes: bytes(0), state: "done" });
+    expect(read.told).toEqual(["stream", "chunk 0", "end"]);
+  });
+
   test("one that nobody reads on is cancelled and breaks", () => {
     const world = poolOf();
     const read = world.addBackup();
