@@ -26,6 +26,7 @@ const textBytesMax = 16 * 1024 * 1024;
 /** A request whose body can be sent again. */
 export type StoreRequest = Pick<HttpClientRequest, "method" | "url" | "headers"> & {
   readonly body: Uint8Array | null;
+  readonly tls?: HttpClientRequest["tls"] | undefined;
   /** True for the machine's metadata service, which is called without a proxy, with a shorter timeout and fewer attempts. */
   readonly isMetadataService?: boolean;
 };
@@ -55,12 +56,12 @@ export class TransientError extends Error {
 /** Sends a request without retries. With `streams`, a successful response is not buffered. Rejects with `HttpClientError`. */
 export function exchange(
   { httpClient, timers, clock }: StorePorts,
-  { isMetadataService = false, ...request }: StoreRequest,
+  { isMetadataService = false, tls = null, ...request }: StoreRequest,
   signal: AbortSignal,
   streams = false,
 ): Promise<StoreResponse> {
   return withTimeLimit(timers, isMetadataService ? metadataMsMax : exchangeMsMax, async (limit) => {
-    const whole = { ...request, tls: null, usesProxy: !isMetadataService };
+    const whole = { ...request, tls, usesProxy: !isMetadataService };
     const response = await httpClient.request(whole, AbortSignal.any([signal, limit]));
     const { status, headers } = response;
     const head = { status, headers, retryAfterMs: retryAfterOf(headers, clock.nowMs()) };

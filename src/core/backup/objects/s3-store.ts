@@ -1,4 +1,5 @@
 import { messageOf } from "../../base/mod.ts";
+import type { ClientTls } from "../../ports/mod.ts";
 import { type AwsKeys, awsHost, encodeText, queryOf, signAws } from "./aws-signature.ts";
 import { download, type Opened } from "./download.ts";
 import { busyError, exchange, isTransient, type StoreResponse, TransientError, withRetries } from "./exchange.ts";
@@ -23,12 +24,13 @@ interface S3Options {
   readonly bucket: string;
   /** The bucket's region. If it is wrong, the first response corrects it. */
   readonly region: string;
-  /** URL of an S3-compatible store, without a path, or null for Amazon. */
+  /** URL of an S3-compatible store, which may have a path, or null for Amazon. */
   readonly endpoint: string | null;
   /** Whether the bucket's name goes in the path instead of the host name. */
   readonly forcePathStyle: boolean;
-  /** Headers that request server-side encryption for each new object. */
-  readonly encryption?: Readonly<Record<string, string>>;
+  /** Headers for each new object: its server-side encryption and storage class. */
+  readonly objectHeaders?: Readonly<Record<string, string>>;
+  readonly tls?: ClientTls | null;
   readonly credentials: {
     current(region: string, signal: AbortSignal): Promise<AwsKeys>;
     forget(): void;
@@ -77,7 +79,7 @@ export class S3Store implements ObjectStore {
     const metadata = Object.fromEntries(
       Object.entries(metadataOf(options)).map(([name, value]) => [`${metadataPrefix}${name}`, value]),
     );
-    const headers = { ...metadata, ...this.#options.encryption };
+    const headers = { ...metadata, ...this.#options.objectHeaders };
     const parts = new PartReader(body);
     try {
       const { bytes: first, isLast } = await parts.next();
@@ -94,7 +96,7 @@ export class S3Store implements ObjectStore {
     const upload = {
       key,
       ifAbsent: true,
-      headers: { ...this.#options.encryption },
+      headers: { ...this.#options.objectHeaders },
       first: new Uint8Array(1),
       next: null,
     };
@@ -141,11 +143,35 @@ export class S3Store implements ObjectStore {
     };
   }
 
+  /** Some stores drop leading or repeated slashes from keys. Their objects are listed under the keys with which they were stored. */
   async *list(prefix: string, after: string | null, signal: AbortSignal): AsyncIterable<ObjectInfo> {
+    const spellings = [prefix, squeezed(prefix), prefix.replace(/^\/+/, ""), prefix.replace(/\/+/g, "/")];
+    for (const spelling of new Set(this.#options.endpoint === null ? [prefix] : spellings)) {
+      let isFound = false;
+      try {
+        for await (const item of this.#list(spelling, after && spelling + after.slice(prefix.length), signal)) {
+          const isIntact = item.key.startsWith(prefix) || prefix === squeezed(prefix);
+          const key = isIntact ? item.key : prefix + squeezed(item.key).slice(squeezed(prefix).length);
+          // On a store that keeps the slashes, another spelling has someone else's objects.
+          isFound ||= isIntact || (await this.head(key, signal)) !== null;
+          if (!isFound) break;
+          yield { ...item, key };
+        }
+      } catch (error) {
+        // A policy may allow only the configured prefix.
+        if (isFound || spelling === prefix || !(error instanceof S3Refusal)) throw error;
+      }
+      if (isFound) return;
+    }
+  }
+
+  async *#list(prefix: string, after: string | null, signal: AbortSignal): AsyncIterable<ObjectInfo> {
     const common = { "list-type": "2", delimiter: "/", "encoding-type": "url", prefix };
     let place: Readonly<Record<string, string>> = after === null ? {} : { "start-after": after };
     for (let lastKey = after ?? ""; ; ) {
       const { text } = await this.#send({ method: "GET", key: "", query: { ...common, ...place } }, signal);
+      if (!/ListBucket|IsTruncated|<Contents/.test(text))
+        throw new Error(`expected a list of ${this.#options.bucket}/${prefix}, found other data: check the endpoint`);
       const isEncoded = xmlText(text, "EncodingType") === "url";
       for (const item of xmlElements(text, "Contents")) {
         const key = xmlText(item, "Key") ?? "";
@@ -235,20 +261,21 @@ export class S3Store implements ObjectStore {
     const signed = await signAws(request, keys, region, this.#ports.clock.nowMs() + this.#skewMs);
     const search = queryOf(query);
     const url = `${base}${path}${search === "" ? "" : `?${search}`}`;
-    return exchange(this.#ports, { method, url, headers: signed, body }, signal, streams);
+    return exchange(this.#ports, { method, url, headers: signed, body, tls: this.#options.tls }, signal, streams);
   }
 
   /** Returns the server's URL, and the bucket's path there. */
   #place(): { readonly base: string; readonly path: string } {
     const { bucket, endpoint, forcePathStyle } = this.#options;
-    const base = endpoint ?? `https://${awsHost("s3", this.#region)}`;
-    const [scheme = "", host = ""] = base.split("//");
+    const [scheme = "", , host = "", ...parts] = (endpoint ?? `https://${awsHost("s3", this.#region)}`).split("/");
     // A wildcard certificate covers only one level of subdomains, and an IP address has none.
     const isInPath = forcePathStyle || isAddress.test(host) || (scheme === "https:" && bucket.includes("."));
-    return isInPath ? { base, path: `/${encodeText(bucket)}` } : { base: `${scheme}//${bucket}.${host}`, path: "" };
+    const path = ["", ...parts, ...(isInPath ? [encodeText(bucket)] : [])].join("/");
+    return { base: `${scheme}//${isInPath ? host : `${bucket}.${host}`}`, path };
   }
 }
 
+const squeezed = (key: string): string => key.replace(/^\/+|(?<=\/)\/+/g, "");
 const isAddress = /^(?:[\d.]+|\[.*\])(?::\d+)?$/;
 
 /** Returns a message for the operator. The response to a HEAD request has no body to quote. */

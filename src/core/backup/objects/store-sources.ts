@@ -1,5 +1,5 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
-import { type AsyncFiles, type Files, readText, type Sftp } from "../../ports/mod.ts";
+import { type AsyncFiles, type ClientTls, type Files, readText, type Sftp } from "../../ports/mod.ts";
 import { AwsCredentials, type AwsEnvironment } from "./aws-credentials.ts";
 import type { AwsKeys } from "./aws-signature.ts";
 import { GcsStore } from "./gcs-store.ts";
@@ -47,7 +47,12 @@ export interface S3Settings {
   readonly sse: string;
   /** ID, alias or ARN of a KMS key. Empty for the key that AWS manages. */
   readonly kmsKeyId: string;
+  readonly storageClass?: string;
+  /** Whether to accept any certificate of the store. Services that issue credentials are still verified. */
+  readonly skipsVerify?: boolean;
 }
+
+const anyServer: ClientTls = { cert: null, key: null, authorities: null, trustsAnyServer: true, serverName: null };
 
 /** Returns the headers that request server-side encryption. */
 function encryptionOf({ sse, kmsKeyId }: S3Settings): Outcome<Readonly<Record<string, string>>> {
@@ -61,11 +66,13 @@ function encryptionOf({ sse, kmsKeyId }: S3Settings): Outcome<Readonly<Record<st
 
 /** Opens a bucket of Amazon S3 or of a compatible store, without sending any request. */
 export function openS3(settings: S3Settings, { ports, aws, env }: StoreSources): Outcome<OpenedBucket> {
-  const { bucket, keys } = settings;
+  const { bucket, keys, storageClass = "" } = settings;
   const endpoint = endpointOf(settings.endpoint || env("AWS_ENDPOINT_URL_S3") || env("AWS_ENDPOINT_URL") || "");
   const region = settings.region || env("AWS_REGION") || env("AWS_DEFAULT_REGION") || "us-east-1";
   const fault = endpointError(endpoint) ?? objectError("bucket", bucket);
   if (fault !== null) return failed(fault);
+  if (/^(?:GLACIER|DEEP_ARCHIVE)$|[^\w-]/i.test(storageClass))
+    return failed(`storageClass must be one that can be read at once, such as STANDARD_IA, not "${storageClass}"`);
   const encryption = encryptionOf(settings);
   if (!encryption.ok) return encryption;
   const credentials =
@@ -76,7 +83,8 @@ export function openS3(settings: S3Settings, { ports, aws, env }: StoreSources):
     region,
     endpoint,
     forcePathStyle,
-    encryption: encryption.value,
+    objectHeaders: { ...encryption.value, ...(storageClass !== "" && { "x-amz-storage-class": storageClass }) },
+    tls: settings.skipsVerify ? anyServer : null,
     credentials,
   });
   return done({ store, name: endpoint === null ? `s3://${bucket}` : `${endpoint}/${bucket}` });
@@ -103,7 +111,7 @@ export function openGcs(settings: GcsSettings, { ports, files, google, env }: St
   return done({ store: new GcsStore(ports, { bucket, endpoint, credentials }), name: `gs://${bucket}` });
 }
 
-const url = /^https?:\/\/(?:[\w.-]+|\[[\da-f:.]+\])(?::\d+)?$/i;
+const url = /^https?:\/\/(?:[\w.-]+|\[[\da-f:.]+\])(?::\d+)?(?:\/(?:[\w.~/-]|%[\da-f]{2})*)?$/i;
 
 /** Adds `https://` if there is no scheme. Returns null if no endpoint is given. */
 function endpointOf(text: string): string | null {
@@ -115,7 +123,7 @@ function endpointOf(text: string): string | null {
 const endpointError = (endpoint: string | null): string | null =>
   endpoint === null || url.test(endpoint)
     ? null
-    : `invalid endpoint: ${endpoint.replace(/\/\/.*@/, "//")} (must be a URL without a path)`;
+    : `invalid endpoint: ${endpoint.replace(/\/\/.*@/, "//")} (must be https://HOST[:PORT][/PATH], with special characters as %XX)`;
 
 /** Returns what is wrong with a bucket or object name, or null. `member` names the setting in the message. */
 export function objectError(member: string, name: string): string | null {

@@ -51,7 +51,7 @@ interface Scheme {
   /** Whether the URL may have a user and a password. */
   readonly hasLogin?: boolean;
   /** Tells whether a URL without a login may have a port after this host. */
-  readonly hasPort?: (host: string) => boolean;
+  readonly hasPort?: (host: string, port: number) => boolean;
   readonly open: (parts: Parts, sources: StoreSources) => Outcome<ReplicaPlace>;
 }
 
@@ -60,8 +60,8 @@ const schemes: ReadonlyMap<string, Scheme> = new Map<string, Scheme>([
     "s3",
     {
       form: "s3://BUCKET/PREFIX",
-      parameters: ["endpoint", "region", "forcePathStyle", "sse", "sseKmsKeyId"],
-      hasPort: (host) => storeInHost(host, null) !== null,
+      parameters: ["endpoint", "region", "forcePathStyle", "skipVerify", "storageClass", "sse", "sseKmsKeyId"],
+      hasPort: (host, port) => storeInHost(host, port) !== null,
       open: openS3Replica,
     },
   ],
@@ -95,7 +95,7 @@ function partsOf(text: string, { form, parameters, hasLogin = false, hasPort = (
     url === null ? [] : [url.pathname, url.username, url.password].map(decoded);
   if (url === null || path === null || user === null || password === null || url.hash !== "")
     return failed(`invalid URL (it must be ${form}, with special characters as %XX)`);
-  const port = hasPort(url.hostname) ? "" : url.port;
+  const port = hasPort(url.hostname, Number(url.port)) ? "" : url.port;
   if (!hasLogin && `${user}${password}${port}` !== "")
     return failed(`a URL ${form} must have no user, password or port`);
   const names = new Map(parameters.map((name) => [name.toLowerCase(), name]));
@@ -137,15 +137,22 @@ const storeHosts: readonly RegExp[] = [
 
 /** Splits `BUCKET.STORE`. Returns null if the whole host is a bucket's name. */
 function storeInHost(host: string, port: number | null): Pick<S3Settings, "bucket" | "endpoint" | "region"> | null {
+  const [, amazonBucket, region = ""] = /^(.+)\.s3(?:\.([^.]+))?\.amazonaws\.com$/.exec(host) ?? [];
+  if (amazonBucket !== undefined) return port === null ? { bucket: amazonBucket, endpoint: "", region } : null;
   const found = storeHosts.map((pattern) => pattern.exec(host)).find((match) => match !== null);
-  if (found === undefined) return null;
+  if (found === undefined) {
+    // A bucket's name may have dots, so only a port marks the rest as a host. A bare IP address has no bucket.
+    const [, bucket, server] = /^(?!(?:\d+\.){3}\d+$)([^.]+)\.(.+)$/.exec(host) ?? [];
+    return bucket && port !== null ? { bucket, endpoint: `http://${server}:${port}`, region: "us-east-1" } : null;
+  }
   const endpoint = `${found[0].replace(/^\./, "")}${port === null ? "" : `:${port}`}`;
   return { bucket: host.slice(0, found.index), endpoint, region: found[1] ?? "" };
 }
 
 function openS3Replica({ host, port, path, query }: Parts, sources: StoreSources): Outcome<ReplicaPlace> {
-  const style = flagOf(query.get("forcepathstyle") ?? "");
+  const [style, skipVerify] = [flagOf(query, "forcePathStyle"), flagOf(query, "skipVerify")];
   if (!style.ok) return style;
+  if (!skipVerify.ok) return skipVerify;
   const named = storeInHost(host, port);
   if (named?.bucket === "") return failed(`the URL needs a bucket: s3://BUCKET.${named.endpoint}/PREFIX`);
   const endpoint = query.get("endpoint") ?? named?.endpoint ?? "";
@@ -157,8 +164,14 @@ function openS3Replica({ host, port, path, query }: Parts, sources: StoreSources
     keys: null,
     sse: query.get("sse") ?? "",
     kmsKeyId: query.get("ssekmskeyid") ?? "",
+    storageClass: query.get("storageclass") ?? "",
+    skipsVerify: skipVerify.value === true,
   };
-  return placeIn(openS3(settings, sources), path, (level) => String(level).padStart(4, "0"));
+  const env = (name: string): string | undefined =>
+    sources.aws.env(name) ||
+    sources.aws.env(name.replace(/^AWS(?=_(?:ACCESS_KEY_ID|SECRET_ACCESS_KEY)$)/, "LITESTREAM"));
+  const opened = openS3(settings, { ...sources, aws: { ...sources.aws, env } });
+  return placeIn(opened, path, (level) => String(level).padStart(4, "0"));
 }
 
 function openGcsReplica({ host: bucket, path, query }: Parts, sources: StoreSources): Outcome<ReplicaPlace> {
@@ -220,11 +233,13 @@ const layoutOf = (root: string, folderOf: (level: number) => string): ReplicaLay
 });
 
 /** Endpoints for which Litestream assumes HTTP if they have no scheme. */
-const isLocal = /^(?:localhost|127\.|10\.|192\.168\.|172\.(?:1[6-9]|2\d|3[01])\.|[\w.-]+\.(?:local|localhost)(?::|$))/i;
+const isLocal =
+  /^(?:localhost|127\.|10\.|192\.168\.|172\.(?:1[6-9]|2\d|3[01])\.|[\w.-]+\.(?:local|localhost)(?:[:/]|$))/i;
 
 /** Parses a boolean query parameter. The value is null if the parameter is missing. */
-function flagOf(text: string): Outcome<boolean | null> {
+function flagOf(query: Parts["query"], name: string): Outcome<boolean | null> {
+  const text = query.get(name.toLowerCase()) ?? "";
   if (text === "") return done(null);
   if (/^(?:true|1|t|yes)$/i.test(text)) return done(true);
-  return /^(?:false|0|f|no)$/i.test(text) ? done(false) : failed(`forcePathStyle must be true or false, not "${text}"`);
+  return /^(?:false|0|f|no)$/i.test(text) ? done(false) : failed(`${name} must be true or false, not "${text}"`);
 }

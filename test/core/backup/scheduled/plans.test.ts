@@ -29,8 +29,8 @@ test.each([
   ],
   [{ type: "s3", interval: "5s", sub: { bucket: 5, path: "p" } }, 'sub: "bucket": expected a string, found a number'],
   [
-    { type: "s3", interval: "5s", sub: { endpoint: "http://h/p", bucket: "b", path: "p" } },
-    "invalid endpoint: http://h/p (must be a URL without a path)",
+    { type: "s3", interval: "5s", sub: { endpoint: "http://h/p?q", bucket: "b", path: "p" } },
+    "invalid endpoint: http://h/p?q (must be https://HOST[:PORT][/PATH], with special characters as %XX)",
   ],
   [
     { type: "gcs", interval: "5s", sub: { bucket: "b", name: "n", credentials_path: "/none" } },
@@ -42,6 +42,7 @@ test.each([
 
 test.each([
   [{ type: "s3", sub: { region: "r", bucket: "b", path: "a/p" } }, "s3://b/a/p"],
+  [{ type: "s3", sub: { endpoint: "h/storage/v1/s3/", bucket: "b", path: "p" } }, "https://h/storage/v1/s3/b/p"],
   [{ type: "s3", sub: { endpoint: "minio:9000", bucket: "b", path: "p" } }, "https://minio:9000/b/p"],
   [{ type: "gcs", sub: { bucket: "b", name: "n" } }, "gs://b/n"],
   [{ TYPE: "file", Sub: { Dir: "/x", NAME: "n" } }, "dir:/x, file:n"],
