@@ -128,6 +128,7 @@ export class Backups {
     // Post-quantum keys have about 2,000 characters.
     for (const key of recipients.value?.keys ?? [])
       this.#log.log("quolite", `encrypting backups for ${key.slice(0, 62)}`);
+    if (recipients.value?.warning) this.#log.log("quolite", recipients.value.warning);
     // Each kind has its own thread for directories, so that a hung disk stops only one. A small node can't spare those 10 MB.
     const sources = storeSources(this.#ports);
     const scheduledSources = config.memoryBytesMax <= smallNodeBytes ? sources : storeSources(this.#ports);

@@ -21,6 +21,12 @@ export class Recipients {
     return done(new Recipients(hexOf(new Uint8Array(hash, 0, 8)), keys.value));
   }
 
+  /** Advice for the log, or null. Any one key decrypts a file, so it is only as safe as the weakest. */
+  get warning(): string | null {
+    if (new Set(this.keys.map((key) => /^age1(?:tag)?pq1/.test(key))).size < 2) return null;
+    return "warning: -backup-recipients mixes post-quantum and classic keys, so backups are not quantum-safe. Use only one kind";
+  }
+
   /** Encrypts a stream. `label` stays readable without a key. */
   async encrypt(
     body: ReadableStream<Uint8Array>,

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { generateIdentity, identityToRecipient } from "age-encryption";
+import { generateHybridIdentity, generateIdentity, identityToRecipient } from "age-encryption";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
@@ -143,4 +143,10 @@ test.each([0, 3, 16_384, 16_385])("a node without a key learns what a file of %i
   if (count > 16_384) pages.add("all");
   const learned = await replica.changedPages(header, signal);
   expect([...(learned?.lists(header, 40_000) ?? [])].join()).toBe([...pages.lists(header, 40_000)].join());
+});
+
+test("only a mix of post-quantum and classic recipients gets a warning", async () => {
+  const hybrid = await identityToRecipient(await generateHybridIdentity());
+  expect((await recipientsOf(`${key}\n${hybrid}`)).warning).toContain("not quantum-safe");
+  for (const text of [hybrid, `${key}\n${otherKey}`]) expect((await recipientsOf(text)).warning).toBeNull();
 });
