@@ -23,6 +23,8 @@ Start a node with \`quolite [flags] [DIR]\`. DIR is its data directory, and defa
 - Enable a boolean flag with \`-name\`, and disable it with \`-name=false\`.
 - Write numbers as \`4096\`, \`0x1000\` or \`4_096\`, and durations as \`10s\`, \`1h30m\` or \`50ms\`.
 - \`BYTES\` can have a unit: \`512MiB\`, \`512Mi\` and \`512M\` are powers of 1,024, and \`1.5GB\` is a power of 1,000.
+- A key or configuration file can be a pipe, such as \`<(age -d key.age)\`, \`/dev/stdin\` or a FIFO. It is read once, must deliver less than 16 MiB, and
+  is never reloaded. A FIFO must get its writer within a minute.
 
 Flags have the same names, meanings and defaults as in rqlite, except for those marked *quolite only*. A node refuses to start with a flag
 marked *not supported*.

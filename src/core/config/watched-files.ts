@@ -2,7 +2,7 @@ import { done, failed, type Outcome } from "../base/mod.ts";
 import { FileError, type Files, readText, type Timers } from "../ports/mod.ts";
 
 /** The file operations used here. */
-export type ReadFiles = Pick<Files, "exists" | "open" | "modifiedMs">;
+export type ReadFiles = Pick<Files, "exists" | "open" | "readPipe" | "modifiedMs">;
 
 /** Interval between two checks for changed files. */
 const pollMs = 1_000;

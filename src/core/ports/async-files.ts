@@ -1,6 +1,6 @@
 import type { FileHandle, Files, OpenMode } from "./files.ts";
 
-type FileMethod = Exclude<keyof Files, "open">;
+type FileMethod = Exclude<keyof Files, "open" | "readPipe">;
 type HandleMethod = Exclude<keyof FileHandle, "readAt">;
 
 /** A call of `Files`, or of the open file with this number. */

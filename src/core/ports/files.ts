@@ -32,7 +32,9 @@ export type OpenMode = "read" | "write" | "create" | "create-shared";
 export interface Files {
   open(path: string, mode: OpenMode): FileHandle;
   exists(path: string): boolean;
-  /** Time of the last change in Unix ms; 0 if the file is missing. */
+  /** Returns all that a pipe or device delivers, or null for any other path. It is read once, and later calls get the same bytes. */
+  readPipe?(path: string): Uint8Array | null;
+  /** Time of the last change in Unix ms; 0 if the file is missing or a pipe. */
   modifiedMs(path: string): number;
   /** Sets the time of the last change, to the millisecond. */
   setModified(path: string, timeMs: number): void;
@@ -90,9 +92,14 @@ export function unlessDiskFull<T>(act: () => T, full: (reason: string) => T): T 
 
 const chunkBytes = 16 * 1024;
 
-/** Reads a file in UTF-8 or UTF-16. Returns null if the file is missing. Throws FileError. */
-export function readText(files: Pick<Files, "exists" | "open">, path: string): string | null {
+/** Reads a file or a pipe in UTF-8 or UTF-16. Returns null if the file is missing. Throws FileError. */
+export function readText(files: Pick<Files, "exists" | "open" | "readPipe">, path: string): string | null {
   if (!files.exists(path)) return null;
+  const bytes = files.readPipe?.(path) ?? readBytes(files, path);
+  return new TextDecoder(encodingOf(bytes)).decode(bytes);
+}
+
+function readBytes(files: Pick<Files, "open">, path: string): Uint8Array {
   const file = files.open(path, "read");
   try {
     // Reads up to the end: files in /proc have a size of 0.
@@ -103,8 +110,7 @@ export function readText(files: Pick<Files, "exists" | "open">, path: string): s
       length = file.readAt(chunk, chunks.length * chunkBytes);
       chunks.push(chunk.subarray(0, length));
     } while (length === chunkBytes);
-    const bytes = joinBytes(chunks);
-    return new TextDecoder(encodingOf(bytes)).decode(bytes);
+    return joinBytes(chunks);
   } finally {
     file.close();
   }

@@ -24,6 +24,10 @@ export class OwnedFiles implements Files {
     return this.#files.exists(path);
   }
 
+  readPipe(path: string): Uint8Array | null {
+    return this.#files.readPipe?.(path) ?? null;
+  }
+
   modifiedMs(path: string): number {
     return this.#files.modifiedMs(path);
   }

@@ -17,6 +17,8 @@ export function restartIfSmall(): void {
   const { argv, argv0, env, execArgv, execPath } = process;
   const limitBytes = process.constrainedMemory() || Number.POSITIVE_INFINITY;
   if (limitBytes >= smallBytes || Object.keys(settings).some((name) => name in env)) return;
+  // The restart would close the low descriptors, which zsh uses for `<(…)`.
+  if (argv.some((word) => /\/fd\/1?\d$/.test(word))) return;
   const nodeOptions = `${options} ${env.NODE_OPTIONS ?? ""}`;
   try {
     process.execve?.(execPath, [argv0, ...execArgv, ...argv.slice(1)], {

@@ -4,6 +4,7 @@ import process from "node:process";
 import { codeOf, messageOf } from "../../core/base/mod.ts";
 import { type DiskSpace, FileError, type FileHandle, type Files, type OpenMode } from "../../core/ports/mod.ts";
 import { sleep } from "./clock.ts";
+import { drainPipe } from "./pipes.ts";
 import { type Fs, forWindows } from "./windows-files.ts";
 
 const sharedFileMode = 0o644;
@@ -21,6 +22,8 @@ const { O_RDONLY, O_RDWR, O_CREAT } = fs.constants;
 export class PosixFiles implements Files {
   readonly #fs: Fs;
   readonly #spares: number[] = [];
+  /** Failures are kept too, because a second attempt would get only the rest of the contents. */
+  readonly #pipes = new Map<string, Uint8Array | FileError>();
 
   constructor(fs: Fs) {
     this.#fs = isWindows ? forWindows(fs, sleep) : fs;
@@ -38,8 +41,18 @@ export class PosixFiles implements Files {
     return attempt(() => this.#fs.existsSync(path));
   }
 
+  readPipe(path: string): Uint8Array | null {
+    const stats = unlessMissing(null, () => this.#fs.statSync(path));
+    if (stats === null || !isPipe(stats)) return null;
+    const contents = this.#pipes.get(path) ?? attempt(() => drainPipe(path, stats, sleep));
+    this.#pipes.set(path, contents);
+    if (contents instanceof FileError) throw contents;
+    return contents;
+  }
+
   modifiedMs(path: string): number {
-    return unlessMissing(0, () => this.#fs.statSync(path).mtimeMs);
+    const stats = unlessMissing(null, () => this.#fs.statSync(path));
+    return stats === null || isPipe(stats) ? 0 : stats.mtimeMs;
   }
 
   setModified(path: string, timeMs: number): void {
@@ -133,6 +146,7 @@ export class PosixFiles implements Files {
   }
 }
 
+const isPipe = (stats: fs.Stats): boolean => stats.isFIFO() || stats.isSocket() || stats.isCharacterDevice();
 const isExhausted = (error: unknown): boolean => ["EMFILE", "ENFILE"].includes(codeOf(error));
 
 class PosixFile implements FileHandle {

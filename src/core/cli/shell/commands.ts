@@ -101,8 +101,9 @@ const isExportOfD1 = (text: string): boolean => /^PRAGMA defer_foreign_keys=TRUE
 
 /** Runs the statements and commands of a file. Each begins a line, and may go on in the next ones. */
 async function read(session: Session, file: string): Promise<void> {
-  const text = readText(session.files, file);
-  if (text === null) throw new CommandError(`open ${file}: no such file or directory`);
+  // This refuses a pipe, for which `readText` would return the same script again each time.
+  openInput(session.files, file).close();
+  const text = readText(session.files, file) ?? "";
   if (isExportOfD1(text)) return restore(session, file);
   const take = async (statement: string): Promise<void> => {
     await (isCommand(statement) ? runLine(session, statement) : session.script.add(statement));
