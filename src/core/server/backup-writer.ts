@@ -1,9 +1,13 @@
 import type { ShippedNode } from "../backup/log/mod.ts";
 import { present } from "../base/mod.ts";
 import { type NodeHost, readRecovery } from "../cluster/host/mod.ts";
-import { type Files, readText, replaceText } from "../ports/mod.ts";
+import { type RuntimePorts, readText, replaceText } from "../ports/mod.ts";
 import type { LocalOperations } from "../requests/local/mod.ts";
 import { ownCaller } from "../service/mod.ts";
+
+/** Maximum number of members whose clocks are read, and the timeout for each. */
+const clocksMax = 8;
+const readClockMsMax = 500;
 
 /** A place to which the node uploads backups. */
 interface BackupTarget {
@@ -17,7 +21,7 @@ interface BackupTarget {
 export function backupWriter(
   host: NodeHost,
   local: LocalOperations,
-  files: Files,
+  { files, clock }: Pick<RuntimePorts, "files" | "clock">,
   { flag, name, dataFolder }: BackupTarget,
 ): ShippedNode {
   const recovery = readRecovery(files, dataFolder);
@@ -45,6 +49,19 @@ export function backupWriter(
       },
     },
     isLeader: () => host.isOpen && host.cluster.role === "leader",
+    isOnlyVoter: () => host.cluster.configuration.members.every(({ id, voter }) => voter === (id === host.cluster.id)),
+    readClocks: async () => {
+      const others = host.cluster.configuration.members.filter(({ id }) => id !== host.cluster.id);
+      const readings = others.slice(0, clocksMax).map(async ({ address }) => {
+        const sentMs = clock.monotonicMs();
+        const result = await host.network.call(address, "clock", {}, { timeoutMs: readClockMsMax });
+        const tookMs = clock.monotonicMs() - sentMs;
+        // A paused process may get an answer after its timeout.
+        if (result.type !== "answered" || tookMs > 2 * readClockMsMax) return [];
+        return [{ offsetMs: result.value.nowMs - sentMs - tookMs / 2, mayBeOwn: false }];
+      });
+      return (await Promise.all(readings)).flat();
+    },
     confirmLeadership: async () => (await local.readIndex(null, ownCaller)).type === "index",
   };
 }

@@ -56,10 +56,16 @@ class AutoBackup {
   ): Promise<void> {
     if (this.#plan === null) return;
     const { ScheduledBackup } = await import("../backup/scheduled/mod.ts");
-    const { Lineage } = await import("../backup/log/mod.ts");
-    const { clock, timers, files } = this.#ports;
-    const writer = backupWriter(host, local, files, { flag: "auto-backup", name: this.#plan.place.name, dataFolder });
-    const node = { service, isRestored, writer, lineage: new Lineage(writer, historyBytesMax, this.#ports) };
+    const { BackupClock, Lineage } = await import("../backup/log/mod.ts");
+    const { clock, timers } = this.#ports;
+    const writer = backupWriter(host, local, this.#ports, {
+      flag: "auto-backup",
+      name: this.#plan.place.name,
+      dataFolder,
+    });
+    const lineage = new Lineage(writer, historyBytesMax, this.#ports);
+    const time = new BackupClock(clock, writer.readClocks, (text) => this.#log.log("uploader", text));
+    const node = { service, isRestored, writer, lineage, time, changedMs: () => time.timeOf(lineage.history.newest) };
     const ports = { clock, timers, log: this.#log, counters: this.#counters, recipients: this.#recipients, signal };
     this.#scheduled = new ScheduledBackup(this.#plan, node, ports);
     this.#scheduled.start();
@@ -110,6 +116,8 @@ export class Backups {
   readonly #ports: RuntimePorts;
   readonly #log: Logger;
   #dataFolder = "";
+  /** Whether a restored node is still finding out if its writes can reach the backup replica. */
+  #isSettling = false;
 
   constructor(ports: RuntimePorts, log: Logger, metrics: Metrics, registry: Registry) {
     this.#ports = ports;
@@ -144,7 +152,7 @@ export class Backups {
 
   /** True until the initial restore has finished. Anything that clients wrote before then would be lost. */
   get isRestoring(): boolean {
-    return this.#restore.isInProgress;
+    return this.#restore.isInProgress || this.#isSettling;
   }
 
   /** Downloads the backup for a new node. An error is fatal. */
@@ -156,13 +164,15 @@ export class Backups {
   async start(host: NodeHost, local: LocalOperations, service: Service, signal: AbortSignal): Promise<void> {
     await this.#restore.finish();
     if (signal.aborted) return;
-    await this.#shipping.start(host, local, this.#dataFolder, this.#restore.restoredFrom);
     const isRestored = this.#restore.restoredFrom !== null;
+    this.#isSettling = isRestored;
+    await this.#shipping.start(host, local, this.#dataFolder, this.#restore.restoredFrom);
+    this.#isSettling = false;
     await this.#scheduled.start(host, local, service, { dataFolder: this.#dataFolder, isRestored }, signal);
   }
 
-  /** Ships the last changes. Call once no client can write any more. */
-  finishShipping(): Promise<void> {
+  /** Ships the last changes. Call once no client can write any more. Returns an error if they may be lost. */
+  finishShipping(): Promise<string | null> {
     return this.#shipping.finish();
   }
 

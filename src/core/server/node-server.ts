@@ -518,7 +518,7 @@ export class NodeServer {
     await this.#services?.local.transactions.end(lateWriterMsMax);
     await this.#queue.close(isFormed ? queueGraceMs : 0);
     if (isFormed && this.#host?.isOpen === true) {
-      await Promise.all([this.#backups.finishShipping(), this.#webhook.finish()]);
+      [fault] = await Promise.all([this.#backups.finishShipping(), this.#webhook.finish()]);
       const left = (await this.#services?.leave.leave()) ?? null;
       if (left !== null) {
         fault = `failed to remove this node from cluster before shutdown: ${left}`;

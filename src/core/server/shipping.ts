@@ -23,6 +23,7 @@ export class Shipping {
   readonly #registry: Registry;
   #plan: { readonly replica: BackupReplica; readonly options: Omit<ShippingOptions, "isRestored"> } | null = null;
   #shipper: LogShipper | null = null;
+  #isRestored = false;
 
   constructor(ports: RuntimePorts, log: Logger, registry: Registry) {
     this.#ports = ports;
@@ -54,17 +55,20 @@ export class Shipping {
     const { replica, options } = this.#plan;
     const isRestored = restoredFrom === replica.name;
     const { LogShipper } = await import("../backup/log/mod.ts");
-    const { clock, timers, files } = this.#ports;
-    const node = backupWriter(host, local, files, { flag: "replicate", name: replica.name, dataFolder });
+    const { clock, timers } = this.#ports;
+    const node = backupWriter(host, local, this.#ports, { flag: "replicate", name: replica.name, dataFolder });
     const ports = { clock, timers, log: this.#log };
     this.#shipper = new LogShipper(replica, node, { ...options, isRestored }, ports);
     this.#shipper.start();
     addMetrics(this.#registry, this.#shipper);
+    this.#isRestored = isRestored;
+    await this.#shipper.settled();
   }
 
-  /** Ships the last changes if this node leads. */
-  async finish(): Promise<void> {
-    await this.#shipper?.finish(finishMsMax);
+  /** Ships the last changes if this node leads. Returns an error if a restored node fails to, because its disk may not outlive it. */
+  async finish(): Promise<string | null> {
+    const lack = (await this.#shipper?.finish(finishMsMax)) ?? null;
+    return this.#isRestored ? lack : null;
   }
 
   /** Sections of `/status`. */
@@ -78,6 +82,11 @@ function addMetrics(registry: Registry, shipper: LogShipper): void {
     "quolite_shipping_lag_seconds",
     "On the leader: age of the oldest change not yet in the backup replica",
     () => shipper.lagMs && shipper.lagMs / 1000,
+  );
+  registry.gauge(
+    "quolite_shipping_stopped",
+    "On the leader: 1 while it can't upload to the backup replica, otherwise 0",
+    () => (shipper.lagMs === null ? null : Number("error" in shipper.status)),
   );
   registry.gauge(
     "quolite_shipping_lag_entries",

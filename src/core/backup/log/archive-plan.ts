@@ -8,6 +8,10 @@ const schedule = [
   { level: 3, intervalMs: 60 * 60_000, filesMax: Number.POSITIVE_INFINITY },
 ];
 
+/** A time in the future comes from a wrong clock, and must not postpone the next file until then. */
+const hasPassed = (intervalMs: number, sinceMs: number, nowMs: number): boolean =>
+  Math.abs(nowMs - sinceMs) >= intervalMs;
+
 /** The next background task for the levels above 0. */
 export type ArchiveTask =
   /** Write the pages that the files from `first` on have changed, as of the newest one. */
@@ -115,13 +119,13 @@ export class ArchivePlan {
     for (const [at, level] of this.#levels.entries()) {
       const { intervalMs = 0, filesMax = 0 } = schedule[at] ?? {};
       const { next, unknownThrough } = level;
-      const isDue = nowMs - level.lastMs >= intervalMs || this.#newest - next >= filesMax;
+      const isDue = hasPassed(intervalMs, level.lastMs, nowMs) || this.#newest - next >= filesMax;
       if (next > this.#newest || !isDue) continue;
       if (unknownThrough >= next && unknownThrough !== 0)
         return { type: "learn", level: level.level, range: { first: next, last: unknownThrough } };
       return { type: "compact", level: level.level, first: next, pages: level.pages };
     }
-    const isSnapshotDue = this.#snapshot < this.#newest && nowMs - this.#snapshotMs >= this.#snapshotIntervalMs;
+    const isSnapshotDue = this.#snapshot < this.#newest && hasPassed(this.#snapshotIntervalMs, this.#snapshotMs, nowMs);
     return isSnapshotDue ? { type: "snapshot", isFresh: false } : null;
   }
 

@@ -11,6 +11,8 @@ const periodEntriesMax = 32_768;
 interface TimedVersion extends DatabaseVersion {
   /** Unix time on the leader, or null if unknown. */
   readonly timeMs: number | null;
+  /** Monotonic time at which this node received it, or null if that was before the history began. */
+  readonly receivedMs: number | null;
 }
 
 /** A few seconds of entries: the database's checksum after each, and the union of the pages that they changed. */
@@ -69,7 +71,7 @@ export class ChangeHistory {
   constructor(start: DatabaseVersion, memoryBytesMax: number) {
     this.#startChecksum = start.checksum;
     this.#startIndex = start.index;
-    this.#newest = { ...start, timeMs: null };
+    this.#newest = { ...start, timeMs: null, receivedMs: null };
     this.#memoryBytesMax = memoryBytesMax;
   }
 
@@ -83,7 +85,7 @@ export class ChangeHistory {
     return this.#newest;
   }
 
-  /** Adds the next entry. `nowMs` may come from any monotonic clock. */
+  /** Adds the next entry. `nowMs` is the monotonic time. */
   add(entry: CommittedEntry, nowMs: number): void {
     let period = this.#periods.at(-1);
     if (period === undefined || nowMs - period.beganMs >= periodMs || period.isFull) {
@@ -93,7 +95,7 @@ export class ChangeHistory {
     }
     period.add(entry);
     const { index, pageSize, pageCount, checksum, timeMs } = entry;
-    this.#newest = { index, pageSize, pageCount, checksum, timeMs };
+    this.#newest = { index, pageSize, pageCount, checksum, timeMs, receivedMs: nowMs };
   }
 
   /** Returns a superset of the pages changed since the database had this checksum, or null if the checksum is not in the history. */

@@ -1,15 +1,16 @@
 import { goDuration, goTime } from "../../base/mod.ts";
-import { type Clock, delay, type Logger, type Timers } from "../../ports/mod.ts";
-import type { CommittedEntry, PlainObject } from "../../service/mod.ts";
-import type { LtxHeader } from "../../storage/ltx/mod.ts";
+import { type Clock, delay, type Logger, type Timers, unlessAborted, withTimeLimit } from "../../ports/mod.ts";
+import type { CommittedEntry, DatabaseVersion, PlainObject } from "../../service/mod.ts";
+import { type LtxHeader, txidText } from "../../storage/ltx/mod.ts";
 import { ArchivePlan } from "./archive-plan.ts";
+import { BackupClock, type ClockReading } from "./backup-clock.ts";
 import type { FilePacker } from "./file-body.ts";
 import { Lineage, type LineageNode } from "./lineage.ts";
 import type { BackupReplica } from "./replica.ts";
-import { newestOf, snapshotLevel } from "./replica-files.ts";
+import { newestOf, type ReplicaFile, snapshotLevel } from "./replica-files.ts";
 import { ShippingReport } from "./shipping-report.ts";
 import { ShippingSession } from "./shipping-session.ts";
-import { type ClaimState, type Recovery, Succession } from "./succession.ts";
+import { answerMs, type ClaimState, defendEveryMs, type Recovery, Succession, slowAnswerMs } from "./succession.ts";
 import { type Takeover, takeOver } from "./takeover.ts";
 
 /** The node whose commits are shipped. */
@@ -20,6 +21,9 @@ export interface ShippedNode extends LineageNode {
   /** Null unless this node was recovered with `raft/peers.json`. */
   readonly recovery: Recovery | null;
   isLeader(): boolean;
+  isOnlyVoter(): boolean;
+  /** Reads the clocks of the other members that answer promptly. */
+  readClocks(): Promise<readonly ClockReading[]>;
 }
 
 export interface ShippingOptions {
@@ -49,6 +53,12 @@ const slowMs = 30_000;
 const foreignPauseMs = 60_000;
 /** The shorter delay used when this cluster may take over as soon as the other one stops writing. */
 const busyPauseMs = 10_000;
+/** Another cluster's backup replica counts as abandoned after this long without an upload. */
+const silenceMsMin = 60_000;
+/** How often a restored cluster checks whether the owner is gone. */
+const successorPauseMs = 500;
+/** A store that takes longer to tell its time is ignored, because the reading would be inexact. */
+const readClockMsMax = 2_000;
 /** Delay before rechecking an unsuitable store, which may have been upgraded. */
 const unfitPauseMs = 600_000;
 /** Time between checks that no file is missing. Each costs one request for each level. */
@@ -69,6 +79,13 @@ export class LogShipper {
   readonly #closing = new AbortController();
   readonly #lineage: Lineage;
   readonly #succession: Succession;
+  readonly #time: BackupClock;
+  /** The log index after the restore from this backup replica. 0 if there was none, and once this cluster owns the replica. */
+  #restoredIndex = 0;
+  /** Whether this restored cluster has yet to take the backup replica over. */
+  #isSuccessor: boolean;
+  /** The newest TXID of another writer, and the monotonic time at which this node first saw it. */
+  #lastUpload = { txid: 0, atMs: 0 };
   /** Null unless this node is the leader and has read the backup replica's position. */
   #session: ShippingSession | null = null;
   #isProbed = false;
@@ -76,7 +93,7 @@ export class LogShipper {
   #probeFromMs = Number.NEGATIVE_INFINITY;
   /** Number of consecutive failures. */
   #failures = 0;
-  /** Unix time of the oldest unshipped change. Null if there is none, or if another node is shipping. */
+  /** Monotonic time of the oldest unshipped change. Null if there is none, or if another node is shipping. */
   #oldestMs: number | null = null;
   /** Monotonic time at which the backup replica was last found restorable, or at which this node last had nothing to ship. */
   #confirmedMs: number;
@@ -92,6 +109,15 @@ export class LogShipper {
     this.#confirmedMs = ports.clock.monotonicMs();
     this.#report = new ShippingReport(replica.name, ports.clock, ports.log);
     this.#succession = new Succession(replica, ports.clock, this.#closing.signal);
+    this.#time = new BackupClock(
+      ports.clock,
+      async () => (await Promise.all([node.readClocks(), this.#readStoreClock()])).flat(),
+      (text) => this.#report.say(text),
+    );
+    this.#isSuccessor = options.isRestored;
+    const restored = options.isRestored ? node.snapshots.open() : null;
+    restored?.release();
+    this.#restoredIndex = restored?.index ?? 0;
     this.#lineage = new Lineage(node, options.historyBytesMax, ports, {
       committed: (entry) => this.#committed(entry),
       compacted: () => {
@@ -103,48 +129,96 @@ export class LogShipper {
   start(): void {
     this.#report.say(`replicating to ${this.#replica.name} every ${goDuration(this.#options.intervalMs)}`);
     this.#running = this.#run();
+    void this.#defend();
   }
 
-  /** Ships the final changes if this node is the leader, and stops. Takes at most `limitMs`. */
-  async finish(limitMs: number): Promise<void> {
+  /**
+   * Resolves once a restored single node knows whether it gets the backup replica. It should accept no writes before, because it may have no
+   * other durable storage.
+   */
+  async settled(): Promise<void> {
+    const { clock, timers } = this.#ports;
+    const endMs = clock.monotonicMs() + slowAnswerMs + answerMs;
+    const isOpen = (): boolean => this.#isSuccessor && !this.#succession.wasRefused && this.failures === 0;
+    while (isOpen() && this.#node.isOnlyVoter() && clock.monotonicMs() < endMs && !this.#finishing.signal.aborted)
+      await delay(timers, 50);
+  }
+
+  /**
+   * Ships the final changes if this node is the leader, and stops. Takes at most `limitMs`, plus the time that an owner has to answer.
+   * Returns what the backup replica lacks, or null.
+   */
+  async finish(limitMs: number): Promise<string | null> {
+    const { signal } = this.#closing;
     this.#finishing.abort();
-    const cancel = this.#ports.timers.after(limitMs, () => this.#closing.abort());
+    const cancel = this.#ports.timers.after(limitMs + (this.#isSuccessor ? answerMs : 0), () => this.#closing.abort());
     await this.#running;
+    // Other voters go on shipping. If this fails, a successor waits a few seconds longer.
+    if (this.#session !== null && this.#node.isOnlyVoter() && !signal.aborted)
+      await this.#replica.setPresence(this.#node.clusterId, "stopped", signal).catch(() => undefined);
     this.#closing.abort();
     cancel();
     await this.#session?.ended();
-    if (this.#oldestMs !== null)
-      this.#report.say(`${this.#replica.name} lacks the changes since ${goTime(this.#oldestMs)}, and this node stops`);
+    if (this.#lacksSinceMs === null) return null;
+    const lack = `${this.#replica.name} lacks the changes since ${goTime(this.#lacksSinceMs)}`;
+    this.#report.say(`${lack}, and this node stops`);
+    return lack;
+  }
+
+  /** Unix time of the oldest unshipped change. */
+  get #lacksSinceMs(): number | null {
+    return this.#oldestMs === null ? null : this.#time.timeMs(this.#oldestMs);
   }
 
   #committed(entry: CommittedEntry): void {
-    if (this.#session === null) return;
-    this.#session.committed(entry);
-    this.#oldestMs ??= this.#ports.clock.nowMs();
+    this.#session?.committed(entry);
+    if (this.#hasChanges(entry) && this.#node.isLeader()) this.#oldestMs ??= this.#ports.clock.monotonicMs();
+  }
+
+  /** Tells whether a state needs a backup. */
+  #hasChanges({ pageCount, index }: DatabaseVersion): boolean {
+    return pageCount > 0 && index > this.#restoredIndex;
   }
 
   async #run(): Promise<void> {
     const { clock, timers } = this.#ports;
-    for (let pauseMs = 0; ; ) {
-      await delay(timers, pauseMs, this.#finishing.signal);
-      const isLast = this.#finishing.signal.aborted;
+    for (let pauseMs = 0, isLast = false; ; ) {
+      await delay(timers, pauseMs, isLast ? this.#closing.signal : this.#finishing.signal);
+      isLast = this.#finishing.signal.aborted;
       const beganMs = clock.monotonicMs();
       const stepMs = await this.#step();
-      if (this.#closing.signal.aborted || (isLast && stepMs > 0)) return;
+      // The owner may be stopping too.
+      const awaitsOwner = this.#isSuccessor && this.#oldestMs !== null;
+      if (this.#closing.signal.aborted || (isLast && stepMs > 0 && !awaitsOwner)) return;
       pauseMs = Math.max(0, beganMs + stepMs - clock.monotonicMs());
     }
+  }
+
+  /** Refuses claims while this node ships, also during long uploads and intervals. The steps report the store's failures. */
+  async #defend(): Promise<void> {
+    for (const { signal } = this.#closing; !signal.aborted; await delay(this.#ports.timers, defendEveryMs, signal)) {
+      const session = this.#session;
+      if (session === null || !this.#node.isLeader()) continue;
+      const isOwner = await this.#succession.defend(this.#node.clusterId).catch(() => true);
+      if (!isOwner && session === this.#session) this.#session = null;
+    }
+  }
+
+  #readStoreClock(): Promise<readonly ClockReading[]> {
+    const { clock, timers } = this.#ports;
+    const read = (signal: AbortSignal) => unlessAborted(signal, this.#replica.readClock(clock, signal));
+    return withTimeLimit(timers, readClockMsMax, read).catch(() => []);
   }
 
   /** Ships what has changed. Returns the time from the start of this step to the start of the next, or 0 to continue at once. */
   async #step(): Promise<number> {
     const { intervalMs } = this.#options;
-    const nowMs = this.#ports.clock.nowMs();
+    const nowMs = this.#ports.clock.monotonicMs();
     if (!this.#node.isLeader()) {
       this.#session = null;
       this.#oldestMs = null;
-    } else if (this.#session === null && this.#lineage.history.newest.pageCount > 0) this.#oldestMs ??= nowMs;
-    if (!this.#node.isLeader() || this.#lineage.history.newest.pageCount === 0)
-      this.#confirmedMs = this.#ports.clock.monotonicMs();
+    } else if (this.#session === null && this.#hasChanges(this.#lineage.history.newest)) this.#oldestMs ??= nowMs;
+    if (!this.#node.isLeader() || this.#lineage.history.newest.pageCount === 0) this.#confirmedMs = nowMs;
     const cancel = this.#ports.timers.after(slowMs, () => this.#slow());
     try {
       // Followers probe too, so that an unusable store is noticed now rather than after a failover.
@@ -160,7 +234,7 @@ export class LogShipper {
           return 0;
         }
         this.#oldestMs = session.isComplete ? null : nowMs;
-        if (!(await this.#succession.defend(this.#node.clusterId)) || (await this.#lacksFiles(session))) {
+        if (await this.#lacksFiles(session)) {
           this.#session = null;
           return 0;
         }
@@ -169,7 +243,7 @@ export class LogShipper {
       this.#report.worked();
       return intervalMs;
     } catch (error) {
-      if (!this.#closing.signal.aborted) this.#report.failed(error, this.#oldestMs);
+      if (!this.#closing.signal.aborted) this.#report.failed(error, this.#lacksSinceMs);
       return Math.max(intervalMs, Math.min(pauseMsMax, intervalMs * 2 ** this.#failures++));
     } finally {
       cancel();
@@ -199,13 +273,13 @@ export class LogShipper {
     if (fault === null) return true;
     this.#probeFromMs = clock.monotonicMs() + unfitPauseMs;
     this.#report.failures++;
-    this.#report.stopped(fault, this.#oldestMs);
+    this.#report.stopped(fault, this.#lacksSinceMs);
     return false;
   }
 
   #slow(): void {
     if (this.#oldestMs !== null)
-      this.#report.stopped(`it takes longer than ${goDuration(slowMs)}; still trying`, this.#oldestMs);
+      this.#report.stopped(`it takes longer than ${goDuration(slowMs)}; still trying`, this.#lacksSinceMs);
   }
 
   /** Reads the backup replica's position. If this node can't continue from it yet, returns the delay until the next check. */
@@ -214,38 +288,48 @@ export class LogShipper {
     const { signal } = this.#closing;
     const { clusterId } = this.#node;
     const owner = await replica.owner(signal);
+    const isOwn = owner.clusterId === clusterId;
+    this.#isSuccessor ||= !isOwn && owner.successorId === clusterId;
+    const isSuccessor = !isOwn && this.#isSuccessor;
+    const presence = isSuccessor ? await replica.presence(owner.clusterId, signal) : "unknown";
+    const need = this.#oldestMs === null ? "none" : this.#finishing.signal.aborted ? "stopping" : "changes";
+    const isGone =
+      isSuccessor && (owner.clusterId === null || (await this.#succession.isOwnerGone(clusterId, presence, need)));
+    // This wait may last for days, so it lists no files.
+    if (isSuccessor && !isGone && this.#succession.wasRefused && !this.#options.mayReplace)
+      return this.#wait("busy", owner.clusterId, null, "none");
     const files = await replica.files(signal);
     const file = newestOf(files);
     const snapshot = newestOf(files, snapshotLevel);
     const header = file === null ? null : await replica.header(file, signal);
     const snapshotHeader = snapshot === null ? null : await replica.header(snapshot, signal);
-    const isOwn = owner.clusterId === clusterId;
     const mark = isOwn && header?.last !== owner.inheritedTxid ? (header?.entry ?? null) : null;
     const verdict = mark === null ? null : await this.#lineage.check(mark);
     if (verdict?.type === "unsure") return this.#options.intervalMs;
     const conflict = verdict?.type === "conflict" ? verdict.reason : null;
     const isContested = !isOwn || conflict !== null;
-    const claim = isContested ? await this.#succession.stateOf(clusterId, isOwn ? header : null) : "none";
-    const isSuccessor = !isOwn && (this.#options.isRestored || owner.successorId === clusterId);
+    const claim =
+      isContested && !isSuccessor ? await this.#succession.stateOf(clusterId, isOwn ? header : null) : "none";
+    if (!isContested) await replica.setPresence(clusterId, "running", signal);
+    const mayReplace = this.#options.mayReplace || claim === "granted";
+    const silentMs = this.#silentMs(file);
+    // Litestream and 0.2.0 answer no claims, so only their uploads show that they are running.
+    const isAbandoned =
+      (isGone && (presence !== "unknown" || silentMs >= slowAnswerMs)) || (mayReplace && silentMs >= silenceMsMin);
+    const { history } = this.#lineage;
     const decision = takeOver(
-      {
-        owner: owner.clusterId,
-        mayBeInUse: isSuccessor && owner.clusterId !== null && (await this.#mustAwaitOwner(header)),
-        newest: file === null || header === null ? null : { header, modifiedMs: file.modifiedMs },
-      },
-      {
-        clusterId,
-        mayReplace: this.#options.mayReplace || isSuccessor || claim === "granted",
-        isInConflict: conflict !== null,
-        history: this.#lineage.history,
-        nowMs: this.#ports.clock.nowMs(),
-      },
+      { owner: owner.clusterId, mayBeInUse: !isAbandoned, newest: header },
+      { clusterId, mayReplace: mayReplace || isSuccessor, isInConflict: conflict !== null, history },
     );
-    // Record the successor in the backup replica, because this node may restart before the other cluster counts as silent.
+    // Record the successor in the backup replica, because this node may restart before the owner is gone.
     if (decision.type === "busy" && isSuccessor && owner.successorId !== clusterId)
       await replica.setOwner({ ...owner, successorId: clusterId }, owner, signal);
     if (decision.type === "own") {
       await replica.setOwner({ clusterId, successorId: null, inheritedTxid: file?.last ?? 0 }, owner, signal);
+      if (header?.entry && history.since(header.entry.checksum) === null)
+        this.#report.say(
+          `this cluster continues ${replica.name} without the last changes of its previous owner, which remain in the restore point ${txidText(header.last)}`,
+        );
       return 0;
     }
     if (decision.type !== "ship") return this.#wait(decision.type, owner.clusterId, conflict, claim);
@@ -255,26 +339,31 @@ export class LogShipper {
     if (hasOtherKeys) decision.changed.add("all");
     const start = { ...decision, isFresh: decision.isFresh || hasOtherKeys };
     const isBroken = snapshotHeader !== null && snapshotHeader.pageSize !== header?.pageSize;
-    return this.#begin(start, header, new ArchivePlan(files, isBroken, this.#options, this.#ports.clock.nowMs()));
+    return this.#begin(start, header, new ArchivePlan(files, isBroken, this.#options, this.#time.timeMs()));
   }
 
-  /** Returns whether this restored cluster may be a drill beside an idle owner. */
-  async #mustAwaitOwner(newest: LtxHeader | null): Promise<boolean> {
-    const isUrgent =
-      this.#finishing.signal.aborted && newest?.entry?.checksum !== this.#lineage.history.newest.checksum;
-    return !this.#options.mayReplace && !(await this.#succession.isOwnerGone(this.#node.clusterId, isUrgent));
+  /** Returns the time since the newest file was uploaded. Its date may lie in the future, so this node also measures that time itself. */
+  #silentMs(newest: ReplicaFile | null): number {
+    const nowMs = this.#ports.clock.monotonicMs();
+    if (newest === null) return Number.POSITIVE_INFINITY;
+    if (newest.last !== this.#lastUpload.txid) this.#lastUpload = { txid: newest.last, atMs: nowMs };
+    return Math.max(this.#time.timeMs() - newest.modifiedMs, nowMs - this.#lastUpload.atMs);
   }
 
   /** Logs why this node is not shipping, and returns the delay until the next check. */
   #wait(type: "foreign" | "busy", owner: string | null, conflict: string | null, claim: ClaimState): number {
     const writer = owner === null ? "another program" : `the cluster ${owner}`;
     const stop = (reason: string, pauseMs: number): number => {
-      this.#report.stopped(reason, this.#oldestMs);
+      this.#report.stopped(reason, this.#lacksSinceMs);
       return pauseMs;
     };
+    if (type === "busy" && this.#isSuccessor) {
+      const state = this.#succession.wasRefused ? "is still running" : "may still be running";
+      return stop(`${writer} ${state}. This cluster takes over as soon as that has stopped`, successorPauseMs);
+    }
     if (type === "busy")
       return stop(
-        `${writer} has written to it within the last minute, or may still be running. This cluster takes it over after a minute without uploads`,
+        `${writer} has written to it within the last minute. This cluster takes it over after a minute without uploads`,
         busyPauseMs,
       );
     if (claim === "pending")
@@ -297,6 +386,8 @@ export class LogShipper {
     const { clock, timers } = this.#ports;
     const { snapshots, packer, clusterId } = this.#node;
     this.#checkFromMs = clock.monotonicMs() + checkEveryMs;
+    this.#isSuccessor = false;
+    this.#restoredIndex = 0;
     this.#session = new ShippingSession(
       {
         replica: this.#replica,
@@ -306,6 +397,7 @@ export class LogShipper {
         history: this.#lineage.history,
         report: this.#report,
         clock,
+        time: this.#time,
         timers,
         retentionMs: this.#options.retentionMs,
         signal: this.#closing.signal,
@@ -318,7 +410,7 @@ export class LogShipper {
   /** Age of the oldest unshipped change, or null if another node is shipping. */
   get lagMs(): number | null {
     if (!this.#node.isLeader()) return null;
-    return this.#oldestMs === null ? 0 : Math.max(0, this.#ports.clock.nowMs() - this.#oldestMs);
+    return this.#oldestMs === null ? 0 : Math.max(0, this.#ports.clock.monotonicMs() - this.#oldestMs);
   }
 
   /** Time since the backup replica was last known to be both complete and restorable, or null if another node is shipping. */
@@ -354,7 +446,8 @@ export class LogShipper {
       failures,
       ...(fault === null ? {} : { error: fault }),
       ...(newest === null ? {} : { last_txid: newest.last, last_time: goTime(newest.timeMs) }),
-      ...(this.#oldestMs === null ? {} : { lacks_since: goTime(this.#oldestMs) }),
+      ...(this.#lacksSinceMs === null ? {} : { lacks_since: goTime(this.#lacksSinceMs) }),
+      ...(this.#time.warning === null ? {} : { clock_warning: this.#time.warning }),
     };
   }
 }

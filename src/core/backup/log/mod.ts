@@ -1,4 +1,5 @@
 /** backup/log: continuous backup to a backup replica in Litestream's format; loaded only if configured. */
+export { BackupClock, liesInFuture } from "./backup-clock.ts";
 export { Lineage } from "./lineage.ts";
 export { LogShipper, type ShippedNode, type ShippingOptions } from "./log-shipper.ts";
 export { BackupReplica } from "./replica.ts";

@@ -18,9 +18,6 @@ const compactedLevels = [1, 2, 3] as const;
 /** The order in which levels are listed. Every state appears in level 0 first, so that level always has the newest. */
 export const allLevels = [snapshotLevel, ...compactedLevels, changesLevel] as const;
 
-/** How long level 0 files are kept after compaction, because Litestream's read replicas need them. */
-const changesMsMin = 15 * 60_000;
-
 /** Returns the file that ends with the newest state, preferring the lowest level, or null if there is none. */
 export function newestOf(files: readonly ReplicaFile[], level: number | null = null): ReplicaFile | null {
   let newest: ReplicaFile | null = null;
@@ -53,35 +50,4 @@ export function chainOf(files: readonly ReplicaFile[], after: number, through: n
 export function isRestorable(files: readonly ReplicaFile[]): boolean {
   const snapshot = newestOf(files, snapshotLevel);
   return snapshot !== null && chainOf(files, snapshot.last, newestOf(files)?.last ?? 0) !== null;
-}
-
-/**
- * Returns the files that no restore needs any more. Every state newer than `retentionMs` stays restorable, although after some minutes only
- * at the granularity of level 2.
- */
-export function prunableFiles(
-  files: readonly ReplicaFile[],
-  retentionMs: number,
-  nowMs: number,
-): readonly ReplicaFile[] {
-  const snapshots = files.filter(({ level }) => level === snapshotLevel).sort((left, right) => left.last - right.last);
-  // Newer states are restored from the last snapshot before them.
-  const firstNeeded = Math.max(
-    0,
-    snapshots.findLastIndex(({ modifiedMs }) => nowMs - modifiedMs >= retentionMs),
-  );
-  const oldest = snapshots[firstNeeded]?.last ?? 0;
-  const newest = newestOf(files, changesLevel);
-  const isOld = ({ modifiedMs }: ReplicaFile): boolean => nowMs - modifiedMs >= changesMsMin;
-  // Remove all the changes of a compacted file together, because each state needs the ones before it.
-  const compacted = files.filter((file) => file.level === 2 && isOld(file));
-  const isCompacted = ({ first, last }: ReplicaFile): boolean =>
-    compacted.some((file) => file.first <= first && file.last >= last);
-  return files.filter((file) => {
-    if (file.level === snapshotLevel) return file.last < oldest;
-    if (file.level !== changesLevel) return file.last <= oldest;
-    // The newest file records where shipping resumes.
-    if (file === newest) return false;
-    return isCompacted(file) || (file.last <= oldest && isOld(file));
-  });
 }

@@ -1,5 +1,7 @@
-import { done, failed, goTime, type Outcome } from "../../base/mod.ts";
-import { type Txid, txidText } from "../../storage/ltx/mod.ts";
+import { done, failed, goTime, type Outcome, present } from "../../base/mod.ts";
+import { type LtxHeader, type Txid, txidText } from "../../storage/ltx/mod.ts";
+import { clockToleranceMs, liesInFuture } from "./backup-clock.ts";
+import { fileError } from "./replica.ts";
 import { chainOf, type ReplicaFile } from "./replica-files.ts";
 import type { RestoreTarget } from "./restore-target.ts";
 
@@ -31,17 +33,25 @@ export function restorableStates(files: readonly ReplicaFile[]): readonly Replic
   return statesOf(files).filter((file) => reached.has(file.last));
 }
 
+/** The times of a replica's states. */
+export interface StateTimes {
+  /** The reader's Unix time. */
+  readonly nowMs: number;
+  /** Reads the header of each file, or null if it is damaged or gone. */
+  headersOf(files: readonly ReplicaFile[]): Promise<readonly (LtxHeader | null)[]>;
+}
+
 /**
- * Chooses the shortest chain of files that restores a state. `timeOf` reads the time of the state after a file, and `reached` is the state
- * already restored, or 0. The error is written for the operator.
+ * Chooses the shortest chain of files that restores a state. `reached` is the state already restored, or 0. The error is written for the
+ * operator.
  */
 export async function planRestore(
   files: readonly ReplicaFile[],
   target: RestoreTarget,
-  timeOf: (file: ReplicaFile) => Promise<number>,
+  times: StateTimes,
   reached: Txid | 0 = 0,
 ): Promise<Outcome<ReplicaPlan>> {
-  const found = await findState(files, target, timeOf, reached);
+  const found = await findState(files, target, times, reached);
   if (!found.ok) return found;
   const { last } = found.value;
   const chain = chainOf(files, reached, last);
@@ -51,7 +61,7 @@ export async function planRestore(
 async function findState(
   files: readonly ReplicaFile[],
   target: RestoreTarget,
-  timeOf: (file: ReplicaFile) => Promise<number>,
+  { nowMs, headersOf }: StateTimes,
   reached: Txid | 0,
 ): Promise<Outcome<ReplicaFile>> {
   const all = statesOf(files);
@@ -65,16 +75,38 @@ async function findState(
     const state = all.find(({ last }) => last === target.txid);
     return state === undefined ? failed(unknownTxid(offered, target.txid)) : done(state);
   }
-  // Times increase with TXIDs, so a binary search reads only a few headers.
-  let [before, after] = [-1, all.length];
-  for (let at = all.length - 1; before + 1 < after; at = Math.floor((before + after) / 2)) {
-    const file = all[at];
-    if (file !== undefined && (await timeOf(file)) < target.timeMs) before = at;
-    else after = at;
+  // A wrong clock may have put times out of order, so a binary search could end anywhere.
+  const headers = await headersOf(all);
+  const at = headers.findLastIndex((header) => header !== null && header.timeMs < target.timeMs);
+  const [state, next] = [all[at], all[at + 1]];
+  if (next !== undefined && headers[at + 1] === null) return failed(fileError(next.key, "is damaged or has vanished"));
+  if (state === undefined || (state.last < oldest.last && reached === 0)) {
+    const oldestMs = headers[all.indexOf(oldest)]?.timeMs ?? oldest.modifiedMs;
+    return failed(`the oldest state is of ${goTime(oldestMs)}, which is not before ${goTime(target.timeMs)}`);
   }
-  const state = all[before];
-  if (state !== undefined && (state.last >= oldest.last || reached > 0)) return done(state);
-  return failed(`the oldest state is of ${goTime(await timeOf(oldest))}, which is not before ${goTime(target.timeMs)}`);
+  const dated = headers.filter((header) => header !== null);
+  const doubted = doubtedState(dated, state.last, target.timeMs, nowMs);
+  if (doubted === null) return done(state);
+  return failed(
+    `the last state before ${goTime(target.timeMs)} may be ${txidText(state.last)}, but a clock was wrong: the state ${txidText(doubted.last)} of ${goTime(doubted.timeMs)} can't be placed in time. Choose a TXID from quolite restore -list`,
+  );
+}
+
+/** Returns a state whose time casts doubt on `last` being the last state before `targetMs`, or null if there is none. */
+function doubtedState(states: readonly LtxHeader[], last: Txid, targetMs: number, nowMs: number): LtxHeader | null {
+  const earlier = states.filter((state) => state.last <= last);
+  const later = states.slice(earlier.length);
+  const [chosen, next] = [present(earlier.at(-1), "the chosen state has a time"), later[0]];
+  const isPossible = (timeMs: number): boolean => !liesInFuture(timeMs, nowMs);
+  const secondMs = chosen.secondOpinionMs ?? chosen.timeMs;
+  if (secondMs >= targetMs && isPossible(secondMs)) return chosen;
+  const overtaken = earlier.find(({ timeMs }) => timeMs > chosen.timeMs + clockToleranceMs && isPossible(timeMs));
+  if (overtaken !== undefined || next === undefined) return overtaken ?? null;
+  const isMisdated =
+    (next.secondOpinionMs ?? next.timeMs) < targetMs ||
+    (isPossible(targetMs) && !isPossible(next.timeMs)) ||
+    later.some(({ timeMs }) => timeMs < next.timeMs - clockToleranceMs);
+  return isMisdated ? next : null;
 }
 
 function unknownTxid(all: readonly ReplicaFile[], txid: Txid): string {

@@ -1,12 +1,12 @@
 import { done, failed, type Hasher, type Outcome, present } from "../../base/mod.ts";
-import { endOfTurn, type FileHandle, type Timers } from "../../ports/mod.ts";
+import { type Clock, endOfTurn, type FileHandle, type Timers } from "../../ports/mod.ts";
 import type { LtxHeader, Txid } from "../../storage/ltx/mod.ts";
 import type { IdentityFile } from "../age/mod.ts";
 import type { ReplicaPlace } from "../objects/mod.ts";
 import { DatabaseFile } from "./database-file.ts";
 import { BackupReplica, fileError } from "./replica.ts";
 import type { ReplicaFile } from "./replica-files.ts";
-import { planRestore, type ReplicaPlan, restorableStates } from "./replica-plan.ts";
+import { planRestore, type ReplicaPlan, restorableStates, type StateTimes } from "./replica-plan.ts";
 import type { RestoreTarget } from "./restore-target.ts";
 
 /** Files up to this size are prefetched concurrently, because each would otherwise cost a round trip. */
@@ -20,6 +20,11 @@ const replansMax = 10;
 const oldFolder = "generations";
 /** Litestream uses few levels, but any of them may be configured. */
 const levels: readonly number[] = Array.from({ length: 10 }, (_, level) => level);
+
+interface ReaderPorts {
+  readonly clock: Pick<Clock, "nowMs">;
+  readonly timers: Pick<Timers, "soon">;
+}
 
 /** A state that can be restored. */
 interface ReplicaState {
@@ -44,45 +49,41 @@ export class ReplicaReader {
   readonly #replica: BackupReplica;
   readonly #identity: IdentityFile;
   readonly #hasher: Hasher;
-  readonly #timers: Pick<Timers, "soon">;
+  readonly #ports: ReaderPorts;
   readonly #signal: AbortSignal;
   /** Small files that are being read, by their keys. */
   readonly #ahead = new Map<string, Promise<Content | null>>();
 
   /** Once `signal` aborts, calls reject with its reason. */
-  constructor(
-    place: ReplicaPlace,
-    identity: IdentityFile,
-    hasher: Hasher,
-    timers: Pick<Timers, "soon">,
-    signal: AbortSignal,
-  ) {
+  constructor(place: ReplicaPlace, identity: IdentityFile, hasher: Hasher, ports: ReaderPorts, signal: AbortSignal) {
     this.#place = place;
     this.#replica = new BackupReplica(place);
     this.#identity = identity;
     this.#hasher = hasher;
-    this.#timers = timers;
+    this.#ports = ports;
     this.#signal = signal;
   }
 
   /** Returns the states that can be restored, oldest first. */
   async states(): Promise<readonly ReplicaState[]> {
     const files = restorableStates(await this.#replica.files(this.#signal, levels));
-    const states: ReplicaState[] = [];
-    for (let at = 0; at < files.length; at += headersMax)
-      states.push(
-        ...(await Promise.all(
-          files.slice(at, at + headersMax).map(async (file) => ({ txid: file.last, timeMs: await this.#timeOf(file) })),
-        )),
-      );
-    return states;
+    const headers = await this.#headersOf(files, (file) => this.#replica.header(file, this.#signal));
+    return headers.flatMap((header) => (header === null ? [] : { txid: header.last, timeMs: header.timeMs }));
   }
 
-  /** Restores a state into an empty file. Returns the header of the last file that was applied. */
-  async restore(target: RestoreTarget, into: FileHandle, events: RestoreEvents): Promise<Outcome<LtxHeader>> {
+  /**
+   * Restores a state into an empty file. Returns the header of the last file that was applied. With `readsTwins`, it also applies the files
+   * that have the same changes in another level, because Litestream and later restores may choose those.
+   */
+  async restore(
+    target: RestoreTarget,
+    into: FileHandle,
+    events: RestoreEvents,
+    readsTwins = false,
+  ): Promise<Outcome<LtxHeader>> {
     const database = new DatabaseFile(into, this.#hasher);
     for (let replans = 0; replans < replansMax; replans++) {
-      const plan = await this.#plan(target, database);
+      const plan = await this.#plan(target, database, readsTwins);
       if (!plan.ok) return plan;
       events.planned(plan.value);
       const applied = await this.#apply(plan.value.files, database, events);
@@ -92,19 +93,31 @@ export class ReplicaReader {
     return failed("files are being deleted faster than they can be read");
   }
 
-  async #plan(target: RestoreTarget, { header }: DatabaseFile): Promise<Outcome<ReplicaPlan>> {
+  async #plan(target: RestoreTarget, { header }: DatabaseFile, readsTwins: boolean): Promise<Outcome<ReplicaPlan>> {
     const files = await this.#replica.files(this.#signal, levels);
     const { layout, store } = this.#place;
     if (files.length === 0 && (await store.hasFolder(layout.ownKey(oldFolder), this.#signal)))
       return failed("this is a replica of Litestream before 0.5: restore it with that version, and load the file");
-    return planRestore(files, target, (file) => this.#timeOf(file), header?.last ?? 0);
+    const times: StateTimes = {
+      nowMs: this.#ports.clock.nowMs(),
+      headersOf: (some) => this.#headersOf(some, (file) => this.#replica.intactHeader(file, this.#signal)),
+    };
+    const plan = await planRestore(files, target, times, header?.last ?? 0);
+    if (!plan.ok || !readsTwins) return plan;
+    const twinsOf = ({ first, last }: ReplicaFile): readonly ReplicaFile[] =>
+      files.filter((file) => file.first === first && file.last === last);
+    return done({ ...plan.value, files: plan.value.files.flatMap(twinsOf) });
   }
 
-  /** Uses the header's timestamp, because copying an object changes its modification time. */
-  async #timeOf(file: ReplicaFile): Promise<number> {
-    const header = await this.#replica.header(file, this.#signal);
-    if (header === null) throw new Error(`${file.key} has vanished; try again`);
-    return header.timeMs;
+  /** Times come from the headers, because copying an object changes its modification time. */
+  async #headersOf(
+    files: readonly ReplicaFile[],
+    read: (file: ReplicaFile) => Promise<LtxHeader | null>,
+  ): Promise<readonly (LtxHeader | null)[]> {
+    const headers: (LtxHeader | null)[] = [];
+    for (let at = 0; at < files.length; at += headersMax)
+      headers.push(...(await Promise.all(files.slice(at, at + headersMax).map(read))));
+    return headers;
   }
 
   async #apply(
@@ -145,7 +158,7 @@ export class ReplicaReader {
     for await (const chunk of content) {
       events.received(chunk.length);
       yield chunk;
-      await endOfTurn(this.#timers);
+      await endOfTurn(this.#ports.timers);
       this.#signal.throwIfAborted();
     }
   }

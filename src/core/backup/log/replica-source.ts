@@ -38,8 +38,8 @@ export class ReplicaSource implements RestoreSource {
   }
 
   async download({ identity, check, received, say }: Receiver, signal: AbortSignal): Promise<Outcome<CheckedFile>> {
-    const { clock, timers } = this.#ports;
-    const reader = new ReplicaReader(this.#place, identity, await createHasher(), timers, signal);
+    const { clock } = this.#ports;
+    const reader = new ReplicaReader(this.#place, identity, await createHasher(), this.#ports, signal);
     const progress = new RestoreProgress(clock, reportIntervalMs, say);
     say(`downloading ${this.name}`);
     const file = this.#ports.openTemporary();

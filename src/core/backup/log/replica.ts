@@ -1,4 +1,5 @@
 import { joinBytes, type Outcome } from "../../base/mod.ts";
+import type { Clock } from "../../ports/mod.ts";
 import {
   encodeLtxHeader,
   type LtxHeader,
@@ -11,12 +12,14 @@ import {
 } from "../../storage/ltx/mod.ts";
 import { beginsAsAge, labelEndAt, needsReencryption, parseLabel, type Recipients } from "../age/mod.ts";
 import type { ReplicaPlace } from "../objects/mod.ts";
+import type { ClockReading } from "./backup-clock.ts";
 import { PageSet } from "./page-set.ts";
 import { allLevels, chainOf, type ReplicaFile } from "./replica-files.ts";
 
 const ownerFile = "quolite-cluster";
 const claimFile = "quolite-claim";
 const probeFile = "quolite-probe";
+const presenceFile = "quolite-presence";
 /** Bytes read from the end of a file to get its page index, enough for a few hundred pages. */
 const tailBytesMin = 4096;
 /** Maximum number of page indexes read concurrently. */
@@ -48,6 +51,11 @@ interface ReplicaClaim {
   /** Any leader that ships there closes the claim, which uses it up if it is the claimant and otherwise refuses it. */
   readonly isOpen: boolean;
 }
+
+/** What the owner last said about itself. Litestream and releases before 0.4.0 say nothing. */
+export type Presence = "running" | "stopped" | "unknown";
+
+class DamagedFileError extends Error {}
 
 /** Identifies a file within a backup replica. */
 type FilePlace = Pick<ReplicaFile, "level" | "first" | "last">;
@@ -82,6 +90,25 @@ export class BackupReplica {
         "the store ignores conditions for large files, so two leaders that finish one at the same moment could damage the replica. Upgrade the store",
       );
     return null;
+  }
+
+  /** Reads the store's clock from the date that it gives to a new file. */
+  async readClock(clock: Clock, signal: AbortSignal): Promise<readonly ClockReading[]> {
+    const { store, layout } = this.#place;
+    const sentMs = clock.monotonicMs();
+    await store.put(layout.ownKey(probeFile), new Uint8Array(0), {}, signal);
+    const atMs = (sentMs + clock.monotonicMs()) / 2;
+    const dateMs = (await store.head(layout.ownKey(probeFile), signal))?.modifiedMs ?? 0;
+    return dateMs > 0 ? [{ offsetMs: dateMs - atMs, mayBeOwn: store.mayShareClock === true }] : [];
+  }
+
+  async presence(clusterId: string | null, signal: AbortSignal): Promise<Presence> {
+    const [writer, state] = await this.#readLines(presenceFile, signal);
+    return writer === clusterId && (state === "running" || state === "stopped") ? state : "unknown";
+  }
+
+  setPresence(clusterId: string, presence: Exclude<Presence, "unknown">, signal: AbortSignal): Promise<void> {
+    return this.#writeLines(presenceFile, [clusterId, presence], false, signal);
   }
 
   async owner(signal: AbortSignal): Promise<ReplicaOwner> {
@@ -128,8 +155,16 @@ export class BackupReplica {
     const head = await this.#read(key, 0, labelEndAt(ltxHeaderBytes), signal);
     if (head === null) return null;
     const label = parseLabel(head);
-    if (label === null) throw new Error(fileError(key, "is damaged, or was encrypted by another program"));
+    if (label === null) throw new DamagedFileError(fileError(key, "is damaged, or was encrypted by another program"));
     return { ...checked(key, parseLtxHeader(label.bytes)), recipientsId: label.recipientsId };
+  }
+
+  /** Resolves to null if the file is missing or its header is damaged. */
+  intactHeader(file: FilePlace, signal: AbortSignal): Promise<LtxHeader | null> {
+    return this.header(file, signal).catch((error: unknown) => {
+      if (error instanceof DamagedFileError) return null;
+      throw error;
+    });
   }
 
   /** Tells whether any of these files is encrypted differently than new ones are. Throws if new ones would be plaintext. */
@@ -228,6 +263,6 @@ export const fileError = (key: string, fault: string): string =>
   `the file ${key} ${fault}. Move it away and try again: other files may lead to the same state`;
 
 function checked<T>(key: string, parsed: Outcome<T>): T {
-  if (!parsed.ok) throw new Error(fileError(key, parsed.error));
+  if (!parsed.ok) throw new DamagedFileError(fileError(key, parsed.error));
   return parsed.value;
 }

@@ -3,11 +3,13 @@ import { type Clock, delay, type Timers } from "../../ports/mod.ts";
 import type { CommittedEntry, Snapshot, Snapshots } from "../../service/mod.ts";
 import { type LtxHeader, txid } from "../../storage/ltx/mod.ts";
 import type { ArchivePlan, ArchiveTask } from "./archive-plan.ts";
+import { type BackupClock, clockToleranceMs } from "./backup-clock.ts";
 import type { ChangeHistory } from "./change-history.ts";
 import { type FilePacker, fileBody } from "./file-body.ts";
 import { PageSet } from "./page-set.ts";
 import type { BackupReplica } from "./replica.ts";
-import { changesLevel, isRestorable, newestOf, prunableFiles, snapshotLevel } from "./replica-files.ts";
+import { changesLevel, isRestorable, newestOf, snapshotLevel } from "./replica-files.ts";
+import { Retention } from "./retention.ts";
 import type { ShippingReport } from "./shipping-report.ts";
 
 /** The dependencies of a shipping session. */
@@ -18,6 +20,7 @@ interface ShippingSessionParts {
   readonly history: ChangeHistory;
   readonly report: ShippingReport;
   readonly clock: Clock;
+  readonly time: BackupClock;
   readonly timers: Pick<Timers, "after">;
   readonly clusterId: string;
   readonly retentionMs: number;
@@ -50,6 +53,7 @@ const autoVacuumAt = 52;
 export class ShippingSession {
   readonly #parts: ShippingSessionParts;
   readonly #plan: ArchivePlan;
+  readonly #retention: Retention;
   #newest: LtxHeader | null;
   #changed: PageSet;
   #isFresh: boolean;
@@ -64,6 +68,8 @@ export class ShippingSession {
     this.#changed = changed;
     this.#isFresh = isFresh;
     this.#plan = plan;
+    const { replica, signal } = parts;
+    this.#retention = new Retention({ ...parts, headerOf: (file) => replica.intactHeader(file, signal) }, newest);
   }
 
   /** The newest file of level 0. */
@@ -96,6 +102,7 @@ export class ShippingSession {
     if (due?.type === "learn") this.#begin(due, () => this.#learn(due));
     const isWriteDue = due !== null && due.type !== "learn";
     if (this.#changed.isEmpty && !isWriteDue) return "done";
+    await this.#parts.time.compare();
     const snapshot = await this.#openNewest();
     if (snapshot === null) return "done";
     // Other files are made from the same snapshot.
@@ -117,9 +124,9 @@ export class ShippingSession {
 
   /** Lists the replica to find out whether its newest state can be restored. "pending" means that this session is still adding files. */
   async check(): Promise<"restorable" | "pending" | "damaged"> {
-    const { clock, replica, signal } = this.#parts;
+    const { time, replica, signal } = this.#parts;
     // A listing is not atomic, so it may also miss files while a task replaces them.
-    const isChanging = this.#archiving !== null || this.#plan.next(clock.nowMs())?.type === "snapshot";
+    const isChanging = this.#archiving !== null || this.#plan.next(time.timeMs())?.type === "snapshot";
     const listed = await replica.files(signal);
     // An empty file would stop a restore, and its name would block the replacement.
     const empty = listed.filter(({ sizeBytes }) => sizeBytes === 0);
@@ -131,9 +138,9 @@ export class ShippingSession {
 
   /** Returns the next task for a level above 0, or null if none is due. */
   #nextTask(): ArchiveTask | null {
-    const { clock, report } = this.#parts;
+    const { clock, time, report } = this.#parts;
     const canBegin = this.#archiving === null && clock.monotonicMs() >= this.#archiveFromMs && !report.isFailing;
-    return canBegin ? this.#plan.next(clock.nowMs()) : null;
+    return canBegin ? this.#plan.next(time.timeMs()) : null;
   }
 
   /** Opens a snapshot at the last entry received. Returns null if there is none, or if it can't be opened now. */
@@ -149,8 +156,8 @@ export class ShippingSession {
 
   /** Returns the header of the newest file, which contains the snapshot, or null if another leader has stored that file. */
   async #shipChanges(snapshot: Snapshot, isNeeded: boolean): Promise<LtxHeader | null> {
-    const { clock, history, replica, report, signal } = this.#parts;
-    const { index, checksum, timeMs, pageSize, pageCount } = history.newest;
+    const { history, replica, report, signal } = this.#parts;
+    const { index, checksum, pageSize, pageCount } = history.newest;
     const [before, changed, isFresh] = [this.#newest, this.#changed, this.#isFresh];
     if (before?.entry?.checksum === checksum && !isFresh) {
       this.#changed = new PageSet();
@@ -167,7 +174,7 @@ export class ShippingSession {
         last: next,
         pageSize,
         pageCount,
-        timeMs: Math.max(timeMs ?? clock.nowMs(), (before?.timeMs ?? 0) + 1),
+        ...this.#timesAfter(before),
         entry: { index, checksum },
       };
       const pages = (await this.#hasShrunk(snapshot, before)) ? allPages() : changed;
@@ -183,6 +190,16 @@ export class ShippingSession {
       this.#isFresh ||= isFresh;
       throw error;
     }
+  }
+
+  /** Dates the newest change. Times increase, except after a file whose time is clearly wrong: hiding that would spread its error. */
+  #timesAfter(before: LtxHeader | null): Pick<LtxHeader, "timeMs" | "secondOpinionMs" | "runningMs"> {
+    const { history, time } = this.#parts;
+    const changedMs = time.timeOf(history.newest);
+    const earliestMs = (before?.timeMs ?? 0) + 1;
+    const isPlausible = earliestMs <= time.timeMs() + clockToleranceMs;
+    const timeMs = isPlausible ? Math.max(changedMs, earliestMs) : changedMs;
+    return { timeMs, secondOpinionMs: time.secondOpinionMs(timeMs), runningMs: this.#retention.runningMs() };
   }
 
   /** Returns whether a VACUUM has shrunk the database, in which case Litestream's read replicas need all pages. */
@@ -241,12 +258,13 @@ export class ShippingSession {
 
   /** Stores a file for the state of `newest`, which is the snapshot's state, and removes the files that it supersedes. */
   async #write(task: Exclude<ArchiveTask, { type: "learn" }>, newest: LtxHeader, snapshot: Snapshot): Promise<void> {
-    const { clock, clusterId, replica, retentionMs, signal } = this.#parts;
+    const { time, clusterId, replica, signal } = this.#parts;
     try {
       const [level, first, pages] =
         task.type === "snapshot" ? [snapshotLevel, txid(1), allPages()] : [task.level, task.first, task.pages];
-      await this.#put(level, { ...newest, first, entry: null }, pages, snapshot, false);
-      this.#plan.stored(task, newest.last, clock.nowMs());
+      const header = { ...newest, first, runningMs: this.#retention.runningMs(), entry: null };
+      await this.#put(level, header, pages, snapshot, false);
+      this.#plan.stored(task, newest.last, time.timeMs());
     } catch (error) {
       this.#plan.failed(task);
       throw error;
@@ -258,7 +276,7 @@ export class ShippingSession {
     if (owner.clusterId === null) await replica.setOwner({ ...owner, clusterId }, owner, signal);
     else if (owner.clusterId !== clusterId) return;
     const files = await replica.files(signal);
-    if (isRestorable(files)) return replica.remove(prunableFiles(files, retentionMs, clock.nowMs()), signal);
+    if (isRestorable(files)) return replica.remove(await this.#retention.expired(files), signal);
     this.#plan.beginAnew();
     throw new Error("files that were stored there are missing, so the whole database will be uploaded again");
   }

@@ -1,6 +1,6 @@
 import type { Clock } from "../../ports/mod.ts";
 import type { LtxHeader } from "../../storage/ltx/mod.ts";
-import type { BackupReplica } from "./replica.ts";
+import type { BackupReplica, Presence } from "./replica.ts";
 
 /** A node's last recovery with `raft/peers.json`. */
 export interface Recovery {
@@ -15,9 +15,14 @@ export interface Recovery {
 export type ClaimState = "none" | "pending" | "granted" | "refused";
 
 /** How often the shipping leader looks for a claim. */
-const defendEveryMs = 10_000;
-/** A claim is granted once it has been open for this long. */
-const objectionMs = 3 * defendEveryMs;
+export const defendEveryMs = 1_000;
+const readOwnerEveryMs = 10_000;
+/** A running owner refuses a claim within this time. */
+export const answerMs = 4_000;
+/** The same for an owner that doesn't record its presence. Release 0.3.0 looks for a claim every ten seconds. */
+export const slowAnswerMs = 15_000;
+/** Without urgency, a claim is granted once it has been open for this long, which outlasts the owner's restarts and elections. */
+const objectionMs = 30_000;
 
 /**
  * Passes a backup replica on to a recovered or restored cluster. A recovery looks just like a drill on a copy of a data directory, and an idle owner
@@ -31,7 +36,7 @@ export class Succession {
   #wasRefused = false;
   /** The open claim, and the monotonic time at which this node first saw it. */
   #seen: { readonly recoveredMs: number; readonly atMs: number } | null = null;
-  #defendFromMs = Number.NEGATIVE_INFINITY;
+  #readOwnerFromMs = Number.NEGATIVE_INFINITY;
 
   constructor(replica: BackupReplica, clock: Clock, signal: AbortSignal) {
     this.#replica = replica;
@@ -57,37 +62,50 @@ export class Succession {
     const claim = await this.#replica.claim(this.#signal);
     if (claim?.clusterId !== clusterId || (ownNewest !== null && ownNewest.timeMs > claim.recoveredMs)) return "none";
     if (!claim.isOpen) return "refused";
-    return this.#isUnopposed(claim.recoveredMs) ? "granted" : "pending";
+    return this.#openMs(claim.recoveredMs, this.#clock.monotonicMs()) >= objectionMs ? "granted" : "pending";
+  }
+
+  /** Whether a running owner has refused this cluster's claim. */
+  get wasRefused(): boolean {
+    return this.#wasRefused;
   }
 
   /**
-   * Keeps a claim open for a restored cluster, whose operator may stop the owner later. A cluster that is stopping with changes of its own
-   * can't wait (`isUrgent`), and yields only to an owner that has already refused.
+   * Keeps a claim open for a restored cluster, whose operator may stop the owner later. How long a silent owner is given depends on what is
+   * at stake: a cluster without changes of its own loses nothing by waiting, and one that is stopping can't wait.
    */
-  async isOwnerGone(clusterId: string, isUrgent: boolean): Promise<boolean> {
-    let claim = await this.#replica.claim(this.#signal);
-    if (!claim?.isOpen) {
-      this.#wasRefused ||= claim?.clusterId === clusterId;
-      claim = { clusterId, recoveredMs: this.#clock.nowMs(), isOpen: true };
-      await this.#replica.setClaim(claim, this.#signal);
+  async isOwnerGone(clusterId: string, presence: Presence, need: "none" | "changes" | "stopping"): Promise<boolean> {
+    const isPatient = this.#wasRefused && need === "none";
+    if (presence === "stopped" && !isPatient) return true;
+    const readMs = this.#clock.monotonicMs();
+    const claim = await this.#replica.claim(this.#signal);
+    if (claim?.isOpen) {
+      const promptMs = this.#wasRefused && need === "changes" ? 2 * answerMs : answerMs;
+      const limitMs = isPatient ? objectionMs : presence === "unknown" ? slowAnswerMs : promptMs;
+      return this.#openMs(claim.recoveredMs, readMs) >= limitMs;
     }
-    return this.#isUnopposed(claim.recoveredMs) || (isUrgent && !this.#wasRefused);
+    this.#wasRefused ||=
+      claim !== null && (claim.clusterId === clusterId || claim.recoveredMs === this.#seen?.recoveredMs);
+    const recoveredMs = this.#clock.nowMs();
+    await this.#replica.setClaim({ clusterId, recoveredMs, isOpen: true }, this.#signal);
+    this.#seen = { recoveredMs, atMs: this.#clock.monotonicMs() };
+    return false;
   }
 
-  #isUnopposed(recoveredMs: number): boolean {
-    const nowMs = this.#clock.monotonicMs();
-    if (this.#seen?.recoveredMs !== recoveredMs) this.#seen = { recoveredMs, atMs: nowMs };
-    return nowMs - this.#seen.atMs >= objectionMs;
+  /** Returns for how long a claim is known to have been open, given the monotonic time at which the read of it began. */
+  #openMs(recoveredMs: number, readMs: number): number {
+    if (this.#seen?.recoveredMs !== recoveredMs) this.#seen = { recoveredMs, atMs: this.#clock.monotonicMs() };
+    return readMs - this.#seen.atMs;
   }
 
-  /** Closes an open claim. The shipping leader calls this at every step. Returns false if another cluster has become the owner. */
+  /** Closes an open claim. The shipping leader calls this every `defendEveryMs`. Returns false if another cluster has become the owner. */
   async defend(clusterId: string): Promise<boolean> {
-    if (this.#clock.monotonicMs() < this.#defendFromMs) return true;
+    const claim = await this.#replica.claim(this.#signal);
+    if (!claim?.isOpen && this.#clock.monotonicMs() < this.#readOwnerFromMs) return true;
     const owner = await this.#replica.owner(this.#signal);
     if ((owner.clusterId ?? clusterId) !== clusterId) return false;
-    const claim = await this.#replica.claim(this.#signal);
     if (claim?.isOpen) await this.#replica.setClaim({ ...claim, isOpen: false }, this.#signal);
-    this.#defendFromMs = this.#clock.monotonicMs() + defendEveryMs;
+    this.#readOwnerFromMs = this.#clock.monotonicMs() + readOwnerEveryMs;
     return true;
   }
 }

@@ -6,14 +6,10 @@ import { PageSet } from "./page-set.ts";
 interface FoundReplica {
   /** ID of the cluster that ships there, or null if none is recorded. */
   readonly owner: string | null;
-  /** Whether the owner may be running, even if it uploads nothing. */
+  /** Whether its writer may still be running. */
   readonly mayBeInUse: boolean;
   /** Null if there is no file with changes. */
-  readonly newest: {
-    readonly header: LtxHeader;
-    /** Unix time of the upload. */
-    readonly modifiedMs: number;
-  } | null;
+  readonly newest: LtxHeader | null;
 }
 
 /** The node that is about to ship. */
@@ -24,8 +20,6 @@ interface NewShipper {
   /** Whether the backup replica has changes that were made under this cluster's ID, but that this node lacks. */
   readonly isInConflict: boolean;
   readonly history: ChangeHistory;
-  /** Unix time. */
-  readonly nowMs: number;
 }
 
 export type Takeover =
@@ -35,23 +29,20 @@ export type Takeover =
   | { readonly type: "ship"; readonly changed: PageSet; readonly isFresh: boolean }
   /** The replica belongs to another cluster, or to another copy of this one. */
   | { readonly type: "foreign" }
-  /** Another writer has shipped there within the last minute, or may still be running. */
+  /** Another writer may still be running. */
   | { readonly type: "busy" };
-
-/** Another cluster's backup replica counts as abandoned after this long without an upload. */
-const silenceMsMin = 60_000;
 
 /** Decides how a leader continues a backup replica. */
 export function takeOver({ owner, mayBeInUse, newest }: FoundReplica, shipper: NewShipper): Takeover {
-  const { clusterId, mayReplace, isInConflict, history, nowMs } = shipper;
-  const entry = newest?.header.entry ?? null;
+  const { clusterId, mayReplace, isInConflict, history } = shipper;
+  const entry = newest?.entry ?? null;
   const changed = entry === null ? null : history.since(entry.checksum);
   // The file with the owner's name may have been removed.
   const isForeign = owner === null ? newest !== null && changed === null : owner !== clusterId || isInConflict;
   if (isForeign && !mayReplace) return { type: "foreign" };
-  if (isForeign && newest !== null && (mayBeInUse || nowMs - newest.modifiedMs < silenceMsMin)) return { type: "busy" };
+  if (isForeign && newest !== null && mayBeInUse) return { type: "busy" };
   if (isForeign || owner === null) return { type: "own" };
-  if (changed !== null && newest?.header.pageSize === history.newest.pageSize)
+  if (changed !== null && newest?.pageSize === history.newest.pageSize)
     return { type: "ship", changed, isFresh: changed.isAll };
   const all = new PageSet();
   all.add("all");

@@ -39,6 +39,8 @@ export type ConditionError = "unknown" | "ignored-for-parts";
  * failure, a call rejects with an error written for the operator.
  */
 export interface ObjectStore {
+  /** Whether its dates may come from this machine's own clock. */
+  readonly mayShareClock?: boolean;
   /**
    * Stores an object. "exists" means that the key is taken, possibly by this very call if the response to its first attempt was lost.
    * Compare the contents to find out.

@@ -4,5 +4,4 @@ export { unpacked } from "./body-streams.ts";
 export { type BackupPlan, parseBackupPlan, parseRestorePlan } from "./plans.ts";
 export { type CheckedFile, type Receiver, Restore, type RestoredNode, type RestoreSource } from "./restore.ts";
 export { ScheduledBackup } from "./scheduled-backup.ts";
-export type { BackedUpState } from "./stored-backups.ts";
-export { openBackup } from "./stored-backups.ts";
+export { type BackedUpState, openBackup, StoredBackups } from "./stored-backups.ts";

@@ -30,6 +30,10 @@ export interface BackedUpNode {
     ): Promise<{ readonly type: "descends" | "unsure" } | { readonly type: "conflict"; readonly reason: string }>;
     continued(): void;
   };
+  /** Dates the backups; see `BackupClock`. */
+  readonly time: { compare(): Promise<void>; timeMs(): number; readonly warning: string | null };
+  /** Returns the Unix time of the last change. */
+  changedMs(): number;
 }
 
 interface ScheduledBackupPorts {
@@ -49,6 +53,7 @@ const beginMsMax = 30_000;
 /** The cluster that this one was recovered or restored from counts as stopped after this many intervals without an upload. */
 const silentIntervalsMin = 3;
 const leaderPollMs = 1_000;
+const compareClocksEveryMs = 60_000;
 
 /** Periodically uploads the database while this node is the leader, unless it is unchanged (`-auto-backup`). */
 export class ScheduledBackup {
@@ -83,6 +88,13 @@ export class ScheduledBackup {
     const { place, intervalMs } = this.#plan;
     this.#ports.log.log(module, `starting upload to ${place.name} every ${goDuration(intervalMs)}`);
     void this.#noteRestore().then(() => this.#awaitLeadership());
+    void this.#watchClock();
+  }
+
+  /** Compares clocks between uploads too, so that a corrected clock has been accepted by the next one. */
+  async #watchClock(): Promise<void> {
+    for (const { timers, signal } = this.#ports; !signal.aborted; await delay(timers, compareClocksEveryMs, signal))
+      if (this.#node.writer.isLeader()) await this.#node.time.compare();
   }
 
   /** Resolves once no upload is in progress. Call after the signal has aborted. */
@@ -104,6 +116,7 @@ export class ScheduledBackup {
       upload_destination: this.#plan.place.name,
       upload_interval: goDuration(this.#plan.intervalMs),
       ...(this.#error === null ? {} : { error: this.#error }),
+      ...(this.#node.time.warning === null ? {} : { clock_warning: this.#node.time.warning }),
     };
   }
 
@@ -158,14 +171,16 @@ export class ScheduledBackup {
     try {
       const isIdle = state.checksum === this.#last?.checksum;
       const newest = await this.#newest(isIdle);
-      if (await this.#isStored(state, newest, isIdle)) {
+      const isStored = await this.#isStored(state, newest, isIdle);
+      if (isStored) {
         counters[isIdle ? "num_uploads_skipped" : "num_uploads_skipped_id"]++;
         this.#stored(state);
-        return;
+      } else {
+        if (newest !== null) await this.#checkDescent(newest, isIdle);
+        await this.#upload(state);
       }
-      if (newest !== null) await this.#checkDescent(newest, isIdle);
-      await this.#upload(state);
-      if (keep > 0) await this.#prune(keep);
+      // The previous leader may have stopped between its upload and this step.
+      if (!(isIdle && isStored) && this.#plan.isTimestamped && (keep > 0 || this.#hasRead)) await this.#prune(keep);
     } catch (error) {
       if (signal.aborted) return;
       counters.num_uploads_fail++;
@@ -208,7 +223,7 @@ export class ScheduledBackup {
     const { clock, counters, log } = this.#ports;
     const origin = this.#restore ?? this.#node.writer.recovery;
     const advice = "Stop one of the two, or use another destination";
-    const isRecent = clock.nowMs() - timeMs < silentIntervalsMin * this.#plan.intervalMs;
+    const isRecent = Math.abs(clock.nowMs() - timeMs) < silentIntervalsMin * this.#plan.intervalMs;
     if (origin?.clusterIds.includes(clusterId) && timeMs >= origin.timeMs && isRecent)
       throw new Error(
         `the cluster ${clusterId}, from which this one was recovered or restored, is still uploading there. ${advice}`,
@@ -250,6 +265,9 @@ export class ScheduledBackup {
     const { index, checksum } = state;
     const { clusterId } = this.#node.writer;
     const beganMs = clock.monotonicMs();
+    const { time } = this.#node;
+    await time.compare();
+    const times = { timeMs: time.timeMs(), changedMs: this.#node.changedMs() };
     const call = {
       format: "binary",
       vacuum,
@@ -269,9 +287,9 @@ export class ScheduledBackup {
       },
     });
     const recipientsId = recipients?.id ?? null;
-    await this.#backups.add(body, { index, checksum, clusterId, recipientsId, timeMs: clock.nowMs() }, signal);
+    await this.#backups.add(body, { index, checksum, clusterId, recipientsId, ...times }, signal);
     this.#stored(state);
-    this.#lastTimeMs = clock.nowMs();
+    this.#lastTimeMs = time.timeMs();
     this.#lastTookMs = clock.monotonicMs() - beganMs;
     counters.num_uploads_ok++;
     counters.last_upload_bytes = sizeBytes;

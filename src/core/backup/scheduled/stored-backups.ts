@@ -1,5 +1,6 @@
 import { isJsonObject, type JsonObject, parseJson } from "../../base/mod.ts";
 import type { ObjectBody } from "../objects/mod.ts";
+import { timeInKey, timestampedKey, timestampedKeys, timestampPrefix } from "./backup-names.ts";
 import type { BackupPlace } from "./place.ts";
 
 /** The state of the database that a backup contains. */
@@ -24,6 +25,7 @@ const idFile = "METADATA.json";
 const checksumName = "quolite-checksum";
 const clusterName = "quolite-cluster";
 const recipientsName = "quolite-recipients";
+const changedName = "quolite-changed";
 
 /** The backups of one configuration file in their store. */
 export class StoredBackups {
@@ -49,26 +51,30 @@ export class StoredBackups {
       const [index, checksum, cluster, recipients] = names.map((name) => head.metadata.get(name));
       return parseState({ id: index, checksum, cluster, recipients, timestamp: head.modifiedMs });
     }
-    const body = await store.get(idFile, null, signal);
-    const parsed = parseJson(body === null ? "" : await new Response(body).text());
-    if (!parsed.ok || !isJsonObject(parsed.value)) return null;
-    const about = parsed.value;
-    const name = String(about.name).replace(/^.*\//, "");
+    const about = await this.#readIdFile(signal);
+    const name = nameIn(about);
     // All backups in a directory share the file.
-    const isOurs = name === key || name.replace(timestamp, "") === key;
+    const isOurs = name === key || name.replace(timestampPrefix, "") === key;
     const head = isOurs ? await store.head(name, signal) : null;
     this.#knownKey = head?.key ?? this.#knownKey;
     return head === null || head.sizeBytes === 0 ? null : parseState(about);
   }
 
-  /** Stores a backup with its ID. */
-  async add(body: ObjectBody, state: StoredState & { readonly clusterId: string }, signal: AbortSignal): Promise<void> {
-    const { index, checksum, clusterId, recipientsId, timeMs } = state;
+  /** Stores a backup with its ID. `changedMs` is the Unix time of its last change. */
+  async add(
+    body: ObjectBody,
+    state: StoredState & { readonly clusterId: string; readonly changedMs: number },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { index, checksum, clusterId, recipientsId, timeMs, changedMs } = state;
     const { store, key, id } = this.#place;
-    const name = this.#isTimestamped ? timestampedKey(key, timeMs) : key;
+    // After a clock has gone back, an older backup may have the same name. Credentials that only allow uploads can't tell.
+    const keys = this.#isTimestamped ? await timestampedKeys(this.#place, signal).catch(() => []) : [];
+    const name = this.#isTimestamped ? timestampedKey(key, timeMs, keys.slice(0, -1)) : key;
     const checksumText = checksum.toString(16);
     const metadata: Record<string, string> =
       id.type === "file" ? {} : { [id.name]: String(index), [checksumName]: checksumText, [clusterName]: clusterId };
+    metadata[changedName] = String(changedMs);
     if (recipientsId !== null) metadata[recipientsName] = recipientsId;
     await store.put(name, body, { metadata }, signal);
     this.#knownKey = name;
@@ -76,6 +82,7 @@ export class StoredBackups {
     const about = {
       id: String(index),
       timestamp: timeMs,
+      changed: changedMs,
       name: `${id.folder}/${name}`,
       checksum: checksumText,
       cluster: clusterId,
@@ -91,12 +98,28 @@ export class StoredBackups {
     return head === null || head?.sizeBytes === 0;
   }
 
-  /** Removes the oldest timestamped backups. */
+  /** Records that the backup just added is the newest, and removes all but the last `keep` timestamped ones, unless that is 0. */
   async prune(keep: number, signal: AbortSignal): Promise<void> {
-    const keys = await timestampedKeys(this.#place, signal);
-    await this.#place.store.remove(keys.slice(0, Math.max(0, keys.length - keep)), signal);
+    const keys = await timestampedKeys(this.#place, signal, this.#knownKey);
+    if (keep > 0) await this.#place.store.remove(keys.slice(0, -keep), signal);
+  }
+
+  /** Returns the Unix time of a backup's data, or the best substitute if an older release or rqlite uploaded it. Null if it is missing. */
+  async dataTimeMs(key: string, signal: AbortSignal): Promise<number | null> {
+    const head = await this.#place.store.head(key, signal);
+    if (head === null) return null;
+    const about = this.#place.id.type === "file" ? await this.#readIdFile(signal) : {};
+    const recordedMs = nameIn(about) === key ? (about.changed ?? about.timestamp) : head.metadata.get(changedName);
+    return Number(recordedMs) || (timeInKey(key) ?? head.modifiedMs);
+  }
+
+  async #readIdFile(signal: AbortSignal): Promise<JsonObject> {
+    const parsed = parseJson(await new Response(await this.#place.store.get(idFile, null, signal)).text());
+    return parsed.ok && isJsonObject(parsed.value) ? parsed.value : {};
   }
 }
+
+const nameIn = ({ name }: JsonObject): string => String(name).replace(/^.*\//, "");
 
 function parseState({ id, checksum, cluster, recipients, timestamp }: JsonObject): StoredState | null {
   if (typeof checksum !== "string" || !/^[0-9a-f]+$/.test(checksum)) return null;
@@ -120,24 +143,4 @@ export async function openBackup(
     if (key !== undefined && body !== null) return { key, body };
   }
   return null;
-}
-
-const timestamp = /^\d{14}_/;
-
-/** Prefixes the last segment of a key with a timestamp: `a/20260105103000_b`. */
-function timestampedKey(key: string, timeMs: number): string {
-  const time = new Date(timeMs).toISOString().replace(/\D/g, "").slice(0, 14);
-  const nameAt = key.lastIndexOf("/") + 1;
-  return `${key.slice(0, nameAt)}${time}_${key.slice(nameAt)}`;
-}
-
-/** Lists the timestamped backups, oldest first. */
-async function timestampedKeys({ store, key }: BackupPlace, signal: AbortSignal): Promise<readonly string[]> {
-  const nameAt = key.lastIndexOf("/") + 1;
-  const keys: string[] = [];
-  for await (const { key: found } of store.list(key.slice(0, nameAt), null, signal)) {
-    const name = found.slice(nameAt);
-    if (timestamp.test(name) && name.replace(timestamp, "") === key.slice(nameAt)) keys.push(found);
-  }
-  return keys;
 }

@@ -131,7 +131,7 @@ async function carryOut(
   ports: RuntimePorts,
   { url, target, output, replaces, database, identityFiles, verifies, skipsExisting, allowsNoReplica }: RestoreOrder,
 ): Promise<Outcome<string>> {
-  const { process: system, timers } = ports;
+  const { process: system } = ports;
   if (skipsExisting && output !== null && ports.files.exists(output))
     return done("database already exists, skipping\n");
   const sources = storeSources(ports, blockingFiles(ports.files));
@@ -141,7 +141,7 @@ async function carryOut(
   if (verifies) return verifyBackup(url, target, { ports, sources, identity, signal: stopping.signal });
   const place = openStoreUrl(url, sources);
   if (!place.ok) return place;
-  const reader = new ReplicaReader(place.value, identity, await createHasher(), timers, stopping.signal);
+  const reader = new ReplicaReader(place.value, identity, await createHasher(), ports, stopping.signal);
   if (output === null) return listStates(reader, place.value.name);
   const path = system.resolvePath(output);
   const fault =

@@ -1,5 +1,5 @@
 import type { IdentityFile } from "../../backup/age/mod.ts";
-import { ReplicaReader, RestoreProgress, type RestoreTarget } from "../../backup/log/mod.ts";
+import { liesInFuture, ReplicaReader, RestoreProgress, type RestoreTarget } from "../../backup/log/mod.ts";
 import { openStoreUrl, type StoreSources } from "../../backup/objects/mod.ts";
 import { createHasher, done, failed, friendlySize, goDuration, type Outcome } from "../../base/mod.ts";
 import { readNamedFile } from "../../config/mod.ts";
@@ -12,7 +12,7 @@ import { isUrl } from "./restore-options.ts";
 interface RestorePoint {
   /** Its store and its name there. */
   readonly name: string;
-  /** Unix time of a replica's last change, or of a scheduled backup's upload. */
+  /** Unix time of its last change. */
   readonly timeMs: number;
 }
 
@@ -46,9 +46,14 @@ export async function verifyBackup(source: string, target: RestoreTarget, drill:
     const { verifyAllDatabases } = await importFileChecks();
     const named = await verifyAllDatabases(file, await system.loadWasm(), { clock, entropy });
     if (!named.ok) return failed(`${name} is damaged: ${named.error}`);
-    const age = goDuration(Math.round((clock.nowMs() - timeMs) / 1000) * 1000);
+    const time = new Date(timeMs).toISOString();
+    if (liesInFuture(timeMs, clock.nowMs()))
+      return failed(
+        `${name} is intact, but its restore point ${time} is in the future: check the clocks of the nodes and of this machine`,
+      );
+    const age = goDuration(Math.max(0, Math.round((clock.nowMs() - timeMs) / 1000) * 1000));
     const content = `${friendlySize(file.sizeBytes())}, ${named.value} named database${named.value === 1 ? "" : "s"}`;
-    return done(`verified ${name}: ${content}, restore point ${new Date(timeMs).toISOString()}, age ${age}\n`);
+    return done(`verified ${name}: ${content}, restore point ${time}, age ${age}\n`);
   } finally {
     file.close();
     files.remove(path);
@@ -64,10 +69,10 @@ async function fetchReplica(
   const place = openStoreUrl(url, sources);
   if (!place.ok) return place;
   const { name } = place.value;
-  const { process: system, clock, timers } = ports;
-  const reader = new ReplicaReader(place.value, identity, await createHasher(), timers, signal);
+  const { process: system, clock } = ports;
+  const reader = new ReplicaReader(place.value, identity, await createHasher(), ports, signal);
   const progress = new RestoreProgress(clock, progressIntervalMs, (text) => system.writeError(`${text}\n`));
-  const restored = await reader.restore(target, file, progress);
+  const restored = await reader.restore(target, file, progress, true);
   if (!restored.ok) return failed(`${name}: ${restored.error}`);
   return done({ name: `${name} (state ${txidText(restored.value.last)})`, timeMs: restored.value.timeMs });
 }
@@ -83,13 +88,13 @@ async function fetchScheduled(
     return failed(
       `expected a replica's URL (file:///DIR for a directory) or the configuration file of -auto-backup: ${text.error}`,
     );
-  const { openBackup, parseRestorePlan, unpacked } = await import("../../backup/scheduled/mod.ts");
+  const { openBackup, parseRestorePlan, StoredBackups, unpacked } = await import("../../backup/scheduled/mod.ts");
   const plan = parseRestorePlan(text.value, sources);
   if (!plan.ok) return failed(`${path} is not a valid configuration file of -auto-backup: ${plan.error}`);
   const { place, isTimestamped } = plan.value;
   const backup = await openBackup(place, isTimestamped, signal);
-  const head = backup === null ? null : await place.store.head(backup.key, signal);
-  if (backup === null || head === null) return failed(`${place.name}: there is no such backup`);
+  const timeMs = backup === null ? null : await new StoredBackups(place, isTimestamped).dataTimeMs(backup.key, signal);
+  if (backup === null || timeMs === null) return failed(`${place.name}: there is no such backup`);
   const name = backup.key === place.key ? place.name : `${place.name} (${backup.key})`;
   let isDamaged = false;
   const body = unpacked(await identity.decrypted(backup.body, name), () => {
@@ -105,5 +110,5 @@ async function fetchScheduled(
     if (isDamaged) return failed(`${name} is damaged: its gzip data is corrupt or incomplete`);
     throw error;
   }
-  return done({ name, timeMs: head.modifiedMs });
+  return done({ name, timeMs });
 }

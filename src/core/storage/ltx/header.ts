@@ -48,6 +48,10 @@ export interface LtxHeader extends TxidRange {
   readonly pageCount: number;
   /** Unix time of the newest change in the file. */
   readonly timeMs: number;
+  /** That time by a second clock: the same if it agrees, and null if the writer had none. */
+  readonly secondOpinionMs: number | null;
+  /** The replica's running time when the file was written, or 0 if its writer kept none. See `Retention`. */
+  readonly runningMs: number;
   /** Null in all levels but 0. Files by Litestream have a meaningless one or none. */
   readonly entry: EntryMark | null;
 }
@@ -77,6 +81,9 @@ const at = {
   walBytes: 56,
   entryChecksum: 64,
   entryIndex: 72,
+  // Litestream writes zeros from here on, and ignores what it finds.
+  secondOpinionMs: 80,
+  runningMs: 88,
 } as const;
 
 const isPageSize = (value: number): boolean => value >= 512 && value <= 65_536 && (value & (value - 1)) === 0;
@@ -94,6 +101,8 @@ export function encodeLtxHeader(header: LtxHeader): Uint8Array<ArrayBuffer> {
   view.setBigUint64(at.firstTxid, BigInt(first));
   view.setBigUint64(at.lastTxid, BigInt(last));
   view.setBigUint64(at.timeMs, BigInt(timeMs));
+  view.setBigUint64(at.secondOpinionMs, BigInt(header.secondOpinionMs ?? 0));
+  view.setBigUint64(at.runningMs, BigInt(header.runningMs));
   if (entry === null) return bytes;
   view.setBigUint64(at.walPosition, BigInt(walPosition));
   view.setBigUint64(at.entryChecksum, entry.checksum);
@@ -117,5 +126,6 @@ export function parseLtxHeader(bytes: Uint8Array): Outcome<FoundHeader> {
   const isMarked = natural(at.walPosition) === walPosition && natural(at.walBytes) === 0 && Number.isSafeInteger(index);
   const entry = isMarked ? { index: logIndex(index), checksum: view.getBigUint64(at.entryChecksum) } : null;
   const hasDatabaseChecksums = (flags & noDatabaseChecksums) === 0;
-  return done({ pageSize, pageCount, first: txid(first), last: txid(last), timeMs, entry, hasDatabaseChecksums });
+  const times = { timeMs, secondOpinionMs: natural(at.secondOpinionMs) || null, runningMs: natural(at.runningMs) };
+  return done({ pageSize, pageCount, first: txid(first), last: txid(last), ...times, entry, hasDatabaseChecksums });
 }

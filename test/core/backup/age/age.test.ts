@@ -135,7 +135,16 @@ test("any beginning of a label can be read without a key", async () => {
 test.each([0, 3, 16_384, 16_385])("a node without a key learns what a file of %i pages has changed", async (count) => {
   const { signal } = new AbortController();
   const replica = new BackupReplica(new MemoryStore(() => 0).place, recipients);
-  const header = { first: txid(2), last: txid(2), pageSize: 512, pageCount: 40_000, timeMs: 7, entry: null };
+  const header = {
+    first: txid(2),
+    last: txid(2),
+    pageSize: 512,
+    pageCount: 40_000,
+    timeMs: 7,
+    secondOpinionMs: null,
+    runningMs: 0,
+    entry: null,
+  };
   const pages = new PageSet();
   pages.add(Uint32Array.from({ length: count }, (_, at) => 2 * at + 1));
   await replica.put(0, header, pages, streamOf(plain), signal);

@@ -22,7 +22,7 @@ test("tells what has changed since a version, and perhaps up to ten seconds more
   expect(pagesOf(history, 6)).toEqual([1, 5]);
   expect(pagesOf(history, 9)).toEqual([]);
   expect(pagesOf(history, 5)).toBeNull();
-  expect(history.newest).toEqual({ ...versionAt(9), timeMs: 9000 });
+  expect(history.newest).toEqual({ ...versionAt(9), timeMs: 9000, receivedMs: 10_000 });
 });
 
 test("a loaded database has changed every page", () => {

@@ -1,67 +1,16 @@
 import { describe, expect, test } from "vitest";
-import { LogShipper, type ShippingOptions } from "../../../../src/core/backup/log/log-shipper.ts";
-import { BackupReplica } from "../../../../src/core/backup/log/replica.ts";
 import { Prng } from "../../../../src/core/base/mod.ts";
 import { delay } from "../../../../src/core/ports/mod.ts";
 import { MemoryStore } from "./memory-store.ts";
-import { filesIn, headerOf, ModelLog, ModelNode, restore } from "./model-log.ts";
-import { VirtualTime } from "./virtual-time.ts";
-
-const time = new VirtualTime();
-const options: ShippingOptions = {
-  intervalMs: 1000,
-  snapshotIntervalMs: 24 * 3_600_000,
-  retentionMs: 24 * 3_600_000,
-  mayReplace: false,
-  isRestored: false,
-  historyBytesMax: 2 ** 20,
-};
-
-interface Shipping {
-  readonly shipper: LogShipper;
-  readonly lines: readonly string[];
-}
-
-function ship(store: MemoryStore, node: ModelNode, changes: Partial<ShippingOptions> = {}): Shipping {
-  const lines: string[] = [];
-  const log = { log: (_: string, text: string) => void lines.push(text) };
-  const shipper = new LogShipper(new BackupReplica(store.place), node, { ...options, ...changes }, { ...time, log });
-  shipper.start();
-  return { shipper, lines };
-}
-
-function leaderOf(log: ModelLog, index = 0, clusterId = "one"): ModelNode {
-  const node = new ModelNode(log, index, clusterId);
-  node.isLeading = true;
-  return node;
-}
-
-const write = (log: ModelLog, pgnos: readonly number[], pageCount: number): void =>
-  log.commit({ pgnos, pageCount }, time.nowMs);
-
-/** Checks that every state of level 0 can be restored, and was committed. Returns the entries to which they lead. */
-function checkReplica(store: MemoryStore, log: ModelLog): readonly number[] {
-  const changes = filesIn(store).filter(({ level }) => level === 0);
-  const indexes = changes.map((file) => {
-    const { entry, last, timeMs } = headerOf(store, file);
-    const index = entry?.index ?? 0;
-    expect(restore(store, last), `TXID ${last}`).toEqual(log.states[index]);
-    return { last, index, timeMs };
-  });
-  indexes.sort((left, right) => left.last - right.last);
-  for (const [at, { last, index, timeMs }] of indexes.entries()) {
-    const before = indexes[at - 1] ?? { last: last - 1, index: 0, timeMs: 0 };
-    expect([last, index > before.index, timeMs > before.timeMs]).toEqual([before.last + 1, true, true]);
-  }
-  return indexes.map(({ index }) => index);
-}
+import { filesIn, ModelLog, restore } from "./model-log.ts";
+import { checkReplica, copyOf, leaderOf, ship, shippedCluster, time, write } from "./shipping-fixture.ts";
 
 test("each interval with changes makes one file, and an idle one makes none", async () => {
   const [store, log] = [new MemoryStore(time.clock.nowMs), new ModelLog()];
   const node = leaderOf(log);
   const { shipper, lines } = ship(store, node);
   await time.pass(3_000);
-  expect(store.names("")).toEqual(["quolite-cluster", "quolite-probe"]);
+  expect(store.names("")).toEqual(["quolite-cluster", "quolite-presence", "quolite-probe"]);
   write(log, [1, 2, 3], 3);
   node.catchUp();
   await time.pass(3_000);
@@ -107,23 +56,6 @@ test("three nodes that all believe to lead make one chain without gaps, whatever
     expect(nodes.map(({ opened }) => opened)).toEqual([0, 0, 0]);
   }
 });
-
-/** Two nodes of one cluster. The first leads, and the replica has its changes. */
-async function shippedCluster() {
-  const [store, log] = [new MemoryStore(time.clock.nowMs), new ModelLog()];
-  const [leader, follower] = [leaderOf(log), new ModelNode(log)];
-  const shippers = [ship(store, leader).shipper, ship(store, follower).shipper];
-  write(log, [1], 50);
-  for (const node of [leader, follower]) node.catchUp();
-  await time.pass(2_000);
-  write(log, [7], 50);
-  for (const node of [leader, follower]) node.catchUp();
-  await time.pass(12_000);
-  const end = async (): Promise<void> => {
-    for (const shipper of shippers) await shipper.finish(0);
-  };
-  return { store, log, leader, follower, end };
-}
 
 const pagesIn = (store: MemoryStore, txid: number): number =>
   filesIn(store).find(({ level, last }) => level === 0 && last === txid)?.sizeBytes ?? 0;
@@ -192,15 +124,6 @@ test("an old leader that lags behind the replica ships nothing", async () => {
   expect(checkReplica(store, log)).toEqual([1, 2, 3]);
   await end();
 });
-
-/** Returns the leader of a cluster that starts from the state at `index`, and then makes some changes of its own. */
-function copyOf(log: ModelLog, index: number, changes: number, clusterId = "one") {
-  const own = log.copy(index);
-  const node = leaderOf(own, 0, clusterId);
-  for (let change = 0; change < changes; change++) write(own, [20 + change], 50);
-  node.catchUp();
-  return { own, node };
-}
 
 describe("a copy of a data directory", () => {
   test.each([
@@ -365,57 +288,6 @@ describe("the replica of another cluster", () => {
     await shipper.finish(0);
     await end();
   });
-});
-
-test("a restored cluster goes on with its replica, though it starts again while the old one still counts as alive", async () => {
-  const { store, log, leader, end } = await shippedCluster();
-  write(log, [9], 50);
-  leader.catchUp();
-  await time.pass(1_000);
-  await end();
-  const restored = (): ModelNode => {
-    const node = leaderOf(log, 0, "two");
-    node.catchUp();
-    return node;
-  };
-  const { shipper } = ship(store, restored(), { isRestored: true });
-  await time.pass(5_000);
-  expect(shipper.status).toMatchObject({ shipping: false });
-  await shipper.finish(0);
-  const again = ship(store, restored()).shipper;
-  await time.pass(30_000);
-  expect(again.status).toMatchObject({ shipping: false });
-  await time.pass(40_000);
-  expect(again.status).toMatchObject({ shipping: true });
-  await again.finish(0);
-  write(log, [9], 50);
-  const other = ship(store, leaderOf(log, 0, "three"));
-  await time.pass(90_000);
-  expect(other.shipper.status).toMatchObject({ error: expect.stringContaining("it belongs to the cluster two") });
-  await other.shipper.finish(0);
-});
-
-test("a restored cluster leaves the replica to an idle owner, and continues it once that has stopped", async () => {
-  const { store, log, end } = await shippedCluster();
-  await time.pass(100_000);
-  for (const [changes, runMs] of [
-    [0, 500],
-    [1, 200_000],
-  ] as const) {
-    const drill = ship(store, copyOf(log, 2, changes, "two").node, { isRestored: true }).shipper;
-    await time.pass(runMs);
-    expect(drill.status).toMatchObject({ shipping: false });
-    await drill.finish(5_000);
-    expect(await new Response(await store.get("quolite-cluster", null)).text()).toMatch(/^one\n/);
-  }
-  const { own, node } = copyOf(log, 2, 1, "two");
-  const { shipper } = ship(store, node);
-  await time.pass(60_000);
-  expect(checkReplica(store, log)).toEqual([1, 2]);
-  await end();
-  await time.pass(60_000);
-  expect(restore(store, 3)).toEqual(own.newest);
-  await shipper.finish(0);
 });
 
 test("a replica that is removed while it is written begins anew", async () => {
@@ -606,7 +478,7 @@ test("a store that is away costs no snapshot and no log line a second; afterward
   expect(leader.opened).toBe(0);
   store.next = () => "answered";
   await time.pass(15_000);
-  expect(checkReplica(store, log)).toEqual([2, 32]);
+  expect(checkReplica(store, log)).toEqual([1, 2, 32]);
   await end();
 });
 

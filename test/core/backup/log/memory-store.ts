@@ -51,8 +51,12 @@ export class MemoryStore implements ObjectStore {
     });
   }
 
-  async head(): Promise<null> {
-    return null;
+  head(key: string) {
+    return this.#call(`head ${key}`, () => {
+      const object = this.objects.get(key);
+      if (object === undefined) return null;
+      return { key, sizeBytes: object.bytes.length, modifiedMs: object.modifiedMs, metadata: new Map() };
+    });
   }
 
   async *list(prefix: string) {

@@ -132,6 +132,9 @@ export class ModelNode implements ShippedNode {
     return this.isLeading;
   }
 
+  isOnlyVoter = (): boolean => true;
+  readClocks: ShippedNode["readClocks"] = async () => [];
+
   async confirmLeadership(): Promise<boolean> {
     this.catchUp();
     return this.isLeading;

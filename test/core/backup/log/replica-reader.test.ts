@@ -12,8 +12,10 @@ import { expectedStates, ReplicaWorld } from "./replica-world.ts";
 const hasher = await createHasher();
 const { signal } = new AbortController();
 const timers = { soon: (run: () => void) => void setImmediate(run) };
+const clock = { nowMs: Date.now };
 const identity = new IdentityFile(new ReplicaWorld().files, "-identity", []);
-const readerOf = (place: ReplicaPlace): ReplicaReader => new ReplicaReader(place, identity, hasher, timers, signal);
+const readerOf = (place: ReplicaPlace): ReplicaReader =>
+  new ReplicaReader(place, identity, hasher, { clock, timers }, signal);
 const newest: RestoreTarget = { type: "newest" };
 
 interface Restored {
@@ -141,7 +143,17 @@ test("a damaged file is refused by its name, and restores do without it once it 
 const page = (letter: string, size = 512): Uint8Array => new Uint8Array(size).fill(letter.charCodeAt(0));
 
 function put(world: ReplicaWorld, level: number, header: Partial<LtxHeader>, pages: Pages): void {
-  const whole = { pageSize: 512, pageCount: 1, first: txid(1), last: txid(1), timeMs: 1, entry: null, ...header };
+  const whole = {
+    pageSize: 512,
+    pageCount: 1,
+    first: txid(1),
+    last: txid(1),
+    timeMs: 1,
+    secondOpinionMs: null,
+    runningMs: 0,
+    entry: null,
+    ...header,
+  };
   world.put(`ltx/${level}/${ltxName(whole.first, whole.last)}`, writeLtx(whole, pages));
 }
 

@@ -220,7 +220,15 @@ test("a file for a replica is packed piece by piece", async () => {
   const background = startBackground();
   const [pageSize, pages] = [512, new Uint8Array(1024).fill(7)];
   const range = { first: txid(1), last: txid(1) };
-  const header: LtxHeader = { ...range, pageSize, pageCount: 2, timeMs: 1, entry: null };
+  const header: LtxHeader = {
+    ...range,
+    pageSize,
+    pageCount: 2,
+    timeMs: 1,
+    secondOpinionMs: null,
+    runningMs: 0,
+    entry: null,
+  };
   const reader = new LtxReader(await createHasher());
   const messages: readonly ToBackground[] = [
     { type: "pack-begin", id: 3, header },

@@ -1,0 +1,206 @@
+import { describe, expect, test } from "vitest";
+import { MemoryStore } from "./memory-store.ts";
+import { ModelLog, restore } from "./model-log.ts";
+import { checkReplica, copyOf, leaderOf, ship, time, write } from "./shipping-fixture.ts";
+
+/** Starts a single node that has shipped two states. `kill` cuts it off from the store for good. */
+async function startOwner(options = {}) {
+  const [store, log] = [new MemoryStore(time.clock.nowMs), new ModelLog()];
+  const node = leaderOf(log);
+  const change = async (pgno: number): Promise<void> => {
+    write(log, [pgno], 50);
+    node.catchUp();
+    await time.pass(1_500);
+  };
+  const { shipper } = ship(store, node, options);
+  await change(1);
+  await change(2);
+  const kill = async (): Promise<void> => {
+    node.isLeading = false;
+    await shipper.finish(0);
+  };
+  return { store, log, node, shipper, change, kill };
+}
+
+/** Starts a cluster that was restored from the second state. */
+function startSuccessor(store: MemoryStore, log: ModelLog, clusterId = "two") {
+  const { own, node } = copyOf(log, 2, 0, clusterId);
+  const shipping = ship(store, node, { isRestored: true });
+  const startedMs = time.nowMs;
+  const change = (): void => {
+    write(own, [30], 50);
+    node.catchUp();
+  };
+  return { ...shipping, own, node, change, settledMs: shipping.shipper.settled().then(() => time.nowMs - startedMs) };
+}
+
+const ownerOf = async (store: MemoryStore) =>
+  (await new Response(await store.get("quolite-cluster", null)).text()).split("\n")[0];
+
+async function stop(shipper: { finish(limitMs: number): Promise<string | null> }): Promise<string | null> {
+  const finishing = shipper.finish(5_000);
+  await time.pass(10_000);
+  return finishing;
+}
+
+describe("a restored cluster whose predecessor is gone", () => {
+  test.each([
+    ["stopped in order", 100],
+    ["was killed a moment ago", 5_000],
+    ["was an older release", 16_000],
+  ])("ships its first write within a second if that %s", async (how, settledMsMax) => {
+    const owner = await startOwner();
+    await (how === "stopped in order" ? owner.shipper.finish(5_000) : owner.kill());
+    if (how === "was an older release") owner.store.objects.delete("quolite-presence");
+    const next = startSuccessor(owner.store, owner.log);
+    await time.pass(settledMsMax);
+    expect(await next.settledMs).toBeLessThanOrEqual(settledMsMax);
+    next.change();
+    await time.pass(1_000);
+    expect([restore(owner.store, 2), restore(owner.store, 3)]).toEqual([owner.log.newest, next.own.newest]);
+    expect(await stop(next.shipper)).toBeNull();
+  });
+
+  test("takes over from Litestream although its last file is dated in the future", async () => {
+    const owner = await startOwner();
+    await owner.kill();
+    for (const [key, object] of owner.store.objects)
+      if (key.startsWith("quolite-")) owner.store.objects.delete(key);
+      else owner.store.objects.set(key, { ...object, modifiedMs: time.nowMs + 86_400_000 });
+    const next = startSuccessor(owner.store, new ModelLog().copy(0));
+    next.change();
+    await time.pass(17_000);
+    expect(next.shipper.status).toMatchObject({ shipping: true });
+    await stop(next.shipper);
+  });
+
+  test("still takes over if it restarts while it waits, and then keeps other clusters out", async () => {
+    const owner = await startOwner();
+    const first = startSuccessor(owner.store, owner.log);
+    await time.pass(3_000);
+    await stop(first.shipper);
+    await owner.kill();
+    const again = ship(owner.store, copyOf(owner.log, 2, 1, "two").node).shipper;
+    await time.pass(10_000);
+    expect(again.status).toMatchObject({ shipping: true });
+    await stop(again);
+    const other = ship(owner.store, copyOf(owner.log, 2, 1, "three").node).shipper;
+    await time.pass(90_000);
+    expect(other.status).toMatchObject({ error: expect.stringContaining("it belongs to the cluster two") });
+    await stop(other);
+  });
+});
+
+describe("a restored cluster beside a running owner", () => {
+  test("uploads nothing, reports that, and returns an error when it stops with changes", async () => {
+    const owner = await startOwner();
+    const drill = startSuccessor(owner.store, owner.log);
+    await time.pass(2_000);
+    expect(await drill.settledMs).toBeLessThan(2_000);
+    drill.change();
+    await time.pass(100_000);
+    expect(drill.shipper.status).toMatchObject({
+      shipping: false,
+      error: expect.stringContaining("the cluster one is still running"),
+      lacks_since: expect.any(String),
+    });
+    expect(drill.shipper.lagMs).toBe(100_000);
+    expect(await stop(drill.shipper)).toMatch(/^memory lacks the changes since /);
+    expect([await ownerOf(owner.store), checkReplica(owner.store, owner.log)]).toEqual(["one", [1, 2]]);
+    await stop(owner.shipper);
+  });
+
+  test("is refused even while the owner's upload hangs", async () => {
+    const owner = await startOwner();
+    const upload = Promise.withResolvers<"answered">();
+    owner.store.next = (call) => (call.startsWith("put ltx/0/") ? upload.promise : "answered");
+    await owner.change(3);
+    const drill = startSuccessor(owner.store, owner.log);
+    drill.change();
+    await time.pass(60_000);
+    expect(await ownerOf(owner.store)).toBe("one");
+    upload.resolve("answered");
+    await stop(drill.shipper);
+    await stop(owner.shipper);
+  });
+
+  test("leaves the replica alone during the owner's restart if it has no changes, and stops without an error", async () => {
+    const owner = await startOwner();
+    const drill = startSuccessor(owner.store, owner.log);
+    await time.pass(5_000);
+    await stop(owner.shipper);
+    const restarted = ship(owner.store, leaderOf(owner.log, 2)).shipper;
+    await time.pass(60_000);
+    expect([await ownerOf(owner.store), await stop(drill.shipper)]).toEqual(["one", null]);
+    await stop(restarted);
+  });
+
+  test("leaves the replica alone when the leader of several voters stops", async () => {
+    const owner = await startOwner();
+    owner.node.isOnlyVoter = () => false;
+    const drill = startSuccessor(owner.store, owner.log);
+    drill.change();
+    await time.pass(5_000);
+    await owner.shipper.finish(5_000);
+    await time.pass(4_000);
+    const nextLeader = ship(owner.store, leaderOf(owner.log, 2)).shipper;
+    await time.pass(60_000);
+    expect(await ownerOf(owner.store)).toBe("one");
+    await stop(drill.shipper);
+    await stop(nextLeader);
+  });
+
+  test.each([
+    ["stops in order", 1_000],
+    ["is killed", 10_000],
+  ])("ships its changes once the owner %s", async (how, withinMs) => {
+    const owner = await startOwner();
+    const next = startSuccessor(owner.store, owner.log);
+    next.change();
+    await time.pass(12_000);
+    await (how === "is killed" ? owner.kill() : owner.shipper.finish(5_000));
+    await time.pass(withinMs);
+    expect(restore(owner.store, 3)).toEqual(next.own.newest);
+    expect(next.lines.join()).not.toContain("without the last changes");
+    await stop(next.shipper);
+  });
+
+  test.each(["stops in order", "is killed"])("ships while it stops if the owner %s just after it", async (how) => {
+    const owner = await startOwner();
+    const next = startSuccessor(owner.store, owner.log);
+    next.change();
+    await time.pass(12_000);
+    const finishing = next.shipper.finish(5_000);
+    await time.pass(1_500);
+    await (how === "is killed" ? owner.kill() : owner.shipper.finish(5_000));
+    await time.pass(9_000);
+    expect([await finishing, restore(owner.store, 3)]).toEqual([null, next.own.newest]);
+  });
+
+  test("names the restore point with the writes that the owner accepted after the restore", async () => {
+    const owner = await startOwner();
+    const next = startSuccessor(owner.store, owner.log);
+    next.change();
+    await owner.change(3);
+    await stop(owner.shipper);
+    expect(next.lines.join()).toContain("previous owner, which remain in the restore point 0000000000000003");
+    expect([restore(owner.store, 3), restore(owner.store, 4)]).toEqual([owner.log.newest, next.own.newest]);
+    await stop(next.shipper);
+  });
+});
+
+test("a restored cluster that has lost the replica to its own successor never takes it back", async () => {
+  const owner = await startOwner();
+  await stop(owner.shipper);
+  const second = startSuccessor(owner.store, owner.log);
+  await time.pass(2_000);
+  second.node.isLeading = false;
+  const third = startSuccessor(owner.store, owner.log, "three");
+  await time.pass(10_000);
+  second.node.isLeading = true;
+  second.change();
+  await stop(third.shipper);
+  await time.pass(120_000);
+  expect(second.shipper.status).toMatchObject({ error: expect.stringContaining("it belongs to the cluster three") });
+  await stop(second.shipper);
+});

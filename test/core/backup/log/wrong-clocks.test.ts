@@ -1,0 +1,189 @@
+import { describe, expect, test } from "vitest";
+import { planRestore } from "../../../../src/core/backup/log/replica-plan.ts";
+import { Prng } from "../../../../src/core/base/mod.ts";
+import { MemoryStore } from "./memory-store.ts";
+import { filesIn, headerOf, ModelLog, restore } from "./model-log.ts";
+import { leaderOf, ship, time } from "./shipping-fixture.ts";
+
+const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
+const stepMs = 20_000;
+
+/** The clocks that a leader can compare with its own. */
+type Others = "none" | "the store" | "two members";
+
+/** A leader that makes one restore point in each step. Its clock and the store's can be set wrong. */
+class Cluster {
+  readonly errorsMs = { node: 0, store: 0 };
+  readonly store = new MemoryStore(() => time.nowMs + this.errorsMs.store);
+  readonly log = new ModelLog();
+  /** The true time of each change. */
+  readonly changedMs: number[] = [];
+  readonly #clock = { ...time.clock, nowMs: () => time.nowMs + this.errorsMs.node };
+  readonly #others: Others;
+  readonly #retentionMs: number;
+  node = leaderOf(this.log);
+  shipping: ReturnType<typeof ship> | null = null;
+
+  constructor(others: Others, retentionMs = dayMs) {
+    this.#others = others;
+    this.#retentionMs = retentionMs;
+    if (others !== "the store") this.store.head = async () => null;
+  }
+
+  async restart(downtimeMs = 0): Promise<this> {
+    await this.stop();
+    await time.pass(downtimeMs);
+    this.node = leaderOf(this.log, this.log.frames.length);
+    const member = { offsetMs: 0, mayBeOwn: false };
+    if (this.#others === "two members") this.node.readClocks = async () => [member, member];
+    const options = { intervalMs: stepMs / 2, snapshotIntervalMs: minuteMs, retentionMs: this.#retentionMs };
+    this.shipping = ship(this.store, this.node, options, this.#clock);
+    return this;
+  }
+
+  async stop(): Promise<void> {
+    await this.shipping?.shipper.finish(5_000);
+  }
+
+  async run(steps: number): Promise<void> {
+    for (let step = 0; step < steps; step++) {
+      this.log.commit({ pgnos: [1], pageCount: 2 }, this.#clock.nowMs());
+      this.changedMs.push(time.nowMs);
+      this.node.catchUp();
+      await time.pass(stepMs);
+    }
+  }
+
+  /** Restores to a moment between each change and the next. A state that has been compacted away counts as the one before it. */
+  async restores(): Promise<readonly ("right" | "refused" | "wrong")[]> {
+    const files = filesIn(this.store);
+    const headers = new Map(files.map((file) => [file.key, headerOf(this.store, file)]));
+    const headersOf = async (some: readonly { key: string }[]) => some.map(({ key }) => headers.get(key) ?? null);
+    const results = this.changedMs.map(async (changedMs, at) => {
+      const target = { type: "time", timeMs: changedMs + stepMs / 2 } as const;
+      const plan = await planRestore(files, target, { nowMs: time.nowMs, headersOf });
+      const expected = Math.max(...files.map(({ last }) => last).filter((last) => last <= at + 1));
+      return plan.ok ? (plan.value.txid === expected ? "right" : "wrong") : "refused";
+    });
+    return Promise.all(results);
+  }
+
+  /** The true age of the oldest state that can be restored. */
+  get historyMs(): number {
+    const oldest = Math.min(...filesIn(this.store).flatMap(({ level, last }) => (level === 9 ? last : [])));
+    expect(restore(this.store, oldest)).toEqual(this.log.states[oldest]);
+    return time.nowMs - (this.changedMs[oldest - 1] ?? 0);
+  }
+}
+
+const errors = [
+  ["ahead", 4 * dayMs],
+  ["behind", -4 * dayMs],
+] as const;
+
+describe.each(errors)("a leader whose clock is %s", (direction, errorMs) => {
+  test.each<Others>(["the store", "two members"])(
+    "dates restore points by %s, and reports the error",
+    async (others) => {
+      const cluster = await new Cluster(others).restart();
+      await cluster.run(4);
+      cluster.errorsMs.node = errorMs;
+      await cluster.run(4);
+      const warning = expect.stringContaining(`this node's clock is 96h0m0s ${direction}`);
+      expect(cluster.shipping?.shipper.status).toMatchObject({ clock_warning: warning });
+      expect(cluster.shipping?.lines).toContainEqual(warning);
+      cluster.errorsMs.node = 0;
+      await cluster.run(4);
+      expect(cluster.shipping?.shipper.status).not.toHaveProperty("clock_warning");
+      expect(await cluster.restores()).toEqual(Array(12).fill("right"));
+      await cluster.stop();
+    },
+  );
+
+  test("keeps all restore points before and after a brief jump without any other clock", async () => {
+    const cluster = await new Cluster("none").restart();
+    for (const nodeMs of [0, errorMs, 0]) {
+      cluster.errorsMs.node = nodeMs;
+      await cluster.run(4);
+    }
+    await time.pass(1_000);
+    const results = await cluster.restores();
+    expect(results).not.toContain("wrong");
+    expect([...results.slice(0, 3), ...results.slice(8)]).toEqual(Array(7).fill("right"));
+    await cluster.stop();
+  });
+
+  test.each<Others>(["none", "the store", "two members"])(
+    "deletes and misdates nothing if it starts that way, with other clocks: %s",
+    async (others) => {
+      const cluster = await new Cluster(others).restart();
+      for (const nodeMs of [0, errorMs, 0]) {
+        cluster.errorsMs.node = nodeMs;
+        await cluster.restart();
+        await cluster.run(5);
+      }
+      const results = await cluster.restores();
+      if (others === "two members") expect(results).toEqual(Array(15).fill("right"));
+      expect(results).not.toContain("wrong");
+      expect(cluster.historyMs).toBe(15 * stepMs);
+      await cluster.stop();
+    },
+  );
+
+  test("keeps the whole retention, and goes on pruning, if the error lasts", async () => {
+    const cluster = await new Cluster("none", 20 * minuteMs).restart();
+    await cluster.run(30);
+    cluster.errorsMs.node = errorMs;
+    for (let steps = 31; steps < 130; steps++) {
+      await cluster.run(1);
+      expect(cluster.historyMs).toBeGreaterThanOrEqual(Math.min(20 * minuteMs, steps * stepMs));
+    }
+    expect(cluster.historyMs).toBeLessThan(25 * minuteMs);
+    await cluster.stop();
+  });
+});
+
+test("a single node accepts a correction of its clock within 15 minutes", async () => {
+  const cluster = new Cluster("none");
+  cluster.errorsMs.node = -dayMs;
+  await (await cluster.restart()).run(3);
+  cluster.errorsMs.node = 0;
+  await cluster.run(50);
+  const results = await cluster.restores();
+  expect(results).not.toContain("wrong");
+  expect(results.slice(-5)).toEqual(Array(5).fill("right"));
+  await cluster.stop();
+});
+
+test.each<[Others, number]>([
+  ["two members", 2],
+  ["none", 13],
+])("a node that runs only briefly each day prunes its snapshots, with other clocks: %s", async (others, countMax) => {
+  const cluster = new Cluster(others, 20 * hourMs);
+  for (let day = 0; day < 20; day++) await (await cluster.restart(dayMs)).run(1);
+  expect(cluster.store.names("ltx/9/").length).toBeLessThanOrEqual(countMax);
+  await cluster.stop();
+});
+
+test("whenever one clock is wrong for a while, no restore by time returns another state and no history is lost", async () => {
+  const counts = { right: 0, refused: 0, wrong: 0 };
+  for (let seed = 1; seed <= Number(process.env.SEEDS ?? 24); seed++) {
+    const random = new Prng(seed);
+    const pick = <T>(choices: readonly T[]): T => choices[random.word() % choices.length] as T;
+    const cluster = await new Cluster(pick<Others>(["none", "the store", "two members"]), 10 * minuteMs).restart();
+    const whose = pick(["node", "node", "store"] as const);
+    const errorMs = pick([2 * minuteMs, 3 * hourMs, 400 * dayMs]) * pick([1, -1]);
+    for (const phaseMs of [0, errorMs, 0]) {
+      cluster.errorsMs[whose] = phaseMs;
+      if (pick([true, false, false])) await cluster.restart(pick([0, minuteMs]));
+      await cluster.run(pick([1, 3, 8, 20]));
+    }
+    const results = await cluster.restores();
+    expect(results, `seed ${seed}`).not.toContain("wrong");
+    const allMs = time.nowMs - (cluster.changedMs[0] ?? 0);
+    expect(cluster.historyMs, `seed ${seed}`).toBeGreaterThanOrEqual(Math.min(allMs, 10 * minuteMs));
+    for (const result of results) counts[result]++;
+    await cluster.stop();
+  }
+  expect(counts.right).toBeGreaterThan(2 * counts.refused);
+});
