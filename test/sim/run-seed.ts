@@ -180,7 +180,10 @@ class Run {
       safety: this.#safety,
       audits: () => this.#audits,
     };
-    this.#machines = options.nodes.map((node) => new Machine(site, node, options.faults));
+    this.#machines = options.nodes.map((node, at) => {
+      const hasRightClock = options.hasOneWrongClock && at > 0;
+      return new Machine(site, node, hasRightClock ? { ...options.faults, clockMs: null } : options.faults);
+    });
     this.#operator = new Operator(world, tides, this.#machines, this.#safety, options.topology, options.operator);
     this.#weather = new Weather(world, tides, this.#network, this.#machines, this.#safety, options.weather, (name) =>
       this.#rush(name),
@@ -286,7 +289,9 @@ class Run {
     this.#streamClients.judge(this.#received);
     const lostBefore = Math.max(...this.#machines.map(({ node }) => node.changesLostBefore));
     this.#webhook.judge(this.#streamClients.commits, lostBefore);
-    this.#replica?.judge();
+    const { faults, hasOneWrongClock, retentionMs } = this.#options;
+    this.#replica?.judge(faults.clockMs === null);
+    await this.#replica?.judgeTimes(this.#world, retentionMs, faults.clockMs !== null && !hasOneWrongClock);
     this.#judgeBounds();
     await this.#sufferDisasters();
   }

@@ -99,6 +99,7 @@ export const sometimes: readonly string[] = [
   "file of level 2 shipped",
   "file of level 9 shipped",
   "file of the replica removed",
+  "replica restored by time",
   "name of a file taken",
   "answer of the store lost",
   "store away",

@@ -76,6 +76,9 @@ export interface SwarmOptions {
   readonly storeAwayMs: number | null;
   /** Whether nodes ship their log to the store. */
   readonly isShipping: boolean;
+  readonly retentionMs: number;
+  /** Whether the clock of the first node jumps, and no other. Backups must then keep the true time. */
+  readonly hasOneWrongClock: boolean;
   /** Whether nodes send the changes of rows to a webhook. */
   readonly hasWebhook: boolean;
   readonly tempo: TickTiming;
@@ -103,6 +106,7 @@ export interface Wishes {
   /** Features that every seed uses. Otherwise half of the seeds or more do without each, and all without overtaken reads. */
   readonly uses?: readonly (
     | "shipping"
+    | "one wrong clock"
     | "webhook"
     | "streams"
     | "live queries"
@@ -193,7 +197,10 @@ function drawTopology(dice: Dice, wishes: Wishes): Topology {
   return { ...topology, voters: wishes.voters ?? topology.voters, replicas: wishes.replicas ?? topology.replicas };
 }
 
-type ShippingOptions = Pick<SwarmOptions, "isShipping" | "hasWebhook" | "store" | "storeAwayMs">;
+type ShippingOptions = Pick<
+  SwarmOptions,
+  "isShipping" | "retentionMs" | "hasOneWrongClock" | "hasWebhook" | "store" | "storeAwayMs"
+>;
 
 /** Draws whether the log is shipped, the flags for that, and the store's faults. */
 function drawShipping(dice: Dice, { uses = [] }: Wishes): ShippingOptions & { readonly flags: readonly string[] } {
@@ -202,8 +209,9 @@ function drawShipping(dice: Dice, { uses = [] }: Wishes): ShippingOptions & { re
     "-replicate=gs://replica/db",
     `-replicate-interval=${dice.pick(["100ms", "1s"])}`,
     `-replicate-snapshot-interval=${dice.pick(["2s", "20s", "24h"])}`,
-    `-replicate-retention=${dice.pick(["0s", "10s", "24h"])}`,
   ];
+  const retentionMs = dice.pick([0, 10_000, 600_000]);
+  flags.push(`-replicate-retention=${retentionMs}ms`);
   const store = {
     delayMs: dice.pick([1, 50, 500]),
     refusedChance: dice.pick([0, 0, 0.02, 0.2]),
@@ -211,7 +219,8 @@ function drawShipping(dice: Dice, { uses = [] }: Wishes): ShippingOptions & { re
   };
   const storeAwayMs = dice.pick([null, null, 6_000, 30_000]);
   const hasWebhook = dice.chance(0.3) || uses.includes("webhook");
-  return { isShipping, flags: isShipping ? flags : [], store, storeAwayMs, hasWebhook };
+  const hasOneWrongClock = isShipping && (dice.chance(0.4) || uses.includes("one wrong clock"));
+  return { isShipping, retentionMs, hasOneWrongClock, flags: isShipping ? flags : [], store, storeAwayMs, hasWebhook };
 }
 
 /** Draws the options. Those of shipping, transactions and serving threads have dice of their own, so they leave the others alone. */
@@ -332,7 +341,7 @@ export function drawOptions(
       ioErrorMs: rate(0.3, [2_000, 10_000]),
       fullDiskMs: rate(0.3, [2_000, 10_000]),
       slowDiskMs: rate(0.3, [1_000, 5_000]),
-      clockMs: rate(0.3, [500, 5_000]),
+      clockMs: rate(0.3, [500, 5_000]) ?? (shipping.hasOneWrongClock ? 5_000 : null),
       pauseMs: rate(0.3, [200, 2_000]),
       stopMs: rate(0.3, [2_000, 10_000]),
       rotChance: dice.pick([0, 0, 0.3]),

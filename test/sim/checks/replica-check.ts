@@ -1,3 +1,4 @@
+import { clockToleranceMs } from "../../../src/core/backup/log/backup-clock.ts";
 import {
   chainOf,
   changesLevel,
@@ -10,8 +11,9 @@ import { type LtxHeader, parseLtxHeader } from "../../../src/core/storage/ltx/mo
 import { pageHash } from "../../../src/core/storage/pages/mod.ts";
 import { replicaFile, restoreDatabase } from "../../core/backup/log/restored-database.ts";
 import type { SimulatedStore } from "../world/simulated-store.ts";
-import { Violation } from "../world/world.ts";
+import { Violation, type World } from "../world/world.ts";
 import type { ReceivedEntries } from "./log-follower.ts";
+import { RestorePoints } from "./restore-points.ts";
 
 /** The replica of the cluster, compared with its committed log. */
 export class ReplicaCheck {
@@ -34,7 +36,7 @@ export class ReplicaCheck {
   }
 
   /** Every state of the replica can be restored, was committed, and none is missing. */
-  judge(): void {
+  judge(hasRightClocks: boolean): void {
     const files = this.#files;
     const oldest = Math.min(...files.filter(({ level }) => level === snapshotLevel).map(({ last }) => last));
     for (const through of new Set(files.map(({ last }) => last))) {
@@ -54,16 +56,28 @@ export class ReplicaCheck {
     for (const [at, { key, last }] of changes.entries()) {
       const before = changes[at - 1];
       if (before === undefined) continue;
-      // Changes are removed once level 2 has had them for a while, or sooner if a clock jumps.
+      // Changes are removed once level 2 has had them for a while.
       for (let missing = before.last + 1; missing < last; missing++)
         if (!files.some((file) => file.level === 2 && file.first <= missing && file.last >= missing))
           fail(`TXID ${missing} is missing between ${before.last} and ${last}`);
       const [older, newer] = [this.#headerOf(before.key), this.#headerOf(key)];
-      if ((newer.entry?.index ?? 0) <= (older.entry?.index ?? 0) || newer.timeMs <= older.timeMs)
+      // Times go back only after one that was clearly wrong, so that the error doesn't spread.
+      const isOutOfOrder =
+        newer.timeMs <= older.timeMs && (hasRightClocks || older.timeMs - newer.timeMs < clockToleranceMs);
+      if ((newer.entry?.index ?? 0) <= (older.entry?.index ?? 0) || isOutOfOrder)
         fail(
           `TXID ${last} of entry ${newer.entry?.index} (${newer.timeMs}) follows entry ${older.entry?.index} (${older.timeMs})`,
         );
     }
+  }
+
+  /** Checks the retention, and unless several clocks may have been wrong, the restores by time. */
+  async judgeTimes(world: World, retentionMs: number, hasSeveralWrongClocks: boolean): Promise<void> {
+    const points = new RestorePoints(this.#store);
+    points.judgeRetention(retentionMs);
+    if (hasSeveralWrongClocks) return;
+    const restores = await points.judgeTimes(this.#files, (key) => this.#headerOf(key), world.nowMs);
+    if (restores > 0) world.coverage.hit("replica restored by time");
   }
 
   #restore(through: number): ReturnType<typeof restoreDatabase> {

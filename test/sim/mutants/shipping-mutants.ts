@@ -20,4 +20,22 @@ export const shippingMutants: readonly Mutant[] = [
     where: { ...three, uses: ["shipping"] },
     seedsMax: 80,
   },
+  {
+    name: "retention-by-time-of-day",
+    about: "a clock that jumps ahead deletes restore points",
+    file: "src/core/backup/log/retention.ts",
+    from: "if (Math.min(...agesMs) >= ageMs)",
+    to: "if (this.#deps.clock.nowMs() - header.timeMs >= ageMs)",
+    where: { ...alone, uses: ["shipping", "one wrong clock"] },
+    seedsMax: 80,
+  },
+  {
+    name: "backups-dated-by-one-clock",
+    about: "a restore by time returns another state after the leader's clock has jumped",
+    file: "src/core/backup/log/backup-clock.ts",
+    from: "this.#offsetMs = clocksAgree(offsetMs, ownMs) ? ownMs : offsetMs;",
+    to: "this.#offsetMs = ownMs + 0 * offsetMs;",
+    where: { ...alone, uses: ["shipping", "one wrong clock"] },
+    seedsMax: 80,
+  },
 ];

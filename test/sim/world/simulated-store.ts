@@ -6,6 +6,7 @@ import {
   type HttpClientResponse,
 } from "../../../src/core/ports/mod.ts";
 import type { Dice } from "./dice.ts";
+import { wallStartMs } from "./simulated-node.ts";
 import type { Thread } from "./thread.ts";
 import { Violation, type World } from "./world.ts";
 
@@ -35,6 +36,9 @@ const none: Answer = { status: 404, body: {} };
 /** Google Cloud Storage with one bucket, as far as nodes use its API, and the service that gives them tokens. */
 export class SimulatedStore {
   readonly objects = new Map<string, StoredObject>();
+  /** When each object was last stored and removed, in the simulation's time. */
+  readonly uploadedMs = new Map<string, number>();
+  readonly removedMs = new Map<string, number>();
   readonly #world: World;
   readonly #dice: Dice;
   readonly #rates: StoreRates;
@@ -108,10 +112,12 @@ export class SimulatedStore {
     if (object === undefined) return none;
     if (method === "DELETE") {
       this.objects.delete(name);
+      this.removedMs.set(name, this.#world.nowMs);
       this.#world.detail("store", `removes ${name}`);
       this.#world.coverage.hit("file of the replica removed");
       return { status: 204, body: {} };
     }
+    if (query.get("alt") !== "media") return { status: 200, body: describe(name, object) };
     const [, from = "0", to = ""] = /^bytes=(\d+)-(\d*)$/.exec(headers.range ?? "") ?? [];
     return { status: 200, body: object.bytes.slice(Number(from), to === "" ? undefined : Number(to) + 1) };
   }
@@ -138,6 +144,7 @@ export class SimulatedStore {
       return { status: 412, body: {} };
     }
     this.objects.set(name, { bytes: body.slice(contentAt, contentEnd), updatedMs: this.#world.nowMs, metadata });
+    this.uploadedMs.set(name, this.#world.nowMs);
     const level = /\/ltx\/(\d)\//.exec(name)?.[1];
     if (level !== undefined) this.#world.coverage.hit(`file of level ${level} shipped`);
     this.#world.detail("store", `has ${name}`);
@@ -148,14 +155,13 @@ export class SimulatedStore {
     const items = [...this.objects]
       .filter(([name]) => name.startsWith(prefix) && !name.slice(prefix.length).includes("/"))
       .sort(([left], [right]) => (left < right ? -1 : 1))
-      .map(([name, { bytes, updatedMs, metadata }]) => ({
-        name,
-        size: `${bytes.length}`,
-        updated: new Date(updatedMs).toISOString(),
-        metadata,
-      }));
+      .map(([name, object]) => describe(name, object));
     return { status: 200, body: { items } };
   }
+}
+
+function describe(name: string, { bytes, updatedMs, metadata }: StoredObject): object {
+  return { name, size: `${bytes.length}`, updated: new Date(wallStartMs + updatedMs).toISOString(), metadata };
 }
 
 function copyOf({ body }: HttpClientRequest): Uint8Array {
