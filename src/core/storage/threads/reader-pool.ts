@@ -200,7 +200,10 @@ export class ReaderPool {
 
   /** Flow control: called when the client has consumed a chunk of the stream. */
   credit(id: RequestId): void {
-    for (const reader of this.#readers.values()) reader.credit(id);
+    // Runtimes handle a thread's messages until none is left, so an immediate credit would let one stream starve all sockets and timers.
+    this.#timers.soon(() => {
+      for (const reader of this.#readers.values()) reader.credit(id);
+    });
   }
 
   /** Opens a session on the newest snapshot, on the main thread if possible. Returns null if the pool is closed. */

@@ -168,6 +168,7 @@ export class PoolWorld {
   readonly pool: ReaderPool;
   nowMs = 0;
   mayBeFull = false;
+  soon = (run: () => void): void => run();
   #timers: { readonly atMs: number; readonly run: () => void }[] = [];
   #lastRequest = 0;
 
@@ -203,7 +204,7 @@ export class PoolWorld {
               this.#timers = this.#timers.filter((one) => one !== timer);
             };
           },
-          soon: (run) => run(),
+          soon: (run) => this.soon(run),
         },
         clock: { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs },
       },

@@ -215,6 +215,16 @@ describe("streams", () => {
     expect(read.told).toEqual(["stream", "chunk 5", "chunk 6", "end"]);
   });
 
+  test("credit waits for the event loop's next turn, so that a fast client can't starve other work", () => {
+    const { world, read, credits } = streaming(3);
+    const deferred: (() => void)[] = [];
+    world.soon = (run) => void deferred.push(run);
+    world.pool.credit(read.id);
+    expect(credits()).toBe(4);
+    for (const run of deferred) run();
+    expect(credits()).toBe(5);
+  });
+
   test("empty chunks reach the client, which returns their credit", () => {
     const { read, thread } = streaming(0);
     thread.say({ type: "chunk", id: read.id, bytes: bytes(0), state: "more" });
