@@ -1,17 +1,16 @@
 import { goDuration, goTime } from "../../base/mod.ts";
 import { type Clock, delay, type Logger, type Timers, unlessAborted, withTimeLimit } from "../../ports/mod.ts";
 import type { CommittedEntry, DatabaseVersion, PlainObject } from "../../service/mod.ts";
-import { type LtxHeader, txidText } from "../../storage/ltx/mod.ts";
 import { ArchivePlan } from "./archive-plan.ts";
 import { BackupClock, type ClockReading } from "./backup-clock.ts";
 import type { FilePacker } from "./file-body.ts";
 import { Lineage, type LineageNode } from "./lineage.ts";
+import { allPages } from "./page-set.ts";
 import type { BackupReplica } from "./replica.ts";
-import { newestOf, type ReplicaFile, snapshotLevel } from "./replica-files.ts";
 import { ShippingReport } from "./shipping-report.ts";
 import { ShippingSession } from "./shipping-session.ts";
-import { answerMs, type ClaimState, defendEveryMs, type Recovery, Succession, slowAnswerMs } from "./succession.ts";
-import { type Takeover, takeOver } from "./takeover.ts";
+import { answerMs, defendEveryMs, type Recovery, Succession, slowAnswerMs } from "./succession.ts";
+import { type OwnedReplica, Takeover } from "./takeover.ts";
 
 /** The node whose commits are shipped. */
 export interface ShippedNode extends LineageNode {
@@ -49,14 +48,6 @@ interface ShippingPorts {
 const pauseMsMax = 10_000;
 /** A step that takes this long is logged, because a request to a hanging store takes minutes to time out. */
 const slowMs = 30_000;
-/** Delay before rechecking a backup replica that belongs to another cluster. */
-const foreignPauseMs = 60_000;
-/** The shorter delay used when this cluster may take over as soon as the other one stops writing. */
-const busyPauseMs = 10_000;
-/** Another cluster's backup replica counts as abandoned after this long without an upload. */
-const silenceMsMin = 60_000;
-/** How often a restored cluster checks whether the owner is gone. */
-const successorPauseMs = 500;
 /** A store that takes longer to tell its time is ignored, because the reading would be inexact. */
 const readClockMsMax = 2_000;
 /** Delay before rechecking an unsuitable store, which may have been upgraded. */
@@ -79,13 +70,10 @@ export class LogShipper {
   readonly #closing = new AbortController();
   readonly #lineage: Lineage;
   readonly #succession: Succession;
+  readonly #takeover: Takeover;
   readonly #time: BackupClock;
   /** The log index after the restore from this backup replica. 0 if there was none, and once this cluster owns the replica. */
   #restoredIndex = 0;
-  /** Whether this restored cluster has yet to take the backup replica over. */
-  #isSuccessor: boolean;
-  /** The newest TXID of another writer, and the monotonic time at which this node first saw it. */
-  #lastUpload = { txid: 0, atMs: 0 };
   /** Null unless this node is the leader and has read the backup replica's position. */
   #session: ShippingSession | null = null;
   #isProbed = false;
@@ -109,12 +97,9 @@ export class LogShipper {
     this.#confirmedMs = ports.clock.monotonicMs();
     this.#report = new ShippingReport(replica.name, ports.clock, ports.log);
     this.#succession = new Succession(replica, ports.clock, this.#closing.signal);
-    this.#time = new BackupClock(
-      ports.clock,
-      async () => (await Promise.all([node.readClocks(), this.#readStoreClock()])).flat(),
-      (text) => this.#report.say(text),
-    );
-    this.#isSuccessor = options.isRestored;
+    const say = (text: string): void => this.#report.say(text);
+    const readClocks = async () => (await Promise.all([node.readClocks(), this.#readStoreClock()])).flat();
+    this.#time = new BackupClock(ports.clock, readClocks, say);
     const restored = options.isRestored ? node.snapshots.open() : null;
     restored?.release();
     this.#restoredIndex = restored?.index ?? 0;
@@ -124,6 +109,10 @@ export class LogShipper {
         this.#session = null;
       },
     });
+    const { clock } = ports;
+    const { signal } = this.#closing;
+    const deps = { replica, lineage: this.#lineage, succession: this.#succession, clock, signal, say };
+    this.#takeover = new Takeover({ ...deps, mayReplace: options.mayReplace }, options.isRestored);
   }
 
   start(): void {
@@ -139,7 +128,7 @@ export class LogShipper {
   async settled(): Promise<void> {
     const { clock, timers } = this.#ports;
     const endMs = clock.monotonicMs() + slowAnswerMs + answerMs;
-    const isOpen = (): boolean => this.#isSuccessor && !this.#succession.wasRefused && this.failures === 0;
+    const isOpen = (): boolean => this.#takeover.isSuccessor && !this.#succession.wasRefused && this.failures === 0;
     while (isOpen() && this.#node.isOnlyVoter() && clock.monotonicMs() < endMs && !this.#finishing.signal.aborted)
       await delay(timers, 50);
   }
@@ -151,7 +140,9 @@ export class LogShipper {
   async finish(limitMs: number): Promise<string | null> {
     const { signal } = this.#closing;
     this.#finishing.abort();
-    const cancel = this.#ports.timers.after(limitMs + (this.#isSuccessor ? answerMs : 0), () => this.#closing.abort());
+    const cancel = this.#ports.timers.after(limitMs + (this.#takeover.isSuccessor ? answerMs : 0), () =>
+      this.#closing.abort(),
+    );
     await this.#running;
     // Other voters go on shipping. If this fails, a successor waits a few seconds longer.
     if (this.#session !== null && this.#node.isOnlyVoter() && !signal.aborted)
@@ -188,7 +179,7 @@ export class LogShipper {
       const beganMs = clock.monotonicMs();
       const stepMs = await this.#step();
       // The owner may be stopping too.
-      const awaitsOwner = this.#isSuccessor && this.#oldestMs !== null;
+      const awaitsOwner = this.#takeover.isSuccessor && this.#oldestMs !== null;
       if (this.#closing.signal.aborted || (isLast && stepMs > 0 && !awaitsOwner)) return;
       pauseMs = Math.max(0, beganMs + stepMs - clock.monotonicMs());
     }
@@ -284,109 +275,32 @@ export class LogShipper {
 
   /** Reads the backup replica's position. If this node can't continue from it yet, returns the delay until the next check. */
   async #takeOver(): Promise<ShippingSession | number> {
-    const replica = this.#replica;
-    const { signal } = this.#closing;
-    const { clusterId } = this.#node;
-    const owner = await replica.owner(signal);
-    const isOwn = owner.clusterId === clusterId;
-    this.#isSuccessor ||= !isOwn && owner.successorId === clusterId;
-    const isSuccessor = !isOwn && this.#isSuccessor;
-    const presence = isSuccessor ? await replica.presence(owner.clusterId, signal) : "unknown";
     const need = this.#oldestMs === null ? "none" : this.#finishing.signal.aborted ? "stopping" : "changes";
-    const isGone =
-      isSuccessor && (owner.clusterId === null || (await this.#succession.isOwnerGone(clusterId, presence, need)));
-    // This wait may last for days, so it lists no files.
-    if (isSuccessor && !isGone && this.#succession.wasRefused && !this.#options.mayReplace)
-      return this.#wait("busy", owner.clusterId, null, "none");
-    const files = await replica.files(signal);
-    const file = newestOf(files);
-    const snapshot = newestOf(files, snapshotLevel);
-    const header = file === null ? null : await replica.header(file, signal);
-    const snapshotHeader = snapshot === null ? null : await replica.header(snapshot, signal);
-    const mark = isOwn && header?.last !== owner.inheritedTxid ? (header?.entry ?? null) : null;
-    const verdict = mark === null ? null : await this.#lineage.check(mark);
-    if (verdict?.type === "unsure") return this.#options.intervalMs;
-    const conflict = verdict?.type === "conflict" ? verdict.reason : null;
-    const isContested = !isOwn || conflict !== null;
-    const claim =
-      isContested && !isSuccessor ? await this.#succession.stateOf(clusterId, isOwn ? header : null) : "none";
-    if (!isContested) await replica.setPresence(clusterId, "running", signal);
-    const mayReplace = this.#options.mayReplace || claim === "granted";
-    const silentMs = this.#silentMs(file);
-    // Litestream and 0.2.0 answer no claims, so only their uploads show that they are running.
-    const isAbandoned =
-      (isGone && (presence !== "unknown" || silentMs >= slowAnswerMs)) || (mayReplace && silentMs >= silenceMsMin);
-    const { history } = this.#lineage;
-    const decision = takeOver(
-      { owner: owner.clusterId, mayBeInUse: !isAbandoned, newest: header },
-      { clusterId, mayReplace: mayReplace || isSuccessor, isInConflict: conflict !== null, history },
-    );
-    // Record the successor in the backup replica, because this node may restart before the owner is gone.
-    if (decision.type === "busy" && isSuccessor && owner.successorId !== clusterId)
-      await replica.setOwner({ ...owner, successorId: clusterId }, owner, signal);
-    if (decision.type === "own") {
-      await replica.setOwner({ clusterId, successorId: null, inheritedTxid: file?.last ?? 0 }, owner, signal);
-      if (header?.entry && history.since(header.entry.checksum) === null)
-        this.#report.say(
-          `this cluster continues ${replica.name} without the last changes of its previous owner, which remain in the restore point ${txidText(header.last)}`,
-        );
-      return 0;
+    const outcome = await this.#takeover.attempt(this.#node.clusterId, need);
+    switch (outcome.type) {
+      case "owned":
+        return this.#begin(outcome);
+      case "acquired":
+        return 0;
+      case "unsure":
+        return this.#options.intervalMs;
+      case "blocked":
+        this.#report.stopped(outcome.reason, this.#lacksSinceMs);
+        return outcome.pauseMs;
     }
-    if (decision.type !== "ship") return this.#wait(decision.type, owner.clusterId, conflict, claim);
-    const hasOtherKeys = replica.needsReencryption([header, snapshotHeader]);
-    this.#lineage.continued();
-    // Files are never overwritten, so a snapshot for the new keys needs a new state.
-    if (hasOtherKeys) decision.changed.add("all");
-    const start = { ...decision, isFresh: decision.isFresh || hasOtherKeys };
-    const isBroken = snapshotHeader !== null && snapshotHeader.pageSize !== header?.pageSize;
-    return this.#begin(start, header, new ArchivePlan(files, isBroken, this.#options, this.#time.timeMs()));
-  }
-
-  /** Returns the time since the newest file was uploaded. Its date may lie in the future, so this node also measures that time itself. */
-  #silentMs(newest: ReplicaFile | null): number {
-    const nowMs = this.#ports.clock.monotonicMs();
-    if (newest === null) return Number.POSITIVE_INFINITY;
-    if (newest.last !== this.#lastUpload.txid) this.#lastUpload = { txid: newest.last, atMs: nowMs };
-    return Math.max(this.#time.timeMs() - newest.modifiedMs, nowMs - this.#lastUpload.atMs);
-  }
-
-  /** Logs why this node is not shipping, and returns the delay until the next check. */
-  #wait(type: "foreign" | "busy", owner: string | null, conflict: string | null, claim: ClaimState): number {
-    const writer = owner === null ? "another program" : `the cluster ${owner}`;
-    const stop = (reason: string, pauseMs: number): number => {
-      this.#report.stopped(reason, this.#lacksSinceMs);
-      return pauseMs;
-    };
-    if (type === "busy" && this.#isSuccessor) {
-      const state = this.#succession.wasRefused ? "is still running" : "may still be running";
-      return stop(`${writer} ${state}. This cluster takes over as soon as that has stopped`, successorPauseMs);
-    }
-    if (type === "busy")
-      return stop(
-        `${writer} has written to it within the last minute. This cluster takes it over after a minute without uploads`,
-        busyPauseMs,
-      );
-    if (claim === "pending")
-      return stop(
-        `this recovered cluster continues it within about a minute, unless ${writer} is still running`,
-        busyPauseMs,
-      );
-    const ways = "Use another URL, restore from this one by -restore-from, or replace it by -replicate-takeover";
-    const alive = claim === "refused" ? ", which was still running after this recovery" : "";
-    const reason = conflict ?? `it belongs to ${writer}${alive}, and this is the cluster ${this.#node.clusterId}`;
-    return stop(`${reason}. ${ways}`, foreignPauseMs);
   }
 
   /** Starts the shipping session, which receives every committed entry from now on. */
-  #begin(
-    { changed, isFresh }: Extract<Takeover, { type: "ship" }>,
-    newest: LtxHeader | null,
-    plan: ArchivePlan,
-  ): ShippingSession {
+  #begin({ files, newest, isBroken, needsReencryption }: OwnedReplica): ShippingSession {
+    const { history } = this.#lineage;
+    // Files are never overwritten, so a snapshot for new keys needs a new state.
+    const canBuildOn = newest?.entry != null && newest.pageSize === history.newest.pageSize && !needsReencryption;
+    const changed = (canBuildOn ? history.since(newest.entry.checksum) : null) ?? allPages();
+    const plan = new ArchivePlan(files, isBroken, this.#options, this.#time.timeMs());
+    this.#lineage.continued();
     const { clock, timers } = this.#ports;
     const { snapshots, packer, clusterId } = this.#node;
     this.#checkFromMs = clock.monotonicMs() + checkEveryMs;
-    this.#isSuccessor = false;
     this.#restoredIndex = 0;
     this.#session = new ShippingSession(
       {
@@ -394,7 +308,7 @@ export class LogShipper {
         snapshots,
         packer,
         clusterId,
-        history: this.#lineage.history,
+        history,
         report: this.#report,
         clock,
         time: this.#time,
@@ -402,7 +316,7 @@ export class LogShipper {
         retentionMs: this.#options.retentionMs,
         signal: this.#closing.signal,
       },
-      { newest, changed, isFresh, plan },
+      { newest, changed, isFresh: changed.isAll, plan },
     );
     return this.#session;
   }

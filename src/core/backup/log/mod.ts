@@ -3,6 +3,7 @@ export { BackupClock, liesInFuture } from "./backup-clock.ts";
 export { Lineage } from "./lineage.ts";
 export { LogShipper, type ShippedNode, type ShippingOptions } from "./log-shipper.ts";
 export { BackupReplica } from "./replica.ts";
+export { noFilesError } from "./replica-plan.ts";
 export { ReplicaReader } from "./replica-reader.ts";
 export { ReplicaSource } from "./replica-source.ts";
 export { RestoreProgress } from "./restore-progress.ts";

@@ -90,3 +90,10 @@ export class PageSet {
 function* everyPage(pageCount: number): Generator<number, void> {
   for (let pgno = 1; pgno <= pageCount; pgno++) yield pgno;
 }
+
+/** Returns a set that has every page. */
+export function allPages(): PageSet {
+  const pages = new PageSet();
+  pages.add("all");
+  return pages;
+}

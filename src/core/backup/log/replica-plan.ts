@@ -33,6 +33,9 @@ export function restorableStates(files: readonly ReplicaFile[]): readonly Replic
   return statesOf(files).filter((file) => reached.has(file.last));
 }
 
+/** The error for a replica that is empty or doesn't exist. */
+export const noFilesError = "no LTX files were found";
+
 /** The times of a replica's states. */
 export interface StateTimes {
   /** The reader's Unix time. */
@@ -69,7 +72,7 @@ async function findState(
   const restorable = restorableStates(files);
   const offered = restorable.length > 0 ? restorable : all;
   const [oldest, newest] = [offered[0], all.at(-1)];
-  if (oldest === undefined || newest === undefined) return failed("no LTX files were found");
+  if (oldest === undefined || newest === undefined) return failed(noFilesError);
   if (target.type === "newest") return done(newest);
   if (target.type === "txid") {
     const state = all.find(({ last }) => last === target.txid);

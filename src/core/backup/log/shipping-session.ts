@@ -6,7 +6,7 @@ import type { ArchivePlan, ArchiveTask } from "./archive-plan.ts";
 import { type BackupClock, clockToleranceMs } from "./backup-clock.ts";
 import type { ChangeHistory } from "./change-history.ts";
 import { type FilePacker, fileBody } from "./file-body.ts";
-import { PageSet } from "./page-set.ts";
+import { allPages, PageSet } from "./page-set.ts";
 import type { BackupReplica } from "./replica.ts";
 import { changesLevel, isRestorable, newestOf, snapshotLevel } from "./replica-files.ts";
 import { Retention } from "./retention.ts";
@@ -288,9 +288,3 @@ const taskNames: Readonly<Record<ArchiveTask["type"], string>> = {
   compact: "compact files",
   learn: "read the files of the last leader",
 };
-
-function allPages(): PageSet {
-  const pages = new PageSet();
-  pages.add("all");
-  return pages;
-}

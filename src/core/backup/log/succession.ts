@@ -14,6 +14,9 @@ export interface Recovery {
 
 export type ClaimState = "none" | "pending" | "granted" | "refused";
 
+/** How urgently a restored cluster needs the backup replica: it has no changes, has some, or is stopping with some. */
+export type Need = "none" | "changes" | "stopping";
+
 /** How often the shipping leader looks for a claim. */
 export const defendEveryMs = 1_000;
 const readOwnerEveryMs = 10_000;
@@ -71,10 +74,10 @@ export class Succession {
   }
 
   /**
-   * Keeps a claim open for a restored cluster, whose operator may stop the owner later. How long a silent owner is given depends on what is
-   * at stake: a cluster without changes of its own loses nothing by waiting, and one that is stopping can't wait.
+   * Keeps a claim open for a restored cluster, whose operator may stop the owner later. An owner that has answered before gets more time,
+   * as far as the need allows.
    */
-  async isOwnerGone(clusterId: string, presence: Presence, need: "none" | "changes" | "stopping"): Promise<boolean> {
+  async isOwnerGone(clusterId: string, presence: Presence, need: Need): Promise<boolean> {
     const isPatient = this.#wasRefused && need === "none";
     if (presence === "stopped" && !isPatient) return true;
     const readMs = this.#clock.monotonicMs();

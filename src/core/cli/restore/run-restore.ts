@@ -1,5 +1,5 @@
 import { IdentityFile } from "../../backup/age/mod.ts";
-import { ReplicaReader, RestoreProgress, type RestoreTarget } from "../../backup/log/mod.ts";
+import { noFilesError, ReplicaReader, RestoreProgress, type RestoreTarget } from "../../backup/log/mod.ts";
 import { openStoreUrl } from "../../backup/objects/mod.ts";
 import {
   createHasher,
@@ -155,8 +155,7 @@ async function carryOut(
   try {
     const restored = await restoreInto(file, whole, reader, target, ports);
     // A replica that is damaged, or of an older format, fails with another error.
-    if (allowsNoReplica && !restored.ok && restored.error === "no LTX files were found")
-      return done("no matching backups found\n");
+    if (allowsNoReplica && !restored.ok && restored.error === noFilesError) return done("no matching backups found\n");
     return restored.ok ? restored : failed(`${place.value.name}: ${restored.error}`);
   } finally {
     file.close();
