@@ -39,7 +39,7 @@ class NodeWithClock {
   }
 
   async status(key: string) {
-    return (await fetch(`${this.server.url}/status?key=${key}`)).json();
+    return (await (await fetch(`${this.server.url}/status?key=${key}`)).json()) as object;
   }
 }
 

@@ -7,7 +7,8 @@ import { runtimesFor } from "../support/tier.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 import { restore } from "./restore-command.ts";
 
-const statusOf = async ({ url }: ServerProcess) => (await fetch(`${url}/status?key=replication`)).json();
+const statusOf = async ({ url }: ServerProcess) =>
+  (await (await fetch(`${url}/status?key=replication`)).json()) as Record<string, unknown>;
 const metricsOf = async ({ url }: ServerProcess) => (await fetch(`${url}/metrics`)).text();
 
 async function insert(server: ServerProcess, value: string): Promise<void> {
