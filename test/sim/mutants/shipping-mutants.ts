@@ -32,9 +32,9 @@ export const shippingMutants: readonly Mutant[] = [
   {
     name: "backups-dated-by-one-clock",
     about: "a restore by time returns another state after the leader's clock has jumped",
-    file: "src/core/backup/log/backup-clock.ts",
-    from: "this.#offsetMs = clocksAgree(offsetMs, ownMs) ? ownMs : offsetMs;",
-    to: "this.#offsetMs = ownMs + 0 * offsetMs;",
+    file: "src/core/backup/log/shipping-session.ts",
+    from: "const changedMs = time.timeOf(history.newest);",
+    to: "const changedMs = history.newest.timeMs ?? time.timeMs();",
     where: { ...alone, uses: ["shipping", "one wrong clock"] },
     seedsMax: 80,
   },
