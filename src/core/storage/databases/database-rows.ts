@@ -18,6 +18,9 @@ const writeSql = `INSERT OR REPLACE INTO sqlite_pages VALUES(${rowOf("?1", "?2")
 const removeSql = `DELETE FROM sqlite_pages WHERE id = ${rowOf("?1", "?2")}`;
 const truncateSql = `DELETE FROM sqlite_pages WHERE ${rowsOf("?1", "?2 + 1")}`;
 
+/** The packed size of an overflow page that holds only zeros. */
+const blankBytesMax = 8;
+
 const encoder = new TextEncoder();
 const textBuffer = new Uint8Array(128);
 const decoder = new TextDecoder();
@@ -131,7 +134,11 @@ export class DatabaseRows {
 
   write({ id }: Pick<StoredDatabase, "id">, pgno: number, page: Uint8Array): void {
     this.unpaidPages++;
-    if (!this.isDiscarding) this.run(writeSql, id, pgno, this.#packer.pack(pgno, page));
+    if (this.isDiscarding) return;
+    const packed = this.#packer.pack(pgno, page);
+    // SQLite merges underfull pages only after a DELETE, so a row that merely shrinks would keep its space.
+    if (packed.length <= blankBytesMax) this.run(removeSql, id, pgno);
+    this.run(writeSql, id, pgno, packed);
   }
 
   /** Deletes these of the database's own pages. */
