@@ -60,6 +60,12 @@ given -http-addr "$@" || set -- -http-addr "${HTTP_ADDR:-0.0.0.0:4001}" "$@"
 
 # A new pod's name may take a moment to be known to the others. The first process of a container ignores signals without a trap.
 delay=${START_DELAY:-${KUBERNETES_SERVICE_HOST:+5}}
+case ,${HOLD_NODES:-}, in
+  *,"${host%%.*}",*)
+    echo "this node stays stopped, because it is listed in HOLD_NODES"
+    delay=365d
+    ;;
+esac
 if [ -n "$delay" ]; then
   # `sleep` knows units.
   case ${delay%[smhd]} in

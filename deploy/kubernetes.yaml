@@ -84,6 +84,14 @@ spec:
             - -disco-config={"name":"quolite-internal"}
             - -bootstrap-expect=3
             - -cluster-key=/secrets/cluster.key
+          # Keeps the listed nodes stopped for maintenance (docs/troubleshooting.md).
+          env:
+            - name: HOLD_NODES
+              valueFrom:
+                configMapKeyRef:
+                  name: quolite-hold
+                  key: nodes
+                  optional: true
           ports:
             - name: http
               containerPort: 4001

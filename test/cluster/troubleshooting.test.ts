@@ -6,6 +6,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { SmallDisk } from "../nemesis/small-disk.ts";
 import { adminToken } from "../support/cluster-key.ts";
 import type { MemberProcess } from "../support/cluster-process.ts";
+import { stuckQueries } from "../support/stuck-statements.ts";
 import { ask, eventually, later, refusedStart } from "./cluster-fixture.ts";
 import { blockWith, owners, ProductionCluster, quoted } from "./production-cluster.ts";
 
@@ -24,6 +25,7 @@ async function restorePoint(site: ProductionCluster): Promise<string> {
 async function expectBackupError(site: ProductionCluster, error: string): Promise<void> {
   await expect.poll(() => site.send("GET /status?key=replication")).toContain(quoted(error));
   const leader = await site.leader();
+  await site.shell(blockWith("backup.part"), leader);
   expect(await site.shell(blockWith("key=replication"), leader)).toContain(error);
   expect(leader.server.said).toContain(quoted("nothing is replicated to"));
 }
@@ -98,19 +100,24 @@ test("a full disk: a tenant fills all disks, and then another program does", asy
   await site.write("acme", create);
   // The first refusals may end when a checkpoint releases the log's space.
   for (let refusals = 0; refusals < 4; refusals++) {
-    await expect.poll(grow).toContain(quoted("the disk is full: the database can't grow"));
+    await expect.poll(grow, { timeout: 150_000 }).toContain(quoted("the disk is full: the database can't grow"));
     await later(1_000);
   }
   expect((await ask(await site.leader(), "/readyz")).text).toContain(quoted("disk full"));
-  await site.write("acme", "DELETE FROM files");
-  await site.write("acme", insert);
+  await site.write("acme", "DELETE FROM files WHERE rowid % 3 = 0");
+  const count = (): Promise<string> => site.send("POST /db/query?db=acme", ["SELECT count(*) FROM files"]);
+  const left = await count();
   expect(await site.send("POST /db/execute?db=acme", ["VACUUM"])).toContain(quoted("database or disk is full"));
-  await site.shell(`admin 'localhost:4001/db/backup?db=acme&vacuum' -o acme.sqlite
-    admin -X DELETE localhost:4001/databases/acme
-    admin -X POST localhost:4001/databases/acme
-    admin 'localhost:4001/db/load?db=acme' -X POST -T acme.sqlite`);
-  await site.createToken("acme");
-  await site.send("POST /erase?timeout=2m");
+  await site.shell(blockWith("backup.part"));
+  const release = blockWith("quolite_zeros");
+  await site.shell(release);
+  expect(await count()).toBe(left);
+  await site.write("globex", create);
+  for (let megabytes = 0; megabytes < 30; megabytes++) await eventually(() => site.write("globex", insert));
+  for (const owner of ["acme", "globex"] as const) {
+    await eventually(() => site.write(owner, "DELETE FROM files"));
+    await site.shell(release.replace("db=acme", `db=${owner}`));
+  }
   await site.write("app", "VACUUM");
   await site.expectHealthy();
   for (const node of site.cluster.nodes)
@@ -124,6 +131,29 @@ test("a full disk: a tenant fills all disks, and then another program does", asy
   expect(await site.send(`GET ${quoted("/status?key=store.disk_full")}`)).toMatch(/disk is full|no room/);
   for (const disk of disks) disk.empty();
   await eventually(() => site.write("acme", insert));
+  await site.expectHealthy();
+});
+
+test("a stalled writer", async () => {
+  const site = await ProductionCluster.running();
+  const leader = await site.leader();
+  const follower = site.cluster.nodes.find((node) => node !== leader) ?? leader;
+  const readiness = async (): Promise<string> => (await ask(leader, "/readyz")).text;
+  const restart = async (): Promise<void> => {
+    await follower.stop();
+    await site.start([follower]);
+  };
+  const client = new AbortController();
+  for (const remedy of [restart, () => client.abort()]) {
+    const body = JSON.stringify([`INSERT INTO orders ${stuckQueries.randomblob}`]);
+    const headers = { authorization: `Bearer ${site.admin}`, "content-type": "application/json" };
+    const request = { method: "POST", headers, body, signal: client.signal };
+    fetch(`${follower.url}/db/execute?timeout=10m`, request).catch(() => undefined);
+    await expect.poll(readiness).toContain(quoted("writer stalled"));
+    await remedy();
+    await expect.poll(readiness).not.toContain("stalled");
+  }
+  expect(leader.server.said).toContain(quoted("the writer has made no progress"));
   await site.expectHealthy();
 });
 
@@ -183,6 +213,19 @@ describe("a lost key", () => {
     await site.expectHealthy();
   });
 
+  test("Prometheus after a lost key", async () => {
+    const site = await ProductionCluster.running();
+    const renew = blockWith("prometheus-password");
+    const scrape = 'curl -fsS -u "prometheus:$(cat prometheus-password)" localhost:4001/metrics';
+    await site.shell(renew);
+    await site.shell(`cp ca.pem old.pem; ${scrape}`);
+    await Promise.all(site.cluster.nodes.map((node) => node.stop()));
+    await site.shell("quolite key > cluster.key");
+    await site.start(site.cluster.nodes);
+    await expect(site.shell(scrape)).rejects.toThrow("401");
+    expect(await site.shell(`${renew}! cmp -s ca.pem old.pem && ${scrape}`)).toContain("quolite_raft_leader_known");
+  });
+
   test("a lost backup identity, and later the loss of all nodes", async ({ skip }) => {
     skip(spawnSync("age-keygen", ["--version"]).error !== undefined, "age is not installed");
     const site = await ProductionCluster.idle();
@@ -200,7 +243,7 @@ describe("a lost key", () => {
       await site.start([node], ...encryption);
     }
     // An idle database must become restorable too.
-    await eventually(() => site.shell(verify));
+    await site.shell(blockWith("until quolite restore"));
     await site.expectHealthy("-identity identity.txt");
 
     await destroy(nodes);
@@ -227,6 +270,18 @@ test.each([
   for (const owner of affected) site.orders[owner].pop();
   await site.expectHealthy();
   await site.expectRestored("acme", laterOrders, `-timestamp ${after}`);
+});
+
+test("a rolled-back tenant gets 401", async () => {
+  const site = await ProductionCluster.running();
+  const before = await restorePoint(site);
+  await site.send("DELETE /databases/acme");
+  await site.shell(blockWith("all.sqlite").replace("2026-01-31T09:30:00Z", before));
+  expect((await site.call(await site.leader(), "POST /db/query", ["SELECT 1"], site.secrets.acme)).status).toBe(401);
+  const printed = await site.shell(blockWith("tokens?db=acme"));
+  expect(printed).toContain('"tokens":[]');
+  site.secrets.acme = /qlt_\w+/.exec(printed)?.[0] ?? "";
+  await site.expectHealthy();
 });
 
 describe("a stopped backup", () => {

@@ -5,7 +5,13 @@ import { expect, test } from "vitest";
 const root = join(import.meta.dirname, "../..");
 
 test.each([
-  ["docs/troubleshooting.md", /^###? (?!Production checklist)(.+)$/gm, 10, "test/cluster"],
+  [
+    "docs/troubleshooting.md",
+    /^###? (?!Production checklist|Keeping a node|Stopping a node)(.+)$/gm,
+    10,
+    "test/cluster",
+  ],
+  ["docs/troubleshooting.md", /^### (Stopping a node.+)$/gm, 2, "test/process"],
   ["docs/clustering.md", /^### (.+)$/gm, 16, "test/cluster"],
   ["docs/backup.md", /^## (.+)$/gm, 4, "test/process"],
   ["docs/deploying.md", /^## (?!Runtimes|Platforms)(.+)$/gm, 7, "test/process"],

@@ -1,6 +1,7 @@
 /** Runs the files of `deploy` in containers. `containers-program.ts SCENARIO`, in namespaces of its own. */
 import { strict as assert } from "node:assert";
 import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { z } from "zod";
 import { documentsOf, type Pod, PodNetwork } from "./pod-network.ts";
 
@@ -146,6 +147,30 @@ async function single(): Promise<void> {
   console.log("a single container has started and stopped");
 }
 
+/** A pod that the page's ConfigMap lists starts without its node, until the ConfigMap is gone. */
+async function held(): Promise<void> {
+  const page = readFileSync("docs/troubleshooting.md", "utf8");
+  const [, map, entry, listed = ""] = /kubectl create configmap (\S+) --from-literal (\w+)=(\S+)/.exec(page) ?? [];
+  const reference = JSON.stringify({ configMapKeyRef: { name: map, key: entry, optional: true } });
+  const variable = new RegExp(`"name":"(\\w+)","valueFrom":${reference}`);
+  const [, name = ""] = variable.exec(JSON.stringify(documentsOf("kubernetes.yaml"))) ?? [];
+  const env: Record<string, string> = { START_DELAY: "0", [name]: `quolite-10,${listed}` };
+  const [pod, other] = [listed, "quolite-1"].map((host) =>
+    network.pod({ host: `${host}.internal`, args: ["run"], env }),
+  );
+  assert.ok(pod !== undefined && other !== undefined);
+  pod.start();
+  other.start();
+  await allReady([other]);
+  await eventually([pod], async () => assert.match(`${pod.runs} ${pod.said}`, /^sleep this node stays stopped/));
+  assert.equal(await pod.end("TERM"), 143);
+  delete env[name];
+  pod.start();
+  await allReady([pod]);
+  assert.deepEqual(await Promise.all([pod.end("TERM"), other.end("TERM")]), [0, 0]);
+  console.log("a listed node has stayed stopped");
+}
+
 /** Pods with the command, flags, folders and user of rqlite's Helm chart. */
 async function helm(): Promise<void> {
   const hosts = [0, 1, 2].map((index) => `db-rqlite-${index}.db-rqlite-headless.default.svc.cluster.local`);
@@ -170,6 +195,6 @@ async function helm(): Promise<void> {
   console.log("the chart's pods have formed a cluster");
 }
 
-const scenarios: Readonly<Record<string, () => Promise<void>>> = { single, compose, kubernetes, helm };
+const scenarios: Readonly<Record<string, () => Promise<void>>> = { single, compose, kubernetes, held, helm };
 await scenarios[process.argv[2] ?? ""]?.();
 process.exit(0);

@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { freePort } from "../support/free-port.ts";
@@ -40,6 +40,21 @@ test("systemd service", async () => {
   expect(existsSync(join(folder, "db.sqlite"))).toBe(true);
 });
 
+test("stopping a node under systemd", ({ skip }) => {
+  skip(spawnSync("systemctl", ["--version"]).error !== undefined, "systemctl is not installed");
+  const root = workspace();
+  const [stop = "", start = ""] = read("docs/troubleshooting.md").match(/(?<=```sh\n)[^`]*systemctl[^`]*/g) ?? [];
+  // With --root, systemctl edits a directory without a running systemd, so it can't start or stop anything.
+  const run = (commands: string): string => {
+    const local = commands.replace(/systemctl (\w+) --now/, "systemctl --root=. $1").replaceAll("/var/lib/", "");
+    const script = `${local}\nsystemctl --root=. is-enabled quolite`;
+    return spawnSync("sh", ["-ec", script], { cwd: root, encoding: "utf8" }).stdout;
+  };
+  for (const folder of ["etc/systemd/system", "quolite"]) mkdirSync(join(root, folder), { recursive: true });
+  writeFileSync(join(root, "etc/systemd/system/quolite.service"), read("deploy/quolite.service"));
+  expect([start, stop, start].map(run)).toEqual(["enabled\n", "disabled\n", "enabled\n"]);
+});
+
 test("the service never gives up, and the pods are fit for restricted namespaces", () => {
   expect(read("deploy/quolite.service")).toMatch(/^\[Unit\][^[]*^StartLimitIntervalSec=0$.*^RestartSec=\d/ms);
   expect(read("deploy/kubernetes.yaml")).toMatch(/^ {8}seccompProfile:\n {10}type: RuntimeDefault$/m);
@@ -76,6 +91,10 @@ describe.runIf(canUnshare)("without a container engine", () => {
 
   test("kubernetes", () => {
     expect(run("kubernetes")).toMatch(/^.* formed a cluster\n.* is back\nall pods have restarted at new addresses\n$/);
+  });
+
+  test("stopping a node under Kubernetes", () => {
+    expect(run("held")).toBe("a listed node has stayed stopped\n");
   });
 
   test("a Helm chart for rqlite", () => {
