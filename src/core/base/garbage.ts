@@ -9,6 +9,11 @@ export function freeBytes({ buffer, length }: Uint8Array): void {
   if (length > 0 && buffer instanceof ArrayBuffer && length === buffer.byteLength) buffer.transfer(0);
 }
 
+/** Like `freeBytes`, for hot paths, where collecting a short buffer costs less than freeing it. */
+export function freeIfLong(bytes: Uint8Array): void {
+  if (bytes.length >= 64 * 1024) freeBytes(bytes);
+}
+
 /**
  * What to collect: "young" is this thread's newest objects, which takes a few ms, "all" is this thread's whole heap, and "other threads" is
  * the heaps of all other threads, as soon as each has time. "everything" is the heaps of all threads, and also their compiled JavaScript,
@@ -21,3 +26,20 @@ export type Garbage = "young" | "all" | "other threads" | "everything";
  * affects every node in the process. Each call site notes how much memory it saves.
  */
 export const garbage: { collect(which: Garbage): void } = { collect: () => undefined };
+
+/** Functions that drop the caches of this process's nodes. */
+export const cacheOwners = new Set<() => void>();
+
+/** Size from which a body is huge. The system's allocator unmaps such a buffer when it is freed, whereas it may keep smaller ones. */
+export const hugeBodyBytes = 32 * 1024 * 1024;
+
+/**
+ * Call when a chunk has brought a body in memory to `bodyBytes`. A huge body displaces the caches, which saves a leader up to 100 MB.
+ * The collection is repeated as it grows, because the threads take a moment to replace their SQLite instances.
+ */
+export function makeRoomFor(bodyBytes: number, chunkBytes: number): void {
+  if (bodyBytes < hugeBodyBytes || bodyBytes % hugeBodyBytes >= chunkBytes) return;
+  if (bodyBytes < 2 * hugeBodyBytes) for (const dropCaches of cacheOwners) dropCaches();
+  garbage.collect("other threads");
+  garbage.collect("all");
+}

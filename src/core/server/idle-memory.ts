@@ -1,4 +1,4 @@
-import { garbage } from "../base/mod.ts";
+import { cacheOwners, garbage } from "../base/mod.ts";
 import type { Process, Timers } from "../ports/mod.ts";
 
 interface IdleMemoryPorts {
@@ -42,6 +42,8 @@ export class IdleMemory {
     this.#options = options;
     this.#cpuMs = system.cpuMs();
     this.#leastBytes = system.memory().residentBytes;
+    if (!options.stopping.aborted) cacheOwners.add(options.dropCaches);
+    options.stopping.addEventListener("abort", () => cacheOwners.delete(options.dropCaches));
     this.#checkLater();
   }
 

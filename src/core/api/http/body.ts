@@ -3,7 +3,10 @@ import {
   done,
   failed,
   freeBytes,
+  garbage,
+  hugeBodyBytes,
   joinBytes,
+  makeRoomFor,
   type Outcome,
   type ProcessMemory,
   Reservation,
@@ -138,46 +141,59 @@ export async function useStream<T>(
   }
 }
 
+type Block = { readonly bytes: Bytes; used: number };
+
 /**
- * Collects the chunks of a body. Joining them at the end would double the memory, so they move into one buffer of the expected length
- * once a quarter has arrived. Waiting that long keeps a client from forcing a large allocation with just a header.
+ * Collects the chunks of a body in growing blocks, which move into one buffer once a quarter of the expected length has arrived, or else at
+ * the end. Waiting that long keeps a client from forcing a large allocation with just a header.
  */
 class BodyParts {
   readonly #expectedBytes: number;
-  #whole: Bytes | null = null;
-  /** Chunks that have not been copied into `#whole`. */
-  readonly #chunks: Uint8Array[] = [];
+  readonly #blocks: Block[] = [];
   #length = 0;
-  #copiedBytes = 0;
 
   constructor(expectedBytes: number) {
     this.#expectedBytes = expectedBytes;
   }
 
   add(chunk: Uint8Array): void {
-    this.#chunks.push(chunk);
     this.#length += chunk.length;
-    if (this.#length > this.#expectedBytes || this.#length < this.#expectedBytes / 4) return;
-    this.#whole ??= new Uint8Array(this.#expectedBytes);
-    for (const part of this.#chunks.splice(0)) {
-      this.#whole.set(part, this.#copiedBytes);
-      this.#copiedBytes += part.length;
-      freeBytes(part);
+    makeRoomFor(this.#length, chunk.length);
+    let block = this.#blocks.at(-1);
+    if (this.#length <= this.#expectedBytes && this.#length >= this.#expectedBytes / 4)
+      block = this.#merge(this.#expectedBytes);
+    else if (block === undefined || block.used + chunk.length > block.bytes.length) {
+      block = { bytes: new Uint8Array(Math.max(chunk.length, Math.min(this.#length, hugeBodyBytes))), used: 0 };
+      this.#blocks.push(block);
     }
+    block.bytes.set(chunk, block.used);
+    block.used += chunk.length;
+    freeBytes(chunk);
   }
 
   take(): Bytes {
-    const whole = this.#whole;
-    if (whole === null) return joinBytes(this.#chunks);
-    if (whole.length !== this.#length) return joinBytes([whole.subarray(0, this.#copiedBytes), ...this.#chunks]);
-    this.#whole = null;
-    return whole;
+    const { bytes } = this.#merge(this.#length);
+    this.#blocks.pop();
+    return bytes;
   }
 
   /** Frees everything that `take` has not returned. */
   free(): void {
-    for (const chunk of this.#chunks) freeBytes(chunk);
-    if (this.#whole !== null) freeBytes(this.#whole);
+    for (const { bytes } of this.#blocks) freeBytes(bytes);
+  }
+
+  /** Leaves a single block of this size. Its memory is only committed as it fills, while the old blocks are freed one by one. */
+  #merge(sizeBytes: number): Block {
+    if (this.#blocks.length === 1 && this.#blocks[0]?.bytes.length === sizeBytes) return this.#blocks[0];
+    const whole = { bytes: new Uint8Array(sizeBytes), used: 0 };
+    for (const { bytes, used } of this.#blocks.splice(0, this.#blocks.length, whole)) {
+      whole.bytes.set(bytes.subarray(0, used), whole.used);
+      whole.used += used;
+      freeBytes(bytes);
+      // Bun would otherwise return the freed blocks to the system only after the whole body has been copied.
+      if (used > hugeBodyBytes / 2) garbage.collect("all");
+    }
+    return whole;
   }
 }
 
@@ -270,6 +286,7 @@ function emptyStream(): ReadableStream<Uint8Array> {
 
 /** A body that is decompressed if necessary. */
 export interface Unpacked extends Peeked {
+  readonly isCompressed: boolean;
   /** Returns whether reading failed because the compressed data is corrupt. */
   isDamaged(): boolean;
 }
@@ -285,14 +302,14 @@ export async function unpack(
 ): Promise<Outcome<Unpacked, "aborted" | "timeout" | "damaged">> {
   const peeked = await peek(stream, count, memory);
   if (!peeked.ok) return peeked;
-  if (!beginsAsGzip(peeked.value.head)) return done({ ...peeked.value, isDamaged: () => false });
+  if (!beginsAsGzip(peeked.value.head)) return done({ ...peeked.value, isCompressed: false, isDamaged: () => false });
   let isDamaged = false;
   const plain = gunzip(peeked.value.body, () => {
     isDamaged = true;
   });
   const unpacked = await peek(plain, count, memory);
   if (!unpacked.ok) return isDamaged ? failed("damaged") : unpacked;
-  return done({ ...unpacked.value, isDamaged: () => isDamaged });
+  return done({ ...unpacked.value, isCompressed: true, isDamaged: () => isDamaged });
 }
 
 const sqliteMagic = "SQLite format";

@@ -53,7 +53,7 @@ export const load: ApiHandler = async (c) => {
   return unpacked.value.isDamaged() ? send(c, invalidBodyResponse("damaged", config)) : response;
 };
 
-async function loadUnpacked(c: ApiContext, { head, body }: Unpacked): Promise<Response> {
+async function loadUnpacked(c: ApiContext, { head, body, isCompressed }: Unpacked): Promise<Response> {
   const { config, bodyMemory } = c.var;
   if (head.length >= headBytes && beginsAsSqlite(head)) return loadFile(c, body);
   const wrapped = wrappedFileError(head);
@@ -77,7 +77,7 @@ async function loadUnpacked(c: ApiContext, { head, body }: Unpacked): Promise<Re
       if (text.includes('"error":')) c.set("details", { outcome: "error" });
       return send(c, response);
     },
-    Number(c.req.header("content-length") ?? 0),
+    isCompressed ? 0 : Number(c.req.header("content-length") ?? 0),
   );
 }
 

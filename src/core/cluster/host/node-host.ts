@@ -422,11 +422,12 @@ export class NodeHost implements RequestContext {
       this.#lifeCycle.guard(() => this.#threads.toEngine({ type: "keep-differences", isOn }));
   }
 
-  /** Frees the page caches of all threads. Each takes a moment to do so. */
+  /** Frees the cached entries, and the page caches of all threads. Each thread takes a moment to do so. */
   dropCaches(): void {
     if (!this.isOpen) return;
     this.#lifeCycle.guard(() => {
       this.#threads.toEngine({ type: "drop-caches" });
+      this.#replication.dropCache();
       this.pool.dropCaches();
       this.shortReads.dropCaches().catch((error) => this.#lifeCycle.failWith(error));
     });

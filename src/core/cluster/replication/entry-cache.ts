@@ -1,4 +1,4 @@
-import { joinBytes, type LogIndex, logIndex, partitionPoint, type Term } from "../../base/mod.ts";
+import { freeIfLong, joinBytes, type LogIndex, logIndex, partitionPoint, type Term } from "../../base/mod.ts";
 import type { EntryRange } from "../../consensus/raft/mod.ts";
 import type { EntryPayload } from "../../peers/transport/mod.ts";
 import type { EntryBatch, ImageEntry } from "../../storage/files/mod.ts";
@@ -54,7 +54,7 @@ export class EntryCache {
   }
 
   clear(): void {
-    this.#runs = [];
+    for (const { bytes } of this.#runs.splice(0)) freeIfLong(bytes);
     this.#logBytes = 0;
     this.#images = [];
   }
@@ -89,7 +89,7 @@ export class EntryCache {
     let count = 0;
     for (; this.#logBytes > this.#logBytesMax * 0.75 && count < this.#runs.length - 1; count++)
       this.#logBytes -= this.#runs[count]?.logBytes ?? 0;
-    this.#runs.splice(0, count);
+    for (const { bytes } of this.#runs.splice(0, count)) freeIfLong(bytes);
     const oldest = this.#runs[0]?.first ?? 0;
     this.#images = this.#images.filter((image) => image >= oldest);
   }

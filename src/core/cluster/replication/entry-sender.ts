@@ -1,4 +1,4 @@
-import { type LogIndex, logIndex, type NodeId, type Term } from "../../base/mod.ts";
+import { freeBytes, type LogIndex, logIndex, type NodeId, type Term } from "../../base/mod.ts";
 import type { AppendEntries, EntryRange, Message } from "../../consensus/raft/mod.ts";
 import type { PeerNetwork } from "../../peers/transport/mod.ts";
 import type { EntryBatch } from "../../storage/files/mod.ts";
@@ -39,7 +39,7 @@ export class EntrySender {
     this.#cache.add(batch, term);
   }
 
-  /** Forgets the cached entries: the log was truncated, or now follows another leader. */
+  /** Frees the cached entries. Must be called when the log was truncated, or now follows another leader. */
   clearCache(): void {
     this.#cache.clear();
   }
@@ -58,6 +58,7 @@ export class EntrySender {
     this.#waiting.delete(waiting.to);
     const [message, ...rest] = waiting.messages;
     if (message?.type === "append-entries" && batch !== null) this.#sendRead(message, batch);
+    if (batch !== null) freeBytes(batch.bytes);
     for (const later of rest) this.send(later);
   }
 

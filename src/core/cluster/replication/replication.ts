@@ -268,6 +268,10 @@ export class Replication {
     this.#host.settings().watch(() => this.rows.settingsChanged());
   }
 
+  dropCache(): void {
+    this.#sender.clearCache();
+  }
+
   /** Publishes the entries through `through` to local subscribers. */
   committed(through: LogIndex): void {
     this.committedLog.committed();

@@ -8,7 +8,7 @@ export type CallBody = Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array>;
 export interface CallOptions {
   /** Timeout until a streamed reply starts, or until any other reply is complete. Zero or less fails the call immediately. */
   readonly timeoutMs: number;
-  /** The network owns the body from now on. */
+  /** The network takes over a stream. It only reads bytes, which must stay unchanged until the call has ended. */
   readonly body?: CallBody | null;
   readonly authorization?: string | null;
   readonly signal?: StopSignal;

@@ -1,3 +1,4 @@
+import { freeBytes, makeRoomFor } from "../../base/mod.ts";
 import { StreamBody } from "../../base/streams/mod.ts";
 import { bodyWindowBytes, chunkCost } from "../wire/mod.ts";
 
@@ -96,6 +97,8 @@ export class CollectedBody implements IncomingBody {
     this.#bytes.set(bytes, this.#filled);
     this.#filled += bytes.length;
     this.#used += chunkCost(bytes.length);
+    makeRoomFor(this.#filled, bytes.length);
+    freeBytes(bytes);
     if (this.#used >= creditBytesMin) {
       this.#flow.credit(this.#used);
       this.#used = 0;

@@ -171,7 +171,7 @@ export class PeerNetwork {
 
   /**
    * Sends a Raft message, best effort. It is dropped if no link can be opened soon or the send buffer is full, since Raft retries. Non-members
-   * are reached at the address from their hello.
+   * are reached at the address from their hello. The entries are copied, so the caller may free them afterwards.
    */
   send(message: Message, batch: EntryPayload | null): void {
     if (this.#isClosed) this.#counters.dropped++;

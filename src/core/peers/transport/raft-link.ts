@@ -166,13 +166,13 @@ export class RaftLink implements ConnectionEvents {
     });
   }
 
-  #wait(waiting: Waiting): void {
-    const bytes = bytesOf(waiting.batch);
+  #wait({ message, batch, atMs }: Waiting): void {
+    const bytes = bytesOf(batch);
     if (bytes > waitingBytesMax) {
       this.#ports.dropped();
       return;
     }
-    this.#waiting.push(waiting);
+    this.#waiting.push({ message, batch: batch && { ...batch, bytes: batch.bytes.slice() }, atMs });
     this.#waitingBytes += bytes;
     while (this.#waiting.length > waitingMax || this.#waitingBytes > waitingBytesMax) this.#forget(1);
   }

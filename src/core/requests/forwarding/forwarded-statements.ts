@@ -1,5 +1,4 @@
 import type { StopSignal } from "../../base/streams/mod.ts";
-import { isShort } from "../../peers/transport/mod.ts";
 import type { NodeAddress } from "../../peers/wire/mod.ts";
 import type { Caller, Reply, ServiceCall } from "../../service/mod.ts";
 import { isHrana } from "../../sql/results/mod.ts";
@@ -94,8 +93,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
       name: hasKey ? keyedName : callNameOf(this.#call, client.host),
       args: { endpoint, format, requestOptions, write: write?.token(client.host.cluster.term) ?? null },
       authorization: this.#caller.authorization,
-      // The transport copies small bodies itself.
-      body: isShort(body) ? body : body.slice(),
+      body,
       // The next leader deduplicates a write by its token or key.
       isRetryable: write !== null || hasKey || mapping.isRetryable,
     };

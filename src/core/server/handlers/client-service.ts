@@ -1,7 +1,8 @@
-import { andThen } from "../../base/mod.ts";
+import { andThen, freeIfLong } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { SharedSettings } from "../../cluster/settings/mod.ts";
 import { shownCommand } from "../../config/mod.ts";
+import { isShort } from "../../peers/transport/mod.ts";
 import { unlessAborted } from "../../ports/mod.ts";
 import type { Forwarder, LeaderWatch, StatementForwarder } from "../../requests/forwarding/mod.ts";
 import {
@@ -359,7 +360,9 @@ function run(services: NodeServices, call: ServiceCall, caller: Caller): Reply |
     if (call.endpoint === "load") services.leases.keeper?.replaced(call.requestOptions.options.database);
     if (reply.type !== "not-leader") return reply;
     if (call.requestOptions.redirect) return services.forwarder.leaderUrl(call.requestOptions);
-    return services.statementForwarder.statements(call, caller, reply.isRead);
+    const forwarded = services.statementForwarder.statements(call, caller, reply.isRead);
+    // A write gives up its body, as it does on the leader.
+    return reply.isRead || isShort(call.body) ? forwarded : forwarded.finally(() => freeIfLong(call.body));
   });
 }
 

@@ -5,7 +5,7 @@ import type { PendingPages } from "./pending-pages.ts";
 
 /** A copy-on-write overlay: the pages that a transaction has written, on top of the database as it was before. */
 export abstract class OverlaidPages implements WritablePageStore {
-  protected readonly pending: PendingPages;
+  readonly pending: PendingPages;
   #pageSize = 0;
   #pageCount = 0;
   /** Number of pages before the transaction. */

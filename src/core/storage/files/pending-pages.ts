@@ -100,6 +100,12 @@ export class PendingPages {
     return { pgnos, pages, file: this.#file === null ? null : this.#path };
   }
 
+  /** Until the next `clear`, allocates no more memory than stays allocated anyway. */
+  spillEarly(): void {
+    const keptSlots = (chunksKept * chunkBytes) / this.#pageSize;
+    this.#memorySlots = Math.min(this.#memorySlots, Math.max(this.#slotCount, keptSlots));
+  }
+
   /** Removes the pages above `pageCount`. */
   dropAbove(pageCount: number): void {
     for (const pgno of this.pgnos()) if (pgno > pageCount) this.#slots.set(pgno, absent);
@@ -109,7 +115,7 @@ export class PendingPages {
   clear(pageSize: number): void {
     this.#slots.clear();
     if (pageSize !== this.#pageSize) this.#chunks = [];
-    this.#chunks.length = Math.min(this.#chunks.length, chunksKept);
+    for (const chunk of this.#chunks.splice(chunksKept)) freeBytes(chunk);
     this.#pageSize = pageSize;
     this.#slotCount = 0;
     this.#memorySlots = Math.floor(this.#memoryBytesMax / pageSize);

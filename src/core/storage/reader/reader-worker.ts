@@ -1,4 +1,4 @@
-import { assert, type LogIndex } from "../../base/mod.ts";
+import { assert, freeIfLong, type LogIndex } from "../../base/mod.ts";
 import { analyse } from "../../sql/executor/mod.ts";
 import { disallowedPragma, noSuchDatabase, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { noMemoryForResponse, plainFailure, type ReadStep, type RunLimit, refusal } from "../../sql/results/mod.ts";
@@ -11,7 +11,6 @@ import {
   buffersOf,
   type FromReader,
   failedRequest,
-  freeBody,
   handleMessage,
   type MessageHandlers,
   type ReaderData,
@@ -144,7 +143,7 @@ export class ReaderWorker {
       this.#packer.add(request.id, result);
       // A stream keeps the connection and the request body until it ends.
       if (result.type === "stream") snapshot = null;
-      else freeBody(request);
+      else freeIfLong(request.body);
     }
     if (snapshot !== null) this.#connections.give(snapshot);
     this.#flush(true);
@@ -202,7 +201,7 @@ export class ReaderWorker {
       const ended = (): void => {
         this.#packer.counter.tally("query", run.tally);
         this.#connections.give(snapshot);
-        freeBody(request);
+        freeIfLong(request.body);
       };
       const { streamChunkBytes } = this.#parts.memory.sizes;
       this.#streams.begin(id, { source: run, database: options.database, chunkBytes: streamChunkBytes, limit, ended });

@@ -43,7 +43,7 @@ export {
 export * from "./inline-policy.ts";
 export { MeasuredMemory } from "./measured-memory.ts";
 export { handleMessage, type MessageHandlers } from "./message-handlers.ts";
-export { freeBody, longBodyBytes, packRequests, unpackRequests } from "./packed-requests.ts";
+export { longBodyBytes, packRequests, unpackRequests } from "./packed-requests.ts";
 export {
   buffersOf,
   noResults,

@@ -1,4 +1,4 @@
-import { assert, freeBytes, joinBytes, present, requestId } from "../../base/mod.ts";
+import { assert, joinBytes, present, requestId } from "../../base/mod.ts";
 import type { StatementOptions } from "../../sql/results/mod.ts";
 import { arraysOf } from "./page-changes.ts";
 import type { StatementRequest, WorkRequest } from "./statement-messages.ts";
@@ -42,11 +42,6 @@ export const longBodyBytes = 64 * 1024;
 
 const isShort = (body: WorkRequest["body"]): body is Uint8Array<ArrayBuffer> =>
   body instanceof Uint8Array && body.length < longBodyBytes;
-
-/** Frees a finished request's large body immediately, instead of waiting for garbage collection. */
-export function freeBody({ body }: Pick<StatementRequest, "body">): void {
-  if (body.length >= longBodyBytes) freeBytes(body);
-}
 
 /** Packs requests. The buffers in `transfer` must be transferred with the message and can't be used afterwards. */
 export function packRequests<Request extends WorkRequest>(

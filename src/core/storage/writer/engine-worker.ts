@@ -1,4 +1,4 @@
-import { assert, failed, type LogIndex, type Outcome } from "../../base/mod.ts";
+import { assert, failed, freeIfLong, type LogIndex, type Outcome } from "../../base/mod.ts";
 import { unlessDiskFull } from "../../ports/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
 import { hasNamedDatabases } from "../databases/mod.ts";
@@ -293,6 +293,7 @@ export class EngineWorker {
       return;
     }
     this.#tail.appended(ticket, from, appended.value);
+    freeIfLong(bytes);
     const waits = this.#tail.waiting < unsyncedMax && hasMoreAppends(appendsPosted, this.#appends);
     if (!waits) this.#tail.sync();
   }

@@ -11,6 +11,7 @@ import { beginCancelToken, failedRequest, longBodyBytes, RequestLimit, ResultPac
 import {
   createJob,
   foreignKeysIn,
+  hasHugeBody,
   type Job,
   packJob,
   repliesOf,
@@ -33,7 +34,7 @@ export interface GroupResult {
 
 /** The part of `Storage` that a group uses. */
 export type GroupStorage = Pick<Storage, "lastIndex" | "takeTransaction" | "appendPending" | "discardPending"> & {
-  readonly writerStore: Pick<Storage["writerStore"], "isTouched">;
+  readonly writerStore: Pick<Storage["writerStore"], "isTouched"> & { readonly pending: { spillEarly(): void } };
 };
 
 type GroupParts = JobParts & Pick<StatementSettings, "bounds">;
@@ -274,6 +275,7 @@ export class GroupRunner {
   /** Runs a request and records its result, unless it turns out that the request has to run alone. */
   #runJob(job: Job, group: Group, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
     group.running = job;
+    if (hasHugeBody(job)) this.#storage.writerStore.pending.spillEarly();
     const outcome = this.#jobs.run(job, scope, limit);
     group.running = null;
     group.isSlow ||= limit.elapsedMs >= slowMs;

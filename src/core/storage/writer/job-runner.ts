@@ -12,7 +12,7 @@ import {
   SlowRequests,
   type WriterUse,
 } from "../work/mod.ts";
-import { foreignKeysIn, type Job } from "./job.ts";
+import { foreignKeysIn, hasHugeBody, type Job } from "./job.ts";
 import { type KeyParts, type OpenDatabase, RequestKeys } from "./request-keys.ts";
 import type { Writer } from "./writer.ts";
 
@@ -150,7 +150,11 @@ export class JobRunner {
   }
 
   #runStatements(job: Job, database: OpenDatabase, scope: TransactionScope, limit: RequestLimit): GroupRunResult {
+    // Beside a huge body, a 4 MiB page cache saves 36 MB, because a sort takes twice the cache's size.
+    const [cacheSize] = hasHugeBody(job) ? database.connection.firstColumn("PRAGMA cache_size") : [];
+    if (cacheSize !== undefined) database.connection.run("PRAGMA cache_size=-4096");
     const outcome = this.keys.run(job, database, scope, limit);
+    if (cacheSize !== undefined) database.connection.run(`PRAGMA cache_size=${cacheSize}`);
     this.#slow.ran(job.body, limit);
     return outcome;
   }

@@ -1,4 +1,4 @@
-import { assert, type LogIndex } from "../../base/mod.ts";
+import { assert, hugeBodyBytes, type LogIndex } from "../../base/mod.ts";
 import { decodeRecord, type TransactionRecord } from "../../sql/executor/mod.ts";
 import { foreignKeysOf, type ParsedBody, shortenErrors } from "../../sql/request/mod.ts";
 import {
@@ -49,6 +49,8 @@ export const stoppedResult: RunResult = { type: "stopped" };
 const noStatements: ParsedBody = { statements: [], disallowedPragma: false };
 
 export const foreignKeysIn = ({ record, body }: Job): true | null => record?.foreignKeys ?? foreignKeysOf(body);
+
+export const hasHugeBody = ({ request: { body } }: Job): boolean => "length" in body && body.length >= hugeBodyBytes;
 
 /** Returns a job that has not run. */
 export function createJob(request: WorkRequest, body = noStatements): Job {

@@ -1,4 +1,4 @@
-import { equalBytes, type Hasher } from "../../base/mod.ts";
+import { equalBytes, freeBytes, type Hasher } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
 import { fileTooLarge, noSuchDatabase } from "../../sql/request/mod.ts";
 import { changedError, commitResult, type Failure, type RunResult, refusal } from "../../sql/results/mod.ts";
@@ -99,6 +99,7 @@ export function takeLoad(load: NamedLoad, { rows, files, folder, capture }: Comm
     clean(pgno, page);
     rows.write({ id }, pgno, page);
   }
+  freeBytes(pages);
   if (through < pageCount) return null;
   finishLoad(rows, id, old.id);
   capture?.reset(name, "load");

@@ -1,6 +1,7 @@
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { BodyMemoryLimit, peek, readBody, useBody, useStream } from "../../../../src/core/api/http/body.ts";
+import { cacheOwners, hugeBodyBytes } from "../../../../src/core/base/mod.ts";
 import type { Timers } from "../../../../src/core/ports/mod.ts";
 
 const timers: Timers = { after: () => () => undefined, soon: () => undefined };
@@ -120,3 +121,22 @@ test("a body arrives whole, whatever length was expected", async () => {
     }),
   );
 });
+
+test.each([
+  [hugeBodyBytes - 1, 0],
+  [hugeBodyBytes, 1],
+  [2 * hugeBodyBytes + 1, 1],
+])(
+  "a body of %i bytes and unknown length fills its own buffer, and drops the caches %i times",
+  async (bytes, drops) => {
+    let dropped = 0;
+    const drop = (): void => void dropped++;
+    cacheOwners.add(drop);
+    onTestFinished(() => void cacheOwners.delete(drop));
+    const { request, send, end } = upload(null);
+    for (let left = bytes; left > 0; left -= 1_000_000) send(Math.min(left, 1_000_000));
+    end();
+    const body = await readBody(request, bytes, new BodyMemoryLimit(bytes, timers, 0));
+    expect([body.ok && body.value.buffer.byteLength, dropped]).toEqual([bytes, drops]);
+  },
+);

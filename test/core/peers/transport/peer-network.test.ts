@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { logIndex, nodeId } from "../../../../src/core/base/mod.ts";
+import { freeBytes, logIndex, nodeId } from "../../../../src/core/base/mod.ts";
 import type { Message } from "../../../../src/core/consensus/raft/mod.ts";
 import type { PeerSocketEvents } from "../../../../src/core/ports/mod.ts";
 import { Loopback } from "./loopback.ts";
@@ -45,6 +45,17 @@ describe("raft's messages", () => {
     expect(batches.map((batch) => batch?.bytes.length)).toEqual(sizes);
     expect(batches.map((batch) => batch?.bytes.buffer.byteLength)).toEqual(sizes);
     expect(batches.every((batch, nth) => batch?.bytes.every((byte) => byte === nth))).toBe(true);
+  });
+
+  test("entries that wait for the link arrive although the sender has freed them", async () => {
+    const world = new Loopback();
+    const [a, b] = await nodesOf(world, "a", "b");
+    if (a === undefined || b === undefined) throw new Error("two nodes");
+    const bytes = Uint8Array.of(1, 2, 3);
+    a.network.send(...entries(a, b, 1, bytes));
+    freeBytes(bytes);
+    await world.run(100);
+    expect(b.batches.map((batch) => batch?.bytes)).toEqual([Uint8Array.of(1, 2, 3)]);
   });
 
   test("what is sent in one turn leaves as one", async () => {

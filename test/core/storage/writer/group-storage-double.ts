@@ -26,6 +26,7 @@ export class GroupStorageDouble implements GroupStorage, WritablePageStore {
   #appended: Uint8Array[] = [];
   #pages: Uint8Array[] = [];
   isTouched = false;
+  readonly pending = { spillEarly: (): void => undefined };
 
   constructor(pageSize = 4096) {
     this.pageSize = pageSize;
