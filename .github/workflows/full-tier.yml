@@ -20,7 +20,7 @@ jobs:
     container:
       image: node:24-bookworm
       options: --privileged --init
-    timeout-minutes: 90
+    timeout-minutes: 150
     steps:
       - uses: actions/checkout@v5
         with:

@@ -85,6 +85,9 @@ const steps: readonly Step[] = [
   ...["contract", "process", "crash", "cluster", "releases", "browser", "clients", "sim"].map((folder) =>
     files(`${folder} tests`, slow, `test/${folder}/`),
   ),
+  ...["default", "named"].map((kind) =>
+    files(`1 GB in the ${kind} database`, ["env", "QUOLITE_MEGABYTES=1000", ...slow], `large-data/${kind}-database`),
+  ),
   files("core tests on bun", ["bun", "--bun", ...quick], "test/core/"),
   files("core tests on deno", ["deno", "run", "--allow-all", ...quick], "test/core/"),
   files("oldest runtimes", ["env", "QUOLITE_RUNTIMES=oldest", ...slow], ...onOldest),

@@ -49,12 +49,17 @@ export async function postFile(url: string, path: string): Promise<void> {
   if (response.status !== 200) throw new Error(`${response.status} ${text}`);
 }
 
+/** Returns the body of a GET, however long it takes. Throws unless the status is 200. */
+export async function download(url: string): Promise<AsyncIterable<Uint8Array>> {
+  const response = await request("GET", url, null);
+  if (response.status === 200) return response.body;
+  throw new Error(`${url}: ${response.status} ${Buffer.from(await readResponse(response, answerBytesMax))}`);
+}
+
 /** Reads an answer to its end and returns its length in bytes. */
 export async function countBytes(url: string): Promise<number> {
-  const { status, body } = await request("GET", url, null);
   let bytes = 0;
-  for await (const chunk of body) bytes += chunk.length;
-  if (status !== 200) throw new Error(`${url}: ${status}`);
+  for await (const chunk of await download(url)) bytes += chunk.length;
   return bytes;
 }
 

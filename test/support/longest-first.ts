@@ -3,6 +3,7 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 /** Parts of the paths of files, from the longest to the rest. A long one at the end would leave a core idle. */
 const longest = [
   "/test/sim/sim.test.ts",
+  "/test/cluster/large-data/",
   "/test/contract/",
   "/test/releases/",
   "/test/clients/",

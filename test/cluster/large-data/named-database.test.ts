@@ -1,0 +1,4 @@
+// @module-tag gate
+import { describeWaysInAndOut } from "./ways-in-and-out.ts";
+
+describeWaysInAndOut("acme", ["bun", "node", "deno"]);
