@@ -99,6 +99,7 @@ export const table: Readonly<Record<string, Module>> = {
       "sql/results",
       "sql/request",
       "sql/words",
+      "sql/dump",
       "sql/executor",
       "storage/log",
       "storage/rows",
@@ -319,6 +320,7 @@ export const table: Readonly<Record<string, Module>> = {
   "server/leases": {
     modules: [
       "base",
+      "sql/dump",
       "sql/words",
       "sql/results",
       "sql/request",

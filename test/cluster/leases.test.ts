@@ -6,6 +6,7 @@ import { open } from "../../src/runtime/web/client.ts";
 import { application } from "../clients/application.ts";
 import { workspace } from "../process/node-fixture.ts";
 import { PageShell } from "../process/page-shell.ts";
+import type { MemberProcess } from "../support/cluster-process.ts";
 import { commandFor } from "../support/server-process.ts";
 import { ask, eventually, later, numberOf, startCluster, write } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
@@ -68,6 +69,55 @@ test("leases work through a follower, and the next leader finds them", { tags: "
   await eventually(async () =>
     expect([await root(left), await root(`${left}&db=acme`)]).toEqual(["200 n\r\n0", "200 n\r\n1"]),
   );
+});
+
+/** Returns functions that grant and renew the lock "job" in a database. */
+function lockAt(node: MemberProcess, query: string) {
+  const post = (path: string, body = "") => ask(node, `/db/leases${path}${query}`, { method: "POST", body });
+  return {
+    ask: (ttl: string) => post("", JSON.stringify({ ttl, name: "job" })),
+    grant: (ttl: string): Promise<number> =>
+      eventually(async () => JSON.parse((await post("", JSON.stringify({ ttl, name: "job" }))).text).id.valueOf()),
+    renew: async (id: number) => (await post(`/${id}`)).status,
+  };
+}
+const everyDatabase = ["", "?db=acme"];
+const backupOf = async ({ url }: MemberProcess) => (await fetch(`${url}/db/backup`)).bytes();
+
+test("a load neither revives nor ends a lease, even if the leader dies right after it", { tags: "gate" }, async () => {
+  const cluster = await startCluster();
+  const follower = await cluster.follower();
+  await ask(follower, "/databases/acme", { method: "POST" });
+  const locks = everyDatabase.map((query) => lockAt(follower, query));
+  const expired = await Promise.all(locks.map(({ grant }) => grant("3s")));
+  const body = await backupOf(follower);
+  const held = await Promise.all(locks.map(({ grant }) => grant("1h")));
+  const leader = await cluster.leader();
+  expect((await ask(follower, "/db/load", { method: "POST", body })).status).toBe(200);
+  await leader.kill();
+  for (const [at, lock] of locks.entries()) {
+    await eventually(async () => expect(await lock.renew(held[at] ?? 0)).toBe(200));
+    expect([await lock.renew(expired[at] ?? 0), (await lock.ask("1s")).status]).toEqual([404, 409]);
+  }
+});
+
+test.each([
+  ["-auto-restore", 404],
+  ["-restore-from", 200],
+])("after %s, renewing a lock of the backup gets %i, and its name is free one TTL later", async (flag, status) => {
+  const folder = workspace();
+  const [replica, plan] = [`file://${folder}/replica`, join(folder, "plan.json")];
+  const lost = (await startCluster(["bun"], ["-replicate", replica])).node(1);
+  await ask(lost, "/databases/acme", { method: "POST" });
+  const ids = await Promise.all(everyDatabase.map((query) => lockAt(lost, query).grant("10s")));
+  writeFileSync(join(folder, "db.sqlite"), await backupOf(lost));
+  writeFileSync(plan, JSON.stringify({ version: 1, type: "file", sub: { dir: folder, name: "db.sqlite" } }));
+  await lost.stop();
+  const node = (await startCluster(["node"], [flag, flag === "-auto-restore" ? plan : replica])).node(1);
+  const locks = everyDatabase.map((query) => lockAt(node, query));
+  for (const [at, lock] of locks.entries())
+    expect([await lock.renew(ids[at] ?? 0), (await lock.ask("1s")).status]).toEqual([status, 409]);
+  for (const [at, { grant }] of locks.entries()) expect(await grant("1s")).toBeGreaterThan(ids[at] ?? 0);
 });
 
 test("fences never fall, and no two hold a lock, while holders and leaders are killed and paused", {

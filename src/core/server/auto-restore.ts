@@ -21,6 +21,8 @@ export class AutoRestore {
   #restore: Restore | null = null;
   #identityPaths: readonly string[] = [];
   #restoredFrom: string | null = null;
+  /** Whether the source is the newest state of a backup replica. */
+  #isContinuation = false;
 
   constructor(ports: RuntimePorts, log: Logger, metrics: Metrics) {
     this.#ports = ports;
@@ -49,6 +51,7 @@ export class AutoRestore {
     if (restoreFrom !== null) {
       const source = await this.#openReplica(restoreFrom, dataFolder);
       if (!source.ok) return failed(`failed to open the replica of -restore-from: ${source.error}`);
+      this.#isContinuation = restoreFrom.at === null;
       this.#source = source.value;
     }
     return done(null);
@@ -81,7 +84,7 @@ export class AutoRestore {
     const { clock, timers, files } = this.#ports;
     const identity = new IdentityFile(files, "-backup-identity", this.#identityPaths);
     const ports = { identity, clock, timers, log: this.#log, metrics: this.#metrics, signal };
-    this.#restore = new Restore(this.#source, restoredNode(host, local, ports), ports);
+    this.#restore = new Restore(this.#source, restoredNode(host, local, this.#isContinuation, ports), ports);
     const prepared = await this.#restore.prepare();
     if (!this.#restore.hasFile) this.#source = null;
     return prepared;
@@ -97,6 +100,7 @@ export class AutoRestore {
 function restoredNode(
   host: NodeHost,
   local: LocalOperations,
+  isContinuation: boolean,
   { timers, log, signal }: { readonly timers: Timers; readonly log: Logger; readonly signal: AbortSignal },
 ): RestoredNode {
   /** Retries while a member is unreachable, because a brief outage must not make the cluster start empty. */
@@ -118,6 +122,7 @@ function restoredNode(
       if (checked.type !== "held") return failed(faultOf(checked) ?? "");
       const load = async (): Promise<string | null> => {
         if (checked.hasDatabases) await allowDatabases();
+        checked.isContinuation = isContinuation;
         return faultOf(await local.install(checked));
       };
       const file: CheckedFile = { load, drop: () => checked.drop() };

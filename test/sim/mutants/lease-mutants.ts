@@ -38,6 +38,15 @@ export const leaseMutants: readonly Mutant[] = [
     seedsMax: 60,
   },
   {
+    name: "load-replaces-leases",
+    about: "a load revives the leases of its file, and ends the present ones",
+    file: "src/core/storage/writer/named-commits.ts",
+    from: "const fault = carryLeases(rows);",
+    to: "const fault = carryLeases.length > 0 ? null : carryLeases(rows);",
+    where: { ...alone, uses },
+    seedsMax: 20,
+  },
+  {
     name: "new-leader-overlooks-leases",
     about: "after an election, a dead holder's lease in a named database never ends",
     file: `${folder}/lease-keeper.ts`,

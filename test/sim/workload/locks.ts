@@ -13,7 +13,7 @@ const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 /** The same name in each database. */
 interface Lock {
   readonly database: string | null;
-  readonly tenures: Tenure[];
+  readonly tenures: Lease[];
 }
 
 interface Lease extends Tenure {
@@ -30,9 +30,11 @@ export class Locks implements Workload {
   readonly #locks: readonly Lock[] = [null, namedDatabase].map((database) => ({ database, tenures: [] }));
   readonly audits = [];
   readonly actions = [];
-  readonly loops = this.#locks.flatMap((lock) =>
-    Array.from({ length: clientsPerLock }, () => (client: Client) => this.#compete(client, lock)),
-  );
+  readonly loops = this.#locks.flatMap((lock) => [
+    ...Array.from({ length: clientsPerLock }, () => (client: Client) => this.#compete(client, lock)),
+    // Other workloads would lose their rows in a rollback of the default database.
+    ...(lock.database === null ? [] : [(client: Client) => this.#rollBack(client, lock)]),
+  ]);
 
   constructor(lab: Lab) {
     this.#lab = lab;
@@ -86,6 +88,22 @@ export class Locks implements Workload {
     if (lease.isGone) return;
     if (dice.chance(lease.ttlMs > 1_000 ? 0.7 : 0.1)) await this.#deposeLeader(client, lease);
     else if (dice.chance(0.5)) await this.#release(client, lease);
+  }
+
+  /** Loads a backup of the lock's database, which the holders must not notice, and then tries to renew the leases that are gone. */
+  async #rollBack(client: Client, { database, tenures }: Lock): Promise<void> {
+    const { dice, lab } = client;
+    const isDump = dice.chance(0.3);
+    const earlier = tenures.length;
+    await lab.world.sleep(dice.random() * 1_000);
+    const backup = await client.send({ method: "GET", target: `/db/backup?db=${database}${isDump ? "&fmt=sql" : ""}` });
+    if (backup.type !== "answer" || backup.status !== 200) return;
+    await lab.world.sleep(dice.random() * 4_000);
+    lab.leaderFaults().tempt();
+    const loaded = await client.send({ method: "POST", target: `/db/load?db=${database}`, body: backup.body });
+    if (loaded.type === "answer" && loaded.status === 200) lab.world.coverage.hit("locks rolled back");
+    for (const lease of tenures.slice(Math.max(0, earlier - 1)))
+      if (lease.isGone) await this.#renew(client, lease, client.anyNode());
   }
 
   /** Returns null if the name is taken or no node answers. A grant whose answer is lost leaves a lease without a holder. */
@@ -173,7 +191,9 @@ export class Locks implements Workload {
     await this.#renew(client, lease, client.anyNode());
     lease.heldUntilMs = Math.min(lease.heldUntilMs, world.nowMs);
     const reply = await client.send({ method: "DELETE", target: lease.target }, client.anyNode());
-    if (this.#statusOf(reply, [200, 404]) === 200) world.coverage.hit("lock released");
+    const status = this.#statusOf(reply, [200, 404]);
+    lease.isGone ||= status !== null;
+    if (status === 200) world.coverage.hit("lock released");
   }
 
   /** Returns one of the expected statuses, or null if the cluster was unavailable. */

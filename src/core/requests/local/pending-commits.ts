@@ -52,9 +52,10 @@ export class PendingCommits {
 
   install({ type, ticket, term, request }: Of<"install">): void {
     const task = this.#tasks.get(request);
-    const { image, hasDatabases } = present(task instanceof UploadTask ? task.held : null, "an image that was checked");
+    const held = present(task instanceof UploadTask ? task.held : null, "an image that was checked");
+    const { image, hasDatabases, isContinuation = false } = held;
     this.#logged.add(ticket, { requests: [request], results: null });
-    this.#threads.toEngine({ type, ticket, term, image, hasDatabases });
+    this.#threads.toEngine({ type, ticket, term, image, hasDatabases, isContinuation });
   }
 
   changeSettings({ type, ticket, term, request }: Of<"append-settings">): void {

@@ -34,6 +34,8 @@ export interface HeldUpload {
   readonly image: CheckedImage;
   /** Whether the file contains named databases. */
   readonly hasDatabases: boolean;
+  /** Set before the install if the image is the newest state of a lost cluster, whose leases are still valid. */
+  isContinuation?: boolean;
   readonly warning: string | null;
   /** Replaces the database by the file, if this node leads. */
   install(): Promise<UploadEnd>;

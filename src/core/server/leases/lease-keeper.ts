@@ -26,18 +26,10 @@ import {
   type Refusal,
   rowsOfEntry,
 } from "../../service/mod.ts";
+import { createLeasesSql } from "../../sql/dump/mod.ts";
 import { markedQuery } from "../../sql/request/mod.ts";
 import { plainOptions, unavailable } from "../../sql/results/mod.ts";
-import {
-  createSql,
-  deleteSql,
-  findSql,
-  isMissing,
-  lacksTable,
-  listSql,
-  refusalOfLease,
-  tablesSql,
-} from "./lease-sql.ts";
+import { deleteSql, findSql, isMissing, lacksTable, listSql, refusalOfLease, tablesSql } from "./lease-sql.ts";
 import { LeaseTimers, type TimePorts } from "./lease-timers.ts";
 
 /** A database may have as many leases as are still free, which is half of these if it is alone. */
@@ -145,7 +137,7 @@ export class LeaseKeeper {
         `${protocolTexts.tooManyLeases}: this database has ${size}, which is its share of the cluster's ${leasesMax}`,
       );
     let table = await this.#sql("query", database, [listSql, 0]);
-    if (!table.ok && lacksTable(table.error)) table = await this.#sql("execute", database, [createSql]);
+    if (!table.ok && lacksTable(table.error)) table = await this.#sql("execute", database, [createLeasesSql]);
     if (!table.ok) return replyOf(table.error);
     return (await this.#ensureMark(database)) ? noLease : unavailable("the list of databases can't be written now");
   }

@@ -2,12 +2,10 @@
 
 import { leaseRefusal } from "../../requests/forwarding/mod.ts";
 import { type OwnFailure, type OwnStatement, type Refusal, refusalOf } from "../../service/mod.ts";
+import { nextLeaseIdSql } from "../../sql/dump/mod.ts";
 import { type LeaseTerms, leaseTextLengthMax, leaseTtlMs } from "../../sql/request/mod.ts";
 import { wholeSchema } from "../../sql/words/mod.ts";
 
-/** Without the first NOT NULL, `drizzle-kit push` would rebuild the table to match its own definition. */
-export const createSql =
-  "CREATE TABLE IF NOT EXISTS quolite_leases(id INTEGER PRIMARY KEY AUTOINCREMENT NOT NULL, name TEXT UNIQUE, holder TEXT, ttl_ms INTEGER NOT NULL)";
 /** Clamps the TTL, because SQL can store anything in the table. */
 const selectSql = `SELECT id, max(${leaseTtlMs.min}, min(${leaseTtlMs.max}, ifnull(CAST(ttl_ms AS INTEGER), 0))) FROM quolite_leases`;
 export const findSql = `${selectSql} WHERE id = ?1 LIMIT 1`;
@@ -15,10 +13,7 @@ export const listSql = `${selectSql} WHERE typeof(id) = 'integer' AND id BETWEEN
 export const tablesSql = `SELECT count(*) n FROM ${wholeSchema} WHERE name IN ('quolite_leases', 'sqlite_databases')`;
 export const deleteSql = "DELETE FROM quolite_leases WHERE id = ?1 RETURNING id";
 
-/** An ID is at least the time in microseconds, so that IDs keep growing after a restore has set the sequence back. */
-const insertSql = `INSERT INTO quolite_leases(id, name, holder, ttl_ms) SELECT next, ?1, ?2, ?3
-  FROM (SELECT max(ifnull(max(seq), 0) + 1, CAST(unixepoch('subsec') * 1000 AS INTEGER) * 1000) AS next
-    FROM sqlite_sequence WHERE name = 'quolite_leases')
+const insertSql = `INSERT INTO quolite_leases(id, name, holder, ttl_ms) SELECT next, ?1, ?2, ?3 FROM (${nextLeaseIdSql})
   WHERE next <= ${Number.MAX_SAFE_INTEGER} AND NOT EXISTS (SELECT 1 FROM quolite_leases WHERE name = ?1) RETURNING id`;
 const holderSql = `SELECT id, substr(holder, 1, ${leaseTextLengthMax}) FROM quolite_leases WHERE name = ?1 LIMIT 1`;
 

@@ -5,12 +5,12 @@ import {
   type PreparedText,
   type SqlConnection,
   type SqlError,
+  untrustedColumn,
   virtualTablesOf,
 } from "../sqlite/mod.ts";
 import { quotedName, quotedText, statementEnd, WordReader } from "../words/mod.ts";
 import { replacesAllTables } from "./replaced-tables.ts";
 
-const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const text = "'((?:[^']|'')*)'";
 const columns = String.raw`(?:\(\s*type\s*,\s*name\s*,\s*tbl_name\s*,\s*rootpage\s*,\s*sql\s*\)\s*)?`;
@@ -78,7 +78,7 @@ export class DumpLoad {
     const hasKeys = this.#connection.firstColumn("SELECT 1 FROM sqlite_requests LIMIT 1").length > 0;
     this.#replacesAll = hasKeys && replacesAllTables(sql, this.#connection);
     if (!isDeferringExport(sql) || this.#connection.firstColumn("PRAGMA foreign_keys")[0] !== "1") return;
-    const before = this.#column(violations);
+    const before = untrustedColumn(this.#connection, violations);
     if (!before.ok) return;
     this.#violationsBefore = Number(before.value[0]);
     this.#connection.setForeignKeys(false);
@@ -113,11 +113,11 @@ export class DumpLoad {
   finish(): string | null {
     const connection = this.#connection;
     if (this.#violationsBefore !== null) {
-      const after = this.#column(violations);
+      const after = untrustedColumn(connection, violations);
       if (!after.ok) return after.error.message;
       if (Number(after.value[0]) > this.#violationsBefore) return "FOREIGN KEY constraint failed: nothing was loaded";
     }
-    const repeated = this.#column(repeatedSequences);
+    const repeated = untrustedColumn(connection, repeatedSequences);
     if (repeated.ok && repeated.value.length > 0) connection.run(keepLastSequences);
     if (this.#added.size === 0) return null;
     connection.run("PRAGMA writable_schema=RESET");
@@ -126,18 +126,18 @@ export class DumpLoad {
     const added = tables.value.filter(({ name }) => this.#added.has(name));
     if (added.length === 0) return null;
     for (const { name } of added) {
-      const found = this.#column(`PRAGMA integrity_check(${quotedName(name)})`);
+      const found = untrustedColumn(connection, `PRAGMA integrity_check(${quotedName(name)})`);
       const problem = found.ok ? found.value[0] : found.error.message;
       if (problem !== "ok" && !notAvailable.test(problem ?? "")) return `virtual table ${name}: ${problem}`;
     }
     // Other connections read the schema again when its version changes.
-    const version = this.#column("PRAGMA schema_version");
+    const version = untrustedColumn(connection, "PRAGMA schema_version");
     const next = version.ok ? Number(version.value[0]) + 1 : 0;
     const changed = connection.runOnSchema(`PRAGMA schema_version=${next}`);
     return changed.ok ? null : changed.error.message;
   }
 
-  #run(statement: string, refusal: SqlError): Outcome<null, SqlError> {
+  #run(statement: string, refusal: SqlError): Outcome<unknown, SqlError> {
     const connection = this.#connection;
     const name = virtualTable.exec(statement)?.[1];
     if (name !== undefined) {
@@ -147,13 +147,15 @@ export class DumpLoad {
     if (sequenceTable.test(statement)) return connection.run(makeSequenceTable);
     // The `.schema` of a backup lists quolite's own tables, which it creates when it needs them.
     if (ownTableContents.has(createdTable.exec(statement)?.[1] ?? "")) return done(null);
+    // The table may have outlived the others. `keepLeases` puts its rows back.
+    if (refusal.message === "table quolite_leases already exists")
+      return untrustedColumn(connection, "DELETE FROM quolite_leases");
     if (statisticsTable.test(statement)) return connection.run("ANALYZE sqlite_schema");
     if (unusedStatistics.test(statement) && refusal.message.startsWith("no such table")) return done(null);
     if (refusal.message.endsWith(" already exists") && this.#isInnerDefinition(statement)) return done(null);
     if (refusal.message !== "no such column: Inf") return failed(refusal);
     const finite = statement.replace(infinity, (token) => (token === "Inf" ? "9e999" : token));
-    const result = this.#column(finite);
-    return result.ok ? done(null) : result;
+    return untrustedColumn(connection, finite);
   }
 
   /** Whether a virtual table has already run this exact CREATE TABLE for a shadow table, which `.schema` lists anyway. */
@@ -162,19 +164,6 @@ export class DumpLoad {
     const [name] = connection.firstColumn(`SELECT name FROM sqlite_schema WHERE sql = ${quotedText(statement)}`);
     const tables = virtualTablesOf(connection);
     return name !== undefined && tables.ok && tables.value.some((table) => isInnerTable(connection, table, name));
-  }
-
-  /** Runs a statement and returns the texts in its first column. */
-  #column(sql: string): Outcome<readonly string[], SqlError> {
-    const prepared = this.#connection.prepare(encoder.encode(sql), 0);
-    if (!prepared.ok) return prepared;
-    const { statement } = prepared.value;
-    if (statement === null) return done([]);
-    const values: string[] = [];
-    let step = statement.step();
-    for (; step === "row"; step = statement.step()) values.push(decoder.decode(statement.columnBytes(0)));
-    statement.release();
-    return step === "done" ? done(values) : failed(step);
   }
 }
 

@@ -1,6 +1,6 @@
 import { assert } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
-import { abandonedDump, DumpLoad } from "../dump/mod.ts";
+import { abandonedDump, DumpLoad, keepLeases, leasesIn } from "../dump/mod.ts";
 import { foreignKeysOf, type ParsedBody, restoreCounters, stateOf } from "../request/mod.ts";
 import {
   changedError,
@@ -263,6 +263,8 @@ function load(scope: Scope, body: ParsedBody, options: StatementOptions, limit: 
   const dumpLoad = new DumpLoad(connection);
   const [text] = body.statements;
   if (text !== undefined) dumpLoad.begin(text.sql);
+  context.setLimit(limit);
+  const leases = leasesIn(connection);
   context.dumpLoad = dumpLoad;
   const outcome = new Run(scope, "load", body, options, limit).write();
   context.dumpLoad = null;
@@ -270,7 +272,7 @@ function load(scope: Scope, body: ParsedBody, options: StatementOptions, limit: 
   if (outcome.type !== "done") return outcome;
   const counters = connection.counters();
   context.setLimit(limit);
-  const problem = dumpLoad.finish();
+  const problem = dumpLoad.finish() ?? keepLeases(connection, leases);
   const isStopped = context.stopReason() === "stopped";
   context.setLimit(null);
   connection.restoreCounters(counters);

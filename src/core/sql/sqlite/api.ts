@@ -201,6 +201,7 @@ export interface ChangeableSettings {
   resumeForeignKeys(): void;
   /** Sets the value to which `resetState` restores `PRAGMA secure_delete`. Also allowed in a transaction. */
   setSecureDelete(isOn: boolean): void;
+  setTriggers(areOn: boolean): void;
 }
 
 /**
@@ -384,6 +385,8 @@ export interface ConnectionOptions {
   readonly tenant?: () => Tenant;
   /** Set for an `openSession` connection that is shared by unrelated requests. It rejects temporary objects. */
   readonly isShared?: boolean;
+  /** Like `SqlitePorts.survivesAborts`, for this connection only. */
+  readonly survivesAborts?: boolean;
   /** False saves the 48 kB of SQLite's lookaside allocator, where hundreds of connections may be open. Default: true. */
   readonly hasLookaside?: boolean;
   /** Returns the reason why a VACUUM may not run, or null. */

@@ -47,6 +47,7 @@ export const OpenFlag = {
 export const DatabaseConfig = {
   lookaside: 1001,
   foreignKeys: 1002,
+  triggers: 1003,
   dqsInDml: 1013,
   dqsInDdl: 1014,
   views: 1015,

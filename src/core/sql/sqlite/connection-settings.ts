@@ -87,6 +87,15 @@ export class Settings implements ChangeableSettings {
     this.#setPragma(secureDeletePragma, this.#initial(secureDeletePragma));
   }
 
+  setTriggers(areOn: boolean): void {
+    this.#owner.heap.exports.sqlite3__wasm_db_config_ip(
+      this.#owner.database,
+      DatabaseConfig.triggers,
+      Number(areOn),
+      0,
+    );
+  }
+
   #setPragma(pragma: string, value: string): void {
     // Only this PRAGMA needs the schema. If that can't be read, the client could not set it either.
     if (pragma === autoVacuumPragma) this.#owner.run(`PRAGMA ${pragma}=${value}`);

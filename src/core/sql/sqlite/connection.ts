@@ -539,7 +539,7 @@ export class Connection implements NativeConnection {
 
   /** After an abort, this connection's C structures are inconsistent and not even safe to close. They leak until the instance ends. */
   abandon(): boolean {
-    if (!this.shared.isolate(this)) return false;
+    if (!this.shared.isolate(this, this.#options.survivesAborts)) return false;
     this.isAborted = true;
     this.closed = true;
     this.#statements.length = 0;

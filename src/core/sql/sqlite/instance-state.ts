@@ -98,7 +98,7 @@ export interface InstanceState {
   readonly extensions: ExtensionLoader | null;
   createWatchdog(): Watchdog;
   /** Lets the instance continue without an aborted connection. Returns false if the instance must be replaced instead. */
-  isolate(aborted: Caller): boolean;
+  isolate(aborted: Caller, isWanted?: boolean): boolean;
   onClosed(number: number): void;
 }
 

@@ -193,8 +193,8 @@ class Instance implements Sqlite {
       }),
       writeHooks: () => (hooks ??= makeWriteHooks(heap, (number) => this.#connection(number))),
       createWatchdog: () => new Watchdog(ports.clock, ports.graceMs),
-      isolate: (aborted) => {
-        if (ports.survivesAborts !== true) return false;
+      isolate: (aborted, isWanted = ports.survivesAborts) => {
+        if (isWanted !== true) return false;
         exports._emscripten_stack_restore(stackTop);
         this.#vfs.closeScratchFiles(aborted);
         if (memory.scans !== null) memory.scans.clearing = null;

@@ -7,5 +7,5 @@ export type { ExtensionLoader, LoaderServices, SqlitePorts } from "./instance-st
 export { loadSqlite } from "./load.ts";
 export { ownTableContents, ownTables } from "./own-tables.ts";
 export { pragmaRules } from "./pragma-rules.ts";
-export { textRows } from "./text-rows.ts";
+export { textRows, untrustedColumn } from "./text-rows.ts";
 export { isBuiltIn, isContentless, isDerived, moduleOf } from "./virtual-table.ts";

@@ -1,10 +1,17 @@
 /** storage/databases: named databases, whose pages are rows of the default database, and the tokens that are bound to them. */
 
-export { carryOut, finishLoad, hasNamedDatabases, loadEntry, vacatedBy, vacuumRefusal } from "./catalogue.ts";
+export {
+  carryOut,
+  finishLoad,
+  hasNamedDatabases,
+  loadEntry,
+  vacatedBy,
+  vacuumRefusal,
+} from "./catalogue.ts";
 export { cleanedPages } from "./cleaned-pages.ts";
 export { DatabasePages, pagesOf } from "./database-pages.ts";
 export { DatabaseRows, orUnusable, pgnoMax, UnusableDatabase } from "./database-rows.ts";
-export { attachedPages, NamedConnection, type ShownDatabase, timeoutMsOf } from "./named-connection.ts";
+export { attachedPages, NamedConnection, openOrUnusable, type ShownDatabase, timeoutMsOf } from "./named-connection.ts";
 export { StoredSchema } from "./stored-schema.ts";
 export { keepPace } from "./sweep.ts";
 export { copyTokens } from "./token-rows.ts";

@@ -118,16 +118,21 @@ export class NamedConnection {
     const pages = new DatabasePages(this.rows, database);
     const schema = new StoredSchema(pages, this.#isOnSmallNode);
     const tenant = () => ({ name: this.#opened?.name ?? name });
-    try {
-      const opened = this.#open(pages, { cacheBytes, tenant, attach: (other) => this.#attach(other) });
-      return { ...opened, pages, schema, name, id: database.id };
-    } catch (error) {
-      throw unusable(messageOf(error));
-    }
+    const options = { cacheBytes, tenant, attach: (other: string) => this.#attach(other) };
+    return { ...openOrUnusable(() => this.#open(pages, options)), pages, schema, name, id: database.id };
   }
 
   #attach(name: string): DatabasePages | string {
     return attachedPages(this.rows, name, this.#opened?.name ?? "", this.#isConfined);
+  }
+}
+
+/** Opening a connection fails if the database's header is damaged. */
+export function openOrUnusable<T>(open: () => T): T {
+  try {
+    return open();
+  } catch (error) {
+    throw unusable(messageOf(error));
   }
 }
 

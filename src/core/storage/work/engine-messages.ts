@@ -110,7 +110,12 @@ export type ToEngine =
    * Replaces the database with an image, or replies `install-refused`. `hasDatabases` says that the image has the
    * tables for named databases. An image without them is rejected while named databases exist (`losesDatabases`).
    */
-  | (OwnEntries & { readonly type: "install"; readonly image: CheckedImage; readonly hasDatabases?: boolean })
+  | (OwnEntries & {
+      readonly type: "install";
+      readonly image: CheckedImage;
+      readonly hasDatabases?: boolean;
+      readonly isContinuation?: boolean;
+    })
   /** Changes the cluster's settings, or replies `install-refused`. */
   | (OwnEntries & { readonly type: "append-settings"; readonly change: SettingsChange })
   /** Reply: `checkpoint-plan`. */

@@ -14,7 +14,7 @@ import {
   unpackRequests,
 } from "../work/mod.ts";
 import { type GroupResult, GroupRunner } from "./group-runner.ts";
-import { withPresentTokens } from "./image-tokens.ts";
+import { withPresentState } from "./image-state.ts";
 import { LogTail, type Written } from "./log-tail.ts";
 import { RowCapture } from "./row-capture.ts";
 import { Writer } from "./writer.ts";
@@ -159,9 +159,9 @@ export class EngineWorker {
         if (appended.ok) this.#executed({ ticket, term, settings: appended.value });
         else post({ type: "install-refused", ticket, reason: appended.error });
       },
-      install: ({ ticket, term, image, hasDatabases = false }) => {
+      install: ({ ticket, term, image, hasDatabases = false, isContinuation = false }) => {
         const isRefused = !hasDatabases && hasNamedDatabases(writer.connection);
-        const ready = isRefused ? failed(losesDatabases) : withPresentTokens(writer, this.#parts, image);
+        const ready = isRefused ? failed(losesDatabases) : withPresentState(writer, this.#parts, image, isContinuation);
         writer.close();
         const appended = ready.ok ? storage.appendImage(term, ready.value) : ready;
         if (appended.ok) return this.#executed({ ticket, term, frames: [appended.value] });

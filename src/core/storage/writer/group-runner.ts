@@ -165,7 +165,7 @@ export class GroupRunner {
   #failCrashed(job: Job, crash: SqliteCrash): void {
     const isAborted = crash instanceof StatementAborted;
     const { parts } = job.body;
-    const { batchIndex: place } = this.#writer.named.runner ?? this.#writer.runner;
+    const place = parts === undefined ? 0 : (this.#writer.named.runner ?? this.#writer.runner).batchIndex;
     const message = isAborted
       ? namingLimit("execute timeout, and nothing of this request was written", job.request.options)
       : `${crash.message}; nothing of this request was written`;

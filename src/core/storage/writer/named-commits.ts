@@ -20,13 +20,16 @@ import {
   type NamedTransaction,
   setPageCount,
 } from "../work/mod.ts";
+import { leaseCarrier, type PagesOpener } from "./named-leases.ts";
 import type { RowCapture } from "./row-capture.ts";
+
+export type CommitPorts = FolderPorts & PagesOpener;
 
 /**
  * What a commit of pages needs. Pages that don't fit into a message are read from the data directory. The default
  * database's transaction is open, and must be rolled back if the commit is rejected.
  */
-interface CommitPlace extends FolderPorts {
+interface CommitPlace extends CommitPorts {
   readonly rows: DatabaseRows;
   /** Null while change capture is off. */
   readonly capture: RowCapture | null;
@@ -78,7 +81,7 @@ function write(changes: DatabaseChanges, store: DatabasePages, files: Files): Ru
 }
 
 /** Writes one chunk of a load. The last chunk replaces the database, whose copies keep the old pages. Returns the error or null. */
-export function takeLoad(load: NamedLoad, { rows, files, folder, capture }: CommitPlace): RunResult | null {
+export function takeLoad(load: NamedLoad, { rows, files, folder, capture, openOther }: CommitPlace): RunResult | null {
   const { name, file, pageSize, pageCount, key, from, through } = load;
   const old = rows.find(name, load.identity);
   if (old === null) return noSuchDatabase(name);
@@ -101,7 +104,10 @@ export function takeLoad(load: NamedLoad, { rows, files, folder, capture }: Comm
   }
   freeBytes(pages);
   if (through < pageCount) return null;
+  const carryLeases = leaseCarrier({ openOther }, rows, name);
   finishLoad(rows, id, old.id);
+  const fault = carryLeases(rows);
+  if (fault !== null) return refusal("CONFLICT", fault);
   capture?.reset(name, "load");
   return null;
 }

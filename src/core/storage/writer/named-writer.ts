@@ -16,8 +16,8 @@ import {
   type ShownDatabase,
   vacatedBy,
 } from "../databases/mod.ts";
-import type { FolderPorts, PageChanges } from "../work/mod.ts";
-import { takeLoad, takeTransaction } from "./named-commits.ts";
+import type { PageChanges } from "../work/mod.ts";
+import { type CommitPorts, takeLoad, takeTransaction } from "./named-commits.ts";
 import type { RowCapture } from "./row-capture.ts";
 
 /** The named database in use. Consecutive requests of a group share its transaction. */
@@ -33,11 +33,11 @@ export class NamedWriter {
   readonly #named: NamedConnection;
   readonly #first: DefaultDatabasePages;
   readonly #capture: RowCapture | null;
-  readonly #ports: FolderPorts;
+  readonly #ports: CommitPorts;
   #entered: Entered | null = null;
 
   /** `capture` observes the connection. It is null while change capture is off. */
-  constructor(named: NamedConnection, first: DefaultDatabasePages, capture: RowCapture | null, ports: FolderPorts) {
+  constructor(named: NamedConnection, first: DefaultDatabasePages, capture: RowCapture | null, ports: CommitPorts) {
     this.#named = named;
     this.#first = first;
     this.#capture = capture;

@@ -8,6 +8,7 @@ import {
   type WritablePageStore,
 } from "../../sql/sqlite/mod.ts";
 import {
+  DatabasePages,
   DatabaseRows,
   DefaultDatabasePages,
   hasNamedDatabases,
@@ -96,9 +97,20 @@ export class Writer {
     this.#isOutdated = true;
   }
 
-  /** Opens a connection to other pages than the log's. The caller closes it. */
-  openOther(store: WritablePageStore): SqlConnection {
-    return this.#sqlite.openWriter(store, { foreignKeys: false, cacheBytes: otherCacheBytes });
+  /** Opens another connection, by default to the log's pages. It is interrupted every `limitMs`, and the caller closes it. */
+  openOther(limitMs: number, store: WritablePageStore | DatabasePages = this.#store): SqlConnection {
+    const options = { foreignKeys: false, cacheBytes: otherCacheBytes, survivesAborts: true };
+    const connection =
+      store instanceof DatabasePages
+        ? this.#sqlite.openSession(store, { ...this.#options, ...options, isShared: true })
+        : this.#sqlite.openWriter(store, options);
+    let dueMs = this.#parts.clock.monotonicMs() + limitMs;
+    connection.setInterrupt((isWatchdog) => {
+      const isDue = this.#parts.clock.monotonicMs() > dueMs;
+      if (isDue && !isWatchdog) dueMs += limitMs;
+      return isDue;
+    });
+    return connection;
   }
 
   /** Switches to another SQLite instance. Must not be called during a transaction. */
@@ -136,7 +148,8 @@ export class Writer {
       (pages, own) => running(this.#sqlite.openSession(pages, { ...shared, ...own })),
       this.#sqlite.isOnSmallNode,
     );
-    return { ...first, named: new NamedWriter(named, store, nested, this.#parts), isCaptured: observer !== null };
+    const ports = { ...this.#parts, openOther: this.openOther.bind(this) };
+    return { ...first, named: new NamedWriter(named, store, nested, ports), isCaptured: observer !== null };
   }
 
   get #observer(): RowCapture | null {

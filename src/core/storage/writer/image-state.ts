@@ -1,32 +1,58 @@
 import { done, failed, type Outcome, present } from "../../base/mod.ts";
 import { FileError, type FileHandle } from "../../ports/mod.ts";
+import { keepLeases, leasesIn } from "../../sql/dump/mod.ts";
+import { markedQuery } from "../../sql/request/mod.ts";
 import type { WritablePageStore } from "../../sql/sqlite/mod.ts";
-import { copyTokens, DatabaseRows, UnusableDatabase } from "../databases/mod.ts";
+import { carryOut, copyTokens, DatabaseRows, DefaultDatabasePages, UnusableDatabase } from "../databases/mod.ts";
 import { type CheckedImage, SumsWriter, sumsChecksum } from "../files/mod.ts";
 import type { FolderPorts } from "../work/mod.ts";
+import { leaseCarrier } from "./named-leases.ts";
 import type { Writer } from "./writer.ts";
 
+/** Limits the triggers and cascades of the default database's leases, as in an expiry. */
+const limitMs = 60_000;
+
 /**
- * Writes the cluster's present tokens into a file that is about to replace the database, so that an old backup brings no withdrawn token
- * back. A second log entry would not do, because a new leader might have only the first. After an error the file is unusable.
+ * Writes the cluster's present tokens and leases into a file that is about to replace the database, so that an old backup revives none. A
+ * second log entry would not do, because a new leader might have only the first. After an error the file is unusable.
  */
-export function withPresentTokens(writer: Writer, ports: FolderPorts, image: CheckedImage): Outcome<CheckedImage> {
+export function withPresentState(
+  writer: Writer,
+  ports: FolderPorts,
+  image: CheckedImage,
+  keepsOwnLeases: boolean,
+): Outcome<CheckedImage> {
   const current = new DatabaseRows(writer.connection);
-  // A load must remain the cure for a database whose schema can't be read.
-  if (!writer.connection.run("SELECT 1 FROM sqlite_schema LIMIT 0").ok || !current.hasTable("sqlite_tokens"))
-    return done(image);
   const file = ports.files.open(`${ports.folder}/${image.file}`, "create");
   const pages = new ImageStore(file, image);
-  const connection = writer.openOther(pages);
+  const store = new DefaultDatabasePages(pages);
+  let connection = writer.openOther(Number.POSITIVE_INFINITY, store);
   try {
     const loaded = new DatabaseRows(connection);
+    const marked = new Set([writer.connection, connection].flatMap((all) => all.firstColumn(markedQuery)));
+    // The erasure of a named database relies on its earlier pages having been overwritten.
+    store.isClearing = marked.size > 0;
+    connection.settings.setSecureDelete(store.isClearing);
     loaded.run("BEGIN");
-    copyTokens(current, loaded);
+    // A load must remain the cure for a database whose schema can't be read.
+    if (writer.connection.run("SELECT 1 FROM sqlite_schema LIMIT 0").ok && current.hasTable("sqlite_tokens"))
+      copyTokens(current, loaded);
+    // An error is ignored, because one tenant's schema must not prevent the restore of all others.
+    for (const database of keepsOwnLeases ? [] : marked)
+      if (leaseCarrier(writer, current, database)(loaded) === null)
+        carryOut(loaded, { type: "mark", database, hasLeases: true }, store);
     loaded.run("COMMIT");
-    return done(pages.finish(ports));
+    if (keepsOwnLeases) return done(pages.finish(ports));
+    connection.close();
+    connection = writer.openOther(limitMs);
+    const leases = leasesIn(connection);
+    connection.close();
+    connection = writer.openOther(limitMs, store);
+    const fault = keepLeases(connection, leases);
+    return fault === null ? done(pages.finish(ports)) : failed(fault);
   } catch (error) {
     if (!(error instanceof UnusableDatabase || error instanceof FileError)) throw error;
-    return failed(`the cluster's tokens can't be added to the file: ${error.message}`);
+    return failed(`the cluster's tokens and leases can't be added to the file: ${error.message}`);
   } finally {
     connection.close();
     file.close();
@@ -70,6 +96,7 @@ class ImageStore implements WritablePageStore {
 
   /** Syncs the file, and updates the hashes of its pages. */
   finish({ files, folder, hasher }: FolderPorts): CheckedImage {
+    if (this.#written.size === 0) return this.#image;
     const { pageSize, pageCount } = this;
     const { file } = this.#image;
     this.#file.truncate(pageCount * pageSize);

@@ -1,0 +1,40 @@
+import { keepLeases, leasesIn, noLeases } from "../../sql/dump/mod.ts";
+import type { SqlConnection } from "../../sql/sqlite/mod.ts";
+import { DatabasePages, type DatabaseRows, openOrUnusable, orUnusable } from "../databases/mod.ts";
+
+export type PagesOpener = { openOther(limitMs: number, pages: DatabasePages): SqlConnection };
+/** Limits a tenant's triggers and cascades. */
+const limitMs = 5_000;
+
+/** Reads a named database's leases. The result writes them into its replacement, or returns an error and changes nothing. */
+export function leaseCarrier(
+  opener: PagesOpener,
+  from: DatabaseRows,
+  name: string,
+): (to: DatabaseRows) => string | null {
+  const using = <T>(rows: DatabaseRows, use: (connection: SqlConnection) => T): T | null => {
+    const database = rows.find(name);
+    if (database === null) return null;
+    // A database at its quota must keep its leases too.
+    const pages = new DatabasePages(rows, { ...database, limits: {} });
+    const connection = openOrUnusable(() => opener.openOther(limitMs, pages));
+    try {
+      return use(connection);
+    } finally {
+      connection.close();
+      pages.clearTrunks();
+    }
+  };
+  // A load must remain the cure for a damaged database.
+  const kept = orUnusable(
+    () => using(from, leasesIn) ?? noLeases,
+    () => noLeases,
+  );
+  return (to) => {
+    to.run("SAVEPOINT leases");
+    const fault = orUnusable(() => using(to, (connection) => keepLeases(connection, kept)), String);
+    if (fault !== null) to.run("ROLLBACK TO leases");
+    to.run("RELEASE leases");
+    return fault;
+  };
+}
