@@ -46,7 +46,7 @@ class NodeWithClock {
 const rowsIn = (file: string): number => Number(execFileSync("sqlite3", [file, "SELECT count(*) FROM t"]));
 
 test.each([4 * dayMs, -4 * dayMs])(
-  "a wrong clock: every restore point keeps its true time while the leader's clock is off by %i ms",
+  "wrong clocks: every restore point keeps its true time while the leader's clock is off by %i ms",
   { tags: "gate" },
   async (errorMs) => {
     const node = new NodeWithClock();
