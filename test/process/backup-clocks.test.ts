@@ -1,11 +1,12 @@
 import { execFileSync } from "node:child_process";
-import { readdirSync, readFileSync, renameSync, utimesSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gunzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../cluster/cluster-fixture.ts";
 import { ServerProcess } from "../support/server-process.ts";
+import { WrongClock } from "../support/wrong-clock.ts";
 import { post, startNode, workspace } from "./node-fixture.ts";
 import { restore } from "./restore-command.ts";
 
@@ -14,19 +15,14 @@ const dayMs = 86_400_000;
 /** Runs a node whose time of day can be set wrong, and inserts numbered rows. */
 class NodeWithClock {
   readonly home = workspace();
+  readonly clock = new WrongClock(this.home);
   server!: ServerProcess;
   rows = 0;
 
-  setError(errorMs: number): void {
-    writeFileSync(join(this.home, "error.new"), String(errorMs));
-    renameSync(join(this.home, "error.new"), join(this.home, "error"));
-  }
-
   async restart(flags: readonly string[], errorMs: number): Promise<void> {
     await this.server?.end("SIGTERM");
-    this.setError(errorMs);
-    const preload = new URL("../support/adjustable-clock.ts", import.meta.url);
-    const under = ["env", `CLOCK_ERROR_FILE=${this.home}/error`, `NODE_OPTIONS=--import=${preload}`];
+    this.clock.set(errorMs);
+    const { under } = this.clock;
     const folder = join(this.home, "data");
     const server = await ServerProcess.start({ runtime: "node", folder, flags: ["-node-id", "a", ...flags], under });
     onTestFinished(async () => void (await server.end("SIGKILL")));
@@ -55,7 +51,7 @@ test.each([4 * dayMs, -4 * dayMs])(
     await node.restart(["-replicate", replica, "-replicate-retention", "72h", ...schedule], 0);
     const times: string[] = [];
     for (const phaseMs of [0, errorMs, errorMs, 0, 0]) {
-      node.setError(phaseMs);
+      node.clock.set(phaseMs);
       await node.insert();
       await eventually(async () => expect(await node.status("replication")).not.toHaveProperty("lacks_since"));
       expect("clock_warning" in (await node.status("replication"))).toBe(phaseMs !== 0);

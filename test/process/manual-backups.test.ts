@@ -11,8 +11,8 @@ import { freePort } from "../support/free-port.ts";
 import { workspace } from "./node-fixture.ts";
 
 const root = join(import.meta.dirname, "../..");
-const pages = ["README.md", ...readdirSync(join(root, "docs")).map((name) => `docs/${name}`)].filter(
-  (path) => path.endsWith(".md") && path !== "docs/compatibility.md",
+const pages = ["README.md", ...readdirSync(join(root, "docs")).map((name) => `docs/${name}`)].filter((path) =>
+  path.endsWith(".md"),
 );
 
 /** Blocks and inline commands that download or restore a backup into a file, each after its page's shell functions. */
