@@ -30,11 +30,11 @@ test("a wrong clock: a node that becomes the leader with one dates restore point
     return status;
   }
   await createTable(first);
-  clock.set(yearMs, second.server?.pid);
+  clock.set(yearMs, second.server.pid);
   await eventually(async () => expect((await ask(first, "/cluster")).text).toMatch(/"clock_offset_ms":3153\d{7}/));
   await ask(first, "/leader?wait", { method: "POST", body: JSON.stringify({ id: second.id }) });
   expect(await createTable(second)).toContain("this node's clock is 8760h0m0s ahead of the others");
-  clock.set(0, second.server?.pid);
+  clock.set(0, second.server.pid);
   expect(await createTable(second)).not.toContain("clock_warning");
   for (const [at, time] of times.entries()) {
     expect(restore("bun", "-force", "-timestamp", time, "-o", `${home}/out.db`, replica).status).toBe(0);

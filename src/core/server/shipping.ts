@@ -23,7 +23,8 @@ export class Shipping {
   readonly #registry: Registry;
   #plan: { readonly replica: BackupReplica; readonly options: Omit<ShippingOptions, "isRestored"> } | null = null;
   #shipper: LogShipper | null = null;
-  #isRestored = false;
+  /** A node with `-restore-from` may run in a container, whose disk doesn't outlive it. */
+  #mayLoseDisk = false;
 
   constructor(ports: RuntimePorts, log: Logger, registry: Registry) {
     this.#ports = ports;
@@ -33,11 +34,12 @@ export class Shipping {
 
   /** Validates the URL without sending anything. An error is fatal. */
   async load(
-    { replicate, memoryBytesMax }: Config,
+    { replicate, restoreFrom, memoryBytesMax }: Config,
     sources: StoreSources,
     recipients: Recipients | null,
   ): Promise<Outcome<null>> {
     if (replicate === null) return done(null);
+    this.#mayLoseDisk = restoreFrom !== null;
     const { openStoreUrl } = await import("../backup/objects/mod.ts");
     const place = openStoreUrl(replicate.url, sources);
     if (!place.ok) return place;
@@ -61,14 +63,13 @@ export class Shipping {
     this.#shipper = new LogShipper(replica, node, { ...options, isRestored }, ports);
     this.#shipper.start();
     addMetrics(this.#registry, this.#shipper);
-    this.#isRestored = isRestored;
     await this.#shipper.settled();
   }
 
-  /** Ships the last changes if this node leads. Returns an error if a restored node fails to, because its disk may not outlive it. */
+  /** Ships the last changes if this node leads. Returns an error if that fails and they may be lost. */
   async finish(): Promise<string | null> {
     const lack = (await this.#shipper?.finish(finishMsMax)) ?? null;
-    return this.#isRestored ? lack : null;
+    return this.#mayLoseDisk ? lack : null;
   }
 
   /** Sections of `/status`. */
@@ -86,7 +87,7 @@ function addMetrics(registry: Registry, shipper: LogShipper): void {
   registry.gauge(
     "quolite_shipping_stopped",
     "On the leader: 1 while it can't upload to the backup replica, otherwise 0",
-    () => (shipper.lagMs === null ? null : Number("error" in shipper.status)),
+    () => (shipper.lagMs === null ? null : Number(shipper.isFailing)),
   );
   registry.gauge(
     "quolite_shipping_lag_entries",

@@ -4,6 +4,8 @@ import type { ChangeHistory } from "./change-history.ts";
 
 /** Clocks that differ by no more than this agree. A store's dates are only accurate to a second. */
 export const clockToleranceMs = 3_000;
+/** Machines without a time server drift this far apart. Such a tie is reported, but casts no doubt on restore points. */
+const ordinarySkewMs = 60_000;
 /** How often the clocks are compared while this node's own runs steadily. */
 const compareEveryMs = 5 * 60_000;
 /** A jump that no other clock confirms or contradicts is accepted after this long. It exceeds the interval of level 2. */
@@ -17,7 +19,7 @@ export interface ClockReading {
   readonly mayBeOwn: boolean;
 }
 
-const clocksAgree = (leftMs: number, rightMs: number): boolean => Math.abs(leftMs - rightMs) <= clockToleranceMs;
+export const clocksAgree = (leftMs: number, rightMs: number): boolean => Math.abs(leftMs - rightMs) <= clockToleranceMs;
 
 /** Tells whether a backup's time is impossible. The margin allows for the clock of the machine that restores it. */
 export const liesInFuture = (timeMs: number, nowMs: number): boolean => timeMs > nowMs + 60_000;
@@ -51,37 +53,39 @@ export class BackupClock {
 
   /** Returns the Unix time at a monotonic time, by default now. */
   timeMs(monotonicMs: number = this.#clock.monotonicMs()): number {
-    const ownMs = this.#ownMs();
+    const ownMs = this.#ownOffsetMs();
     const offsetMs = this.#offsetMs === null || clocksAgree(this.#offsetMs, ownMs) ? ownMs : this.#offsetMs;
     return Math.max(1, Math.round(monotonicMs + offsetMs));
   }
 
   /** Returns the Unix time of a change. Its leader's time is more exact, but counts only if it is plausible. */
   timeOf({ timeMs, receivedMs }: ChangeHistory["newest"]): number {
-    const ownMs = this.timeMs(receivedMs ?? undefined);
-    return timeMs !== null && clocksAgree(timeMs, ownMs) ? timeMs : ownMs;
+    const seenMs = this.timeMs(receivedMs ?? undefined);
+    return timeMs !== null && clocksAgree(timeMs, seenMs) ? timeMs : seenMs;
   }
 
   /** Returns what a second clock makes of a result of `timeMs`: the same if it confirms it, and null if there is no second clock. */
   secondOpinionMs(timeMs: number): number | null {
     if (this.#rivalMs === null || this.#offsetMs === null) return this.#isConfirmed ? timeMs : null;
-    return Math.max(1, Math.round(timeMs + this.#rivalMs - this.#offsetMs));
+    const differenceMs = this.#rivalMs - this.#offsetMs;
+    const isOrdinary = this.#jumpedMs === null && Math.abs(differenceMs) < ordinarySkewMs;
+    return isOrdinary ? null : Math.max(1, Math.round(timeMs + differenceMs));
   }
 
   /** Compares the clocks if that is due, or if this node's has jumped. Call it before dating anything. */
   async compare(): Promise<void> {
     const atMs = this.#clock.monotonicMs();
-    if (atMs - this.#compared.atMs < compareEveryMs && clocksAgree(this.#compared.ownMs, this.#ownMs())) return;
+    if (atMs - this.#compared.atMs < compareEveryMs && clocksAgree(this.#compared.ownMs, this.#ownOffsetMs())) return;
     const readings = await this.#readOthers();
-    const ownMs = this.#ownMs();
+    const ownMs = this.#ownOffsetMs();
     const others = readings.filter(({ offsetMs, mayBeOwn }) => !mayBeOwn || !clocksAgree(offsetMs, ownMs));
     this.#compared = { atMs, ownMs };
-    const offsetMs = this.#vote([...others.map(({ offsetMs }) => offsetMs), ownMs], ownMs, atMs);
+    const offsetMs = this.#vote([ownMs, ...others.map(({ offsetMs }) => offsetMs)], ownMs, atMs);
     this.#offsetMs = clocksAgree(offsetMs, ownMs) ? ownMs : offsetMs;
     this.#warn(ownMs - this.#offsetMs || ownMs - (this.#rivalMs ?? ownMs));
   }
 
-  /** Returns the offset to use from now on. */
+  /** Returns the offset to use from now on. The first of `offsets` wins a tie that nothing else decides. */
   #vote(offsets: readonly number[], ownMs: number, atMs: number): number {
     const votesFor = (offsetMs: number): number => offsets.filter((other) => clocksAgree(other, offsetMs)).length;
     const votes = Math.max(...offsets.map(votesFor));
@@ -108,12 +112,12 @@ export class BackupClock {
     const error = `${goDuration(Math.round(Math.abs(aheadMs) / 1000) * 1000)} ${aheadMs > 0 ? "ahead of" : "behind"}`;
     if (aheadMs === 0) this.warning = null;
     else if (this.#rivalMs === null) this.warning = `this node's clock is ${error} the others, whose time backups get`;
-    else
-      this.warning = `this node's clock is ${error} another clock or its own earlier time, so backups have uncertain times`;
+    else if (this.#jumpedMs !== null) this.warning = `this node's clock is ${error} its own earlier time`;
+    else this.warning = `this node's clock is ${error} that of the store or of a member, and either may be wrong`;
     if (this.warning !== before) this.#say(this.warning ?? "backups are dated by this node's clock again");
   }
 
-  #ownMs(): number {
+  #ownOffsetMs(): number {
     return this.#clock.nowMs() - this.#clock.monotonicMs();
   }
 }

@@ -7,9 +7,10 @@ import type { FilePacker } from "./file-body.ts";
 import { Lineage, type LineageNode } from "./lineage.ts";
 import { allPages } from "./page-set.ts";
 import type { BackupReplica } from "./replica.ts";
+import { changesLevel } from "./replica-files.ts";
 import { ShippingReport } from "./shipping-report.ts";
 import { ShippingSession } from "./shipping-session.ts";
-import { answerMs, defendEveryMs, type Recovery, Succession, slowAnswerMs } from "./succession.ts";
+import { defendEveryMs, type Recovery, Succession } from "./succession.ts";
 import { type OwnedReplica, Takeover } from "./takeover.ts";
 
 /** The node whose commits are shipped. */
@@ -48,6 +49,8 @@ interface ShippingPorts {
 const pauseMsMax = 10_000;
 /** A step that takes this long is logged, because a request to a hanging store takes minutes to time out. */
 const slowMs = 30_000;
+/** A restored node stops waiting for the owner's answer after this long. */
+const settleMsMax = 20_000;
 /** A store that takes longer to tell its time is ignored, because the reading would be inexact. */
 const readClockMsMax = 2_000;
 /** Delay before rechecking an unsuitable store, which may have been upgraded. */
@@ -112,7 +115,8 @@ export class LogShipper {
     const { clock } = ports;
     const { signal } = this.#closing;
     const deps = { replica, lineage: this.#lineage, succession: this.#succession, clock, signal, say };
-    this.#takeover = new Takeover({ ...deps, mayReplace: options.mayReplace }, options.isRestored);
+    const uploads = (): number => this.#report.stored.get(changesLevel)?.files ?? 0;
+    this.#takeover = new Takeover({ ...deps, uploads, mayReplace: options.mayReplace }, options.isRestored);
   }
 
   start(): void {
@@ -127,9 +131,10 @@ export class LogShipper {
    */
   async settled(): Promise<void> {
     const { clock, timers } = this.#ports;
-    const endMs = clock.monotonicMs() + slowAnswerMs + answerMs;
-    const isOpen = (): boolean => this.#takeover.isSuccessor && !this.#succession.wasRefused && this.failures === 0;
-    while (isOpen() && this.#node.isOnlyVoter() && clock.monotonicMs() < endMs && !this.#finishing.signal.aborted)
+    const endMs = clock.monotonicMs() + settleMsMax;
+    const isUndecided = (): boolean =>
+      this.#takeover.isSuccessor && !this.#succession.wasRefused && this.failures === 0;
+    while (isUndecided() && this.#node.isOnlyVoter() && clock.monotonicMs() < endMs && !this.#finishing.signal.aborted)
       await delay(timers, 50);
   }
 
@@ -140,8 +145,9 @@ export class LogShipper {
   async finish(limitMs: number): Promise<string | null> {
     const { signal } = this.#closing;
     this.#finishing.abort();
-    const cancel = this.#ports.timers.after(limitMs + (this.#takeover.isSuccessor ? answerMs : 0), () =>
-      this.#closing.abort(),
+    const cancel = this.#ports.timers.after(
+      limitMs + (this.#takeover.isSuccessor ? this.#succession.ownerAnswerMs : 0),
+      () => this.#closing.abort(),
     );
     await this.#running;
     // Other voters go on shipping. If this fails, a successor waits a few seconds longer.
@@ -205,9 +211,11 @@ export class LogShipper {
   async #step(): Promise<number> {
     const { intervalMs } = this.#options;
     const nowMs = this.#ports.clock.monotonicMs();
-    if (!this.#node.isLeader()) {
+    // When a whole cluster stops, its leader may lose the role before it has shipped. Committed changes are safe to ship anyway.
+    const isShipper = this.#node.isLeader() || (this.#finishing.signal.aborted && this.#oldestMs !== null);
+    if (!isShipper) {
       this.#session = null;
-      this.#oldestMs = null;
+      if (!this.#takeover.isSuccessor) this.#oldestMs = null;
     } else if (this.#session === null && this.#hasChanges(this.#lineage.history.newest)) this.#oldestMs ??= nowMs;
     if (!this.#node.isLeader() || this.#lineage.history.newest.pageCount === 0) this.#confirmedMs = nowMs;
     const cancel = this.#ports.timers.after(slowMs, () => this.#slow());
@@ -217,7 +225,11 @@ export class LogShipper {
       if (!this.#isProbed) return intervalMs;
       // Followers claim too, because the leader may be a node that started empty and knows nothing of the predecessor.
       if (this.#node.recovery !== null) await this.#succession.claim(this.#node.recovery);
-      if (this.#node.isLeader()) {
+      if (!isShipper && this.#oldestMs !== null) {
+        // A deposed leader stays responsible for its changes until another one has taken the replica over.
+        if ((await this.#replica.owner(this.#closing.signal)).clusterId !== this.#node.clusterId) return intervalMs;
+        this.#oldestMs = null;
+      } else if (isShipper) {
         const session = this.#session ?? (await this.#takeOver());
         if (typeof session === "number") return session;
         if ((await session.ship()) === "lost") {
@@ -344,6 +356,11 @@ export class LogShipper {
   /** Files and bytes that this node has stored, by level. */
   get stored(): ShippingReport["stored"] {
     return this.#report.stored;
+  }
+
+  /** Whether this node can't ship at present. */
+  get isFailing(): boolean {
+    return this.#report.isFailing;
   }
 
   get failures(): number {

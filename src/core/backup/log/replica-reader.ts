@@ -3,6 +3,7 @@ import { type Clock, endOfTurn, type FileHandle, type Timers } from "../../ports
 import type { LtxHeader, Txid } from "../../storage/ltx/mod.ts";
 import type { IdentityFile } from "../age/mod.ts";
 import type { ReplicaPlace } from "../objects/mod.ts";
+import { clocksAgree } from "./backup-clock.ts";
 import { DatabaseFile } from "./database-file.ts";
 import { BackupReplica, fileError } from "./replica.ts";
 import type { ReplicaFile } from "./replica-files.ts";
@@ -100,13 +101,21 @@ export class ReplicaReader {
       return failed("this is a replica of Litestream before 0.5: restore it with that version, and load the file");
     const times: StateTimes = {
       nowMs: this.#ports.clock.nowMs(),
-      headersOf: (some) => this.#headersOf(some, (file) => this.#replica.intactHeader(file, this.#signal)),
+      headersOf: (some) => this.#headersOf(some, (file) => this.#datedHeader(file)),
     };
     const plan = await planRestore(files, target, times, header?.last ?? 0);
     if (!plan.ok || !readsTwins) return plan;
     const twinsOf = ({ first, last }: ReplicaFile): readonly ReplicaFile[] =>
       files.filter((file) => file.first === first && file.last === last);
     return done({ ...plan.value, files: plan.value.files.flatMap(twinsOf) });
+  }
+
+  /** This machine's clock settles a dispute between a node and the store, if the store is off by just as much from here. */
+  async #datedHeader(file: ReplicaFile): Promise<LtxHeader | null> {
+    const header = await this.#replica.intactHeader(file, this.#signal);
+    if (header?.secondOpinionMs == null) return header;
+    const isStoreWrong = clocksAgree(header.secondOpinionMs - header.timeMs, this.#place.store.clockAheadMs ?? 0);
+    return isStoreWrong ? { ...header, secondOpinionMs: null } : header;
   }
 
   /** Times come from the headers, because copying an object changes its modification time. */

@@ -5,8 +5,6 @@ import { changesLevel, newestOf, type ReplicaFile, snapshotLevel } from "./repli
 
 /** How long level 0 files are kept after compaction, because Litestream's read replicas need them. */
 const changesMsMin = 15 * 60_000;
-/** A downtime that only one clock has seen counts for at most this share of the retention, and files are kept that much longer. */
-const unconfirmedShare = 0.1;
 
 interface RetentionDeps {
   readonly clock: Clock;
@@ -46,14 +44,11 @@ export class Retention {
    * at the granularity of level 2.
    */
   async expired(files: readonly ReplicaFile[]): Promise<readonly ReplicaFile[]> {
-    const { retentionMs, time } = this.#deps;
-    const nowMs = time.timeMs();
-    const keepMs = retentionMs * (time.secondOpinionMs(nowMs) === nowMs ? 1 : 1 + unconfirmedShare);
     const ofLevel = (level: number): readonly ReplicaFile[] =>
       files.filter((file) => file.level === level).sort((left, right) => left.last - right.last);
     const [snapshots, compacted] = [ofLevel(snapshotLevel), ofLevel(2)];
     // Newer states are restored from the last snapshot before them.
-    const oldest = (await this.#lastOlder(snapshots, keepMs)) ?? snapshots[0]?.last ?? 0;
+    const oldest = (await this.#lastOlder(snapshots, this.#deps.retentionMs)) ?? snapshots[0]?.last ?? 0;
     // Remove all the changes of a compacted file together, because each state needs the ones before it.
     const settled = (await this.#lastOlder(compacted, changesMsMin)) ?? 0;
     const newest = newestOf(files, changesLevel);
@@ -68,12 +63,12 @@ export class Retention {
     return expired;
   }
 
+  /** Returns the time between a file and this leader's start. With only one clock, a downtime looks just like an error, so it counts as 0. */
   #downtimeMs({ timeMs, secondOpinionMs }: LtxHeader): number {
-    const { time, retentionMs } = this.#deps;
+    const { time } = this.#deps;
     const beganMs = time.timeMs(this.#beganMs);
     const isConfirmed = secondOpinionMs === timeMs && time.secondOpinionMs(beganMs) === beganMs;
-    const downtimeMs = Math.max(0, Math.min(beganMs, time.secondOpinionMs(beganMs) ?? beganMs) - timeMs);
-    return isConfirmed ? downtimeMs : Math.min(downtimeMs, retentionMs * unconfirmedShare);
+    return isConfirmed ? Math.max(0, beganMs - timeMs) : 0;
   }
 
   /** Returns the last TXID of the newest file that has this age by both measures, or null. */

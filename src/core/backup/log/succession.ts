@@ -21,7 +21,7 @@ export type Need = "none" | "changes" | "stopping";
 export const defendEveryMs = 1_000;
 const readOwnerEveryMs = 10_000;
 /** A running owner refuses a claim within this time. */
-export const answerMs = 4_000;
+const answerMs = 4_000;
 /** The same for an owner that doesn't record its presence. Release 0.3.0 looks for a claim every ten seconds. */
 export const slowAnswerMs = 15_000;
 /** Without urgency, a claim is granted once it has been open for this long, which outlasts the owner's restarts and elections. */
@@ -37,6 +37,8 @@ export class Succession {
   readonly #signal: AbortSignal;
   #hasClaimed = false;
   #wasRefused = false;
+  /** The time within which the present owner refuses a claim. */
+  ownerAnswerMs = answerMs;
   /** The open claim, and the monotonic time at which this node first saw it. */
   #seen: { readonly recoveredMs: number; readonly atMs: number } | null = null;
   #readOwnerFromMs = Number.NEGATIVE_INFINITY;
@@ -78,13 +80,14 @@ export class Succession {
    * as far as the need allows.
    */
   async isOwnerGone(clusterId: string, presence: Presence, need: Need): Promise<boolean> {
-    const isPatient = this.#wasRefused && need === "none";
-    if (presence === "stopped" && !isPatient) return true;
+    this.ownerAnswerMs = presence === "unknown" ? slowAnswerMs : answerMs;
+    const mayBeDrill = this.#wasRefused && need === "none";
+    if (presence === "stopped" && !mayBeDrill) return true;
     const readMs = this.#clock.monotonicMs();
     const claim = await this.#replica.claim(this.#signal);
     if (claim?.isOpen) {
-      const promptMs = this.#wasRefused && need === "changes" ? 2 * answerMs : answerMs;
-      const limitMs = isPatient ? objectionMs : presence === "unknown" ? slowAnswerMs : promptMs;
+      const graceMs = this.#wasRefused && need === "changes" ? answerMs : 0;
+      const limitMs = mayBeDrill ? objectionMs : this.ownerAnswerMs + graceMs;
       return this.#openMs(claim.recoveredMs, readMs) >= limitMs;
     }
     this.#wasRefused ||=

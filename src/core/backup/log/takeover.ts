@@ -21,6 +21,8 @@ interface TakeoverDeps {
   readonly mayReplace: boolean;
   readonly signal: AbortSignal;
   say(text: string): void;
+  /** Returns the number of level 0 files that this node has stored. */
+  uploads(): number;
 }
 
 /** A backup replica that this cluster may continue. */
@@ -49,6 +51,8 @@ export class Takeover {
   readonly #deps: TakeoverDeps;
   /** The newest TXID, and the monotonic time at which this node first saw it. */
   #lastUpload = { txid: 0, atMs: 0 };
+  /** The number of uploads when this node made its cluster the owner, or null if it never did. */
+  #uploadsWhenAcquired: number | null = null;
 
   constructor(deps: TakeoverDeps, isRestored: boolean) {
     this.#deps = deps;
@@ -82,15 +86,17 @@ export class Takeover {
       return { type: "owned", files, newest, isBroken, needsReencryption };
     }
     const hasNewest = newest?.entry != null && lineage.history.since(newest.entry.checksum) !== null;
+    // Until the new owner has stored a file, its predecessor may still add one.
+    const isLateUpload = isOwn && this.#uploadsWhenAcquired === this.#deps.uploads();
     // The file with the owner's name may have been removed.
-    if (owner.clusterId !== null || (newest !== null && !hasNewest)) {
+    if (!isLateUpload && (owner.clusterId !== null || (newest !== null && !hasNewest))) {
       const claim = isSuccessor ? "none" : await succession.stateOf(clusterId, isOwn ? newest : null);
       const mayReplace = this.#deps.mayReplace || claim === "granted";
       if (!mayReplace && !isSuccessor) return foreign(owner.clusterId, clusterId, conflict, claim);
       const silentMs = this.#silentMs(file);
       // Litestream and 0.2.0 answer no claims, so only their uploads show that they are running.
-      const isLeft = isGone && (presence !== "unknown" || silentMs >= slowAnswerMs);
-      if (newest !== null && !isLeft && !(mayReplace && silentMs >= silenceMsMin)) {
+      const isAbandoned = isGone && (presence !== "unknown" || silentMs >= slowAnswerMs);
+      if (newest !== null && !isAbandoned && !(mayReplace && silentMs >= silenceMsMin)) {
         // This node may restart before the owner is gone.
         if (isSuccessor && owner.successorId !== clusterId)
           await replica.setOwner({ ...owner, successorId: clusterId }, owner, signal);
@@ -98,6 +104,7 @@ export class Takeover {
       }
     }
     await replica.setOwner({ clusterId, successorId: null, inheritedTxid: file?.last ?? 0 }, owner, signal);
+    this.#uploadsWhenAcquired = this.#deps.uploads();
     if (newest?.entry && !hasNewest)
       say(
         `this cluster continues ${replica.name} without the last changes of its previous owner, which remain in the restore point ${txidText(newest.last)}`,
@@ -134,7 +141,7 @@ function foreign(owner: string | null, clusterId: string, conflict: string | nul
       busyPauseMs,
     );
   const ways = "Use another URL, restore from this one by -restore-from, or replace it by -replicate-takeover";
-  const alive = claim === "refused" ? ", which was still running after this recovery" : "";
+  const alive = claim === "refused" ? ", which was still running after this recovery or restore" : "";
   const reason = conflict ?? `it belongs to ${writer}${alive}, and this is the cluster ${clusterId}`;
   return blocked(`${reason}. ${ways}`, foreignPauseMs);
 }

@@ -41,6 +41,8 @@ export type ConditionError = "unknown" | "ignored-for-parts";
 export interface ObjectStore {
   /** Whether its dates may come from this machine's own clock. */
   readonly mayShareClock?: boolean;
+  /** How far its clock was ahead of this machine's in its last response, or NaN if it didn't say. */
+  readonly clockAheadMs?: number;
   /**
    * Stores an object. "exists" means that the key is taken, possibly by this very call if the response to its first attempt was lost.
    * Compare the contents to find out.

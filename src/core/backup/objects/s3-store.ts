@@ -62,6 +62,7 @@ export class S3Store implements ObjectStore {
   #region: string;
   /** Difference between the server's clock and this node's. */
   #skewMs = 0;
+  clockAheadMs = Number.NaN;
 
   constructor(ports: StorePorts, options: S3Options) {
     this.#ports = ports;
@@ -237,9 +238,8 @@ export class S3Store implements ObjectStore {
       this.#region = region;
       return true;
     }
-    const skewMs = Date.parse(headers.get("date") ?? "") - this.#ports.clock.nowMs();
-    if (status === 403 && Math.abs(skewMs - this.#skewMs) > skewMsMax) {
-      this.#skewMs = skewMs;
+    if (status === 403 && Math.abs(this.clockAheadMs - this.#skewMs) > skewMsMax) {
+      this.#skewMs = this.clockAheadMs;
       return true;
     }
     // The response to a HEAD request has no error code.
@@ -261,7 +261,10 @@ export class S3Store implements ObjectStore {
     const signed = await signAws(request, keys, region, this.#ports.clock.nowMs() + this.#skewMs);
     const search = queryOf(query);
     const url = `${base}${path}${search === "" ? "" : `?${search}`}`;
-    return exchange(this.#ports, { method, url, headers: signed, body, tls: this.#options.tls }, signal, streams);
+    const sent = { method, url, headers: signed, body, tls: this.#options.tls };
+    const response = await exchange(this.#ports, sent, signal, streams);
+    this.clockAheadMs = Date.parse(response.headers.get("date") ?? "") - this.#ports.clock.nowMs();
+    return response;
   }
 
   /** Returns the server's URL, and the bucket's path there. */

@@ -24,31 +24,45 @@ export function timeInKey(key: string): number | null {
   );
 }
 
-/** Lists the timestamped backups, oldest first. `newest` is a backup that has just been uploaded, and stays the last whatever its name. */
-export async function timestampedKeys(
-  { store, key }: BackupPlace,
+/** Lists the timestamped backups, oldest first. */
+export const timestampedKeys = async (place: BackupPlace, signal: AbortSignal): Promise<readonly string[]> =>
+  (await readOrder(place, signal)).keys;
+
+/** Makes a backup that has just been uploaded the last one, whatever its name. Returns all backups, oldest first. */
+export async function recordNewest(
+  place: BackupPlace,
+  newest: string,
   signal: AbortSignal,
-  newest: string | null = null,
 ): Promise<readonly string[]> {
+  const { keys, apparent, foreign } = await readOrder(place, signal);
+  const ordered = [...keys.filter((key) => key !== newest), newest];
+  if (ordered.every((key, at) => key === apparent[at])) return ordered;
+  const text = [...foreign, ...ordered].map((key) => `${split(key)[1]}\n`).join("");
+  await place.store.put(`${split(newest)[0]}${orderFile}`, new TextEncoder().encode(text), {}, signal);
+  return ordered;
+}
+
+/** `apparent` is the order by the file and the names alone, and `foreign` are the file's lines for other configurations. */
+async function readOrder(
+  { store, key, clock }: BackupPlace,
+  signal: AbortSignal,
+): Promise<Record<"keys" | "apparent" | "foreign", readonly string[]>> {
   const [folder, name] = split(key);
-  const orderKey = `${folder}${orderFile}`;
-  const isOurs = (found: string): boolean =>
-    timestampPrefix.test(found.slice(folder.length)) &&
-    found.slice(folder.length).replace(timestampPrefix, "") === name;
+  const isOurs = (found: string): boolean => found !== key && split(found)[1].replace(timestampPrefix, "") === name;
   const timesMs = new Map<string, number>();
   let recorded: readonly string[] = [];
   for await (const { key: found, modifiedMs } of store.list(folder, null, signal)) {
-    // No backup is newer than its upload. Copying a backup only makes that date later.
-    if (isOurs(found)) timesMs.set(found, Math.min(timeInKey(found) ?? 0, modifiedMs || Number.POSITIVE_INFINITY));
-    if (found !== orderKey) continue;
-    const names = (await new Response(await store.get(orderKey, null, signal)).text()).split("\n");
+    // A name is wrong if two clocks say so: it lies in the future, and after its own upload.
+    const namedMs = timeInKey(found) ?? 0;
+    if (isOurs(found)) timesMs.set(found, namedMs > clock.nowMs() ? Math.min(namedMs, modifiedMs || namedMs) : namedMs);
+    if (found !== `${folder}${orderFile}`) continue;
+    const names = (await new Response(await store.get(found, null, signal)).text()).split("\n");
     recorded = names.filter((line) => line !== "").map((line) => `${folder}${line}`);
   }
+  const afterRecorded = (all: Iterable<string>) => [
+    ...new Set([...recorded.filter((one) => timesMs.has(one)), ...all]),
+  ];
   const byTime = [...timesMs].sort(([, left], [, right]) => left - right).map(([found]) => found);
-  const keys = [...new Set([...recorded.filter((found) => timesMs.has(found)), ...byTime])];
-  if (newest === null || keys.at(-1) === newest) return keys;
-  const ordered = [...keys.filter((found) => found !== newest), newest];
-  const lines = [...recorded.filter((found) => !isOurs(found)), ...ordered].map((found) => `${split(found)[1]}\n`);
-  await store.put(orderKey, new TextEncoder().encode(lines.join("")), {}, signal);
-  return ordered;
+  const foreign = recorded.filter((found) => !isOurs(found));
+  return { keys: afterRecorded(byTime), apparent: afterRecorded(timesMs.keys()), foreign };
 }

@@ -1,5 +1,6 @@
 import { done, failed, fileNameError, isAbsolute, isJsonObject, type Outcome, withSlashes } from "../../base/mod.ts";
 import { flag, mismatch, type Parsed, parseObject, type Shape, string } from "../../base/schema/mod.ts";
+import type { Clock } from "../../ports/mod.ts";
 import {
   FileStore,
   type ObjectStore,
@@ -24,6 +25,7 @@ export interface BackupPlace {
   /** The location as shown in log lines and in `/status`. */
   readonly name: string;
   readonly id: IdPlace;
+  readonly clock: Clock;
 }
 
 const s3Fields = {
@@ -63,21 +65,27 @@ function openS3Object(sub: Parsed<typeof s3Fields>, sources: StoreSources): Outc
   const { force_path_style: forcePathStyle, sse } = sub;
   const kmsKeyId = sub.sse_kms_key_id || sub.ssekmskeyid;
   const opened = openS3({ bucket, endpoint, region, forcePathStyle, keys, sse, kmsKeyId }, sources);
-  return placeIn(opened, "path", sub.path, "x-rqlite-auto-backup-id");
+  return placeIn(opened, "path", sub.path, "x-rqlite-auto-backup-id", sources);
 }
 
 function openGcsObject(sub: Parsed<typeof gcsFields>, sources: StoreSources): Outcome<BackupPlace> {
   const opened = openGcs({ bucket: sub.bucket, endpoint: sub.endpoint, keyFile: sub.credentials_path }, sources);
-  return placeIn(opened, "name", sub.name, "rqlite-auto-backup-id");
+  return placeIn(opened, "name", sub.name, "rqlite-auto-backup-id", sources);
 }
 
 /** `member` names the setting that has the key, and `idName` names the metadata field for the backup's ID. */
-function placeIn(opened: Outcome<OpenedBucket>, member: string, key: string, idName: string): Outcome<BackupPlace> {
+function placeIn(
+  opened: Outcome<OpenedBucket>,
+  member: string,
+  key: string,
+  idName: string,
+  { ports }: StoreSources,
+): Outcome<BackupPlace> {
   if (!opened.ok) return opened;
   const fault = objectError(member, key);
   if (fault !== null) return failed(fault);
   const { store, name } = opened.value;
-  return done({ store, key, name: `${name}/${key}`, id: { type: "metadata", name: idName } });
+  return done({ store, key, name: `${name}/${key}`, id: { type: "metadata", name: idName }, clock: ports.clock });
 }
 
 function openFolder(sub: Parsed<typeof fileFields>, { ports, os, folders }: StoreSources): Outcome<BackupPlace> {
@@ -88,5 +96,5 @@ function openFolder(sub: Parsed<typeof fileFields>, { ports, os, folders }: Stor
   const fault = fileNameError(`${folder}/${key}`, os);
   if (fault !== null) return failed(fault);
   const store = new FileStore(folders, ports, folder);
-  return done({ store, key, name: `dir:${folder}, file:${key}`, id: { type: "file", folder } });
+  return done({ store, key, name: `dir:${folder}, file:${key}`, id: { type: "file", folder }, clock: ports.clock });
 }

@@ -198,7 +198,7 @@ export class ScheduledBackup {
 
   async #prune(keep: number): Promise<void> {
     const { log, signal } = this.#ports;
-    await this.#backups.prune(keep, signal).catch((error: unknown) => {
+    await this.#backups.recordAndPrune(keep, signal).catch((error: unknown) => {
       log.log(module, `failed to remove old backups from ${this.#plan.place.name}: ${messageOf(error)}`);
     });
   }

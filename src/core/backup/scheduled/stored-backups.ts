@@ -1,6 +1,6 @@
 import { isJsonObject, type JsonObject, parseJson } from "../../base/mod.ts";
 import type { ObjectBody } from "../objects/mod.ts";
-import { timeInKey, timestampedKey, timestampedKeys, timestampPrefix } from "./backup-names.ts";
+import { recordNewest, timeInKey, timestampedKey, timestampedKeys, timestampPrefix } from "./backup-names.ts";
 import type { BackupPlace } from "./place.ts";
 
 /** The state of the database that a backup contains. */
@@ -99,8 +99,8 @@ export class StoredBackups {
   }
 
   /** Records that the backup just added is the newest, and removes all but the last `keep` timestamped ones, unless that is 0. */
-  async prune(keep: number, signal: AbortSignal): Promise<void> {
-    const keys = await timestampedKeys(this.#place, signal, this.#knownKey);
+  async recordAndPrune(keep: number, signal: AbortSignal): Promise<void> {
+    const keys = this.#knownKey === null ? [] : await recordNewest(this.#place, this.#knownKey, signal);
     if (keep > 0) await this.#place.store.remove(keys.slice(0, -keep), signal);
   }
 

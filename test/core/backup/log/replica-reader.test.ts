@@ -220,3 +220,19 @@ test("times and TXIDs are told apart", () => {
   for (const text of [...wrong, "0000000000000000", "2026-12-20T24:00:00Z", "2026-13-01T00:00:00Z"])
     expect(parseRestoreTarget(text)).toMatchObject({ ok: false });
 });
+
+test.each([
+  [600_000, txidText(txid(1))],
+  [0, expect.stringContaining("a clock was wrong")],
+])(
+  "of two times for a state, the node's counts if the store is just as far ahead of the reader: %i ms",
+  async (clockAheadMs, end) => {
+    const world = new ReplicaWorld();
+    Object.assign(world.place.store, { clockAheadMs });
+    for (const nth of [1, 2]) {
+      const times = { timeMs: nth * 10_000, secondOpinionMs: nth * 10_000 + 600_000 };
+      put(world, 0, { first: txid(nth), last: txid(nth), ...times }, new Map([[1, page("a")]]));
+    }
+    expect((await restore(world, { type: "time", timeMs: 15_000 })).end).toEqual(end);
+  },
+);

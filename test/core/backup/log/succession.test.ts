@@ -204,3 +204,48 @@ test("a restored cluster that has lost the replica to its own successor never ta
   expect(second.shipper.status).toMatchObject({ error: expect.stringContaining("it belongs to the cluster three") });
   await stop(second.shipper);
 });
+
+test("a successor goes on after an upload of its predecessor that arrives late", async () => {
+  const owner = await startOwner();
+  const upload = Promise.withResolvers<"answered">();
+  owner.store.next = (call) => (call.startsWith("put ltx/0/") ? upload.promise : "answered");
+  await owner.change(3);
+  owner.node.isLeading = false;
+  owner.store.next = () => "answered";
+  const next = startSuccessor(owner.store, owner.log);
+  await time.pass(6_000);
+  upload.resolve("answered");
+  await time.pass(1_000);
+  next.change();
+  await time.pass(2_000);
+  expect([restore(owner.store, 3), restore(owner.store, 4)]).toEqual([owner.log.newest, next.own.newest]);
+  await stop(next.shipper);
+  await stop(owner.shipper);
+});
+
+test.each([0, 2_000])(
+  "a restored leader that loses its followers %i ms before it stops still ships",
+  async (earlierMs) => {
+    const owner = await startOwner();
+    await owner.kill();
+    const next = startSuccessor(owner.store, owner.log);
+    next.node.isOnlyVoter = () => false;
+    next.change();
+    await time.pass(600);
+    next.node.isLeading = false;
+    await time.pass(earlierMs);
+    expect([await stop(next.shipper), restore(owner.store, 3)]).toEqual([null, next.own.newest]);
+  },
+);
+
+test("a successor that stops waits as long as an older release needs to answer", async () => {
+  const owner = await startOwner();
+  owner.store.objects.delete("quolite-presence");
+  const next = startSuccessor(owner.store, owner.log);
+  next.change();
+  await time.pass(5_000);
+  await owner.kill();
+  const finishing = next.shipper.finish(5_000);
+  await time.pass(20_000);
+  expect([await finishing, restore(owner.store, 3)]).toEqual([null, next.own.newest]);
+});

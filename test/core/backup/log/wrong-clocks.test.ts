@@ -155,19 +155,36 @@ test("a single node accepts a correction of its clock within 15 minutes", async 
   await cluster.stop();
 });
 
-test.each<[Others, number]>([
-  ["two members", 2],
-  ["none", 13],
-])("a node that runs only briefly each day prunes its snapshots, with other clocks: %s", async (others, countMax) => {
-  const cluster = new Cluster(others, 20 * hourMs);
-  for (let day = 0; day < 20; day++) await (await cluster.restart(dayMs)).run(1);
-  expect(cluster.store.names("ltx/9/").length).toBeLessThanOrEqual(countMax);
+test("a cluster that runs only briefly each day prunes its snapshots", async () => {
+  const cluster = new Cluster("two members", 20 * hourMs);
+  for (let day = 0; day < 5; day++) await (await cluster.restart(dayMs)).run(3);
+  expect(Math.round(cluster.historyMs / dayMs)).toBe(1);
+  await cluster.stop();
+});
+
+test("a single clock that is wrong at every other start deletes nothing", async () => {
+  const cluster = await new Cluster("none").restart();
+  await cluster.run(20);
+  for (let start = 1; start <= 24; start++) {
+    cluster.errorsMs.node = (start % 2) * 4 * dayMs;
+    await (await cluster.restart()).run(1);
+  }
+  expect([cluster.historyMs, cluster.store.names("ltx/0/").length]).toEqual([44 * stepMs, 44]);
+  await cluster.stop();
+});
+
+test("a store whose clock is a little off is reported, and restores by time still work", async () => {
+  const cluster = new Cluster("the store");
+  cluster.errorsMs.store = 40_000;
+  await (await cluster.restart()).run(6);
+  expect(cluster.shipping?.lines).toContainEqual(expect.stringContaining("40s behind that of the store"));
+  expect(await cluster.restores()).toEqual(Array(6).fill("right"));
   await cluster.stop();
 });
 
 test("whenever one clock is wrong for a while, no restore by time returns another state and no history is lost", async () => {
   const counts = { right: 0, refused: 0, wrong: 0 };
-  for (let seed = 1; seed <= Number(process.env.SEEDS ?? 24); seed++) {
+  for (let seed = 1; seed <= 24; seed++) {
     const random = new Prng(seed);
     const pick = <T>(choices: readonly T[]): T => choices[random.word() % choices.length] as T;
     const cluster = await new Cluster(pick<Others>(["none", "the store", "two members"]), 10 * minuteMs).restart();
