@@ -184,15 +184,18 @@ test("a store whose clock is a little off is reported, and restores by time stil
 
 test("whenever one clock is wrong for a while, no restore by time returns another state and no history is lost", async () => {
   const counts = { right: 0, refused: 0, wrong: 0 };
-  for (let seed = 1; seed <= 24; seed++) {
+  for (let seed = 1; seed <= 60; seed++) {
     const random = new Prng(seed);
     const pick = <T>(choices: readonly T[]): T => choices[random.word() % choices.length] as T;
-    const cluster = await new Cluster(pick<Others>(["none", "the store", "two members"]), 10 * minuteMs).restart();
+    const others = pick<Others>(["none", "the store", "two members"]);
+    const cluster = await new Cluster(others, 10 * minuteMs).restart();
     const whose = pick(["node", "node", "store"] as const);
     const errorMs = pick([2 * minuteMs, 3 * hourMs, 400 * dayMs]) * pick([1, -1]);
     for (const phaseMs of [0, errorMs, 0]) {
       cluster.errorsMs[whose] = phaseMs;
-      if (pick([true, false, false])) await cluster.restart(pick([0, minuteMs]));
+      // With no other clock, a start that is a few minutes off looks just like a downtime.
+      const isDetectable = others !== "none" || Math.abs(phaseMs) !== 2 * minuteMs;
+      if (pick([true, false, false]) && isDetectable) await cluster.restart(pick([0, minuteMs]));
       await cluster.run(pick([1, 3, 8, 20]));
     }
     const results = await cluster.restores();
