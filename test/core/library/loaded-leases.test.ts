@@ -109,6 +109,7 @@ describe.each([
     for (const [action, pins] of [
       ["INSERT INTO pins VALUES('ended')", ["ended"]],
       ["SELECT RAISE(ROLLBACK, 'no')", []],
+      ["INSERT INTO quolite_leases VALUES(old.id, old.name, old.holder, old.ttl_ms)", []],
     ] as const) {
       const id = await grant(db, "job");
       await db.exec(`DROP TABLE IF EXISTS pins; CREATE TABLE pins(note);
@@ -163,21 +164,67 @@ test("a cascade that takes too long is skipped, and the leases end without it", 
   expect(await column(target, `SELECT count(*) FROM quolite_leases WHERE id > ${id} + 1999`)).toEqual([2_000]);
 });
 
-test("a tenant whose trigger never returns stops only its own load", async () => {
+test("a trigger that never returns is skipped, within the tenant's time limit", async () => {
   const node = await started();
-  const [slow, other] = [await node.databases.create("slow"), await node.databases.create("other")];
-  const [, id] = [await grant(slow, "job"), await grant(other, "job")];
+  const slow = await node.databases.create("slow", { limits: { timeoutMs: 200 } });
+  const id = await grant(slow, "job");
   await slow.exec(`CREATE TRIGGER ending AFTER DELETE ON quolite_leases
     BEGIN SELECT instr(hex(zeroblob(4e6)), hex(zeroblob(2e6)) || 'x'); END`);
   const [own, whole] = [await backup(slow), await backup(node)];
-  await release(other, id);
-  const refused = await (await node.databases.create("new")).fetch("/db/load", { method: "POST", body: own });
-  expect(`${refused.status} ${await refused.text()}`).toMatch(/^409 the database's leases can't be kept: interrupted/);
-  const dumped = await node.databases.create("dumped", { limits: { timeoutMs: 500 } });
-  const dump = await backup(slow, "?fmt=sql");
-  expect(await (await dumped.fetch("/db/load", { method: "POST", body: dump })).text()).toContain("timeout");
-  await node.databases.drop("slow");
-  await load(node, whole);
-  await expectGone(other, id);
-  expect(await column(slow, "PRAGMA integrity_check")).toEqual(["ok"]);
+  for (const [db, file] of [
+    [slow, own],
+    [node, whole],
+  ] as const) {
+    await slow.exec("DROP TRIGGER ending; DELETE FROM quolite_leases");
+    const holder = await grant(slow, "job");
+    await load(db, file);
+    await expectGone(slow, id);
+    expect(await renew(slow, holder)).toBe(200);
+    expect(await column(slow, "PRAGMA integrity_check")).toEqual(["ok"]);
+  }
+});
+
+test("the triggers of ended leases can't take a database over its quota", async () => {
+  const node = await started();
+  const source = await node.databases.create("source");
+  await grant(source, "job");
+  await source.exec(`CREATE TABLE t(a);
+    CREATE TRIGGER ending AFTER DELETE ON quolite_leases BEGIN INSERT INTO t VALUES(randomblob(3e6)); END`);
+  const small = await node.databases.create("small", { limits: { bytesMax: 1_000_000 } });
+  await load(small, await backup(source));
+  expect(await column(small, "SELECT count(*) FROM t")).toEqual([0]);
+});
+
+test.each([
+  "CREATE TABLE quolite_leases AS SELECT 1 AS id, 'car' AS name, NULL AS holder, 5 AS ttl_ms",
+  "CREATE VIEW quolite_leases AS WITH n(id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n) SELECT id, 1 name, 1 holder, 1 ttl_ms FROM n",
+])("a load leaves a user's own object with the name of the table alone: %s", async (sql) => {
+  const node = await started();
+  const [source, target] = [await node.databases.create("source"), await node.databases.create("target")];
+  await source.exec(sql);
+  await grant(target, "job");
+  await load(target, await backup(source));
+  const again = await target.fetch("/db/load", { method: "POST", body: "CREATE TABLE quolite_leases(a);" });
+  expect(await again.text()).toContain("already exists");
+  expect(await column(target, "SELECT id FROM quolite_leases LIMIT 1")).toEqual([1]);
+});
+
+test("a lease whose holder has changed since the backup keeps its workers", async () => {
+  const db = await started();
+  const id = await grant(db, "job");
+  await db.exec(`${workersSql}; INSERT INTO workers VALUES(${id})`);
+  const file = await backup(db);
+  await db.exec("UPDATE quolite_leases SET holder = 'new'");
+  await load(db, file);
+  expect(await column(db, "SELECT lease, holder FROM workers, quolite_leases")).toEqual([id, "new"]);
+});
+
+test("loading a schema again fails without ending the workers of present leases", async () => {
+  const db = await started();
+  const id = await grant(db, "job");
+  await db.exec(`${workersSql}; INSERT INTO workers VALUES(${id})`);
+  const schema = await column(db, "SELECT sql || ';' FROM sqlite_schema WHERE name IN ('quolite_leases', 'workers')");
+  const again = await db.fetch("/db/load", { method: "POST", body: schema.join("") });
+  expect(await again.text()).toContain("already exists");
+  expect([await column(db, "SELECT lease FROM workers"), await renew(db, id)]).toEqual([[id], 200]);
 });

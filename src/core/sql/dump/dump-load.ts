@@ -9,6 +9,7 @@ import {
   virtualTablesOf,
 } from "../sqlite/mod.ts";
 import { quotedName, quotedText, statementEnd, WordReader } from "../words/mod.ts";
+import { hasForeignLeaseTable } from "./kept-leases.ts";
 import { replacesAllTables } from "./replaced-tables.ts";
 
 const decoder = new TextDecoder();
@@ -147,15 +148,24 @@ export class DumpLoad {
     if (sequenceTable.test(statement)) return connection.run(makeSequenceTable);
     // The `.schema` of a backup lists quolite's own tables, which it creates when it needs them.
     if (ownTableContents.has(createdTable.exec(statement)?.[1] ?? "")) return done(null);
-    // The table may have outlived the others. `keepLeases` puts its rows back.
-    if (refusal.message === "table quolite_leases already exists")
-      return untrustedColumn(connection, "DELETE FROM quolite_leases");
+    if (refusal.message === "table quolite_leases already exists") return this.#emptyLeases(refusal);
     if (statisticsTable.test(statement)) return connection.run("ANALYZE sqlite_schema");
     if (unusedStatistics.test(statement) && refusal.message.startsWith("no such table")) return done(null);
     if (refusal.message.endsWith(" already exists") && this.#isInnerDefinition(statement)) return done(null);
     if (refusal.message !== "no such column: Inf") return failed(refusal);
     const finite = statement.replace(infinity, (token) => (token === "Inf" ? "9e999" : token));
     return untrustedColumn(connection, finite);
+  }
+
+  /** The table may have outlived the others. `keepLeases` puts its rows back, so nothing may react to their deletion. */
+  #emptyLeases(refusal: SqlError): Outcome<unknown, SqlError> {
+    const connection = this.#connection;
+    if (hasForeignLeaseTable(connection) || connection.firstColumn("PRAGMA foreign_keys")[0] === "1")
+      return failed(refusal);
+    connection.settings.setTriggers(false);
+    const emptied = untrustedColumn(connection, "DELETE FROM quolite_leases");
+    connection.settings.setTriggers(true);
+    return emptied;
   }
 
   /** Whether a virtual table has already run this exact CREATE TABLE for a shadow table, which `.schema` lists anyway. */

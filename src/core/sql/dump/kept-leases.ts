@@ -1,5 +1,6 @@
 /** A database keeps its leases when a load replaces its data, so that an old backup neither revives a lease nor takes one from its holder. */
 import { type SqlConnection, untrustedColumn } from "../sqlite/mod.ts";
+import { wholeSchema } from "../words/mod.ts";
 
 /** Without the first NOT NULL, `drizzle-kit push` would rebuild the table to match its own definition. */
 export const createLeasesSql =
@@ -10,6 +11,12 @@ export const nextLeaseIdSql = `SELECT max(ifnull(max(seq), 0) + 1, CAST(unixepoc
 /** Selects each row as SQL values. The limits are above those of grants, and bound what SQL has put into the table. */
 const rowsSql = "SELECT format('%d,%!.255Q,%!.255Q,%d', id, name, holder, ttl_ms) FROM quolite_leases LIMIT 30000";
 const insertSql = "INSERT OR IGNORE INTO quolite_leases(id, name, holder, ttl_ms)";
+const upsertSql =
+  "ON CONFLICT(id) DO UPDATE SET (name, holder, ttl_ms) = (excluded.name, excluded.holder, excluded.ttl_ms)";
+/** Has no row if the name is free. Otherwise tells quolite's table from a user's own table or view. */
+const isOursSql = `SELECT CASE WHEN sql LIKE 'CREATE TABLE%AUTOINCREMENT%' THEN 'id,name,holder,ttl_ms' =
+  (SELECT group_concat(name) FROM pragma_table_info('quolite_leases') WHERE cid < 4) ELSE 0 END
+  FROM ${wholeSchema} WHERE name = 'quolite_leases' COLLATE NOCASE`;
 const rowsPerStatement = 200;
 
 interface Leases {
@@ -21,23 +28,54 @@ interface Leases {
 
 export const noLeases: Leases = { rows: new Set(), lastId: 0 };
 
-/** Returns a database's leases. A missing or unreadable table has none. */
+/** Tells whether a user has given the name of the table of leases to something else, which loads leave alone. */
+export function hasForeignLeaseTable(connection: SqlConnection): boolean {
+  const found = untrustedColumn(connection, isOursSql);
+  return !found.ok || found.value[0] === "0";
+}
+
+/** Returns a database's leases. A missing, foreign or unreadable table has none. */
 export function leasesIn(connection: SqlConnection): Leases {
+  if (hasForeignLeaseTable(connection)) return noLeases;
   const rows = untrustedColumn(connection, rowsSql);
   const last = untrustedColumn(connection, `SELECT CAST(seq AS INTEGER) FROM ${sequence}`);
   return { rows: new Set(rows.ok ? rows.value : []), lastId: last.ok ? Number(last.value[0] ?? 0) : 0 };
 }
 
-/** Replaces the leases of a loaded database with `kept`, in a transaction of its own. Returns the error or null. */
-export function keepLeases(connection: SqlConnection, kept: Leases): string | null {
-  const statements = replacements(leasesIn(connection), kept);
-  // If a trigger or a cascade fails, the leases are replaced without them.
-  if (statements.length === 0 || commit(connection, statements, true) === null) return null;
-  return commit(connection, statements, false);
+/**
+ * Replaces the leases of a loaded database with `kept`, in a transaction of its own. Returns the error or null. `hasActions` enables triggers
+ * and the actions of foreign keys; if they fail, the caller tries again without them.
+ */
+export function keepLeases(connection: SqlConnection, kept: Leases, hasActions: boolean): string | null {
+  const statements = hasForeignLeaseTable(connection) ? [] : replacements(leasesIn(connection), kept);
+  if (statements.length === 0) return null;
+  connection.setForeignKeys(hasActions);
+  connection.settings.setTriggers(hasActions);
+  let result = untrustedColumn(connection, "BEGIN");
+  // Ending the deferral forgets the violations, so a foreign key without an action can't keep a lease alive.
+  const deferred = ["PRAGMA defer_foreign_keys=ON", createLeasesSql, ...statements, "PRAGMA defer_foreign_keys=OFF"];
+  for (const sql of deferred) if (result.ok) result = untrustedColumn(connection, sql);
+  // A trigger can skip a statement without an error.
+  const isSkipped = result.ok && hasActions && !hasReplaced(leasesIn(connection), kept);
+  if (result.ok && !isSkipped) result = untrustedColumn(connection, "COMMIT");
+  connection.resetState();
+  connection.settings.setTriggers(true);
+  if (isSkipped) return "a trigger has interfered with the database's leases";
+  return result.ok ? null : `the database's leases can't be kept: ${result.error.message}`;
+}
+
+const idOf = (row: string): number => Number.parseInt(row, 10);
+
+function hasReplaced({ rows }: Leases, kept: Leases): boolean {
+  return (
+    [...kept.rows].every((row) => rows.has(row)) &&
+    [...rows].every((row) => kept.rows.has(row) || idOf(row) > kept.lastId)
+  );
 }
 
 function replacements(loaded: Leases, kept: Leases): readonly string[] {
-  const ended = [...loaded.rows].filter((row) => !kept.rows.has(row)).map((row) => row.split(/,(.*)/s));
+  const keptIds = new Set([...kept.rows].map(idOf));
+  const ended = [...loaded.rows].filter((row) => !keptIds.has(idOf(row))).map((row) => row.split(/,(.*)/s));
   const missing = [...kept.rows].filter((row) => !loaded.rows.has(row));
   // A lock from elsewhere may still have a holder. A new ID keeps its name taken for one TTL, and nobody can renew that.
   const foreignLocks = ended.filter(([id, terms]) => Number(id) > kept.lastId && !terms?.startsWith("NULL"));
@@ -46,7 +84,7 @@ function replacements(loaded: Leases, kept: Leases): readonly string[] {
   return [
     ...(kept.lastId > loaded.lastId ? raise : []),
     ...valueLists(ended.map(([id]) => id)).map((ids) => `DELETE FROM quolite_leases WHERE id IN (${ids})`),
-    ...valueLists(missing).map((rows) => `${insertSql} ${rows}`),
+    ...valueLists(missing).map((rows) => `${insertSql} ${rows} ${upsertSql}`),
     ...valueLists(foreignLocks.map(([, terms]) => terms)).map((rows) => `${insertSql} ${numbered}, (${rows}) terms`),
   ];
 }
@@ -56,17 +94,4 @@ function valueLists(rows: readonly unknown[]): readonly string[] {
   for (let at = 0; at < rows.length; at += rowsPerStatement)
     lists.push(`VALUES (${rows.slice(at, at + rowsPerStatement).join("),(")})`);
   return lists;
-}
-
-/** Returns the error or null. `hasActions` enables triggers and the actions of foreign keys. */
-function commit(connection: SqlConnection, statements: readonly string[], hasActions: boolean): string | null {
-  connection.setForeignKeys(hasActions);
-  connection.settings.setTriggers(hasActions);
-  let result = untrustedColumn(connection, "BEGIN");
-  // Ending the deferral forgets the violations, so a foreign key without an action can't keep a lease alive.
-  const deferred = ["PRAGMA defer_foreign_keys=ON", createLeasesSql, ...statements, "PRAGMA defer_foreign_keys=OFF"];
-  for (const sql of [...deferred, "COMMIT"]) if (result.ok) result = untrustedColumn(connection, sql);
-  connection.resetState();
-  connection.settings.setTriggers(true);
-  return result.ok ? null : `the database's leases can't be kept: ${result.error.message}`;
 }

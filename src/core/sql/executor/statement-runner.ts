@@ -272,7 +272,7 @@ function load(scope: Scope, body: ParsedBody, options: StatementOptions, limit: 
   if (outcome.type !== "done") return outcome;
   const counters = connection.counters();
   context.setLimit(limit);
-  const problem = dumpLoad.finish() ?? keepLeases(connection, leases);
+  const problem = dumpLoad.finish() ?? (keepLeases(connection, leases, true) && keepLeases(connection, leases, false));
   const isStopped = context.stopReason() === "stopped";
   context.setLimit(null);
   connection.restoreCounters(counters);

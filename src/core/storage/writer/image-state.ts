@@ -46,9 +46,13 @@ export function withPresentState(
     connection.close();
     connection = writer.openOther(limitMs);
     const leases = leasesIn(connection);
-    connection.close();
-    connection = writer.openOther(limitMs, store);
-    const fault = keepLeases(connection, leases);
+    // An aborted statement leaves its connection unusable.
+    const attempt = (hasActions: boolean): string | null => {
+      connection.close();
+      connection = writer.openOther(limitMs, store);
+      return keepLeases(connection, leases, hasActions);
+    };
+    const fault = attempt(true) && attempt(false);
     return fault === null ? done(pages.finish(ports)) : failed(fault);
   } catch (error) {
     if (!(error instanceof UnusableDatabase || error instanceof FileError)) throw error;

@@ -12,12 +12,12 @@ export function leaseCarrier(
   from: DatabaseRows,
   name: string,
 ): (to: DatabaseRows) => string | null {
-  const using = <T>(rows: DatabaseRows, use: (connection: SqlConnection) => T): T | null => {
+  const using = <T>(rows: DatabaseRows, hasLimits: boolean, use: (connection: SqlConnection) => T): T | null => {
     const database = rows.find(name);
     if (database === null) return null;
-    // A database at its quota must keep its leases too.
-    const pages = new DatabasePages(rows, { ...database, limits: {} });
-    const connection = openOrUnusable(() => opener.openOther(limitMs, pages));
+    const limits = hasLimits ? database.limits : {};
+    const pages = new DatabasePages(rows, { ...database, limits });
+    const connection = openOrUnusable(() => opener.openOther(Math.min(limitMs, limits.timeoutMs || limitMs), pages));
     try {
       return use(connection);
     } finally {
@@ -27,14 +27,19 @@ export function leaseCarrier(
   };
   // A load must remain the cure for a damaged database.
   const kept = orUnusable(
-    () => using(from, leasesIn) ?? noLeases,
+    () => using(from, false, leasesIn) ?? noLeases,
     () => noLeases,
   );
-  return (to) => {
+  const attempt = (to: DatabaseRows, hasActions: boolean): string | null => {
     to.run("SAVEPOINT leases");
-    const fault = orUnusable(() => using(to, (connection) => keepLeases(connection, kept)), String);
+    // The tenant's limits apply to its triggers and cascades, but a database at its quota must keep its leases too.
+    const fault = orUnusable(
+      () => using(to, hasActions, (connection) => keepLeases(connection, kept, hasActions)),
+      String,
+    );
     if (fault !== null) to.run("ROLLBACK TO leases");
     to.run("RELEASE leases");
     return fault;
   };
+  return (to) => attempt(to, true) && attempt(to, false);
 }
