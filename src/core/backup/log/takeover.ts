@@ -1,7 +1,7 @@
 import type { Clock } from "../../ports/mod.ts";
 import { type LtxHeader, txidText } from "../../storage/ltx/mod.ts";
 import type { Lineage } from "./lineage.ts";
-import type { BackupReplica } from "./replica.ts";
+import type { BackupReplica, Presence } from "./replica.ts";
 import { newestOf, type ReplicaFile, snapshotLevel } from "./replica-files.ts";
 import { type ClaimState, type Need, type Succession, slowAnswerMs } from "./succession.ts";
 
@@ -69,7 +69,8 @@ export class Takeover {
     const isGone =
       isSuccessor && (owner.clusterId === null || (await succession.isOwnerGone(clusterId, presence, need)));
     // This wait may last for days, so it lists no files.
-    if (isSuccessor && !isGone && succession.wasRefused && !this.#deps.mayReplace) return this.#busy(owner.clusterId);
+    if (isSuccessor && !isGone && succession.wasRefused && !this.#deps.mayReplace)
+      return this.#busy(owner.clusterId, presence);
     const files = await replica.files(signal);
     const [file, snapshot] = [newestOf(files), newestOf(files, snapshotLevel)];
     const newest = file === null ? null : await replica.header(file, signal);
@@ -100,7 +101,7 @@ export class Takeover {
         // This node may restart before the owner is gone.
         if (isSuccessor && owner.successorId !== clusterId)
           await replica.setOwner({ ...owner, successorId: clusterId }, owner, signal);
-        return this.#busy(owner.clusterId);
+        return this.#busy(owner.clusterId, presence);
       }
     }
     await replica.setOwner({ clusterId, successorId: null, inheritedTxid: file?.last ?? 0 }, owner, signal);
@@ -120,7 +121,12 @@ export class Takeover {
     return Math.max(clock.nowMs() - newest.modifiedMs, clock.monotonicMs() - this.#lastUpload.atMs);
   }
 
-  #busy(owner: string | null): TakeoverOutcome {
+  #busy(owner: string | null, presence: Presence): TakeoverOutcome {
+    if (presence === "stopped")
+      return blocked(
+        `${nameOf(owner)} has stopped. This cluster takes over at its first write, or within 30 seconds`,
+        successorPauseMs,
+      );
     const state = this.#deps.succession.wasRefused ? "is still running" : "may still be running";
     const reason = this.isSuccessor
       ? `${state}. This cluster takes over as soon as that has stopped`

@@ -49,7 +49,7 @@ export async function verifyBackup(source: string, target: RestoreTarget, drill:
     const time = new Date(timeMs).toISOString();
     if (liesInFuture(timeMs, clock.nowMs()))
       return failed(
-        `${name} is intact, but its restore point ${time} is in the future: check the clocks of the nodes and of this machine, and then write something to get a new one`,
+        `${name} is intact, but its restore point ${time} is in the future: check the clocks of the nodes and of this machine. If a node's was wrong, restart it and write something`,
       );
     const age = goDuration(Math.max(0, Math.round((clock.nowMs() - timeMs) / 1000) * 1000));
     const content = `${friendlySize(file.sizeBytes())}, ${named.value} named database${named.value === 1 ? "" : "s"}`;
