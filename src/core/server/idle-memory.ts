@@ -42,8 +42,9 @@ export class IdleMemory {
     this.#options = options;
     this.#cpuMs = system.cpuMs();
     this.#leastBytes = system.memory().residentBytes;
-    if (!options.stopping.aborted) cacheOwners.add(options.dropCaches);
-    options.stopping.addEventListener("abort", () => cacheOwners.delete(options.dropCaches));
+    const release = (): void => this.#release();
+    if (!options.stopping.aborted) cacheOwners.add(release);
+    options.stopping.addEventListener("abort", () => cacheOwners.delete(release));
     this.#checkLater();
   }
 
@@ -52,7 +53,7 @@ export class IdleMemory {
   }
 
   #check(): void {
-    const { intervalMs, isEmbedded, stopping, dropCaches } = this.#options;
+    const { intervalMs, stopping } = this.#options;
     if (stopping.aborted) return;
     this.#checkLater();
     const cpuMs = this.#system.cpuMs();
@@ -63,6 +64,11 @@ export class IdleMemory {
     const isDue = this.#idleIntervals % lightIntervalsMin === idleIntervalsMin;
     if (!isDue || residentBytes - this.#leastBytes < grownBytesMin) return;
     this.#leastBytes = residentBytes;
+    this.#release();
+  }
+
+  #release(): void {
+    const { intervalMs, isEmbedded, dropCaches } = this.#options;
     dropCaches();
     // Collect after a delay, so that the threads have time to replace their SQLite instances.
     const collect = (): void => {
