@@ -4,8 +4,6 @@ import type { ChangeHistory } from "./change-history.ts";
 
 /** Clocks that differ by no more than this agree. A store's dates are only accurate to a second. */
 export const clockToleranceMs = 3_000;
-/** Machines without a time server drift this far apart. Such a tie is reported, but casts no doubt on restore points. */
-const ordinarySkewMs = 60_000;
 /** How often the clocks are compared while this node's own runs steadily. */
 const compareEveryMs = 5 * 60_000;
 /** A jump that no other clock confirms or contradicts is accepted after this long. It exceeds the interval of level 2. */
@@ -67,9 +65,7 @@ export class BackupClock {
   /** Returns what a second clock makes of a result of `timeMs`: the same if it confirms it, and null if there is no second clock. */
   secondOpinionMs(timeMs: number): number | null {
     if (this.#rivalMs === null || this.#offsetMs === null) return this.#isConfirmed ? timeMs : null;
-    const differenceMs = this.#rivalMs - this.#offsetMs;
-    const isOrdinary = this.#jumpedMs === null && Math.abs(differenceMs) < ordinarySkewMs;
-    return isOrdinary ? null : Math.max(1, Math.round(timeMs + differenceMs));
+    return Math.max(1, Math.round(timeMs + this.#rivalMs - this.#offsetMs));
   }
 
   /** Compares the clocks if that is due, or if this node's has jumped. Call it before dating anything. */

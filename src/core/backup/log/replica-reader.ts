@@ -17,6 +17,8 @@ const readAheadMax = 8;
 const headersMax = 16;
 /** How often a restore may start a new plan because a running cluster has compacted its files away. */
 const replansMax = 10;
+/** A file server without a time server drifts this far, and reading it doesn't reveal its time. */
+const driftMsMax = 60_000;
 /** The directory that backup replicas in Litestream 0.3's format use. */
 const oldFolder = "generations";
 /** Litestream uses few levels, but any of them may be configured. */
@@ -114,7 +116,9 @@ export class ReplicaReader {
   async #datedHeader(file: ReplicaFile): Promise<LtxHeader | null> {
     const header = await this.#replica.intactHeader(file, this.#signal);
     if (header?.secondOpinionMs == null) return header;
-    const isStoreWrong = clocksAgree(header.secondOpinionMs - header.timeMs, this.#place.store.clockAheadMs ?? 0);
+    const [aheadMs, { clockAheadMs }] = [header.secondOpinionMs - header.timeMs, this.#place.store];
+    const isStoreWrong =
+      clockAheadMs === undefined ? Math.abs(aheadMs) < driftMsMax : clocksAgree(aheadMs, clockAheadMs);
     return isStoreWrong ? { ...header, secondOpinionMs: null } : header;
   }
 

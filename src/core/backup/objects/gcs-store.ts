@@ -35,6 +35,7 @@ const encoder = new TextEncoder();
 
 /** A bucket of Google Cloud Storage, over its JSON API. */
 export class GcsStore implements ObjectStore {
+  readonly clockAheadMs = Number.NaN;
   readonly #ports: StorePorts;
   readonly #options: GcsOptions;
 

@@ -41,7 +41,7 @@ export type ConditionError = "unknown" | "ignored-for-parts";
 export interface ObjectStore {
   /** Whether its dates may come from this machine's own clock. */
   readonly mayShareClock?: boolean;
-  /** How far its clock was ahead of this machine's in its last response, or NaN if it didn't say. */
+  /** How far its clock was ahead of this machine's in its last response, or NaN if unknown. Absent for file servers. */
   readonly clockAheadMs?: number;
   /**
    * Stores an object. "exists" means that the key is taken, possibly by this very call if the response to its first attempt was lost.

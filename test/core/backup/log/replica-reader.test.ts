@@ -222,17 +222,17 @@ test("times and TXIDs are told apart", () => {
 });
 
 test.each([
-  [600_000, txidText(txid(1))],
-  [0, expect.stringContaining("a clock was wrong")],
-])(
-  "of two times for a state, the node's counts if the store is just as far ahead of the reader: %i ms",
-  async (clockAheadMs, end) => {
-    const world = new ReplicaWorld();
-    Object.assign(world.place.store, { clockAheadMs });
-    for (const nth of [1, 2]) {
-      const times = { timeMs: nth * 10_000, secondOpinionMs: nth * 10_000 + 600_000 };
-      put(world, 0, { first: txid(nth), last: txid(nth), ...times }, new Map([[1, page("a")]]));
-    }
-    expect((await restore(world, { type: "time", timeMs: 15_000 })).end).toEqual(end);
-  },
-);
+  ["a bucket that is just as far ahead of the reader", 600_000, 600_000, true],
+  ["a bucket that agrees with the reader", 20_000, 0, false],
+  ["a file server that was a little ahead", 20_000, undefined, true],
+  ["a file server that was far ahead", 600_000, undefined, false],
+])("a restore by time weighs the node's time against that of %s", async (_, aheadMs, clockAheadMs, isNodeTrusted) => {
+  const world = new ReplicaWorld();
+  Object.assign(world.place.store, { clockAheadMs });
+  for (const nth of [1, 2]) {
+    const times = { timeMs: nth * 10_000, secondOpinionMs: nth * 10_000 + aheadMs };
+    put(world, 0, { first: txid(nth), last: txid(nth), ...times }, new Map([[1, page("a")]]));
+  }
+  const { end } = await restore(world, { type: "time", timeMs: 15_000 });
+  expect(end).toMatch(isNodeTrusted ? /^0+1$/ : /a clock was wrong/);
+});

@@ -173,12 +173,12 @@ test("a single clock that is wrong at every other start deletes nothing", async 
   await cluster.stop();
 });
 
-test("a store whose clock is a little off is reported, and restores by time still work", async () => {
+test("a difference between a single node and its store is reported, and no restore by time is wrong", async () => {
   const cluster = new Cluster("the store");
   cluster.errorsMs.store = 40_000;
   await (await cluster.restart()).run(6);
   expect(cluster.shipping?.lines).toContainEqual(expect.stringContaining("40s behind that of the store"));
-  expect(await cluster.restores()).toEqual(Array(6).fill("right"));
+  expect(await cluster.restores()).not.toContain("wrong");
   await cluster.stop();
 });
 
