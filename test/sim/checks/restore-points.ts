@@ -47,6 +47,13 @@ export class RestorePoints {
     const headers = new Map(files.map(({ key }) => [key, headerOf(key)]));
     const headersOf = async (some: readonly ReplicaFile[]) => some.map(({ key }) => headers.get(key) ?? null);
     const times = { nowMs: wallStartMs + nowMs, headersOf };
+    for (const { last, timeMs, secondOpinionMs } of headers.values()) {
+      const datedMs = timeMs - wallStartMs;
+      const isTrue =
+        datedMs > this.#changedAfterMs(last) - slackMs && datedMs < (this.#uploadedMs(last) ?? nowMs) + slackMs;
+      if (secondOpinionMs === timeMs && !isTrue)
+        throw new Violation("a time that two clocks confirm is true", `TXID ${last} is dated ${datedMs} ms`);
+    }
     let count = 0;
     for (const atMs of [...this.#uploads.map(({ modifiedMs }) => modifiedMs), nowMs]) {
       const plan = await planRestore(files, { type: "time", timeMs: wallStartMs + atMs }, times);
