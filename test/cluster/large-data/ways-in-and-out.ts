@@ -95,9 +95,14 @@ export function describeWaysInAndOut(database: string | null, runtimes: Runtimes
   });
 }
 
+/** For the slowest operations, the gate goes only through the follower, which also runs the leader's part. */
+const slowRoles = isFullTier ? roles : (["follower"] as const);
+
 function fileLoads(sweep: Sweep): void {
   for (const role of roles)
-    for (const format of ["sqlite", "sqlite.gz"] as const)
+    for (const format of slowRoles.some((one) => one === role)
+      ? (["sqlite", "sqlite.gz"] as const)
+      : (["sqlite"] as const))
       sweep.stream(`a ${format} file is loaded through the ${role}`, async () => {
         const { cluster, table } = sweep;
         await cluster.clear();
@@ -206,7 +211,7 @@ async function isStoredIn(folder: string, text: string): Promise<boolean> {
 }
 
 function copyAndErasure(sweep: Sweep): void {
-  for (const role of roles)
+  for (const role of slowRoles)
     test(`a copy is made, rewritten and erased through the ${role}`, async () => {
       const { cluster, table } = sweep;
       await cluster.manage(role, "POST", `/databases/copy?from=${cluster.database}&timeout=30m`);
@@ -293,7 +298,7 @@ function textLoads(sweep: Sweep, megabytes: number): void {
       await recording.return?.();
     });
 
-  test.each(roles)("SQL text is loaded through the %s", async (role) => {
+  test.each(slowRoles)("SQL text is loaded through the %s", async (role) => {
     const { cluster } = sweep;
     const size = Math.min(megabytes, sqlMegabytesMax);
     if (sweep.table.rows > size * 2_000) sweep.table = new LargeTable(cluster.processes.home, size);
