@@ -329,6 +329,7 @@ export class CallServer {
         entry.outgoing = new OutgoingBody(
           body,
           bodySinkOf(this.#connection, id, () => this.#finish(entry)),
+          answer.type === "answered" && answer.isOwned,
         );
         entry.outgoing.pump();
         return;

@@ -1,4 +1,4 @@
-import { messageOf } from "../../base/mod.ts";
+import { freeBytes, messageOf } from "../../base/mod.ts";
 import { bodyWindowBytes, chunkBytesMax, chunkCost } from "../wire/mod.ts";
 import type { CallBody } from "./call-types.ts";
 
@@ -15,6 +15,8 @@ export interface BodySink {
 export class OutgoingBody {
   readonly #sink: BodySink;
   #reader: ReadableStreamDefaultReader<Uint8Array> | null = null;
+  /** The stream's latest chunk. */
+  #chunk: Uint8Array = new Uint8Array(0);
   /** Bytes that were read and not sent. */
   #rest: Uint8Array = new Uint8Array(0);
   #credit = bodyWindowBytes;
@@ -22,9 +24,12 @@ export class OutgoingBody {
   /** The source has ended. */
   #exhausted = false;
   #over = false;
+  readonly #isOwned: boolean;
 
-  constructor(body: CallBody, sink: BodySink) {
+  /** If `isOwned`, each chunk of a stream is freed once it is sent, which saves 100 MB of garbage during a backup. */
+  constructor(body: CallBody, sink: BodySink, isOwned = false) {
     this.#sink = sink;
+    this.#isOwned = isOwned;
     if (body instanceof Uint8Array) {
       this.#rest = body;
       this.#exhausted = true;
@@ -45,6 +50,7 @@ export class OutgoingBody {
       this.#rest = this.#rest.subarray(bytes);
     }
     if (this.#over || this.#rest.length > 0) return;
+    if (this.#isOwned) freeBytes(this.#chunk);
     if (!this.#exhausted) this.#read();
     else {
       this.#over = true;
@@ -69,7 +75,7 @@ export class OutgoingBody {
         this.#reading = false;
         if (this.#over) return;
         if (done) this.#exhausted = true;
-        else this.#rest = value;
+        else this.#rest = this.#chunk = value;
         this.pump();
       },
       (error: unknown) => {

@@ -330,6 +330,7 @@ export class PeerService {
             ...(reply.isReplayed && { isReplayed: true }),
           },
           body: reply.body,
+          isOwned: reply.type === "stream",
         };
       case "text": {
         const { servedBy, ...text } = reply;
@@ -352,7 +353,7 @@ export class PeerService {
     const reply: BackupReply | NotLeader = await this.#options.local.backup(call.args, callerOf(call));
     if (reply.type !== "stream") return this.#refused(reply);
     const warn = (reason: string): void => this.#options.log.log("cluster", `a backup is incomplete: ${reason}`);
-    return { type: "answered", value: {}, ...reported(reply.body, warn) };
+    return { type: "answered", value: {}, ...reported(reply.body, warn), isOwned: true };
   }
 
   async #load(call: IncomingCall<"load">): Promise<OutgoingReply<"load">> {

@@ -86,6 +86,20 @@ describe("calls", () => {
     expect([a.network.stats.callClients, b.network.stats.inbound]).toEqual([0, 0]);
   });
 
+  test.each([true, false])("a reply's chunks are freed after sending only if isOwned is true: %s", async (isOwned) => {
+    const world = new Loopback();
+    const [a, b] = await nodesOf(world, "a", "b");
+    if (a === undefined || b === undefined) throw new Error("two nodes");
+    // Each chunk takes several frames, and together they exceed the credit.
+    const chunks = Array.from({ length: 20 }, () => new Uint8Array(600_000));
+    b.answers.load = () => ({ type: "answered", value: {}, body: ReadableStream.from(chunks), isOwned });
+    const reply = a.network.call("b:4002", "load", {}, withTimeout);
+    const size = reply.then((result) => (result.type === "answered" ? sizeOf(result.body) : -1));
+    await world.run(3000);
+    expect(await size).toBe(12_000_000);
+    expect(chunks.map(({ buffer }) => buffer.detached)).toEqual(chunks.map(() => isOwned));
+  });
+
   test("streams go both ways, as fast as they are read", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
