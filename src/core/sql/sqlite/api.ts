@@ -39,6 +39,8 @@ export interface SnapshotStore extends PageStore {
   readonly stamp: number;
   /** Returns all pages that may differ between the snapshot with this stamp and the pinned one, or null if unknown. */
   changedSince?(stamp: number): Iterable<number> | null;
+  /** True while a backup reads the pages, which would gain nothing from a scan cache. */
+  readonly isBackup?: boolean;
 }
 
 /** Pages of an open transaction: those that it has written, over a pinned snapshot. */

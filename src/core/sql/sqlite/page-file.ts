@@ -253,7 +253,7 @@ export class ScanFile extends ReaderFile {
   override read(into: number, length: number, offset: number): number {
     const store = this.#store;
     this.#reads = offset === changeCounterAt ? 0 : this.#reads + 1;
-    if (this.#reads === scanReads) this.#scans.enlarge(store);
+    if (this.#reads === scanReads && store.isBackup !== true) this.#scans.enlarge(store);
     if (offset !== changeCounterAt || store.stamp === this.#stamp) return super.read(into, length, offset);
     // The impossible version guarantees that SQLite's next call clears this file's cache.
     this.heap.bytes.fill(noVersion, into, into + length);

@@ -24,6 +24,8 @@ interface Pin {
  * `PageVersions`. `target` sets the index for the next `pin`, and does not affect the current one.
  */
 export class SnapshotPages implements SnapshotStore {
+  /** Holds until the next `target`. */
+  isBackup = false;
   readonly #versions: PageVersions;
   #target: LogIndex;
   #shape: DatabaseShape;
@@ -51,6 +53,7 @@ export class SnapshotPages implements SnapshotStore {
    */
   target(at: LogIndex): void {
     this.#target = at;
+    this.isBackup = false;
   }
 
   /** The pinned index, or null. */

@@ -83,6 +83,7 @@ export function openBackup(
   tools: VacuumTools | null,
   limit: RequestLimit,
 ): Outcome<ChunkSource> | null {
+  snapshot.pages.isBackup = true;
   const shown = database === undefined ? snapshot : showDatabase(snapshot, { database, isConfined: true });
   const pages = database === undefined ? snapshot.pages : pagesOf(snapshot.named.rows, database);
   if (shown === null || pages === null) return null;

@@ -54,6 +54,16 @@ test("a repeated scan of 43 MB fetches only the pages that have changed", async 
   }
 });
 
+test("a backup does not enlarge the cache, but the next scan does", async () => {
+  const { node, reader, query } = await started(42_000);
+  await node.backup(reader, { format: "sql" });
+  const reads = countReads();
+  await query([scanSql]);
+  expect(reads()).toBeGreaterThan(6_000);
+  await query([scanSql]);
+  expect(reads()).toBe(0);
+});
+
 test("a warm reader agrees with the writer across writes, checkpoints and older snapshots", async () => {
   const { node, reader, query } = await started(300);
   const sql = ["SELECT count(*), sum(length(v) * rowid), sum(unicode(v)) FROM t", "PRAGMA integrity_check"];
