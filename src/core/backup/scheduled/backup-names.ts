@@ -35,6 +35,8 @@ export async function recordNewest(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const { keys, apparent, foreign } = await readOrder(place, signal);
+  // The last upload may date from before `timestamp` was turned on.
+  if (newest === place.key) return keys;
   const ordered = [...keys.filter((key) => key !== newest), newest];
   if (ordered.every((key, at) => key === apparent[at])) return ordered;
   const text = [...foreign, ...ordered].map((key) => `${split(key)[1]}\n`).join("");

@@ -55,3 +55,11 @@ test("a backup gets the next free second if a clock has gone back to an older ba
   ]);
   expect(keys).toEqual(["prod/20260105000100_db.gz", "prod/20260105000101_db.gz"]);
 });
+
+test("a backup from before timestamps were turned on takes no place among those to keep", async () => {
+  const { place, keys } = await uploaded([
+    [0, 0],
+    [0, 0],
+  ]);
+  expect(await recordNewest(place, place.key, signal)).toEqual(keys);
+});
