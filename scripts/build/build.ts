@@ -19,9 +19,9 @@ const Manifest = z.looseObject({
   bin: z.record(z.string(), z.string()),
 });
 
-/** Returns the program that all commands start with. */
+/** Returns the program that all commands start with. Deno needs its own, because its `node:worker_threads` fails on huge messages. */
 function startProgram(engines: Engines): string {
-  return `${findFault("node", engines)}if (fault === null) import("./main.js");
+  return `${findFault("node", engines)}if (fault === null) import(process.versions.deno ? "./deno/main.js" : "./main.js");
 else {
   console.error(fault);
   process.exitCode = 1;

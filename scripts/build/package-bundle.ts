@@ -159,6 +159,20 @@ const bytesInText: Plugin = {
   },
 };
 
+/** Gives Deno's program its own copy of the ports. Shared with the library, they would leave `deno/`, where they find their workers. */
+const ownDenoPorts: Plugin = {
+  name: "own ports for Deno's program",
+  setup(bundler) {
+    bundler.onLoad({ filter: /[\\/]runtime[\\/]deno[\\/]main\.ts$/ }, ({ path }) => ({
+      loader: "ts",
+      contents: readFileSync(path, "utf8").replace(
+        'const { ports } = await import("./ports.ts");',
+        'import { ports } from "./ports.ts?main";',
+      ),
+    }));
+  },
+};
+
 /** Returns the names in the braces of an import or export, each with its new name. */
 const valuesOf = (names: string): readonly (readonly [name: string, as: string])[] =>
   names.split(",").flatMap((one) => {
@@ -258,10 +272,12 @@ const programOptions = {
       in: `src/runtime/node/${name}.ts`,
       out: name,
     })),
-    ...["bun/worker", "bun/serving", "bun/library", "deno/worker", "deno/serving", "deno/library"].map((name) => ({
-      in: `src/runtime/${name}.ts`,
-      out: name,
-    })),
+    ...["bun/worker", "bun/serving", "bun/library", "deno/main", "deno/worker", "deno/serving", "deno/library"].map(
+      (name) => ({
+        in: `src/runtime/${name}.ts`,
+        out: name,
+      }),
+    ),
   ],
   format: "esm",
   splitting: true,
@@ -269,7 +285,7 @@ const programOptions = {
   metafile: true,
 } as const satisfies BuildOptions;
 
-const programPlugins = [wasmFile, builtins, prefixedBuiltins, bytesInText, directImports];
+const programPlugins = [wasmFile, builtins, prefixedBuiltins, bytesInText, ownDenoPorts, directImports];
 
 /**
  * Bundles the package's code into a folder, with SQLite's WASM file beside it. `main.js` is the program for Node. Returns lists
