@@ -4,14 +4,16 @@ import { describe, expect, test } from "vitest";
 import { postOf } from "../process/node-fixture.ts";
 import type { ClusterProcess } from "../support/cluster-process.ts";
 import { isFullTier, runtimesFor } from "../support/tier.ts";
-import { ask, eventually, execute, numberOf, startCluster } from "./cluster-fixture.ts";
+import { ask, eventually, execute, idleCluster, numberOf, startCluster } from "./cluster-fixture.ts";
 import { patient } from "./raft-timeouts.ts";
 
 const mebibyte = 1024 * 1024;
 /** What a node may need besides one copy of the body. A second copy would exceed it, because an idle node takes 100 MiB. */
 const otherBytesMax = 250 * mebibyte;
-/** The higher figures that docs/limits.md gives for Node and Deno. */
-const v8BytesMax = { leader: 450 * mebibyte, follower: 320 * mebibyte };
+/** Node and Deno allocate with glibc, which keeps freed memory unless it has this setting from docs/limits.md. */
+const returningFreedMemory = ["env", "MALLOC_MMAP_THRESHOLD_=131072"];
+/** What glibc may keep without that setting. */
+const keptBytesMax = 200 * mebibyte;
 /** Long rows load in seconds. */
 const rowBytes = 20_000;
 const rowCount = Math.floor((200 * mebibyte) / (rowBytes + 30));
@@ -51,8 +53,8 @@ const routes: readonly Route[] = [
   { via: "leader", database: "b", hasLength: false },
 ];
 
-/** Sends a file, waits until every node has its rows, and checks the highest memory that each node has had so far. */
-async function send(cluster: ClusterProcess, path: string, file: Buffer, route: Route, plainBytes = file.length) {
+/** Sends a file, waits until every node has its rows, and checks each node's peak against `allowedBytes` plus `otherBytesMax`. */
+async function send(cluster: ClusterProcess, path: string, file: Buffer, route: Route, allowedBytes = file.length) {
   const node = await (route.via === "leader" ? cluster.leader() : cluster.follower());
   const database = route.database === undefined ? "" : `&db=${route.database}`;
   if (route.database !== undefined) await ask(node, `/databases/${route.database}`, { method: "POST" });
@@ -68,15 +70,18 @@ async function send(cluster: ClusterProcess, path: string, file: Buffer, route: 
   for (const member of cluster.up) {
     const last = `SELECT id FROM t WHERE rowid = ${rowCount} AND s = '${text}'`;
     await eventually(async () => expect(await numberOf(member, last, `?level=none${database}`)).toBe(rowCount));
-    const role = member === (await cluster.leader()) ? "leader" : "follower";
-    const allowed = member.runtime === "bun" ? otherBytesMax : v8BytesMax[role];
     const { peakResidentBytes } = member.server.usage();
-    expect(peakResidentBytes, `${member.id} after ${JSON.stringify(route)}`).toBeLessThan(plainBytes + allowed);
+    expect(peakResidentBytes, `${member.id} after ${JSON.stringify(route)}`).toBeLessThan(allowedBytes + otherBytesMax);
   }
 }
 
 describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 MiB body", (runtime) => {
-  const start = (): Promise<ClusterProcess> => startCluster([runtime, runtime, runtime], patient);
+  async function start(): Promise<ClusterProcess> {
+    const under = runtime === "bun" ? [] : returningFreedMemory;
+    const cluster = await idleCluster([runtime, runtime, runtime], patient, under);
+    await cluster.formUp();
+    return cluster;
+  }
 
   test("for an SQL script", { tags: "gate" }, async () => {
     const [cluster, file] = [await start(), script()];
@@ -92,6 +97,12 @@ describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 Mi
   });
 
   if (!isFullTier) return;
+
+  if (runtime !== "bun")
+    test("for an SQL script, apart from the freed memory that glibc keeps by default", async () => {
+      const [cluster, file] = [await startCluster([runtime, runtime, runtime], patient), script()];
+      for (const route of routes) await send(cluster, "/db/load?", file, route, file.length + keptBytesMax);
+    });
 
   test("for a compressed SQL script", async () => {
     const [cluster, file] = [await start(), script()];
