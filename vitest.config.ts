@@ -36,7 +36,7 @@ const common = {
 };
 
 /** Slow tests that compare durations, keep the disk busy, or write generated source that others run. */
-const alone = ["test/process/{release,streaming}.test.ts", "test/cluster/catching-up.test.ts"];
+const alone = ["test/e2e/node/{release,streaming}.test.ts", "test/e2e/cluster/catching-up.test.ts"];
 
 /** Options of all tests that start real processes. */
 const slow = {
@@ -45,7 +45,7 @@ const slow = {
   setupFiles: ["test/support/failure-logs.ts", "test/support/own-environment.ts"],
 };
 
-const simulator = "test/sim/sim.test.ts";
+const simulator = "test/simulation/seeds.test.ts";
 
 // `quick` tests single modules in this process. The other projects start real processes. `slow` often waits for them, so three
 // files run side by side. `alone` runs one file at a time.
@@ -66,7 +66,7 @@ export default defineConfig({
           ...common,
           name: "quick",
           env: { ...env, ...compileCache },
-          include: ["test/{core,console,fuzz,house,scenarios,sim,nemesis}/**/*.test.ts"],
+          include: ["test/{unit,integration,simulation,stress,repo}/**/*.test.ts"],
           exclude: [simulator],
           globalSetup: ["scripts/build/console-bundle.ts", "test/support/thread-program.ts"],
           setupFiles: "test/support/property-seed.ts",
@@ -77,7 +77,7 @@ export default defineConfig({
         test: {
           ...slow,
           name: "slow",
-          include: ["test/{contract,browser,process,crash,cluster,clients,releases}/**/*.test.ts", simulator],
+          include: ["test/e2e/**/*.test.ts", simulator],
           exclude: alone,
           maxWorkers: 3,
           sequence: { groupOrder: 1 },

@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Database, TransactionMode } from "../../src/core/client/mod.ts";
-import { cachedFolder } from "../../test/clients/package-cache.ts";
-import { npmInstall } from "../../test/clients/packages.ts";
+import { npmInstall } from "../../test/e2e/clients/packages.ts";
 import { freePort } from "../../test/support/free-port.ts";
+import { cachedFolder } from "../../test/support/package-cache.ts";
 import type { Run, Work } from "./transaction-workloads.ts";
 
 export interface Client {

@@ -12,7 +12,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { z } from "zod";
-import { mutants } from "../../test/sim/mutants/mutants.ts";
+import { mutants } from "../../test/simulation/mutants/mutants.ts";
 import {
   buildChecks,
   builds,
@@ -65,11 +65,18 @@ const quick = [...vitest, "--project=quick"];
 /** Tests of what the package promises on every supported version. The others run the source, which needs a current runtime. */
 const onOldest = [
   ...["golden", "command-line", "starting", "stopping", "shell", "credentials", "watch", "extensions", "old-deno"].map(
-    (name) => `test/process/${name}.test.ts`,
+    (name) => `test/e2e/node/${name}.test.ts`,
   ),
-  ...["test/crash/", "test/cluster/https.test.ts", "test/cluster/runtimes.test.ts", "test/process/package.test.ts"],
-  "test/contract/library.test.ts",
+  ...[
+    "test/e2e/node/crash.test.ts",
+    "test/e2e/cluster/https.test.ts",
+    "test/e2e/cluster/runtimes.test.ts",
+    "test/e2e/node/package.test.ts",
+  ],
+  "test/e2e/runtimes/library.test.ts",
 ];
+
+const coreTests = ["test/unit/", "test/integration/"];
 
 const mutantParts = 6;
 const mutantSteps = Array.from({ length: mutantParts }, (_, part) => {
@@ -82,27 +89,28 @@ const steps: readonly Step[] = [
   lint,
   ...buildChecks,
   files("quick tests", ["node", ...quick, "--coverage"]),
-  ...["contract", "process", "crash", "cluster", "releases", "browser", "clients", "sim"].map((folder) =>
-    files(`${folder} tests`, slow, `test/${folder}/`),
+  ...["runtimes", "node", "cluster", "upgrade", "browser", "clients"].map((folder) =>
+    files(`${folder} tests`, slow, `test/e2e/${folder}/`),
   ),
+  files("simulation tests", slow, "test/simulation/"),
   ...["default", "named"].map((kind) =>
     files(`1 GB in the ${kind} database`, ["env", "QUOLITE_MEGABYTES=1000", ...slow], `large-data/${kind}-database`),
   ),
-  files("core tests on bun", ["bun", "--bun", ...quick], "test/core/"),
-  files("core tests on deno", ["deno", "run", "--allow-all", ...quick], "test/core/"),
+  files("core tests on bun", ["bun", "--bun", ...quick], ...coreTests),
+  files("core tests on deno", ["deno", "run", "--allow-all", ...quick], ...coreTests),
   files("oldest runtimes", ["env", "QUOLITE_RUNTIMES=oldest", ...slow], ...onOldest),
   files(
     "HTTP on the oldest Deno",
     ["env", "QUOLITE_RUNTIMES=oldest", ...slow, "--testNamePattern=old deno|over old"],
-    "test/contract/http-server",
-    "test/contract/http-syntax",
-    "test/contract/web-sockets",
+    "test/e2e/runtimes/http-server",
+    "test/e2e/runtimes/http-syntax",
+    "test/e2e/runtimes/web-sockets",
   ),
   files(
     "serving threads",
     ["env", "QUOLITE_HTTP_THREADS=3", ...slow],
-    "test/contract/http-server",
-    "test/process/golden",
+    "test/e2e/runtimes/http-server",
+    "test/e2e/node/golden",
   ),
   ...smokeTests,
   script("smoke on arm64", "check/smoke-arm64"),

@@ -11,7 +11,7 @@
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { parseArgs } from "node:util";
-import { isFresh } from "../../test/process/compiled-program.ts";
+import { isFresh } from "../../test/support/compiled-program.ts";
 import { gateFiles } from "../../test/support/gate-files.ts";
 import {
   buildChecks,

@@ -1,5 +1,5 @@
 /**
- * Records the bytes that real clients and proxies send, for the corpus (`test/releases/corpus/raw-cases.ts`).
+ * Records the bytes that real clients and proxies send, for the corpus (`test/e2e/upgrade/corpus/raw-cases.ts`).
  * `node scripts/check/record-clients.ts` needs curl, go, java, python3, nginx and haproxy on the PATH.
  */
 import { execFile, spawn } from "node:child_process";
@@ -9,7 +9,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { corpusFolder } from "../../test/releases/corpus/answers.ts";
+import { corpusFolder } from "../../test/e2e/upgrade/corpus/answers.ts";
 import { freePort } from "../../test/support/free-port.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quolite-clients-"));

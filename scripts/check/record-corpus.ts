@@ -1,12 +1,12 @@
 /**
- * Records the answers of a release to the corpus (`test/releases/corpus`), or to some of its parts.
+ * Records the answers of a release to the corpus (`test/e2e/upgrade/corpus`), or to some of its parts.
  * `node scripts/check/record-corpus.ts PACKAGE [PART…]`, where PACKAGE is the folder `dist/npm` that the release has built.
  */
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { writeAnswers } from "../../test/releases/corpus/answers.ts";
-import { answersOf, partNames } from "../../test/releases/corpus/parts.ts";
-import { versions } from "../../test/releases/releases.ts";
+import { writeAnswers } from "../../test/e2e/upgrade/corpus/answers.ts";
+import { answersOf, partNames } from "../../test/e2e/upgrade/corpus/parts.ts";
+import { versions } from "../../test/e2e/upgrade/releases.ts";
 
 const [folder, ...chosen] = process.argv.slice(2);
 if (folder === undefined) throw new Error("usage: node scripts/check/record-corpus.ts PACKAGE [PART…]");

@@ -1,5 +1,5 @@
 /**
- * Saves the data folders that a release writes. Later releases must open them (`test/releases`).
+ * Saves the data folders that a release writes. Later releases must open them (`test/e2e/upgrade`).
  * `node scripts/check/save-data-folders.ts test/fixtures/data-folders/NAME [CHECKOUT]`, where CHECKOUT is a clone of the release
  * with its dependencies, by default this one.
  *

@@ -136,7 +136,7 @@ const rules: readonly Rule[] = [
 const linesMax = 1000;
 
 /** These files contain the forbidden patterns themselves. */
-const exempt = new Set(["scripts/check/tidy.ts", "test/house/tidy.test.ts"]);
+const exempt = new Set(["scripts/check/tidy.ts", "test/repo/tidy.test.ts"]);
 
 const vagueName = /(?:^|[-/])(?:utils?|helpers?|misc|common|stuff)(?:\.test)?\.tsx?$/;
 

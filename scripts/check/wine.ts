@@ -13,12 +13,12 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
-import { patient } from "../../test/cluster/raft-timeouts.ts";
-import { type Cases, judge, readVerdicts } from "../../test/contract/verdicts.ts";
-import { replicas } from "../../test/core/storage/ltx/ltx-fixtures.ts";
-import { killUnderLoad } from "../../test/crash/kills.ts";
+import { killUnderLoad } from "../../test/e2e/node/kills.ts";
+import { type Cases, judge, readVerdicts } from "../../test/e2e/runtimes/verdicts.ts";
 import { ClusterProcess, MemberProcess } from "../../test/support/cluster-process.ts";
 import { execute, postFile, query, queryNumber } from "../../test/support/http-calls.ts";
+import { replicas } from "../../test/support/ltx-fixtures.ts";
+import { patient } from "../../test/support/raft-timeouts.ts";
 import { ServerProcess } from "../../test/support/server-process.ts";
 import { installWindowsNode, Wine, windowsPath } from "../../test/support/wine.ts";
 import { chosenNames, root, skip } from "./steps.ts";
@@ -41,7 +41,7 @@ const node = values.node === undefined ? await installWindowsNode() : resolve(va
 const [launcher, binary] = values.binary === undefined ? [[node], windowsPath(main)] : [[], resolve(values.binary)];
 
 async function contract(place: "embedded" | "remote"): Promise<void> {
-  const fixture = windowsPath(join(root, "test/contract/library-fixture.ts"));
+  const fixture = windowsPath(join(root, "test/e2e/runtimes/library-fixture.ts"));
   const preload = `--import=file:///Z:${pathToFileURL(join(root, "test/support/wine-sockets.mjs")).pathname}`;
   const { code, out, error } = await wine.run([node, preload, fixture, "node", place]);
   assert.notEqual(out, "", error);

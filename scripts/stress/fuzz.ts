@@ -14,13 +14,13 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { dataFolders } from "../../test/fuzz/data-folders.ts";
-import { databaseTargets } from "../../test/fuzz/database-targets.ts";
-import { type FuzzTarget, faultOf } from "../../test/fuzz/fuzz-target.ts";
-import { nodeTargets } from "../../test/fuzz/node-targets.ts";
-import { NodeUnderFire } from "../../test/fuzz/node-under-fire.ts";
-import { parserTargets } from "../../test/fuzz/parser-targets.ts";
-import { cutDown, type Failure, fuzz } from "../../test/fuzz/run.ts";
+import { dataFolders } from "../../test/stress/fuzz/data-directories.ts";
+import { databaseTargets } from "../../test/stress/fuzz/database-targets.ts";
+import { type FuzzTarget, faultOf } from "../../test/stress/fuzz/fuzz-target.ts";
+import { nodeTargets } from "../../test/stress/fuzz/node-targets.ts";
+import { NodeUnderFire } from "../../test/stress/fuzz/node-under-fire.ts";
+import { parserTargets } from "../../test/stress/fuzz/parser-targets.ts";
+import { cutDown, type Failure, fuzz } from "../../test/stress/fuzz/run.ts";
 import { MemoryGroup } from "../../test/support/memory-group.ts";
 import { type RuntimeName, runtimeNamed } from "../../test/support/server-process.ts";
 

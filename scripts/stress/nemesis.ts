@@ -17,9 +17,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { readHistory } from "../../test/nemesis/history.ts";
-import { judgeHistory } from "../../test/nemesis/judge.ts";
-import { allFaults, runNemesis } from "../../test/nemesis/run.ts";
+import { readHistory } from "../../test/stress/nemesis/history.ts";
+import { judgeHistory } from "../../test/stress/nemesis/judge.ts";
+import { allFaults, runNemesis } from "../../test/stress/nemesis/run.ts";
 import { type RuntimeName, runtimeNamed } from "../../test/support/server-process.ts";
 
 const { values } = parseArgs({

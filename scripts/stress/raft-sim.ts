@@ -4,8 +4,8 @@
  * `--nodes` runs the node's state machine around Raft instead of Raft alone.
  */
 import { parseArgs } from "node:util";
-import { RandomNodes } from "../../test/core/consensus/node/random-nodes.ts";
-import { RandomCluster } from "../../test/sim/raft/random-cluster.ts";
+import { RandomCluster } from "../../test/simulation/raft/random-cluster.ts";
+import { RandomNodes } from "../../test/unit/consensus/node/random-nodes.ts";
 
 const { values } = parseArgs({
   options: {

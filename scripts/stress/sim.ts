@@ -23,14 +23,14 @@
  *   --remember             with --mutants: saves the seeds that found the bugs in last-catches.json
  */
 import { parseArgs } from "node:util";
-import { disasterNamed } from "../../test/sim/disaster-names.ts";
-import { buildSimulator } from "../../test/sim/mutants/build-simulator.ts";
-import { catchMutant, rememberCatch } from "../../test/sim/mutants/catch-mutant.ts";
-import { mutants } from "../../test/sim/mutants/mutants.ts";
-import type { SeedRange, SeedResult } from "../../test/sim/seed-runner.ts";
-import { runInProcess } from "../../test/sim/sim-process.ts";
-import { sometimes } from "../../test/sim/sometimes.ts";
-import { Coverage } from "../../test/sim/world/coverage.ts";
+import { disasterNamed } from "../../test/simulation/disaster-names.ts";
+import { Coverage } from "../../test/simulation/harness/coverage.ts";
+import { buildSimulator } from "../../test/simulation/mutants/build-simulator.ts";
+import { catchMutant, rememberCatch } from "../../test/simulation/mutants/catch-mutant.ts";
+import { mutants } from "../../test/simulation/mutants/mutants.ts";
+import type { SeedRange, SeedResult } from "../../test/simulation/seed-runner.ts";
+import { runInProcess } from "../../test/simulation/sim-process.ts";
+import { sometimes } from "../../test/simulation/sometimes.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -146,7 +146,7 @@ async function huntMutants(): Promise<boolean> {
   const names = new Set(positionals.flatMap((text) => text.split(",")));
   const unknown = [...names].filter((name) => !mutants.some((mutant) => mutant.name === name));
   if (unknown.length > 0)
-    throw new Error(`--mutants: expected names from test/sim/mutants, found ${unknown.join(", ")}`);
+    throw new Error(`--mutants: expected names from test/simulation/mutants, found ${unknown.join(", ")}`);
   const chosen = mutants.filter(({ name }) => names.size === 0 || names.has(name));
   const changes: Partial<SeedRange> = {
     shows,

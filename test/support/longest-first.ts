@@ -2,13 +2,13 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /** Parts of the paths of files, from the longest to the rest. A long one at the end would leave a core idle. */
 const longest = [
-  "/test/sim/sim.test.ts",
-  "/test/cluster/large-data/",
-  "/test/contract/",
-  "/test/releases/",
-  "/test/clients/",
-  "/test/browser/",
-  "/test/cluster/",
+  "/test/simulation/seeds.test.ts",
+  "/test/e2e/cluster/large-data/",
+  "/test/e2e/runtimes/",
+  "/test/e2e/upgrade/",
+  "/test/e2e/clients/",
+  "/test/e2e/browser/",
+  "/test/e2e/cluster/",
   "",
 ];
 

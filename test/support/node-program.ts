@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildPackage } from "../../scripts/build/build.ts";
-import { compiledProgram, compileIfOld, isFresh } from "../process/compiled-program.ts";
+import { compiledProgram, compileIfOld, isFresh } from "./compiled-program.ts";
 import { installOldestRuntimes } from "./oldest-runtimes.ts";
 import { bundleProgram } from "./program-bundle.ts";
 import { usesOldestRuntimes } from "./tier.ts";

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
-import { cachedFolder, run } from "../clients/package-cache.ts";
+import { cachedFolder, run } from "./package-cache.ts";
 
 /** Installs them from npm, and returns the folder that has their `node_modules`. */
 export function installOldestRuntimes(): Promise<string> {

@@ -1,6 +1,6 @@
 /** Draws transactions whose results depend on the order of row IDs, and checks their histories against plain SQLite. */
 import { DatabaseSync } from "node:sqlite";
-import type { Dice } from "../sim/world/dice.ts";
+import type { Dice } from "./rng.ts";
 
 /** One run of a transaction. In `statements`, `$id` stands for the last ID that the client was told. */
 export interface Run {

@@ -1,4 +1,0 @@
-import { runInScope } from "../../src/runtime/node/workers.ts";
-import { echo } from "./echo-program.ts";
-
-runInScope({ prepare: () => undefined, run: echo });

@@ -1,0 +1,195 @@
+/** The console on nodes with users, behind a path, and with little memory. */
+
+import { writeFileSync } from "node:fs";
+import { createServer, request } from "node:http";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { hasChromium } from "../../support/chromium.ts";
+import { idleCluster, startCluster } from "../../support/cluster-fixture.ts";
+import { adminSecret, keyFile } from "../../support/fixed-key.ts";
+import { freePort } from "../../support/free-port.ts";
+import { MemoryGroup } from "../../support/memory-group.ts";
+import { postOf, startNode, workspace } from "../../support/node-fixture.ts";
+import { isFullTier } from "../../support/tier.ts";
+import { TokenIssuer } from "../../support/token-issuer.ts";
+import { music, rowsOf } from "./database.ts";
+import { connectionLost, sharedBrowser } from "./tab.ts";
+
+const users = [
+  { username: "ada", password: "ä:1", perms: ["all"] },
+  { username: "bob", password: "2", perms: ["ui", "query"] },
+  { username: "*", perms: ["ready", "join"] },
+];
+
+describe.skipIf(!hasChromium)("the console", () => {
+  const open = sharedBrowser();
+
+  test.runIf(isFullTier).each([
+    ["sees the members", ["all"]],
+    ["can't see the members", ["ui", "query", "execute", "join", "ready"]],
+  ])("offers the node's copy without a majority to a user who %s", async (_, perms) => {
+    const file = join(workspace(), "users");
+    writeFileSync(file, JSON.stringify([{ username: "*", perms }, users[0]]));
+    const cluster = await startCluster(["bun", "bun"], ["-auth", file]);
+    const [home, other] = [cluster.node(1), cluster.node(2)];
+    await rowsOf(home.url, ...music);
+    await other.kill();
+    const tab = await open(`${home.url}/console/#data/artist`);
+    tab.expected.push(connectionLost);
+    await tab.shows(".outage", "The cluster has no majority.");
+    await tab.page.reload();
+    await tab.button("Read this node’s copy").click();
+    await tab.shows(tab.cell(1, 2), "Nina Simone");
+    await tab.shows(".outage, .live", /may be out of date.*\nWaiting/);
+    expect(await tab.violations()).toEqual([]);
+    await other.start();
+    await tab.shows(".outage, .live", /^Live$/);
+  });
+
+  test.runIf(isFullTier)("creates a token, logs in with it, and withdraws it", async () => {
+    const { url } = await startNode("bun", undefined, ["-cluster-key", keyFile]);
+    const logIn = async (secret: string) => {
+      const tab = await open(`${url}/console/#tokens`);
+      tab.expected.push(/status of 40[19]/, /dialog: confirm/, connectionLost);
+      await tab.button("Use a token").click();
+      await tab.page.getByLabel("Token").fill(secret);
+      await tab.press("Enter");
+      return tab;
+    };
+    const admin = await logIn(adminSecret);
+    await admin.page.getByLabel("Name", { exact: true }).fill("shop");
+    await admin.page.getByLabel("Permissions").fill("ui,query execute");
+    await admin.page.getByLabel("Expires in").fill("720h");
+    await admin.button("Create").click();
+    await admin.shows(".tokens tbody", /shop\s*ui, query, execute\s*all/);
+    await admin.button("Create").click();
+    await admin.shows(".fault", /shop/);
+    expect(await admin.violations()).toEqual([]);
+    const shop = await logIn(String(await admin.page.locator(".tokens code").textContent()));
+    await shop.shows(".top", /DataQueryChangesGo to.*Log out shop/);
+    await admin.button("Withdraw shop").click();
+    await admin.shows(".tokens tbody, .tokens code", /^$/);
+    await shop.page.reload();
+    await shop.button("Use a token").waitFor();
+  });
+
+  test("logs in by password or token, shows a reader no editing, and offers another member", {
+    tags: "gate",
+  }, async () => {
+    const [home, issuer] = [workspace(), new TokenIssuer()];
+    writeFileSync(join(home, "users"), JSON.stringify(users));
+    writeFileSync(join(home, "key"), issuer.publicKey);
+    const cluster = await startCluster(
+      ["bun", "bun"],
+      ["-auth", join(home, "users"), "-auth-jwt-key", join(home, "key")],
+    );
+    const { url } = cluster.node(1);
+    await fetch(`${url}/db/execute`, {
+      ...postOf(music),
+      headers: { "content-type": "application/json", authorization: issuer.header({}) },
+    });
+
+    const tab = await open(`${url}/console/#data/artist`);
+    tab.expected.push(/status of 401.*console\/session/);
+    await tab.page.getByLabel("User").waitFor();
+    expect(await tab.violations()).toEqual([]);
+    await tab.press(..."bob", "Tab", ..."wrong", "Enter");
+    await tab.shows(".fault", "The name, the password or the token is wrong.");
+    await tab.press("Control+a", "2", "Enter");
+    await tab.shows(tab.cell(1, 2), "Nina Simone");
+    await tab.shows(".top", /DataQueryChangesGo to.*Read only/);
+    await tab.press("ArrowRight", "x", "Delete", "Enter");
+    expect(await tab.page.getByLabel("name", { exact: true }).isEditable()).toBe(false);
+    expect(await tab.button(/Add row|Save|Delete|NULL/).count()).toBe(0);
+    await tab.link("Query").click();
+    await tab.run("DELETE FROM artist");
+    await tab.shows(".fault", /read.?only|change database/);
+
+    // Requests may be on their way during a logout.
+    tab.expected.push(/status of 401.*\/db\//);
+    await tab.button("Log out bob").click();
+    await tab.button("Use a token").click();
+    await tab.page.keyboard.insertText(issuer.header({}).replace("Bearer ", ""));
+    await tab.press("Enter");
+    await tab.button("Add row").waitFor();
+    await tab.link("Query").click();
+    await tab.shows(".history", "Statements that you run stay here");
+    await tab.button(/^Log out/).click();
+
+    await tab.page.getByLabel("User").fill("ada");
+    await tab.page.getByLabel("Password").fill("ä:1");
+    await tab.press("Enter");
+    await tab.link("Cluster").click();
+    await tab.button("Make leader: n2").click();
+    await tab.shows(".events", "n2 became the leader");
+    tab.expected.push(connectionLost);
+    await cluster.node(1).kill();
+    await tab.link("Go on at n2").click();
+    await tab.shows(".login", `Log in to ${cluster.node(2).httpAddress}`);
+  });
+
+  test("works below a path, and imports more than a small node takes in one request", async () => {
+    const node = await startNode("bun", undefined, ["-http-body-max", "1048576"]);
+    const proxy = createServer((incoming, outgoing) => {
+      const { method, headers, url = "" } = incoming;
+      if (!url.startsWith("/a/b/")) return void outgoing.writeHead(404).end();
+      const passed = request(node.url + url.slice("/a/b".length), { method, headers }, (answer) => {
+        answer.pipe(outgoing.writeHead(answer.statusCode ?? 502, answer.headers));
+      });
+      passed.on("error", () => outgoing.end());
+      outgoing.on("close", () => passed.destroy());
+      incoming.pipe(passed);
+    });
+    const port = await freePort();
+    proxy.listen(port, "127.0.0.1");
+    onTestFinished(() => void proxy.close());
+
+    const tab = await open(`http://127.0.0.1:${port}/a/b/console/`);
+    await tab.button("Open the shop").waitFor();
+    await tab.drop("notes.csv", `note\n${`${"tea ".repeat(25)}\n`.repeat(15_000)}`);
+    await tab.button("Import 15,000 rows").click();
+    await tab.shows(".count, .fault", "15,000 rows");
+    await rowsOf(node.url, "UPDATE notes SET note = 'live' WHERE id = 1");
+    await tab.shows(tab.cell(1, 2), "live");
+  });
+
+  test.runIf(isFullTier)(
+    "shows the example and imports 5 MB from the executable with 128 MB of memory",
+    async ({ skip }) => {
+      const group = MemoryGroup.create(128 * 1024 * 1024);
+      if (group === null) return skip("this machine can't limit a group's memory");
+      onTestFinished(() => group.remove());
+      const cluster = await idleCluster(["compiled"], [], group.under);
+      await cluster.formUp();
+      const tab = await open(cluster.node(1).url);
+      await tab.button("Open the shop").click();
+      await tab.shows(tab.cell(1, 1), /^(?!240)\d{3}$/);
+      await tab.button("Stop purchases").click();
+      await tab.drop("notes.csv", `note\n${`${"tea ".repeat(25)}\n`.repeat(50_000)}`);
+      await tab.button("Import 50,000 rows").click();
+      await tab.shows(".count, .fault", "50,000 rows");
+      await tab.link("Edit as query").click();
+      await tab.shows(".count, .fault", "The first 10,000 rows");
+    },
+  );
+
+  test("records no changes on a node in production until somebody asks, and is live all the same", async () => {
+    const node = await startNode("bun");
+    await rowsOf(node.url, ...music);
+    const isRecording = async (): Promise<unknown> =>
+      JSON.parse(await (await fetch(`${node.url}/console/session`)).text()).recording_changes;
+    const tab = await open("about:blank");
+    // Tests listen on loopback only.
+    await tab.page.route("**/console/session", async (route) =>
+      route.fulfill({ json: { ...(await (await route.fetch()).json()), loopback: false } }),
+    );
+    await tab.page.goto(`${node.url}/console/#data/artist`);
+    await tab.shows(".count", "3 rows");
+    await rowsOf(node.url, "INSERT INTO artist (name) VALUES ('Sade')", "CREATE TABLE label (name)");
+    await tab.shows(tab.cell(4, 2), "Sade");
+    await tab.shows(".tables", "artist 4label 0");
+    expect(await isRecording()).toBe(false);
+    await tab.button("Follow changes").click();
+    await expect.poll(isRecording).toBe(true);
+  });
+});

@@ -1,0 +1,43 @@
+import { describe, expect, test } from "vitest";
+import { open as connect } from "../../../src/runtime/web/client.ts";
+import { hasChromium } from "../../support/chromium.ts";
+import { startCluster } from "../../support/cluster-fixture.ts";
+import { post } from "../../support/node-fixture.ts";
+import { music } from "./database.ts";
+import { sharedBrowser, telephone } from "./tab.ts";
+
+describe.skipIf(!hasChromium)("the console", () => {
+  const open = sharedBrowser();
+
+  test("lists named databases, and reads and writes in the chosen one", { tags: "gate" }, async () => {
+    const { url } = (await startCluster(["bun"])).node(1);
+    const db = await connect({ url, schema: "CREATE TABLE artist(name); INSERT INTO artist VALUES('first')" });
+    await db.databases.create("template");
+    await post(url, "/db/execute?db=template", music);
+    for (let nth = 10; nth < 22; nth++) await db.databases.create(`customer-${nth}`, { from: "template" });
+
+    const tab = await open(`${url}/console/`);
+    await tab.button("Switch the database: Default database").click();
+    await tab.shows(".palette", /^Default database.*customer-10 \d+ kB.*customer-19 \d+ kBThere are more/);
+    expect(await tab.violations()).toEqual([]);
+    await tab.press(..."customer-21");
+    await tab.shows(".palette", /^customer-21 \d+ kB$/);
+    await tab.press("Enter");
+    await tab.shows(".side", /^customer-21.*track 4/);
+    await tab.link("Query").click();
+    await tab.run("INSERT INTO artist(name) VALUES('new')");
+    const added = "SELECT name FROM artist WHERE name = 'new'";
+    await expect.poll(() => db.database("customer-21").query(added)).toHaveLength(1);
+    expect([await db.query(added), await db.database("template").query(added)]).toEqual([[], []]);
+    await db.close();
+
+    await tab.page.setViewportSize(telephone.viewport);
+    await tab.page.getByLabel("Find a table").waitFor({ state: "hidden" });
+    await tab.button("Switch the database: customer-21").click();
+    await tab.page.getByPlaceholder("Go to a database").waitFor();
+
+    tab.expected.push(/status of 404 .*db=templat\b/);
+    await tab.page.goto(`${url}/console/?db=templat`);
+    await tab.shows("main .empty", /no such database: templat$/);
+  });
+});

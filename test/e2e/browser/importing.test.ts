@@ -1,0 +1,101 @@
+import { gzipSync } from "node:zlib";
+import { describe, expect, test } from "vitest";
+import { hasChromium } from "../../support/chromium.ts";
+import { music, sharedDatabase } from "./database.ts";
+import { sharedBrowser, type Tab } from "./tab.ts";
+
+describe.skipIf(!hasChromium)("the import dialog", () => {
+  const open = sharedBrowser();
+  const { at, sql } = sharedDatabase();
+
+  async function drop(name: string, content: string | Uint8Array): Promise<Tab> {
+    const tab = await open(at());
+    await tab.shows(".tables", /\S/);
+    await tab.drop(name, content);
+    return tab;
+  }
+
+  async function finish(tab: Tab, button: string): Promise<void> {
+    await tab.button(button).click();
+    await tab.shows(".notice, .fault", /^Imported/);
+  }
+
+  test("unpacks a gzipped table, and renames and leaves out its columns", { tags: "gate" }, async () => {
+    const tab = await drop("Orders.csv.gz", gzipSync("Item,Note,Qty\ntea,x,2\nmilk,y,3\n"));
+    await tab.page.getByLabel("Import Note").uncheck();
+    await tab.page.getByLabel("Name of Qty").fill("item");
+    await tab.press("Tab");
+    await tab.shows("dialog .fault", "Two columns would be stored as item.");
+    await tab.page.getByLabel("Type of Qty").selectOption("real");
+    await tab.page.getByLabel("Name of Qty").fill("amount");
+    await tab.press("Tab");
+    await tab.shows("form > code", "CREATE TABLE orders (id INTEGER PRIMARY KEY, Item TEXT, amount REAL)");
+    await finish(tab, "Import 2 rows");
+    expect(await sql("SELECT group_concat(Item || amount) FROM orders")).toEqual([["tea2.0,milk3.0"]]);
+  });
+
+  test.each([
+    ["a.tsv.gz", "n\tm\n1\t2\n", "dialog", "CREATE TABLE a "],
+    ["a.ndjson.gz", '{"n":1}\n', "dialog", "CREATE TABLE a "],
+    ["a.sql.gz", "CREATE TABLE a (n);", ".proposal", "If it holds SQL, that is run."],
+    ["backup.gz", "SQLite format 3\0", ".proposal", "replaces the whole database"],
+  ])("tells a table from a backup: %s", async (name, content, where, text) => {
+    await (await drop(name, gzipSync(content))).shows(where, text);
+  });
+
+  test("refuses a gzipped file that is cut off", async () => {
+    const tab = await drop("a.csv.gz", gzipSync("n,m\n1,2\n").subarray(0, -6));
+    await tab.shows("dialog .fault", "damaged or incomplete");
+  });
+
+  test("shows the first lines of a file that it can't read, and takes the chosen header row", async () => {
+    const tab = await drop("bank.csv", 'Account,"Main\n\nDate,Text,Amount\n2026-01-05,Rent,-900\n');
+    await tab.shows("dialog .fault", "never closed");
+    await tab.page.getByRole("radio", { name: "3 Date,Text,Amount" }).check();
+    expect(await tab.page.getByLabel("Skip lines").inputValue()).toBe("2");
+    expect(await tab.violations()).toEqual([]);
+    await finish(tab, "Import 1 row");
+    expect(await sql("SELECT Date, Text, Amount FROM bank")).toEqual([["2026-01-05", "Rent", -900]]);
+  });
+
+  test("takes the console's own JSON export", async () => {
+    await sql(...music);
+    const tab = await open(at("query"));
+    await tab.run("SELECT * FROM track");
+    await tab.drop("copy.json.gz", gzipSync(await tab.download(tab.button("JSON"))));
+    await finish(tab, "Import 4 rows");
+    expect(await sql("SELECT * FROM copy")).toEqual(await sql("SELECT * FROM track"));
+  });
+
+  test("imports a lossless export with every value and type unchanged", async () => {
+    await sql("CREATE TABLE t (id INTEGER PRIMARY KEY, v)");
+    await sql("INSERT INTO t (v) VALUES ('=1'), (''), (NULL), ('12'), (12), (2.0), (x'00ff'), ('31.01.2026')");
+    const tab = await open(at("data/t"));
+    await tab.shows(".count", "8 rows");
+    await tab.drop("t.lossless.csv", await tab.download(tab.button("Lossless CSV")));
+    await finish(tab, "Import 8 rows");
+    expect(await sql("SELECT quote(v) FROM t_lossless")).toEqual(await sql("SELECT quote(v) FROM t"));
+  });
+
+  test("skips a typed number of lines, and shows warnings before it imports", async () => {
+    const tab = await drop("list.csv", "a,b\nc,d\nday,n\n31.01.2026,2\n");
+    await tab.page.getByLabel("Skip lines").fill("2");
+    await tab.shows(".warnings", /day .*31\.01\.2026/);
+    await finish(tab, "Import 1 row");
+    expect(await sql("SELECT day, n FROM list")).toEqual([["2026-01-31", 2]]);
+  });
+
+  test("maps columns to those of an existing table", async () => {
+    await sql(...music);
+    const tab = await drop("new.csv", "Song,PRICE,Shop\nBlue,2.5,x\nRed,free,y\n");
+    await tab.page.getByLabel("New table").fill("track");
+    await tab.shows("dialog .fault", "track has no column for “Song”");
+    await tab.page.getByLabel("Column for Song").selectOption("→ title");
+    await tab.page.getByLabel("Import Shop").uncheck();
+    await tab.shows("form > code", "INSERT INTO track (title, price) VALUES");
+    await tab.shows(".warnings", /price .*free/);
+    expect(await tab.violations()).toEqual([]);
+    await finish(tab, "Import 2 rows");
+    expect(await sql("SELECT title, price FROM track WHERE id = 5")).toEqual([["Blue", 2.5]]);
+  });
+});

@@ -1,0 +1,44 @@
+// @module-tag gate
+import { execFileSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { expect, test } from "vitest";
+import { startNode, workspace } from "../../support/node-fixture.ts";
+
+function blocksIn(language: string, name = "api.md"): readonly string[] {
+  const page = readFileSync(join(import.meta.dirname, "../../../docs", name), "utf8");
+  return [...page.matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\`$`, "gms"))].map(([, block = ""]) => block);
+}
+
+test("the commands of docs/api.md work", async () => {
+  const { port } = await startNode("node");
+  const folder = workspace();
+  // `test/e2e/clients/openapi.test.ts` runs the generator, in a fixed version.
+  const commands = blocksIn("sh").filter((block) => !block.includes("openapi-typescript"));
+  const outputs = commands.map((block) =>
+    execFileSync("sh", ["-ec", block.replaceAll("localhost:4001", `localhost:${port}`)], {
+      cwd: folder,
+      encoding: "utf8",
+      stdio: ["ignore", "pipe", "ignore"],
+    }),
+  );
+  const [answer = ""] = blocksIn("json");
+  expect(outputs[0]).toContain(answer.trim());
+  expect(outputs.join("")).not.toContain('"error"');
+  const [example = ""] = blocksIn("js");
+  const program = join(folder, "example.mjs");
+  writeFileSync(program, `${example.replace("localhost:4001", `localhost:${port}`)}\nexport { results };\n`);
+  const { results } = await import(/* @vite-ignore */ pathToFileURL(program).href);
+  expect(results).toEqual([{ columns: ["name"], types: ["text"], values: [["fiona"]] }]);
+});
+
+test("the request with a key in docs/guarantees.md writes once", async () => {
+  const { port } = await startNode("node");
+  const sh = (command: string) =>
+    execFileSync("sh", ["-ec", command.replace(":4001", `:${port}`)], { encoding: "utf8", stdio: "pipe" });
+  sh(`curl localhost:4001/db/execute -d '["CREATE TABLE stock AS SELECT 10 AS n"]'`);
+  const [example = ""] = blocksIn("sh", "guarantees.md");
+  expect(sh(example)).toBe(sh(example));
+  expect(sh(`curl localhost:4001/db/query -d '["SELECT n FROM stock"]'`)).toContain("[[9]]");
+});

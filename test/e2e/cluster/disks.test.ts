@@ -1,0 +1,142 @@
+import { spawnSync } from "node:child_process";
+import { join } from "node:path";
+import { expect, onTestFinished, type TestContext, test } from "vitest";
+import {
+  ask,
+  eventually,
+  execute,
+  expectSame,
+  giveUpLeadership,
+  idleCluster,
+  later,
+  startCluster,
+  threeNodes,
+  write,
+} from "../../support/cluster-fixture.ts";
+import { MemberProcess } from "../../support/cluster-process.ts";
+import { delayingSyncs, hangSyncs } from "../../support/hung-disk.ts";
+import { raftTimeouts } from "../../support/raft-timeouts.ts";
+import { SmallDisk } from "../../support/small-disk.ts";
+
+/** A busy machine causes no elections with these, and they don't prolong a leader's wait for its disk. */
+const steady = raftTimeouts("5s");
+const members = ["n1", "n2", "n3"];
+const insert = "INSERT INTO foo VALUES(randomblob(20000))";
+
+async function clusterWithTable() {
+  const cluster = await startCluster(threeNodes, steady);
+  const leader = await cluster.leader();
+  await write(leader, "CREATE TABLE foo(data)");
+  await expectSame(cluster, members);
+  return { cluster, leader, follower: await cluster.follower() };
+}
+
+/** Returns a function that brings the disk back. */
+async function hang(node: MemberProcess, skip: TestContext["skip"]): Promise<() => void> {
+  const resume = (await hangSyncs(node.server.pid)) ?? skip("strace can't attach to a node");
+  onTestFinished(resume);
+  return resume;
+}
+
+async function readiness(node: MemberProcess): Promise<string> {
+  const { status, text } = await ask(node, "/readyz");
+  return `${status} ${text.split("\n").at(-1)}`;
+}
+
+async function metric(node: MemberProcess, name: string): Promise<number> {
+  return Number(new RegExp(`^${name} (.+)$`, "m").exec((await ask(node, "/metrics")).text)?.[1]);
+}
+
+const stalled = /^503 \[\+\]disk stalled: /;
+
+test("a disk that hangs: its leader is replaced, says why, and catches up", { tags: "gate" }, async ({ skip }) => {
+  const { cluster, leader, follower } = await clusterWithTable();
+  const resume = await hang(leader, skip);
+  const sinceMs = performance.now();
+  await write(follower, insert);
+  expect(performance.now() - sinceMs).toBeLessThan(15_000);
+  expect(await cluster.leader()).not.toBe(leader);
+  expect(await readiness(leader)).toMatch(stalled);
+  await write(leader, insert);
+  resume();
+  await expectSame(cluster, members);
+  expect((await execute(leader, ["DELETE FROM foo"])).text).toContain('"rows_affected":2');
+  expect(await readiness(leader)).toBe("200 [+]db ok");
+});
+
+test("a leader is replaced if its disk hangs before a large write could be replicated", async ({ skip }) => {
+  const { cluster, leader, follower } = await clusterWithTable();
+  await hang(leader, skip);
+  await write(follower, "INSERT INTO foo VALUES(randomblob(9000000))");
+  expect(await cluster.leader()).not.toBe(leader);
+});
+
+test("a transfer of the leadership does not wait for a hung disk", async ({ skip }) => {
+  const { cluster, leader, follower } = await clusterWithTable();
+  await hang(leader, skip);
+  const writing = write(follower, insert);
+  await eventually(async () => expect(await metric(leader, "quolite_writer_busy_seconds")).toBeGreaterThan(0));
+  expect(await giveUpLeadership(follower, JSON.stringify({ id: follower.id }))).toMatchObject({ status: 200 });
+  expect(await cluster.leader()).toBe(follower);
+  await writing;
+});
+
+test("while all disks hang, the leader stays and every node says why it isn't ready", async ({ skip }) => {
+  const { cluster, leader } = await clusterWithTable();
+  // After so many small writes, a single node would sync on its main thread.
+  for (let row = 0; row < 300; row++) await write(leader, "INSERT INTO foo VALUES(1)");
+  const term = await metric(leader, "quolite_raft_term");
+  const resumes = await Promise.all(cluster.nodes.map((node) => hang(node, skip)));
+  const writing = write(leader, "INSERT INTO foo VALUES(2)");
+  await later(12_000);
+  for (const node of cluster.nodes) expect(await readiness(node)).toMatch(stalled);
+  for (const resume of resumes) resume();
+  await writing;
+  expect(await leader.view()).toMatchObject({ state: "Leader", term });
+});
+
+test("a long statement causes no election, and is not taken for a hung disk", async () => {
+  const { leader } = await clusterWithTable();
+  const term = await metric(leader, "quolite_raft_term");
+  const endless = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) SELECT count(*) FROM c";
+  const running = execute(leader, [`INSERT INTO foo ${endless}`], "?db_timeout=12s");
+  await expect.poll(() => readiness(leader)).toMatch(/^503 \[\+\]writer stalled/);
+  await running;
+  expect(await leader.view()).toMatchObject({ state: "Leader", term });
+});
+
+test("a joining read replica is not ready before its membership is on its disk", { tags: "gate" }, async ({ skip }) => {
+  if (spawnSync("strace", ["--trace=none", "true"]).status !== 0) skip("strace can't trace a node");
+  const cluster = await startCluster(["bun"]);
+  const leader = cluster.node(1);
+  const segment = join(cluster.home, "replica/log/0000000000000001.log");
+  const under = [...delayingSyncs(1_000), "--daemonize", "--seccomp-bpf", `--trace-path=${segment}`];
+  const replica = await MemberProcess.create({ id: "replica", runtime: "bun", home: cluster.home, under });
+  onTestFinished(() => replica.kill());
+  const before = await metric(leader, "quolite_raft_last_index");
+  await replica.start(["-raft-non-voter", "-join", leader.raftAddress]);
+  expect(await metric(replica, "quolite_raft_last_index")).toBeGreaterThan(before);
+});
+
+test("a follower without room for the leader's database is not ready", { tags: "gate" }, async ({ skip }) => {
+  const cluster = await idleCluster(["bun", "bun"], ["-raft-log-segment", "1048576"]);
+  const [leader, replica] = [cluster.node(1), cluster.node(2)];
+  const disk = SmallDisk.mount(replica.folder) ?? skip("only root can mount a small disk");
+  onTestFinished(() => disk.unmount());
+  await leader.start();
+  await replica.start(["-raft-non-voter", "-join", leader.raftAddress]);
+  await replica.stop();
+  await write(leader, "CREATE TABLE foo AS SELECT randomblob(12000000)");
+  await ask(leader, "/snapshot", { method: "POST" });
+  disk.fill();
+  await replica.launch(["-raft-non-voter"]);
+  const reason = async (): Promise<string> => (await ask(replica, "/status?key=store.disk_full")).text;
+  await expect.poll(reason).toContain("no room for the leader's database: ENOSPC");
+  expect(await readiness(replica)).toBe("503 [+]store not ready");
+  expect(await metric(replica, "quolite_disk_free_bytes")).toBeLessThan(12_000_000);
+  disk.empty();
+  await expectSame(cluster, ["n1", "n2?"]);
+  expect([await readiness(replica), await reason()]).toEqual(["200 [+]db ok", "{}"]);
+  expect(await metric(replica, "quolite_disk_free_bytes")).toBeGreaterThan(100_000_000);
+  expect(await metric(replica, "quolite_disk_size_bytes")).toBe(192 * 1024 * 1024);
+});

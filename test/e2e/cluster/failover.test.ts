@@ -1,0 +1,46 @@
+import { describe, expect, test } from "vitest";
+import { eventually, numberOf, sharedCluster, threeNodes } from "../../support/cluster-fixture.ts";
+import { failoverGap, type Gap, type LeaderEnd, prepareFailover } from "../../support/failover-gap.ts";
+import { patient } from "../../support/raft-timeouts.ts";
+
+const runs = 3;
+/** Half of the time after which the nodes would notice it by the leader's silence. */
+const gapMsMax = 5_000;
+
+describe("when the leader goes, under load on the others", () => {
+  const shared = sharedCluster(threeNodes, patient);
+
+  async function gaps(how: LeaderEnd): Promise<readonly Gap[]> {
+    const { cluster } = shared;
+    await prepareFailover(cluster);
+    const found: Gap[] = [];
+    for (let run = 0; run < runs; run++) found.push(await failoverGap(cluster, how));
+    for (const node of cluster.nodes) {
+      const rows = await numberOf(node, "SELECT count(*) FROM failover", "?level=linearizable");
+      await eventually(async () =>
+        expect(await numberOf(node, "SELECT count(*) FROM failover", "?level=none")).toBe(rows),
+      );
+    }
+    return found;
+  }
+
+  test("leader failure: writes go on before any timeout", { tags: "gate" }, async () => {
+    const { cluster } = shared;
+    const found = await gaps("kill");
+    // The best run counts, because another job on the machine may take the processor for a second.
+    expect(Math.min(...found.map(({ gapMs }) => gapMs))).toBeLessThan(gapMsMax);
+    const written = found.reduce((sum, { writes }) => sum + writes, 0);
+    const failed = found.reduce((sum, { failures }) => sum + failures.length, 0);
+    // A failed write may have happened. A successful one must be there.
+    const rows = await numberOf(await cluster.leader(), "SELECT count(*) FROM failover", "?level=strong");
+    expect(rows).toBeGreaterThanOrEqual(written);
+    expect(rows).toBeLessThanOrEqual(written + failed);
+  });
+
+  test("graceful leader shutdown: no write through other nodes fails, and hardly any waits", async () => {
+    const found = await gaps("stop");
+    expect(found.flatMap(({ failures }) => failures)).toEqual([]);
+    // Below 100 ms on an idle machine.
+    expect(Math.min(...found.map(({ gapMs }) => gapMs))).toBeLessThan(gapMsMax);
+  });
+});

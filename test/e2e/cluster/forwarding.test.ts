@@ -1,0 +1,263 @@
+import { gzipSync } from "node:zlib";
+import { describe, expect, test } from "vitest";
+import {
+  ask,
+  eventually,
+  execute,
+  later,
+  numberOf,
+  query,
+  sharedCluster,
+  startCluster,
+  threeNodes,
+  write,
+} from "../../support/cluster-fixture.ts";
+import { postOf } from "../../support/node-fixture.ts";
+import { patient, raftTimeouts } from "../../support/raft-timeouts.ts";
+import { fileWithNull } from "../node/application-files.ts";
+
+const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
+const insert = "INSERT INTO foo(name) VALUES('fiona')";
+const count = "SELECT count(*) FROM foo";
+
+describe("what only the leader can do", () => {
+  const shared = sharedCluster(threeNodes, patient);
+
+  test("is taken there from any node, and the answer says who served it", { tags: "gate" }, async () => {
+    const { cluster } = shared;
+    const leader = await cluster.leader();
+    const follower = await cluster.follower();
+    await write(follower, table);
+    const here = await execute(leader, [insert]);
+    const there = await execute(follower, [insert]);
+    expect([here.text, here.servedBy]).toEqual([
+      `{"results":[{"last_insert_id":1,"rows_affected":1}]}`,
+      leader.httpAddress,
+    ]);
+    expect([there.text, there.servedBy]).toEqual([
+      `{"results":[{"last_insert_id":2,"rows_affected":1}]}`,
+      leader.raftAddress,
+    ]);
+    // All parts of a request are forwarded.
+    const rich = await ask(
+      follower,
+      "/db/request?associative&transaction&raft_index&pretty&timings",
+      postOf([["INSERT INTO foo(name) VALUES(?)", "sinéad"], "SELECT * FROM foo WHERE id = 3"]),
+    );
+    expect(rich.servedBy).toBe(leader.raftAddress);
+    const answer = JSON.parse(rich.text);
+    expect(answer.results[1].rows).toEqual([{ id: 3, name: "sinéad" }]);
+    expect(answer.raft_index).toBeGreaterThan(0);
+    expect(rich.text).toContain("\n    ");
+    const cut = await ask(follower, "/db/query?exact&rows_max=1&value_max=2", postOf(["SELECT 1.0, name FROM foo"]));
+    expect(cut.servedBy).toBe(leader.raftAddress);
+    expect(cut.text).toContain('"values":[[1.0,{"text":"fi","bytes":5}]],"more":true}');
+    // An SQL error is a normal answer.
+    const wrong = await execute(follower, ["INSERT INTO nowhere VALUES(1)"]);
+    expect([wrong.text, wrong.servedBy]).toEqual([
+      `{"results":[{"error":"no such table: nowhere"}]}`,
+      leader.raftAddress,
+    ]);
+    // Text that is not UTF-8 can be forwarded, unlike in rqlite.
+    expect((await query(follower, "SELECT CAST(x'ff' AS TEXT)")).status).toBe(200);
+  });
+
+  test("redirect answers where the leader's API is, and the request is whole there", async () => {
+    const { cluster } = shared;
+    const leader = await cluster.leader();
+    const follower = await cluster.follower();
+    const before = await numberOf(leader, count);
+    const { status, text, location } = await execute(follower, [insert], "?redirect&timings");
+    expect([status, text, location]).toEqual([301, "", `http://${leader.httpAddress}/db/execute?redirect&timings`]);
+    expect(await numberOf(leader, count)).toBe(before);
+    expect((await query(follower, count, "?redirect&level=strong")).status).toBe(301);
+    // A read that needs no leader is answered here.
+    expect((await query(follower, count, "?redirect&level=none")).servedBy).toBe(follower.httpAddress);
+    expect((await ask(follower, "/db/backup?redirect")).location).toBe(
+      `http://${leader.httpAddress}/db/backup?redirect`,
+    );
+    const removal = { method: "DELETE", body: `{"id":"n9"}` };
+    expect((await ask(follower, "/remove?redirect", removal)).location).toBe(
+      `http://${leader.httpAddress}/remove?redirect`,
+    );
+    expect((await execute(leader, [insert], "?redirect")).status).toBe(200);
+  });
+
+  test("backups, and databases to load, go through any node", async () => {
+    const { cluster } = shared;
+    const leader = await cluster.leader();
+    const [follower, other] = await cluster.followers();
+    if (follower === undefined || other === undefined) throw new Error("three nodes");
+    const fetchBackup = async (url: string): Promise<Uint8Array<ArrayBuffer>> =>
+      new Uint8Array(await (await fetch(url)).arrayBuffer());
+    const backup = await fetchBackup(`${follower.url}/db/backup`);
+    expect(new TextDecoder().decode(backup.subarray(0, 15))).toBe("SQLite format 3");
+    expect((await ask(follower, "/db/backup?fmt=sql")).text).toContain("INSERT INTO");
+    const rows = await numberOf(leader, count);
+    await write(follower, insert, insert);
+    const loaded = await ask(other, "/db/load", {
+      method: "POST",
+      headers: { "content-type": "application/octet-stream" },
+      body: backup,
+    });
+    expect([loaded.status, loaded.servedBy]).toEqual([200, leader.raftAddress]);
+    for (const node of cluster.nodes)
+      await eventually(async () => expect(await numberOf(node, count, "?level=none")).toBe(rows));
+    // The leader checks the file, and what it finds comes back.
+    const file = fileWithNull();
+    const warned = await ask(other, "/db/load", { method: "POST", body: file });
+    expect([warned.status, warned.warning]).toEqual([200, "NULL value in plant.name"]);
+    const cut = await ask(other, "/db/load", { method: "POST", body: file.subarray(0, 1500) });
+    expect([cut.status, cut.text]).toEqual([400, expect.stringMatching(/^invalid SQLite data: the file is truncated/)]);
+    const packed = new Uint8Array(gzipSync(backup));
+    expect((await ask(other, "/db/load", { method: "POST", body: packed })).status).toBe(200);
+    expect(await numberOf(leader, count)).toBe(rows);
+    const broken = await ask(other, "/db/load", { method: "POST", body: packed.subarray(0, -20) });
+    expect([broken.status, broken.text]).toEqual([400, expect.stringMatching(/^the gzip data is damaged/)]);
+    const booted = await ask(follower, "/boot", { method: "POST", body: backup });
+    expect([booted.status, booted.text]).toEqual([503, expect.stringMatching(/^not leader: .* use \/db\/load/)]);
+  });
+
+  test("results of any size come through, in order", async () => {
+    const { cluster } = shared;
+    const follower = await cluster.follower();
+    const sql =
+      "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 60000) SELECT i, printf('%050d', i) FROM n";
+    const { text, servedBy } = await query(follower, sql, "?level=weak");
+    expect(servedBy).toBe((await cluster.leader()).raftAddress);
+    const { values } = JSON.parse(text).results[0];
+    expect(values).toHaveLength(60_000);
+    expect(values[59_999]).toEqual([60_000, "60000".padStart(50, "0")]);
+    const blob = "z".repeat(8_000_000);
+    const written = await execute(follower, [["INSERT INTO foo(name) VALUES(?)", blob]]);
+    expect(written.text).toContain(`"rows_affected":1`);
+    expect((await query(follower, "SELECT max(length(name)) FROM foo", "?level=weak")).text).toContain("[[8000000]]");
+  });
+});
+
+describe("a leader that doesn't answer", () => {
+  // A paused leader is replaced only after the test.
+  const shared = sharedCluster(threeNodes, raftTimeouts("20s"));
+
+  test("a forwarded write whose answer is late is done once at most, however often it may be retried", async () => {
+    const { cluster } = shared;
+    const leader = await cluster.leader();
+    const followers = await cluster.followers();
+    await write(leader, table);
+    await expectOnceAtMost(
+      followers.flatMap((node) => [1, 2, 3, 4, 5].map((n) => ({ node, name: `${node.id}-${n}` }))),
+      async () => {
+        leader.pause();
+        await later(50);
+      },
+      async () => {
+        await later(2_500);
+        leader.resume();
+      },
+    );
+    await write(followers[0] ?? leader, insert);
+  });
+
+  test("a write that is under way when the leader pauses is done once at most", async () => {
+    const { cluster } = shared;
+    const leader = await cluster.leader();
+    const followers = await cluster.followers();
+    const writes = Array.from({ length: 200 }, (_, n) => ({
+      node: followers[n % 2] ?? leader,
+      name: `under-way-${n}`,
+    }));
+    await expectOnceAtMost(
+      writes,
+      async () => undefined,
+      async () => {
+        await later(5);
+        leader.pause();
+        await later(2_500);
+        leader.resume();
+      },
+    );
+  });
+
+  /**
+   * Sends the writes with a timeout of one second and three retries. Whatever the answers are, no write happens twice.
+   */
+  async function expectOnceAtMost(
+    writes: readonly { readonly node: Parameters<typeof execute>[0]; readonly name: string }[],
+    before: () => Promise<void>,
+    meanwhile: () => Promise<void>,
+  ): Promise<void> {
+    const { cluster } = shared;
+    await before();
+    const startedMs = performance.now();
+    const answers = Promise.all(
+      writes.map(({ node, name }) =>
+        execute(node, [["INSERT INTO foo(name) VALUES(?)", name]], "?timeout=1s&retries=3"),
+      ),
+    );
+    answers.then(() => {
+      expect(performance.now() - startedMs).toBeLessThan(15_000);
+    });
+    await meanwhile();
+    const heard = await answers;
+    await later(500);
+    const leader = await cluster.leader();
+    const stored = await query(leader, "SELECT name, count(*) FROM foo GROUP BY name", "?level=strong");
+    const counts = new Map<string, number>(JSON.parse(stored.text).results[0].values ?? []);
+    for (const [n, { name }] of writes.entries()) {
+      const text = heard[n]?.text ?? "";
+      const times = counts.get(name) ?? 0;
+      const isAcknowledged = text.includes(`"rows_affected":1`);
+      expect([name, text, times <= 1], text).toEqual([name, text, true]);
+      if (isAcknowledged) expect([name, times]).toEqual([name, 1]);
+      else expect(text).toMatch(/^\{"results":\[\],"error":".+"\}$/);
+    }
+  }
+});
+
+describe("a leader that pauses until there is another", () => {
+  test("nothing that it took is done twice, and nothing acknowledged is lost", async () => {
+    const cluster = await startCluster();
+    const before = await cluster.leader();
+    const [one, two] = await cluster.followers();
+    if (one === undefined || two === undefined) throw new Error("three nodes");
+    await write(before, table);
+    const acknowledged = new Set<number>();
+    const sent = new Set<number>();
+    let next = 0;
+    let isOver = false;
+    const client = async (node: typeof one): Promise<void> => {
+      while (!isOver) {
+        const id = ++next;
+        sent.add(id);
+        const { text } = await execute(node, [`INSERT INTO foo(name) VALUES('${id}')`], "?timeout=1s&retries=3");
+        if (text.includes(`"rows_affected":1`)) acknowledged.add(id);
+        await later(2);
+      }
+    };
+    const clients = [one, two, one, two].map(client);
+    await later(300);
+    before.pause();
+    await cluster.leader();
+    const atTakeover = acknowledged.size;
+    await eventually(() => expect(acknowledged.size).toBeGreaterThan(atTakeover));
+    before.resume();
+    await eventually(() => expect(acknowledged.size).toBeGreaterThan(100));
+    isOver = true;
+    await Promise.all(clients);
+    const leader = await cluster.leader();
+    const stored = await query(leader, "SELECT CAST(name AS INTEGER), count(*) FROM foo GROUP BY 1", "?level=strong");
+    const counts = new Map<number, number>(JSON.parse(stored.text).results[0].values);
+    for (const id of sent) expect([id, (counts.get(id) ?? 0) <= 1]).toEqual([id, true]);
+    for (const id of acknowledged) expect([id, counts.get(id)]).toEqual([id, 1]);
+  });
+
+  test("a dead leader: what certainly did not reach it is taken to the next, without an error", async () => {
+    const cluster = await startCluster(threeNodes, patient);
+    const before = await cluster.leader();
+    const one = await cluster.follower();
+    await write(before, table);
+    await before.kill();
+    await write(one, insert);
+    expect(await numberOf(one, count, "?level=strong")).toBe(1);
+  });
+});

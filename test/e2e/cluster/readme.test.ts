@@ -1,0 +1,38 @@
+// @module-tag gate
+import { expect, test } from "vitest";
+import { eventually } from "../../support/cluster-fixture.ts";
+import { workspace } from "../../support/node-fixture.ts";
+import { commandsOf, PageShell } from "../../support/page-shell.ts";
+
+test("the commands of README.md do what it says", async () => {
+  const { blocks, port } = await commandsOf("README.md");
+  const [start = "", first = "", file = "", kill = "", cluster = "", writes = "", failover = ""] = blocks;
+  expect(blocks).toHaveLength(7);
+  const shell = new PageShell(workspace());
+  const isReady = (named: number) => async (): Promise<void> =>
+    expect((await fetch(`http://127.0.0.1:${port(named)}/readyz`)).status).toBe(200);
+
+  // The page uses the default ports, which may be taken here.
+  const [serve = "", tests = ""] = start.trim().split("\n");
+  expect(tests).toMatch(/^npm test /);
+  const node = `${serve.replace(/#.*/, "")} -http-addr localhost:${port(4001)} -raft-addr localhost:${port(4002)} &`;
+  await shell.run(node);
+  await eventually(isReady(4001));
+  const row =
+    '{"results":[{"columns":["id","name","age"],"types":["integer","text","integer"],"values":[[1,"fiona",20]]}]}';
+  expect(await shell.run(first)).toContain(row);
+  expect(await shell.run(file)).toContain("id,name,born,weight\r\n1,Rex,2020-01-31,12.5");
+  await shell.run(kill);
+  await shell.run(node);
+  await eventually(isReady(4001));
+  const [, , read = ""] = first.trim().split("\n");
+  expect(await shell.run(read)).toContain(row);
+  await shell.run(kill);
+
+  await shell.run(cluster);
+  for (const named of [4001, 4003, 4005]) await eventually(isReady(named));
+  expect(await shell.run(writes)).toContain('"rows_affected":1');
+  const output = await shell.run(failover);
+  expect(output).toContain('"values":[[1,"fiona"],[2,"sinead"]]');
+  expect(output).toMatch(/"n1": \{[^}]*"reachable": false/);
+});

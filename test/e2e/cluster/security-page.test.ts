@@ -1,0 +1,65 @@
+// @module-tag gate
+import { get } from "node:https";
+import { expect, test } from "vitest";
+import { eventually } from "../../support/cluster-fixture.ts";
+import { workspace } from "../../support/node-fixture.ts";
+import { commandsOf, PageShell } from "../../support/page-shell.ts";
+import { commandFor } from "../../support/server-process.ts";
+
+const isReady = (port: number): Promise<boolean> =>
+  new Promise((resolve) => {
+    get({ host: "127.0.0.1", port, path: "/readyz", rejectUnauthorized: false }, ({ statusCode }) =>
+      resolve(statusCode === 200),
+    ).on("error", () => resolve(false));
+  });
+
+test("the first lines of docs/security.md secure a cluster with a key", async () => {
+  const { blocks, port } = await commandsOf("docs/security.md");
+  const [secure = "", request = ""] = blocks;
+  const addresses = (http: number): string =>
+    `-http-addr localhost:${port(http)} -raft-addr localhost:${port(http + 1)}`;
+  const shell = new PageShell(workspace());
+  await shell.run(`quolite() { ${commandFor("bun", "src/runtime/bun/main.ts").join(" ")} "$@"; }`);
+  await shell.run(secure.replace(" data", ` ${addresses(4001)} data`));
+  await eventually(async () => expect(await isReady(port(4001)), shell.output).toBe(true));
+  await shell.run(
+    `quolite -cluster-key cluster.key -http-cert auto ${addresses(4003)} -join localhost:${port(4002)} second &`,
+  );
+  await eventually(async () => expect(await isReady(port(4003)), shell.output).toBe(true));
+  expect(await shell.run(request)).toContain(`"api_addr":"https://localhost:${port(4003)}"`);
+  expect(
+    await shell.run(`curl -s -w 'status %{http_code}' --cacert ca.pem https://localhost:${port(4003)}/nodes`),
+  ).toContain("status 401");
+  expect(shell.output).toContain("the shell also needs a token in QUOLITE_TOKEN");
+  expect(shell.output).not.toMatch(/ql[kan]_/);
+});
+
+test("the commands of docs/security.md make a cluster with users and certificates, which can be upgraded", async () => {
+  const page = await commandsOf("docs/security.md");
+  const { blocks, port } = page;
+  const [certificates = "", users = "", nodes = "", requests = "", tokenKeys = ""] = blocks.slice(2);
+  expect(blocks).toHaveLength(7);
+  const shell = new PageShell(workspace());
+  await shell.run(certificates);
+  await shell.run(users);
+  await shell.run(nodes);
+  for (const named of [4001, 4003, 4005])
+    await eventually(async () => expect(await isReady(port(named)), shell.output).toBe(true));
+  const output = await shell.run(requests);
+  expect(output).toContain('{"results":[{}]}');
+  for (const name of ["n1", "n2", "n3"])
+    expect(output).toMatch(new RegExp(`"${name}":\\{"id":"${name}","api_addr":"https://localhost:\\d+"`));
+  expect(output).toContain("[+]db ok");
+  await shell.run(tokenKeys);
+  expect(await shell.run("cat secrets/tokens.pem")).toContain("-----BEGIN PUBLIC KEY-----");
+  // Requests without a user are refused.
+  const refused = await shell.run(
+    `curl -s -o refused.txt -w '%{http_code}' --cacert secrets/ca.pem https://localhost:${port(4001)}/status`,
+  );
+  expect(refused).toContain("401");
+
+  const scrape = `curl -s --cacert secrets/ca.pem -u "prometheus:$(cat secrets/prometheus-password)"`;
+  expect(await shell.run(`${scrape} https://localhost:${port(4003)}/metrics`)).toContain("quolite_raft_leader_known 1");
+  const upgrade = (await commandsOf("docs/clustering.md", page)).blocks.find((block) => block.includes("readyz?sync"));
+  expect(await shell.run(upgrade ?? "")).toMatch(/\[\+\]sync ok.*"v\d+\.\d+\.\d+"/s);
+});

@@ -1,0 +1,308 @@
+import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { eventually, startCluster, threeNodes } from "../../support/cluster-fixture.ts";
+import { post, startNode, workspace } from "../../support/node-fixture.ts";
+import { patient } from "../../support/raft-timeouts.ts";
+import { ServerProcess } from "../../support/server-process.ts";
+import { runtimesFor } from "../../support/tier.ts";
+import { type StoreServers, StoreServices } from "../runtimes/store-servers.ts";
+
+/** Writes a configuration file for backups into a folder, and returns both. */
+function folderPlan(more: object = {}): { readonly file: string; readonly folder: string } {
+  const home = workspace();
+  const [file, folder] = [join(home, "backup.json"), join(home, "backups")];
+  const plan = { type: "file", interval: "200ms", sub: { dir: folder, name: "db.gz" }, ...more };
+  writeFileSync(file, JSON.stringify(plan));
+  return { file, folder };
+}
+
+const namesIn = (folder: string): readonly string[] => readdirSync(folder).sort();
+
+async function varsOf(url: string): Promise<Readonly<Record<string, number>>> {
+  const { uploader } = (await (await fetch(`${url}/debug/vars`)).json()) as { uploader: Record<string, number> };
+  return uploader;
+}
+
+test.each(runtimesFor("deno"))(
+  "scheduled backups: a changed database, into a folder, on %s",
+  { tags: "gate" },
+  async (runtime) => {
+    const { file, folder } = folderPlan();
+    const server = await startNode(runtime, undefined, ["-auto-backup", file]);
+    await eventually(async () => expect((await varsOf(server.url)).num_uploads_skipped).toBeGreaterThan(1));
+    expect(namesIn(folder)).toEqual([]);
+    await post(server.url, "/db/execute", ["CREATE TABLE t (a)"]);
+    await eventually(() => expect(namesIn(folder)).toEqual(["METADATA.json", "db.gz"]));
+    const backup = gunzipSync(readFileSync(join(folder, "db.gz")));
+    expect(backup.subarray(0, 13).toString()).toBe("SQLite format");
+    expect(statSync(join(folder, "db.gz")).mode & 0o777).toBe(0o600);
+    await eventually(async () => {
+      const status = await (await fetch(`${server.url}/status?key=auto_backups`)).json();
+      expect(status).toMatchObject({
+        upload_destination: `dir:${folder}, file:db.gz`,
+        upload_interval: "200ms",
+        last_index: JSON.parse(readFileSync(join(folder, "METADATA.json"), "utf8")).id,
+      });
+    });
+    expect(await varsOf(server.url)).toMatchObject({ num_uploads_ok: 1, num_uploads_fail: 0 });
+    expect(server.said).toMatch(/\[uploader\] .* completed auto upload of \d+ B to dir:/);
+  },
+);
+
+test("manual backups: the file is a whole database, and another node takes it", async () => {
+  const { url } = await startNode("bun");
+  await post(url, "/db/execute", ["CREATE TABLE t (a)", "INSERT INTO t VALUES (7)"]);
+  const backup = await (await fetch(`${url}/db/backup`)).arrayBuffer();
+  const other = await startNode("bun");
+  expect((await fetch(`${other.url}/db/load`, { method: "POST", body: backup })).status).toBe(200);
+  expect(await post(other.url, "/db/query", ["SELECT a FROM t"])).toContain('"values":[[7]]');
+});
+
+test("an unchanged database is not uploaded again, also after a restart", async () => {
+  const { file, folder } = folderPlan({ no_compress: true, vacuum: true });
+  const data = join(workspace(), "data");
+  const flags = ["-auto-backup", file];
+  const first = await startNode("bun", data, flags);
+  await post(first.url, "/db/execute", ["CREATE TABLE t (a)"]);
+  await eventually(async () => expect((await varsOf(first.url)).num_uploads_ok).toBe(1));
+  await first.end("SIGTERM");
+  const second = await startNode("bun", data, flags);
+  await eventually(async () => expect((await varsOf(second.url)).num_uploads_skipped_id).toBe(1));
+  writeFileSync(join(folder, "db.gz"), "old");
+  await post(second.url, "/db/execute", ["INSERT INTO t VALUES (1)"]);
+  await eventually(async () => expect((await varsOf(second.url)).num_uploads_ok).toBe(1));
+  expect(readFileSync(join(folder, "db.gz")).subarray(0, 13).toString()).toBe("SQLite format");
+});
+
+test("copied and recovered data directories: an old copy replaces no backup until it is recovered", async () => {
+  const { file, folder } = folderPlan();
+  const home = workspace();
+  const [data, copy] = [join(home, "data"), join(home, "copy")];
+  const flags = ["-node-id", "a", "-auto-backup", file, "-replicate", `file://${home}/replica`];
+  const statusOf = async (url: string, key: string): Promise<unknown> =>
+    (await fetch(`${url}/status?key=${key}`)).json();
+  for (const table of ["old", "new"]) {
+    const server = await startNode("bun", data, flags);
+    await post(server.url, "/db/execute", [`CREATE TABLE ${table} (a)`]);
+    await eventually(async () => expect((await varsOf(server.url)).num_uploads_ok).toBe(1));
+    await server.end("SIGTERM");
+    if (table === "old") cpSync(data, copy, { recursive: true });
+  }
+  const stored = (): unknown => [readFileSync(join(folder, "db.gz")), namesIn(join(home, "replica/ltx/0"))];
+  const before = stored();
+  for (const reason of ["is behind the backup", "has diverged from the backup"]) {
+    const server = await startNode("bun", copy, flags);
+    for (const key of ["auto_backups", "replication"])
+      await eventually(async () =>
+        expect(await statusOf(server.url, key)).toMatchObject({ error: expect.stringContaining(reason) }),
+      );
+    expect(server.said).toContain(reason);
+    for (let row = 0; row < 9; row++) await post(server.url, "/db/execute", [`INSERT INTO old VALUES (${row})`]);
+    await server.end("SIGTERM");
+    expect(stored()).toEqual(before);
+  }
+  writeFileSync(join(copy, "raft/peers.json"), JSON.stringify([{ id: "a", address: "localhost:4002" }]));
+  const { url } = await startNode("bun", copy, flags);
+  await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
+  expect(await statusOf(url, "replication")).toMatchObject({
+    error: expect.stringContaining("this recovered cluster continues it"),
+  });
+});
+
+test("the metrics show failures and the last success, and a deleted backup of an idle database is replaced", async () => {
+  const { file, folder } = folderPlan();
+  const { url } = await startNode("bun", undefined, ["-auto-backup", file]);
+  const metric = async (name: string): Promise<number> => {
+    const text = await (await fetch(`${url}/metrics`)).text();
+    return Number(new RegExp(`^quolite_auto_backup_${name} (.*)$`, "m").exec(text)?.[1]);
+  };
+  await post(url, "/db/execute", ["CREATE TABLE t (a)"]);
+  await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
+  expect([await metric("failures_total"), await metric("interval_seconds")]).toEqual([0, 0.2]);
+  rmSync(join(folder, "db.gz"));
+  await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(2));
+  rmSync(folder, { recursive: true });
+  writeFileSync(folder, "");
+  await eventually(async () => expect(await metric("success_age_seconds")).toBeGreaterThan(1));
+  expect(await metric("failures_total")).toBeGreaterThan(0);
+  rmSync(folder);
+  await eventually(async () => expect(await metric("success_age_seconds")).toBeLessThan(1));
+  expect(namesIn(folder)).toContain("db.gz");
+});
+
+test("a recovered copy uploads nothing while its predecessor does", async () => {
+  const { file } = folderPlan({ interval: "1s" });
+  const [data, copy] = [join(workspace(), "data"), join(workspace(), "copy")];
+  const flags = ["-node-id", "a", "-auto-backup", file];
+  const first = await startNode("bun", data, flags);
+  await post(first.url, "/db/execute", ["CREATE TABLE t (a)"]);
+  await first.end("SIGTERM");
+  cpSync(data, copy, { recursive: true });
+  writeFileSync(join(copy, "raft/peers.json"), JSON.stringify([{ id: "a", address: "localhost:4002" }]));
+  const production = await startNode("bun", data, flags);
+  const drill = await startNode("bun", copy, flags);
+  await eventually(async () => {
+    for (const { url } of [production, drill]) await post(url, "/db/execute", ["INSERT INTO t VALUES (random())"]);
+    expect(drill.said).toContain("is still uploading there");
+  });
+  const { num_uploads_ok: before = 0 } = await varsOf(drill.url);
+  await production.end("SIGTERM");
+  await eventually(async () => expect((await varsOf(drill.url)).num_uploads_ok).toBeGreaterThan(before));
+});
+
+describe("an idle leader", () => {
+  async function idle(file: string, table = "production", data?: string): Promise<ServerProcess> {
+    const server = await startNode("bun", data, ["-auto-backup", file]);
+    await post(server.url, "/db/execute", [`CREATE TABLE ${table} (a)`]);
+    await eventually(() => expect(server.said).toContain("completed auto upload"));
+    return server;
+  }
+  const textIn = (folder: string): string => gunzipSync(readFileSync(join(folder, "db.gz"))).toString();
+
+  test("replaces an empty backup, and fails once the store can't be read", async () => {
+    const { file, folder } = folderPlan();
+    const { url } = await idle(file);
+    writeFileSync(join(folder, "db.gz"), "");
+    await eventually(async () => expect(await varsOf(url)).toMatchObject({ num_uploads_ok: 2, num_uploads_fail: 0 }));
+    rmSync(join(folder, "METADATA.json"));
+    mkdirSync(join(folder, "METADATA.json"));
+    await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(1));
+  });
+
+  test("reports a restored drill, which yields after the next change", async () => {
+    const { file, folder } = folderPlan({ interval: "1s" });
+    const production = await idle(file);
+    const drill = await startNode("bun", undefined, ["-auto-backup", file, "-auto-restore", file]);
+    await post(drill.url, "/db/execute", ["CREATE TABLE drill (a)"]);
+    await eventually(() => expect(production.said).toContain("has replaced this cluster's backup"));
+    await post(production.url, "/db/execute", ["CREATE TABLE later (a)"]);
+    await eventually(async () => expect((await varsOf(drill.url)).num_uploads_fail).toBeGreaterThan(3));
+    expect(drill.said).toContain("is still uploading there");
+    expect(textIn(folder)).not.toContain("drill");
+  });
+
+  test("never overwrites the backup of the cluster that has succeeded it", async () => {
+    const { file, folder } = folderPlan();
+    const { url } = await idle(file);
+    await idle(file, "successor");
+    await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(3));
+    expect((await varsOf(url)).num_uploads_ok).toBe(1);
+    expect(textIn(folder)).toContain("successor");
+  });
+
+  test("never overwrites a backup that an older release has uploaded since", async () => {
+    const { file, folder } = folderPlan();
+    const { url } = await idle(file);
+    const about = join(folder, "METADATA.json");
+    const { cluster: _, ...own } = JSON.parse(readFileSync(about, "utf8"));
+    writeFileSync(`${about}.new`, JSON.stringify({ ...own, checksum: "1" }));
+    renameSync(`${about}.new`, about);
+    await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(1));
+    expect((await varsOf(url)).num_uploads_ok).toBe(1);
+  });
+
+  test("takes the age and the due time from the stored backup after a restart", async () => {
+    const { file, folder } = folderPlan();
+    const [data, about] = [join(workspace(), "data"), join(folder, "METADATA.json")];
+    let server = await idle(file, "production", data);
+    writeFileSync(file, readFileSync(file, "utf8").replace("200ms", "1h"));
+    const restart = async (ageMs: number): Promise<void> => {
+      await server.end("SIGTERM");
+      writeFileSync(
+        about,
+        JSON.stringify({ ...JSON.parse(readFileSync(about, "utf8")), timestamp: Date.now() - ageMs }),
+      );
+      server = await startNode("bun", data, ["-auto-backup", file]);
+    };
+    await restart(1_000_000);
+    await post(server.url, "/db/execute", ["CREATE TABLE later (a)"]);
+    await eventually(async () =>
+      expect(await (await fetch(`${server.url}/metrics`)).text()).toMatch(/backup_success_age_seconds 1\d{3}/),
+    );
+    expect(textIn(folder)).not.toContain("later");
+    await restart(4_000_000);
+    await eventually(() => expect(textIn(folder)).toContain("later"));
+  });
+});
+
+test("timestamp and keep: the newest backups stay", async () => {
+  const { file, folder } = folderPlan({ interval: "1s", timestamp: true, keep: 2 });
+  mkdirSync(folder);
+  writeFileSync(join(folder, "20200101000000_other.gz"), "");
+  writeFileSync(join(folder, "20200101000000_db.gz"), "");
+  const { url } = await startNode("bun", undefined, ["-auto-backup", file]);
+  for (let uploads = 1; uploads <= 3; uploads++) {
+    await post(url, "/db/execute", [`CREATE TABLE t${uploads} (a)`]);
+    await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(uploads));
+  }
+  await eventually(() => {
+    const names = namesIn(folder).filter((name) => /^\d{14}_db\.gz$/.test(name));
+    expect(names.length).toBe(2);
+    expect(names).not.toContain("20200101000000_db.gz");
+  });
+  expect(namesIn(folder)).toContain("20200101000000_other.gz");
+});
+
+test("only the leader uploads", async () => {
+  const { file } = folderPlan();
+  const cluster = await startCluster(threeNodes, ["-auto-backup", file, ...patient]);
+  const leader = await cluster.leader();
+  await post(leader.url, "/db/execute", ["CREATE TABLE t (a)"]);
+  await eventually(async () => expect((await varsOf(leader.url)).num_uploads_ok).toBe(1));
+  for (const { url } of await cluster.followers())
+    expect(await varsOf(url)).toMatchObject({ num_uploads_ok: 0, num_uploads_skipped: 0 });
+});
+
+test.each([
+  ["", /failed to read auto-backup file: open .*: no such file/],
+  ["{", /failed to parse auto-backup file: JSON syntax error in line 1, column 2/],
+  ['{"type": "file", "interval": "5s", "sub": {"dir": "/proc/none", "name": "n"}}', /\/proc\/none is not writable/],
+])("a wrong file ends the start: %s", async (text, error) => {
+  const file = join(workspace(), "backup.json");
+  if (text !== "") writeFileSync(file, text);
+  const server = await ServerProcess.launch({
+    runtime: "bun",
+    folder: join(workspace(), "data"),
+    flags: ["-auto-backup", file],
+  });
+  expect(await server.ended).toBe(1);
+  expect(server.said).toMatch(error);
+  expect(server.said).toContain("failed to start auto-backups: ");
+});
+
+describe("in the cloud", () => {
+  const services = new StoreServices();
+  let servers: StoreServers;
+  beforeAll(async () => {
+    servers = await services.open();
+  }, 900_000);
+  afterAll(() => services.close());
+
+  test("S3, with keys of the environment in the file", async ({ skip }) => {
+    const { s3, bucket } = servers;
+    if (s3 === null) return skip("no S3 server");
+    const sub = { endpoint: s3.url, bucket, path: "a/db", force_path_style: true };
+    const keys = { access_key_id: "${PWD}", secret_access_key: "$PWD" };
+    const { file } = folderPlan({ type: "s3", sub: { ...sub, ...keys } });
+    const { url } = await startNode("bun", undefined, ["-auto-backup", file]);
+    await post(url, "/db/execute", ["CREATE TABLE t (a)"]);
+    await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
+    const authorization = `AWS4-HMAC-SHA256 Credential=${s3.keys.accessKeyId}/20260101/us-east-1/s3/aws4_request`;
+    const { headers } = await fetch(`${s3.url}/${bucket}/a/db`, { headers: { authorization } });
+    expect(headers.get("x-amz-meta-x-rqlite-auto-backup-id")).toMatch(/^\d+$/);
+  });
+
+  test("Google Cloud Storage", async ({ skip }) => {
+    const { gcs, bucket } = servers;
+    if (gcs === null) return skip("no server for Google Cloud Storage");
+    const key = join(workspace(), "key.json");
+    writeFileSync(key, gcs.keyFile);
+    const sub = { endpoint: gcs.url, bucket, name: "db", credentials_path: key };
+    const { file } = folderPlan({ type: "gcs", sub });
+    const { url } = await startNode("bun", undefined, ["-auto-backup", file]);
+    await post(url, "/db/execute", ["CREATE TABLE t (a)"]);
+    await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
+  });
+});

@@ -1,0 +1,198 @@
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { createServer, type ServerResponse } from "node:http";
+import { join } from "node:path";
+import { gzipSync } from "node:zlib";
+import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { eventually, idleCluster, numberOf, threeNodes, write } from "../../support/cluster-fixture.ts";
+import { freePort } from "../../support/free-port.ts";
+import { post, startNode, workspace } from "../../support/node-fixture.ts";
+import { ServerProcess } from "../../support/server-process.ts";
+import { runtimesFor } from "../../support/tier.ts";
+import { fileOf } from "./application-files.ts";
+
+const makeBackup = (): Uint8Array<ArrayBuffer> =>
+  fileOf(`CREATE TABLE t (a INTEGER PRIMARY KEY, b);
+  WITH r(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM r WHERE i < 5000) INSERT INTO t SELECT i, hex(i) FROM r`);
+let backup: Uint8Array<ArrayBuffer>;
+beforeEach(() => {
+  backup ??= makeBackup();
+});
+
+/** Writes backups into a folder, and a configuration file that names `db`. Returns the flags for it. */
+function restoring(files: Readonly<Record<string, Uint8Array>>, more: object = {}): readonly string[] {
+  const home = workspace();
+  const dir = join(home, "backups");
+  mkdirSync(dir);
+  for (const [name, bytes] of Object.entries(files)) writeFileSync(join(dir, name), bytes);
+  const file = join(home, "restore.json");
+  writeFileSync(file, JSON.stringify({ type: "file", sub: { dir, name: "db" }, ...more }));
+  return ["-auto-restore", file];
+}
+
+const countOf = (url: string, table = "t"): Promise<string> =>
+  post(url, "/db/query", [`SELECT count(*) FROM ${table}`]);
+const allRows = '"values":[[5000]]';
+
+/** Starts a node that must not start. Returns what it said. */
+async function refusedStart(folder: string, flags: readonly string[]): Promise<string> {
+  const server = await ServerProcess.launch({ runtime: "node", folder, flags });
+  expect(await server.ended).toBe(1);
+  return server.said;
+}
+
+test.each(runtimesFor("node"))(
+  "restoring a backup into a new cluster: a new node on %s",
+  { tags: "gate" },
+  async (runtime) => {
+    const folder = join(workspace(), "data");
+    const flags = restoring({ db: gzipSync(backup) });
+    const server = await startNode(runtime, folder, flags);
+    expect(await countOf(server.url)).toContain(allRows);
+    const vars = await (await fetch(`${server.url}/debug/vars`)).json();
+    expect(vars).toMatchObject({ downloader: { num_downloads_ok: 1 }, store: { num_auto_restores: 1 } });
+    await post(server.url, "/db/execute", ["DELETE FROM t WHERE a > 7"]);
+    await server.end("SIGKILL");
+    const again = await startNode(runtime, folder, flags);
+    expect(await countOf(again.url)).toContain('"values":[[7]]');
+    expect(again.said).toContain("this node has data already: skipped");
+  },
+);
+
+test("the newest timestamped backup is taken if there is no other, or with timestamp", async () => {
+  const older = fileOf("CREATE TABLE old (a)");
+  const files = { "20250101000000_db": older, "20260101000000_db": backup, "20270101000000_other": older };
+  for (const flags of [restoring(files), restoring({ ...files, db: older }, { timestamp: true })]) {
+    const { url } = await startNode("node", undefined, flags);
+    expect(await countOf(url)).toContain(allRows);
+  }
+});
+
+test("a damaged backup is refused before anything is founded", async () => {
+  const damaged = backup.slice();
+  damaged.fill(7, 8192, 20_000);
+  const packed = gzipSync(backup);
+  for (const [db, reason] of [
+    [damaged, /failed to preload auto-restore data: dir:.*, file:db: /],
+    [new TextEncoder().encode("no database at all, but long enough to be one"), /failed to preload auto-restore data/],
+    [packed.subarray(0, packed.length - 1000), /the gzip data is damaged/],
+  ] as const) {
+    const folder = join(workspace(), "data");
+    expect(await refusedStart(folder, restoring({ db }, { continue_on_failure: true }))).toMatch(reason);
+    const server = await startNode("node", folder, restoring({ db: backup }));
+    expect(await countOf(server.url)).toContain(allRows);
+    await server.end("SIGKILL");
+  }
+});
+
+test("a missing backup ends the start, or is left out with continue_on_failure", async () => {
+  const folder = join(workspace(), "data");
+  expect(await refusedStart(folder, restoring({}))).toMatch(
+    /failed to download auto-restore file: .*: there is no such/,
+  );
+  const server = await startNode("node", folder, restoring({}, { continue_on_failure: true }));
+  expect(server.said).toContain("continuing with node startup anyway");
+  expect(await post(server.url, "/db/execute", ["CREATE TABLE t (a)"])).not.toContain("error");
+});
+
+test("a wrong file ends the start", async () => {
+  const folder = join(workspace(), "data");
+  expect(await refusedStart(folder, restoring({}, { timeout: "0s" }))).toContain(
+    "failed to download auto-restore file: failed to parse auto-restore file: invalid interval",
+  );
+  expect(await refusedStart(folder, ["-auto-restore", "/none"])).toContain(
+    "failed to download auto-restore file: failed to read auto-restore file: open /none: no such file or directory",
+  );
+  expect(existsSync(folder)).toBe(false);
+});
+
+test("three new nodes found one cluster with the backup", async () => {
+  const cluster = await idleCluster(threeNodes, restoring({ db: backup }));
+  const join = cluster.nodes.map(({ raftAddress }) => raftAddress).join(",");
+  await Promise.all(cluster.nodes.map((node) => node.start(["-bootstrap-expect=3", "-join", join])));
+  for (const node of cluster.nodes)
+    await eventually(async () => expect(await numberOf(node, "SELECT count(*) FROM t", "?level=none")).toBe(5000));
+  // The followers have removed their own copies, and fetched the leader's.
+  for (const { folder } of cluster.nodes)
+    await eventually(() =>
+      expect(readdirSync(folder).filter((name) => /^upload|^image.*sqlite$/.test(name)).length).toBeLessThan(2),
+    );
+});
+
+test("no client writes before the backup is there", async () => {
+  const port = await freePort();
+  const waiting = Promise.withResolvers<ServerResponse>();
+  const store = createServer((_, response) => waiting.resolve(response));
+  await new Promise<void>((resolve) => store.listen(port, "127.0.0.1", resolve));
+  onTestFinished(() => void store.close());
+  const sub = {
+    endpoint: `http://127.0.0.1:${port}`,
+    bucket: "b",
+    path: "db",
+    access_key_id: "a",
+    secret_access_key: "s",
+  };
+  const flags = restoring({}, { type: "s3", sub });
+  const server = await ServerProcess.launch({ runtime: "node", folder: join(workspace(), "data"), flags });
+  onTestFinished(async () => void (await server.end("SIGKILL")));
+  const response = await waiting.promise;
+  response.setHeader("content-length", backup.length);
+  response.write(backup.subarray(0, 5000));
+  expect((await fetch(`${server.url}/readyz`)).status).toBe(503);
+  expect(await post(server.url, "/db/execute", ["CREATE TABLE early (a)"])).toContain("store not open");
+  response.end(backup.subarray(5000));
+  await server.ready("/readyz");
+  expect(await countOf(server.url)).toContain(allRows);
+});
+
+test("disaster recovery: the only one dies under load, and a new one has its last backup", async () => {
+  const home = workspace();
+  const [dir, data, plan] = [join(home, "backups"), join(home, "data"), join(home, "backup.json")];
+  writeFileSync(plan, JSON.stringify({ type: "file", interval: "500ms", sub: { dir, name: "db" } }));
+  const first = await startNode("node", data, ["-auto-backup", plan]);
+  await post(first.url, "/db/execute", ["CREATE TABLE t (a INTEGER PRIMARY KEY)"]);
+  let written = 0;
+  let isOver = false;
+  const load = (async () => {
+    for (; !isOver; written++) await post(first.url, "/db/execute", [`INSERT INTO t VALUES (${written})`]);
+  })().catch(() => undefined);
+  const uploads = async (): Promise<number> => {
+    const { uploader } = (await (await fetch(`${first.url}/debug/vars`)).json()) as {
+      uploader: Record<string, number>;
+    };
+    return uploader.num_uploads_ok ?? 0;
+  };
+  await eventually(async () => expect(await uploads()).toBeGreaterThan(0));
+  const [before, writtenBefore] = [await uploads(), written];
+  // The second upload from now on began after those writes.
+  await eventually(async () => expect(await uploads()).toBeGreaterThan(before + 1));
+  await first.end("SIGKILL");
+  isOver = true;
+  await load;
+  rmSync(data, { recursive: true });
+  const restored = await startNode("node", data, ["-auto-backup", plan, "-auto-restore", plan]);
+  const [, rows = "0"] = /"values":\[\[(\d+)\]\]/.exec(await countOf(restored.url)) ?? [];
+  expect(Number(rows)).toBeGreaterThanOrEqual(writtenBefore);
+  expect(Number(rows)).toBeLessThanOrEqual(written + 1);
+  expect(await post(restored.url, "/db/query", ["SELECT max(a) + 1 = count(*) FROM t"])).toContain('"values":[[1]]');
+});
+
+test("disaster recovery: they start with the old flags, -join too, and -auto-restore", async () => {
+  const home = workspace();
+  const plan = join(home, "backup.json");
+  const text = JSON.stringify({ type: "file", interval: "200ms", sub: { dir: home, name: "db" } });
+  // PowerShell writes files in UTF-16.
+  writeFileSync(plan, `\ufeff${text}`, "utf16le");
+  const cluster = await idleCluster(["node", "node"], ["-auto-backup", plan]);
+  await cluster.formUp();
+  const first = cluster.node(1);
+  await write(first, "CREATE TABLE t AS SELECT 7 AS a");
+  await eventually(() => expect(existsSync(join(home, "db"))).toBe(true));
+  await cluster.end();
+  for (const node of cluster.nodes) node.wipe();
+  await Promise.all(
+    cluster.nodes.map(async (node) => {
+      await node.start([...(node === first ? [] : ["-join", first.raftAddress]), "-auto-restore", plan]);
+      expect(await numberOf(node, "SELECT a FROM t", "?level=none")).toBe(7);
+    }),
+  );
+});

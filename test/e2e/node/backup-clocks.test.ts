@@ -1,0 +1,140 @@
+import { execFileSync } from "node:child_process";
+import { readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { gunzipSync } from "node:zlib";
+import { expect, onTestFinished, test } from "vitest";
+import { eventually } from "../../support/cluster-fixture.ts";
+import { post, startNode, workspace } from "../../support/node-fixture.ts";
+import { ServerProcess } from "../../support/server-process.ts";
+import { WrongClock } from "../../support/wrong-clock.ts";
+import { restore } from "./restore-command.ts";
+
+const dayMs = 86_400_000;
+
+/** Runs a node whose time of day can be set wrong, and inserts numbered rows. */
+class NodeWithClock {
+  readonly home = workspace();
+  readonly clock = new WrongClock(this.home);
+  server!: ServerProcess;
+  rows = 0;
+
+  async restart(flags: readonly string[], errorMs: number): Promise<void> {
+    await this.server?.end("SIGTERM");
+    this.clock.set(errorMs);
+    const { under } = this.clock;
+    const folder = join(this.home, "data");
+    const server = await ServerProcess.start({ runtime: "node", folder, flags: ["-node-id", "a", ...flags], under });
+    onTestFinished(async () => void (await server.end("SIGKILL")));
+    this.server = server;
+  }
+
+  async insert(): Promise<void> {
+    const statements = ["CREATE TABLE IF NOT EXISTS t (a)", `INSERT INTO t VALUES (${++this.rows})`];
+    expect(await post(this.server.url, "/db/execute?transaction", statements)).not.toContain("error");
+  }
+
+  async status(key: string) {
+    return (await (await fetch(`${this.server.url}/status?key=${key}`)).json()) as object;
+  }
+}
+
+const rowsIn = (file: string): number => Number(execFileSync("sqlite3", [file, "SELECT count(*) FROM t"]));
+
+test.each([4 * dayMs, -4 * dayMs])(
+  "wrong clocks: every restore point keeps its true time while the leader's clock is off by %i ms",
+  { tags: "gate" },
+  async (errorMs) => {
+    const node = new NodeWithClock();
+    const replica = `file://${node.home}/replica`;
+    const schedule = ["-replicate-interval", "100ms", "-replicate-snapshot-interval", "200ms"];
+    await node.restart(["-replicate", replica, "-replicate-retention", "72h", ...schedule], 0);
+    const times: string[] = [];
+    for (const phaseMs of [0, errorMs, errorMs, 0, 0]) {
+      node.clock.set(phaseMs);
+      await node.insert();
+      await eventually(async () => expect(await node.status("replication")).not.toHaveProperty("lacks_since"));
+      expect("clock_warning" in (await node.status("replication"))).toBe(phaseMs !== 0);
+      times.push(new Date().toISOString());
+      await sleep(300);
+    }
+    expect(node.server.said).toMatch(/this node's clock is 96h0m0s (ahead of|behind) the others/);
+    const output = join(node.home, "out.db");
+    for (const at of [0, 1, 3]) {
+      expect(restore("bun", "-force", "-timestamp", times[at] ?? "", "-o", output, replica).status).toBe(0);
+      expect(rowsIn(output)).toBe(at + 1);
+    }
+    expect(restore("bun", "-verify", replica).stdout).toMatch(/age \d/);
+  },
+);
+
+test.each([dayMs, -dayMs])(
+  "keep and restores follow the order of uploads after a node has started with its clock off by %i ms",
+  { tags: "gate" },
+  async (errorMs) => {
+    const node = new NodeWithClock();
+    const [file, folder] = [join(node.home, "backup.json"), join(node.home, "backups")];
+    const plan = { type: "file", interval: "1s", timestamp: true, keep: 2, sub: { dir: folder, name: "db.gz" } };
+    writeFileSync(file, JSON.stringify(plan));
+    const keptRows = (): readonly number[] =>
+      readdirSync(folder)
+        .filter((name) => name.endsWith("_db.gz"))
+        .map((name) => {
+          // The directory shares the node's clock.
+          const dated = new Date(name.replace(/^(....)(..)(..)(..)(..)(..).*/, "$1-$2-$3T$4:$5:$6Z"));
+          utimesSync(join(folder, name), dated, dated);
+          writeFileSync(join(node.home, "kept.db"), gunzipSync(readFileSync(join(folder, name))));
+          return rowsIn(join(node.home, "kept.db"));
+        })
+        .sort();
+    for (const phaseMs of [0, errorMs, 0]) {
+      await node.restart(["-auto-backup", file], phaseMs);
+      for (let upload = 0; upload < 2; upload++) {
+        await sleep(1_000);
+        await node.insert();
+        await eventually(() => expect(keptRows()).toEqual([node.rows - 1, node.rows].filter(Boolean)));
+      }
+      const verified = restore("bun", "-verify", file);
+      expect(verified.stdout + verified.stderr).toMatch(phaseMs > 0 ? /is in the future: check the clocks/ : /age \d/);
+      expect(verified.status).toBe(phaseMs > 0 ? 1 : 0);
+    }
+    await node.restart(["-auto-backup", file], -2 * dayMs);
+    await node.insert();
+    await eventually(() => expect(keptRows()).toEqual([6, 7]));
+    const { url } = await startNode("bun", undefined, ["-auto-restore", file]);
+    expect(await post(url, "/db/query", ["SELECT count(*) FROM t"])).toContain("[[7]]");
+  },
+);
+
+test("-verify dates a scheduled backup by its last change, not by its upload", { tags: "gate" }, async () => {
+  const home = workspace();
+  const [file, backup] = [join(home, "backup.json"), join(home, "backups/db.gz")];
+  writeFileSync(file, JSON.stringify({ type: "file", interval: "2s", sub: { dir: `${home}/backups`, name: "db.gz" } }));
+  const server = await startNode("bun", undefined, ["-auto-backup", file]);
+  const beforeMs = Date.now();
+  await post(server.url, "/db/execute", ["CREATE TABLE t (a)"]);
+  const afterMs = Date.now();
+  await eventually(() => expect(server.said).toContain("completed auto upload"));
+  utimesSync(backup, new Date(), new Date());
+  const pointMs = Date.parse(/restore point (\S+),/.exec(restore("bun", "-verify", file).stdout)?.[1] ?? "");
+  expect(pointMs).toBeGreaterThanOrEqual(beforeMs);
+  expect(pointMs).toBeLessThanOrEqual(afterMs);
+});
+
+test.each([0, 9])(
+  "-verify fails if level %i of a young replica has a damaged copy of the database",
+  { tags: "gate" },
+  async (level) => {
+    const folder = join(workspace(), "replica");
+    const server = await startNode("bun", undefined, ["-replicate", `file://${folder}`]);
+    await post(server.url, "/db/execute", ["CREATE TABLE t (a)"]);
+    await eventually(() => expect(readdirSync(`${folder}/ltx/9`)).toEqual([expect.stringMatching(/\.ltx$/)]));
+    await server.end("SIGTERM");
+    const key = `ltx/${level}/0000000000000001-0000000000000001.ltx`;
+    writeFileSync(join(folder, key), readFileSync(join(folder, key)).fill(7, 120, 130));
+    expect(restore("bun", "-verify", `file://${folder}`)).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining(key),
+    });
+  },
+);

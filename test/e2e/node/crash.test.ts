@@ -1,0 +1,16 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, onTestFinished, test } from "vitest";
+import { runtimesFor } from "../../support/tier.ts";
+import { clientCount, killUnderLoad } from "./kills.ts";
+
+const rounds = Number(process.env.QUOLITE_CRASH_ROUNDS ?? "5");
+
+describe.each(runtimesFor("bun"))("plugs pulled on %s", (runtime) => {
+  test(`${rounds} times under ${clientCount} writing clients`, { tags: "gate", timeout: 300_000 }, async () => {
+    const home = mkdtempSync(join(tmpdir(), "quolite-crash-"));
+    onTestFinished(() => rmSync(home, { recursive: true, force: true }));
+    await killUnderLoad({ runtime, folder: join(home, "data") }, rounds, "SIGTERM");
+  });
+});

@@ -1,0 +1,103 @@
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { compiledProgram } from "../../support/compiled-program.ts";
+import { freePort } from "../../support/free-port.ts";
+import { workspace } from "../../support/node-fixture.ts";
+import { commandsOf, PageShell } from "../../support/page-shell.ts";
+import { commandFor, ServerProcess } from "../../support/server-process.ts";
+
+const root = join(import.meta.dirname, "../../..");
+const read = (path: string): string => readFileSync(join(root, path), "utf8");
+
+test("single executable", { tags: "gate" }, async () => {
+  const { blocks, port } = await commandsOf("docs/deploying.md");
+  const [compile, start = ""] = blocks[0]?.trim().split("\n") ?? [];
+  expect(compile).toBe("npm run compile");
+  const shell = new PageShell(workspace());
+  await shell.run(`${start.replace("dist/quolite", compiledProgram)} &`);
+  await expect.poll(() => fetch(`http://127.0.0.1:${port(4001)}/readyz`).then(({ status }) => status)).toBe(200);
+});
+
+test("systemd service", async () => {
+  const [, line = ""] = /^ExecStart=(.*)$/m.exec(read("deploy/quolite.service")) ?? [];
+  const folder = join(workspace(), "data");
+  const raft = await freePort();
+  const server = await ServerProcess.start({
+    runtime: "compiled",
+    folder,
+    command: (port) =>
+      line
+        .replace("/usr/local/bin/quolite", compiledProgram)
+        .replace("/var/lib/quolite", folder)
+        .replace("4001", String(port))
+        .replace("4002", String(raft))
+        .split(" "),
+  });
+  onTestFinished(async () => void (await server.end("SIGKILL")));
+  expect(await server.end("SIGTERM")).toBe(0);
+  expect(existsSync(join(folder, "db.sqlite"))).toBe(true);
+});
+
+test("stopping a node under systemd", ({ skip }) => {
+  skip(spawnSync("systemctl", ["--version"]).error !== undefined, "systemctl is not installed");
+  const root = workspace();
+  const [stop = "", start = ""] = read("docs/troubleshooting.md").match(/(?<=```sh\n)[^`]*systemctl[^`]*/g) ?? [];
+  // With --root, systemctl edits a directory without a running systemd, so it can't start or stop anything.
+  const run = (commands: string): string => {
+    const local = commands.replace(/systemctl (\w+) --now/, "systemctl --root=. $1").replaceAll("/var/lib/", "");
+    const script = `${local}\nsystemctl --root=. is-enabled quolite`;
+    return spawnSync("sh", ["-ec", script], { cwd: root, encoding: "utf8" }).stdout;
+  };
+  for (const folder of ["etc/systemd/system", "quolite"]) mkdirSync(join(root, folder), { recursive: true });
+  writeFileSync(join(root, "etc/systemd/system/quolite.service"), read("deploy/quolite.service"));
+  expect([start, stop, start].map(run)).toEqual(["enabled\n", "disabled\n", "enabled\n"]);
+});
+
+test("the service never gives up, and the pods are fit for restricted namespaces", () => {
+  expect(read("deploy/quolite.service")).toMatch(/^\[Unit\][^[]*^StartLimitIntervalSec=0$.*^RestartSec=\d/ms);
+  expect(read("deploy/kubernetes.yaml")).toMatch(/^ {8}seccompProfile:\n {10}type: RuntimeDefault$/m);
+});
+
+test("the pods spread over machines, and the manual's key file is the one that the service loads", () => {
+  expect(read("deploy/kubernetes.yaml")).toMatch(
+    /^ {6}topologySpreadConstraints:\n {8}- topologyKey: kubernetes.io\/hostname$/m,
+  );
+  const [credential = "none"] = /LoadCredential=.*/.exec(read("deploy/quolite.service")) ?? [];
+  expect(read("docs/deploying.md")).toContain(credential);
+});
+
+const namespaces = ["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
+const canUnshare = spawnSync("unshare", [...namespaces, "ip", "link"]).status === 0;
+
+describe.runIf(canUnshare)("without a container engine", () => {
+  /** Runs a scenario of `containers-program.ts` and returns its output. */
+  function run(scenario: string): string {
+    const program = commandFor("node", "test/e2e/node/containers-program.ts");
+    const env = { ...process.env, TMPDIR: workspace() };
+    const options = { env, encoding: "utf8", timeout: 280_000, killSignal: "SIGKILL" } as const;
+    const { stdout, stderr } = spawnSync("unshare", [...namespaces, ...program, scenario], options);
+    return stdout + stderr;
+  }
+
+  test("container image", () => {
+    expect(run("single")).toBe("a single container has started and stopped\n");
+  });
+
+  test("docker compose", () => {
+    expect(run("compose")).toBe("3 services have formed a cluster\n");
+  });
+
+  test("kubernetes", () => {
+    expect(run("kubernetes")).toMatch(/^.* formed a cluster\n.* is back\nall pods have restarted at new addresses\n$/);
+  });
+
+  test("stopping a node under Kubernetes", () => {
+    expect(run("held")).toBe("a listed node has stayed stopped\n");
+  });
+
+  test("a Helm chart for rqlite", () => {
+    expect(run("helm")).toBe("the chart's pods have formed a cluster\n");
+  });
+});

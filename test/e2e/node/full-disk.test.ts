@@ -1,0 +1,79 @@
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { idleCluster } from "../../support/cluster-fixture.ts";
+import { post, startNode, workspace } from "../../support/node-fixture.ts";
+import { patient } from "../../support/raft-timeouts.ts";
+import type { ServerProcess } from "../../support/server-process.ts";
+import { SmallDisk } from "../../support/small-disk.ts";
+
+const insert = "INSERT INTO t(data) VALUES(randomblob(100000))";
+const done = '{"results":[{"last_insert_id"';
+
+const write = (node: Pick<ServerProcess, "url">, sql: string): Promise<string> => post(node.url, "/db/execute", [sql]);
+
+async function countOf(node: ServerProcess): Promise<number> {
+  const answer = JSON.parse(await post(node.url, "/db/query", ["SELECT count(*) FROM t", "PRAGMA integrity_check"]));
+  expect(answer.results[1].values).toEqual([["ok"]]);
+  return answer.results[0].values[0][0];
+}
+
+/** Adds rows until the node refuses them for three seconds, in which it tidies up. Returns the refusal. */
+async function fill(node: Pick<ServerProcess, "url">): Promise<string> {
+  for (let refusals = 0; ; ) {
+    const answer = await write(node, insert);
+    if (answer.startsWith(done)) refusals = 0;
+    else if (++refusals > 3) return answer;
+    else await new Promise((resolve) => setTimeout(resolve, 1_000));
+  }
+}
+
+test("a leader with room stops the growth before the smaller disks of its followers are full", async () => {
+  const cluster = await idleCluster(["bun", "bun", "bun"], patient);
+  for (const { folder } of cluster.nodes.slice(1)) {
+    const disk = SmallDisk.mount(folder);
+    if (disk === null) return;
+    onTestFinished(() => disk.unmount());
+  }
+  await cluster.formUp();
+  const leader = await cluster.leader();
+  expect(leader).toBe(cluster.nodes[0]);
+  await write(leader, "CREATE TABLE t(id INTEGER PRIMARY KEY, data BLOB)");
+  expect(await fill(leader)).toContain("(most voters have no room)");
+  expect(await write(leader, "DELETE FROM t WHERE id % 2 = 0")).toContain('"rows_affected"');
+  for (let row = 0; row < 100; row++) expect(await write(leader, insert)).toMatch(done);
+});
+
+test.each(["tmpfs", "btrfs"] as const)(
+  "%s: a database that fills its disk refuses to grow, and deleted rows make room for new ones",
+  async (kind) => {
+    const home = workspace();
+    const folder = join(home, "disk");
+    const disk = SmallDisk.mount(folder, kind);
+    if (disk === null) return;
+    onTestFinished(() => disk.unmount());
+    const node = await startNode("node", join(folder, "data"));
+    await write(node, "CREATE TABLE t(id INTEGER PRIMARY KEY, data BLOB)");
+    expect(await fill(node)).toContain('"error":"the disk is full: the database can\'t grow');
+    const count = await countOf(node);
+    expect(count).toBeGreaterThan(300);
+    expect((await fetch(`${node.url}/readyz`)).status).toBe(200);
+    expect(await (await fetch(`${node.url}/status?key=store.disk_full`)).text()).toContain("the disk is full");
+    expect(await write(node, "DELETE FROM t WHERE id % 2 = 0")).toContain('"rows_affected"');
+    const left = await countOf(node);
+    expect(left).toBe(Math.ceil(count / 2));
+    for (let row = 0; row < 100; row++) expect(await write(node, insert)).toMatch(done);
+
+    // Another program takes all the room that is left.
+    disk.fill();
+    for (const rest of [1, 2, 3])
+      await expect.poll(() => write(node, `DELETE FROM t WHERE id % 4 = ${rest}`)).toMatch(done);
+    const last = await countOf(node);
+    await node.end("SIGKILL");
+    disk.fill();
+    const again = await startNode("node", join(folder, "data"));
+    expect(await countOf(again)).toBe(last);
+    disk.empty();
+    await expect.poll(() => write(again, insert)).toMatch(done);
+    expect(await countOf(again)).toBe(last + 1);
+  },
+);

@@ -1,0 +1,32 @@
+import { expect, test } from "vitest";
+import { execute, queryNumber } from "../../support/http-calls.ts";
+import { startNode } from "../../support/node-fixture.ts";
+import { runtimesFor } from "../../support/tier.ts";
+
+const numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 60000)";
+
+test.each(runtimesFor("bun"))(
+  "an idle node gives its caches' memory back, and goes on serving: %s",
+  async (runtime) => {
+    const server = await startNode(runtime);
+    const { url } = server;
+    const sum = (): Promise<number> => queryNumber(url, "SELECT sum(n) FROM t");
+    const useMainThread = async (): Promise<void> => {
+      for (let id = 1; id <= 100; id++) await execute(url, [`UPDATE t SET n = n + 1 WHERE rowid = ${id}`]);
+      for (let id = 1; id <= 100; id++) await queryNumber(url, `SELECT n FROM t WHERE rowid = ${id}`);
+    };
+    const inlineReads = async (): Promise<number> =>
+      Number(/^quolite_reads_total\{thread="main"\} (\d+)/m.exec(await (await fetch(`${url}/metrics`)).text())?.[1]);
+    await execute(url, [`CREATE TABLE t AS ${numbers} SELECT 0 AS n, randomblob(900) AS bytes FROM n`]);
+    await useMainThread();
+    expect(await sum()).toBe(100);
+
+    const busyBytes = server.usage().residentBytes;
+    await expect.poll(() => busyBytes - server.usage().residentBytes, { timeout: 120_000 }).toBeGreaterThan(70e6);
+
+    const before = await inlineReads();
+    await useMainThread();
+    expect(await sum()).toBe(200);
+    expect(await inlineReads()).toBeGreaterThan(before);
+  },
+);

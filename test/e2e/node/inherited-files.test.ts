@@ -1,0 +1,51 @@
+// @module-tag gate
+import { spawnSync } from "node:child_process";
+import { closeSync, openSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { compiledProgram } from "../../support/compiled-program.ts";
+import { freePort } from "../../support/free-port.ts";
+import { MemoryGroup } from "../../support/memory-group.ts";
+import { workspace } from "../../support/node-fixture.ts";
+import { ServerProcess } from "../../support/server-process.ts";
+
+test("the executable reads a file that it has inherited as a descriptor", async () => {
+  const home = workspace();
+  const users = join(home, "users.json");
+  writeFileSync(users, "no JSON");
+  const addresses = [`-http-addr=localhost:${await freePort()}`, `-raft-addr=localhost:${await freePort()}`];
+  const descriptor = openSync(users, "r");
+  const { stderr } = spawnSync(compiledProgram, [...addresses, "-auth=/dev/fd/3", join(home, "data")], {
+    stdio: ["ignore", "ignore", "pipe", descriptor],
+    encoding: "utf8",
+    timeout: 60_000,
+  });
+  closeSync(descriptor);
+  expect(stderr).toContain("/dev/fd/3: JSON syntax error");
+});
+
+/** Starts the executable under a command, and returns its folder in /proc. */
+async function startUnder(under: readonly string[]): Promise<string> {
+  const server = await ServerProcess.start({ runtime: "compiled", folder: join(workspace(), "data"), under });
+  onTestFinished(async () => void (await server.end("SIGKILL")));
+  const { os }: { os: { pid: number } } = JSON.parse(await (await fetch(`${server.url}/status`)).text());
+  return `/proc/${os.pid}`;
+}
+
+const onLinux = test.runIf(process.platform === "linux");
+
+onLinux.for([3, 9])("the executable keeps the descriptor %i that nothing names, such as a lock", async (number) => {
+  const lock = join(workspace(), "lock");
+  const folder = await startUnder(["sh", "-c", `exec "$@" ${number}>"$0"`, lock]);
+  expect(readlinkSync(`${folder}/fd/${number}`)).toBe(lock);
+  expect(readFileSync(`${folder}/environ`, "utf8")).toContain("BUN_JSC_gcMaxHeapSize=");
+});
+
+onLinux("a small node tunes its garbage collector even with an inherited descriptor", async ({ skip }) => {
+  const group = MemoryGroup.create(128 * 1024 * 1024) ?? skip("no memory group can be created");
+  onTestFinished(() => group.remove());
+  const folder = await startUnder([...group.under, "sh", "-c", `LOG=/dev/fd/3 NAME=größe exec "$@" 3>/dev/null`, "sh"]);
+  expect(readFileSync(`${folder}/environ`, "utf8")).toContain("BUN_JSC_criticalGCMemoryThreshold=1");
+  expect(readFileSync(`${folder}/environ`, "utf8").split("\0")).toContain("NAME=größe");
+  expect(readlinkSync(`${folder}/fd/3`)).toBe("/dev/null");
+});

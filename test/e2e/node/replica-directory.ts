@@ -1,0 +1,18 @@
+import { readdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { newestOf, type ReplicaFile } from "../../../src/core/backup/log/replica-files.ts";
+import { createHasher, present } from "../../../src/core/base/mod.ts";
+import { replicaFile, restoreDatabase } from "../../support/restored-database.ts";
+
+/** Lists the files of a replica in a folder. */
+export const filesOf = (folder: string): readonly ReplicaFile[] =>
+  readdirSync(folder, { recursive: true, encoding: "utf8" }).flatMap(
+    (key) => replicaFile(key, statSync(join(folder, key)).size, 0) ?? [],
+  );
+
+/** Returns the newest database of a replica in a folder. */
+export async function restoreFolder(folder: string): Promise<Buffer> {
+  const files = filesOf(folder);
+  const { last } = present(newestOf(files), "the replica has a file");
+  return restoreDatabase(await createHasher(), files, last, (key) => readFileSync(join(folder, key))).bytes;
+}

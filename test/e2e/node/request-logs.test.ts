@@ -1,0 +1,88 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { eventually, idleCluster } from "../../support/cluster-fixture.ts";
+import { post, startNode, workspace } from "../../support/node-fixture.ts";
+
+/** Counts far enough to take a while on any machine. */
+const counting = "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 300000)";
+
+test("slow requests are logged without their values", { tags: "gate" }, async () => {
+  const server = await startNode("bun", undefined, ["-slow-query", "10ms"]);
+  await post(server.url, "/db/execute", ["CREATE TABLE t (a)"]);
+  const summary = "WITH RECURSIVE n(i) AS (VALUES (?) UNION ALL SELECT i + ? FROM n WHERE i < ?)";
+  // A thread logs one request a second, and on a busy machine any request may be slow.
+  await eventually(async () => {
+    await post(server.url, "/db/query", [[`${counting} SELECT count(*), ?, 'told' FROM n`, "bound"], "SELECT 1"]);
+    await post(server.url, "/db/execute", [`INSERT INTO t ${counting} SELECT count(*) FROM n`]);
+    expect(server.said).toMatch(/\[slow-query\] \S+ \S+ [\d.]+m?s: /);
+    expect(server.said).toContain(`${summary} SELECT count(*), ?, ? FROM n, first of 2 statements\n`);
+    expect(server.said).toContain(`INSERT INTO t ${summary} SELECT count(*) FROM n`);
+  });
+  expect(server.said).not.toMatch(/bound|told|SELECT 1/);
+});
+
+test("requests are logged if one wants, without what is in their query", async () => {
+  const server = await startNode("bun", undefined, ["-http-log"]);
+  await fetch(`${server.url}/db/query?q=SELECT+'secret'`);
+  await fetch(`${server.url}/no%0Awhere`);
+  await eventually(() => expect(server.said).toMatch(/\[http\] \S+ \S+ \S*127\.0\.0\.1 GET \/no%0Awhere 404 \S+s\n/));
+  expect(server.said).toMatch(/ GET \/db\/query 200 [\d.]+(?:µs|ms|s)\n/);
+  expect(server.said).not.toContain("secret");
+});
+
+test("the logs say who changed databases and members, and hold no secret", { tags: "gate" }, async () => {
+  const file = join(workspace(), "users.json");
+  const perms = { "ada\nl": ["all"], reader: ["query"], peer: ["join", "remove"] };
+  const users = Object.entries(perms).map(([username, perms]) => ({ username, password: "hunter2", perms }));
+  writeFileSync(file, JSON.stringify(users));
+  const cluster = await idleCluster(["bun", "bun"], ["-auth", file]);
+  const [first, second] = [cluster.node(1), cluster.node(2)];
+  const leader = await first.launch();
+  const ask = async (line: string, body: string | null = null, user = "ada\nl", { url } = first): Promise<string> => {
+    const [method = "", path] = line.split(" ");
+    const headers = { Authorization: `Basic ${btoa(`${user}:hunter2`)}` };
+    return (await fetch(url + path, { method, headers, body })).text();
+  };
+  await eventually(async () => expect(await ask("GET /readyz")).toContain("leader ok"));
+  await ask("POST /databases/acme");
+  await ask("PATCH /databases/acme", '{"name":"globex"}');
+  await ask("DELETE /databases/globex", null, "reader");
+  await ask("GET /db/backup?db=globex");
+  await ask("POST /db/load", "nonsense");
+  await ask("POST /boot", null, "unknown");
+  const secret = `qlt_${"5e".repeat(32)}`;
+  expect(await ask(`POST /databases/${secret}?${secret}&typo`)).toContain("REDACTED");
+  await ask("DELETE /databases/eyJhbGciOiJFZERTQSJ9.e30.5e5e5e");
+
+  const flags = ["-join-as", "peer", "-http-log", "-http-threads", "1", "-raft-cluster-remove-shutdown"];
+  const follower = await second.launch(["-join", first.raftAddress, ...flags]);
+  await eventually(async () =>
+    expect(await ask("GET /db/query?q=SELECT+1", null, "reader", second)).toContain("[[1]]"),
+  );
+  await eventually(() => expect(follower.said).toMatch(/ GET \/db\/query 200 \S+ user=reader\n/));
+  await eventually(() => expect(follower.said).toContain("node HTTP API available"));
+  await follower.end("SIGTERM");
+  await ask("DELETE /remove", '{"id":"n 9"}');
+
+  const audited = (): string[] =>
+    [...leader.said.matchAll(/^\[audit\] \S+ \S+ (?:\S*127\.0\.0\.1 )?(.*)/gm)].map(([, line = ""]) =>
+      line.replace(/ [\d.]+[µm]?s /, " "),
+    );
+  await eventually(() => expect(audited().at(-1)).toContain("/remove"));
+  expect([...new Set(audited())]).toEqual([
+    "POST /databases/acme 201 user=ada%0Al outcome=ok",
+    "PATCH /databases/acme 200 user=ada%0Al to=globex outcome=ok",
+    "DELETE /databases/globex 401 user=reader outcome=refused",
+    "GET /db/backup 200 user=ada%0Al db=globex outcome=started",
+    "GET /db/backup 200 user=ada%0Al db=globex outcome=ok",
+    "POST /db/load 200 user=ada%0Al outcome=error",
+    "POST /boot 401 outcome=refused",
+    "POST /databases/REDACTED 400 user=ada%0Al outcome=refused",
+    "DELETE /databases/REDACTED 400 user=ada%0Al outcome=refused",
+    "node n2 join user=peer node=n2 outcome=ok",
+    "node n2 remove user=peer node=n2 outcome=ok",
+    "DELETE /remove 200 user=ada%0Al node=n%209 outcome=ok",
+  ]);
+  expect(leader.said + follower.said + (await ask("GET /status"))).not.toMatch(/5e5e5e|hunter2/);
+});

@@ -1,0 +1,260 @@
+import { createHash } from "node:crypto";
+import { mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { gunzipSync, gzipSync } from "node:zlib";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { parse } from "yaml";
+import { eventually, idleCluster, numberOf, threeNodes } from "../../support/cluster-fixture.ts";
+import { ltxFiles, replicas } from "../../support/ltx-fixtures.ts";
+import { post, startNode, workspace } from "../../support/node-fixture.ts";
+import { ServerProcess } from "../../support/server-process.ts";
+import { runtimesFor } from "../../support/tier.ts";
+import { expectedStates } from "../../unit/backup/log/replica-harness.ts";
+import { restore } from "./restore-command.ts";
+
+const name = "litestream-blocks";
+const url = `file://${replicas}/${name}`;
+const states = [...expectedStates(name)];
+const [newest = "", newestState] = states.at(-1) ?? [];
+
+const sha256 = (path: string): string => createHash("sha256").update(readFileSync(path)).digest("hex");
+
+test.each(runtimesFor("node"))(
+  "restoring a replica into a file: the same as litestream restore writes, on %s",
+  { tags: "gate" },
+  (runtime) => {
+    const output = join(workspace(), "out.db");
+    expect(restore(runtime, "-o", output, url)).toMatchObject({
+      status: 0,
+      stdout: expect.stringMatching(`^restored ${output}: state ${newest} of .*Z, 4.1 kB\n$`),
+      stderr: "checking the database\n",
+    });
+    expect(sha256(output)).toBe(newestState?.sha256);
+  },
+);
+
+test("quolite restore lists states, and restores each", () => {
+  const home = workspace();
+  const { stdout } = restore("node", "-list", url);
+  expect(stdout.split("\n").slice(1, -1)).toEqual(states.map(([txid, { timestamp }]) => `${txid}  ${timestamp}`));
+  const [txid, state] = states[4] ?? ["", null];
+  expect(restore("node", "-txid", txid, "-o", join(home, "a"), url).status).toBe(0);
+  expect(restore("node", "-timestamp", states[5]?.[1].timestamp ?? "", "-o", join(home, "b"), url).status).toBe(0);
+  expect([sha256(join(home, "a")), sha256(join(home, "b"))]).toEqual([state?.sha256, state?.sha256]);
+});
+
+test("quolite restore replaces a file only if asked, with all that belongs to it", () => {
+  const home = workspace();
+  const output = join(home, "out.db");
+  writeFileSync(`${output}-wal`, "of another database");
+  expect(restore("node", "-o", output, url)).toMatchObject({
+    status: 1,
+    stderr: `fatal: ${output}-wal exists; -force replaces it\n`,
+  });
+  symlinkSync("missing", `${output}-shm`);
+  expect(restore("node", "-force", "-o", output, url).status).toBe(0);
+  expect(readdirSync(home)).toEqual(["out.db"]);
+  expect(restore("node", "-o", join(home, "none/out.db"), url)).toMatchObject({
+    status: 1,
+    stderr: `fatal: there is no directory ${home}/none\n`,
+  });
+});
+
+test("quolite restore keeps the write-ahead log of a database that it can't replace", { tags: "gate" }, () => {
+  const home = workspace();
+  const output = join(home, "out.db");
+  // A directory makes the rename fail, as an open file does on Windows.
+  mkdirSync(output);
+  writeFileSync(`${output}-wal`, "the newest commits");
+  const { status, stderr } = restore("node", "-force", "-o", output, url);
+  expect([status, stderr]).toEqual([1, expect.stringContaining("rename")]);
+  expect(readdirSync(home)).toEqual(["out.db", "out.db-wal"]);
+  expect(readFileSync(`${output}-wal`, "utf8")).toBe("the newest commits");
+});
+
+test("quolite restore refuses to replace the database of a running node", async () => {
+  const folder = join(workspace(), "data");
+  const server = await startNode("node", folder);
+  const output = join(folder, "db.sqlite");
+  const { status, stderr } = restore("node", "-force", "-o", output, url);
+  expect([status, stderr]).toEqual([1, expect.stringContaining(`${output} belongs to a running node`)]);
+  expect(restore("node", "-o", join(folder, "other.db"), url).status).toBe(0);
+  await server.end("SIGKILL");
+  expect(restore("node", "-force", "-o", output, url).status).toBe(0);
+});
+
+test("-if-db-not-exists leaves an existing file alone, without opening the replica", { tags: "gate" }, () => {
+  const output = join(workspace(), "out.db");
+  expect(restore("bun", "-if-db-not-exists", "-if-replica-exists", "-o", output, url).status).toBe(0);
+  expect(sha256(output)).toBe(newestState?.sha256);
+  writeFileSync(output, "mine");
+  expect(restore("bun", "-if-db-not-exists", "-force", "-o", output, "unknown://store")).toMatchObject({
+    status: 0,
+    stdout: "database already exists, skipping\n",
+  });
+  expect(readFileSync(output, "utf8")).toBe("mine");
+});
+
+test("-if-replica-exists excuses a missing replica, but not an unusable one", { tags: "gate" }, () => {
+  const home = workspace();
+  for (const folder of ["empty/ltx/0", "old/generations/1", "gap/ltx/0", "cut/ltx/9"])
+    mkdirSync(join(home, folder), { recursive: true });
+  writeFileSync(join(home, "gap/ltx/0/0000000000000002-0000000000000002.ltx"), "");
+  writeFileSync(join(home, "cut/ltx/9/0000000000000001-0000000000000001.ltx"), "");
+  writeFileSync(join(home, "file"), "");
+  const run = (name: string) => restore("bun", "-if-replica-exists", "-o", `${home}/out.db`, `file://${home}/${name}`);
+  for (const name of ["none", "empty"])
+    expect(run(name)).toMatchObject({ status: 0, stdout: "no matching backups found\n", stderr: "" });
+  for (const name of ["old", "gap", "cut", "file"]) expect(run(name), name).toMatchObject({ status: 1, stdout: "" });
+  expect(readdirSync(home)).toEqual(["cut", "empty", "file", "gap", "old"]);
+});
+
+test("a restored file follows the umask", { tags: "gate" }, () => {
+  const home = workspace();
+  writeFileSync(join(home, "usual"), "", { mode: 0o644 });
+  restore("bun", "-o", join(home, "out.db"), url);
+  expect(statSync(join(home, "out.db")).mode).toBe(statSync(join(home, "usual")).mode);
+});
+
+test("quolite restore leaves no file behind if the replica is damaged or missing", () => {
+  const home = workspace();
+  const level = join(home, "replica/ltx/9");
+  mkdirSync(level, { recursive: true });
+  const file = readFileSync(join(replicas, name, "ltx/9", `0000000000000001-${newest}.ltx`));
+  file.writeUInt8(file.readUInt8(300) ^ 1, 300);
+  writeFileSync(join(level, `0000000000000001-${newest}.ltx`), file);
+  const damaged = restore("node", "-o", join(home, "out.db"), `file://${home}/replica`);
+  expect(damaged).toMatchObject({
+    status: 1,
+    stderr: expect.stringMatching(/: the file ltx\/9\/.* has a /),
+  });
+  const missing = restore("node", "-o", join(home, "out.db"), `file://${home}/none`);
+  expect(missing).toMatchObject({
+    status: 1,
+    stderr: `fatal: file://${home}/none: no LTX files were found\n`,
+  });
+  expect(restore("node", "-verify", `file://${home}/replica`)).toMatchObject({ status: 1, stderr: damaged.stderr });
+  expect(restore("node", "-verify", `file://${home}/none`)).toMatchObject({ status: 1, stderr: missing.stderr });
+  expect(readdirSync(home)).toEqual(["replica"]);
+});
+
+test.each(runtimesFor("bun"))("verifying a backup: the CronJob's command, on %s", { tags: "gate" }, (runtime) => {
+  const { spec } = parse(readFileSync(join(import.meta.dirname, "../../../deploy/backup-drill.yaml"), "utf8"));
+  const { command }: { command: string[] } = spec.jobTemplate.spec.template.spec.containers[0];
+  expect(command.slice(0, 2)).toEqual(["quolite", "restore"]);
+  expect(restore(runtime, ...command.slice(2, -1), url)).toMatchObject({
+    status: 0,
+    stdout: expect.stringMatching(`state ${newest}.: 4.1 kB, 0 named databases, restore point .*Z, age -?\\d.*s\n$`),
+    stderr: "",
+  });
+});
+
+test("-verify checks both kinds of backup with their named databases, and leaves no file behind", async () => {
+  const [home, scratch] = [workspace(), workspace()];
+  const [plan, folder, replica] = [join(home, "backup.json"), join(home, "backups"), `file://${home}/replica`];
+  const sub = { dir: folder, name: "db.gz" };
+  writeFileSync(plan, JSON.stringify({ type: "file", interval: "200ms", timestamp: true, sub }));
+  const server = await startNode("bun", undefined, ["-auto-backup", plan, "-replicate", replica]);
+  vi.stubEnv("TMPDIR", scratch);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const verify = (source: string) => restore("node", "-verify", source);
+  expect(verify(plan)).toMatchObject({ status: 1, stderr: expect.stringContaining("there is no such backup") });
+  for (const database of ["acme", "zeta"]) {
+    expect((await fetch(`${server.url}/databases/${database}`, { method: "POST" })).ok).toBe(true);
+    await post(server.url, `/db/execute?db=${database}`, ["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]);
+  }
+  const whole = Buffer.from(await (await fetch(`${server.url}/db/backup`)).arrayBuffer());
+  const newestPath = (): string => join(folder, readdirSync(folder).findLast((one) => one.endsWith("_db.gz")) ?? "");
+  await eventually(() => expect(gunzipSync(readFileSync(newestPath())).equals(whole)).toBe(true));
+  await server.end("SIGTERM");
+  for (const source of [plan, replica])
+    expect(verify(source)).toMatchObject({
+      status: 0,
+      stdout: expect.stringMatching(/^verified .*, 2 named databases, restore point .*Z, age \d+s\n$/),
+    });
+
+  // The rows that hold a named database's pages are intact for SQLite, whatever they contain.
+  const copy = join(home, "copy.db");
+  writeFileSync(copy, whole);
+  const database = new DatabaseSync(copy, { defensive: false });
+  database.exec(`PRAGMA writable_schema=ON;
+    UPDATE sqlite_pages SET data = x'000100086f' WHERE id = (SELECT max(id) FROM sqlite_pages)`);
+  database.close();
+  for (const [bytes, reason] of [
+    [gzipSync(readFileSync(copy)), "in the database zeta: "],
+    [gzipSync(whole).subarray(0, -4), "its gzip data is corrupt or incomplete"],
+    [whole.subarray(0, -100), ""],
+    [Buffer.alloc(0), "the file is shorter than a database header"],
+  ] as const) {
+    writeFileSync(join(folder, "29990101000000_db.gz"), bytes);
+    const stderr = expect.stringContaining(`(29990101000000_db.gz) is damaged: ${reason}`);
+    expect(verify(plan)).toMatchObject({ status: 1, stdout: "", stderr });
+  }
+  expect(verify(copy)).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining("not a valid configuration file of -auto-backup"),
+  });
+  expect(verify(folder)).toMatchObject({ status: 1, stderr: expect.stringContaining("file:///DIR") });
+  expect(readdirSync(scratch).filter((one) => one.startsWith("quolite"))).toEqual([]);
+});
+
+test("restoring a replica into a new cluster: a new node has the state, and keeps its data later", async () => {
+  const folder = join(workspace(), "data");
+  const [, second] = states;
+  const flags = ["-restore-from", url, "-restore-at", second?.[0] ?? ""];
+  const server = await startNode("bun", folder, flags);
+  expect(server.said).toContain(`downloaded the state ${second?.[0]}`);
+  expect(server.said).not.toContain("may lack its newest changes");
+  await post(server.url, "/db/execute", ["CREATE TABLE more (a)"]);
+  await server.end("SIGKILL");
+  const again = await startNode("bun", folder, flags);
+  expect(await post(again.url, "/db/query", ["SELECT count(*) FROM more"])).toContain('"values":[[0]]');
+  expect(again.said).toContain("restore-from requested, but this node has data already: skipped");
+});
+
+test("after the loss of all nodes a new cluster has every shipped write, and goes on with the replica", async () => {
+  const home = workspace();
+  const replica = `file://${home}/replica`;
+  const shipping = ["-replicate", replica, "-replicate-interval", "100ms"];
+  const first = await startNode("bun", join(home, "first"), shipping);
+  await post(first.url, "/db/execute", ["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]);
+  await eventually(() => expect(readdirSync(join(home, "replica/ltx/9"))).toEqual([expect.stringMatching(/\.ltx$/)]));
+  await first.end("SIGTERM");
+  // Otherwise the new cluster waits for a minute, as the first one may still be there.
+  const past = new Date(Date.now() - 120_000);
+  for (const path of ltxFiles(join(home, "replica"))) utimesSync(path, past, past);
+  const second = await startNode("bun", join(home, "second"), [...shipping, "-restore-from", replica]);
+  await post(second.url, "/db/execute", ["INSERT INTO t VALUES (2)"]);
+  const { stdout: before } = restore("node", "-list", replica);
+  await second.end("SIGTERM");
+  const output = join(home, "out.db");
+  expect(restore("node", "-o", output, replica).status).toBe(0);
+  const database = new DatabaseSync(output);
+  expect(database.prepare("SELECT group_concat(a) AS all_rows FROM t").get()).toEqual({ all_rows: "1,2" });
+  database.close();
+  expect(restore("node", "-list", replica).stdout).toContain(before.trimEnd().split("\n").at(1));
+  // The new cluster has shipped its changes alone, and not the whole database.
+  expect(readdirSync(join(home, "replica/ltx/9"))).toHaveLength(1);
+});
+
+test("three new nodes found one cluster with a replica", async () => {
+  const cluster = await idleCluster(threeNodes, ["-restore-from", url]);
+  const join = cluster.nodes.map(({ raftAddress }) => raftAddress).join(",");
+  await Promise.all(cluster.nodes.map((node) => node.start(["-bootstrap-expect=3", "-join", join])));
+  for (const node of cluster.nodes)
+    await eventually(async () => expect(await numberOf(node, "SELECT count(*) FROM t", "?level=none")).toBe(21));
+});
+
+test("a replica that can't be restored ends the start", async () => {
+  const folder = join(workspace(), "data");
+  for (const [flags, reason] of [
+    [["-restore-from", "file:///none"], "failed to preload restore-from data: file:///none: no LTX files were found"],
+    [["-restore-from", "x://y"], "failed to open the replica of -restore-from: the URL must be "],
+    [["-restore-from", url, "-restore-at", "now"], "of -restore-from: expected a time like "],
+  ] as const) {
+    const server = await ServerProcess.launch({ runtime: "bun", folder, flags });
+    expect(await server.ended).toBe(1);
+    expect(server.said).toContain(reason);
+  }
+});

@@ -1,0 +1,197 @@
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { z } from "zod";
+import { freePort } from "../../support/free-port.ts";
+import { startNode, workspace } from "../../support/node-fixture.ts";
+import { commandFor } from "../../support/server-process.ts";
+import { runtimesFor } from "../../support/tier.ts";
+
+const script = `CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT, big INTEGER)
+INSERT INTO foo(name, big) VALUES('bolt', 9007199254740993), (NULL, -1)
+SELECT * FROM foo
+.mode csv
+INSERT INTO foo(name) VALUES(
+  'two lines'
+)
+SELECT id, big FROM foo
+SELECT * FROM nowhere
+.mode xml
+.ready
+.tables
+.backup backup.sqlite
+.dump dump.sql foo
+DELETE FROM foo
+  WHERE id = 99
+.tabels
+DROP TABLE foo
+.restore dump.sql
+.output out.csv
+SELECT count(*) FROM foo
+.output
+.read more.sql
+exit
+`;
+
+/** Returns the command that starts the program under the name `rqlite`. */
+function rqliteIn(home: string, runtime: "node" | "bun" | "deno"): readonly string[] {
+  const command = commandFor(runtime, `src/runtime/${runtime}/main.ts`);
+  const [program, link] = [command.at(-1) ?? "", join(home, command.length === 1 ? "rqlite" : "rqlite.mjs")];
+  if (command.length === 1) symlinkSync(program, link);
+  else writeFileSync(link, `import ${JSON.stringify(program)};\n`);
+  return [...command.slice(0, -1), link];
+}
+
+describe.each(runtimesFor("node"))("the shell on %s", (runtime) => {
+  test("answers a script as rqlite's does", { tags: "gate" }, async () => {
+    const { port } = await startNode("node");
+    const home = workspace();
+    writeFileSync(join(home, "more.sql"), "-- a comment\n\nSELECT 1 AS one\nDELETE FROM foo\nWHERE id = 1;\n");
+    const [program = "", ...args] = rqliteIn(home, runtime);
+    // The first host is down.
+    const hosts = ["-p", String(await freePort()), "-a", `127.0.0.1:${port}`];
+    const ran = spawnSync(program, [...args, ...hosts], { cwd: home, input: script, encoding: "utf8" });
+    writeFileSync(join(home, "usual"), "", { mode: 0o644 });
+    for (const name of ["backup.sqlite", "dump.sql", "out.csv"])
+      expect(statSync(join(home, name)).mode, `${name} follows the umask`).toBe(statSync(join(home, "usual")).mode);
+    const prompt = `127.0.0.1:${port}> `;
+    expect(ran.stderr).toMatch(/^\[client\] \S+ host '127\.0\.0\.1:\d+' is unavailable .*\n$/);
+    expect(ran.stdout.split(prompt)).toEqual([
+      expect.stringMatching(
+        /^Welcome to the rqlite CLI\.\nEnter "\.help" for usage hints\.\nConnected to http:\/\/127\.0\.0\.1:\d+ running version v\S+\n$/,
+      ),
+      "0 row affected\n",
+      "2 rows affected\n",
+      [
+        "+----+-------+------------------+",
+        "| id | name  | big              |",
+        "+----+-------+------------------+",
+        "| 1  | bolt  | 9007199254740993 |",
+        "+----+-------+------------------+",
+        "| 2  | <nil> | -1               |",
+        "+----+-------+------------------+",
+        "",
+      ].join("\n"),
+      "",
+      "1 row affected\n",
+      "id,big\n1,9007199254740993\n2,-1\n3,NULL\n",
+      "Error: no such table: nowhere\n",
+      "ERR! invalid mode 'xml'. Use 'column', 'csv', 'json', or 'line'\n",
+      "ready\n",
+      "name\nfoo\n",
+      "backup file written successfully\n",
+      "SQL text file written successfully\n",
+      "0 row affected\n",
+      "ERR! there is no command .tabels; did you mean .tables?\n",
+      expect.stringMatching(/^\d+ rows? affected\n$/),
+      expect.stringMatching(/^last inserted ID: 3\nrows affected: 1\nDatabase restored successfully\.\n$/),
+      "",
+      "",
+      "",
+      "one\n1\n1 row affected\n",
+      "bye~\n",
+    ]);
+    expect(ran.status).toBe(0);
+    expect(readFileSync(join(home, "out.csv"), "utf8")).toBe("count(*)\n3\n");
+    expect(readFileSync(join(home, "backup.sqlite")).subarray(0, 15).toString()).toBe("SQLite format 3");
+  });
+});
+
+test.each(runtimesFor("bun"))("on %s, a pipe gets all, and ends the shell when it closes", async (runtime) => {
+  const { port } = await startNode("node");
+  const shell = `${commandFor(runtime, `src/runtime/${runtime}/main.ts`).join(" ")} sql -p ${port}`;
+  const pipe = (line: string) => spawnSync("sh", ["-c", line], { encoding: "utf8", timeout: 60_000 });
+  // A person may read for longer than a node waits for a reader of its log.
+  const slow = pipe(`echo "SELECT hex(zeroblob(200000))" | ${shell} | { read -r line; sleep 2; tr -dc 0 | wc -c; }`);
+  expect(slow.stdout).toMatch(/^ *4\d{5}\n$/);
+  expect(pipe(`yes "SELECT 1" | ${shell} | head -n 1`)).toMatchObject({
+    status: 0,
+    stdout: "+---+\n",
+  });
+  const file = join(workspace(), "pets.csv");
+  writeFileSync(file, "name;weight\nRex;12,5\n");
+  // The input stays for the next command.
+  expect(
+    pipe(`echo rest | { ${shell} ".import ${file}" "SELECT * FROM pets" "SELECT no"; echo $?; cat; }`).stdout,
+  ).toBe("1|Rex|12.5\n1\nrest\n");
+});
+
+test("without a node it says so, and ends with 0 as rqlite's does", async () => {
+  const [program = "", ...args] = commandFor("node", "src/runtime/node/main.ts");
+  const ran = spawnSync(program, [...args, "sql", "-p", String(await freePort())], { input: "", encoding: "utf8" });
+  expect([ran.status, ran.stdout]).toEqual([0, "ERR! no host available to perform the request\n"]);
+  expect(ran.stderr).toMatch(/; name a running node with -H and -p, or start one\n$/);
+});
+
+test(".sysdump writes what each node tells, and which do not answer", async () => {
+  const silent = `http://127.0.0.1:${await freePort()}`;
+  const server = createServer((request, response) => {
+    const own = `http://${request.headers.host}`;
+    const nodes = { nodes: [{ api_addr: silent }, { api_addr: own }] };
+    response.end(request.url?.startsWith("/nodes?nonvoters") ? JSON.stringify(nodes) : `answer to ${request.url}`);
+  });
+  server.listen(0, "127.0.0.1");
+  await once(server, "listening");
+  onTestFinished(() => void server.close());
+  const { port } = z.object({ port: z.number() }).parse(server.address());
+  const home = workspace();
+  const [program = "", ...args] = commandFor("node", "src/runtime/node/main.ts");
+  const shell = spawn(program, [...args, "sql", "-p", String(port)], {
+    cwd: home,
+    stdio: ["pipe", "ignore", "ignore"],
+  });
+  shell.stdin.end(".sysdump out.txt\n");
+  await once(shell, "exit");
+  const part = (url: string, path: string, status: string, text: string): string =>
+    `\n${"=".repeat(41)}\nURL: ${url}/${path}\nStatus: ${status}\n\n${text}\n`;
+  const paths = ["status?pretty", "nodes?pretty", "readyz", "debug/vars"];
+  const refused = `dial tcp ${silent.slice("http://".length)}: connect: connection refused`;
+  expect(readFileSync(join(home, "out.txt"), "utf8")).toBe(
+    [
+      ...paths.map((path) => part(silent, path, refused, "")),
+      ...paths.map((path) => part(`http://127.0.0.1:${port}`, path, "200 OK", `answer to /${path}`)),
+    ].join(""),
+  );
+});
+
+test(".read runs dumps and transactions as one connection would", async () => {
+  const home = workspace();
+  const { port } = await startNode("node", join(home, "data"), ["-fk"]);
+  const files = {
+    "dump.sql": `PRAGMA foreign_keys=OFF;BEGIN TRANSACTION;CREATE TABLE child(
+  p NOT NULL REFERENCES parent(id) -- it's a key;
+);
+${"INSERT INTO child VALUES(1);\n".repeat(3000)}CREATE TABLE parent(id INTEGER PRIMARY KEY);
+CREATE TRIGGER t AFTER UPDATE ON parent BEGIN
+  SELECT CASE WHEN new.id < 0 THEN RAISE(ABORT, 'negative; END;') END;
+END; -- of the trigger
+INSERT INTO parent VALUES(1);
+COMMIT;`,
+    "writes.sql": "INSERT INTO child VALUES(9)\nINSERT INTO parent VALUES(2)\nBEGIN;\nDELETE FROM child;\n",
+  };
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(home, name), text);
+  const undone = "The transaction was rolled back.\n";
+  const lines = [
+    [".mode csv", ""],
+    [".read dump.sql", "0 row affected\n1 row affected\n"],
+    [
+      ".read writes.sql",
+      "Error: FOREIGN KEY constraint failed\n1 row affected\nError: the transaction has no COMMIT: nothing of it was run\n",
+    ],
+    ["BEGIN; DELETE FROM child; UPDATE parent SET id = -id; COMMIT;", `Error: negative; END;\n${undone}`],
+    ["BEGIN; INSERT INTO child VALUES(2); SELECT count(*) n FROM child; COMMIT", "1 row affected\nn\n3001\n"],
+    ["SAVEPOINT a\nDELETE FROM child\nROLLBACK", expect.stringContaining(undone)],
+    [
+      `.read ${join(import.meta.dirname, "../../fixtures/sqlite3-dumps/3.53.4.sql")}`,
+      expect.not.stringMatching(/err/i),
+    ],
+    ["SELECT count(*) n FROM child; SELECT count(*) > 0 n FROM words", "n\n3001\nn\n1\n"],
+  ];
+  const [program = "", ...args] = rqliteIn(home, "node");
+  const input = lines.map(([line]) => `${line}\n`).join("");
+  const ran = spawnSync(program, [...args, "-p", String(port)], { cwd: home, input, encoding: "utf8" });
+  expect(ran.stdout.split(`127.0.0.1:${port}> `).slice(1, -1)).toEqual(lines.map(([, printed]) => printed));
+});

@@ -1,0 +1,96 @@
+// @module-tag gate
+/** Tokens in quolite's own clients. */
+import { spawnSync } from "node:child_process";
+import { Readable } from "node:stream";
+import { expect, onTestFinished, test } from "vitest";
+import type { Database } from "../../../src/core/client/mod.ts";
+import { adminSecret, keyFile } from "../../support/fixed-key.ts";
+import { startNode } from "../../support/node-fixture.ts";
+import { open } from "../../support/packaged-library.ts";
+import { commandFor } from "../../support/server-process.ts";
+import { isFullTier } from "../../support/tier.ts";
+
+const perms = ["query"];
+const failsWith = (code: string, call: Promise<unknown>) => expect(call).rejects.toMatchObject({ code });
+
+async function opened(options: Parameters<typeof open>[0]): Promise<Database> {
+  const db = await open(options);
+  onTestFinished(() => db.close());
+  return db;
+}
+
+async function manage(db: Database): Promise<void> {
+  const acme = await db.databases.create("acme");
+  const { secret, ...shop } = await acme.tokens.create("shop", { perms, expires: "1h" });
+  expect(shop).toEqual({ name: "shop", perms, db: "acme", expires: expect.any(String), subject: null });
+  const pod = await db.tokens.create("pod@k8s", { perms, subject: "system:pod" });
+  expect(await Readable.from(db.tokens.list()).toArray()).toEqual([pod, shop]);
+  expect(await Readable.from(acme.tokens.list()).toArray()).toEqual([shop]);
+  await failsWith("TOKEN_EXISTS", db.tokens.create("shop", { perms }));
+  await failsWith("NO_SUCH_DATABASE", db.tokens.create("other", { perms, db: "missing" }));
+  await failsWith("ARGS_INVALID", db.tokens.create("other", { perms, expiry: "1h" } as never));
+  for (const name of [undefined as never, "", "shop?x", secret]) await failsWith("ARGS_INVALID", db.tokens.drop(name));
+  const read = () => db.fetch("/db/query?q=SELECT+1", { headers: { Authorization: `Bearer ${secret}` } });
+  expect((await read()).status).toBe(200);
+  await failsWith("NO_SUCH_TOKEN", acme.tokens.drop("pod@k8s"));
+  await acme.tokens.drop("shop");
+  await expect.poll(async () => (await read()).status, { timeout: 10_000 }).toBe(401);
+  await failsWith("NO_SUCH_TOKEN", db.tokens.drop("shop"));
+}
+
+test("the embedded library manages tokens, and logs the changes", async () => {
+  const lines: string[] = [];
+  const db = await opened({ memory: true, clusterKey: keyFile, log: (line) => lines.push(line) });
+  await manage(db);
+  for (const line of [
+    "create database acme outcome=ok",
+    "drop token shop outcome=ok",
+    "drop token REDACTED outcome=error",
+  ])
+    expect(lines).toContain(`[audit] this process ${line}`);
+});
+
+if (isFullTier)
+  test("the library lists more than a page of tokens", async () => {
+    const db = await opened({ memory: true, clusterKey: keyFile });
+    await Promise.all(Array.from({ length: 1_001 }, (_, at) => db.tokens.create(`t${at}`, { perms })));
+    expect(await Readable.from(db.tokens.list()).toArray()).toHaveLength(1_001);
+  });
+
+test("the remote library manages tokens, and the log names a token that withdraws itself", async () => {
+  const server = await startNode("bun", undefined, ["-cluster-key", keyFile, "-http-log"]);
+  const db = await opened({ url: server.url, auth: adminSecret });
+  await manage(db);
+  const holder = async (name: string, permission: string): Promise<Database> =>
+    opened({ url: server.url, auth: (await db.tokens.create(name, { perms: [permission] })).secret });
+  await failsWith("UNAUTHORIZED", (await holder("reader", "query")).tokens.drop("reader"));
+  await (await holder("ops", "all")).tokens.drop("ops");
+  await expect.poll(() => server.said).toMatch(/\[audit\] .* DELETE \/tokens\/ops 200 \S+ user=ops outcome=ok/);
+  expect(server.said).toMatch(/\[audit\] .* POST \/tokens\/ops 201 \S+ user=admin outcome=ok/);
+  expect(server.said + (await (await db.fetch("/status")).text())).not.toMatch(/ql[a-z]_[0-9a-f]/);
+});
+
+test("the shell logs in with QUOLITE_TOKEN, and manages tokens", async () => {
+  const { url } = await startNode("bun", undefined, ["-cluster-key", keyFile]);
+  await (await opened({ url, auth: adminSecret })).databases.create("acme");
+  const [program = "", ...args] = commandFor("bun", "src/runtime/bun/main.ts");
+  const shell = (token: string, ...lines: readonly string[]): string => {
+    const env = { ...process.env, QUOLITE_TOKEN: token };
+    const ran = spawnSync(program, [...args, "sql", "-p", new URL(url).port, ...lines], { env, encoding: "utf8" });
+    return ran.stdout + ran.stderr;
+  };
+  const secret = shell(
+    adminSecret,
+    ".tokens create pod ui subject=a=b",
+    ".use acme",
+    ".tokens create shop query,execute expires=1h",
+  );
+  expect(secret).toMatch(/^qlt_[0-9a-f]{32,}\n$/);
+  expect(shell(secret, "SELECT 6 * 7", ".tokens")).toMatch(/42.*401 Unauthorized/s);
+  expect(shell(adminSecret, ".use acme", ".tokens drop pod")).toContain("no such token: pod in the database acme");
+  expect(
+    shell(adminSecret, ".tokens list acme", ".tokens drop shop", ".tokens", ".tokens create x query acme"),
+  ).toMatch(/^shop +query,execute db=acme expires=\S+Z\npod +ui subject=a=b\n.*usage: \.tokens/);
+  expect(shell(adminSecret, "-u", "nobody:wrong", "SELECT 1")).toMatch(/unauthorized/i);
+  expect(shell("a\nb", "SELECT 1")).toContain("must be a single line");
+});

@@ -1,0 +1,17 @@
+import { expect, test } from "vitest";
+import { nodeTargets } from "../../stress/fuzz/node-targets.ts";
+import { NodeUnderFire } from "../../stress/fuzz/node-under-fire.ts";
+import { fuzz } from "../../stress/fuzz/run.ts";
+import { runtimesFor } from "../../support/tier.ts";
+
+test.each(runtimesFor("deno"))("hostile clients and peers leave a node on %s as it was", async (runtime) => {
+  const node = await NodeUnderFire.start(runtime);
+  try {
+    for (const make of nodeTargets) {
+      expect((await fuzz(make(node), 1, { inputs: 80, budgetMs: 20_000 })).failure).toBeNull();
+      expect(await node.settled()).toBeNull();
+    }
+  } finally {
+    expect(await node.end()).toBeNull();
+  }
+});

@@ -1,0 +1,86 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { eventually } from "../../support/cluster-fixture.ts";
+import { post, startNode, workspace } from "../../support/node-fixture.ts";
+import type { ServerProcess } from "../../support/server-process.ts";
+import { runtimesFor } from "../../support/tier.ts";
+import { restore } from "./restore-command.ts";
+
+const statusOf = async ({ url }: ServerProcess) =>
+  (await (await fetch(`${url}/status?key=replication`)).json()) as Record<string, unknown>;
+const metricsOf = async ({ url }: ServerProcess) => (await fetch(`${url}/metrics`)).text();
+
+async function insert(server: ServerProcess, value: string): Promise<void> {
+  const statements = ["CREATE TABLE IF NOT EXISTS t (a)", ["INSERT INTO t VALUES (?)", value]];
+  expect(await post(server.url, "/db/execute?transaction", statements)).not.toContain("error");
+}
+
+const shipped = (server: ServerProcess): Promise<void> =>
+  eventually(async () => {
+    const status = await statusOf(server);
+    expect([status.shipping, status.lacks_since]).toEqual([true, undefined]);
+  });
+
+/** Starts the first node of a replica, and returns the flags of its successors. */
+async function startOwner() {
+  const replica = `file://${workspace()}/replica`;
+  const owner = await startNode("bun", undefined, ["-replicate", replica]);
+  await insert(owner, "first-row");
+  await shipped(owner);
+  const has = (value: string): boolean => {
+    const output = join(workspace(), "out.db");
+    expect(restore("bun", "-o", output, replica).status).toBe(0);
+    return readFileSync(output).includes(value);
+  };
+  return { owner, has, flags: ["-restore-from", replica, "-replicate", replica] };
+}
+
+test.each(runtimesFor("deno"))(
+  "a container without a volume: each node ships from its first write on, however the last one ended, on %s",
+  { tags: "gate" },
+  async (runtime) => {
+    const { owner, flags } = await startOwner();
+    let server = owner;
+    for (const signal of ["SIGTERM", "SIGKILL"] as const) {
+      await server.end(signal);
+      server = await startNode(runtime, undefined, flags);
+      expect(await statusOf(server)).toMatchObject({ shipping: true });
+      expect(server.said.includes("may still be running")).toBe(signal === "SIGKILL");
+      expect(server.said).not.toContain("without the last changes");
+      await insert(server, `after ${signal}`);
+      await shipped(server);
+    }
+    expect(await server.end("SIGTERM")).toBe(0);
+    const { url } = await startNode(runtime, undefined, flags);
+    expect(await post(url, "/db/query", ["SELECT a FROM t"])).toContain(
+      '[["first-row"],["after SIGTERM"],["after SIGKILL"]]',
+    );
+  },
+);
+
+test("in an overlapping deployment, the new node ships its writes once the old one stops", {
+  tags: "gate",
+}, async () => {
+  const { owner, has, flags } = await startOwner();
+  const next = await startNode("bun", undefined, flags);
+  await insert(next, "second-row");
+  expect(await Promise.all([next.end("SIGTERM"), owner.end("SIGTERM")])).toEqual([0, 0]);
+  expect(has("second-row")).toBe(true);
+});
+
+test("a drill beside a running owner reports that it can't ship, and exits with 1 if it has changes", {
+  tags: "gate",
+}, async () => {
+  const { owner, has, flags } = await startOwner();
+  const [reader, drill] = await Promise.all([startNode("bun", undefined, flags), startNode("bun", undefined, flags)]);
+  await insert(drill, "drill-row");
+  await eventually(async () => expect((await statusOf(drill)).error).toContain("is still running"));
+  expect(await metricsOf(drill)).toMatch(/^quolite_shipping_stopped 1$/m);
+  expect(await metricsOf(owner)).toMatch(/^quolite_shipping_stopped 0$/m);
+  expect(await Promise.all([reader.end("SIGTERM"), drill.end("SIGTERM")])).toEqual([0, 1]);
+  expect(drill.said).toMatch(/lacks the changes since .*, and this node stops/);
+  await insert(owner, "owner-row");
+  await shipped(owner);
+  expect([has("owner-row"), has("drill-row")]).toEqual([true, false]);
+});

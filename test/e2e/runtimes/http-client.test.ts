@@ -1,0 +1,41 @@
+// @module-tag gate
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { proxyWarning } from "../../../src/runtime/node/proxy-warning.ts";
+import { Child, runtimes } from "./child.ts";
+import { HttpService, type ServicePorts } from "./http-service.ts";
+import { readVerdicts } from "./verdicts.ts";
+
+const service = new HttpService();
+let ports: ServicePorts;
+beforeAll(async () => {
+  ports = await service.open();
+});
+afterAll(() => service.close());
+
+describe.each(runtimes)("on %s", (runtime) => {
+  test("the port HttpClient", async () => {
+    const child = new Child(runtime, "fixture.ts", [runtime, "http client", JSON.stringify(ports)]);
+    await child.ended;
+    const verdicts = readVerdicts(child.out);
+    for (const { name, error } of verdicts) expect.soft(error, name).toBeNull();
+    expect(verdicts.length).toBeGreaterThan(3);
+  });
+
+  test("idle connections don't keep the process from its end", async () => {
+    const child = new Child(runtime, "http-client-ends.ts", [runtime, `${ports.http}`, `${ports.https}`]);
+    expect(await child.line(1)).toBe("200");
+    const startMs = performance.now();
+    expect(await child.ended, child.error).toBe(0);
+    // The client closes idle connections after 30 seconds.
+    expect(performance.now() - startMs).toBeLessThan(20_000);
+  });
+});
+
+test("a version of Node that can't use the environment's proxy says so", () => {
+  const environment = { HTTP_PROXY: "", https_proxy: "http://ada:secret@proxy.test" };
+  expect(proxyWarning(environment, new Set())).toBe(
+    "https_proxy is ignored, and quolite connects directly: proxies need Node 22.21, 24.5 or newer",
+  );
+  expect(proxyWarning(environment, process.allowedNodeEnvironmentFlags)).toBeNull();
+  expect(proxyWarning({ HTTP_PROXY: "" }, new Set())).toBeNull();
+});

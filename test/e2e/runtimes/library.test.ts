@@ -1,0 +1,26 @@
+// @module-tag gate
+import { test } from "vitest";
+import { runtimesFor, usesOldestRuntimes } from "../../support/tier.ts";
+import { Child, runtimes } from "./child.ts";
+import { readVerdicts } from "./verdicts.ts";
+
+/** `node --watch` sets this variable. Node's threads then post messages of their own. */
+const watched = ["env", "WATCH_REPORT_DEPENDENCIES=1"];
+
+// The bodies are `library-cases.ts`, `live-cases.ts` and `remote-cases.ts`; they run inside each runtime.
+test.concurrent.for([
+  ...runtimes.map((runtime) => ({ runtime, place: "embedded", count: 29 })),
+  ...runtimesFor("node").map((runtime) => ({ runtime, place: "remote", count: 26 })),
+])(
+  "a program on $runtime whose database is $place, which ends by itself",
+  async ({ runtime, place, count }, { expect, skip }) => {
+    // Some cases need what Deno 2.5 lacks: the event `exit` of a worker, and a `node:http` that can break a connection.
+    skip(runtime === "deno" && usesOldestRuntimes);
+    const child = new Child(runtime, "library-fixture.ts", [runtime, place], watched);
+    const code = await child.ended;
+    const verdicts = readVerdicts(child.out);
+    for (const { name, error } of verdicts) expect.soft(error, name).toBeNull();
+    expect(code, child.error).toBe(0);
+    expect(verdicts.length).toBe(count);
+  },
+);

@@ -1,0 +1,16 @@
+/** Nodes inside a program of somebody else: `node|bun|deno nodes-fixture.ts RUNTIME`; prints the verdicts and ends by itself. */
+import { mkdtempSync, rmSync, writeSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { portsOf } from "../../support/packaged.ts";
+import { nodesCases } from "./nodes-cases.ts";
+import { judge } from "./verdicts.ts";
+
+const [runtime = ""] = process.argv.slice(2);
+const ports = await portsOf(runtime);
+const home = mkdtempSync(join(tmpdir(), "quolite-nodes-"));
+const verdicts = await judge(nodesCases(ports, home));
+rmSync(home, { recursive: true, force: true });
+writeSync(1, `${JSON.stringify(verdicts)}\n`);
+// Nodes that a failed case has left open would keep the process.
+if (verdicts.some(({ error }) => error !== null)) process.exit(1);

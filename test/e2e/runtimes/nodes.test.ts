@@ -1,0 +1,19 @@
+// @module-tag gate
+
+import { test } from "vitest";
+import { runtimesFor } from "../../support/tier.ts";
+import { Child } from "./child.ts";
+import { readVerdicts } from "./verdicts.ts";
+
+// The bodies are `nodes-cases.ts`; they run inside each runtime.
+test.concurrent.for(runtimesFor("bun"))(
+  "nodes inside a program on %s, which ends by itself",
+  async (runtime, { expect }) => {
+    const child = new Child(runtime, "nodes-fixture.ts", [runtime]);
+    const code = await child.ended;
+    const verdicts = readVerdicts(child.out);
+    for (const { name, error } of verdicts) expect.soft(error, name).toBeNull();
+    expect(code, child.error).toBe(0);
+    expect(verdicts.length).toBe(10);
+  },
+);

@@ -1,0 +1,108 @@
+// @module-tag gate
+/** The corpus gets the answers that each release gave. `scripts/check/record-corpus.ts` has recorded them. */
+import { readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { describe, expect, test } from "vitest";
+import type { Api } from "../../../src/core/api/http/mod.ts";
+
+import { knownNames } from "../../../src/core/api/http/parameters.ts";
+import { Targets } from "../../../src/core/api/http/target.ts";
+import { routeTable } from "../../../src/core/api/routes/route-table.ts";
+import { commandFor } from "../../support/server-process.ts";
+import { runtimesFor } from "../../support/tier.ts";
+import { type Answer, readAnswers } from "./corpus/answers.ts";
+import { apiCases, followerCases } from "./corpus/http-cases.ts";
+import { keyCases } from "./corpus/key-cases.ts";
+import { libsqlCases } from "./corpus/libsql-cases.ts";
+import { answersOf, partNames } from "./corpus/parts.ts";
+import { retryCases } from "./corpus/retry-cases.ts";
+import { userCases } from "./corpus/user-cases.ts";
+import { lastVersion, type Version, versions } from "./releases.ts";
+
+const read = (path: string): string => readFileSync(join(import.meta.dirname, path), "utf8");
+
+const differences = read("corpus/differences.txt")
+  .split("\n")
+  .filter((line) => line !== "" && !line.startsWith("#"))
+  .flatMap((line) => {
+    const [releases = "", part = "", name = "", today = "", reason = ""] = line.split(" | ");
+    return releases.split(" ").map((release) => {
+      const version = versions.find((known) => known === release) ?? expect.unreachable(`unknown release in ${line}`);
+      return { version, part, name, today, reason };
+    });
+  });
+
+/** Leaves out the error code for the releases that had none, so that not every error is a difference from them. */
+const linesFor = (version: Version, { lines }: Answer): readonly string[] =>
+  version === "0.1.0" || version === "0.2.0" ? lines.filter((line) => !line.startsWith("x-quolite-error: ")) : lines;
+
+/** Expects the recorded answer, or its listed differences. In an answer that may grow, each of those stands for one lost line. */
+function expectRecorded(
+  { name, lines, mayGrow }: Answer,
+  recorded: readonly string[],
+  listed: readonly string[],
+): void {
+  for (const today of listed) expect.soft(lines.join("\n"), name).toContain(today);
+  if (mayGrow) {
+    const lost = recorded.filter((line) => !lines.includes(line));
+    expect.soft(lost.length, `${name} has lost ${JSON.stringify(lost)}`).toBe(listed.length);
+  } else if (listed.length === 0) expect.soft(lines, name).toEqual(recorded);
+  else expect.soft(lines, `${name} is listed, but no longer differs`).not.toEqual(recorded);
+}
+
+describe.each(runtimesFor("node"))("on %s", (name) => {
+  test.each(partNames)("the part %s gets the answers of each release", async (part) => {
+    const answers = await answersOf(part, {
+      program: commandFor(name, `src/runtime/${name}/main.ts`),
+      runtime: commandFor(name, "").slice(0, -1),
+      packageFolder: dirname(process.env.QUOLITE_NODE_PROGRAM ?? ""),
+    });
+    expect(
+      answers.map(({ name }) => name),
+      "the cases have changed, so record them again",
+    ).toEqual([...readAnswers(lastVersion, part).keys()]);
+    for (const version of versions) {
+      const listed = differences.filter((difference) => difference.version === version && difference.part === part);
+      for (const [name, recorded] of readAnswers(version, part)) {
+        const answer = answers.find((answer) => answer.name === name) ?? expect.unreachable(`the case ${name} is gone`);
+        expectRecorded(
+          { ...answer, name: `${name} (against ${version})`, lines: linesFor(version, answer) },
+          recorded,
+          listed.filter((difference) => difference.name === name).map(({ today }) => today),
+        );
+      }
+    }
+  });
+});
+
+test.each(differences)(
+  "the difference from $version in $name has a case, and stands in the changelog",
+  ({ version, part, name, today, reason }) => {
+    const [sinceRelease = ""] = read("../../../CHANGELOG.md").split(`\n## ${version} `);
+    expect([...readAnswers(version, part).keys()]).toContain(name);
+    expect([today, reason]).not.toContain("");
+    expect(sinceRelease.replace(/\s+/g, " ")).toContain(reason);
+  },
+);
+
+const cases = [...apiCases, ...followerCases, ...libsqlCases, ...userCases, ...keyCases, ...retryCases];
+
+test("every route has a case for each of its methods", () => {
+  const table = routeTable({} as Api);
+  const fits = (route: string, path: string) =>
+    path.endsWith("/*") ? route.startsWith(path.slice(0, -1)) : route === path;
+  const covered = cases.flatMap(({ method, path }) => {
+    const { route } = new Targets().read(`http://localhost${path}`);
+    const found = Object.keys(table).find((known) => fits(route, known));
+    return [`${method} ${found}`, `* ${found}`];
+  });
+  const routes = Object.entries(table).flatMap(([path, methods]) =>
+    Object.keys(methods).map((method) => `${method} ${path}`),
+  );
+  expect(routes.filter((route) => !covered.includes(route))).toEqual([]);
+});
+
+test("every parameter has a case", () => {
+  const used = cases.flatMap(({ path }) => [...new URL(path, "http://localhost").searchParams.keys()]);
+  expect(knownNames.filter((name) => !used.includes(name))).toEqual([]);
+});

@@ -1,0 +1,178 @@
+// @module-tag gate
+/** Data folders that earlier releases wrote open whole in this one. `scripts/check/save-data-folders.ts` made them. */
+import { createHash } from "node:crypto";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { z } from "zod";
+import { ask, eventually, execute, numberOf, query, write } from "../../support/cluster-fixture.ts";
+import { clusterKey } from "../../support/cluster-key.ts";
+import { MemberProcess } from "../../support/cluster-process.ts";
+import { workspace } from "../../support/node-fixture.ts";
+import type { RuntimeName } from "../../support/server-process.ts";
+import { runtimesFor } from "../../support/tier.ts";
+import { releaseCommits } from "./releases.ts";
+import { savedFolders, unpack } from "./saved-directories.ts";
+
+const texts = z.record(z.string(), z.string());
+const Databases = z.object({ list: z.array(z.unknown()), ordersSql: z.string(), orders: texts });
+const Held = z.object({
+  writes: z.array(z.object({ path: z.string(), headers: texts, body: z.unknown(), answer: z.string() })).nonempty(),
+  leases: z.array(z.object({ id: z.number(), name: z.string(), query: z.string() })).nonempty(),
+});
+const Content = z.object({
+  contentSql: z.string(),
+  content: texts,
+  databases: Databases.optional(),
+  held: z.record(z.string(), Held).optional(),
+  tokens: z.object({ reader: z.string(), tenant: z.string(), withdrawn: z.string() }).optional(),
+});
+
+const contentOf = (release: string): z.infer<typeof Content> =>
+  Content.parse(JSON.parse(readFileSync(join(savedFolders, release, "content.json"), "utf8")));
+
+const json = { "content-type": "application/json" };
+
+/** Returns the files of a data folder that hold the row of the dropped database. */
+function filesWithSecret({ folder }: MemberProcess): readonly string[] {
+  return readdirSync(folder, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile() && readFileSync(join(entry.parentPath, entry.name)).includes("a dropped secret"))
+    .map(({ name }) => name);
+}
+
+/** Expects the saved named databases, also once the dropped ones are erased, and that each takes new writes. */
+async function expectDatabases(
+  node: MemberProcess,
+  { list, ordersSql, orders }: z.infer<typeof Databases>,
+): Promise<void> {
+  const expectOrders = async (): Promise<void> => {
+    for (const [name, answer] of Object.entries(orders)) {
+      expect((await query(node, ordersSql, `?db=${name}`)).text).toBe(answer);
+      expect((await query(node, "PRAGMA integrity_check", `?db=${name}`)).text).toContain(`[["ok"]]`);
+    }
+  };
+  expect(JSON.parse((await ask(node, "/databases")).text).databases).toEqual(list);
+  await expectOrders();
+  await eventually(async () => expect(await ask(node, "/erase", { method: "POST" })).toMatchObject({ status: 200 }));
+  await eventually(() => expect(filesWithSecret(node)).toEqual([]));
+  await expectOrders();
+  for (const name of Object.keys(orders)) {
+    expect((await execute(node, ["DELETE FROM orders WHERE id = 2"], `?db=${name}`)).text).toContain(
+      '"rows_affected":1',
+    );
+  }
+}
+
+type HeldWrite = z.infer<typeof Held>["writes"][number];
+
+async function repeat(node: MemberProcess, { path, headers, body }: HeldWrite): Promise<string> {
+  return (await ask(node, path, { method: "POST", headers: { ...json, ...headers }, body: JSON.stringify(body) })).text;
+}
+
+/** Expects one row for each saved write. Half of the writes went to each database. */
+async function expectAppliedOnce(node: MemberProcess, writes: readonly HeldWrite[]): Promise<void> {
+  for (const query of ["", "?db=acme"])
+    expect(await numberOf(node, "SELECT count(*) FROM paid", query)).toBe(writes.length / 2);
+}
+
+/** Expects that a repeated write gets its first answer, which has a random number, and that each lease is still held. */
+async function expectHeld(node: MemberProcess, { writes, leases }: z.infer<typeof Held>): Promise<void> {
+  for (const sent of writes) expect(await repeat(node, sent)).toBe(sent.answer);
+  await expectAppliedOnce(node, writes);
+  for (const { id, name, query } of leases) {
+    const grant = () => ask(node, `/db/leases${query}`, { method: "POST", body: JSON.stringify({ ttl: "1s", name }) });
+    expect(await grant()).toMatchObject({ status: 409, text: expect.stringContaining('"holder":"a release"') });
+    for (const method of ["POST", "DELETE"])
+      expect(await ask(node, `/db/leases/${id}${query}`, { method })).toMatchObject({ status: 200 });
+    expect(await grant()).toMatchObject({ status: 201 });
+  }
+}
+
+/** Expects the saved content, a sound database, and that it takes new writes. */
+async function expectWhole(node: MemberProcess, release: string, name: string): Promise<void> {
+  const { contentSql, content, databases, held } = contentOf(release);
+  const { text } = await query(node, contentSql, "?level=strong");
+  const found = JSON.parse(text).results[0].values?.[0]?.[0] ?? text;
+  expect(createHash("sha256").update(found).digest("hex"), found.slice(0, 200)).toBe(content[name]);
+  expect((await query(node, "PRAGMA integrity_check")).text).toContain(`[["ok"]]`);
+  if (databases !== undefined) await expectDatabases(node, databases);
+  if (held !== undefined) await expectHeld(node, Held.parse(held[name]));
+  await write(node, "INSERT INTO item(name) VALUES('by a later release')");
+  expect(await numberOf(node, "SELECT count(*) FROM item")).toBe(221);
+}
+
+async function member(id: string, runtime: RuntimeName, home: string, http?: number): Promise<MemberProcess> {
+  const ports = http === undefined ? {} : { ports: { http, raft: http + 2 } };
+  const node = await MemberProcess.create({ id, runtime, home, ...ports });
+  onTestFinished(() => node.kill());
+  return node;
+}
+
+describe.each(readdirSync(savedFolders))("data folders of %s", (release) => {
+  test.each(["stopped", "killed"].flatMap((id) => runtimesFor("bun").map((runtime) => [id, runtime] as const)))(
+    "a lone node that was %s, on %s",
+    async (id, runtime) => {
+      const home = workspace();
+      unpack(release, id, home);
+      const node = await member(id, runtime, home);
+      await node.start();
+      await expectWhole(node, release, id);
+      await node.stop();
+      await node.start();
+      expect(await numberOf(node, "SELECT count(*) FROM item")).toBe(221);
+    },
+  );
+
+  const { tokens } = contentOf(release);
+  if (tokens !== undefined) {
+    test("a node with a cluster key and tokens", async () => {
+      const home = workspace();
+      unpack(release, "secured", home);
+      writeFileSync(join(home, "cluster.key"), clusterKey);
+      const node = await member("secured", "node", home);
+      await node.start(["-cluster-key", join(home, "cluster.key")]);
+      const send = (secret: string, path: string, sql: string) =>
+        ask(node, path, {
+          method: "POST",
+          headers: { ...json, authorization: `Bearer ${secret}` },
+          body: JSON.stringify([sql]),
+        });
+      const [insert, select] = ["INSERT INTO orders VALUES('milk')", "SELECT item FROM orders"];
+      expect((await send(tokens.tenant, "/db/execute", insert)).text).toContain('"rows_affected":1');
+      expect((await send(tokens.reader, "/db/query?db=acme", select)).text).toContain('[["tea"],["milk"]]');
+      expect((await send(tokens.reader, "/db/execute?db=acme", insert)).status).toBe(401);
+      expect((await send(tokens.withdrawn, "/db/query?db=acme", select)).status).toBe(401);
+    });
+  }
+
+  test("three members, of which the leader was killed", async () => {
+    const home = workspace();
+    const nodes: MemberProcess[] = [];
+    for (const [id, http] of Object.entries({ n1: 19_411, n2: 19_415, n3: 19_419 })) {
+      unpack(release, id, home);
+      nodes.push(await member(id, "node", home, http));
+    }
+    await Promise.all(nodes.map((node) => node.start()));
+    const [first] = nodes;
+    if (first === undefined) throw new Error("a cluster has a first member");
+    await expectWhole(first, release, "cluster");
+    for (const node of nodes) {
+      await eventually(async () => expect(await numberOf(node, "SELECT count(*) FROM item", "?level=none")).toBe(221));
+      expect((await query(node, "PRAGMA integrity_check", "?level=none")).text).toContain(`[["ok"]]`);
+    }
+  });
+});
+
+test("a node of 0.3.0 that has lost the file `receipts` replays the receipts in its log, and applies no write again", async () => {
+  const [release, home] = [releaseCommits["0.3.0"], workspace()];
+  rmSync(join(unpack(release, "killed", home), "receipts"));
+  const node = await member("killed", "node", home);
+  await node.start();
+  const { writes } = Held.parse(contentOf(release).held?.killed);
+  const areReplayed: boolean[] = [];
+  for (const sent of writes.filter(({ body }) => JSON.stringify(body).includes("quolite-at-")))
+    areReplayed.push((await repeat(node, sent)) === sent.answer);
+  // The first two writes came before the checkpoint.
+  expect(areReplayed).toEqual([false, false, true, true]);
+  await expectAppliedOnce(node, writes);
+});

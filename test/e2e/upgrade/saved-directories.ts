@@ -1,0 +1,19 @@
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { gunzipSync } from "node:zlib";
+
+/** Data folders of earlier releases, which `scripts/check/save-data-folders.ts` made. */
+export const savedFolders = join(import.meta.dirname, "../../fixtures/data-folders");
+
+/** Writes the files of a saved folder to `home`, as they were. Returns the folder's path. */
+export function unpack(release: string, id: string, home: string): string {
+  const folder = join(savedFolders, release, id);
+  for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {
+    if (!entry.isFile()) continue;
+    const path = join(entry.parentPath, entry.name);
+    const target = join(home, id, path.slice(folder.length).replace(/\.gz$/, ""));
+    mkdirSync(dirname(target), { recursive: true });
+    writeFileSync(target, gunzipSync(readFileSync(path)));
+  }
+  return join(home, id);
+}

@@ -1,0 +1,85 @@
+/** Writes that wait for the writer get the same answers from 0.2.0 and from this checkout. */
+import { describe, expect, onTestFinished, type TestContext, test } from "vitest";
+import { ask, execute, idleCluster, later, numberOf, write } from "../../support/cluster-fixture.ts";
+import type { MemberProcess } from "../../support/cluster-process.ts";
+import { postOf } from "../../support/node-fixture.ts";
+import { patient } from "../../support/raft-timeouts.ts";
+import { releaseCheckout } from "../../support/release-checkout.ts";
+
+const checkoutFor = releaseCheckout("0.2.0");
+
+const counting = (rows: number): string =>
+  `INSERT INTO t WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT ${rows}) SELECT max(i) FROM c`;
+const written = expect.stringContaining(`"rows_affected":1`);
+
+/** Returns a write that takes about this long. */
+async function writeOf(node: MemberProcess, durationMs: number): Promise<string> {
+  const rows = 1_000_000;
+  let fastestMs = Number.POSITIVE_INFINITY;
+  for (let run = 0; run < 4; run++) {
+    const beganMs = performance.now();
+    await write(node, counting(rows));
+    fastestMs = Math.min(fastestMs, performance.now() - beganMs);
+  }
+  await write(node, "DELETE FROM t");
+  return counting(Math.round((rows * durationMs) / fastestMs));
+}
+
+/** Fills the engine's two groups until the returned function is called, so that the following writes form one group. */
+async function occupy(leader: MemberProcess): Promise<() => void> {
+  const stop = new AbortController();
+  onTestFinished(() => stop.abort());
+  for (let group = 0; group < 2; group++) {
+    ask(leader, "/db/execute", { ...postOf([counting(-1)]), signal: stop.signal }).catch(() => undefined);
+    await later(300);
+  }
+  return () => stop.abort();
+}
+
+describe.for(["0.2.0", "this checkout"])("%s", (version) => {
+  async function start(context: TestContext, count: 1 | 2, applyTimeout: string) {
+    const runtimes = Array<"node">(count).fill("node");
+    const cluster = await idleCluster(runtimes, [...patient, "-raft-apply-timeout", applyTimeout]);
+    const [leader, last] = [cluster.node(1), cluster.node(count)];
+    if (version === "0.2.0") leader.checkout = last.checkout = await checkoutFor(context);
+    await leader.start([]);
+    if (last !== leader) await last.start(["-join", leader.raftAddress]);
+    await write(last, "CREATE TABLE t(x)");
+    return { leader, last };
+  }
+
+  test.for([
+    [7, 1_300],
+    [20, 400],
+  ] as const)("a group of %i writes of %i ms may outlast -raft-apply-timeout", async ([count, durationMs], context) => {
+    const { leader } = await start(context, 1, "5s");
+    const sql = await writeOf(leader, durationMs);
+    const release = await occupy(leader);
+    const answers = Promise.all(Array.from({ length: count }, async () => (await execute(leader, [sql])).text));
+    await later(500);
+    release();
+    expect(await answers).toEqual(Array(count).fill(written));
+    expect(await numberOf(leader, "SELECT count(*) FROM t")).toBe(count);
+  });
+
+  test("a forwarded write may wait for all of its timeout", async (context) => {
+    const { leader, last } = await start(context, 2, "1m");
+    await occupy(leader);
+    for (const timeoutMs of [400, 1_000, 3_000]) {
+      const beganMs = performance.now();
+      await execute(last, ["INSERT INTO t VALUES(1)"], `?timeout=${timeoutMs}ms`);
+      expect(performance.now() - beganMs).toBeGreaterThan(timeoutMs - 5);
+    }
+  });
+
+  test("libSQL's clients get the code FAILED from an overloaded leader", async (context) => {
+    const { leader } = await start(context, 1, "1s");
+    await occupy(leader);
+    const requests = [{ type: "execute", stmt: { sql: "INSERT INTO t VALUES(1)" } }, { type: "close" }];
+    const { status, text } = await ask(leader, "/v2/pipeline", { method: "POST", body: JSON.stringify({ requests }) });
+    expect([status, JSON.parse(text)]).toMatchObject([
+      500,
+      { code: "FAILED", message: "timed out enqueuing operation" },
+    ]);
+  });
+});

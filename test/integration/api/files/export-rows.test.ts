@@ -1,0 +1,74 @@
+/** Tests `/db/query?fmt=` with a whole node in this process. */
+import fc from "fast-check";
+import { afterAll, expect, test } from "vitest";
+import { ResultSplitter } from "../../../../src/core/api/files/result-splitter.ts";
+import { open } from "../../../support/this-runtime.ts";
+
+const db = await open({ memory: true });
+afterAll(() => db.close());
+
+const get = (options: string, sql: string): Promise<Response> =>
+  db.fetch(`/db/query?${options}&q=${encodeURIComponent(sql)}`);
+const shown = async (response: Response): Promise<string> =>
+  `${response.status} ${Buffer.from(await response.arrayBuffer())}`;
+const mixed = `SELECT '=1+1' AS "@a", -2 AS b, 9007199254740993 AS c, 2.0 AS d, NULL AS e, '' AS f, x'00ff' AS g, 'x,"y"' AS b`;
+const counted = (value: string): string =>
+  `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT ${value} AS v, 'ü]' AS t FROM n`;
+
+test("CSV keeps values, and no text is a formula", async () => {
+  const response = await get("fmt=csv&pretty&associative", mixed);
+  expect(response.headers.get("content-type")).toBe("text/csv; charset=utf-8");
+  expect(await shown(response)).toBe(
+    `200 '@a,b,c,d,e,f,g,b\r\n'=1+1,-2,9007199254740993,2.0,,"",x'00ff',"x,""y"""\r\n`,
+  );
+  expect(await shown(await get("fmt=csv&bom", "SELECT 1 AS a WHERE 0"))).toBe("200 \ufeffa\r\n");
+});
+
+test("CSV can have semicolons and decimal commas, and no text is a formula at either separator", async () => {
+  const sql = "SELECT 1.5 AS a, -2 AS b, '1.5' AS c, 'x;=1' AS d, 'x,=1' AS e";
+  expect(await shown(await get("fmt=csv&separator=semicolon&decimal=comma", sql))).toBe(
+    `200 a;b;c;d;e\r\n1,5;-2;1.5;"x;'=1";x,'=1\r\n`,
+  );
+  expect(await shown(await get("fmt=csv&decimal=comma", "SELECT 1.5 AS a, 2 AS b"))).toBe('200 a,b\r\n"1,5",2\r\n');
+  expect(await shown(await get("fmt=csv&separator=x", sql))).toBe("400 separator must be one of comma, semicolon\n");
+});
+
+test("NDJSON has an object on each line, also for a POST with values", async () => {
+  expect(await shown(await get("fmt=ndjson", mixed))).toBe(
+    `200 {"@a":"=1+1","b":-2,"c":9007199254740993,"d":2.0,"e":null,"f":"","g":"AP8=","b_2":"x,\\"y\\""}\n`,
+  );
+  expect(
+    await shown(
+      await db.fetch("/db/query?fmt=ndjson", { method: "POST", body: Buffer.from('[["SELECT ? AS a", 1]]') }),
+    ),
+  ).toBe('200 {"a":1}\n');
+});
+
+test("a long answer comes in pieces, and a late error cuts it off", async () => {
+  const pieces: Uint8Array[] = [];
+  for await (const piece of (await get("fmt=csv", counted("i"))).body ?? []) pieces.push(piece);
+  expect(pieces.length).toBeGreaterThan(1);
+  expect(Buffer.concat(pieces).toString()).toBe(
+    `v,t\r\n${Array.from({ length: 100_000 }, (_, at) => `${at + 1},ü]\r\n`).join("")}`,
+  );
+  await expect((await get("fmt=csv", counted("iif(i = 99999, json('{' || i), i)"))).text()).rejects.toThrow();
+});
+
+test("errors have a status, so that no file holds them as rows", async () => {
+  expect(await shown(await get("fmt=csv", "SELECT * FROM missing"))).toBe("400 no such table: missing\n");
+  const two = await db.fetch("/db/query?fmt=csv", { method: "POST", body: Buffer.from('["SELECT 1", "SELECT 2"]') });
+  expect(await shown(two)).toBe("400 CSV and NDJSON hold the rows of one statement\n");
+});
+
+test("the splitter finds all rows in whatever pieces they come", () => {
+  const text = fc.string({ unit: fc.constantFrom(...'[]{}"\\,a') });
+  const rows = fc.array(fc.array(fc.oneof(text, fc.integer(), fc.record({ blob: text }, { noNullPrototype: true }))));
+  fc.assert(
+    fc.property(fc.array(text), rows, fc.integer({ min: 1, max: 60 }), (columns, values, length) => {
+      const splitter = new ResultSplitter();
+      const pieces = JSON.stringify({ results: [{ columns, values }] }).match(new RegExp(`.{1,${length}}`, "g")) ?? [];
+      expect(pieces.flatMap((piece) => splitter.push(piece))).toEqual(values);
+      expect(splitter.end()).toEqual({ results: [{ columns, values: [] }] });
+    }),
+  );
+});

@@ -1,0 +1,249 @@
+/** Tests `/db/import` with a whole node in this process. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { gzipSync } from "node:zlib";
+import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { TableWriter } from "../../../../src/core/api/files/table-writer.ts";
+import { open } from "../../../support/this-runtime.ts";
+import { workbook } from "../../../support/workbook.ts";
+
+const db = await open({ memory: true, httpBodyMax: 4_000_000 });
+afterAll(() => db.close());
+
+async function post(query: string, body: string | Uint8Array): Promise<string> {
+  const response = await db.fetch(`/db/import?${query}`, { method: "POST", body: Buffer.from(body) });
+  return `${response.status} ${(await response.text()).trim()}`;
+}
+const values = async (sql: string): Promise<unknown[][]> => (await db.query(sql)).map(Object.values);
+const numbered = (count: number): string => Array.from({ length: count }, (_, at) => `${at + 1},name ${at}\n`).join("");
+
+test("a file becomes a table, and the answer tells the guesses", async () => {
+  const file = Buffer.from(
+    "Code;Price;Day;Note\r\n0123;1.234,5;31.01.2026;5 \x80\r\n456;7;01.02.2026;x'00'\r\n",
+    "latin1",
+  );
+  expect(JSON.parse((await post("table=my%20prices", gzipSync(file))).slice(4))).toEqual({
+    table: "my prices",
+    created: true,
+    rows: 2,
+    columns: [
+      { name: "id", type: "INTEGER" },
+      { name: "Code", type: "TEXT" },
+      { name: "Price", type: "REAL" },
+      { name: "Day", type: "TEXT" },
+      { name: "Note", type: "TEXT" },
+    ],
+    warnings: [
+      "This file is not in UTF-8. Check letters such as é and ü.",
+      "Price has numbers such as “1.234,5”, whose grouping marks were removed. (1 value, at line 2)",
+      "Day has dates: 31.01.2026 becomes 2026-01-31. (2 values, the first at line 2)",
+    ],
+  });
+  expect(await values('SELECT * FROM "my prices"')).toEqual([
+    [1, "0123", 1234.5, "2026-01-31", "5 €"],
+    [2, "456", 7, "2026-02-01", "x'00'"],
+  ]);
+});
+
+test("footer=keep stores a last row that looks like a total", async () => {
+  const file = "company,price\nShell,1\nBP,2\nEni,4\nTotal,7\n";
+  expect(await post("table=without_footer", file)).toContain('"rows":3');
+  expect(await post("table=with_footer&footer=keep", file)).toContain('"rows":4');
+});
+
+test("the last line of a long file counts for the types", async () => {
+  await post("table=late", `id,name\n${numbered(20_000)}0123,last\n`);
+  expect(await values("SELECT count(*), min(id), typeof(max(id)) FROM late")).toEqual([[20_001, "0123", "text"]]);
+});
+
+describe("a large file whose request is built from a guess", () => {
+  const start = Array.from({ length: 4000 }, (_, at) => `${at + 1};1,500;01/02/2026;${"x".repeat(120)}\n`).join("");
+  async function drafted(table: string, last: string): Promise<string> {
+    const draft = vi.spyOn(TableWriter.prototype, "draft");
+    onTestFinished(() => draft.mockRestore());
+    const answer = await post(`table=${table}`, `id;size;day;note\n${start}${last}\n`);
+    expect(draft).toHaveBeenCalledOnce();
+    return answer;
+  }
+
+  test.each([
+    ["nothing", "4001;2,5;01/02/2026;x", [1.5, "01/02/2026"]],
+    ["type", "4001;big;01/02/2026;x", ["1,500", "01/02/2026"]],
+    ["mark", "4001;2.5;01/02/2026;x", [1500, "01/02/2026"]],
+    ["dates", "4001;2,5;31/01/2026;x", [1.5, "2026-02-01"]],
+    ["key", "2;2,5;01/02/2026;x", [1.5, "01/02/2026"]],
+  ])("follows what its last line changes: %s", async (name, last, first) => {
+    expect(await drafted(`guessed_${name}`, last)).toMatch(/^200/);
+    expect(await values(`SELECT count(*), min(id), size, day FROM guessed_${name}`)).toEqual([[4001, 1, ...first]]);
+  });
+
+  test("names the line that a table refuses, and stores nothing", async () => {
+    await db.exec("CREATE TABLE guessed(id, size CHECK (size < 9), day, note)");
+    expect(await drafted("guessed", "4001;9,5;01/02/2026;x")).toMatch(/^400 Line 4002: CHECK/);
+    expect(await values("SELECT count(*) FROM guessed")).toEqual([[0]]);
+  });
+});
+
+test("a table that exists gets the columns by name or by order, and its types decide", async () => {
+  await db.exec("CREATE TABLE people(id INTEGER PRIMARY KEY, first_name TEXT NOT NULL, code TEXT, size REAL)");
+  expect(await post("table=PEOPLE", "Size;Code;First Name\n1,5;1,50;\n")).toContain('"created":false,"rows":1');
+  await post("table=people&header=false&separator=:", "Ann:B:n/a\n");
+  await post("table=people", '{"first_name":"Bo","code":7}\n');
+  expect(await values("SELECT * FROM people")).toEqual([
+    [1, "", "1,50", 1.5],
+    [2, "Ann", "B", null],
+    [3, "Bo", "7", null],
+  ]);
+  expect(await post("table=people", "age\n1\n")).toMatch(
+    /^400 people has no column for “age”. Its columns are id, first_name/,
+  );
+});
+
+test("the warnings follow the types of a table that exists", async () => {
+  await db.exec("CREATE TABLE ledger(amount DECIMAL, code INTEGER, day DATE, version TEXT)");
+  const { warnings } = await db.import(
+    "ledger",
+    "amount,code,day,version\n($1.50),007,2026-01-05,1.10\nopen,8,2026-01-06,1.1\n",
+  );
+  expect(warnings).toEqual([
+    "amount is a column of numbers, but has text such as “open”. (1 value, at line 3)",
+    "amount has amounts such as “($1.50)”, whose unit was removed. (1 value, at line 2)",
+    "code has codes such as “007”, whose digits a column of numbers doesn't keep. (1 value, at line 2)",
+  ]);
+  expect(await values("SELECT amount, version FROM ledger")).toEqual([
+    [-1.5, "1.10"],
+    ["open", "1.1"],
+  ]);
+});
+
+test("a line that SQLite refuses is named, and no row stays", async () => {
+  await db.exec("CREATE TABLE strict(id INTEGER PRIMARY KEY, name TEXT)");
+  const file = `id,name\n0,"two\nlines"\n${numbered(10_000)}17,again\n10001,more\n`;
+  expect(await post("table=strict", file)).toBe("400 Line 10004: UNIQUE constraint failed: strict.id");
+  expect(await post("table=strict", "id,name\n1,a\nx,b\n")).toBe("400 Line 3: datatype mismatch");
+  expect(await values("SELECT count(*) FROM strict")).toEqual([[0]]);
+});
+
+test("types replace the guesses for some columns", async () => {
+  await db.import("typed", "a,b,c\n1.50,2,3\n", { types: ["text", undefined, "real"] });
+  expect(await values("SELECT a, typeof(b), typeof(c) FROM typed")).toEqual([["1.50", "integer", "real"]]);
+});
+
+test("skip names the header's line, and columns renames columns or leaves them out", async () => {
+  await db.import("picked", "a,b,c\n\nno,note,sum\n7,x,1.5\n", { skip: 2, columns: ["id", null, "amount"] });
+  await db.import("picked", "title\n2.5,y\n", { skip: 1, header: false, columns: ["amount", null] });
+  expect(await db.query("SELECT * FROM picked")).toEqual([
+    { id: 7, amount: 1.5 },
+    { id: 8, amount: 2.5 },
+  ]);
+});
+
+describe("a file that is larger than a request may be", async () => {
+  const small = await open({ memory: true, httpBodyMax: 100_000 });
+  afterAll(() => small.close());
+  const rows = numbered(10_000);
+  const tables = async (): Promise<unknown[]> =>
+    (await small.query("SELECT name FROM sqlite_schema")).map(({ name }) => name);
+
+  test("gets the types and the encoding that its last line needs, and old waiting tables go", async () => {
+    await small.exec("CREATE TABLE _quolite_import_1700000000000_0123abcd (line)");
+    const file = Buffer.from(`code,name\n${rows}0123,caf\xe9\n`, "latin1");
+    expect(await small.import("big", file)).toMatchObject({ created: true, rows: 10_001 });
+    expect((await small.query("SELECT * FROM big WHERE id % 5000 = 1")).map(Object.values)).toEqual([
+      [1, "1", "name 0"],
+      [5001, "5001", "name 5000"],
+      [10_001, "0123", "café"],
+    ]);
+    expect(await tables()).toEqual(["big"]);
+  });
+
+  test("shows its rows once in the stream of changes, and those of its waiting table never", async () => {
+    const changes = await small.fetch("/db/changes?row_ids_only");
+    await small.import("followed", `id,name\n${numbered(2000)}`);
+    await small.exec("CREATE TABLE last(a)");
+    let text = "";
+    for await (const piece of changes.body ?? []) {
+      text += Buffer.from(piece);
+      if (text.includes("last(a)")) break;
+    }
+    expect(text).toContain("DROP TABLE IF EXISTS _quolite_import_");
+    expect(text.match(/"table":"\w+"/g)).toEqual(Array(2000).fill('"table":"followed"'));
+  });
+
+  test("may be a JSON array on one line, whose objects count as lines", async () => {
+    const json = JSON.stringify(Array.from({ length: 6000 }, (_, at) => ({ id: at + 1, name: `name ${at}` })));
+    expect(await small.import("array", json)).toMatchObject({ rows: 6000, warnings: [] });
+    await expect(small.import("array", '[{"id":0},{"id":7}]')).rejects.toThrow("Line 2: UNIQUE constraint failed");
+  });
+
+  test("leaves nothing behind after a wrong line, and names it", async () => {
+    await small.exec("CREATE TABLE keyed(id INTEGER PRIMARY KEY, name TEXT)");
+    const before = await tables();
+    await expect(small.import("keyed", `id,name\n${rows}17,again\n10001,more\n`)).rejects.toThrow(
+      "Line 10002: UNIQUE constraint failed: keyed.id",
+    );
+    expect(await small.query("SELECT * FROM keyed")).toEqual([]);
+    expect(await tables()).toEqual(before);
+  });
+
+  test("leaves nothing behind if its client goes away while the rows are written", async () => {
+    const before = await tables();
+    const leaving = new AbortController();
+    const imported = small.import("gone", `id,name\n${numbered(60_000)}`, { signal: leaving.signal });
+    await expect.poll(tables, { interval: 1 }).not.toEqual(before);
+    leaving.abort();
+    await expect(imported).rejects.toThrow();
+    await expect.poll(tables).toEqual(before);
+  });
+});
+
+test("an Excel file is read", async () => {
+  expect(await post("table=stock&sheet=stock", workbook(500))).toContain('"rows":500');
+  expect(await values("SELECT * FROM stock LIMIT 1")).toEqual([[1, "02", 2.5, "2026-01-01"]]);
+  // The far cell takes no memory for all those before it.
+  const far = workbook(1, '<row r="1048576"><c r="XFD1048576"><v>1</v></c></row>');
+  expect(await post("table=far", far)).toContain('"rows":2');
+});
+
+test.each<[string, () => string | Uint8Array, string]>([
+  ["table=", () => "a\n1\n", "the parameter table is missing"],
+  ["table=no&dates=soon", () => "a\n1\n", "dates must be one of dmy, mdy, keep"],
+  ["table=no&skip=-1", () => "a\n1\n", "skip must be the number of lines"],
+  ['table=no&columns=["a","A"]', () => "a,b\n1,2\n", "columns must be a JSON array"],
+  ["table=no&columns=[1]", () => "a\n1\n", "columns must be a JSON array"],
+  ['table=no&columns=["a"]', () => "a,b\n1,2\n", "This file has 2 columns, but the parameter columns has 1 items."],
+  ["table=no&encoding=klingon", () => "a\n1\n", "encoding must be"],
+  ["table=sqlite_no", () => "a\n1\n", "object name reserved for internal use"],
+  ["table=no", () => "", "This file is empty."],
+  ["table=no", () => `id,name\n${numbered(9000)}1,2,3\n`, "Line 9002 has 3 values for 2 columns."],
+  ["table=no", () => `id,name\n1,"open\n${numbered(50_000)}`, "Line 2 has more than 250000 characters."],
+  ["table=no", () => '--x\r\nContent-Disposition: form-data; name="f"\r\n', "the body is a form"],
+  ["table=no", () => gzipSync("a\n1\n").subarray(0, -4), "the gzip data is damaged"],
+  ["table=no&types=text,date", () => "a,b\n1,2\n", "types must be a list"],
+  ["table=no&types=,text", () => "a\n1\n", "This file has 1 columns, but there are more types."],
+  ["table=no&sheet=other", () => workbook(1), "This file has no such sheet. Those with cells are: Stock."],
+  ["table=no", () => workbook(1, " ".repeat(5_000_000)), "This file needs more than"],
+  ["table=no", () => workbook(1, '<row><c><row r="9999999"/></c></row>'), "This file is damaged"],
+])("%s with a bad file or option changes nothing: %#", async (query, file, message) => {
+  expect(await post(query, file())).toContain(`400 ${message}`);
+  expect(await values("SELECT name FROM sqlite_schema WHERE name = 'no'")).toEqual([]);
+});
+
+test("the library imports texts, bytes and streams, and needs no permission", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "quolite-import-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  writeFileSync(join(folder, "users.json"), '[{"username":"writer","password":"p","perms":["execute"]}]');
+  const own = await open({ memory: true, auth: join(folder, "users.json") });
+  onTestFinished(() => own.close());
+  const bytes = Buffer.from("a;b\n1.234;x\n");
+  expect(await own.import("t", bytes, { decimal: ".", separator: ";" })).toMatchObject({ created: true, rows: 1 });
+  await own.import("t", new Blob([bytes]).stream());
+  await own.import("t", '{"a":2}');
+  const headers = { Authorization: `Basic ${btoa("writer:p")}` };
+  expect((await own.fetch("/db/import?table=t", { method: "POST", body: bytes, headers })).status).toBe(200);
+  expect((await own.fetch("/db/import?table=t", { method: "POST", body: bytes })).status).toBe(401);
+  expect((await own.query("SELECT a FROM t")).map(({ a }) => a)).toEqual([1.234, 1234, 2, 1234]);
+  await expect(own.import("t", "people.csv")).rejects.toMatchObject({ code: "ARGS_INVALID" });
+  await expect(own.import("t", "a\n1,2,3\n", { separator: "," })).rejects.toMatchObject({ code: "FILE_INVALID" });
+});

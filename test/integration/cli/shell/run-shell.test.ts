@@ -1,0 +1,335 @@
+/** Tests the shell with a whole node in this process. */
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { runShell } from "../../../../src/core/cli/shell/mod.ts";
+import type { HttpClient, Program, Terminal } from "../../../../src/core/ports/mod.ts";
+import { open, ports } from "../../../support/this-runtime.ts";
+
+const db = await open({ memory: true });
+const folder = mkdtempSync(join(tmpdir(), "quolite-shell-"));
+afterAll(() => db.close().finally(() => rmSync(folder, { recursive: true })));
+await db.exec(`CREATE TABLE pet(id INTEGER PRIMARY KEY, name TEXT, x); CREATE INDEX by_name ON pet(name);
+  INSERT INTO pet VALUES(1, 'Rex | it''s', 2.0), (20, '=日本', NULL); CREATE VIEW person AS SELECT 1; CREATE TABLE log(a)`);
+
+const clientOf = (node: typeof db): Pick<HttpClient, "request"> => ({
+  async request({ method, url, headers, body }) {
+    const sent = body === null || body instanceof Uint8Array ? body : body.stream;
+    const response = await node.fetch(url, { method, headers, body: sent, duplex: "half" } as RequestInit);
+    const { status, statusText } = response;
+    return { status, statusText, headers: new Map(response.headers), body: response.body ?? new Blob([]).stream() };
+  },
+});
+
+interface Start {
+  readonly node?: typeof db;
+  readonly input?: readonly string[];
+  readonly program?: Program;
+  /** A person sits at a window of this size. */
+  readonly size?: ReturnType<Terminal["window"]>;
+}
+
+async function run(args: readonly string[], { input = [], program = "quolite", size = null, node = db }: Start = {}) {
+  let [out, error] = ["", ""];
+  const process = {
+    ...ports.process,
+    program,
+    env: () => undefined,
+    writeOut(text: string) {
+      out += text;
+      return true;
+    },
+    writeError(text: string) {
+      error += text;
+    },
+  };
+  const openTerminal: typeof ports.openTerminal = async (options) => ({
+    ...(await ports.openTerminal({ ...options, lines: options.lines ?? input })),
+    isInteractive: size !== null,
+    isTyped: size !== null,
+    isOutputTerminal: size !== null,
+    window: () => size,
+  });
+  const code = await runShell(
+    { ...ports, process, openTerminal, httpClient: { ...ports.httpClient, ...clientOf(node) } },
+    args,
+  );
+  return { code, out, error };
+}
+const printed = async (...args: string[]): Promise<string> => (await run(args)).out;
+const pets = "SELECT * FROM pet";
+
+test.each([
+  [[], "1|Rex | it's|2.0\n20|=日本|\n"],
+  [["-header", ".mode tabs", ".nullvalue -"], "id\tname\tx\n1\tRex | it's\t2.0\n20\t=日本\t-\n"],
+  [["-csv", ".headers off"], "1,Rex | it's,2.0\n20,'=日本,\n"],
+  [["-json"], `[\n  {"id": 1, "name": "Rex | it's", "x": 2.0},\n  {"id": 20, "name": "=日本", "x": null}\n]\n`],
+  [[".head on", ".sep ;"], "id;name;x\n1;Rex | it's;2.0\n20;=日本;\n"],
+  [["-header", "-separator", ";"], "id;name;x\n1;Rex | it's;2.0\n20;=日本;\n"],
+  [["-noheader", "-csv", "--separator=|"], `1|"Rex | it's"|2.0\n20|'=日本|\n`],
+  [[".mode csv --lossless"], `"id","name","x"\n1,"Rex | it's",2.0\n20,"=日本",\n`],
+  [["-header", ".mode quote"], "'id','name','x'\n1,'Rex | it''s',2.0\n20,'=日本',NULL\n"],
+  [[".mode insert copy"], "INSERT INTO copy VALUES(1,'Rex | it''s',2.0);\nINSERT INTO copy VALUES(20,'=日本',NULL);\n"],
+  [
+    ["-markdown"],
+    "| id | name        |    x |\n|----|-------------|------|\n|  1 | Rex \\| it's |  2.0 |\n| 20 | =日本       | NULL |\n",
+  ],
+  [
+    ["--mode=table", ".width 3 4", "-noheader"],
+    "+-----+------+------+\n|   1 | Rex… |  2.0 |\n|  20 | =日… | NULL |\n+-----+------+------+\n",
+  ],
+])("arguments run, with %j in front", async (args, text) => {
+  expect(await run([...args, pets])).toEqual({ code: 0, out: text, error: "" });
+});
+
+test("the first error ends arguments and --bail, but not a script", async () => {
+  const lines = ["INSERT INTO log VALUES(1) RETURNING *", "SELECT no", "INSERT INTO log VALUES(2)"];
+  const error = "Error: no such column: no\n";
+  expect(await run(lines)).toEqual({ code: 1, out: "1\n", error });
+  expect(await run(["--bail", "-list"], { input: lines })).toEqual({ code: 1, out: "1\n", error });
+  expect(await run([], { input: lines })).toEqual({
+    code: 0,
+    out: `+---+\n| a |\n+---+\n| 1 |\n+---+\n${error}1 row affected\n`,
+    error: "",
+  });
+  expect(await printed("SELECT group_concat(a) FROM log")).toBe("1,1,1,2\n");
+  expect(await run(["app.db"])).toMatchObject({ code: 1, error: expect.stringContaining("'.restore app.db'") });
+});
+
+test("a script without options keeps rqlite's CSV", async () => {
+  const { out } = await run([], { input: [".mode csv", pets] });
+  expect(out).toBe("id,name,x\n1,Rex | it's,2\n20,=日本,NULL\n");
+});
+
+test(".dump without a file prints the database, and .import names a file that is none", async () => {
+  expect(await printed(".dump")).toMatch(/CREATE TABLE pet.*'=日本'.*COMMIT;/s);
+  expect((await run([`.import ${folder} t`])).error).toContain("is a pipe or a directory");
+});
+
+test(".print and .mode quote print as in sqlite3", async () => {
+  expect(await printed(String.raw`.print a  'b\t c' "d\te"`, ".print")).toBe("a b\\t c d\te\n\n");
+  expect(await printed("-quote", "SELECT x'00ff', 'x'")).toBe("X'00ff','x'\n");
+});
+
+test("only statements that change rows print a count", async () => {
+  const { error } = await run([
+    "CREATE TABLE two(a)",
+    "INSERT INTO two VALUES(1), (2)",
+    "CREATE INDEX on_two ON two(a)",
+    "PRAGMA foreign_keys = ON",
+    "BEGIN; CREATE TABLE three(a); DROP TABLE three; COMMIT",
+    "CREATE TABLE three(a); INSERT INTO three VALUES(1)",
+  ]);
+  expect(error).toBe("2 rows affected\n1 row affected\n");
+});
+
+test("the schema is listed by patterns", async () => {
+  expect(await printed(".tables pe%", ".indexes pet")).toBe("person\npet\nby_name\n");
+  expect(await printed(".schema PET")).toBe(
+    "CREATE TABLE pet(id INTEGER PRIMARY KEY, name TEXT, x);\nCREATE INDEX by_name ON pet(name);\n",
+  );
+});
+
+test(".import tells its guesses or the wrong line, and .once writes one result for spreadsheets", async () => {
+  const [file, out] = [join(folder, "My Prices!.csv"), join(folder, "out.csv")];
+  writeFileSync(file, "\ufeffid;price\r\n1;1.234\r\n", "utf16le");
+  expect(await run([`.import "${file}"`, "SELECT * FROM my_prices"])).toEqual({
+    code: 0,
+    out: "1|1234\n",
+    error:
+      "Created my_prices (id INTEGER, price INTEGER)\nwarning: price has numbers such as “1.234”, whose grouping marks were removed. (1 value, at line 2)\nwarning: price has numbers such as “1.234”, which can be read in two ways. Check the decimal mark. (1 value, at line 2)\n1 row imported\n",
+  });
+  expect(await printed(`.import --csv --skip 1 --decimal point '${file}' other`, "SELECT * FROM other")).toBe(
+    "1|1.234\n",
+  );
+  expect((await run([`.import "${file}" other`])).error).toBe(
+    `ERR! ${file}: Line 2: UNIQUE constraint failed: other.id\n`,
+  );
+  expect(await printed("-csv", `.once ${out}`, pets, "SELECT 1 a")).toBe("a\n1\n");
+  expect(readFileSync(out, "utf8")).toBe("id,name,x\r\n1,Rex | it's,2.0\r\n20,'=日本,\r\n");
+});
+
+test.each([
+  ["--skip 1 --header", "a,b\n1,2\n3,4\n"],
+  ["--skip 1 --noheader", "a,b\n1,2\n3,4\n"],
+  ["--preamble 1", "x,y\na,b\n1,2\n3,4\n"],
+  ["--skip 2", "x,y\nx,y\na,b\n1,2\n3,4\n"],
+])(".import %s keeps every row", async (options, text) => {
+  const file = join(folder, "skipped.csv");
+  writeFileSync(file, text);
+  const lines = ["DROP TABLE IF EXISTS skipped", `.import ${options} '${file}'`, "SELECT * FROM skipped"];
+  expect(await printed(...lines, "DROP TABLE skipped")).toBe("1|1|2\n2|3|4\n");
+});
+
+test.each([
+  [".open shop.db", "can't open files. .restore FILE replaces"],
+  [".once |less", "starts no program"],
+  ['.output "| less"', "starts no program"],
+])("%s of sqlite3 is refused, with the way that works", async (line, advice) => {
+  expect(await run([line])).toEqual({ code: 1, out: "", error: expect.stringContaining(advice) });
+});
+
+test("a person gets results that fit the window, unless they ask for all", async () => {
+  const sql =
+    "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 50) SELECT i, hex(zeroblob(40)) a, 1 b, i * 1e9 c, i * 1e9 d FROM n";
+  const size = { columns: 36, rows: 20 };
+  const lines = (await run([], { input: [sql], size })).out.split("\n").slice(3, -2);
+  expect(lines.slice(-4)).toEqual([
+    "│ 13 │ 000000000… │ 1 │ 130000000… │",
+    "└────┴────────────┴───┴────────────┘",
+    "1 more column: .mode line shows all",
+    "The first 13 rows: .maxrows off shows all",
+  ]);
+  expect((await run([], { input: [".maxrows off", sql], size })).out).toContain(`│ 50 │ ${"0".repeat(80)} │`);
+});
+
+test("under the name rqlite there are banner and prompts, and none of all this", async () => {
+  const { code, out } = await run(["SELECT 5"], {
+    program: "rqlite",
+    input: [".mode box", ".import a b", "SELECT NULL a"],
+  });
+  expect([code, ...out.split("127.0.0.1:4001> ")]).toEqual([
+    0,
+    expect.stringMatching(/^Welcome to the rqlite CLI\./),
+    "ERR! invalid mode 'box'. Use 'column', 'csv', 'json', or 'line'\n",
+    expect.stringMatching(/^ERR! there is no command \.import/),
+    "+-------+\n| a     |\n+-------+\n| <nil> |\n+-------+\n",
+    "bye~\n",
+  ]);
+});
+
+test.each([
+  "INSERT INTO kept VALUES(1) RETURNING a; INSERT INTO kept VALUES(2)",
+  "DROP TRIGGER IF EXISTS none; INSERT INTO kept VALUES(1); INSERT INTO kept VALUES(2)",
+  "SAVEPOINT a; INSERT INTO kept VALUES(9); ROLLBACK TO a; INSERT INTO kept VALUES(1), (2); SELECT 1; RELEASE a",
+  'SAVEPOINT "A"; INSERT INTO kept VALUES(1), (2); RELEASE a',
+])("every statement runs of: %s", async (line) => {
+  await db.exec("CREATE TABLE kept(a)");
+  const { code } = await run([line]);
+  const rows = await db.query("SELECT a FROM kept");
+  await db.exec("DROP TABLE kept");
+  expect([code, rows]).toEqual([0, [{ a: 1 }, { a: 2 }]]);
+});
+
+test("a typed DELETE without WHERE waits for its semicolon, as in sqlite3", async () => {
+  await db.exec("CREATE TABLE typed(a); INSERT INTO typed VALUES(1), (2), (3)");
+  const size = { columns: 80, rows: 24 };
+  // The empty line stands for a pause: a line that follows at once counts as pasted.
+  await run([], { size, input: ["DELETE FROM typed", "", "WHERE a = 1;", "UPDATE typed SET a = -a", "", ";"] });
+  expect(await printed("SELECT a FROM typed", "DROP TABLE typed")).toBe("-2\n-3\n");
+});
+
+const person = (...input: string[]) => run([], { size: { columns: 80, rows: 24 }, input });
+
+test("every typed write waits for its semicolon, except under the name rqlite and in a pipe", async () => {
+  const fill =
+    "DROP TABLE IF EXISTS o; CREATE TABLE o(year, state); INSERT INTO o VALUES(2024, 'paid'), (2024, 'draft')";
+  const states = "SELECT state FROM o";
+  for (const start of ["", "WITH unused AS (SELECT 1) ", "SELECT 1; /* ; */ "]) {
+    await db.exec(fill);
+    await person(`${start}DELETE FROM o WHERE year = 2024 -- ;`, "AND state = 'draft'; -- done");
+    expect(await printed(states)).toBe("paid\n");
+  }
+  expect((await person("SELECT replace('a', 'a', 'shown')", "DROP TABLE o")).out).toMatch(/shown.*it was not run/s);
+  await run([], { input: ["UPDATE o SET state = 'piped'"] });
+  await run([], { size: { columns: 80, rows: 24 }, program: "rqlite", input: ["INSERT INTO o VALUES(1, 'rqlite')"] });
+  expect(await printed(states, "DROP TABLE o")).toBe("piped\nrqlite\n");
+});
+
+test(".dump prints the tables that it names, and asks a person before it overwrites a file", async () => {
+  const dumped = await printed(".dump PET l%");
+  expect([/TABLE pet.*'=日本'/s.test(dumped), dumped.includes("TABLE log"), dumped.includes("VIEW")]).toEqual([
+    true,
+    true,
+    false,
+  ]);
+  expect(await printed(".dump person")).toContain("CREATE VIEW person");
+  expect((await run([".dump pet nothing"])).error).toContain("no such table: nothing");
+  const file = join(folder, "precious");
+  for (const [dump, isWritten] of [
+    [() => person(`.dump ${file}`, ""), false],
+    [() => person(`.dump ${file}`, "y"), true],
+    [() => run([], { input: [`.dump ${file} pet`] }), true],
+  ] as const) {
+    writeFileSync(file, "mine");
+    await dump();
+    expect(readFileSync(file, "utf8")).toMatch(isWritten ? /CREATE TABLE pet/ : /^mine$/);
+  }
+});
+
+test("commands take a path with a space in quotes", async () => {
+  const [dump, backup, output] = ["my dump.sql", "my backup.sqlite", "my output.txt"].map((name) => join(folder, name));
+  writeFileSync(join(folder, "my script.sql"), "SELECT 6 * 7;");
+  const input = [`.dump "${dump}" pet`, `.backup "${backup}"`, `.restore '${backup}'`, `.output "${output}"`];
+  expect((await run([], { input: [...input, `.read "${join(folder, "my script.sql")}"`] })).error).toBe("");
+  expect(readFileSync(dump as string, "utf8")).toContain("CREATE TABLE pet");
+  expect(readFileSync(output as string, "utf8")).toContain("42");
+  expect((await run(['.dump ""'])).error).toContain("please specify an output file");
+});
+
+test(".dump does not take the rest of an unquoted path for a table", async () => {
+  mkdirSync(join(folder, "my files"));
+  const { error } = await run([`.dump ${join(folder, "my files", "dump.sql")}`]);
+  expect(error).toContain("put a path with spaces in quotes");
+  expect(existsSync(join(folder, "my"))).toBe(false);
+});
+
+test.each([
+  ["a no-break space in its path", "10\u202fAM.sql", ""],
+  ["an ideographic space in its path", "日本\u3000語.sql", " pet"],
+  ["a slash in its list of tables", "slash.sql", " in/out,pet"],
+])(".dump accepts %s, as in 0.2.0", async (_, name, tables) => {
+  const file = join(folder, name);
+  for (const program of ["quolite", "rqlite"] as const) {
+    expect((await run([], { program, input: [`.dump ${file}${tables}`] })).out).toContain("written successfully");
+    expect(readFileSync(file, "utf8")).toContain("CREATE TABLE pet");
+    rmSync(file);
+  }
+});
+
+test("a file that 0.2.0 saved with quotes in its name is still found", async () => {
+  const before = process.cwd();
+  process.chdir(folder);
+  onTestFinished(() => process.chdir(before));
+  writeFileSync("'quoted.sql'", "SELECT 6 * 7;");
+  expect(await printed(".read 'quoted.sql'")).toBe("42\n");
+});
+
+test(".restore and .boot ask a person first", async () => {
+  const file = join(folder, "before.sqlite");
+  await run([`.backup ${file}`, "CREATE TABLE later(a)"]);
+  expect((await person(`.restore ${file}`, "no", `.boot ${file}`)).out.match(/cancelled/g)).toHaveLength(2);
+  expect(await printed(".tables later")).toBe("later\n");
+  await person(`.restore ${file}`, "yes");
+  expect(await printed(".tables later")).toBe("");
+});
+
+test("a user with only query can read, and one with only execute can write", async () => {
+  const auth = join(folder, "users.json");
+  writeFileSync(
+    auth,
+    JSON.stringify(["query", "execute"].map((name) => ({ username: name, password: "pw", perms: [name] }))),
+  );
+  const node = await open({ memory: true, auth });
+  onTestFinished(() => node.close());
+  const as = (user: string, ...lines: string[]) => run(["-u", `${user}:pw`, ...lines], { node });
+  expect((await as("execute", "CREATE TABLE t(a)", "PRAGMA foreign_keys = ON", "INSERT INTO t VALUES(7)")).code).toBe(
+    0,
+  );
+  expect(await as("query", "SELECT a FROM t", "BEGIN; SELECT a + 1 FROM t; COMMIT", "DELETE FROM t")).toMatchObject({
+    out: "7\n8\n",
+    error: expect.stringMatching(/401.*permission execute/),
+  });
+});
+
+test("an ATTACH holds within a transaction, and the shell says so after one outside", async () => {
+  await db.databases.create("acme");
+  await (await db.databases.create("zeta")).exec("CREATE TABLE notes AS SELECT 'of zeta'");
+  const attach = "ATTACH 'zeta' AS zeta";
+  const within = await run([".use acme;", `BEGIN; ${attach}; SELECT * FROM zeta.notes; COMMIT`]);
+  expect([within.out, within.error.includes("BEGIN")]).toEqual(["of zeta\n", false]);
+  expect((await run(["-d", "acme", attach])).error).toContain("between BEGIN and COMMIT");
+  expect((await run([attach])).error).toMatch(/^Error: ATTACH is not supported in the default database.*\n$/);
+  expect((await run([".open acme"])).error).toContain(".use NAME");
+});

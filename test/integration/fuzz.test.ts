@@ -1,0 +1,31 @@
+import { describe, expect, test } from "vitest";
+import { dataFolders } from "../stress/fuzz/data-directories.ts";
+import { databaseTargets } from "../stress/fuzz/database-targets.ts";
+import { parserTargets } from "../stress/fuzz/parser-targets.ts";
+import { cutDown, fuzz } from "../stress/fuzz/run.ts";
+
+/** The same few inputs as `npm run fuzz` generates. */
+const sample = { inputs: 300, budgetMs: 20_000 };
+
+describe("hostile input", () => {
+  const targets = [...parserTargets, dataFolders];
+  test.each(targets.map((target) => [target.name, target] as const))("%s", async (_name, target) => {
+    expect((await fuzz(target, 1, sample)).failure).toBeNull();
+  });
+
+  test("SQL and database files", async () => {
+    for (const target of await databaseTargets()) expect((await fuzz(target, 1, sample)).failure).toBeNull();
+  });
+
+  test("what fails is found, and cut down to what matters", async () => {
+    const target = {
+      name: "fragile",
+      make: (dice: { below(limit: number): number }) => Uint8Array.from({ length: 100 }, () => dice.below(256)),
+      judge: (input: Uint8Array) => (input.includes(7) && input.includes(9) ? "7 and 9" : null),
+    };
+    const { failure } = await fuzz(target, 1, { inputs: 1000, budgetMs: 20_000 });
+    if (failure === null) throw new Error("nothing was found");
+    const least = await cutDown(target, failure, async () => undefined);
+    expect([...least.input].sort()).toEqual([7, 9]);
+  });
+});

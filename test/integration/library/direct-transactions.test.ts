@@ -1,0 +1,74 @@
+import fc from "fast-check";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { DirectRunner } from "../../../src/core/sql/executor/mod.ts";
+import { open } from "../../support/this-runtime.ts";
+
+const statement = fc.constantFrom(
+  "INSERT INTO t(v) VALUES(?) RETURNING v, typeof(v)",
+  "INSERT OR FAIL INTO t(v) VALUES(?), ('taken')",
+  "UPDATE t SET n = n + 1 WHERE v IS NOT ?",
+  "DELETE FROM t WHERE v = ?",
+  "SELECT v, n, ? AS given FROM t ORDER BY v, n",
+  "SELECT count(*), ? FROM t, t AS other",
+  "SELECT missing(?)",
+  "SELECT ?, ?",
+);
+const value = fc.constantFrom(null, 1, 1.5, 2n ** 60n, "", "é\0", Uint8Array.of(0, 255), true);
+
+// A named database has neither direct statements nor inline sessions.
+test("direct statements in a transaction have the same results and effects as requests", async () => {
+  const db = await open({ memory: true });
+  onTestFinished(() => db.close());
+  await db.databases.create("plain");
+  const both = [db, db.database("plain")];
+  for (const one of both) await one.exec("CREATE TABLE t(v UNIQUE, n DEFAULT 0); INSERT INTO t(v) VALUES('taken')");
+  const steps = fc.array(fc.tuple(fc.constantFrom("query", "execute"), statement, value), { maxLength: 6 });
+  const property = fc.asyncProperty(
+    fc.constantFrom("immediate", "deferred", "concurrent", "readonly"),
+    steps,
+    async (mode, all) => {
+      const seen: unknown[][] = [];
+      for (const one of both) {
+        const results: unknown[] = [];
+        await one.transaction(async (tx) => {
+          for (const [call, sql, given] of all) results.push(await tx[call](sql, given).catch(String));
+        }, mode);
+        seen.push([...results, await one.query("SELECT rowid, * FROM t")]);
+      }
+      expect(seen[0]).toEqual(seen[1]);
+    },
+  );
+  await fc.assert(property, { numRuns: 100 });
+});
+
+test("a PRAGMA that takes effect before its syntax error is not replayed beside other transactions", async () => {
+  const db = await open({ memory: true });
+  onTestFinished(() => db.close());
+  await db.exec("CREATE TABLE t(v)");
+  const insert = () =>
+    db.transaction(async (tx) => {
+      await tx.execute("INSERT INTO t VALUES('a' LIKE 'A')");
+      await expect(tx.execute("PRAGMA case_sensitive_like=1 x")).rejects.toThrow("syntax error");
+    }, "parallel");
+  await Promise.all(Array.from({ length: 16 }, insert));
+  expect(await db.query("SELECT sum(v) AS n FROM t")).toEqual([{ n: 16 }]);
+});
+
+// The main thread would keep the text in its cache, and its WASM memory would never shrink again.
+test("a large statement or value is not run directly", async () => {
+  const db = await open({ memory: true });
+  const runIn = vi.spyOn(DirectRunner.prototype, "runIn");
+  onTestFinished(() => {
+    runIn.mockRestore();
+    return db.close();
+  });
+  await db.query("SELECT 1");
+  const text = "x".repeat(10_000);
+  const statements = [[`SELECT '${text}' AS v`], ["SELECT ? AS v", text], ["SELECT :text AS v", { text }]] as const;
+  for (const [sql, ...values] of statements)
+    await db.transaction(async (tx) => {
+      await tx.query("SELECT 1");
+      expect(await tx.query(sql, ...values)).toEqual([{ v: text }]);
+    });
+  expect(new Set(runIn.mock.calls.map(([, { sql }]) => sql))).toEqual(new Set(["SELECT 1"]));
+});

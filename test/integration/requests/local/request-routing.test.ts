@@ -1,0 +1,90 @@
+/** Tests the way of requests through a whole node in this process. */
+import { expect, onTestFinished, test } from "vitest";
+import {
+  forSession,
+  isRetryable,
+  mayArriveAgain,
+  summaryOfWork,
+} from "../../../../src/core/requests/local/request-routing.ts";
+import { close, execute, StreamClient, script } from "../../../support/stream-client.ts";
+import { open } from "../../../support/this-runtime.ts";
+import { workOf } from "../../../unit/requests/local/leader-double.ts";
+
+async function start() {
+  const db = await open({ memory: true });
+  onTestFinished(() => db.close());
+  await db.exec("CREATE TABLE t(x)");
+  const values = async (): Promise<unknown[]> => (await db.query("SELECT x FROM t")).map(({ x }) => x);
+  return { db, values, client: new StreamClient(db.fetch) };
+}
+
+const failing = "INSERT INTO t VALUES(1); BEGIN; INSERT INTO t VALUES(2); INSERT INTO missing VALUES(1); COMMIT;";
+const missing = ["SQLite error: no such table: missing"];
+
+test("the text of a value does not make an INSERT a transaction", async () => {
+  const { db, values } = await start();
+  const text = "How to create a temp file";
+  // More than may have a transaction at a time.
+  const inserts = Array.from({ length: 300 }, (_, at) =>
+    new StreamClient(db.fetch).send(
+      at % 2 === 0 ? execute("INSERT INTO t VALUES(?)", text) : execute(`INSERT INTO t VALUES('${text}')`),
+      close,
+    ),
+  );
+  expect((await Promise.all(inserts)).flat()).toEqual([]);
+  expect(await values()).toHaveLength(300);
+});
+
+test("a failed script has its own error, and keeps what came before its BEGIN", async () => {
+  const { db, client, values } = await start();
+  await expect(db.exec(failing)).rejects.toMatchObject({ message: "no such table: missing" });
+  expect(await client.send(script(failing), close)).toEqual(missing);
+  expect(await client.send(script("BEGIN; SELECT abs(-9223372036854775807 - 1); COMMIT"), close)).toEqual([
+    "SQLite error: integer overflow",
+  ]);
+  expect(await values()).toEqual([1, 1]);
+});
+
+test("the transaction of a failed script stays open on its stream, as in SQLite", async () => {
+  const { client, values } = await start();
+  expect(await client.send(script(failing))).toEqual(missing);
+  expect(await values()).toEqual([1]);
+  expect(await client.send(execute("COMMIT"))).toEqual([]);
+  expect(await values()).toEqual([1, 2]);
+});
+
+test("writes before the BEGIN of a transaction that stays open are kept", async () => {
+  const { client, values } = await start();
+  const [first, second] = [execute("INSERT INTO t VALUES(1)"), execute("INSERT INTO t VALUES(2)")];
+  expect(await client.send(first, execute("/* x */ BEGIN"), second)).toEqual([]);
+  expect(await client.send(execute("ROLLBACK"))).toEqual([]);
+  expect(await values()).toEqual([1]);
+});
+
+test("a request moves to a session if its words don't show that it needs one", async () => {
+  const { client, values } = await start();
+  const long = execute("INSERT INTO t VALUES(length(?))", "x".repeat(70_000));
+  await client.send({ type: "store_sql", sql_id: 1, sql: "BEGIN" });
+  await client.send({ type: "execute", stmt: { sql_id: 1 } });
+  expect(client.baton).toMatch(/^1\./);
+  await client.send(execute("ROLLBACK"), close);
+  expect(await client.send(long, execute("BEGIN"), long)).toEqual([]);
+  expect(await values()).toEqual([70_000]);
+  await client.send(execute("COMMIT"), close);
+  expect(await client.send(long, execute("CREATE TABLE temp.u AS SELECT 3"))).toEqual([]);
+  expect(await client.send(execute("INSERT INTO t SELECT * FROM u"), close)).toEqual([]);
+  expect(await values()).toEqual([70_000, 70_000, 70_000, 3]);
+});
+
+test("a request that some node may send again commits nothing before its BEGIN", () => {
+  const body = new TextEncoder().encode(JSON.stringify({ requests: [execute("DELETE FROM t"), execute("BEGIN")] }));
+  const own = { ...workOf(""), body };
+  const summary = summaryOfWork(own);
+  expect([isRetryable(own, summary), mayArriveAgain(own, summary)]).toEqual([false, false]);
+  // A follower of an earlier release repeats it, and ours says that it does not.
+  const forwarded = { ...own, isForwarded: true };
+  expect([mayArriveAgain(forwarded, summary), mayArriveAgain(forSession(forwarded), summary)]).toEqual([true, false]);
+  const begin = workOf("BEGIN");
+  const works = [begin, forSession(begin), workOf(`BEGIN ${" ".repeat(70_000)}`)];
+  expect(works.map((work) => isRetryable(work, summaryOfWork(work)))).toEqual([true, false, false]);
+});

@@ -1,0 +1,32 @@
+import { expect, onTestFinished, test } from "vitest";
+import { close, execute, StreamClient } from "../../../support/stream-client.ts";
+import { open } from "../../../support/this-runtime.ts";
+
+test("the log names each PRAGMA that can have no effect, once", async () => {
+  const lines: string[] = [];
+  const db = await open({ memory: true, log: (line) => lines.push(line) });
+  onTestFinished(() => db.close());
+  const send = (...requests: readonly object[]) => new StreamClient(db.fetch).send(...requests, close);
+  const warnings = (): readonly string[] => lines.flatMap((line) => /PRAGMA (\w+) has no effect/.exec(line)?.[1] ?? []);
+  await new StreamClient(db.fetch).send(execute("PRAGMA foreign_keys=OFF"));
+  await send(execute("PRAGMA foreign_keys=OFF"), execute("CREATE TABLE kids(x)"));
+  await send(execute("PRAGMA user_version=3"), execute("PRAGMA table_info(kids)"));
+  expect(warnings()).toEqual([]);
+  for (let times = 0; times < 2; times++) await send(execute("PRAGMA foreign_keys=OFF"));
+  await send(execute("PRAGMA synchronous=OFF"), execute("SELECT 1"));
+  const headers = { "content-type": "application/json" };
+  await db.fetch("/db/execute", { method: "POST", headers, body: '["PRAGMA recursive_triggers=1"]' });
+  expect(warnings()).toEqual(["foreign_keys", "synchronous", "recursive_triggers"]);
+});
+
+test("a setting that ends at once is accepted with a warning", async () => {
+  const lines: string[] = [];
+  const db = await open({ memory: true, log: (line) => lines.push(line) });
+  onTestFinished(() => db.close());
+  for (const pragma of ["recursive_triggers = ON", "case_sensitive_like(1)", "main.legacy_alter_table='true'"]) {
+    expect(await new StreamClient(db.fetch).send(execute(`PRAGMA ${pragma}`), close)).toEqual([]);
+    const body = JSON.stringify({ stmt: { sql: `PRAGMA ${pragma}` } });
+    expect((await db.fetch("/v1/execute", { method: "POST", body })).status).toBe(200);
+  }
+  expect(lines.filter((line) => line.includes("has no effect: it ends with its request"))).toHaveLength(3);
+});

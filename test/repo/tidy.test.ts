@@ -1,0 +1,66 @@
+import { describe, expect, test } from "vitest";
+import { checkTidy } from "../../scripts/check/tidy.ts";
+
+const messages = (path: string, text: string): string =>
+  checkTidy([{ path, text }])
+    .map((finding) => `${finding.line}: ${finding.message}`)
+    .join("\n");
+
+describe("banned, with what to use instead", () => {
+  test.each([
+    ["src/core/consensus/raft/a.ts", "const t = Date.now();", "use the Clock port"],
+    ["src/core/consensus/raft/a.ts", "const t = new Date();", "use the Clock port"],
+    ["src/core/consensus/raft/a.ts", "const t = performance.now();", "use the Clock port"],
+    ["src/core/consensus/raft/a.ts", "const r = Math.random();", "use the Entropy port"],
+    ["src/core/consensus/raft/a.ts", "crypto.getRandomValues(bytes);", "use the Entropy port"],
+    ["src/core/cluster/host/a.ts", "console.log(1);", "use the Logger port"],
+    ["src/core/cluster/host/a.ts", "setTimeout(f, 1);", "use the Timers port"],
+    ["src/core/cluster/host/a.ts", "process.exit(1);", "through a port"],
+    ["src/core/api/http/a.ts", "const b = Buffer.from(text);", "through a port"],
+    ["src/core/storage/writer/a.ts", "await fetch(url);", "use a port"],
+    ["src/core/consensus/raft/a.ts", "const f = async () => 1;", "emit the work as an output"],
+    ["src/core/consensus/raft/a.ts", "const x = y as unknown as Z;", "type guard"],
+    ["src/core/consensus/raft/a.ts", "interface A { timeout: number }", "needs its unit"],
+    ["src/runtime/node/a.ts", "// @ts-ignore", "fix the type"],
+    ["src/core/server/a.ts", 'const a = call.format === "databases";', "only SQL has a format"],
+    ["scripts/a.ts", "// TODO: later", "finish it now"],
+    ["test/unit/a.test.ts", "const folder = '/root/data/';", "no path of one machine"],
+    ["src/core/consensus/raft/a.ts", "const a = 1; ", "white space"],
+    ["src/core/consensus/raft/logUtils.ts", "", "kebab-case"],
+    ["src/core/consensus/raft/log-utils.ts", "", "the concept that it holds"],
+    ["src/core/consensus/raft/a.ts", "\n".repeat(1000), "split the file by concept"],
+    ["src/runtime/http/a.ts", "class PartingServer {}", "the field's own term"],
+    ["src/core/client/a.ts", "const patienceMs = 1;", "the field's own term"],
+    [
+      "src/core/consensus/raft/a.ts",
+      "export function step(input: Input): Output {\n  return 1;\n}",
+      "step is exported",
+    ],
+    ["src/core/consensus/raft/a.ts", "export interface Peer {\n  readonly id: NodeId;\n}", "Peer is exported"],
+  ])("%s %s", (path, text, message) => expect(messages(path, text)).toContain(message));
+});
+
+describe("fine", () => {
+  test.each([
+    ["src/core/consensus/raft/a.ts", "// Date.now() is banned here"],
+    ["src/core/consensus/raft/a.ts", `const text = "console.log";`],
+    ["src/core/consensus/raft/a.ts", "/** When the term changes, the vote is reset. */"],
+    ["src/core/consensus/raft/a.ts", "const departing = 1;"],
+    ["src/core/consensus/raft/a.ts", "\n".repeat(900)],
+    ["src/core/consensus/raft/a.ts", "const date = new Date(nowMs);"],
+    ["src/core/api/http/a.ts", "app.fetch(request);"],
+    ["src/core/cluster/host/a.ts", "const x = async () => 1;"],
+    ["src/runtime/node/clock.ts", "const nowMs = Date.now();"],
+    ["src/core/consensus/raft/a.ts", "interface A { timeoutMs: number }"],
+    [
+      "src/core/consensus/raft/a.ts",
+      "/** Returns the next output. */\nexport function step(input: Input): Output {\n  return 1;\n}",
+    ],
+    ["src/core/consensus/raft/a.ts", "export interface Peer {\n  /** Its name. */\n  readonly id: NodeId;\n}"],
+    ["src/core/consensus/raft/a.ts", "export const done = <T>(value: T) => ({ ok: true, value });"],
+  ])("%s %s", (path, text) => expect(messages(path, text)).toBe(""));
+});
+
+test("a finding has the number of its line", () => {
+  expect(messages("src/core/consensus/raft/a.ts", "const a = 1;\n\nconst b = Date.now();\n")).toMatch(/^3: /);
+});

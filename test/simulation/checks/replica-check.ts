@@ -1,0 +1,125 @@
+import { clockToleranceMs } from "../../../src/core/backup/log/backup-clock.ts";
+import {
+  chainOf,
+  changesLevel,
+  newestOf,
+  type ReplicaFile,
+  snapshotLevel,
+} from "../../../src/core/backup/log/replica-files.ts";
+import type { Hasher } from "../../../src/core/base/mod.ts";
+import { type LtxHeader, parseLtxHeader } from "../../../src/core/storage/ltx/mod.ts";
+import { pageHash } from "../../../src/core/storage/pages/mod.ts";
+import { replicaFile, restoreDatabase } from "../../support/restored-database.ts";
+import type { SimulatedStore } from "../harness/simulated-store.ts";
+import { Violation, type World } from "../harness/simulation.ts";
+import type { ReceivedEntries } from "./log-follower.ts";
+import { RestorePoints } from "./restore-points.ts";
+
+/** The replica of the cluster, compared with its committed log. */
+export class ReplicaCheck {
+  readonly #store: SimulatedStore;
+  readonly #hasher: Hasher;
+  readonly #received: ReceivedEntries;
+
+  constructor(store: SimulatedStore, hasher: Hasher, received: ReceivedEntries) {
+    this.#store = store;
+    this.#hasher = hasher;
+    this.#received = received;
+  }
+
+  /** Whether the newest file leads to the database with this checksum, or to a state after the entry `index`. */
+  isAt(checksum: bigint, index: number): boolean {
+    const newest = newestOf(this.#files, changesLevel);
+    const entry = newest && this.#headerOf(newest.key).entry;
+    // The leader goes on freeing the pages of dropped databases after the last client has finished.
+    return entry !== null && (entry.checksum === checksum || entry.index > index);
+  }
+
+  /** Every state of the replica can be restored, was committed, and none is missing. */
+  judge(hasRightClocks: boolean): void {
+    const files = this.#files;
+    const oldest = Math.min(...files.filter(({ level }) => level === snapshotLevel).map(({ last }) => last));
+    for (const through of new Set(files.map(({ last }) => last))) {
+      if (through < oldest || isLeftOver(files, through)) continue;
+      const { header, bytes } = this.#restore(through);
+      const changes = files.find(({ level, last }) => level === changesLevel && last === through);
+      const entry = changes === undefined ? null : this.#headerOf(changes.key).entry;
+      if (entry === null) continue;
+      const checksum = this.#checksumOf(header, bytes);
+      const committed = this.#received.get(entry.index)?.checksum ?? entry.checksum;
+      if (checksum !== entry.checksum || checksum !== committed)
+        fail(
+          `TXID ${through} restores to ${checksum}, its header says ${entry.checksum}, entry ${entry.index} ${committed}`,
+        );
+    }
+    const changes = files.filter(({ level }) => level === changesLevel).sort((left, right) => left.last - right.last);
+    for (const [at, { key, last }] of changes.entries()) {
+      const before = changes[at - 1];
+      if (before === undefined) continue;
+      // Changes are removed once level 2 has had them for a while.
+      for (let missing = before.last + 1; missing < last; missing++)
+        if (!files.some((file) => file.level === 2 && file.first <= missing && file.last >= missing))
+          fail(`TXID ${missing} is missing between ${before.last} and ${last}`);
+      const [older, newer] = [this.#headerOf(before.key), this.#headerOf(key)];
+      // Times go back only after one that was clearly wrong, so that the error doesn't spread.
+      const isOutOfOrder =
+        newer.timeMs <= older.timeMs && (hasRightClocks || older.timeMs - newer.timeMs < clockToleranceMs);
+      if ((newer.entry?.index ?? 0) <= (older.entry?.index ?? 0) || isOutOfOrder)
+        fail(
+          `TXID ${last} of entry ${newer.entry?.index} (${newer.timeMs}) follows entry ${older.entry?.index} (${older.timeMs})`,
+        );
+    }
+  }
+
+  /** Checks the retention, and unless several clocks may have been wrong, the restores by time. */
+  async judgeTimes(world: World, retentionMs: number, hasSeveralWrongClocks: boolean): Promise<void> {
+    const points = new RestorePoints(this.#store);
+    points.judgeRetention(retentionMs);
+    if (hasSeveralWrongClocks) return;
+    const restores = await points.judgeTimes(this.#files, (key) => this.#headerOf(key), world.nowMs);
+    if (restores > 0) world.coverage.hit("replica restored by time");
+  }
+
+  #restore(through: number): ReturnType<typeof restoreDatabase> {
+    try {
+      return restoreDatabase(this.#hasher, this.#files, through, (key) => this.#read(key));
+    } catch (error) {
+      return fail(`TXID ${through}: ${error instanceof Error ? error.message : error}`);
+    }
+  }
+
+  get #files() {
+    return Array.from(this.#store.objects, ([key, { bytes, updatedMs }]) =>
+      replicaFile(key, bytes.length, updatedMs),
+    ).filter((file) => file !== null);
+  }
+
+  #read(key: string): Uint8Array {
+    return this.#store.objects.get(key)?.bytes ?? new Uint8Array(0);
+  }
+
+  #headerOf(key: string): LtxHeader {
+    const header = parseLtxHeader(this.#read(key));
+    return header.ok ? header.value : fail(`${key} ${header.error}`);
+  }
+
+  #checksumOf({ pageSize, pageCount }: LtxHeader, bytes: Uint8Array): bigint {
+    let checksum = 0n;
+    for (let pgno = 1; pgno <= pageCount; pgno++)
+      checksum ^= pageHash(this.#hasher, pgno, bytes.subarray((pgno - 1) * pageSize, pgno * pageSize));
+    return checksum;
+  }
+}
+
+/**
+ * Returns whether the removal of compacted changes has failed in part: the store still has those of this state, but not all
+ * before them.
+ */
+function isLeftOver(files: readonly ReplicaFile[], through: number): boolean {
+  const isCompacted = files.some(({ level, first, last }) => level === 2 && first <= through && last > through);
+  return isCompacted && chainOf(files, 0, through) === null;
+}
+
+function fail(message: string): never {
+  throw new Violation("every state of the replica can be restored and was committed", message);
+}

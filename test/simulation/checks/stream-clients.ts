@@ -1,0 +1,124 @@
+import { Client, type Lab } from "../workload/workload-context.ts";
+import type { ReceivedEntries } from "./log-follower.ts";
+
+/** One line of a stream of changes. */
+interface ChangeEvent {
+  readonly type: "position" | "commit" | "reset" | "end";
+  readonly id: string;
+  readonly index: number;
+  readonly row?: number;
+  readonly more?: boolean;
+  readonly reason?: string;
+  readonly events: readonly unknown[];
+}
+
+/** The part of the log that one reader has followed without a reset. */
+interface Stretch {
+  readonly from: number;
+  to: number;
+  readonly indexes: Set<number>;
+}
+
+/** Clients with these numbers send nothing else. */
+const firstNumber = 1_000;
+const decoder = new TextDecoder();
+
+/**
+ * Clients of `/db/changes`. They change nodes, read slowly and leave at any moment. Each goes on with the ID of its last
+ * event. Checks that no commit is missing, twice, or another one on another node.
+ */
+export class StreamClients {
+  readonly #lab: Lab;
+  /** Changes of every commit that a client has received as a whole, as JSON. */
+  readonly commits = new Map<number, string>();
+  readonly #stretches: Stretch[] = [];
+
+  constructor(lab: Lab) {
+    this.#lab = lab;
+  }
+
+  /** Lets so many clients follow the changes until `isOver`. */
+  start(count: number, isOver: () => boolean): void {
+    for (let nth = 0; nth < count; nth++) void this.#read(new Client(this.#lab, firstNumber + nth), isOver);
+  }
+
+  /** Checks that everybody has received what anybody has. `entries`: those that any node has committed. */
+  judge(entries: ReceivedEntries): void {
+    const loads = [...entries.values()].filter(({ pages }) => pages === "all");
+    for (const { from, to, indexes } of this.#stretches) {
+      const load = loads.find(({ index }) => index > from && index <= to);
+      this.#lab.check(load === undefined, "streams tell of loads", `entry ${load?.index} has replaced the database`);
+      for (const index of this.commits.keys())
+        this.#lab.check(
+          index <= from || index > to || indexes.has(index),
+          "streams miss no commit",
+          `entry ${index} is missing between ${from} and ${to}`,
+        );
+    }
+  }
+
+  async #read(client: Client, isOver: () => boolean): Promise<void> {
+    const { dice, lab } = client;
+    let stretch: Stretch | null = null;
+    let id = "";
+    /** Changes of a commit whose last part is missing. */
+    let begun: { readonly index: number; readonly events: unknown[] } | null = null;
+    let nextRow = 0;
+    while (!isOver()) {
+      const reply = await client.send({
+        method: "GET",
+        target: "/db/changes",
+        headers: { accept: "application/x-ndjson", "last-event-id": id },
+        waitMsMax: dice.within(100, 3_000),
+        pauseMs: dice.chance(0.3) ? dice.within(1, 300) : 0,
+      });
+      const status = reply.type === "answer" ? reply.status : reply.type === "broken" ? reply.heard : null;
+      const lines = reply.type === "refused" || status !== 200 ? [] : decoder.decode(reply.body).split("\n");
+      // The last line may be cut off.
+      for (const line of lines.slice(0, -1)) {
+        const event: ChangeEvent = JSON.parse(line);
+        if (event.type === "end") break;
+        id = event.id;
+        const { index, row = 0, events, more = false } = event;
+        if (event.type === "reset") {
+          lab.world.coverage.hit(`stream reset: ${event.reason}`);
+          stretch = null;
+          begun = null;
+          nextRow = 0;
+        }
+        if (stretch === null) {
+          stretch = { from: event.type === "commit" ? index - 1 : index, to: index, indexes: new Set() };
+          this.#stretches.push(stretch);
+        }
+        if (event.type !== "commit") {
+          stretch.to = Math.max(stretch.to, index);
+          continue;
+        }
+        const isNext = begun === null ? index > stretch.to : index === begun.index;
+        const place = `entry ${index}, row ${row}, after ${begun === null ? `entry ${stretch.to}` : `row ${nextRow}`}`;
+        lab.check(isNext && row === nextRow, "streams repeat nothing and keep the order", place);
+        begun ??= { index, events: [] };
+        begun.events.push(...events);
+        nextRow = more ? Number(/\.(\d+)-/.exec(id)?.[1]) : 0;
+        if (more) continue;
+        this.#received(index, JSON.stringify(begun.events));
+        begun = null;
+        stretch.to = index;
+        stretch.indexes.add(index);
+      }
+      // Changes are recorded no longer while all are away for so long.
+      await lab.world.sleep(dice.chance(0.12) ? dice.within(10_000, 20_000) : dice.within(1, 500));
+    }
+  }
+
+  #received(index: number, text: string): void {
+    const known = this.commits.get(index);
+    this.commits.set(index, text);
+    this.#lab.check(
+      known === undefined || known === text,
+      "streams of all nodes tell the same changes",
+      `entry ${index}: ${text.slice(0, 200)}, and before ${known?.slice(0, 200)}`,
+    );
+    this.#lab.world.coverage.hit("commit streamed");
+  }
+}

@@ -1,0 +1,240 @@
+import type {
+  PeerDialOptions,
+  PeerListener,
+  PeerSocket,
+  PeerSocketEvents,
+  Peers,
+} from "../../../src/core/ports/mod.ts";
+import type { Dice } from "../../support/rng.ts";
+import { Connection } from "./connection.ts";
+import type { FrameFaultRates } from "./frame-faults.ts";
+import type { World } from "./simulation.ts";
+import type { Thread } from "./thread.ts";
+
+/** Properties of the network between machines without faults. */
+export interface LinkTempo {
+  /** Longest delay in one direction, drawn for each piece of data. */
+  readonly delayMs: number;
+  readonly bytesPerMs: number;
+  /** Bytes that the two systems hold in one direction of a connection. The sender has to keep the rest. */
+  readonly bufferBytes: number;
+  /** A connection without progress for this long is given up. */
+  readonly givesUpMs: number;
+  /** Probability that bytes sent at once are received in two pieces. */
+  readonly splitChance: number;
+}
+
+/** One direction between two machines. */
+export interface Link {
+  readonly from: string;
+  readonly to: string;
+  /** Number of reasons why the link is blocked. */
+  blocks: number;
+  /** Factor for the delay. */
+  slowness: number;
+  /** Data sent before this time arrives at this time, all at once. */
+  heldUntilMs: number;
+}
+
+/** Times after which a dial is repeated while there is no answer. */
+const knocksMs = [1_000, 3_000, 7_000, 15_000, 31_000] as const;
+
+interface Listener {
+  readonly place: PeerPlace;
+  accept(socket: PeerSocket): PeerSocketEvents;
+}
+
+/** A process's place: its machine, and the thread that handles its connections. */
+export interface PeerPlace {
+  readonly host: string;
+  readonly main: Thread;
+}
+
+/** All machines and the links between them. A machine's port belongs to one process at a time. */
+export class SimulatedNetwork {
+  readonly tempo: LinkTempo;
+  readonly dice: Dice;
+  readonly world: World;
+  readonly #listeners = new Map<string, Listener>();
+  readonly #hosts: string[] = [];
+  readonly #dark = new Set<string>();
+  readonly #links = new Map<string, Link>();
+  readonly #connections = new Set<Connection>();
+  #losesMessages = false;
+  /** Null if no message is lost. */
+  frameFaults: FrameFaultRates | null = null;
+  /** The longest delay so far. */
+  delayMostMs = 0;
+  /** The most unsent bytes of one connection so far. */
+  unsentMost = 0;
+  /** The most connections at a time so far. */
+  connectionsMost = 0;
+
+  constructor(world: World, tempo: LinkTempo) {
+    this.world = world;
+    this.tempo = tempo;
+    this.dice = world.dice("network");
+  }
+
+  /** Adds a machine with its host name. */
+  addHost(host: string): void {
+    this.#hosts.push(host);
+  }
+
+  /** Loses, doubles and delays messages from now on. */
+  loseMessages(rates: FrameFaultRates): void {
+    this.frameFaults = rates;
+    this.#losesMessages = true;
+  }
+
+  link(from: string, to: string): Link {
+    const name = `${from}>${to}`;
+    let link = this.#links.get(name);
+    if (link === undefined) {
+      link = { from, to, blocks: 0, slowness: 1, heldUntilMs: 0 };
+      this.#links.set(name, link);
+    }
+    return link;
+  }
+
+  block(from: string, to: string): void {
+    if (from !== to) this.link(from, to).blocks++;
+  }
+
+  unblock(from: string, to: string): void {
+    const link = this.link(from, to);
+    if (link.blocks === 0 || --link.blocks > 0) return;
+    for (const connection of [...this.#connections]) connection.unblocked(link);
+  }
+
+  /** Ends all faults between all machines. */
+  heal(): void {
+    for (const link of this.#links.values()) {
+      link.slowness = 1;
+      link.heldUntilMs = 0;
+      link.blocks = Math.min(link.blocks, 1);
+      this.unblock(link.from, link.to);
+    }
+  }
+
+  /** Cuts a connection, if there is one. Both ends notice, and data in transit arrives in part. */
+  cutOne(): boolean {
+    const open = [...this.#connections];
+    const connection = open[this.dice.below(open.length)];
+    connection?.cut("read: connection reset by peer");
+    return connection !== undefined;
+  }
+
+  /** Turns a machine off. It answers nothing, and its connections get no notice. */
+  darken(host: string): void {
+    this.#dark.add(host);
+  }
+
+  /** Turns a machine on. It has no connections. */
+  lighten(host: string): void {
+    if (!this.#dark.delete(host)) return;
+    for (const connection of [...this.#connections]) connection.forgottenAt(host);
+  }
+
+  isDark(host: string): boolean {
+    return this.#dark.has(host);
+  }
+
+  /** Ends a process. If its machine goes on, that closes its connections. */
+  ended(place: PeerPlace, losesPower: boolean): void {
+    for (const [name, listener] of this.#listeners) if (listener.place === place) this.#listeners.delete(name);
+    for (const connection of [...this.#connections]) connection.endedAt(place, losesPower);
+  }
+
+  peersOf(place: PeerPlace): Peers {
+    return {
+      listen: (options, accept) =>
+        new Promise((resolve, reject) => {
+          const name = `${place.host}:${options.port}`;
+          place.main.at(this.world.nowMs, () => {
+            if (this.#listeners.has(name)) {
+              reject(new Error(`listen tcp ${options.host}:${options.port}: bind: address already in use`));
+              return;
+            }
+            const listener = { place, accept };
+            this.#listeners.set(name, listener);
+            const close = (): void => {
+              if (this.#listeners.get(name) === listener) this.#listeners.delete(name);
+            };
+            resolve({ port: options.port, renewTls: () => {}, close } satisfies PeerListener);
+          });
+        }),
+      dial: (options, events) => this.#dial(place, options, events),
+      resolve: async (host) => {
+        const number = this.#numberOf(host, place);
+        if (number < 0) throw new Error(`lookup ${host}: no such host`);
+        return [addressOf(number)];
+      },
+    };
+  }
+
+  /** Called only by `Connection`. */
+  closed(connection: Connection): void {
+    this.#connections.delete(connection);
+  }
+
+  /** Returns the delay of data on this link, without the time for its length. */
+  delay(link: Link): number {
+    const local = link.from === link.to ? 0.01 : 1;
+    return this.tempo.delayMs * link.slowness * local * this.dice.random();
+  }
+
+  /** Returns the number of the machine with this name, or -1. */
+  #numberOf(name: string, place: PeerPlace): number {
+    if (name === "localhost") return this.#hosts.indexOf(place.host);
+    return this.#hosts.findIndex((host, at) => host === name || addressOf(at) === name);
+  }
+
+  #dial(place: PeerPlace, options: PeerDialOptions, events: PeerSocketEvents & { opened(): void }): PeerSocket {
+    const { world } = this;
+    const { host, port, timeoutMs } = options;
+    const number = this.#numberOf(host, place);
+    const target = this.#hosts[number] ?? host;
+    const connection = new Connection(this, place, `${addressOf(number)}:${port}`, events);
+    const socket = connection.dialler;
+    if (this.#losesMessages) socket.loseMessages();
+    const fail = (reason: string, isRefused = false): void => {
+      if (!connection.isOpened) socket.fail(reason, isRefused);
+    };
+    if (number < 0) {
+      place.main.at(world.nowMs, () => fail(`dial tcp: lookup ${host}: no such host`));
+      return socket;
+    }
+    place.main.at(world.nowMs + timeoutMs, () => fail(`dial tcp ${host}:${port}: i/o timeout`));
+    const there = this.link(place.host, target);
+    const back = this.link(target, place.host);
+    const arriveMs = (link: Link, fromMs: number): number => Math.max(fromMs + this.delay(link), link.heldUntilMs);
+    const startMs = world.nowMs;
+    const knock = (times: number): void => {
+      if (socket.isOver || place.main.isDead) return;
+      if (there.blocks > 0 || back.blocks > 0 || this.isDark(target)) {
+        const againMs = knocksMs[times] ?? timeoutMs;
+        if (againMs < timeoutMs) world.at(arriveMs(there, startMs + againMs), () => knock(times + 1));
+        return;
+      }
+      const answerAtMs = arriveMs(back, world.nowMs);
+      const listener = this.#listeners.get(`${target}:${port}`);
+      if (listener === undefined) {
+        place.main.at(answerAtMs, () => fail(`dial tcp ${host}:${port}: connect: connection refused`, true));
+        return;
+      }
+      this.#connections.add(connection);
+      this.connectionsMost = Math.max(this.connectionsMost, this.#connections.size);
+      const from = addressOf(this.#hosts.indexOf(place.host));
+      connection.open(listener.place, `${from}:${this.dice.within(32_768, 60_999)}`, answerAtMs, () => events.opened());
+      const { acceptor } = connection;
+      listener.place.main.at(world.nowMs, () => {
+        if (!acceptor.isOver) acceptor.listen(listener.accept(acceptor));
+      });
+    };
+    world.at(arriveMs(there, startMs), () => knock(0));
+    return socket;
+  }
+}
+
+const addressOf = (number: number): string => `10.0.0.${number + 1}`;

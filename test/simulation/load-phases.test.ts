@@ -1,0 +1,28 @@
+import { expect, test } from "vitest";
+import { World } from "./harness/simulation.ts";
+import { Trace } from "./harness/trace.ts";
+import { Tides } from "./load-phases.ts";
+
+/** Returns the duration of this much busy time from a moment on. */
+async function delayAt(nowMs: number, busyMs: number): Promise<number> {
+  const world = new World(1, new Trace());
+  const tides = new Tides(world, { busyMs: 10, calmMs: 90 });
+  tides.start();
+  await world.run(() => false, nowMs);
+  return tides.delay(busyMs);
+}
+
+test("busy time passes only while there is no calm", async () => {
+  expect(await delayAt(0, 5)).toBe(5);
+  expect(await delayAt(3, 6)).toBe(6);
+  expect(await delayAt(3, 8)).toBe(98);
+  expect(await delayAt(3, 28)).toBe(298);
+  expect(await delayAt(50, 0)).toBe(50);
+  expect(await delayAt(50, 4)).toBe(54);
+  expect(await delayAt(103, 6)).toBe(6);
+});
+
+test("without calms it is time as it passes", () => {
+  const world = new World(1, new Trace());
+  expect(new Tides(world, { busyMs: 10, calmMs: 0 }).delay(1_234)).toBe(1_234);
+});

@@ -1,0 +1,43 @@
+import type { World } from "./harness/simulation.ts";
+
+/** The rhythm of busy and calm times. */
+export interface TickTiming {
+  /** Duration of a busy time, with requests and faults. */
+  readonly busyMs: number;
+  /** Duration of a calm time without any. 0 means never. */
+  readonly calmMs: number;
+}
+
+/**
+ * Alternates busy and calm times for clients and faults. Faults are to coincide with requests, and some things happen
+ * only when all is quiet.
+ */
+export class Tides {
+  readonly #world: World;
+  readonly #tempo: TickTiming;
+  #startMs = 0;
+
+  constructor(world: World, tempo: TickTiming) {
+    this.#world = world;
+    this.#tempo = tempo;
+  }
+
+  /** Starts the first busy time. */
+  start(): void {
+    this.#startMs = this.#world.nowMs;
+  }
+
+  /** Returns the time until this much busy time has passed. */
+  delay(busyMs: number): number {
+    const { busyMs: tideMs, calmMs } = this.#tempo;
+    if (calmMs === 0) return busyMs;
+    const at = (this.#world.nowMs - this.#startMs) % (tideMs + calmMs);
+    // During a calm time, nothing of the next busy time has passed.
+    const passedMs = Math.min(at, tideMs) + busyMs;
+    return passedMs + Math.floor(passedMs / tideMs) * calmMs - at;
+  }
+
+  after(busyMs: number, run: () => void): void {
+    this.#world.after(this.delay(busyMs), run);
+  }
+}

@@ -1,0 +1,56 @@
+import { readFileSync } from "node:fs";
+import { join, relative } from "node:path";
+import { build } from "esbuild";
+import type { Mutant } from "./mutant.ts";
+
+const root = join(import.meta.dirname, "../../..");
+
+/** Returns the source with the bug. Throws unless the place occurs exactly once. */
+export function mutated(
+  { name, file, from, to }: Pick<Mutant, "name" | "file" | "from" | "to">,
+  source: string,
+): string {
+  const [before, after, ...more] = source.split(from);
+  if (before === undefined || after === undefined || more.length > 0)
+    throw new Error(`mutant ${name}: what it changes is not exactly once in ${file}`);
+  return before + to + after;
+}
+
+export const sourceOf = (file: string): string => readFileSync(join(root, file), "utf8");
+
+const programs = {
+  "Raft alone": "test/simulation/mutants/raft-alone.ts",
+  "nodes alone": "test/simulation/mutants/nodes-alone.ts",
+};
+
+/** Bundles the simulator with one bug or none. Returns the program's path below `dist/`. */
+export async function buildSimulator(mutant: Mutant | null): Promise<string> {
+  const outfile = join(root, "dist/sim", `${mutant?.name ?? "simulator"}.mjs`);
+  const where = mutant?.where;
+  const program = typeof where === "string" ? programs[where] : "test/simulation/sim-program.ts";
+  let isApplied = mutant === null;
+  await build({
+    entryPoints: [join(root, program)],
+    outfile,
+    bundle: true,
+    platform: "node",
+    format: "esm",
+    target: "es2024",
+    packages: "external",
+    logLevel: "error",
+    plugins: [
+      {
+        name: "mutant",
+        setup(building) {
+          building.onLoad({ filter: /\/src\/core\/.*\.ts$/ }, ({ path }) => {
+            if (mutant === null || relative(root, path).replaceAll("\\", "/") !== mutant.file) return null;
+            isApplied = true;
+            return { contents: mutated(mutant, readFileSync(path, "utf8")), loader: "ts" };
+          });
+        },
+      },
+    ],
+  });
+  if (!isApplied) throw new Error(`mutant ${mutant?.name}: ${mutant?.file} is no part of the simulator`);
+  return outfile;
+}

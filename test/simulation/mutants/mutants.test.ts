@@ -1,0 +1,39 @@
+import { spawnSync } from "node:child_process";
+import { cpSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { workspace } from "../../support/node-fixture.ts";
+import { mutated, sourceOf } from "./build-simulator.ts";
+import { lastCatches } from "./catch-mutant.ts";
+import { mutants } from "./mutants.ts";
+
+const root = join(import.meta.dirname, "../../..");
+
+test.each(mutants)("mutant $name can be made", (mutant) => {
+  const source = sourceOf(mutant.file);
+  expect(mutated(mutant, source)).not.toBe(source);
+});
+
+test("every remembered seed belongs to a mutant", () => {
+  expect(mutants.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys(lastCatches())));
+});
+
+// A mutant that uses a renamed symbol throws a TypeError, and the simulator would seem to have found its bug.
+test("mutants pass the check of types", () => {
+  const home = workspace();
+  cpSync(join(root, "src/core"), join(home, "src/core"), { recursive: true });
+  cpSync(join(root, "package.json"), join(home, "package.json"));
+  symlinkSync(join(root, "node_modules"), join(home, "node_modules"), "junction");
+  // Each lies beside its original, so that one run checks all.
+  const files = mutants.map((mutant) => {
+    const path = join(home, mutant.file.replace(/ts$/, `${mutant.name}.ts`));
+    writeFileSync(path, mutated(mutant, sourceOf(mutant.file)));
+    return path;
+  });
+  const compilerOptions = { noUnusedLocals: false, noUnusedParameters: false };
+  const project = { extends: join(root, "tsconfig.web.json"), compilerOptions, include: [], files };
+  writeFileSync(join(home, "tsconfig.json"), JSON.stringify(project));
+  const tsc = join(root, "node_modules/typescript/bin/tsc");
+  const { status, stdout } = spawnSync(process.execPath, [tsc], { cwd: home, encoding: "utf8" });
+  expect([status, stdout]).toEqual([0, ""]);
+});

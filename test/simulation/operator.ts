@@ -1,0 +1,328 @@
+import { present } from "../../src/core/base/mod.ts";
+import type { Dice } from "../support/rng.ts";
+import type { RaftSafety } from "./checks/raft-safety.ts";
+import type { HttpReply, HttpRequest } from "./harness/simulated-http.ts";
+import { Violation, type World } from "./harness/simulation.ts";
+import type { Tides } from "./load-phases.ts";
+import type { Machine } from "./machine.ts";
+import type { Topology } from "./swarm.ts";
+
+/** Mean time between two actions of a kind. Null if this seed has none. */
+export interface OperatorRates {
+  /** Removes a node from the cluster and adds it again. */
+  readonly replaceMs: number | null;
+  /** Asks the leader to transfer its leadership. */
+  readonly transferMs: number | null;
+  readonly joinIntervalMs: number;
+  /**
+   * Probability that a removed node returns with an empty disk. Half of it is the probability that a member loses its
+   * disk.
+   */
+  readonly wipeChance: number;
+  /** Probability that a node returns as a read replica, or as a voter if it was one. */
+  readonly turnChance: number;
+}
+
+const waitMsMax = 20_000;
+/** A node that has started and is still no member after this time is restarted. */
+const joinMsMax = 10_000;
+/** Probability that the operator moves a node instead of replacing it. Clusters of two voters are rare, and a case of their own. */
+const moveChance = 0.3;
+const moveOfTwoChance = 0.9;
+/** Requests of a node from before its end are done after this time. */
+const lateJoinMs = 1_000;
+/** A node that was removed earlier after its start may take this for the reason why it should join. */
+const settledMs = 5_000;
+
+/** Forms the cluster and changes it during the faults. */
+export class Operator {
+  readonly #world: World;
+  readonly #tides: Tides;
+  readonly #machines: readonly Machine[];
+  readonly #safety: RaftSafety;
+  readonly #topology: Topology;
+  readonly #rates: OperatorRates;
+  readonly #dice: Dice;
+  readonly #diskDice: Dice;
+  readonly #moveDice: Dice;
+  /** Nodes that have a vote or will have one. */
+  readonly #voters: Set<Machine>;
+  /** Nodes that are not in the cluster at the moment. */
+  readonly #outside = new Set<Machine>();
+  #isOver = false;
+  #busy = 0;
+
+  constructor(
+    world: World,
+    tides: Tides,
+    machines: readonly Machine[],
+    safety: RaftSafety,
+    topology: Topology,
+    rates: OperatorRates,
+  ) {
+    this.#world = world;
+    this.#tides = tides;
+    this.#machines = machines;
+    this.#safety = safety;
+    this.#topology = topology;
+    this.#rates = rates;
+    this.#dice = world.dice("operator");
+    this.#diskDice = world.dice("disks");
+    this.#moveDice = world.dice("moves");
+    this.#voters = new Set(machines.slice(0, topology.voters));
+  }
+
+  /** Starts all nodes for the first time. */
+  form(): void {
+    const dice = this.#dice;
+    const { voters, formation } = this.#topology;
+    const first = present(this.#machines[0], "there is a node");
+    for (const machine of this.#machines) {
+      const isFirst = machine === first;
+      if (formation === "expect" && voters > 1 && this.#voters.has(machine)) {
+        const all = [...this.#voters].map(({ node }) => node.raftAddress);
+        machine.node.moreFlags = [`-bootstrap-expect=${voters}`, `-join=${all.join(",")}`];
+      } else if (!isFirst) machine.node.moreFlags = this.#joinFlags(machine, this.#machines.slice(0, 1));
+      const waitMs = isFirst ? 0 : dice.random() * dice.pick([0, 100, 2_000]);
+      this.#world.after(waitMs, () => machine.node.start());
+    }
+  }
+
+  /** Returns whether every node is a member with the right vote and takes requests. */
+  isFormed(): boolean {
+    const { leader } = this.#safety;
+    if (leader === null) return this.#machines.length === 1 && this.#machines.every(({ node }) => node.hasOpened);
+    return (
+      this.#safety.membersOf(leader).length === this.#machines.length &&
+      this.#machines.every((machine) => this.#isIn(machine))
+    );
+  }
+
+  /** Returns whether the leader and the node itself have it as a member with the right vote, and it takes requests. */
+  #isIn(machine: Machine): boolean {
+    const { leader } = this.#safety;
+    const members = leader === null ? [] : this.#safety.membersOf(leader);
+    return (
+      machine.node.hasOpened &&
+      this.#safety.membersOf(machine.name).some(({ id }) => id === machine.name) &&
+      members.some(
+        ({ id, voter, address }) =>
+          id === machine.name && voter === this.#voters.has(machine) && address === machine.node.raftAddress,
+      )
+    );
+  }
+
+  /** Returns whether a node has the addresses of all. */
+  #knowsAll({ name }: Machine): boolean {
+    const addresses = new Set(this.#safety.membersOf(name).map(({ address }) => address));
+    return this.#machines.every(({ node }) => addresses.has(node.raftAddress));
+  }
+
+  isVoter(machine: Machine): boolean {
+    return this.#voters.has(machine);
+  }
+
+  start(): void {
+    if (this.#machines.length < 2) return;
+    const { replaceMs, transferMs } = this.#rates;
+    this.#every(replaceMs, () => this.#replace());
+    this.#every(transferMs, () => this.#transfer());
+  }
+
+  /** Starts no new actions. */
+  end(): void {
+    this.#isOver = true;
+  }
+
+  /** Whether all actions are done. */
+  get isIdle(): boolean {
+    return this.#busy === 0;
+  }
+
+  /** `needsVoter`: a read replica can't help. */
+  #joinFlags(machine: Machine, members: readonly Machine[], needsVoter = false): readonly string[] {
+    const through = members.filter((other) => other !== machine && (this.#dice.chance(0.7) || needsVoter));
+    const addresses = (through.length > 0 ? through : members.filter((other) => other !== machine)).map(
+      ({ node }) => node.raftAddress,
+    );
+    const flags = [`-join=${addresses.join(",")}`, `-join-interval=${this.#rates.joinIntervalMs}ms`];
+    return this.#voters.has(machine) ? flags : [...flags, "-raft-non-voter"];
+  }
+
+  async #replace(): Promise<void> {
+    const { wipeChance } = this.#rates;
+    const dice = this.#dice;
+    const inside = this.#machines.filter((machine) => !this.#outside.has(machine));
+    const machine = inside[dice.below(inside.length)];
+    const votersIn = inside.filter((one) => this.#voters.has(one)).length;
+    // Nodes that search for each other at old addresses would need the operator's help.
+    const mayMove = this.#outside.size === 0 && this.#machines.every((one) => this.#knowsAll(one));
+    if (
+      machine !== undefined &&
+      mayMove &&
+      this.#moveDice.chance(this.#voters.size === 2 ? moveOfTwoChance : moveChance)
+    ) {
+      this.#outside.add(machine);
+      await this.#move(machine);
+      this.#outside.delete(machine);
+      return;
+    }
+    if (machine === undefined || (this.#voters.has(machine) && votersIn < 2)) return;
+    this.#outside.add(machine);
+    const others = inside.filter((one) => one !== machine);
+    // The others need a majority to remove it.
+    const isDisposable = !this.#voters.has(machine) || votersIn > 2;
+    if (isDisposable && this.#diskDice.chance(wipeChance / 2)) await this.#loseDisk(machine);
+    else await this.#takeOut(machine, others, inside);
+    await this.#world.sleep(dice.random() * dice.pick([0, 500, 5_000]));
+    await this.#bringBack(machine, false);
+    this.#outside.delete(machine);
+  }
+
+  /** Stops a node and starts it at another address, as documented. */
+  async #move(machine: Machine): Promise<void> {
+    const { node, faults, name } = machine;
+    this.#world.line("operator", `moves ${name}`);
+    faults.isHeld = true;
+    if (node.isUp && this.#moveDice.chance(0.5)) node.terminate();
+    else if (node.isUp) node.kill();
+    while (node.isUp) await this.#world.sleep(50);
+    node.raftPort++;
+    node.moreFlags = this.#joinFlags(machine, this.#machines, true);
+    await this.#bringBack(machine, true);
+    this.#world.coverage.hit(this.#voters.size === 2 ? "node of two voters moved" : "node moved");
+  }
+
+  /** Deletes a member's data. The others must notice by themselves that it has forgotten its promises. */
+  async #loseDisk(machine: Machine): Promise<void> {
+    const { node, faults, name } = machine;
+    const members = this.#machines.filter((one) => one !== machine);
+    this.#world.line("operator", `${name} loses its disk`);
+    faults.isHeld = true;
+    node.kill();
+    while (node.isUp) await this.#world.sleep(50);
+    machine.wipe();
+    const { moreFlags } = node;
+    const isFounder = moreFlags.some((flag) => flag.startsWith("-bootstrap-expect"));
+    // The flags of a founder name the first addresses of all.
+    const findsOthers = members.some(({ node: { raftAddress } }) =>
+      moreFlags.some((flag) => flag.includes(raftAddress)),
+    );
+    if (!isFounder || this.#diskDice.chance(0.5) || !findsOthers) node.moreFlags = this.#joinFlags(machine, members);
+    this.#world.coverage.hit("member lost its disk");
+  }
+
+  /** Removes, stops and restarts a node, as documented. */
+  async #takeOut(machine: Machine, others: readonly Machine[], inside: readonly Machine[]): Promise<void> {
+    const { wipeChance, turnChance } = this.#rates;
+    const dice = this.#dice;
+    const { node, faults, name } = machine;
+    this.#world.line("operator", `removes ${name}`);
+    // A start in progress may have added it again. Its data is needed until it is removed for good.
+    do {
+      // It counts for the majority, so it must run.
+      faults.isHeld = false;
+      if (!node.isUp) faults.restartLater();
+      const { processName } = node;
+      const isSettled = node.ageMs >= settledMs && this.#isIn(machine);
+      await this.#remove(machine, [others, inside]);
+      await this.#world.sleep(dice.random() * dice.pick([0, 500, 15_000]));
+      if (isSettled && node.processName === processName) this.#checkRemoved(machine);
+      faults.isHeld = true;
+      if (node.isUp && dice.chance(0.5)) node.terminate();
+      else if (node.isUp) node.kill();
+      while (node.isUp) await this.#world.sleep(50);
+      await this.#world.sleep(lateJoinMs);
+    } while (this.#mayBeMember(machine));
+    if (dice.chance(wipeChance)) machine.wipe();
+    if (dice.chance(turnChance)) {
+      if (this.#voters.delete(machine)) this.#world.coverage.hit("voter becomes replica");
+      else {
+        this.#voters.add(machine);
+        this.#world.coverage.hit("replica becomes voter");
+      }
+    }
+    node.moreFlags = this.#joinFlags(machine, others);
+  }
+
+  /** `isMember`: the node has only moved. */
+  async #bringBack(machine: Machine, isMember: boolean): Promise<void> {
+    const { node, faults, name } = machine;
+    faults.isHeld = false;
+    if (!node.isUp) faults.restart();
+    // A node that finds no leader stays in the cluster of its own log until it is restarted.
+    for (let waitedMs = 0; !this.#isIn(machine); waitedMs += 50) {
+      if (waitedMs >= joinMsMax && node.hasOpened) {
+        waitedMs = 0;
+        // A join from before its end may have been carried out since. A vote can change only while a node is no member.
+        if (!isMember && this.#mayBeMember(machine)) await this.#remove(machine, [this.#machines, this.#machines]);
+        if (node.isUp) node.kill();
+        node.start();
+      }
+      await this.#world.sleep(50);
+    }
+    this.#world.line("operator", `has ${name} back`);
+    this.#world.coverage.hit("node joined again");
+  }
+
+  async #remove({ name }: Machine, through: readonly [readonly Machine[], readonly Machine[]]): Promise<void> {
+    for (;;) {
+      const reply = await this.#ask(this.#dice.pick(through), {
+        method: "DELETE",
+        target: "/remove",
+        body: new TextEncoder().encode(JSON.stringify({ id: name })),
+      });
+      if (reply.type === "answer" && reply.status === 200) break;
+      await this.#world.sleep(100 + this.#dice.random() * 1_000);
+    }
+    this.#world.line("operator", `has removed ${name}`);
+    this.#world.coverage.hit("node removed");
+  }
+
+  /** Only a start with `-join` brings a node back. */
+  #checkRemoved({ name }: Machine): void {
+    const { leader } = this.#safety;
+    if (leader === null) return;
+    const isMember = this.#safety.membersOf(leader).some(({ id }) => id === name);
+    if (isMember) this.#world.fail(new Violation("a removed node stays removed", `${leader} has ${name} as a member`));
+    this.#world.coverage.hit("removed node stays removed");
+  }
+
+  #mayBeMember({ name }: Machine): boolean {
+    const { leader } = this.#safety;
+    return leader === null || this.#safety.membersOf(leader).some(({ id }) => id === name);
+  }
+
+  async #transfer(): Promise<void> {
+    const dice = this.#dice;
+    const target = dice.chance(0.5) ? this.#machines[dice.below(this.#machines.length)]?.name : undefined;
+    const named = target === undefined ? {} : { body: new TextEncoder().encode(JSON.stringify({ id: target })) };
+    const reply = await this.#ask(this.#machines, {
+      method: "POST",
+      target: dice.chance(0.5) ? "/leader" : "/leader?wait",
+      headers: { "content-type": "application/json" },
+      ...named,
+    });
+    if (reply.type === "answer" && reply.status === 200) this.#world.coverage.hit("leadership transferred");
+  }
+
+  #ask(machines: readonly Machine[], request: Omit<HttpRequest, "waitMsMax">): Promise<HttpReply> {
+    const machine = machines[this.#dice.below(machines.length)];
+    return machine?.node.request({ waitMsMax, ...request }) ?? Promise.resolve({ type: "refused" });
+  }
+
+  #every(meanMs: number | null, run: () => Promise<void>): void {
+    if (meanMs === null) return;
+    this.#tides.after(this.#dice.wait(meanMs), async () => {
+      if (this.#isOver) return;
+      this.#busy++;
+      try {
+        await run();
+      } catch (error) {
+        this.#world.fail(error);
+      }
+      this.#busy--;
+      this.#every(meanMs, run);
+    });
+  }
+}

@@ -1,0 +1,658 @@
+import { present } from "../../src/core/base/mod.ts";
+import { EpochHistory } from "./checks/epoch-history.ts";
+import type { Inspector } from "./checks/inspector.ts";
+import { LogFollower, type ReceivedEntries } from "./checks/log-follower.ts";
+import { QueryHistory } from "./checks/query-history.ts";
+import { type Election, RaftSafety } from "./checks/raft-safety.ts";
+import { ReplicaCheck } from "./checks/replica-check.ts";
+import { RowCopies, sameRows } from "./checks/row-copies.ts";
+import { type RowsNode, RowsReader } from "./checks/rows-reader.ts";
+import { compareDatabases } from "./checks/same-databases.ts";
+import { StreamClients } from "./checks/stream-clients.ts";
+import { WatchClients, watchedQueries } from "./checks/watch-clients.ts";
+import { WebhookReceiver } from "./checks/webhook-receiver.ts";
+import { Disasters } from "./disasters.ts";
+import type { Faults } from "./faults.ts";
+import { fillLeader } from "./full-leader.ts";
+import type { Coverage } from "./harness/coverage.ts";
+import { watchNodes } from "./harness/node-watch.ts";
+import { watchServers } from "./harness/server-watch.ts";
+import { SimulatedNetwork } from "./harness/simulated-network.ts";
+import { SimulatedStore } from "./harness/simulated-store.ts";
+import { Violation, World } from "./harness/simulation.ts";
+import type { Trace } from "./harness/trace.ts";
+import { hangDisks } from "./hung-disks.ts";
+import { Tides } from "./load-phases.ts";
+import { Machine } from "./machine.ts";
+import { Weather } from "./network-faults.ts";
+import { Operator } from "./operator.ts";
+import { drawAction, drawOptions, drawWeights, type SwarmOptions, type Wishes, withDrawnWorkloads } from "./swarm.ts";
+import { Bank } from "./workload/bank.ts";
+import { Bulk } from "./workload/bulk.ts";
+import { CaptureRequests } from "./workload/capture-requests.ts";
+import { Families } from "./workload/families.ts";
+import { Images } from "./workload/images.ts";
+import { interactiveWorkloads } from "./workload/interactive.ts";
+import { Lists } from "./workload/lists.ts";
+import { Locks } from "./workload/locks.ts";
+import { Marks } from "./workload/marks.ts";
+import { OvertakenReads } from "./workload/overtaken-reads.ts";
+import { Payments } from "./workload/payments.ts";
+import { Queue } from "./workload/queue.ts";
+import { Registers } from "./workload/registers.ts";
+import { Retries } from "./workload/retries.ts";
+import { Serving } from "./workload/serving.ts";
+import { Tenants } from "./workload/tenants.ts";
+import { type Action, Client, Lab, type Workload } from "./workload/workload-context.ts";
+
+/** The result of a run. */
+export interface SeedReport {
+  readonly seed: number;
+  /** Null if every property held. */
+  readonly violation: { readonly property: string; readonly message: string } | null;
+  readonly simulatedMs: number;
+  readonly operations: number;
+  /** Number of committed entries. */
+  readonly entries: number;
+  readonly digest: string;
+  readonly coverage: Coverage;
+}
+
+/** Without faults, each of these steps takes much less. */
+const setupMsMax = 60_000;
+const drainMsMax = 120_000;
+const stopMsMax = 60_000;
+const answerMsMax = 30_000;
+const convergeMsMax = 60_000;
+const watchMsMax = 300_000;
+const disastersMsMax = 3_600_000;
+/** Probability that the disks of a cluster fill up after the faults. */
+const fullLeaderChance = 0.5;
+/** Number of reads that go through the log beside other writes. */
+const strongReads = 8;
+/** With so few clients and readers, no queue may grow further. */
+const messagesMax = 400;
+/** Number of clients that use a leader which is cut off, and the number of the first one. */
+const rushClients = 4;
+const rushedFrom = 100;
+/** Number of the first client that runs a loop of a workload. */
+const loopingFrom = 70;
+/** Most unsent bytes of one connection: some of the largest messages. */
+const unsentBytesMax = 16 * 1024 * 1024;
+
+/** Runs one seed from the first start of its nodes to their last stop. */
+export async function runSeed(
+  seed: number,
+  trace: Trace,
+  inspector: Inspector,
+  wishes: Wishes = { voters: null, replicas: null },
+): Promise<SeedReport> {
+  const world = new World(seed, trace);
+  const run = new Run(world, inspector, withDrawnWorkloads(world.dice("workloads"), wishes));
+  let violation: SeedReport["violation"] = null;
+  try {
+    await run.live();
+  } catch (error) {
+    const { property, message } =
+      error instanceof Violation
+        ? error
+        : {
+            property: "nothing unforeseen happens",
+            message: error instanceof Error ? (error.stack ?? "") : `${error}`,
+          };
+    violation = { property, message };
+    world.line("checker", `VIOLATION: ${property}: ${message}`);
+  }
+  run.close();
+  const { nowMs: simulatedMs, coverage } = world;
+  const { operations, entries } = run;
+  return { seed, violation, simulatedMs, operations, entries, digest: trace.digest(), coverage };
+}
+
+class Run {
+  readonly #world: World;
+  readonly #options: SwarmOptions;
+  readonly #network: SimulatedNetwork;
+  readonly #store: SimulatedStore;
+  /** Null: nothing is shipped. */
+  readonly #replica: ReplicaCheck | null;
+  readonly #tides: Tides;
+  readonly #copies: RowCopies;
+  readonly #safety: RaftSafety;
+  readonly #lab: Lab;
+  readonly #machines: readonly Machine[];
+  readonly #followers: ReadonlyMap<string, LogFollower>;
+  readonly #captureRequests: CaptureRequests;
+  readonly #rowsReader: RowsReader;
+  readonly #operator: Operator;
+  readonly #weather: Weather;
+  readonly #epochs = new EpochHistory();
+  readonly #registers: Registers;
+  readonly #marks: Marks;
+  readonly #images: Images;
+  readonly #tenants: Tenants;
+  readonly #payments: Payments;
+  readonly #inspector: Inspector;
+  readonly #wishes: Wishes;
+  readonly #workloads: readonly Workload[];
+  readonly #streamClients: StreamClients;
+  readonly #watchClients: WatchClients;
+  readonly #webhook: WebhookReceiver;
+  readonly #received: ReceivedEntries = new Map();
+  readonly #audits: readonly string[];
+  readonly #actions: readonly Action[];
+  readonly #weights: ReadonlyMap<string, number>;
+  /** Number of clients that watch queries. */
+  readonly #watchers: number;
+  /** Number of clients that follow row changes. */
+  readonly #streamers: number;
+  operations = 0;
+  /** Until then, row changes are recorded and read. */
+  #isAllWritten = false;
+  #clientsLeft = 0;
+  #clientsRushed = 0;
+
+  constructor(world: World, inspector: Inspector, wishes: Wishes) {
+    this.#world = world;
+    this.#inspector = inspector;
+    this.#wishes = wishes;
+    const dice = world.dice("options");
+    const others = {
+      shipping: world.dice("shipping options"),
+      transactions: world.dice("transaction options"),
+      serving: world.dice("serving options"),
+    };
+    const options = drawOptions(dice, others, wishes);
+    this.#options = options;
+    this.#network = new SimulatedNetwork(world, options.link);
+    const queries = new QueryHistory(inspector.sqlite, watchedQueries);
+    this.#copies = new RowCopies(inspector.sqlite, world, queries);
+    this.#safety = new RaftSafety(world, inspector.hasher, this.#copies);
+    const tides = new Tides(world, options.tempo);
+    this.#tides = tides;
+    this.#store = new SimulatedStore(world, options.store);
+    const site = {
+      world,
+      tides,
+      network: this.#network,
+      store: this.#store,
+      inspector,
+      safety: this.#safety,
+      audits: () => this.#audits,
+    };
+    this.#machines = options.nodes.map((node, at) => {
+      const hasRightClock = options.hasOneWrongClock && at > 0;
+      return new Machine(site, node, hasRightClock ? { ...options.faults, clockMs: null } : options.faults);
+    });
+    this.#operator = new Operator(world, tides, this.#machines, this.#safety, options.topology, options.operator);
+    this.#weather = new Weather(world, tides, this.#network, this.#machines, this.#safety, options.weather, (name) =>
+      this.#rush(name),
+    );
+    watchNodes((node, event, effects) => {
+      const name = present(world.running, "a node's machine runs in a thread").name.replace("/main", "");
+      this.#safety.stepped(name, node, event, effects);
+      if (this.#safety.isLeader(name) && effects.some(({ type }) => type === "commit"))
+        this.#machines.find((machine) => machine.name === name)?.faults.committed();
+    });
+    const received = this.#received;
+    this.#replica = options.isShipping ? new ReplicaCheck(this.#store, inspector.hasher, received) : null;
+    this.#followers = new Map(
+      this.#machines.map(({ name }) => [name, new LogFollower(world, inspector.hasher, this.#safety, name, received)]),
+    );
+    this.#captureRequests = new CaptureRequests(world, (since) => this.#safety.changesRecorded(since));
+    const processes = new Map<string, RowsNode>();
+    this.#rowsReader = new RowsReader(world, this.#safety, processes, (name) => this.#tenants.doomed.has(name));
+    watchServers((server) => {
+      const thread = present(world.running, "a node starts in a thread");
+      const name = thread.name.replace("/main", "");
+      this.#followers.get(name)?.follow(server, thread);
+      this.#captureRequests.started(server.settings, thread);
+      processes.set(name, { name, thread, rowChanges: server.rowChanges, settings: server.settings });
+    });
+    const lab = this.#makeLab();
+    this.#lab = lab;
+    this.#streamClients = new StreamClients(lab);
+    this.#watchClients = new WatchClients(lab, queries);
+    const { uses = [] } = wishes;
+    this.#watchers = world.dice("clients of live queries").pick(uses.includes("live queries") ? [3] : [0, 0, 1, 3]);
+    this.#streamers = world.dice("clients of streams").pick(uses.includes("streams") ? [3] : [0, 0, 1, 3]);
+    this.#webhook = new WebhookReceiver(lab);
+    this.#store.hook = (body) => this.#webhook.received(body);
+    this.#marks = new Marks(lab, this.#epochs);
+    this.#registers = new Registers(lab);
+    this.#payments = new Payments(lab);
+    const content: Workload[] = [
+      this.#marks,
+      this.#registers,
+      new Lists(lab),
+      new Bank(lab, this.#marks),
+      new Families(lab, this.#marks),
+      new Bulk(lab, this.#marks),
+      new Queue(lab),
+      this.#payments,
+      ...interactiveWorkloads(lab),
+      ...(this.#options.nodes.every(({ flags }) => flags.includes("-http-threads=0")) ? [] : [new Serving(lab)]),
+    ];
+    this.#audits = content.flatMap(({ audits }) => audits);
+    this.#images = new Images(lab, inspector, this.#epochs, {
+      setup: (epoch) => content.flatMap((workload) => workload.setup(epoch)),
+      audits: this.#audits,
+      loaded: (epoch, span, by) => this.#registers.loaded(epoch, span, by),
+    });
+    const tenantCounts = uses.includes("named databases") ? ([2, 3, 5] as const) : ([0, 0, 0, 2, 3, 5] as const);
+    const tenantCount = world.dice("named databases").pick<number>(tenantCounts);
+    this.#tenants = new Tenants(lab, inspector, tenantCount);
+    const wished = [
+      ...(uses.includes("overtaken reads") ? [new OvertakenReads(lab)] : []),
+      ...(uses.includes("idempotency keys") ? [new Retries(lab, tenantCount > 0)] : []),
+      ...(uses.includes("leases") ? [new Locks(lab)] : []),
+    ];
+    this.#workloads = [...content, this.#images, this.#tenants, ...wished];
+    this.#actions = this.#workloads.flatMap(({ actions }) => actions);
+    this.#weights = drawWeights(dice, this.#actions, wishes);
+  }
+
+  get entries(): number {
+    return this.#safety.commitIndex;
+  }
+
+  async live(): Promise<void> {
+    this.#tellOptions();
+    this.#operator.form();
+    this.#weather.disturbForming(this.#options.formingFaults);
+    await this.#until("the cluster is formed", setupMsMax, () => this.#operator.isFormed());
+    await this.#do("the database is set up", setupMsMax, null, (client) => this.#setUp(client));
+    for (const workload of this.#workloads)
+      if (workload.beforeFaults !== undefined)
+        await this.#do("named databases are set up", setupMsMax, null, workload.beforeFaults.bind(workload));
+    await this.#sufferFaults();
+    await this.#until("the operator is done", setupMsMax, () => this.#operator.isIdle);
+    await this.#do("marks are written in a row", setupMsMax, null, (client) => this.#writeInARow(client));
+    await this.#fillDisks();
+    await this.#do("hung disks are dealt with", watchMsMax, null, () =>
+      hangDisks(
+        this.#lab,
+        this.#safety,
+        this.#machines,
+        () => this.#hasConverged(),
+        this.#wishes.hangsAfterSmallWrites,
+      ),
+    );
+    this.#captureRequests.end();
+    this.#isAllWritten = true;
+    if (this.#watchers > 0)
+      await this.#do("live results are the final ones", watchMsMax, null, (client) =>
+        this.#watchClients.settle(client, (writing) => this.#marks.single(writing)),
+      );
+    await this.#compareAcrossRestart(await this.#settle());
+    for (const workload of this.#workloads) workload.judge();
+    this.#streamClients.judge(this.#received);
+    const lostBefore = Math.max(...this.#machines.map(({ node }) => node.changesLostBefore));
+    this.#webhook.judge(this.#streamClients.commits, lostBefore);
+    const { faults, hasOneWrongClock, retentionMs } = this.#options;
+    this.#replica?.judge(faults.clockMs === null);
+    await this.#replica?.judgeTimes(this.#world, retentionMs, faults.clockMs !== null && !hasOneWrongClock);
+    this.#judgeBounds();
+    await this.#sufferDisasters();
+  }
+
+  async #sufferDisasters(): Promise<void> {
+    watchServers(null);
+    this.#store.hook = () => undefined;
+    const parts = { lab: this.#lab, network: this.#network, machines: this.#machines, payments: this.#payments };
+    const disasters = new Disasters({ ...parts, inspector: this.#inspector });
+    await this.#do("the disasters are over", disastersMsMax, null, async () => {
+      await disasters.run(this.#wishes.disasters);
+      return true;
+    });
+  }
+
+  close(): void {
+    watchNodes(null);
+    watchServers(null);
+    for (const { node, faults } of this.#machines) {
+      faults.isHeld = true;
+      if (node.isUp) node.kill();
+    }
+    this.#copies.close();
+  }
+
+  #tellOptions(): void {
+    const { nodes, ...rest } = this.#options;
+    const weights = Object.fromEntries(this.#weights);
+    for (const { name, flags, ...node } of nodes)
+      this.#world.line("world", `${name}: ${flags.join(" ")} ${JSON.stringify(node)}`);
+    this.#world.line("world", `seed ${this.#world.seed}: ${JSON.stringify({ ...rest, weights })}`);
+  }
+
+  #makeLab(): Lab {
+    const byName = new Map(this.#machines.map((machine) => [machine.name, machine]));
+    const machineOf = (name: string): Machine => present(byName.get(name), "clients ask nodes that there are");
+    const site = {
+      names: [...byName.keys()],
+      request: (name: string, request: Parameters<Machine["node"]["request"]>[0]) =>
+        machineOf(name).node.request(request),
+      processName: (name: string) => machineOf(name).node.processName,
+      isNewestAt: (name: string, calledMs: number, returnedMs: number) => this.#isNewestAt(name, calledMs, returnedMs),
+      leader: () => this.#lastElectionOf(this.#safety.leader),
+      leadsAgain: (election: Election) => this.#lastElectionOf(election.name) !== election,
+      isolateLeader: () => this.#weather.isolateLeader(),
+      isolateFor: (name: string, ms: number) => this.#weather.isolateFor(name, ms),
+    };
+    const leaderFaults = (): Faults =>
+      (this.#machines.find(({ name }) => name === this.#safety.leader) ?? machineOf("n1")).faults;
+    return new Lab(this.#world, site, this.#options, leaderFaults);
+  }
+
+  #lastElectionOf(leader: string | null): Election | null {
+    return this.#safety.elections.findLast(({ name }) => name === leader) ?? null;
+  }
+
+  /**
+   * Returns whether a read had to be the newest. A leader answers weak reads on its own, and may do so until the end of
+   * its lease after another one was elected. Delayed messages and pauses of its clock prolong that.
+   */
+  #isNewestAt(name: string, calledMs: number, returnedMs: number): boolean {
+    if (!this.#safety.isLeader(name)) return false;
+    const others = this.#safety.elections.filter((election) => election.timeMs <= returnedMs && election.name !== name);
+    const own = this.#safety.elections.filter((election) => election.timeMs <= returnedMs && election.name === name);
+    const lastOwn = own.at(-1);
+    const lastOther = others.at(-1);
+    const term = lastOwn?.term ?? 0;
+    const newer = others.find((election) => election.term > term);
+    if (newer === undefined) return lastOther === undefined || lastOther.timeMs < calledMs;
+    const pauseMs = Math.max(...this.#machines.map(({ faults }) => faults.pauseMostMs));
+    const boundMs = this.#options.leaseMs * 1.5 + 200 + pauseMs + this.#network.delayMostMs;
+    this.#lab.check(
+      !this.#machines.some((machine) => machine.name === name) ||
+        calledMs - newer.timeMs <= boundMs ||
+        lastOwn === undefined,
+      "a deposed leader answers no weak reads once its lease is over",
+      `${name}, last elected in term ${term}, answered; ${newer.name} has led term ${newer.term} for ${Math.round(calledMs - newer.timeMs)} ms, the lease allows ${Math.round(boundMs)} ms`,
+    );
+    return false;
+  }
+
+  /** Waits until all nodes run, agree and show all data. Returns the commit index on which they agreed. */
+  async #settle(): Promise<number> {
+    const client = new Client(this.#lab, 0);
+    await this.#do("the cluster takes requests again", answerMsMax, client, (asking) => this.#setRight(asking));
+    for (const { name } of this.#machines)
+      await this.#do(`what ${name} has queued is written`, answerMsMax, client, (asking) =>
+        this.#tenants.outwaitQueues(asking, name),
+      );
+    await this.#until("all nodes have everything that is committed", convergeMsMax, () => this.#hasConverged());
+    const { commitIndex } = this.#safety;
+    const followers = [...this.#followers.values()];
+    await this.#until("followers have everything that is committed", convergeMsMax, () =>
+      followers.every((follower) => follower.hasReceived(commitIndex)),
+    );
+    for (const follower of followers) follower.finish();
+    await this.#until("followers have copied the database", convergeMsMax, () =>
+      followers.every((follower) => follower.hasCopied),
+    );
+    await this.#until("all row changes can be read", convergeMsMax, () => this.#rowsReader.hasRead(commitIndex));
+    const checksum = followers[0]?.checksum ?? 0n;
+    await this.#until(
+      "the replica has everything that is committed",
+      convergeMsMax,
+      () => this.#replica?.isAt(checksum, commitIndex) ?? true,
+    );
+    if (this.#options.hasWebhook)
+      await this.#do("the webhook has everything", convergeMsMax, client, (asking) => this.#hasWebhookAll(asking));
+    this.#lab.isQuiet = true;
+    for (const { name } of this.#machines) {
+      await this.#do(`${name} takes requests again`, answerMsMax, client, (asking) => {
+        asking.home = name;
+        return this.#look(asking);
+      });
+    }
+    this.#lab.isQuiet = false;
+    return commitIndex;
+  }
+
+  /** Writes in a row, first alone, so that the leader's main thread does it, then beside entries without changes. */
+  async #writeInARow(client: Client): Promise<boolean> {
+    if (!(await this.#setRight(client))) return false;
+    for (const workload of this.#workloads) await workload.afterFaults?.(client);
+    await this.#marks.inARow(client);
+    if (this.#machines.length > 1) await Promise.all([this.#marks.inARow(client), this.#readInARow()]);
+    return true;
+  }
+
+  async #fillDisks(): Promise<void> {
+    const voters = this.#machines.filter((machine) => this.#operator.isVoter(machine));
+    if (voters.length < 3 || !this.#world.dice("full leader").chance(fullLeaderChance)) return;
+    // A leader that is still stopping would hand over, whatever the disks do.
+    const isCalm = (): boolean => this.#hasConverged() && !this.#machines.some(({ node }) => node.isStopping);
+    await this.#until("all nodes have everything that is committed", convergeMsMax, isCalm);
+    await this.#do("full disks are dealt with", watchMsMax, null, async () => {
+      await fillLeader(this.#lab, this.#safety, this.#machines);
+      return true;
+    });
+  }
+
+  async #readInARow(): Promise<void> {
+    const client = new Client(this.#lab, 0);
+    for (let left = strongReads; left > 0; left--) await client.statements("query", [["SELECT 1"]], "level=strong");
+  }
+
+  /** Writes once, so that there is a leader and the end of the log is committed. */
+  async #setRight(client: Client): Promise<boolean> {
+    client.home = null;
+    const reply = await client.statements("execute", [["DELETE FROM limbo"]]);
+    return reply.outcome === "done";
+  }
+
+  async #hasWebhookAll(client: Client): Promise<boolean> {
+    const leader = this.#safety.leader ?? this.#machines[0]?.name;
+    const reply = await client.send({ method: "GET", target: "/status?key=cdc" }, leader);
+    const text = reply.type === "answer" ? new TextDecoder().decode(reply.body) : "";
+    return text.includes('"is_leader":true') && text.includes('"length":0');
+  }
+
+  #standings(): string {
+    return this.#machines
+      .map(({ name, node }) => `${name} ${node.isUp ? this.#safety.describe(name) : "is down"}`)
+      .join(", ");
+  }
+
+  #hasConverged(): boolean {
+    const { leader } = this.#safety;
+    if (leader === null && this.#machines.length > 1) return false;
+    return this.#machines.every(
+      ({ name, node }) =>
+        node.isUp &&
+        node.hasOpened &&
+        this.#safety.commitIndexOf(name) === this.#safety.commitIndex &&
+        this.#safety.lastIndexOf(name) === this.#safety.commitIndex,
+    );
+  }
+
+  #judgeBounds(): void {
+    const waiting = Math.max(...this.#machines.map(({ node }) => node.waitingMost));
+    this.#lab.check(waiting <= messagesMax, "queues are bounded", `${waiting} messages waited`);
+    const { unsentMost } = this.#network;
+    this.#lab.check(unsentMost <= unsentBytesMax, "queues are bounded", `${unsentMost} bytes waited to be sent`);
+  }
+
+  #endFaults(): void {
+    this.#weather.end();
+    this.#operator.end();
+    this.#store.endFaults();
+    for (const { faults, node } of this.#machines) {
+      faults.end();
+      if (!node.isUp) faults.restartLater();
+    }
+  }
+
+  /** Runs clients during the faults. */
+  async #sufferFaults(): Promise<void> {
+    const { clients, durationMs } = this.#options;
+    this.#tides.start();
+    for (const { faults } of this.#machines) faults.start();
+    this.#weather.start();
+    this.#operator.start();
+    this.#disturbStore();
+    const endMs = this.#world.nowMs + this.#tides.delay(durationMs);
+    this.#clientsLeft = clients;
+    for (let number = 1; number <= clients; number++) this.#work(new Client(this.#lab, number), endMs);
+    for (const [at, round] of this.#workloads.flatMap(({ loops = [] }) => loops).entries())
+      void this.#loop(new Client(this.#lab, loopingFrom + at), round, endMs);
+    const isOver = (): boolean => this.#clientsLeft === 0;
+    this.#streamClients.start(this.#streamers, () => this.#isAllWritten);
+    this.#watchClients.start(this.#watchers, isOver);
+    if (await this.#world.run(() => isOver() || this.#world.nowMs >= endMs, endMs + drainMsMax)) {
+      this.#endFaults();
+      if (await this.#world.run(isOver, endMs + drainMsMax)) return;
+    }
+    throw new Violation("every request is answered", `after ${drainMsMax} ms some of ${clients} clients still wait`);
+  }
+
+  /** Lets the store be away from time to time, until the faults end. */
+  async #disturbStore(): Promise<void> {
+    const { storeAwayMs, isShipping } = this.#options;
+    const dice = this.#world.dice("absences of the store");
+    while (isShipping && storeAwayMs !== null) {
+      await this.#world.sleep(this.#tides.delay(2 * dice.random() * storeAwayMs));
+      if (this.#store.areFaultsOver) return;
+      this.#store.leave(dice.random() * storeAwayMs);
+    }
+  }
+
+  async #work(client: Client, endMs: number): Promise<void> {
+    const { thinkMs, operationsMax, restChance, restMs } = this.#options;
+    while (this.#world.nowMs < endMs && this.operations < operationsMax) {
+      // Usually a client waits while every node is down. Sometimes it tries and must get an error.
+      if (!this.#machines.some(({ node }) => node.isUp && node.hasOpened) && !client.dice.chance(0.05)) {
+        await this.#world.sleep(10 + client.dice.random() * 50);
+        continue;
+      }
+      this.operations++;
+      const action = drawAction(client.dice, this.#actions, this.#weights);
+      this.#world.detail(client.name, action.name);
+      await action.run(client);
+      const restsMs = client.dice.chance(restChance) ? client.dice.random() * restMs : 0;
+      const leftMs = Math.max(0, endMs - this.#world.nowMs);
+      await this.#world.sleep(Math.min(leftMs, this.#tides.delay(client.dice.random() * thinkMs + restsMs)));
+    }
+    this.#clientsLeft--;
+  }
+
+  async #loop(client: Client, round: (client: Client) => Promise<void>, endMs: number): Promise<void> {
+    this.#clientsLeft++;
+    while (this.#world.nowMs < endMs) {
+      await round(client);
+      await this.#world.sleep(Math.min(Math.max(0, endMs - this.#world.nowMs), this.#tides.delay(1)));
+    }
+    this.#clientsLeft--;
+  }
+
+  /** Sends requests to a leader that is cut off and has not noticed. The others decide about its entries. */
+  #rush(name: string): void {
+    for (let nth = 0; nth < rushClients; nth++) {
+      const client = new Client(this.#lab, rushedFrom + this.#clientsRushed++);
+      client.home = name;
+      this.#clientsLeft++;
+      const act = async (): Promise<void> => {
+        await this.#world.sleep(client.dice.random() * this.#options.leaseMs);
+        this.operations++;
+        await drawAction(client.dice, this.#actions, this.#weights).run(client);
+        this.#clientsLeft--;
+      };
+      void act();
+    }
+  }
+
+  async #setUp(client: Client): Promise<boolean> {
+    const calledAt = this.#lab.tick();
+    const sql = this.#workloads.flatMap((workload) => workload.setup(0));
+    const reply = await client.statements(
+      "execute",
+      sql.map((text) => [text]),
+      "transaction",
+    );
+    if (reply.outcome !== "done") return false;
+    const wrong = reply.results.find(({ error }) => error !== undefined)?.error ?? null;
+    // An earlier attempt with an unknown outcome has succeeded.
+    const isDone = wrong === null || wrong.includes("already exists");
+    this.#lab.check(isDone, "statements that can work do", wrong ?? "");
+    this.#epochs.loaded(0, { calledAt, returnedAt: this.#lab.tick() });
+    return true;
+  }
+
+  /** Checks that all data is there and in order. */
+  async #look(client: Client): Promise<boolean> {
+    for (const look of [
+      () => this.#marks.scan(client),
+      () => this.#images.audit(client),
+      () => this.#images.integrity(client),
+      ...this.#workloads.flatMap((workload) => workload.look?.bind(workload, client) ?? []),
+    ])
+      if (!(await look())) return false;
+    return true;
+  }
+
+  /** Repeats a client's action until it succeeds. That must not take long. */
+  async #do(
+    what: string,
+    msMax: number,
+    by: Client | null,
+    attempt: (client: Client) => Promise<boolean>,
+  ): Promise<void> {
+    const client = by ?? new Client(this.#lab, 0);
+    let isDone = false;
+    const work = async (): Promise<void> => {
+      while (!isDone) {
+        isDone = await attempt(client);
+        if (!isDone) await this.#world.sleep(50);
+      }
+    };
+    void work();
+    await this.#until(what, msMax, () => isDone);
+  }
+
+  /** Waits for a condition that must soon become true by itself. */
+  async #until(what: string, msMax: number, isSo: () => boolean): Promise<void> {
+    if (!(await this.#world.run(isSo, this.#world.nowMs + msMax)))
+      throw new Violation(
+        "once faults stop there is progress",
+        `${what} within ${msMax} ms: it was not. ${this.#standings()}`,
+      );
+    this.#world.line("world", what);
+  }
+
+  /**
+   * Stops all nodes, compares their databases, and restarts them. A background write after `settledIndex` may reach only some nodes before
+   * they stop, so the comparison is retried if they stopped at different entries.
+   */
+  async #compareAcrossRestart(settledIndex: number, attemptsLeft = 3): Promise<void> {
+    await this.#stop();
+    // A node whose disk had failed may have less data.
+    const sound = this.#machines.filter(({ stored, faults }) => stored !== null || !faults.hasExcuse);
+    const difference = compareDatabases(sound, settledIndex);
+    if (difference !== null && !(difference.mayBeLag && attemptsLeft > 1))
+      throw new Violation("databases are the same, byte by byte", difference.message);
+    for (const { node, faults } of this.#machines) {
+      faults.isHeld = false;
+      node.start();
+    }
+    const laterIndex = await this.#settle();
+    if (difference !== null) await this.#compareAcrossRestart(laterIndex, attemptsLeft - 1);
+  }
+
+  async #stop(): Promise<void> {
+    for (const machine of this.#machines) {
+      machine.faults.isHeld = true;
+      machine.stored = null;
+      machine.node.terminate();
+      if (this.#world.dice(`stop ${machine.name}`).chance(0.3))
+        await this.#world.run(() => !machine.node.isUp, this.#world.nowMs + stopMsMax);
+    }
+    const areDown = (): boolean => this.#machines.every(({ node }) => !node.isUp);
+    if (!(await this.#world.run(areDown, this.#world.nowMs + stopMsMax)))
+      throw new Violation("a stop comes to an end", `SIGTERM, and after ${stopMsMax} ms it still runs`);
+    const difference = this.#copies.compare();
+    if (difference !== null) throw new Violation(sameRows, difference);
+  }
+}

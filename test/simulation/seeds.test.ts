@@ -1,0 +1,94 @@
+// @module-tag gate
+import { beforeAll, expect, test } from "vitest";
+import { isFullTier } from "../support/tier.ts";
+import { Coverage } from "./harness/coverage.ts";
+import { buildSimulator } from "./mutants/build-simulator.ts";
+import { catchMutant } from "./mutants/catch-mutant.ts";
+import { mutants } from "./mutants/mutants.ts";
+import type { SeedRange, SeedResult } from "./seed-runner.ts";
+import { runInProcess } from "./sim-process.ts";
+import { sometimes } from "./sometimes.ts";
+import type { Wishes } from "./swarm.ts";
+
+/** Number of seeds that draw everything. */
+const freeSeeds = isFullTier ? 24 : 4;
+/** In the full tier, later seeds run until every state of `sometimes.ts` was reached, but no more than these. */
+const seedsMax = 240;
+/** Wishes for the later seeds, one for each process. Nodes that move and members that lose their disks are rare otherwise. */
+const rareClusters: readonly Wishes[] = [2, 3].map((voters) => ({ voters, replicas: 0, replacesOften: true }));
+/** The watchdog only aborts a statement if every node has a coarse clock, which is rare in a cluster. */
+const runaways: Wishes = { voters: 1, replicas: 0, favors: ["runaway"] };
+const flagsOf = ({ voters, replacesOften, favors = [] }: Wishes): string =>
+  ` --voters ${voters} --replicas 0${replacesOften ? " --replace-often" : ""}${favors.map((name) => ` --favor ${name}`).join("")}`;
+/** Bugs that are found within seconds. The full tier hunts all mutants in steps of its own. */
+const sought = ["log-never-synced", "vote-not-persisted"];
+
+const quietly = {
+  msMax: Number.MAX_SAFE_INTEGER,
+  shows: "nothing",
+  checksDeterminism: false,
+  wishes: { voters: null, replicas: null },
+} as const;
+
+let program = "";
+beforeAll(async () => {
+  program = await buildSimulator(null);
+});
+
+test("clusters keep their promises through disasters, seed by seed", { timeout: 1_800_000 }, async () => {
+  const coverage = new Coverage();
+  const failed: string[] = [];
+  const missed = (): readonly string[] => sometimes.filter((name) => coverage.count(name) === 0);
+  const runSeeds = (seeds: Pick<SeedRange, "first" | "count" | "stride">, wishes: Wishes | null): Promise<void> =>
+    runInProcess(program, { ...quietly, ...seeds, wishes: wishes ?? quietly.wishes }, (result) => {
+      const flags = wishes === null ? "" : flagsOf(wishes);
+      coverage.add(result.coverage);
+      if (result.violation !== null)
+        failed.push(`npm run sim -- --seed ${result.seed}${flags} --trace: ${result.violation.property}`);
+      const isDone = wishes === runaways ? coverage.count("statement aborted") > 0 : missed().length === 0;
+      return wishes !== null && isDone ? "stop" : "go on";
+    });
+  await runSeeds({ first: 1, count: freeSeeds, stride: 1 }, null);
+  if (isFullTier) await runSeeds({ first: 1, count: 40, stride: 1 }, runaways);
+  const stride = rareClusters.length;
+  const count = (seedsMax - freeSeeds) / stride;
+  if (isFullTier)
+    await Promise.all(
+      rareClusters.map((wishes, job) => runSeeds({ first: freeSeeds + 1 + job, count, stride }, wishes)),
+    );
+  expect(failed).toEqual([]);
+  expect(missed().length, missed().join(", ")).toBeLessThanOrEqual(isFullTier ? 0 : sometimes.length / 2);
+});
+
+test("retried writes happen once, and a lock has one holder at a time", { timeout: 900_000 }, async () => {
+  const coverage = new Coverage();
+  const failed: string[] = [];
+  const wishes: Wishes = { voters: 3, replicas: 0, uses: ["idempotency keys", "leases"] };
+  const range: SeedRange = { ...quietly, first: 9, count: isFullTier ? 12 : 1, stride: 1, wishes };
+  await runInProcess(program, range, ({ seed, violation, coverage: reached }) => {
+    coverage.add(reached);
+    if (violation !== null)
+      failed.push(`npm run sim -- --seed ${seed}${flagsOf(wishes)} --keys --leases --trace: ${violation.property}`);
+    return "go on";
+  });
+  expect(failed).toEqual([]);
+  expect(["write replayed", "lock taken over"].filter((name) => coverage.count(name) === 0)).toEqual([]);
+});
+
+test("a seed decides everything that happens", { timeout: 300_000 }, async () => {
+  const range: SeedRange = { ...quietly, first: 101, count: isFullTier ? 2 : 1, stride: 1, checksDeterminism: true };
+  const violations: SeedResult["violation"][] = [];
+  await runInProcess(program, range, ({ violation }) => {
+    violations.push(violation);
+    return "go on";
+  });
+  expect(violations).toEqual(Array(range.count).fill(null));
+});
+
+test.each(mutants.filter(({ name }) => sought.includes(name)))(
+  "mutant $name is found",
+  { timeout: 300_000 },
+  async (mutant) => {
+    expect((await catchMutant(mutant)).caught).not.toBeNull();
+  },
+);

@@ -1,0 +1,66 @@
+/** Runs the commands of a documentation page, as a reader would, in a folder and on ports of the test's own. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished } from "vitest";
+import { freePort } from "./free-port.ts";
+import { commandFor } from "./server-process.ts";
+
+const root = join(import.meta.dirname, "../..");
+
+/** A shell that runs one block of commands after another, with this checkout as `quolite`. Its children end with the test. */
+export class PageShell {
+  readonly #process: ChildProcess;
+  #output = "";
+
+  constructor(folder: string) {
+    const shell = spawn("sh", [], { cwd: folder, detached: true, stdio: ["pipe", "pipe", "pipe"] });
+    for (const stream of [shell.stdout, shell.stderr])
+      stream?.on("data", (bytes: Buffer) => {
+        this.#output += bytes.toString();
+      });
+    this.#process = shell;
+    shell.stdin?.write(`quolite() { ${commandFor("node", "src/runtime/node/main.ts").join(" ")} "$@"; }\n`);
+    onTestFinished(() => {
+      if (shell.pid !== undefined) process.kill(-shell.pid, "SIGKILL");
+    });
+  }
+
+  /** All output of the shell and its children. */
+  get output(): string {
+    return this.#output;
+  }
+
+  /** Runs the commands and returns their output. Fails if one of them fails. */
+  async run(commands: string): Promise<string> {
+    const before = this.#output.length;
+    const block = `{\nset -e\n${commands.trimEnd()}\nset +e\n} && echo well-done || echo gone-wrong\n`;
+    this.#process.stdin?.write(block);
+    const output = (): string => this.#output.slice(before);
+    await expect.poll(output, { timeout: 200_000, interval: 20 }).toMatch(/well-done|gone-wrong/);
+    expect(output()).toContain("well-done");
+    return output();
+  }
+}
+
+export interface PageCommands {
+  /** The page's `sh` blocks, in order. */
+  readonly blocks: readonly string[];
+  /** Returns the free port that replaces a port of the page, such as 4001. */
+  port(named: number): number;
+}
+
+/** Reads the `sh` blocks of a page. Ports 4001 to 4006 become free ones, and `npm start` starts this checkout. */
+export async function commandsOf(page: string, samePortsAs?: PageCommands): Promise<PageCommands> {
+  const ports = new Map<string, number>();
+  for (let port = 4001; port <= 4006; port++) ports.set(String(port), samePortsAs?.port(port) ?? (await freePort()));
+  const start = commandFor("node", "src/runtime/node/main.ts").join(" ");
+  const text = readFileSync(join(root, page), "utf8");
+  const blocks = [...text.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block = ""]) =>
+    block
+      .replace(/\b400[1-6]\b/g, (port) => String(ports.get(port)))
+      .replace("node_modules/.bin/", `${root}/node_modules/.bin/`)
+      .replace(/\bnpm start( --)?/g, start),
+  );
+  return { blocks, port: (named) => ports.get(String(named)) ?? 0 };
+}

@@ -1,0 +1,51 @@
+/** Source of earlier releases, as this repository's history has it. */
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, type TestContext } from "vitest";
+import { lastVersion, releaseCommits } from "../e2e/upgrade/releases.ts";
+import { bundleProgram } from "./program-bundle.ts";
+
+/**
+ * Commits of releases. Their nodes and those of this checkout form one cluster. The first has no row changes and no Hrana, and the
+ * second has no named databases and no differences of pages.
+ */
+const releases = { first: "9da362d", second: "8fa2261", ...releaseCommits, last: releaseCommits[lastVersion] };
+
+const root = join(import.meta.dirname, "../..");
+
+/**
+ * Returns a function that gives a test the folder of a release, or skips the test if this clone lacks the commit. The first test
+ * of the file that calls it checks the release out.
+ */
+export function releaseCheckout(release: keyof typeof releases): (context: TestContext) => Promise<string> {
+  let checkout: { readonly folder: string; readonly fault: Promise<string | null> } | null = null;
+  afterAll(() => {
+    if (checkout !== null) rmSync(checkout.folder, { recursive: true, force: true });
+  });
+  return async ({ skip }) => {
+    if (checkout === null) {
+      const folder = mkdtempSync(join(tmpdir(), "quolite-release-"));
+      checkout = { folder, fault: checkOut(releases[release], folder) };
+    }
+    const fault = await checkout.fault;
+    return fault === null ? checkout.folder : skip(fault);
+  };
+}
+
+/** Returns why there is no such commit. */
+async function checkOut(commit: string, folder: string): Promise<string | null> {
+  const archive = spawnSync("git", ["archive", commit, "src", "package.json"], {
+    cwd: root,
+    maxBuffer: 64 * 1024 * 1024,
+  });
+  if (archive.status !== 0) return `this clone has no commit ${commit}: ${archive.error ?? archive.stderr}`;
+  const tar = spawnSync("tar", ["-x", "-C", folder], { input: archive.stdout });
+  if (tar.status !== 0) throw new Error(`tar: ${tar.error ?? tar.stderr}`);
+  // Releases share this checkout's packages, so package.json keeps "read-excel-file", which only 0.1.0 imports.
+  symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
+  const program = await bundleProgram(folder, "node", join(folder, "bundle"));
+  writeFileSync(join(folder, "src/runtime/node/main.ts"), `import ${JSON.stringify(program)};\n`);
+  return null;
+}

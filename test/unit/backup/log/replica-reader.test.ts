@@ -1,0 +1,238 @@
+import { createHash } from "node:crypto";
+import { describe, expect, test } from "vitest";
+import { IdentityFile } from "../../../../src/core/backup/age/mod.ts";
+import { parseRestoreTarget, ReplicaReader, type RestoreTarget } from "../../../../src/core/backup/log/mod.ts";
+import type { ReplicaPlace } from "../../../../src/core/backup/objects/mod.ts";
+import { createHasher, goTime } from "../../../../src/core/base/mod.ts";
+import { type LtxHeader, ltxName, txid, txidText } from "../../../../src/core/storage/ltx/mod.ts";
+import { FaultyFiles } from "../../../support/faulty-files.ts";
+import { type Pages, writeLtx } from "../../../support/ltx-fixtures.ts";
+import { expectedStates, ReplicaWorld } from "./replica-harness.ts";
+
+const hasher = await createHasher();
+const { signal } = new AbortController();
+const timers = { soon: (run: () => void) => void setImmediate(run) };
+const clock = { nowMs: Date.now };
+const identity = new IdentityFile(new ReplicaWorld().files, "-identity", []);
+const readerOf = (place: ReplicaPlace): ReplicaReader =>
+  new ReplicaReader(place, identity, hasher, { clock, timers }, signal);
+const newest: RestoreTarget = { type: "newest" };
+
+interface Restored {
+  /** TXID of the state, or the error. */
+  readonly end: string;
+  readonly bytes: Uint8Array;
+  /** Names of the files that were read, in order. */
+  readonly names: readonly string[];
+}
+
+/** `planned`: called when the files are chosen, before they are read. */
+async function restore(
+  { place }: ReplicaWorld,
+  target: RestoreTarget,
+  planned: () => void = () => undefined,
+): Promise<Restored> {
+  const file = new FaultyFiles().open("/database", "create");
+  const names: string[] = [];
+  const restored = await readerOf(place).restore(target, file, {
+    planned({ files }) {
+      names.push(...files.map(({ key }) => key));
+      planned();
+    },
+    received: () => undefined,
+  });
+  const bytes = new Uint8Array(file.sizeBytes());
+  file.readAt(bytes, 0);
+  return { end: restored.ok ? txidText(restored.value.last) : restored.error, bytes, names };
+}
+
+const sha256 = (bytes: Uint8Array): string => createHash("sha256").update(bytes).digest("hex");
+
+function target(text: string): RestoreTarget {
+  const parsed = parseRestoreTarget(text);
+  if (!parsed.ok) throw new Error(parsed.error);
+  return parsed.value;
+}
+
+describe.each(["litestream-frames", "litestream-blocks"])("%s", (replica) => {
+  const states = [...expectedStates(replica)];
+  const last = states.at(-1)?.[0] ?? "";
+
+  test.each([true, false])("restores to each TXID as litestream does; from level 0 alone: %s", async (isCompacted) => {
+    const world = new ReplicaWorld(replica);
+    for (const level of isCompacted ? [1, 2, 9] : []) world.remove(level);
+    for (const [id, { bytes, sha256: sum }] of states) {
+      const restored = await restore(world, target(id));
+      expect([restored.end, restored.bytes.length, sha256(restored.bytes)]).toEqual([id, bytes, sum]);
+    }
+    expect((await restore(world, newest)).end).toBe(last);
+  });
+
+  test("restores to the newest state before a time", async () => {
+    const world = new ReplicaWorld(replica);
+    for (const [at, [, { timestamp }]] of states.entries()) {
+      const before = await restore(world, target(timestamp));
+      expect(before.end).toEqual(
+        states[at - 1]?.[0] ?? expect.stringMatching(/^the oldest state is of .*, which is not before/),
+      );
+      const after = { type: "time", timeMs: Date.parse(timestamp) + 1 } as const;
+      expect((await restore(world, after)).end).toBe(states[at]?.[0]);
+    }
+    expect((await restore(world, target("2100-01-01T00:00:00+02:00"))).end).toBe(last);
+  });
+
+  test("reads few files", async () => {
+    const { names } = await restore(new ReplicaWorld(replica), newest);
+    expect(names.length).toBeLessThanOrEqual(2);
+  });
+});
+
+test("errors name the way out", async () => {
+  const world = new ReplicaWorld("litestream-frames");
+  for (const level of [1, 2]) world.remove(level);
+  world.remove(9, [ltxName(txid(1), txid(8))]);
+  world.remove(0, [ltxName(txid(5), txid(5))]);
+  expect((await restore(world, newest)).end).toBe(
+    "the state 0000000000000009 can't be restored: files after 0000000000000004 are missing; " +
+      "the nearest state that can be restored is 0000000000000004",
+  );
+  expect((await restore(world, target("0000000000000005"))).end).toBe(
+    "the state 0000000000000005 is not in the replica, but 0000000000000004 is",
+  );
+  expect((await restore(world, target("0000000000000004"))).end).toBe("0000000000000004");
+  const states = await readerOf(world.place).states();
+  expect(states.map(({ txid }) => txid)).toEqual([1, 2, 3, 4]);
+  for (const level of [0, 9]) world.remove(level);
+  expect((await restore(world, newest)).end).toBe("no LTX files were found");
+  world.files.makeFolder("/replica/generations");
+  expect((await restore(world, newest)).end).toMatch("this is a replica of Litestream before 0.5");
+});
+
+test("a state from before the oldest snapshot is refused", async () => {
+  const world = new ReplicaWorld("litestream-frames");
+  for (const level of [1, 2]) world.remove(level);
+  world.remove(0, [ltxName(txid(1), txid(1))]);
+  world.remove(9, [ltxName(txid(1), txid(1))]);
+  expect((await restore(world, target("0000000000000002"))).end).toBe(
+    "the state 0000000000000002 can't be restored: there is no snapshot before it; " +
+      "the nearest state that can be restored is 0000000000000003",
+  );
+  const [oldest] = await readerOf(world.place).states();
+  const oldestMs = oldest?.timeMs ?? 0;
+  for (const timeMs of [0, oldestMs])
+    expect((await restore(world, { type: "time", timeMs })).end).toContain(
+      `the oldest state is of ${goTime(oldestMs)},`,
+    );
+  expect((await restore(world, target("0000000000000001"))).end).toBe(
+    "the state 0000000000000001 is not in the replica, but 0000000000000003 is",
+  );
+});
+
+test("a damaged file is refused by its name, and restores do without it once it is gone", async () => {
+  const world = new ReplicaWorld("litestream-frames");
+  const name = `ltx/9/${ltxName(txid(1), txid(8))}`;
+  const file = world.files.open(`/replica/${name}`, "write");
+  file.writeAt(new Uint8Array([1]), file.sizeBytes() - 1);
+  expect((await restore(world, newest)).end).toBe(
+    `the file ${name} has a wrong checksum. Move it away and try again: other files may lead to the same state`,
+  );
+  world.remove(9, [ltxName(txid(1), txid(8))]);
+  expect((await restore(world, newest)).end).toBe("0000000000000009");
+});
+
+const page = (letter: string, size = 512): Uint8Array => new Uint8Array(size).fill(letter.charCodeAt(0));
+
+function put(world: ReplicaWorld, level: number, header: Partial<LtxHeader>, pages: Pages): void {
+  const whole = {
+    pageSize: 512,
+    pageCount: 1,
+    first: txid(1),
+    last: txid(1),
+    timeMs: 1,
+    secondOpinionMs: null,
+    runningMs: 0,
+    entry: null,
+    ...header,
+  };
+  world.put(`ltx/${level}/${ltxName(whole.first, whole.last)}`, writeLtx(whole, pages));
+}
+
+test("a database may shrink, grow and get another page size", async () => {
+  const world = new ReplicaWorld();
+  const text = async (): Promise<string> => {
+    const { end, bytes } = await restore(world, newest);
+    return /^0+/.test(end) ? new TextDecoder().decode(bytes).replace(/(.)\1{511}/g, "$1") : end;
+  };
+  put(
+    world,
+    0,
+    { pageCount: 3 },
+    new Map([
+      [1, page("a")],
+      [2, page("b")],
+      [3, page("c")],
+    ]),
+  );
+  put(world, 0, { first: txid(2), last: txid(2) }, new Map());
+  expect(await text()).toBe("a");
+  put(
+    world,
+    0,
+    { first: txid(3), last: txid(3), pageCount: 3 },
+    new Map([
+      [2, page("d")],
+      [3, page("e")],
+    ]),
+  );
+  expect(await text()).toBe("ade");
+  const large = { first: txid(4), last: txid(4), pageSize: 1024, pageCount: 2 };
+  put(
+    world,
+    0,
+    large,
+    new Map([
+      [1, page("f", 1024)],
+      [2, page("g", 1024)],
+    ]),
+  );
+  expect(await text()).toBe("ffgg");
+  put(world, 0, { ...large, first: txid(5), last: txid(5), pageCount: 4 }, new Map([[4, page("h", 1024)]]));
+  expect(await text()).toMatch("lacks 1 of the pages by which the database has grown");
+});
+
+test("files that are compacted during the restore are replaced by those with the same changes", async () => {
+  const world = new ReplicaWorld();
+  for (const last of [1, 2, 3, 4])
+    put(world, 0, { first: txid(last), last: txid(last) }, new Map([[1, page(String(last))]]));
+  const restored = await restore(world, newest, () => {
+    put(world, 2, { first: txid(2), last: txid(4) }, new Map([[1, page("x")]]));
+    world.remove(0, world.names(0).slice(1));
+  });
+  expect([restored.end, restored.bytes]).toEqual(["0000000000000004", page("x")]);
+  expect(restored.names.at(-1)).toBe(`ltx/2/${ltxName(txid(2), txid(4))}`);
+});
+
+test("times and TXIDs are told apart", () => {
+  expect(target("00000000000000ff")).toEqual({ type: "txid", txid: 255 });
+  expect(target("2026-12-20T02:35:32.982Z")).toEqual({ type: "time", timeMs: 1_797_734_132_982 });
+  expect(target("2026-12-20T04:35:33+02:00")).toEqual({ type: "time", timeMs: 1_797_734_133_000 });
+  const wrong = ["", "ff", "2026-12-20", "2026-12-20 02:35:32", "2026-02-29T00:00:00Z", "2026-12-20T02:35:32", "now"];
+  for (const text of [...wrong, "0000000000000000", "2026-12-20T24:00:00Z", "2026-13-01T00:00:00Z"])
+    expect(parseRestoreTarget(text)).toMatchObject({ ok: false });
+});
+
+test.each([
+  ["a bucket that is just as far ahead of the reader", 600_000, 600_000, true],
+  ["a bucket that agrees with the reader", 20_000, 0, false],
+  ["a file server that was a little ahead", 20_000, undefined, true],
+  ["a file server that was far ahead", 600_000, undefined, false],
+])("a restore by time weighs the node's time against that of %s", async (_, aheadMs, clockAheadMs, isNodeTrusted) => {
+  const world = new ReplicaWorld();
+  Object.assign(world.place.store, { clockAheadMs });
+  for (const nth of [1, 2]) {
+    const times = { timeMs: nth * 10_000, secondOpinionMs: nth * 10_000 + aheadMs };
+    put(world, 0, { first: txid(nth), last: txid(nth), ...times }, new Map([[1, page("a")]]));
+  }
+  const { end } = await restore(world, { type: "time", timeMs: 15_000 });
+  expect(end).toMatch(isNodeTrusted ? /^0+1$/ : /a clock was wrong/);
+});

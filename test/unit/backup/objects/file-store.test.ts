@@ -1,0 +1,22 @@
+import { expect, test } from "vitest";
+import { FileStore } from "../../../../src/core/backup/objects/mod.ts";
+import { blockingFiles } from "../../../../src/core/ports/async-files.ts";
+import { FileError } from "../../../../src/core/ports/mod.ts";
+import { clock, entropy } from "../../../../src/runtime/shared/mod.ts";
+import { FaultyFiles } from "../../../support/faulty-files.ts";
+
+test.each(["EPERM", "ENOTSUP", "EISDIR"])(
+  "a disk that refuses hard links with %s keeps the first object",
+  async (code) => {
+    const disk = new FaultyFiles();
+    disk.link = () => {
+      throw new FileError(code, "no hard links");
+    };
+    const store = new FileStore(blockingFiles(disk), { clock, entropy }, "/backups");
+    const put = (byte: number) =>
+      store.put("key", Uint8Array.of(byte), { ifAbsent: true }, new AbortController().signal);
+    expect([await put(1), await put(2)]).toEqual(["stored", "exists"]);
+    expect(disk.list("/backups")).toEqual(["key"]);
+    expect(disk.bytes("/backups/key")).toEqual(Uint8Array.of(1));
+  },
+);

@@ -1,0 +1,76 @@
+/** Stores differ in what they do with leading and repeated slashes in keys. */
+import { describe, expect, test } from "vitest";
+import { S3Store } from "../../../../src/core/backup/objects/mod.ts";
+import type { HttpClient } from "../../../../src/core/ports/mod.ts";
+import { StoreWorld } from "./store-harness.ts";
+
+type Spelling = (key: string) => string | null;
+
+const never = new AbortController().signal;
+const kept = (key: string): string => key;
+const trimmed = (key: string): string => key.replace(/^\/+/, "");
+const merged = (key: string): string => key.replace(/\/+/g, "/");
+const cleaned = (key: string): string => trimmed(merged(key));
+
+/** `keyOf` and `prefixOf` tell how the store reads a request's key and a listing's prefix. Null denies access. */
+function bucketWith(keyOf: Spelling, prefixOf: Spelling) {
+  const keys = new Set<string>();
+  const respond = (method: string, url: string): readonly [number, string?] => {
+    const [path = "", search] = url.replace("http://store/b/", "").split("?");
+    const query = new URLSearchParams(search);
+    const key = search === undefined ? keyOf(path) : prefixOf(query.get("prefix") ?? "");
+    if (key === null) return [403, "<Error><Code>AccessDenied</Code></Error>"];
+    if (method === "PUT") keys.add(key);
+    if (method === "DELETE") keys.delete(key);
+    if (search === undefined) return [keys.has(key) ? 200 : 404];
+    const after = prefixOf(query.get("start-after") ?? "") ?? "";
+    const found = [...keys].filter((one) => one.startsWith(key) && one > after && !one.includes("/", key.length));
+    const contents = found.sort().map((one) => `<Contents><Key>${one}</Key></Contents>`);
+    return [200, `<ListBucketResult>${contents.join("")}</ListBucketResult>`];
+  };
+  const request: HttpClient["request"] = async ({ method, url }) => {
+    const [status, text = ""] = respond(method, url);
+    return { status, statusText: "", headers: new Map(), body: new Blob([text]).stream() };
+  };
+  const current = async () => ({ accessKeyId: "AK", secretAccessKey: "SK", sessionToken: null });
+  const store = new S3Store(
+    { ...new StoreWorld([]).ports, timers: { after: () => () => {}, soon: queueMicrotask }, httpClient: { request } },
+    { bucket: "b", region: "r", endpoint: "http://store", forcePathStyle: true, credentials: { current, forget() {} } },
+  );
+  const list = async (prefix: string, after: string | null = null): Promise<string[]> => {
+    const listed = [];
+    for await (const { key } of store.list(prefix, after, never)) listed.push(key);
+    return listed;
+  };
+  return { keys, store, list };
+}
+
+describe.each(["/", "/prod/", "//prod/", "a//b/", "/a///b//"])("under the prefix %s", (prefix) => {
+  test.each([
+    ["keeps slashes", kept, kept],
+    ["drops leading slashes", trimmed, trimmed],
+    ["drops leading slashes, except in listings", trimmed, kept],
+    ["merges slashes, except in listings", merged, kept],
+    ["does both", cleaned, cleaned],
+    ["does both, except in listings", cleaned, kept],
+  ])("a store that %s lists keys as they were uploaded", async (_, keyOf, prefixOf) => {
+    const { keys, store, list } = bucketWith(keyOf, prefixOf);
+    const names = [`${prefix}1`, `${prefix}2`];
+    for (const name of names) await store.put(name, new Uint8Array(1), {}, never);
+    expect(await list(prefix)).toEqual(names);
+    expect(await list(prefix, `${prefix}1`)).toEqual([`${prefix}2`]);
+    await store.remove(await list(prefix), never);
+    expect(keys.size).toBe(0);
+  });
+
+  test("a store that keeps slashes doesn't list the objects of a similar prefix", async () => {
+    const { keys, list } = bucketWith(kept, kept);
+    keys.add(`${cleaned(prefix)}1`);
+    expect(await list(prefix)).toEqual([]);
+  });
+
+  test("only a refusal for the prefix itself is an error", async () => {
+    expect(await bucketWith(kept, (key) => (key === prefix ? key : null)).list(prefix)).toEqual([]);
+    await expect(bucketWith(kept, () => null).list(prefix)).rejects.toThrow("status 403");
+  });
+});

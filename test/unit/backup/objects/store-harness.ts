@@ -1,0 +1,100 @@
+/** A store's answers, scripted. Nothing leaves the process, and time passes at once. */
+
+import type { StorePorts, StoreSources } from "../../../../src/core/backup/objects/mod.ts";
+import {
+  blockingFiles,
+  HttpClientError,
+  type HttpClientFault,
+  type HttpClientRequest,
+  SftpError,
+} from "../../../../src/core/ports/mod.ts";
+import { FaultyFiles } from "../../../support/faulty-files.ts";
+
+export interface Asked {
+  /** `PUT https://host/path?query` */
+  readonly line: string;
+  readonly headers: HttpClientRequest["headers"];
+  readonly body: string;
+}
+
+export interface Answer {
+  readonly status?: number;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string;
+  /** The request fails. */
+  readonly fault?: HttpClientFault;
+  /** The body breaks off after its text. */
+  readonly isCut?: boolean;
+}
+
+/** Ports for stores, with an HTTP client that gives `answers` in order and records requests. */
+export class StoreWorld {
+  readonly asked: Asked[] = [];
+  readonly pausesMs: number[] = [];
+  nowMs = Date.UTC(2026, 0, 5, 10, 30);
+  readonly #answers: Answer[];
+
+  constructor(answers: readonly Answer[]) {
+    this.#answers = [...answers];
+  }
+
+  get ports(): StorePorts {
+    return {
+      clock: { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs },
+      entropy: { fill: (into) => void into.fill(7) },
+      timers: {
+        // An answer comes before the limit of its request, which is cancelled then.
+        after: (delayMs, run) => {
+          const timer = setTimeout(() => {
+            this.pausesMs.push(delayMs);
+            run();
+          });
+          return () => clearTimeout(timer);
+        },
+        soon: (run) => queueMicrotask(run),
+      },
+      httpClient: {
+        request: async ({ method, url, headers, body }) => {
+          const text = body instanceof Uint8Array ? new TextDecoder().decode(body.subarray(0, 10_000)) : "";
+          this.asked.push({ line: `${method} ${url}`, headers, body: text });
+          const answer = this.#answers.shift();
+          if (answer === undefined) throw new HttpClientError("invalid-request", `no answer for ${method} ${url}`);
+          if (answer.fault !== undefined) throw new HttpClientError(answer.fault, answer.fault);
+          return {
+            status: answer.status ?? 200,
+            statusText: "",
+            headers: new Map(Object.entries(answer.headers ?? {})),
+            body: bodyOf(answer),
+          };
+        },
+      },
+    };
+  }
+
+  /** True if all answers were given. */
+  get isOver(): boolean {
+    return this.#answers.length === 0;
+  }
+}
+
+/** Returns the sources of stores in this world, with an empty disk. */
+export function sourcesOf(world: StoreWorld, variables: Readonly<Record<string, string>> = {}): StoreSources {
+  const files = new FaultyFiles();
+  const env = (name: string): string | undefined => variables[name];
+  const addresses = { tokenService: "", containers: "", instanceMetadata: "" };
+  const sftp = { connect: () => Promise.reject(new SftpError("failed", "no SSH servers here")) };
+  const [folders, aws, google] = [blockingFiles(files), { files, env, addresses }, { tokens: "", metadata: "" }];
+  return { ports: world.ports, os: "linux", sftp, files, folders, aws, google, env };
+}
+
+function bodyOf({ body = "", isCut = false }: Answer): ReadableStream<Uint8Array> {
+  let isRead = false;
+  return new ReadableStream({
+    pull(controller) {
+      if (!isRead && body !== "") controller.enqueue(new TextEncoder().encode(body));
+      else if (isCut) controller.error(new HttpClientError("reset", "closed the connection"));
+      else controller.close();
+      isRead = true;
+    },
+  });
+}

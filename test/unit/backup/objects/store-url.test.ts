@@ -1,0 +1,160 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { openStoreUrl, type ReplicaPlace } from "../../../../src/core/backup/objects/mod.ts";
+import { StoreWorld, sourcesOf } from "./store-harness.ts";
+
+const keys = { AWS_ACCESS_KEY_ID: "AK", AWS_SECRET_ACCESS_KEY: "SK" };
+const never = new AbortController().signal;
+
+function opened(url: string, world = new StoreWorld([]), variables: Readonly<Record<string, string>> = keys) {
+  const place = openStoreUrl(url, sourcesOf(world, variables));
+  if (!place.ok) throw new Error(place.error);
+  return place.value;
+}
+
+const ownAndFile = ({ layout }: ReplicaPlace): readonly string[] => [
+  layout.ownKey("quolite-cluster"),
+  layout.fileKey(2, "N.ltx"),
+];
+
+test.each([
+  ["s3://b/a/p", "s3://b/a/p", ["a/p/quolite-cluster", "a/p/0002/N.ltx"]],
+  ["S3://b//a%20b/./p/?region=r", "s3://b/a b/p", ["a b/p/quolite-cluster", "a b/p/0002/N.ltx"]],
+  ["s3://b/p?endpoint=localhost:9000", "http://localhost:9000/b/p", ["p/quolite-cluster", "p/0002/N.ltx"]],
+  ["gs://b/p", "gs://b/p", ["p/quolite-cluster", "p/ltx/2/N.ltx"]],
+  ["sftp://u:p%40ss@h:2222/a//b", "sftp://u@h:2222/a/b", ["quolite-cluster", "ltx/2/N.ltx"]],
+  ["file:///var/my%20copies/", "file:///var/my copies", ["quolite-cluster", "ltx/2/N.ltx"]],
+])("the files of %s", (url, name, files) => {
+  const place = opened(url);
+  expect(place.name).toBe(name);
+  expect(ownAndFile(place)).toEqual(files);
+});
+
+test.each([
+  ["?region=eu-west-1", {}, "https://b.s3.eu-west-1.amazonaws.com/p/x"],
+  ["", { AWS_REGION: "r" }, "https://b.s3.r.amazonaws.com/p/x"],
+  ["?region=r&force-path-style=true&partSize=5", {}, "https://s3.r.amazonaws.com/b/p/x"],
+  ["?endpoint=https://store", {}, "https://store/b/p/x"],
+  ["?endpoint=store&forcePathStyle=no", {}, "https://b.store/p/x"],
+  ["?endpoint=https://store/storage/v1/s3/", {}, "https://store/storage/v1/s3/b/p/x"],
+  ["?endpoint=store/a%2520b&forcePathStyle=false", {}, "https://b.store/a%20b/p/x"],
+  ["?endpoint=nas.local/s3", {}, "http://nas.local/s3/b/p/x"],
+  ["", { AWS_ENDPOINT_URL_S3: "http://127.0.0.1:9000/s3" }, "http://127.0.0.1:9000/s3/b/p/x"],
+  ["", { AWS_ENDPOINT_URL: "http://store:9000" }, "http://store:9000/b/p/x"],
+])("s3://b/p%s with %j sends requests to %s", async (query, variables, url) => {
+  const world = new StoreWorld([{}]);
+  const { store, layout } = opened(`s3://b/p${query}`, world, { ...keys, ...variables });
+  await store.put(layout.ownKey("x"), new Uint8Array(1), {}, never);
+  expect(world.asked[0]?.line).toBe(`PUT ${url}`);
+});
+
+test.each([
+  ["b.nyc3.digitaloceanspaces.com/p", "https://nyc3.digitaloceanspaces.com/b/p/x", "nyc3"],
+  ["b.c.s3.us-west-004.backblazeb2.com/p", "https://s3.us-west-004.backblazeb2.com/b.c/p/x", "us-west-004"],
+  ["b.s3.fr-par.scw.cloud/p", "https://s3.fr-par.scw.cloud/b/p/x", "fr-par"],
+  ["b.us-east-2.linodeobjects.com/p?region=r", "https://us-east-2.linodeobjects.com/b/p/x", "r"],
+  ["b.s3.filebase.com/p", "https://s3.filebase.com/b/p/x", "us-east-1"],
+  ["b.localhost:9000/p", "http://localhost:9000/b/p/x", "us-east-1"],
+  ["b.nyc3.digitaloceanspaces.com/p?endpoint=https://store", "https://store/b/p/x", "nyc3"],
+  ["backups.example.com/p", "https://s3.us-east-1.amazonaws.com/backups.example.com/p/x", "us-east-1"],
+  ["b.s3.eu-west-1.amazonaws.com/p", "https://b.s3.eu-west-1.amazonaws.com/p/x", "eu-west-1"],
+  ["b.s3.eu-west-1.amazonaws.com/p?region=r", "https://b.s3.r.amazonaws.com/p/x", "r"],
+  ["b.c.s3.amazonaws.com/p", "https://s3.us-east-1.amazonaws.com/b.c/p/x", "us-east-1"],
+  ["b.minio:9000/p", "http://minio:9000/b/p/x", "us-east-1"],
+  ["b.minio.ns.svc:9000/p?region=r", "http://minio.ns.svc:9000/b/p/x", "r"],
+  ["b.127.0.0.1:9000/p", "http://127.0.0.1:9000/b/p/x", "us-east-1"],
+  ["b.minio:9000/p?endpoint=https://store", "https://store/b/p/x", "us-east-1"],
+  ["b.c.localhost:9000/p", "http://localhost:9000/b.c/p/x", "us-east-1"],
+  ["b.minio/p", "https://s3.us-east-1.amazonaws.com/b.minio/p/x", "us-east-1"],
+  ["b/p?region=cn-north-1", "https://b.s3.cn-north-1.amazonaws.com.cn/p/x", "cn-north-1"],
+])("s3://%s is at %s", async (rest, url, region) => {
+  const world = new StoreWorld([{}]);
+  const { store, layout } = opened(`s3://${rest}`, world);
+  await store.put(layout.ownKey("x"), new Uint8Array(1), {}, never);
+  expect(world.asked[0]?.line).toBe(`PUT ${url}`);
+  expect(world.asked[0]?.headers.authorization).toContain(`/${region}/s3/`);
+});
+
+test.each([
+  ["s3://nyc3.digitaloceanspaces.com/b/p", "the URL needs a bucket: s3://BUCKET.nyc3.digitaloceanspaces.com/PREFIX"],
+  ["/backups", "the URL must be s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, file:///DIR or sftp://USER@HOST/DIR"],
+  ["abs://c/p", "the URL must be s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, file:///DIR or sftp://USER@HOST/DIR"],
+  ["s3://b", "the URL needs a prefix: s3://b/PREFIX"],
+  ["s3:///p", '"bucket" is missing'],
+  ["s3://b/p%zz", "invalid URL (it must be s3://BUCKET/PREFIX, with special characters as %XX)"],
+  ["s3://b/p#x", "invalid URL (it must be s3://BUCKET/PREFIX, with special characters as %XX)"],
+  ["s3://AK:SK@b/p", "a URL s3://BUCKET/PREFIX must have no user, password or port"],
+  [
+    "s3://b/p?regoin=x",
+    'unknown parameter "regoin" in the URL (known: endpoint, region, forcePathStyle, skipVerify, storageClass, sse, sseKmsKeyId)',
+  ],
+  ["s3://b/p?sse=kms", 'sse must be AES256 or aws:kms, not "kms"'],
+  ["s3://b/p?sse=AES256&sseKmsKeyId=k", "a KMS key ID needs sse to be aws:kms, not AES256"],
+  ["s3://b/p?sseKmsKeyId=a%0Ab", "the KMS key ID must be an ID, alias or ARN in ASCII, without spaces"],
+  ["s3://b/p?forcePathStyle=maybe", 'forcePathStyle must be true or false, not "maybe"'],
+  [
+    "s3://b/p?endpoint=http://AK:SK@h",
+    "invalid endpoint: http://h (must be https://HOST[:PORT][/PATH], with special characters as %XX)",
+  ],
+  ["s3://b/a%2F..%2Fp", "invalid prefix: a/../p (must have no parts . and ..)"],
+  ["file://dir/x", "a directory's URL must be file:///DIR with an absolute path"],
+  ["s3://b:9000/p", "a URL s3://BUCKET/PREFIX must have no user, password or port"],
+  ["s3://127.0.0.1:9000/b/p", "a URL s3://BUCKET/PREFIX must have no user, password or port"],
+  ["s3://b.s3.amazonaws.com:443/p", "a URL s3://BUCKET/PREFIX must have no user, password or port"],
+  ["s3://b/p?skipVerify=maybe", 'skipVerify must be true or false, not "maybe"'],
+  [
+    "s3://b/p?storageClass=GLACIER",
+    'storageClass must be one that can be read at once, such as STANDARD_IA, not "GLACIER"',
+  ],
+  ["sftp://h/p", "an SSH server's URL must be sftp://USER@HOST/DIR"],
+  ["sftp://u:secret#x@h/p", "invalid URL (it must be sftp://USER@HOST/DIR, with special characters as %XX)"],
+  ["file:///", "a directory's URL must be file:///DIR with an absolute path"],
+])("refuses %s", (url, error) => {
+  expect(openStoreUrl(url, sourcesOf(new StoreWorld([])))).toEqual({ ok: false, error });
+});
+
+test.each([
+  [{}, "L"],
+  [{ AWS_ACCESS_KEY_ID: "" }, "L"],
+  [{ AWS_ACCESS_KEY_ID: "A" }, "A"],
+])("Litestream's variables fill in what %j lacks", async (variables, id) => {
+  const world = new StoreWorld([{}]);
+  const own = { LITESTREAM_ACCESS_KEY_ID: "L", LITESTREAM_SECRET_ACCESS_KEY: "S" };
+  await opened("s3://b/p", world, { ...own, ...variables }).store.head("x", never);
+  expect(world.asked[0]?.headers.authorization).toContain(`Credential=${id}/`);
+});
+
+test("no message and no name contains a password, however it is written", () => {
+  const secret = "tiger";
+  const part = fc.constantFrom("", "/", "?", "#", "@", ":", "%", "%zz", "12", " ", "&", "=");
+  fc.assert(
+    fc.property(fc.constantFrom("sftp", "s3", "file"), part, part, (scheme, before, after) => {
+      const place = openStoreUrl(`${scheme}://u:${before}${secret}${after}@h/d`, sourcesOf(new StoreWorld([])));
+      expect(place.ok ? place.value.name : place.error).not.toContain(secret);
+    }),
+    { numRuns: 500 },
+  );
+});
+
+test.each([
+  ["", []],
+  ["sse=AES256", ["AES256"]],
+  ["sse=aws:kms", ["aws:kms"]],
+  ["sse=aws:kms&sseKmsKeyId=alias/k", ["aws:kms", "alias/k"]],
+  ["sse-kms-key-id=k", ["aws:kms", "k"]],
+  ["storageClass=GLACIER_IR", ["GLACIER_IR"]],
+  ["storage-class=STANDARD_IA&sse=AES256", ["AES256", "STANDARD_IA"]],
+])("with ?%s, each request that creates an object asks for %j, and no other does", async (query, values) => {
+  const begun = { body: "<UploadId>u</UploadId>" };
+  const world = new StoreWorld([{}, begun, {}, {}, {}, {}, begun, {}, { status: 412 }, {}, {}]);
+  const { store } = opened(`s3://b/p?${query}`, world);
+  await store.put("small", new Uint8Array(1), {}, never);
+  await store.put("large", new Blob([new Uint8Array(9_000_000)]).stream(), {}, never);
+  await store.conditionError?.("probe", never);
+  await store.head("small", never);
+  expect(world.isOver).toBe(true);
+  for (const { line, headers } of world.asked) {
+    const sent = Object.entries(headers).flatMap(([name, value]) => (/encryption|class/.test(name) ? [value] : []));
+    expect(sent, line).toEqual(/^PUT [^?]*$|\?uploads/.test(line) ? values : []);
+  }
+});

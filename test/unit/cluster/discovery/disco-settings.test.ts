@@ -1,0 +1,84 @@
+import { expect, test } from "vitest";
+import { DiscoveryWorld } from "./discovery-harness.ts";
+
+test.each([
+  ["etcd-kv", { Endpoints: ["etcd.test:1"] }, { url: "http://etcd.test:1/v3/kv/range" }],
+  ["consul-kv", { ADDRESS: "consul.test:1/" }, { url: "http://consul.test:1/v1/kv/rqlite/leader" }],
+  ["consul-kv", { Basic_Auth: { Username: "a", Password: "b" } }, { headers: { Authorization: "Basic YTpi" } }],
+  ["consul-kv", { Scheme: "https", TLS_Config: { CA_PEM: btoa("ca") } }, { tls: { authorities: "ca" } }],
+])("%s takes keys in any case: %j", async (mode, settings, request) => {
+  const world = new DiscoveryWorld();
+  expect(await world.firstRequest(mode, settings)).toMatchObject(request);
+  expect(world.said).toEqual([]);
+});
+
+test("dns takes keys in any case", async () => {
+  const addresses = await new DiscoveryWorld().open("dns", { Name: "nodes.test", PORT: 7 });
+  expect(addresses.status()).toMatchObject({ name: "nodes.test", port: 7 });
+});
+
+test.each([
+  ["etcd-kv", { endpoint: "a" }, "endpoint"],
+  ["dns", { nmae: "a" }, "nmae"],
+  ["consul-kv", { tls_config: { cafile: "a" } }, "tls_config.cafile"],
+  ["consul-kv", { basic_auth: { user: "a" } }, "basic_auth.user"],
+])("%s logs the misspelt key of %j", async (mode, settings, name) => {
+  const world = new DiscoveryWorld();
+  await world.open(mode, settings);
+  expect(world.said).toEqual([`member "${name}" of -disco-config is ignored`]);
+});
+
+test.each([
+  ["etcd-kv", "/etc/disco.json", "open /etc/disco.json: no such file or directory"],
+  ["etcd-kv", "[]", "expected a JSON object, found an array"],
+  ["etcd-kv", { username: 1 }, '"username": expected a string, found a number'],
+  ["consul-kv", { token_file: "/token" }, "open /token: no such file or directory"],
+  ["consul-kv", { scheme: "https", tls_config: { ca_file: "/ca" } }, "open /ca: no such file or directory"],
+  ["consul-kv", { scheme: "https", tls_config: { ca_path: "/cas" } }, "there are no certificates in /cas"],
+  ["consul-kv", { scheme: "https", tls_config: { ca_pem: "-----BEGIN" } }, '"ca_pem" is not base64'],
+  ["consul-kv", { tls_config: true }, '"tls_config": expected an object, found a boolean'],
+])("%s refuses %j", async (mode, settings, reason) => {
+  await expect(new DiscoveryWorld().open(mode, settings)).rejects.toThrow(`error reading disco config: ${reason}`);
+});
+
+test("settings may be in a file, or in a variable", async () => {
+  for (const settings of ["/disco.json", "$DISCO"]) {
+    const world = new DiscoveryWorld();
+    world.env.DISCO = '{"endpoints": ["etcd.test:1"]}';
+    world.put("/disco.json", world.env.DISCO);
+    expect((await world.firstRequest("etcd-kv", settings))?.url).toBe("http://etcd.test:1/v3/kv/range");
+  }
+});
+
+test("the variables of Consul's own tools count where the settings are silent", async () => {
+  const world = new DiscoveryWorld();
+  for (const name of ["ca", "cert", "key"]) world.put(`/${name}`, name);
+  Object.assign(world.env, {
+    CONSUL_HTTP_ADDR: "https://consul.test:8501/",
+    CONSUL_CACERT: "/ca",
+    CONSUL_CLIENT_CERT: "/cert",
+    CONSUL_CLIENT_KEY: "/key",
+    CONSUL_HTTP_SSL_VERIFY: "false",
+    CONSUL_TLS_SERVER_NAME: "server.test",
+    CONSUL_HTTP_AUTH: "a:b:c",
+  });
+  expect(await world.firstRequest("consul-kv", { tls_config: { cert_pem: btoa("own") } })).toMatchObject({
+    url: "https://consul.test:8501/v1/kv/rqlite/leader",
+    headers: { Authorization: `Basic ${btoa("a:b:c")}` },
+    tls: { authorities: "ca", cert: "own", key: "key", trustsAnyServer: true, serverName: "server.test" },
+  });
+});
+
+test("Consul's authorities may be all files of a folder", async () => {
+  const world = new DiscoveryWorld();
+  world.files.makeFolder("/cas");
+  for (const name of ["a", "b"]) world.put(`/cas/${name}`, name);
+  Object.assign(world.env, { CONSUL_CAPATH: "/cas", CONSUL_HTTP_SSL: "true" });
+  expect((await world.firstRequest("consul-kv"))?.tls).toMatchObject({ authorities: "a\nb", trustsAnyServer: false });
+});
+
+test("Consul without TLS needs no certificates", async () => {
+  const world = new DiscoveryWorld();
+  world.env.CONSUL_CACERT = "/missing";
+  expect((await world.firstRequest("consul-kv"))?.tls).toBeNull();
+});

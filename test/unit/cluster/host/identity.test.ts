@@ -1,0 +1,166 @@
+import { describe, expect, test } from "vitest";
+import { createHasher, logIndex } from "../../../../src/core/base/mod.ts";
+import { type Identity, openIdentity, settlePeers } from "../../../../src/core/cluster/host/identity.ts";
+import type { Files } from "../../../../src/core/ports/mod.ts";
+import { configOf } from "../../../support/config-fixture.ts";
+import { FaultyFiles } from "../../../support/faulty-files.ts";
+
+function put(files: Files, path: string, text: string): void {
+  files.makeFolder("/data/raft");
+  const file = files.open(path, "create");
+  file.truncate(0);
+  file.writeAt(new TextEncoder().encode(text), 0);
+  file.close();
+}
+
+const hasher = await createHasher();
+let lastByte = 0;
+/** Returns other bytes each time. */
+const entropy = { fill: (into: Uint8Array) => into.fill(++lastByte) };
+const open = (files: Files, ...flags: string[]) => openIdentity({ files, entropy, hasher }, configOf(flags));
+
+function opened(files: Files, ...flags: string[]): Identity {
+  const identity = open(files, ...flags);
+  if (!identity.ok) throw new Error(identity.error);
+  return identity.value;
+}
+
+const members = (files: Files, ...flags: string[]) =>
+  opened(files, ...flags).configuration.members.map(({ id, address }) => `${id}@${address}`);
+
+const firstFormat = (id: string) =>
+  JSON.stringify({ version: 1, id, members: [{ id, address: "localhost:4002", non_voter: false }] });
+
+describe("a folder's identity", () => {
+  test("is the node's ID, from the first start on", () => {
+    const files = new FaultyFiles();
+    const first = opened(files, "-node-id", "n1");
+    expect(first).toMatchObject({ id: "n1", nonce: expect.stringMatching(/^[0-9a-f]{16}$/), clusterId: null });
+    expect(first).toMatchObject({ configuration: { members: [] }, forced: null, isNew: true, notices: [] });
+    expect(opened(files, "-node-id", "n1", "-raft-addr", "localhost:5002")).toEqual({ ...first, isNew: false });
+    expect(open(files, "-node-id", "n2")).toEqual({
+      ok: false,
+      error: "node ID is n2, but this data directory belongs to node n1: use -node-id n1",
+    });
+    expect(opened(new FaultyFiles(), "-node-id", "n1").nonce).not.toBe(first.nonce);
+  });
+
+  test("stays if the address changes that the ID was taken from", () => {
+    const files = new FaultyFiles();
+    opened(files);
+    expect(opened(files, "-raft-addr", "localhost:5002")).toMatchObject({
+      id: "localhost:4002",
+      notices: ["this data directory belongs to node localhost:4002, which keeps that ID"],
+    });
+  });
+
+  test("of the first format keeps its configuration and gets a nonce", () => {
+    const files = new FaultyFiles();
+    put(files, "/data/raft/node.json", firstFormat("n1"));
+    const first = opened(files, "-node-id", "n1", "-raft-addr", "localhost:5002");
+    expect(first).toMatchObject({ isNew: false, clusterId: first.nonce, forced: null });
+    expect(first.configuration.members).toEqual([{ id: "n1", address: "localhost:5002", voter: true }]);
+    expect(opened(files, "-node-id", "n1", "-raft-addr", "localhost:5002")).toEqual(first);
+  });
+
+  test.each(["{", "null", `{"version":2}`, `{"version":"2","id":"n1"}`, `{"version":2,"id":""}`])(
+    "that is damaged is not guessed at: %s",
+    (text) => {
+      const files = new FaultyFiles();
+      put(files, "/data/raft/node.json", text);
+      expect(open(files)).toMatchObject({ ok: false, error: expect.stringContaining("damaged") });
+    },
+  );
+
+  test("of an unknown format is refused", () => {
+    const files = new FaultyFiles();
+    put(files, "/data/raft/node.json", `{"version":3,"id":"n1","members":[]}`);
+    expect(open(files)).toMatchObject({ ok: false, error: expect.stringContaining("newer format (3)") });
+  });
+});
+
+describe("peers.json", () => {
+  const peers = "/data/raft/peers.json";
+
+  test("is forced on the log once, and then renamed to peers.info", () => {
+    const files = new FaultyFiles();
+    const { nonce } = opened(files, "-node-id", "n1");
+    put(
+      files,
+      peers,
+      `[{"id":"n2","address":"n2:4002","non_voter":true},{"id":"n1","address":"other.name:4002","non_voter":false}]`,
+    );
+    const forced = opened(files, "-node-id", "n1");
+    expect(forced).toMatchObject({ nonce, configuration: forced.forced, notices: [expect.stringContaining("set")] });
+    expect(forced.forced?.members).toEqual([
+      { id: "n1", address: "other.name:4002", voter: true },
+      { id: "n2", address: "n2:4002", voter: false },
+    ]);
+    expect(forced.clusterId).toMatch(/^[0-9a-f]{16}$/);
+    expect(opened(files, "-node-id", "n1")).toEqual(forced);
+    settlePeers(files, configOf(["-node-id", "n1"]), forced, logIndex(7));
+    expect(files.list("/data/raft")).toEqual(["node.json", "peers.info"]);
+    expect(opened(files, "-node-id", "n1")).toEqual({
+      ...forced,
+      configurationIndex: 7,
+      forced: null,
+      notices: [],
+    });
+  });
+
+  test("gives the new cluster the same ID on each node, in any order", () => {
+    const rows = [`{"id":"n1","address":"n1:4002"}`, `{"id":"n2","address":"n2:4002"}`];
+    const ids = [rows, [...rows].reverse()].map((list, place) => {
+      const files = new FaultyFiles();
+      put(files, peers, `[${list}]`);
+      return opened(files, "-node-id", `n${place + 1}`).clusterId;
+    });
+    expect(ids[0]).toBe(ids[1]);
+  });
+
+  test("that names only this node may have its old address", () => {
+    const files = new FaultyFiles();
+    put(files, peers, `[{"id":"n1","address":"old.host:4002","non_voter":false}]`);
+    expect(members(files, "-node-id", "n1")).toEqual(["n1@localhost:4002"]);
+  });
+
+  test("has names of any letter case", () => {
+    const files = new FaultyFiles();
+    put(files, peers, `[{"ID":"n1","Address":"n1:4002"},{"Id":"r1","ADDRESS":"r1:4002","Non_Voter":true}]`);
+    expect(opened(files, "-node-id", "n1").forced?.members).toEqual([
+      { id: "n1", address: "n1:4002", voter: true },
+      { id: "r1", address: "r1:4002", voter: false },
+    ]);
+  });
+
+  test.each([
+    ["[\n{]", "failed to read peers file: JSON syntax error in line 2, column 2"],
+    ["{}", "failed to read peers file: not a JSON array of nodes"],
+    [
+      `[{"id":"n2","address":"a:1"}]`,
+      "/data/raft/peers.json does not name this node, n1: add it if it belongs to the cluster, else start it with an empty data directory and -join",
+    ],
+    ["[1]", "failed to read peers file: a node is not a JSON object"],
+    [`[{"id":"","address":"a:1"}]`, "failed to read peers file: empty ID in configuration"],
+    [`[{"id":"n1","address":""}]`, "failed to read peers file: empty address in configuration"],
+    [
+      `[{"id":"n1","address":"a:1"},{"id":"n1","address":"b:1"}]`,
+      "failed to read peers file: found duplicate ID in configuration: n1",
+    ],
+    [
+      `[{"id":"n1","address":"a:1"},{"id":"n2","address":"a:1"}]`,
+      "failed to read peers file: found duplicate address in configuration: a:1",
+    ],
+    [
+      `[{"id":"n1","address":"a:1","non_voter":true}]`,
+      "failed to read peers file: need at least one voter in configuration: {[]}",
+    ],
+    [`[{"id":"n1","address":"http://a:1"}]`, "failed to recover node: protocol specified in address: http://a:1"],
+    [`[{"id":"n1","address":"a"}]`, "failed to recover node: address a: missing port in address"],
+  ])("%s is refused", (text, error) => {
+    const files = new FaultyFiles();
+    put(files, peers, text);
+    expect(open(files, "-node-id", "n1")).toEqual({ ok: false, error });
+    expect(files.exists(peers)).toBe(true);
+  });
+});

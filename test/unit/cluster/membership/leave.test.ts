@@ -1,0 +1,38 @@
+import { expect, test } from "vitest";
+import { nodeId, term } from "../../../../src/core/base/mod.ts";
+import { GracefulLeave } from "../../../../src/core/cluster/membership/leave.ts";
+import { ClusterState } from "../../../../src/core/consensus/node/cluster-state.ts";
+import { NoNetwork } from "../../../../src/core/peers/transport/mod.ts";
+import { LocalOperations } from "../../../../src/core/requests/local/mod.ts";
+import { configOf } from "../../../support/config-fixture.ts";
+import { Loopback } from "../../peers/transport/loopback.ts";
+import { HostDouble, transactionLimits } from "../../requests/local/host-double.ts";
+
+test("a leader that stops hands over although a transaction stays open whose client is gone", async () => {
+  const [id, other] = [nodeId("a"), nodeId("b")];
+  const members = [id, other].map((name) => ({ id: name, address: `${name}:4002`, voter: true }));
+  const cluster = new ClusterState(id, { members });
+  cluster.setRole({ type: "tell-role", role: "leader", term: term(3), leader: id, ticking: true });
+  const host = Object.assign(new HostDouble(), { cluster, network: new NoNetwork() });
+  host.writeLock.acquire(() => undefined);
+  const world = new Loopback();
+  const { clock, timers } = world;
+  const local = new LocalOperations(
+    host,
+    { clock, timers, entropy: { fill: () => undefined } },
+    transactionLimits,
+    () => null,
+    () => undefined,
+  );
+  const credentials = {
+    authorizer: null,
+    userOf: () => null,
+    own: null,
+    onChange: () => undefined,
+    isRevoked: () => false,
+  };
+  const leaving = new GracefulLeave({ host, credentials, local }, configOf([]), clock, timers);
+  const events = leaving.leave().then(() => [...host.events]);
+  await world.run(10_000);
+  expect(await events).toMatchObject([{ type: "transfer", target: null }]);
+});

@@ -1,0 +1,53 @@
+import { expect, test } from "vitest";
+import { NodeWorld } from "./node-harness.ts";
+
+/** Returns an idle node without followers. */
+function loneNode(): NodeWorld {
+  const world = new NodeWorld({ groupRequestsMax: 512, queueRequestsMax: 1000 });
+  world.settle();
+  return world;
+}
+
+const write = (world: NodeWorld, count: number): unknown => Array.from({ length: count }, () => world.write(1));
+const sizesOf = (world: NodeWorld): number[] => world.all("run-group").map(({ requests }) => requests.length);
+
+test("64 clients form two halves, of which one is on its way while the other is read", () => {
+  const world = loneNode();
+  write(world, 64);
+  world.endTurn();
+  expect(sizesOf(world)).toEqual([20, 20]);
+  for (let round = 0; round < 8; round++) {
+    const answered = sizesOf(world)[round] ?? 0;
+    world.stepEngine();
+    write(world, answered);
+  }
+  expect(sizesOf(world).slice(2)).toEqual(Array(8).fill(32));
+});
+
+test("late requests wait for their half while a group runs, and no longer", () => {
+  const world = loneNode();
+  write(world, 8);
+  world.endTurn();
+  write(world, 1);
+  world.endTurn();
+  expect([sizesOf(world), world.node.isDelayingGroup]).toEqual([[8], false]);
+  world.stepEngine();
+  expect(sizesOf(world)).toEqual([8, 1]);
+});
+
+test("a lone client after many others waits only for the end of the turn", () => {
+  const world = loneNode();
+  write(world, 64);
+  world.endTurn();
+  world.settle();
+  write(world, 1);
+  expect(world.endTurn()).toMatchObject([{ type: "run-group" }]);
+});
+
+test("direct writes of one turn stay one group", () => {
+  const world = loneNode();
+  for (let count = 0; count < 64; count++)
+    world.give({ type: "write", request: world.newRequest(), bodyBytes: 1, isDirect: true, nowMs: 0 });
+  world.endTurn();
+  expect(sizesOf(world)).toEqual([64]);
+});

@@ -1,0 +1,27 @@
+import { expect, test } from "vitest";
+import { RandomCluster } from "../../../simulation/raft/random-cluster.ts";
+
+/** `npm run raft-sim -- --seed n` prints the events of one seed. */
+const seeds = 40;
+const ticks = 300;
+
+function run(seed: number): ReturnType<RandomCluster["run"]> {
+  try {
+    return new RandomCluster(seed).run(ticks);
+  } catch (error) {
+    throw new Error(`seed ${seed}: ${error instanceof Error ? error.message : error}`, { cause: error });
+  }
+}
+
+test("no seed breaks a property, and every cluster goes on after the faults", { timeout: 600_000 }, () => {
+  const total: Record<string, number> = {};
+  for (let seed = 1; seed <= seeds; seed++) {
+    for (const [event, count] of Object.entries(run(seed).counts)) total[event] = (total[event] ?? 0) + count;
+  }
+  // Runs without events would prove nothing.
+  for (const [event, count] of Object.entries(total)) expect(count, `${event} in ${seeds} seeds`).toBeGreaterThan(0);
+});
+
+test("a seed always gives the same run", () => {
+  for (const seed of [3, 14, 15]) expect(run(seed)).toEqual(run(seed));
+});

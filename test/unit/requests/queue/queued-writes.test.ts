@@ -1,0 +1,319 @@
+import { describe, expect, test } from "vitest";
+import { databaseIdentity } from "../../../../src/core/base/mod.ts";
+import { createMetrics } from "../../../../src/core/metrics/mod.ts";
+import type { Batch, BatchEnd } from "../../../../src/core/requests/queue/batch-writer.ts";
+import { QueuedWrites } from "../../../../src/core/requests/queue/queued-writes.ts";
+import type { QueueReply } from "../../../../src/core/service/mod.ts";
+import { configOf } from "../../../support/config-fixture.ts";
+import { Loopback } from "../../peers/transport/loopback.ts";
+import { bytesOf, textOf } from "../../peers/transport/network-harness.ts";
+
+const startedMs = 1_700_000_000_000;
+
+/** A queue whose batches are written when the test says so. */
+class World extends Loopback {
+  readonly metrics = createMetrics();
+  readonly log: string[] = [];
+  readonly queue: QueuedWrites;
+  /** Bodies of each batch that has gone out. */
+  readonly batches: (readonly string[])[] = [];
+  readonly users: (string | null)[] = [];
+  /** Requests in the order in which they were answered. */
+  readonly answered: string[] = [];
+  readonly #ends = new Map<string | undefined, (end: BatchEnd) => void>();
+
+  constructor(...flags: readonly string[]) {
+    super();
+    const logger = { log: (_module: string, line: string) => this.log.push(line) };
+    this.queue = new QueuedWrites(configOf(flags), startedMs, this, this.metrics, logger);
+    this.queue.open({
+      write: (batch, signal) => {
+        this.batches.push(bodiesOf(batch));
+        this.users.push(batch.authorization);
+        return new Promise((resolve) => {
+          this.#ends.set(batch.database, resolve);
+          signal.addEventListener("abort", () => resolve({ type: "lost", reason: "the node is stopping" }));
+        });
+      },
+    });
+  }
+
+  /** A name such as `acme/a` is a write to the database `acme`. */
+  add(
+    name: string,
+    options: { wait?: boolean; timeoutMs?: number; gone?: boolean; authorization?: string | null } = {},
+  ): Promise<QueueReply> {
+    const { wait = false, timeoutMs = 30_000, gone = false, authorization = null } = options;
+    const caller = { isClosed: () => gone, remoteAddress: "", authorization };
+    const choice = name.includes("/") ? { database: name.slice(0, name.indexOf("/")) } : {};
+    const write = { body: bytesOf(name), statements: name === "" ? 0 : 1, wait, timeoutMs, caller };
+    const reply = this.queue.add({ ...write, ...choice });
+    reply.then(() => this.answered.push(name));
+    return reply;
+  }
+
+  /** The batch under way ends. */
+  async written(faults: Readonly<Record<string, readonly number[]>> = {}, database?: string): Promise<void> {
+    this.#ends.get(database)?.({ type: "written", faults: new Map(Object.entries(faults)) });
+    await this.run(0);
+  }
+}
+
+/** The bodies behind their lengths. */
+function bodiesOf({ body }: Batch): readonly string[] {
+  const view = new DataView(body.buffer);
+  const bodies: string[] = [];
+  for (let at = 0; at < body.length; ) {
+    const start = at + 4;
+    at = start + view.getUint32(at, true);
+    bodies.push(textOf(body.subarray(start, at)));
+  }
+  return bodies;
+}
+
+const numberOf = (reply: QueueReply): bigint => (reply.type === "queued" ? reply.sequenceNumber : -1n);
+
+describe("a batch goes out", () => {
+  test("when it is full, one after the other, in order", async () => {
+    const world = new World("-write-queue-batch-size=2");
+    const replies = [world.add("a"), world.add("b"), world.add("c"), world.add("d"), world.add("e")];
+    const first = BigInt(startedMs) * 1_000_000n + 1n;
+    expect((await Promise.all(replies)).map(numberOf)).toEqual([0n, 1n, 2n, 3n, 4n].map((nth) => first + nth));
+    expect(world.batches).toEqual([["a", "b"]]);
+    expect(world.queue.writtenNumber).toBe(0n);
+    await world.written();
+    expect(world.queue.writtenNumber).toBe(first + 1n);
+    await world.written();
+    expect(world.batches).toEqual([
+      ["a", "b"],
+      ["c", "d"],
+    ]);
+    await world.run(49);
+    expect(world.batches).toHaveLength(2);
+    await world.run(2);
+    expect(world.batches[2]).toEqual(["e"]);
+    expect(world.metrics.queue).toEqual({ num_flush: 0, num_timeout: 1, objects_rx: 5, objects_tx: 5 });
+  });
+  test("at once, if its age says so; what comes meanwhile goes together", async () => {
+    const world = new World("-write-queue-timeout=-1s");
+    for (const name of ["a", "b", "c"]) world.add(name);
+    await world.written();
+    expect(world.batches).toEqual([["a"], ["b", "c"]]);
+  });
+  test("only when it is full, if its age doesn't matter", async () => {
+    const world = new World("-write-queue-timeout=0", "-write-queue-batch-size=2");
+    world.add("a");
+    await world.run(1_000_000);
+    expect(world.batches).toEqual([]);
+    world.add("b");
+    expect(world.batches).toEqual([["a", "b"]]);
+  });
+  test("by itself if it has one long body", async () => {
+    const world = new World("-write-queue-timeout=-1s");
+    const long = "x".repeat(5_000_000);
+    for (const name of ["a", "b", long, "c"]) world.add(name);
+    for (let left = 3; left > 0; left--) await world.written();
+    expect(world.batches.map((bodies) => bodies.map(({ length }) => length))).toEqual([[1], [1], [long.length], [1]]);
+  });
+});
+
+test("requests of different users don't go together", async () => {
+  const world = new World();
+  for (const [name, authorization] of Object.entries({ a: "Basic a", b: "Basic a", c: null, d: "Basic a" }))
+    world.add(name, { authorization });
+  await world.run(60);
+  await world.written();
+  await world.written();
+  expect(world.batches).toEqual([["a", "b"], ["c"], ["d"]]);
+  expect(world.users).toEqual(["Basic a", null, "Basic a"]);
+});
+
+describe("who waits", () => {
+  test("hears of what was wrong with its own request, and the log of the first", async () => {
+    const world = new World();
+    const replies = [world.add("a", { wait: true }), world.add("b"), world.add("", { wait: true })];
+    const bad = world.add("c", { wait: true });
+    await world.run(60);
+    await world.written({ "no such table: t": [1, 3] });
+    expect((await Promise.all([...replies, bad])).map((reply) => reply.type === "queued" && reply.error)).toEqual([
+      null,
+      null,
+      null,
+      "no such table: t",
+    ]);
+    expect(world.log).toEqual([
+      expect.stringMatching(/^queued write \d+2 failed: no such table: t, and 1 others failed$/),
+    ]);
+    expect(world.metrics.http).toMatchObject({ queued_executions: 4, queued_executions_wait: 3 });
+    expect(world.metrics.http.queued_executions_rejected).toBe(2);
+  });
+  test("for those before it only, needs nobody to write anything", async () => {
+    const world = new World();
+    const reply = world.add("", { wait: true });
+    await world.run(60);
+    expect(await reply).toMatchObject({ type: "queued", error: null });
+    expect(world.batches).toEqual([]);
+  });
+  test("doesn't for longer than it said; the write goes on", async () => {
+    const world = new World();
+    const reply = world.add("a", { wait: true, timeoutMs: 10 });
+    await world.run(11);
+    expect(await reply).toEqual({ type: "text", status: 408, code: "OUTCOME_UNKNOWN", message: "queue wait timeout" });
+    await world.run(50);
+    expect(world.batches).toEqual([["a"]]);
+    expect(world.metrics.http.queued_executions_wait_timeout).toBe(1);
+  });
+});
+
+describe("when the queue is full", () => {
+  test("clients wait, in order, and are let in when a batch has gone", async () => {
+    const world = new World("-write-queue-capacity=2", "-write-queue-batch-size=2");
+    for (const name of ["a", "b", "c", "d", "e", "f"]) world.add(name);
+    world.add("hung up", { gone: true });
+    world.add("g");
+    await world.run(0);
+    expect(world.answered).toEqual(["a", "b", "c", "d"]);
+    await world.written();
+    expect(world.answered).toEqual(["a", "b", "c", "d", "e", "f"]);
+    await world.written();
+    await world.written();
+    await world.run(100);
+    expect(world.batches).toEqual([["a", "b"], ["c", "d"], ["e", "f"], ["g"]]);
+  });
+  test("they wait for as long as they said", async () => {
+    const world = new World("-write-queue-capacity=0", "-write-queue-batch-size=1");
+    const replies = [world.add("a"), world.add("b"), world.add("c", { timeoutMs: 100 }), world.add("d")];
+    await world.run(101);
+    expect(await replies[2]).toEqual({
+      type: "text",
+      status: 503,
+      code: "UNAVAILABLE",
+      message: "the write queue is full",
+    });
+    for (let left = 3; left > 0; left--) await world.written();
+    expect(world.batches).toEqual([["a"], ["b"], ["d"]]);
+  });
+  test("bytes count, too", async () => {
+    const world = new World("-write-queue-timeout=0");
+    const long = "x".repeat(40 * 1024 * 1024);
+    world.add(long);
+    world.add(long);
+    const [third, fourth] = [world.add(long), world.add(long)];
+    expect(await fourth).toMatchObject({ status: 503 });
+    await world.written();
+    await world.written();
+    expect(await third).toMatchObject({ type: "queued" });
+  });
+});
+
+describe("a database whose batch does not end", () => {
+  test("holds up neither the writes of others nor their answers, but the number of written ones", async () => {
+    const world = new World("-write-queue-timeout=-1s");
+    const held = numberOf(await world.add("a/1"));
+    for (const name of ["a/2", "b/1", "b/2", "1"]) world.add(name, { wait: true });
+    for (const database of ["b", "b", undefined]) await world.written({}, database);
+    expect([world.answered, world.queue.writtenNumber]).toEqual([["a/1", "b/1", "b/2", "1"], held - 1n]);
+    const closed = world.queue.close(5_000);
+    for (const database of ["a", "a"]) await world.written({}, database);
+    await closed;
+    expect([world.batches.flat(), world.queue.writtenNumber]).toEqual([["a/1", "b/1", "1", "b/2", "a/2"], held + 4n]);
+  });
+  test("takes as much room as it leaves, and the node has no more for all", async () => {
+    const world = new World("-write-queue-capacity=4", "-write-queue-batch-size=1");
+    for (const name of ["a/1", "a/2", "a/3", "b/1", "b/2", "c/1", "d/1"]) world.add(name);
+    await world.run(0);
+    expect(world.answered).toEqual(["a/1", "a/2", "b/1", "c/1"]);
+    await world.written({}, "c");
+    expect(world.answered.slice(4)).toEqual(["d/1"]);
+    for (const database of "dbbaaa") await world.written({}, database);
+    expect(world.batches.flat().slice(4)).toEqual(["b/2", "a/2", "a/3"]);
+  });
+  test("does not keep a write that has room behind one that has given up", async () => {
+    const world = new World("-write-queue-timeout=-1s", "-memory-max=134217728");
+    const long = "x".repeat(400_000);
+    for (const name of [`a/${long}`, `b/${long}`, `c/${long}`]) world.add(name, { timeoutMs: 100 });
+    const short = world.add("c/1");
+    await world.run(101);
+    expect(world.batches.at(-1)).toEqual(["c/1"]);
+    expect(await short).toMatchObject({ type: "queued" });
+  });
+  test("does not keep out a body for the default database that is longer than the queue", async () => {
+    const world = new World("-write-queue-timeout=-1s", "-memory-max=134217728");
+    const long = "x".repeat(2_000_000);
+    for (const name of ["a/1", long, long, long]) world.add(name);
+    await world.run(0);
+    expect([world.answered.length, world.batches.length]).toEqual([3, 2]);
+  });
+  test("leaves bytes to others, in the queue and before it", async () => {
+    const world = new World("-write-queue-timeout=-1s", "-memory-max=134217728");
+    const long = "x".repeat(4 * 1024 * 1024);
+    const [, , refused] = [world.add(`a/${long}`), world.add(`a/${long}`), world.add(`a/${long}`)];
+    expect([await refused, await world.add("b/1")]).toMatchObject([{ status: 503 }, { type: "queued" }]);
+  });
+});
+
+test("the default database gives room back to named ones, and a full queue writes batches that are not full", async () => {
+  const world = new World("-write-queue-timeout=0", "-write-queue-capacity=2", "-write-queue-batch-size=2");
+  for (const name of ["1", "2", "3", "4", "5", "6", "a/1"]) world.add(name);
+  await world.written();
+  expect(world.answered).toEqual(["1", "2", "3", "4", "5", "a/1"]);
+  expect(world.batches).toEqual([["1", "2"], ["3", "4"], ["a/1"]]);
+});
+
+describe("at the end", () => {
+  test("everything is written, and nothing comes in any more", async () => {
+    const world = new World("-write-queue-timeout=0", "-write-queue-batch-size=2");
+    for (const name of ["a", "b", "c"]) world.add(name);
+    let isClosed = false;
+    world.queue.close(5_000).then(() => {
+      isClosed = true;
+    });
+    expect(await world.add("late")).toEqual({
+      type: "text",
+      status: 500,
+      code: "UNAVAILABLE",
+      message: "queue is closed",
+    });
+    await world.written();
+    expect([world.batches, isClosed]).toEqual([[["a", "b"], ["c"]], false]);
+    await world.written();
+    expect(isClosed).toBe(true);
+  });
+  test("what nobody takes is lost, and those who wait hear of it", async () => {
+    const world = new World("-write-queue-batch-size=1");
+    const replies = [world.add("a", { wait: true }), world.add("b", { wait: true }), world.add("c")];
+    const closed = world.queue.close(5_000);
+    await world.run(5_001);
+    await closed;
+    expect(await Promise.all(replies)).toMatchObject([
+      {
+        type: "error",
+        code: "OUTCOME_UNKNOWN",
+        message: "the node is stopping; whether this request was carried out is unknown",
+      },
+      { type: "text", status: 500, code: "UNAVAILABLE", message: "queue is closed" },
+      { type: "queued" },
+    ]);
+    expect(world.log.join("\n")).toContain("2 queued writes are lost");
+    expect(world.batches).toEqual([["a"]]);
+  });
+});
+
+test("a full batch stays whole while the database of its last write is looked up", async () => {
+  const world = new World("-write-queue-timeout=0", "-write-queue-batch-size=2");
+  const caller = { isClosed: () => false, remoteAddress: "", authorization: null };
+  const lookups = ["a", "b"].map((name) => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const write = { body: bytesOf(name), statements: 1, wait: false, timeoutMs: 30_000, caller, database: "acme" };
+    void world.queue.add(
+      write,
+      promise.then(() => databaseIdentity(7)),
+    );
+    return resolve;
+  });
+  for (const resolve of lookups) {
+    resolve();
+    await world.run(10);
+  }
+  expect(world.batches).toEqual([["a", "b"]]);
+});

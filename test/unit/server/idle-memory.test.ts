@@ -1,0 +1,56 @@
+import { expect, test } from "vitest";
+import { IdleMemory } from "../../../src/core/server/idle-memory.ts";
+import { watchCollections } from "../../support/collected.ts";
+import { VirtualTime } from "../cdc/virtual-time.ts";
+
+function started(isEmbedded = false) {
+  const time = new VirtualTime();
+  const stopping = new AbortController();
+  const node = { cpuMs: 0, megabytes: 100, drops: 0, time, stopping };
+  const process = {
+    cpuMs: () => node.cpuMs,
+    memory: () => ({ residentBytes: node.megabytes * 1e6, heapUsedBytes: 0, heapTotalBytes: 0 }),
+  };
+  const dropCaches = (): void => {
+    node.drops++;
+    node.megabytes = 110;
+  };
+  new IdleMemory({ timers: time, process }, { intervalMs: 10_000, isEmbedded, stopping: stopping.signal, dropCaches });
+  /** Lets intervals pass, in each of which the node uses this much CPU time. */
+  const pass = async (intervals: number, cpuMs: number): Promise<void> => {
+    for (let passed = 0; passed < intervals; passed++) {
+      node.cpuMs += cpuMs;
+      await time.pass(10_000);
+    }
+  };
+  return Object.assign(node, { pass });
+}
+
+test.each([
+  [false, ["everything"]],
+  [true, ["all", "other threads"]],
+])("a node that has grown frees memory after half a minute of idling (embedded: %s)", async (isEmbedded, collected) => {
+  const collect = watchCollections().mockImplementation(() => undefined);
+  const node = started(isEmbedded);
+  node.megabytes = 300;
+  await node.pass(10, 1_000);
+  await node.pass(2, 100);
+  expect(node.drops).toBe(0);
+  await node.pass(100, 100);
+  expect([node.drops, collect.mock.calls.flat()]).toEqual([1, collected]);
+});
+
+test("a light load loses its caches only every ten minutes, and a stopped node never", async () => {
+  watchCollections().mockImplementation(() => undefined);
+  const node = started();
+  await node.pass(5, 100);
+  node.megabytes = 300;
+  await node.pass(55, 100);
+  expect(node.drops).toBe(0);
+  await node.pass(5, 100);
+  expect(node.drops).toBe(1);
+  node.megabytes = 300;
+  node.stopping.abort();
+  await node.pass(70, 0);
+  expect(node.drops).toBe(1);
+});

@@ -1,0 +1,90 @@
+import { expect, test } from "vitest";
+import { createMetrics } from "../../../src/core/metrics/mod.ts";
+import { Maintenance } from "../../../src/core/server/maintenance.ts";
+import { configOf } from "../../support/config-fixture.ts";
+import { FaultyFiles } from "../../support/faulty-files.ts";
+import { Loopback } from "../peers/transport/loopback.ts";
+
+const minuteMs = 60_000;
+
+/** A node that looks after its database, in a world whose clock moves when told. */
+class World extends Loopback {
+  readonly store = createMetrics().store;
+  readonly log: string[] = [];
+  /** The jobs that ran, with their minute. */
+  readonly done: string[] = [];
+  isLeader = true;
+  isBusy = false;
+  fault: string | null = null;
+  #lastIndex = 0;
+
+  start(files: FaultyFiles, ...flags: readonly string[]): { readonly maintenance: Maintenance; stop(): void } {
+    const stop = new AbortController();
+    const world = this;
+    const node = {
+      get isLeader() {
+        return world.isLeader;
+      },
+      get lastIndex() {
+        return world.isBusy ? ++world.#lastIndex : world.#lastIndex;
+      },
+      run: async (sql: string) => {
+        this.done.push(`${sql} @${Math.floor(this.nowMs / minuteMs)}`);
+        return this.fault;
+      },
+    };
+    const log = { log: (_module: string, text: string) => this.log.push(text) };
+    const entropy = { fill: (into: Uint8Array) => into.fill(0) };
+    const { clock, timers } = this;
+    const ports = { clock, timers, entropy, files, log, signal: stop.signal };
+    const maintenance = new Maintenance(configOf(flags), node, ports, this.store);
+    maintenance.start();
+    return { maintenance, stop: () => stop.abort() };
+  }
+}
+
+const hourly = ["-auto-vacuum-int=1h", "-auto-optimize-int=0"] as const;
+
+test("the leader does it when it is time, over restarts too", async () => {
+  const world = new World();
+  const files = new FaultyFiles();
+  files.makeFolder("/data");
+  const first = world.start(files, ...hourly);
+  expect(first.maintenance.vacuums).toEqual({ lastMs: null, nextMs: 1_000 + 60 * minuteMs });
+  await world.run(30 * minuteMs);
+  first.stop();
+  const { maintenance, stop } = world.start(files, ...hourly);
+  await world.run(31 * minuteMs);
+  expect(world.done).toEqual(["VACUUM @60"]);
+  expect(maintenance.vacuums?.lastMs).toBeGreaterThan(60 * minuteMs);
+  expect(world.log).toEqual([expect.stringMatching(/^database vacuumed in /)]);
+  expect(world.store).toMatchObject({ num_auto_vacuums: 1, num_auto_vacuums_failed: 0 });
+  stop();
+  // Off for a while, it begins anew.
+  world.start(files, "-auto-optimize-int=0").stop();
+  expect(world.start(files, ...hourly).maintenance.vacuums?.lastMs).toBeNull();
+});
+
+test("not while others write, but not much later either; what fails has its next turn", async () => {
+  const world = new World();
+  world.isBusy = true;
+  world.fault = "no room for the log: ENOSPC";
+  world.start(new FaultyFiles(), "-auto-optimize-int=1h");
+  await world.run(61 * minuteMs);
+  expect(world.done).toEqual([]);
+  await world.run(60 * minuteMs);
+  expect(world.done).toEqual(["PRAGMA optimize=0x10012 @66"]);
+  expect(world.store).toMatchObject({ num_auto_optimizes: 0, num_auto_optimizes_failed: 1 });
+});
+
+test("who doesn't lead leaves it to the leader", async () => {
+  const world = new World();
+  world.isLeader = false;
+  world.start(new FaultyFiles(), ...hourly);
+  await world.run(61 * minuteMs);
+  world.isLeader = true;
+  await world.run(30 * minuteMs);
+  expect(world.done).toEqual([]);
+  await world.run(30 * minuteMs);
+  expect(world.done).toHaveLength(1);
+});

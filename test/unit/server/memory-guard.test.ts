@@ -1,0 +1,331 @@
+import { beforeEach, expect, test, vi } from "vitest";
+import { garbage } from "../../../src/core/base/mod.ts";
+import {
+  answerRequest,
+  type ConnectionInfo,
+  type HttpApp,
+  type HttpRequest,
+  type HttpResponse,
+} from "../../../src/core/ports/mod.ts";
+import { MemoryGuard, memoryGuardFor } from "../../../src/core/server/memory-guard.ts";
+import { watchCollections } from "../../support/collected.ts";
+import { FaultyFiles } from "../../support/faulty-files.ts";
+import { VirtualTime } from "../cdc/virtual-time.ts";
+
+/** Its body may have any length, so it can't wait. */
+const request: HttpRequest = {
+  method: "POST",
+  url: "http://localhost/",
+  headers: { get: () => null },
+  body: null,
+  arrayBuffer: async () => new ArrayBuffer(0),
+};
+const connection: ConnectionInfo = { isClosed: () => false, remoteAddress: "" };
+const refused = expect.objectContaining({ status: 503 });
+
+let time: VirtualTime;
+let files: FaultyFiles;
+let garbageKb: number;
+/** Time that a collection takes, and that all have taken. */
+let collectionMs: number;
+let collectingMs: number;
+/** Number of times that the other threads were told to collect theirs. */
+let collectedInThreads: number;
+let finish: (answer: HttpResponse) => void;
+let app: HttpApp;
+
+const use = (kb: number): void => files.put("/proc/self/status", Buffer.from(`VmRSS:\t9 kB\nRssAnon:\t  ${kb} kB\n`));
+const send = () => app.fastPath(request, connection);
+
+beforeEach(() => {
+  time = new VirtualTime();
+  files = new FaultyFiles();
+  garbageKb = 0;
+  collectionMs = 0;
+  collectingMs = 0;
+  collectedInThreads = 0;
+  const clock = { nowMs: () => time.nowMs(), monotonicMs: () => time.monotonicMs() + collectingMs };
+  watchCollections().mockImplementation((which) => {
+    if (which === "other threads" || which === "everything") collectedInThreads++;
+    else {
+      collectingMs += collectionMs;
+      use(900 - garbageKb);
+    }
+  });
+  app = new MemoryGuard({ clock, timers: time, files }, 1000 * 1024).around({
+    fastPath: () =>
+      new Promise((resolve) => {
+        finish = resolve;
+      }),
+    fetch: () => new Response(),
+  });
+});
+
+test("with little memory left one request at a time is taken", async () => {
+  use(900);
+  const first = send();
+  expect(send()).toEqual(refused);
+  expect((await app.fetch(new Request(request.url, { method: "POST" }), connection)).status).toBe(503);
+  finish({ status: 200, headers: {}, body: null });
+  expect(await first).toMatchObject({ status: 200 });
+  await Promise.resolve();
+  expect(send()).toBeInstanceOf(Promise);
+});
+
+test.each([
+  [850, 256],
+  [900, 64],
+])("with %i kB in use, %i requests of a burst may wait, and the fast path refuses the rest", (usedKb, count) => {
+  garbageKb = 900 - usedKb;
+  use(usedKb);
+  send();
+  const answers = Array.from({ length: 900 }, () => app.fastPath({ ...request, method: "GET" }, connection));
+  expect(answers).toEqual([...Array(count).fill(null), ...Array(900 - count).fill(refused)]);
+});
+
+test("requests that have finished waiting don't count against later ones", async () => {
+  use(900);
+  send();
+  for (let round = 0; round < 300; round++) {
+    // As in the HTTP server, the fast path sees the request both before and after it has become a `Request`.
+    expect(app.fastPath({ ...request, method: "GET" }, connection)).toBeNull();
+    const waiting = answerRequest(app, new Request(request.url), connection);
+    finish({ status: 200, headers: {}, body: null });
+    expect((await waiting).status).toBe(200);
+    send();
+  }
+});
+
+test("garbage is collected before anything is refused", () => {
+  use(900);
+  garbageKb = 200;
+  send();
+  expect(send()).toBeInstanceOf(Promise);
+  expect(collectedInThreads).toBe(0);
+});
+
+test("garbage is collected before a lone request, too, and it is taken in any case", () => {
+  use(900);
+  garbageKb = 50;
+  expect(send()).toBeInstanceOf(Promise);
+  expect(collectedInThreads).toBe(1);
+});
+
+test("garbage is collected while a request runs, though no other arrives", async () => {
+  use(700);
+  send();
+  use(900);
+  await time.pass(20);
+  expect(collectedInThreads).toBe(1);
+});
+
+test("other threads collect theirs if that is not enough", async () => {
+  use(900);
+  garbageKb = 50;
+  send();
+  expect(send()).toEqual(refused);
+  expect(collectedInThreads).toBe(1);
+  use(700);
+  await time.pass(10);
+  expect(send()).toBeInstanceOf(Promise);
+});
+
+test("critical memory that keeps growing is collected without the usual pause", async () => {
+  use(900);
+  send();
+  await time.pass(20);
+  expect(collectedInThreads).toBe(1);
+  use(4_000);
+  await time.pass(40);
+  expect(collectedInThreads).toBe(2);
+});
+
+test("compiled code is discarded once memory stays full, and then at most every ten seconds", async () => {
+  const discards = (): number => vi.mocked(garbage.collect).mock.calls.filter(([one]) => one === "everything").length;
+  garbageKb = 50;
+  use(900);
+  send();
+  expect(discards()).toBe(0);
+  await time.pass(9_000);
+  expect(discards()).toBe(1);
+  await time.pass(2_000);
+  expect(discards()).toBe(2);
+});
+
+test("slow collections that free too little are seldom repeated", async () => {
+  collectionMs = 400;
+  for (let passedMs = 0; passedMs < 10_000; passedMs += 20) {
+    use(900);
+    send();
+    await time.pass(20);
+  }
+  expect(collectingMs).toBeLessThan(3_000);
+  // Theirs keep nobody waiting.
+  expect(collectedInThreads).toBeGreaterThan(15);
+});
+
+test("requests are taken again once there is memory, and where the system does not tell", async () => {
+  send();
+  expect(send()).toBeInstanceOf(Promise);
+  use(900);
+  await time.pass(1_000);
+  expect(send()).toEqual(refused);
+  use(700);
+  await time.pass(1_000);
+  expect(send()).toBeInstanceOf(Promise);
+});
+
+test("a short request waits for memory, or until another has its answer, but not for long", async () => {
+  use(900);
+  send();
+  const get = { ...request, method: "GET" };
+  expect(app.fastPath(get, connection)).toBeNull();
+  const statuses: number[] = [];
+  const ask = async (): Promise<void> => {
+    const { status } = await app.fetch(new Request(request.url), connection);
+    statuses.push(status);
+  };
+  ask();
+  await time.pass(500);
+  expect(statuses).toEqual([]);
+  use(700);
+  await time.pass(100);
+  expect(statuses).toEqual([200]);
+  use(900);
+  await time.pass(100);
+  ask();
+  await time.pass(4_000);
+  expect(statuses).toEqual([200]);
+  await time.pass(1_100);
+  expect(statuses).toEqual([200, 503]);
+  ask();
+  finish({ status: 200, headers: {}, body: null });
+  await time.pass(100);
+  expect(statuses).toEqual([200, 503, 200]);
+});
+
+test("a waiting request begins as soon as another has its answer, and later ones wait behind it", async () => {
+  use(900);
+  send();
+  const begun: string[] = [];
+  const ask = async (name: string): Promise<void> => {
+    await app.fetch(new Request(request.url), connection);
+    begun.push(name);
+  };
+  ask("first");
+  await time.pass(50);
+  use(700);
+  ask("second");
+  await time.pass(0);
+  expect(begun).toEqual([]);
+  expect(app.fastPath({ ...request, method: "GET" }, connection)).toBeNull();
+  finish({ status: 200, headers: {}, body: null });
+  await time.pass(0);
+  expect(begun).toEqual(["first"]);
+  await time.pass(10);
+  expect(begun).toEqual(["first", "second"]);
+});
+
+test("waiting users take turns", async () => {
+  use(900);
+  send();
+  const begun: string[] = [];
+  for (const authorization of ["greedy", "greedy", "greedy", "modest"]) {
+    const answer = app.fetch(new Request(request.url, { headers: { authorization } }), connection);
+    Promise.resolve(answer).then(() => begun.push(authorization));
+  }
+  use(700);
+  await time.pass(50);
+  expect(begun).toEqual(["greedy", "modest", "greedy", "greedy"]);
+});
+
+test("a WebSocket that has stopped in the middle of a long message is ended once the memory is critical", async () => {
+  const listener = { received: () => undefined, leave: () => undefined, closed: () => undefined };
+  const guard = new MemoryGuard({ clock: time, timers: time, files }, 1000 * 1024);
+  const sockets = guard.aroundSockets({ messageBytesMax: 1e6, subprotocolFor: () => "", connected: () => listener });
+  const ended: string[] = [];
+  const peer = { url: "", remoteAddress: "", subprotocol: "", unsentBytes: 0, send: () => 0, close: () => 0 };
+  const connect = (name: string) => sockets.connected({ ...peer, terminate: () => void ended.push(name) });
+  use(700);
+  const [stalled, complete, short] = [connect("stalled"), connect("complete"), connect("short")];
+  stalled.receiving?.(500_000);
+  complete.receiving?.(500_000);
+  complete.received("");
+  use(900);
+  await time.pass(20);
+  short.receiving?.(100);
+  expect(ended).toEqual(["stalled"]);
+});
+
+test("a silent WebSocket that leaves its responses unread is ended once the memory is critical", async () => {
+  const guard = new MemoryGuard({ clock: time, timers: time, files }, 1000 * 1024);
+  const sockets = guard.aroundSockets({
+    messageBytesMax: 1e6,
+    subprotocolFor: () => "",
+    connected: (peer) => {
+      peer.send("response");
+      return { received: () => undefined, leave: () => undefined, closed: () => undefined };
+    },
+  });
+  const ended: string[] = [];
+  const connect = (url: string, unsentBytes: number) => {
+    const terminate = () => void ended.push(url);
+    const peer = { url, remoteAddress: "", subprotocol: "", unsentBytes, send: () => 0, close: () => 0, terminate };
+    sockets.connected(peer);
+    return peer;
+  };
+  use(700);
+  connect("unread", 500_000);
+  connect("read later", 500_000).unsentBytes = 0;
+  use(900);
+  await time.pass(20);
+  connect("modest", 100);
+  expect(ended).toEqual(["unread"]);
+});
+
+test("a WebSocket that piles up data is dropped only when the memory is critical", () => {
+  const listener = { received: () => undefined, leave: () => undefined, closed: () => undefined };
+  const sockets = { messageBytesMax: 1e6, subprotocolFor: () => "", connected: () => listener };
+  const peer = { url: "", remoteAddress: "", subprotocol: "", unsentBytes: 0, send: () => 0, close: () => 0 };
+  const mayReceive = (usedKb: number, bytes: number, others = 0): boolean | undefined => {
+    use(usedKb);
+    const guard = new MemoryGuard({ clock: time, timers: time, files }, 1000 * 1024);
+    for (let other = 0; other < others; other++)
+      guard.aroundSockets(sockets).connected({ ...peer, terminate: () => 0 });
+    return guard
+      .aroundSockets(sockets)
+      .connected({ ...peer, terminate: () => 0 })
+      .receiving?.(bytes);
+  };
+  expect([mayReceive(700, 500_000), mayReceive(900, 1_000), mayReceive(900, 500_000)]).toEqual([true, true, false]);
+  expect([mayReceive(900, 10_000, 50), mayReceive(900, 10_000, 500)]).toEqual([true, false]);
+});
+
+test("a burst of messages ends a WebSocket while the memory is critical, before the app has run them all", () => {
+  const taken = (usedKb: number) => {
+    use(usedKb);
+    const seen = { messages: 0, isEnded: false };
+    const listener = { received: () => void seen.messages++, leave: () => undefined, closed: () => undefined };
+    const peer = { url: "", remoteAddress: "", subprotocol: "", unsentBytes: 0, send: () => 0, close: () => 0 };
+    const socket = new MemoryGuard({ clock: time, timers: time, files }, 1000 * 1024)
+      .aroundSockets({ messageBytesMax: 1e6, subprotocolFor: () => "", connected: () => listener })
+      .connected({ ...peer, terminate: () => Object.assign(seen, { isEnded: true }) });
+    for (let sent = 0; sent < 60; sent++) socket.received("{}");
+    return seen;
+  };
+  expect([taken(700), taken(900)]).toEqual([
+    { messages: 60, isEnded: false },
+    { messages: 16, isEnded: true },
+  ]);
+});
+
+test("a container with 512 MiB is guarded, unlike a large machine with -memory-max at that value", () => {
+  const guardWith = (systemBytesMax: number) =>
+    memoryGuardFor({ clock: time, timers: time, files }, { processBytesMax: 2 ** 29, systemBytesMax }, false);
+  expect(guardWith(2 ** 33)).toBeNull();
+  const guarded = guardWith(2 ** 29)?.around({ fetch: () => new Response(), fastPath: () => new Promise(() => {}) });
+  watchCollections().mockImplementation(() => use(450_000));
+  use(450_000);
+  expect(guarded?.fastPath(request, connection)).toBeInstanceOf(Promise);
+  expect(guarded?.fastPath(request, connection)).toEqual(refused);
+});

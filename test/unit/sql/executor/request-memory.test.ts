@@ -1,0 +1,82 @@
+import { expect, test } from "vitest";
+import { garbage, requestId } from "../../../../src/core/base/mod.ts";
+import { parseBody } from "../../../../src/core/sql/request/mod.ts";
+import { ResultPacker } from "../../../../src/core/storage/work/mod.ts";
+import { cannotCollect, watchCollections } from "../../../support/collected.ts";
+import { startSqlite, TestDatabase } from "./database.ts";
+
+const sqlite = await startSqlite();
+/** More than stay parsed. */
+const count = 70_000;
+const texts = (): readonly string[] => Array.from({ length: count }, (_, at) => `INSERT INTO t VALUES(${at % 500})`);
+const bodies = {
+  json: () => texts(),
+  pipeline: () => ({
+    requests: [
+      { type: "batch", batch: { steps: texts().map((sql) => ({ stmt: { sql, args: [] }, condition: null })) } },
+    ],
+  }),
+};
+
+const bodyIn = (format: keyof typeof bodies): Uint8Array => new TextEncoder().encode(JSON.stringify(bodies[format]()));
+const { collect } = garbage;
+
+/** Returns the bytes of all objects and buffers that are in use. */
+function usedBytes(): number {
+  // The second collection waits until the buffers of the first are free.
+  collect("all");
+  collect("all");
+  const { heapUsed, arrayBuffers } = process.memoryUsage();
+  return heapUsed + arrayBuffers;
+}
+
+test.skipIf(cannotCollect).each(["json", "pipeline"] as const)(
+  "the statements of a long body in %s keep no memory, and their answer is not copied",
+  async (format) => {
+    const database = new TestDatabase(sqlite);
+    database.execute(["CREATE TABLE t(a)"]);
+    const body = bodyIn(format);
+    // Until then the stack holds the body's objects.
+    await new Promise(setImmediate);
+    const beforeBytes = usedBytes();
+    let [collections, grownBytes] = [0, 0];
+    // The last collection comes near the end of the statements.
+    watchCollections().mockImplementation(() => {
+      collections++;
+      grownBytes = usedBytes() - beforeBytes;
+    });
+    const parsed = parseBody(format, body, { parseBytesMax: 2 ** 30 });
+    if (!parsed.ok) throw new Error(parsed.error);
+    database.writer.run("BEGIN");
+    const outcome = database.run("execute", parsed.value, {}, "group");
+    database.close();
+    if (outcome.type !== "done" || outcome.result.type !== "json") throw new Error("no answer");
+    const answer = outcome.result.body;
+    expect(collections).toBeGreaterThanOrEqual(8);
+    expect(grownBytes).toBeGreaterThan(answer.length / 2);
+    expect(answer.buffer.byteLength).toBeLessThan(2 * answer.length);
+    // Compiled code takes a part of this. A parsed form of each statement would take 10 MB.
+    expect(grownBytes - answer.buffer.byteLength).toBeLessThan(4 * 1024 * 1024);
+
+    const packer = new ResultPacker();
+    packer.add(requestId(1), { ...outcome.result, statements: count });
+    expect(packer.take().bytes.buffer === answer.buffer).toBe(true);
+  },
+);
+
+test.skipIf(cannotCollect)("the errors of a libSQL batch keep no memory once it is answered", async () => {
+  const database = new TestDatabase(sqlite);
+  const run = (steps: number): void => {
+    const batch = { steps: Array(steps).fill({ stmt: { sql: "x" } }) };
+    const body = new TextEncoder().encode(JSON.stringify({ requests: [{ type: "batch", batch }] }));
+    const parsed = parseBody("pipeline", body, { parseBytesMax: 2 ** 30 });
+    if (!parsed.ok) throw new Error(parsed.error);
+    expect(database.run("execute", parsed.value, {}, "alone").type).toBe("done");
+  };
+  run(100);
+  const beforeBytes = usedBytes();
+  run(20_000);
+  await new Promise(setImmediate);
+  expect(usedBytes() - beforeBytes).toBeLessThan(2 * 1024 * 1024);
+  database.close();
+});

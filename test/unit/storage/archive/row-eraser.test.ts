@@ -1,0 +1,76 @@
+import { expect, test } from "vitest";
+import { logIndex } from "../../../../src/core/base/mod.ts";
+import { RowArchive } from "../../../../src/core/storage/archive/row-archive.ts";
+import { eraseDropped } from "../../../../src/core/storage/archive/row-eraser.ts";
+import { type ResetReason, RowDecoder, RowEncoder } from "../../../../src/core/storage/rows/mod.ts";
+import { FaultyFiles } from "../../../support/faulty-files.ts";
+import { folder, hasher } from "../files/storage-fixture.ts";
+
+const table = {
+  name: "t",
+  hasRowIds: false,
+  isInternal: false,
+  columns: [{ name: "v", isVirtual: false, isReal: false, keyPosition: 1 }],
+};
+const options = () => ({ files: new FaultyFiles(), folder, hasher, log: () => undefined });
+
+/** Adds an entry. A change is a database, empty for the first one, and a reset or the number that it inserts. */
+function append(archive: RowArchive, entry: string): void {
+  const encoder = new RowEncoder();
+  encoder.begin();
+  encoder.table(0, table);
+  for (const [database = "", change] of entry.split(" ").map((one) => one.split(":"))) {
+    encoder.database(database);
+    if (Number.isNaN(Number(change))) encoder.reset(change as ResetReason);
+    else {
+      encoder.change(18, 0);
+      encoder.integer(Number(change));
+    }
+  }
+  const index = logIndex(archive.through + 1);
+  archive.append({ type: "rows", index, timeMs: 1, firstRow: 0, rowCount: null, changes: encoder.bytes });
+}
+
+function entriesOf(archive: RowArchive): string[] {
+  const entries: string[] = [];
+  for (const file of archive.files)
+    archive.visit(file, ({ type, changes }) => {
+      const [decoder, found] = [new RowDecoder(changes), [] as string[]];
+      for (let change = decoder.next(); change !== null; change = decoder.next()) {
+        const [value] = "after" in change ? (change.after ?? []) : [];
+        const what = change.type === "reset" ? change.reason : value?.type === "integer" && value.value;
+        found.push(decoder.database === "?" ? "?" : `${decoder.database ?? ""}:${what}`);
+      }
+      if (type === "rows") entries.push(found.join(" "));
+    });
+  return entries;
+}
+
+test("only the changes of dropped databases are erased, under all of their names, and the others keep their places", () => {
+  const place = options();
+  const archive = RowArchive.create(place, logIndex(0));
+  const cases = [
+    ["a:1 :2 b:3 c:4 d:5", "? :2 b:3 ? ?"],
+    ["b:dropped b:dropped moved:created c:dropped c:dropped e:created"],
+    ["moved:6 e:7 a:8", "moved:6 ? ?"],
+    ["a:dropped a:created d:dropped b:created"],
+    ["a:9 b:10", "a:9 ?"],
+    ["e:dropped b:dropped"],
+  ];
+  for (const [entry = ""] of cases) append(archive, entry);
+  // A second erasure meets the placeholders of the first.
+  for (const _ of [1, 2]) Array.from(eraseDropped(archive));
+  append(archive, "a:11");
+  archive.sync();
+  const expected = [...cases.map((one) => one.at(-1)), "a:11"];
+  expect([entriesOf(archive), entriesOf(RowArchive.open(place) ?? archive)]).toEqual([expected, expected]);
+});
+
+test("the changes before a gap go, because the node has missed whether their databases were dropped", () => {
+  const archive = RowArchive.create(options(), logIndex(0));
+  append(archive, "a:1");
+  archive.skip(logIndex(9));
+  append(archive, "b:2");
+  Array.from(eraseDropped(archive));
+  expect([archive.after, entriesOf(archive)]).toEqual([9, ["b:2"]]);
+});

@@ -1,0 +1,103 @@
+import { describe, expect, test } from "vitest";
+import { Prng } from "../../../../src/core/base/mod.ts";
+import { checksumOf, hashPages, sumsChecksum } from "../../../../src/core/storage/files/base-sums.ts";
+import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts";
+import type { Storage } from "../../../../src/core/storage/files/storage.ts";
+import { FaultyFiles } from "../../../support/faulty-files.ts";
+import {
+  filledPage,
+  firstTerm,
+  folder,
+  hasher,
+  mustOpen,
+  openStorage,
+  randomPage,
+  readerOf,
+  snapshotAt,
+} from "./storage-fixture.ts";
+
+const pageSize = 4096;
+const pageCount = 600; // More than one block of page hashes.
+const database = `${folder}/db.sqlite`;
+const sums = `${folder}/db.sums`;
+
+/** Returns a folder with a checkpoint of random pages, and a newer version of page 7 in the log. */
+function filledFolder(): FaultyFiles {
+  const files = new FaultyFiles();
+  const dice = new Prng(1);
+  const storage = mustOpen(openStorage(files, 16 * 1024 * 1024));
+  storage.saveHardState(firstTerm, "n1");
+  for (let pgno = 1; pgno <= pageCount; pgno++) storage.writerStore.writePage(pgno, randomPage(dice, pageSize));
+  storage.appendPending(firstTerm);
+  storage.flush();
+  const order = storage.planCheckpoint(storage.lastIndex);
+  if (order === null) throw new Error("nothing to do");
+  runCheckpoint(files, folder, hasher, order);
+  storage.checkpointed(order.index);
+  storage.writerStore.writePage(7, filledPage(dice, pageSize));
+  storage.appendPending(firstTerm);
+  storage.flush();
+  storage.close();
+  return files;
+}
+
+const opened = (files: FaultyFiles): Storage => mustOpen(openStorage(files, 16 * 1024 * 1024));
+
+describe("a damaged page of the database", () => {
+  const files = filledFolder();
+  files.flip(database, 555 * pageSize + 17, 1);
+  files.flip(database, 6 * pageSize + 99, 128);
+  const storage = opened(files);
+  const page = new Uint8Array(pageSize);
+
+  test("is never shown to a reader", () => {
+    const snapshot = snapshotAt(readerOf(files, storage), storage.lastIndex);
+    for (const pgno of [1, 512, 513, 555, 557, 600]) snapshot.readPage(pgno, page);
+    expect(() => snapshot.readPage(556, page)).toThrow(/page 556 of db.sqlite is corrupt/);
+    // The same for a page that was read ahead.
+    for (let pgno = 550; pgno < 556; pgno++) snapshot.readPage(pgno, page);
+    expect(() => snapshot.readPage(556, page)).toThrow(/page 556/);
+  });
+
+  test("is in no backup", () => {
+    const snapshot = snapshotAt(readerOf(files, storage), storage.lastIndex);
+    snapshot.readPages(1, new Uint8Array(500 * pageSize));
+    expect(() => snapshot.readPages(540, new Uint8Array(20 * pageSize))).toThrow(/page 556/);
+  });
+
+  test("is nothing that a transaction builds on", () => {
+    storage.writerStore.readPage(1, page);
+    expect(() => storage.writerStore.readPage(556, page)).toThrow(/page 556/);
+  });
+
+  test("harms nobody when the log has a newer one that is whole", () => {
+    snapshotAt(readerOf(files, storage), storage.lastIndex).readPage(7, page);
+    storage.writerStore.readPage(7, page);
+  });
+});
+
+describe("at a start", () => {
+  const sound = (files: FaultyFiles): bigint =>
+    checksumOf(hashPages(files, folder, hasher, { base: "db.sqlite", pageSize, pageCount }));
+
+  test.each<[what: string, harm: (files: FaultyFiles) => void]>([
+    ["damaged", (files) => files.flip(sums, 4_000, 2)],
+    ["missing", (files) => files.remove(sums)],
+    ["too short", (files) => files.put(sums, files.bytes(sums).slice(0, 80))],
+    ["those of more pages", (files) => files.put(sums, new Uint8Array(pageCount * 8 + 8))],
+  ])("sums that are %s are made anew", (_, harm) => {
+    const files = filledFolder();
+    harm(files);
+    opened(files).close();
+    expect(sumsChecksum(files, folder, "db.sqlite", pageCount)).toBe(sound(files));
+  });
+
+  test("a database that neither its sums nor its pages prove is refused, with the way out", () => {
+    const files = filledFolder();
+    files.flip(database, 3_000, 4);
+    files.remove(sums);
+    const refused = openStorage(files, 16 * 1024 * 1024);
+    expect(refused.ok ? "opened" : refused.error).toMatch(/db.sqlite is corrupt.*start with an empty/);
+    expect(files.exists(sums)).toBe(false);
+  });
+});

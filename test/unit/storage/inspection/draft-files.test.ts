@@ -1,0 +1,55 @@
+import { expect, test } from "vitest";
+import { Prng } from "../../../../src/core/base/mod.ts";
+import type { Files } from "../../../../src/core/ports/mod.ts";
+import { DraftFiles } from "../../../../src/core/storage/inspection/draft-files.ts";
+import { FaultyFiles } from "../../../support/faulty-files.ts";
+
+const names = ["a", "b", "c"];
+
+function contentOf(files: Files): readonly string[] {
+  return files.list("d").map((name) => {
+    const handle = files.open(`d/${name}`, "read");
+    const bytes = new Uint8Array(64);
+    const length = handle.readAt(bytes, 3);
+    const text = `${name} ${handle.sizeBytes()} ${bytes.subarray(0, length)}`;
+    handle.close();
+    return text;
+  });
+}
+
+function change(files: Files, dice: Prng): void {
+  const path = `d/${names[dice.below(3)]}`;
+  const other = `d/${names[dice.below(3)]}`;
+  const kind = dice.below(6);
+  if (kind === 0) files.remove(path);
+  else if (kind === 1 && files.exists(path) && path !== other) files.rename(path, other);
+  else {
+    const handle = files.open(path, "create");
+    if (kind === 2) handle.truncate(dice.below(30));
+    else handle.writeAt(new Uint8Array(dice.below(9)).fill(1 + dice.below(200)), dice.below(40));
+    handle.close();
+  }
+}
+
+test("files read as if the changes were on the disk, which stays as it was", () => {
+  for (let seed = 1; seed <= 200; seed++) {
+    const [disk, model] = [new FaultyFiles(), new FaultyFiles()];
+    for (const files of [disk, model]) {
+      files.makeFolder("d");
+      files.put(
+        "d/a",
+        Uint8Array.from({ length: 20 }, (_, at) => at),
+      );
+      files.put("d/b", new Uint8Array(5).fill(7));
+    }
+    const before = contentOf(disk);
+    const drafts = new DraftFiles(disk);
+    const dice = [new Prng(seed), new Prng(seed)] as const;
+    for (let step = 0; step < 20; step++) {
+      change(drafts, dice[0]);
+      change(model, dice[1]);
+      expect(contentOf(drafts), `seed ${seed}`).toEqual(contentOf(model));
+    }
+    expect(contentOf(disk)).toEqual(before);
+  }
+});

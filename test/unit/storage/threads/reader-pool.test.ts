@@ -1,0 +1,603 @@
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { logIndex } from "../../../../src/core/base/mod.ts";
+import type { SessionStep } from "../../../../src/core/sql/executor/mod.ts";
+import { memorySizes } from "../../../../src/core/storage/work/mod.ts";
+import { watchCollections } from "../../../support/collected.ts";
+import { PoolWorld, type ReadDouble } from "./pool-harness.ts";
+
+/** A pool whose standing readers are ready. */
+function poolOf(readersMin = 1, readersMax = 4): PoolWorld {
+  const world = new PoolWorld(readersMin, readersMax);
+  for (const thread of world.threads) thread.ready();
+  return world;
+}
+
+const bytes = (length: number): Uint8Array<ArrayBuffer> => new Uint8Array(length);
+
+test("threads that start late begin with the first read", () => {
+  const world = new PoolWorld(1, 4, true);
+  expect(world.threads.length).toBe(0);
+  const read = world.add();
+  world.pool.dispatch();
+  expect(world.threads.length).toBe(1);
+  world.thread(0).ready();
+  world.thread(0).work();
+  expect(read.told).toEqual(["json"]);
+});
+
+test("a session's snapshot stays pinned until the thread has ended it, which may take a while", () => {
+  const world = poolOf();
+  const steps: string[] = [];
+  const events = { stepped: ({ type }: SessionStep) => steps.push(type), broken: () => steps.push("broken") };
+  const session = world.pool.openSession(events);
+  world.thread(0).say({ type: "session", id: 1, step: { type: "lock" } });
+  session?.order({ type: "end" }, false);
+  world.thread(0).say({ type: "session", id: 1, step: { type: "stopped" } });
+  expect([steps, world.pins.size]).toEqual([["lock"], 1]);
+  world.thread(0).say({ type: "session-ended", id: 1 });
+  expect(world.pins.size).toBe(0);
+});
+
+test.each<SessionStep>([
+  { type: "done", reply: { type: "json", body: new Uint8Array(0), failure: null }, isOpen: false, isResting: true },
+  { type: "snapshot" },
+])("a session pins no snapshot between two transactions: $type", (step) => {
+  const world = poolOf();
+  const session = world.pool.openSession({ stepped: () => undefined, broken: () => undefined });
+  world.thread(0).say({ type: "session", id: 1, step });
+  world.pass(5);
+  expect([world.pins.size, world.pool.snapshotAgeMs]).toEqual([0, 0]);
+  session?.order({ type: "resume", error: null }, true);
+  world.pass(3);
+  expect([world.pins.size, world.pool.snapshotAgeMs]).toEqual([1, 3]);
+});
+
+test("a transaction ends when more pages pile up behind its snapshot than the node can index", () => {
+  const world = poolOf();
+  const broken: string[] = [];
+  const open = (name: string) => world.pool.openSession({ stepped: () => undefined, broken: () => broken.push(name) });
+  open("old");
+  open("committing");
+  world.thread(0).say({ type: "session", id: 2, step: { type: "commit", body: null } });
+  world.commit(1, 60);
+  world.pool.limitSnapshots();
+  open("young");
+  expect(broken).toEqual([]);
+  world.commit(2, 60);
+  world.pool.limitSnapshots();
+  expect(broken).toEqual(["old"]);
+});
+
+test("the age of the oldest snapshot is that of a transaction or a long read", () => {
+  const world = poolOf(2);
+  expect(world.pool.snapshotAgeMs).toBe(0);
+  const events = { stepped: () => undefined, broken: () => undefined };
+  const transaction = world.pool.openSession(events);
+  world.pass(10);
+  world.pool.openSession(events);
+  world.pass(5);
+  expect(world.pool.snapshotAgeMs).toBe(15);
+  transaction?.order({ type: "end" }, false);
+  world.thread(0).say({ type: "session-ended", id: 1 });
+  expect(world.pool.snapshotAgeMs).toBe(5);
+});
+
+test("a thread that waits for a core neither starts another nor loses its read, unless that lasts a second", () => {
+  const world = poolOf();
+  world.thread(0).progress[0] = 3;
+  const read = world.add();
+  world.pool.dispatch();
+  world.thread(0).begin(read.id);
+  world.add();
+  world.pool.openSession({ stepped: () => undefined, broken: () => undefined }, "other");
+  world.pass(950);
+  expect([world.threads.length, read.lane]).toEqual([1, "fresh"]);
+  world.pass(100);
+  expect(world.threads.length).toBe(2);
+});
+
+test.each([false, true])("large results make the main thread collect garbage if memory is short: %s", (isShort) => {
+  const collect = watchCollections().mockImplementation(() => undefined);
+  const world = Object.assign(poolOf(), { mayBeFull: isShort });
+  for (let count = 0; count < 10; count++) {
+    const { id } = world.add();
+    world.pool.dispatch();
+    world.thread(0).answer([{ type: "json", id, body: bytes(200_000), failure: null, statements: 1 }], true);
+  }
+  expect(collect).toHaveBeenCalledTimes(isShort ? 2 : 0);
+});
+
+describe("batches", () => {
+  test("what was gathered goes out together, over all readers that are free", () => {
+    const world = poolOf(2);
+    const reads = Array.from({ length: 6 }, () => world.add());
+    expect(world.thread(0).received).toEqual([]);
+    world.pool.dispatch();
+    expect([world.thread(0).batch.length, world.thread(1).batch.length]).toEqual([3, 3]);
+    world.thread(0).work();
+    world.thread(1).work();
+    expect(reads.map(({ told }) => told)).toEqual(reads.map(() => ["json"]));
+  });
+
+  test("what comes meanwhile waits for the next reader that is free; no message holds more than its bound", () => {
+    const world = poolOf();
+    for (let count = 0; count < 70; count++) world.add();
+    world.pool.dispatch();
+    expect(world.thread(0).batch).toHaveLength(64);
+    world.add();
+    world.pool.dispatch();
+    world.thread(0).work();
+    expect(world.thread(0).batch).toHaveLength(7);
+  });
+
+  test("readers hear of each commit once, in order, before the reads that may see it", () => {
+    const world = poolOf();
+    world.commit(1);
+    world.commit(2);
+    world.add();
+    world.pool.dispatch();
+    expect(world.thread(0).received).toMatchObject([{ type: "read", at: 2 }]);
+    world.thread(0).work();
+    world.commit(3);
+    world.add();
+    world.pool.dispatch();
+    expect(world.thread(0).frames).toEqual([1, 2, 3]);
+  });
+
+  test("a reader hears of what it has missed before a checkpoint makes that history", () => {
+    const world = poolOf(2);
+    world.commit(1);
+    world.commit(2);
+    const base = { index: logIndex(2), file: "db.sqlite", pageSize: 4096, pageCount: 2 };
+    world.pool.dropVersions(base);
+    world.history.dropThrough(base);
+    world.commit(3);
+    for (let count = 0; count < 2; count++) world.add();
+    world.pool.dispatch();
+    for (const thread of world.threads) expect(thread.frames).toEqual([1, 2, 3]);
+    world.thread(0).say({ type: "released", through: logIndex(2) });
+    expect(world.events.at(-1)).toBe("released 1 2");
+  });
+
+  test("a snapshot is pinned from the dispatch until the last of its reads is through", () => {
+    const world = poolOf();
+    world.commit(1);
+    const read = world.add();
+    world.pool.dispatch();
+    world.commit(2);
+    expect([...world.pins.values()]).toEqual([1]);
+    world.thread(0).begin(read.id);
+    world.thread(0).answer([{ type: "stream", id: read.id, body: bytes(3), statements: 1 }], true);
+    expect([...world.pins.values()]).toEqual([1]);
+    world.thread(0).say({ type: "chunk", id: read.id, bytes: bytes(0), state: "done" });
+    expect(world.pins.size).toBe(0);
+  });
+});
+
+describe("streams", () => {
+  /** A long answer that has begun with so many bytes. */
+  function streaming(firstBytes: number) {
+    const world = poolOf();
+    const read = world.add();
+    world.pool.dispatch();
+    const thread = world.thread(0);
+    thread.begin(read.id);
+    thread.answer([{ type: "stream", id: read.id, body: bytes(firstBytes), statements: 1 }], true);
+    const credits = (): number => thread.received.filter(({ type }) => type === "credit").length;
+    return { world, read, thread, credits };
+  }
+
+  test("big chunks come one by one", () => {
+    const { world, read, thread, credits } = streaming(2 << 20);
+    expect(credits()).toBe(1);
+    thread.say({ type: "chunk", id: read.id, bytes: bytes(2 << 20), state: "more" });
+    expect(credits()).toBe(1);
+    world.pool.credit(read.id);
+    expect(credits()).toBe(2);
+    thread.say({ type: "chunk", id: read.id, bytes: bytes(5), state: "more" });
+    world.pool.credit(read.id);
+    expect(credits()).toBe(6);
+  });
+
+  test("the less memory a node has, the smaller the chunks that count as big", () => {
+    const windowBytes = 4 * memorySizes(1e9).streamChunkBytes;
+    expect([windowBytes, windowBytes + 1].map((chunkBytes) => streaming(chunkBytes).credits())).toEqual([4, 1]);
+  });
+
+  test("chunks come against credit, and end", () => {
+    const { world, read, thread, credits } = streaming(3);
+    expect(credits()).toBe(4);
+    world.pool.credit(read.id);
+    expect(credits()).toBe(5);
+    thread.say({ type: "chunk", id: read.id, bytes: bytes(5), state: "more" });
+    thread.say({ type: "chunk", id: read.id, bytes: bytes(6), state: "done" });
+    expect(read.told).toEqual(["stream", "chunk 5", "chunk 6", "end"]);
+  });
+
+  test("credit waits for the event loop's next turn, so that a fast client can't starve other work", () => {
+    const { world, read, credits } = streaming(3);
+    const deferred: (() => void)[] = [];
+    world.soon = (run) => void deferred.push(run);
+    world.pool.credit(read.id);
+    expect(credits()).toBe(4);
+    for (const run of deferred) run();
+    expect(credits()).toBe(5);
+  });
+
+  test("empty chunks reach the client, which returns their credit", () => {
+    const { read, thread } = streaming(0);
+    thread.say({ type: "chunk", id: read.id, bytes: bytes(0), state: "more" });
+    thread.say({ type: "chunk", id: read.id, bytes: bytes(0), state: "done" });
+    expect(read.told).toEqual(["stream", "chunk 0", "end"]);
+  });
+
+  test("one that nobody reads on is cancelled and breaks", () => {
+    const world = poolOf();
+    const read = world.addBackup();
+    world.pool.dispatch();
+    const thread = world.thread(0);
+    expect(thread.received).toMatchObject([{ type: "backup", id: read.id }]);
+    thread.begin(read.id);
+    thread.answer([{ type: "stream", id: read.id, body: bytes(3), statements: 1 }], true);
+    world.pool.stop(read);
+    expect(thread.isStopped(read.id)).toBe(true);
+    expect(thread.received.at(-1)).toEqual({ type: "cancel-stream", id: read.id });
+    thread.say({ type: "broken", id: read.id, reason: "stopped" });
+    expect(read.told).toEqual(["stream", "broken: stopped"]);
+    expect(world.pins.size).toBe(0);
+  });
+});
+
+describe("stuck readers", () => {
+  test("lose what they have not begun to the others", () => {
+    const world = poolOf(2);
+    const reads = Array.from({ length: 4 }, () => world.add());
+    world.pool.dispatch();
+    world.thread(1).work();
+    const [stuck] = world.thread(0).batch;
+    if (stuck === undefined) throw new Error("a batch");
+    world.thread(0).begin(stuck);
+    world.pass(60);
+    expect(world.thread(1).batch).toHaveLength(1);
+    world.thread(1).work();
+    expect(reads.filter(({ told }) => told.length === 0).map(({ id }) => id)).toEqual([stuck]);
+  });
+
+  test("yield to fresh reads, and what has yielded runs where a reader is left for them", () => {
+    const world = poolOf(1, 3);
+    const long = world.add();
+    world.pool.dispatch();
+    world.thread(0).begin(long.id);
+    world.pass(10);
+    const fresh = world.add();
+    world.pool.dispatch();
+    world.pass(60);
+    expect(world.thread(0).isStopped(long.id)).toBe(true);
+    world.thread(0).answer([{ type: "stopped", id: long.id }], true);
+    expect(long.told).toEqual([]);
+    expect(world.thread(0).batch).toEqual([fresh.id]);
+    world.thread(0).work();
+    expect(fresh.told).toEqual(["json"]);
+    // One reader alone is kept free; with a second one the long read goes on.
+    expect(world.thread(0).batch).toEqual([]);
+    world.pass(60);
+    world.thread(1).ready();
+    const runner = world.threads.find(({ batch }) => batch.includes(long.id));
+    runner?.work();
+    expect(long.told).toEqual(["json"]);
+  });
+
+  test("one that answers at the last moment is not answered twice, whatever it answers", () => {
+    for (const kind of ["json", "stream"] as const) {
+      const world = poolOf(1, 3);
+      const long = world.add();
+      world.pool.dispatch();
+      world.thread(0).begin(long.id);
+      world.add();
+      world.pool.dispatch();
+      world.pass(60);
+      const answer = { id: long.id, body: bytes(2), statements: 1 };
+      world
+        .thread(0)
+        .answer([kind === "json" ? { type: "json", ...answer, failure: null } : { type: "stream", ...answer }], true);
+      expect(long.told).toEqual(kind === "json" ? ["json"] : []);
+      if (kind === "stream") expect(world.thread(0).received).toContainEqual({ type: "cancel-stream", id: long.id });
+    }
+  });
+
+  test("bring another one, up to the bound; it goes when it has been idle for long", () => {
+    const world = poolOf(1, 2);
+    const runaway = world.add();
+    world.pool.dispatch();
+    world.thread(0).begin(runaway.id);
+    world.pass(200);
+    expect(world.threads).toHaveLength(2);
+    world.thread(1).ready();
+    world.pass(1000);
+    expect(world.threads).toHaveLength(2);
+    world.pass(40_000);
+    expect(world.thread(1).terminated).toBe(true);
+    expect(world.events).toContain("left 2");
+    expect(world.threads).toHaveLength(3);
+  });
+
+  test("an idle pool sets no timers", () => {
+    const world = poolOf();
+    world.add();
+    world.pool.dispatch();
+    world.thread(0).work();
+    world.pass(100);
+    expect(world.hasTimers).toBe(false);
+  });
+});
+
+describe("one database holds up no other", () => {
+  const events = { stepped: () => undefined, broken: () => undefined };
+  const resume = { type: "resume", error: null } as const;
+
+  /** Lets threads start and work. The reads in `endless` end only when they are stopped. */
+  function run(world: PoolWorld, endless: readonly ReadDouble[], timeMs: number): void {
+    for (let passedMs = 0; passedMs < timeMs; passedMs += 10) {
+      world.pool.dispatch();
+      for (const thread of world.threads) {
+        if (!thread.isReady) thread.ready();
+        for (const id of thread.batch) {
+          thread.begin(id);
+          if (!thread.isStopped(id) && endless.some((read) => read.id === id)) break;
+          thread.finishFirst();
+        }
+      }
+      world.pass(10);
+    }
+  }
+
+  test("with many long reads: they get half of the threads, and others go first", () => {
+    const world = poolOf(1, 8);
+    const endless = Array.from({ length: 100 }, () => world.add("a"));
+    run(world, endless, 100);
+    const early = world.add("b");
+    // It takes a while itself, but does not yield to them.
+    run(world, [...endless, early], 250);
+    run(world, endless, 10);
+    expect([early.told, early.lane]).toEqual([["json"], "fresh"]);
+    for (let count = 0; count < 10; count++) {
+      endless.push(world.add("a"));
+      run(world, endless, 300);
+    }
+    expect(world.pool.readersInUse).toBe(4);
+    for (const read of endless) world.pool.stop(read);
+    run(world, endless, 100);
+    expect(endless.map(({ told }) => told)).toEqual(endless.map(() => ["stopped"]));
+  });
+
+  test("with a long read in the thread of a transaction: the read moves", () => {
+    const world = poolOf();
+    const session = world.pool.openSession(events, "b");
+    const long = world.add("a");
+    run(world, [long], 1000);
+    expect(world.thread(0).batch).toEqual([long.id]);
+    session?.order(resume, true);
+    run(world, [long], 300);
+    expect(world.threads.map(({ batch }) => batch)).toEqual([[], [long.id]]);
+  });
+
+  test("with a long statement of a transaction: new ones of others begin in another thread, which stays", () => {
+    const world = poolOf();
+    world.pool.openSession(events, "a")?.order(resume, true);
+    world.pass(60);
+    for (const database of ["b", "a", "b"]) world.pool.openSession(events, database)?.order(resume, true);
+    world.add();
+    run(world, [], 40_000);
+    const sessions = world.threads.map(({ received }) =>
+      received.flatMap((one) => (one.type === "session" ? one.id : [])),
+    );
+    expect([sessions[0], sessions[1], world.thread(1).terminated]).toEqual([[1, 3], [2, 4], false]);
+  });
+});
+
+describe("functions of users", () => {
+  test("a thread in which one doesn't return is replaced, and its reads start again without it", () => {
+    const world = poolOf();
+    const [done, stopped, begun] = [world.add(), world.add(), world.add()];
+    let broken = "";
+    world.pool.openSession({
+      stepped: () => undefined,
+      broken: (reason) => {
+        broken = reason;
+      },
+    });
+    world.pool.dispatch();
+    const first = world.thread(0);
+    for (const { id } of [done, stopped, begun]) first.begin(id);
+    first.answer([{ type: "json", id: done.id, body: bytes(2), failure: null, statements: 1 }], false);
+    world.pool.stop(stopped);
+    // The transaction may go on if the function returns within 5 seconds.
+    first.calls?.run(7, () => world.pass(4000));
+    expect([first.terminated, first.calls?.mayRun(7)]).toEqual([false, false]);
+    first.calls?.run(7, () => world.pass(6000));
+    expect([first.terminated, world.pins.size]).toEqual([true, 0]);
+    expect(broken).toBe("reader thread ended: a SQL function took too long");
+    expect(world.events).toContain(`log: ${broken}`);
+    const next = world.threads.at(-1);
+    expect([next?.calls?.mayRun(7), next?.calls?.mayRun(8)]).toEqual([false, true]);
+    for (const thread of world.threads.slice(1)) thread.ready();
+    for (const thread of world.threads.slice(1)) thread.work();
+    expect([done, stopped, begun].map(({ told }) => told)).toEqual([["json"], ["stopped"], ["json"]]);
+  });
+
+  test("many short calls are watched and keep their thread", () => {
+    const world = poolOf();
+    const read = world.add();
+    world.pool.dispatch();
+    world.thread(0).begin(read.id);
+    for (let call = 0; call < 50; call++) world.thread(0).calls?.run(7, () => world.pass(40));
+    world.thread(0).work();
+    world.pass(40_000);
+    expect([read.told, world.thread(0).terminated, world.hasTimers]).toEqual([["json"], false, false]);
+    // The watch has ended, and begins with the next call.
+    world.thread(0).calls?.run(7, () => world.pass(2000));
+    expect(world.thread(0).terminated).toBe(true);
+  });
+
+  test("no reader runs them after one has ended by itself", () => {
+    const world = poolOf(2);
+    world.thread(0).die("a promise of a function was rejected");
+    expect(world.events).toContain("log: reader thread ended: a promise of a function was rejected");
+    expect(world.thread(1).calls?.mayRun(7)).toBe(false);
+    expect(world.thread(2).calls).toBe(null);
+    world.thread(2).ready();
+    // A module may end a thread that has just loaded it.
+    const other = new PoolWorld();
+    other.thread(0).die("a promise of a module was rejected");
+    other.thread(1).ready();
+    expect(other.events.filter((event) => event.startsWith("failed"))).toEqual([]);
+  });
+});
+
+describe("stop and death", () => {
+  test("a read that waits is taken out; one that runs hears of it and gets its end", () => {
+    const world = poolOf();
+    const running = world.add();
+    world.pool.dispatch();
+    const waiting = world.add();
+    world.thread(0).begin(running.id);
+    world.pool.stop(running);
+    world.pool.stop(waiting);
+    expect(waiting.told).toEqual(["stopped"]);
+    expect(world.thread(0).isStopped(running.id)).toBe(true);
+    world.thread(0).answer([{ type: "stopped", id: running.id }], true);
+    expect(running.told).toEqual(["stopped"]);
+  });
+
+  test("a reader that dies is replaced; what it ran fails, what it had not begun runs elsewhere", () => {
+    const world = poolOf();
+    const reads = [world.add(), world.add(), world.add()];
+    world.pool.dispatch();
+    const [first, second, third] = reads;
+    if (!first || !second || !third) throw new Error("three reads");
+    world.thread(0).begin(first.id);
+    world.thread(0).answer([{ type: "stream", id: first.id, body: bytes(1), statements: 1 }], false);
+    world.thread(0).begin(second.id);
+    world.thread(0).die("out of memory");
+    expect(first.told).toEqual(["stream", "broken: reader thread ended: out of memory"]);
+    expect(second.told).toEqual(["broken: reader thread ended: out of memory"]);
+    expect(world.pins.size).toBe(0);
+    world.thread(1).ready();
+    world.thread(1).work();
+    expect(third.told).toEqual(["json"]);
+  });
+
+  test("one that can't even start is the node's end, and so is what it calls final", () => {
+    const world = new PoolWorld();
+    for (const start of [0, 1]) world.thread(start).die("no such file");
+    expect(world.events.at(-1)).toBe("failed: reader thread ended: no such file");
+    const other = poolOf();
+    other.thread(0).say({ type: "failed", reason: "EIO" });
+    expect(other.events.at(-1)).toBe("failed: EIO");
+  });
+});
+
+describe("any schedule", () => {
+  type Step =
+    | { readonly type: "add" | "dispatch" | "backup" }
+    | { readonly type: "begin" | "work" | "hang" | "die" | "stop"; readonly pick: number }
+    | { readonly type: "pass"; readonly timeMs: number };
+
+  const step: fc.Arbitrary<Step> = fc.oneof(
+    { weight: 5, arbitrary: fc.record({ type: fc.constantFrom("add" as const, "dispatch" as const) }) },
+    { weight: 1, arbitrary: fc.record({ type: fc.constant("backup" as const) }) },
+    { weight: 4, arbitrary: fc.record({ type: fc.constantFrom("begin" as const, "work" as const), pick: fc.nat(50) }) },
+    {
+      weight: 1,
+      arbitrary: fc.record({
+        type: fc.constantFrom("hang" as const, "die" as const, "stop" as const),
+        pick: fc.nat(50),
+      }),
+    },
+    {
+      weight: 2,
+      arbitrary: fc.record({ type: fc.constant("pass" as const), timeMs: fc.integer({ min: 1, max: 120 }) }),
+    },
+  );
+
+  test("every read gets one answer, at a snapshot that stays pinned", () => {
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
+        const world = poolOf(2, 5);
+        const reads: ReadDouble[] = [];
+        const living = () => world.threads.filter(({ terminated }) => !terminated);
+        const wake = (): void => {
+          for (const thread of living()) if (thread.received.length === 0 && thread.batch.length === 0) thread.ready();
+        };
+        for (const one of steps) {
+          switch (one.type) {
+            case "add":
+              reads.push(world.add());
+              break;
+            case "backup":
+              reads.push(world.addBackup());
+              break;
+            case "dispatch":
+              world.pool.dispatch();
+              break;
+            case "pass":
+              world.pass(one.timeMs);
+              break;
+            case "stop": {
+              const open = reads.filter(({ told }) => told.length === 0);
+              const read = open[one.pick % Math.max(1, open.length)];
+              if (read !== undefined) world.pool.stop(read);
+              break;
+            }
+            default: {
+              const busy = living().filter(({ batch }) => batch.length > 0);
+              const thread = busy[one.pick % Math.max(1, busy.length)];
+              if (thread === undefined) break;
+              if (one.type === "die") thread.die("killed");
+              else if (one.type === "hang") thread.calls?.run(one.pick, () => world.pass(1200));
+              else if (one.type === "work") thread.work();
+              else for (const id of thread.batch.slice(0, 1)) thread.begin(id);
+            }
+          }
+        }
+        const isQuiet = () =>
+          reads.every(({ told }) => told.length > 0) && living().every(({ batch }) => batch.length === 0);
+        for (let round = 0; round < 200 && !isQuiet(); round++) {
+          wake();
+          world.pool.dispatch();
+          for (const thread of living()) if (thread.batch.length > 0) thread.work();
+          world.pass(60);
+        }
+        for (const { id, told } of reads) expect(told, `read ${id}`).toHaveLength(1);
+        expect(world.pins.size).toBe(0);
+      }),
+      { numRuns: 300 },
+    );
+  });
+});
+
+describe("pages of a snapshot", () => {
+  const list = { pgnos: Uint32Array.of(1, 2) };
+
+  test("are read by a reader that is ready", () => {
+    const world = new PoolWorld();
+    expect(world.pool.readPages(1, logIndex(0), list)).toBe(false);
+    world.thread(0).ready();
+    expect(world.pool.readPages(2, logIndex(0), list)).toBe(true);
+    world.thread(0).say({ type: "snapshot-chunk", id: 2, bytes: bytes(8192) });
+    expect(world.events.at(-1)).toBe("pages for 2: 8192");
+  });
+
+  test("never come if the reader's thread ends, which is said", () => {
+    const world = poolOf();
+    world.pool.readPages(1, logIndex(0), list);
+    world.pool.readPages(2, logIndex(0), list);
+    world.thread(0).say({ type: "snapshot-chunk", id: 1, bytes: bytes(8192) });
+    world.thread(0).die("out of memory");
+    expect(world.events.filter((event) => event.startsWith("pages"))).toEqual([
+      "pages for 1: 8192",
+      "pages for 2: undefined",
+    ]);
+  });
+});

@@ -1,0 +1,245 @@
+import { describe, expect, test } from "vitest";
+import { AssertionError, logIndex } from "../../../../src/core/base/mod.ts";
+import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import type { BaseShape } from "../../../../src/core/storage/pages/mod.ts";
+import type { InlineResult } from "../../../../src/core/storage/reader/inline-reader.ts";
+import type { DirectRow } from "../../../../src/core/storage/reader/mod.ts";
+import { FrameHistory } from "../../../../src/core/storage/threads/frame-history.ts";
+import { type InlineReadWorker, ShortReads } from "../../../../src/core/storage/threads/short-reads.ts";
+import type { InlineRequest } from "../../../../src/core/storage/work/mod.ts";
+import { entryFrames } from "./pool-harness.ts";
+
+const baseAt = (index: number): BaseShape => ({
+  index: logIndex(index),
+  file: "db.sqlite",
+  pageSize: 4096,
+  pageCount: 2,
+});
+const work: InlineRequest = { endpoint: "query", format: "json", body: new Uint8Array(2), options: plainOptions };
+
+/** Short reads over a reader that ends each read as it is told to, after so long. */
+class World implements InlineReadWorker {
+  declare readonly sessions: InlineReadWorker["sessions"];
+  readonly told: string[] = [];
+  readonly events: string[] = [];
+  readonly history = new FrameHistory(baseAt(0), 0n, []);
+  readonly #soon: (() => void)[] = [];
+  end: "answered" | "passed" | "wasted" | Error = "answered";
+  nowMs = 0;
+  tookMs = 0;
+  hasSessions = false;
+  /** What each read takes from the disk. Null: the system does not tell. */
+  diskBytes: number | null = 0;
+  readonly reads: ShortReads;
+
+  constructor(isForNodeOnly = false) {
+    this.reads = new ShortReads(
+      {
+        clock: { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs },
+        timers: { after: () => () => undefined, soon: (run) => this.#soon.push(run) },
+      },
+      {
+        history: this.history,
+        turnMs: 1,
+        load: async () => () => this,
+        isForNodeOnly,
+        diskReadBytes: () => this.diskBytes && this.diskBytes * this.told.length,
+        joined: (through) => this.events.push(`joined at ${through}`),
+        left: () => this.events.push("left"),
+        released: (through) => this.events.push(`released ${through}`),
+        failed: () => this.events.push("failed"),
+      },
+    );
+  }
+
+  static async loaded(): Promise<World> {
+    const world = new World();
+    for (let reads = 0; reads < 8; reads++) {
+      expect([world.turn(), world.events]).toEqual([0, []]);
+      await Promise.resolve();
+    }
+    expect(world.events).toEqual(["joined at 0"]);
+    return world;
+  }
+
+  /** Adds the reads of one turn. Returns how many of them need no reader thread. `beforeEnd` gets how many have ended by then. */
+  turn(count = 1, beforeEnd?: (ended: number) => void): number {
+    const answers: unknown[] = [];
+    for (let added = 0; added < count; added++) this.reads.add(work, (answer) => answers.push(answer));
+    beforeEnd?.(answers.length);
+    for (const run of this.#soon.splice(0)) run();
+    expect(answers).toHaveLength(count);
+    return answers.filter((answer) => answer !== null).length;
+  }
+
+  commit(index: number, pages?: number): void {
+    this.history.ahead.logged(null, [entryFrames(index, pages)]);
+    this.history.commit(logIndex(index));
+  }
+
+  add(frames: Parameters<InlineReadWorker["add"]>[0]): void {
+    this.told.push(`frames ${frames.map(({ index }) => index)}`);
+  }
+  restart({ index }: BaseShape): void {
+    this.told.push(`restart ${index}`);
+  }
+  dropThrough(index: number): void {
+    this.told.push(`drop ${index}`);
+  }
+  read(at: number): InlineResult {
+    this.told.push(`read at ${at}`);
+    this.nowMs += this.tookMs;
+    if (this.end instanceof Error) throw this.end;
+    if (this.end !== "answered") return { type: "move", to: "thread", touched: this.end === "wasted" };
+    return { type: "json", body: new Uint8Array(0), failure: null, statements: 1 };
+  }
+  query(at: number, sql: string): DirectRow[] {
+    this.told.push(`${sql} at ${at}`);
+    if (this.end instanceof Error) throw this.end;
+    return [{ at }];
+  }
+  close(): void {
+    this.told.push("closed");
+  }
+}
+
+describe("short reads", () => {
+  test("show what a reader thread would, through commits and checkpoints", async () => {
+    const world = await World.loaded();
+    world.commit(1);
+    world.commit(2);
+    expect([world.turn(), world.turn()]).toEqual([1, 1]);
+    world.commit(3);
+    world.reads.dropVersions(baseAt(2));
+    world.history.dropThrough(baseAt(2));
+    expect(world.turn()).toBe(1);
+    expect(world.told).toEqual(["frames 1,2", "read at 2", "read at 2", "frames 3", "drop 2", "read at 3"]);
+    expect(world.events.at(-1)).toBe("released 2");
+    expect(world.turn(3, () => world.reads.close())).toBe(1);
+    expect(world.told.at(-1)).toBe("closed");
+  });
+
+  test.each([
+    ["preemption", 0, 100],
+    ["the disk", 4096, 5],
+    ["an unknown cause", null, 5],
+  ])("stay inline after delays only if those are not due to the disk: %s", async (_cause, diskBytes, count) => {
+    const world = await World.loaded();
+    Object.assign(world, { diskBytes, tookMs: 5 });
+    for (let turn = 0; turn < 100; turn++) world.turn();
+    expect(world.reads.answeredTotal).toBe(count);
+  });
+
+  test("stay inline after a very slow first one", async () => {
+    const world = await World.loaded();
+    Object.assign(world, { end: "wasted", tookMs: 700 });
+    world.turn();
+    Object.assign(world, { end: "answered", tookMs: 0 });
+    expect(world.turn()).toBe(1);
+  });
+
+  test("get a new reader when the caches are dropped, unless a session uses the old one", async () => {
+    const world = await World.loaded();
+    world.commit(1);
+    world.turn();
+    for (const hasSessions of [true, false]) {
+      world.hasSessions = hasSessions;
+      await world.reads.dropCaches();
+      expect(world.turn()).toBe(1);
+    }
+    expect(world.told).toEqual(["frames 1", "read at 1", "read at 1", "closed", "frames 1", "read at 1"]);
+    expect(world.events).toEqual(["joined at 0"]);
+  });
+
+  test("an urgent one runs after a commit of any size, also where those of clients don't", async () => {
+    const world = new World(true);
+    await world.reads.load();
+    expect([world.turn(20), world.events]).toEqual([0, []]);
+    world.commit(1, 30_000);
+    expect(await world.reads.urgentQuery("SELECT", [])).toEqual([{ at: 1 }]);
+    expect([world.turn(), world.reads.query("SELECT", [], 25), world.reads.sessions()]).toEqual([0, null, null]);
+  });
+
+  test("the own program's see the newest commit, and need a thread once the reader is broken", async () => {
+    const world = new World();
+    const query = (): readonly DirectRow[] | null => world.reads.query("SELECT", [], 25);
+    expect(query()).toBeNull();
+    await world.reads.load();
+    world.commit(1);
+    expect(query()).toEqual([{ at: 1 }]);
+    world.commit(2, 30_000);
+    expect(query()).toBeNull();
+    world.end = new RangeError("a trap");
+    world.reads.dropVersions(baseAt(2));
+    expect([query(), query()]).toEqual([null, null]);
+    expect(world.told).toEqual(["frames 1", "SELECT at 1", "restart 2", "SELECT at 2", "closed"]);
+    expect(world.events.at(-1)).toBe("left");
+  });
+
+  test("many commits are taken in little by little, or not before a checkpoint", async () => {
+    const world = await World.loaded();
+    for (const index of [1, 2, 3]) world.commit(index, 900);
+    expect([world.turn(5), world.turn()]).toEqual([0, 1]);
+    world.commit(4, 12_000);
+    expect(world.turn()).toBe(1);
+    world.commit(5, 30_000);
+    expect([world.turn(), world.turn()]).toEqual([0, 0]);
+    world.reads.dropVersions(baseAt(5));
+    expect(world.turn()).toBe(1);
+    const told = ["frames 1,2", "frames 3", "read at 3", "frames 4", "read at 4", "restart 5", "read at 5"];
+    expect(world.told).toEqual(told);
+  });
+
+  test("a lone client's read runs at once, and those of many clients at the end of their turn", async () => {
+    const world = await World.loaded();
+    const early: number[] = [];
+    for (const count of [1, 100, 100, 1, 1]) expect(world.turn(count, (ended) => early.push(ended))).toBe(count);
+    expect(early).toEqual([1, 1, 0, 0, 1]);
+  });
+
+  test("a turn has 1 ms for them, and the rest needs a reader thread", async () => {
+    const world = await World.loaded();
+    world.tookMs = 0.25;
+    expect([world.turn(10), world.turn(10)]).toEqual([4, 4]);
+    world.end = "passed";
+    expect(world.turn(3)).toBe(0);
+    expect(world.told).toHaveLength(11);
+  });
+
+  test("one that has been in vain ends the turn; when much is, none is tried for a while", async () => {
+    const world = await World.loaded();
+    world.end = "wasted";
+    world.tookMs = 0.1;
+    expect(world.turn(5)).toBe(0);
+    expect(world.told).toHaveLength(1);
+    world.tookMs = 100;
+    expect(world.turn()).toBe(0);
+    world.end = "answered";
+    expect(world.turn()).toBe(0);
+    world.nowMs += 5_000;
+    expect(world.turn()).toBe(1);
+  });
+
+  test("a reader that breaks down is not used again, but gets a successor after many reads", async () => {
+    const world = await World.loaded();
+    world.end = new RangeError("a trap");
+    expect([world.turn(2), world.turn()]).toEqual([0, 0]);
+    expect(world.told).toEqual(["read at 0", "closed"]);
+    expect(world.events.at(-1)).toBe("left");
+    world.end = "answered";
+    let answered = 0;
+    for (let reads = 0; reads < 100; reads++) {
+      answered += world.turn();
+      await Promise.resolve();
+    }
+    expect(answered).toBeGreaterThan(30);
+    expect(world.events.at(-1)).toBe("joined at 0");
+  });
+
+  test("a broken invariant fails the node", async () => {
+    const world = await World.loaded();
+    world.end = new AssertionError("a page is missing");
+    expect(world.turn()).toBe(0);
+    expect(world.events.at(-1)).toBe("failed");
+  });
+});

@@ -1,0 +1,25 @@
+import { expect, test } from "vitest";
+import { parseBody } from "../../../../src/core/sql/request/mod.ts";
+import { SlowRequests } from "../../../../src/core/storage/work/mod.ts";
+import { PoolWorld } from "../threads/pool-harness.ts";
+
+test("a line has the duration, the first statement and the number of others", () => {
+  const lines: string[] = [];
+  let nowMs = 0;
+  const clock = { nowMs: () => 0, monotonicMs: () => nowMs };
+  const slow = new SlowRequests({ slowMs: 1000, clock, post: ({ text }) => lines.push(text) });
+  const run = (elapsedMs: number, ...texts: string[]): void => {
+    const parsed = parseBody("json", new TextEncoder().encode(JSON.stringify(texts)));
+    if (parsed.ok) slow.ran(parsed.value, { elapsedMs });
+  };
+  for (const elapsedMs of [999, 1204.4, 1100, 5, 1100]) run(elapsedMs, "SELECT 1");
+  nowMs = 1000;
+  run(1204.4, "SELECT 1", "SELECT a", "SELECT b");
+  expect(lines).toEqual(["1.204s: SELECT ?", "1.204s: SELECT ?, first of 3 statements (2 others since the last line)"]);
+});
+
+test("the pool reports slow requests of its threads", () => {
+  const world = new PoolWorld();
+  world.thread(0).say({ type: "slow", text: "20ms: SELECT ?" });
+  expect(world.events.at(-1)).toBe("slow: 20ms: SELECT ?");
+});
