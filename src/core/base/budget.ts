@@ -108,18 +108,3 @@ export class Reservation {
  * it can't starve the others.
  */
 export const mayTakeMore = (own: number, free: number): boolean => own < free;
-
-const mebibyte = 1024 * 1024;
-/** The memory that an idle node uses. */
-const programBytes = 112 * mebibyte;
-/** Above this much memory, a node's limits stop growing. */
-const amplyBytes = 2048 * mebibyte;
-
-/**
- * Scales a limit to the node's memory. The result is `most` from 2 GiB up. Below that it shrinks in proportion to the memory left after
- * `programBytes`, but never below `least`.
- */
-export function memoryShare(nodeBytes: number, most: number, least: number): number {
-  const left = Math.min(1, (nodeBytes - programBytes) / (amplyBytes - programBytes));
-  return Math.max(least, Math.floor(most * left));
-}

@@ -16,7 +16,7 @@ export {
   type Term,
   term,
 } from "./brand.ts";
-export { Budget, mayTakeMore, memoryShare, modestBytes, type ProcessMemory, Reservation } from "./budget.ts";
+export { Budget, mayTakeMore, modestBytes, type ProcessMemory, Reservation } from "./budget.ts";
 export { build } from "./build-info.ts";
 export { equalBytes, hexOf, joinBytes, sameSecret } from "./bytes.ts";
 export { createHasher, type Hasher } from "./checksum.ts";
@@ -41,6 +41,7 @@ export { cacheOwners, freeBytes, freeIfLong, type Garbage, garbage, hugeBodyByte
 export { formatGoDuration, goDuration, goTime, parseGoDuration } from "./go-time.ts";
 export { IdMap } from "./id-map.ts";
 export { type LogFields, logFields, logWord, withoutSecrets } from "./log-text.ts";
+export { type MemoryPlan, type MemorySizes, memoryShare, memorySizes, planMemory } from "./memory-plan.ts";
 export { nearest } from "./nearest.ts";
 export { isJsonObject, type JsonObject, parseJson } from "./parse-json.ts";
 export { fileNameError, fileUrlOf, homeOf, isAbsolute, parentOf, withSlashes } from "./paths.ts";

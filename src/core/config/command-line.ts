@@ -1,4 +1,4 @@
-import { formatGoDuration, memoryShare, nodeId } from "../base/mod.ts";
+import { formatGoDuration, memoryShare, nodeId, planMemory } from "../base/mod.ts";
 import type { Program } from "../ports/mod.ts";
 import type {
   Config,
@@ -22,7 +22,7 @@ import {
   type OptionValues,
   optionNames,
   optionTable,
-  shortHeads,
+  shortHeaderBytesMax,
 } from "./option-table.ts";
 import { type Identity, validate } from "./validation.ts";
 
@@ -155,27 +155,27 @@ export function parseCommandLine(
     return exit(1, `failed to open store: creating the raft system failed: ${timingError}`, true);
   const dataFolder = environment.resolvePath(folder.trim());
   const processBytesMax = Number(values["memory-max"]) || environment.memoryBytes;
-  const memoryBytesMax = processBytesMax - environment.runtimeBytes;
-  const fitted = { ...values, ...sharesOf(memoryBytesMax, parsed.value) };
   const machine = {
     os: environment.os,
     cpus: environment.cpus,
     systemBytesMax: environment.memoryBytes,
     processBytesMax,
-    memoryBytesMax,
+    memoryBytesMax: processBytesMax - environment.runtimeBytes,
+    memoryPlan: planMemory(environment.memoryBytes, processBytesMax, environment.runtimeBytes),
   };
+  const fitted = { ...values, ...sharesOf(machine, parsed.value) };
   return { type: "run", config: buildConfig({ values: fitted, given, rest }, identity, timing, dataFolder, machine) };
 }
 
 /** Returns the limits that follow from the node's memory. Flags on the command line keep their values. */
-function sharesOf(memoryBytesMax: number, { values, given }: NodeFlags): Partial<OptionValues> {
+function sharesOf({ memoryBytesMax, memoryPlan }: Machine, { values, given }: NodeFlags): Partial<OptionValues> {
   const fitted = Object.entries(memoryShares).flatMap(([name, least]) => {
     const option = name as keyof typeof memoryShares;
     const share = memoryShare(memoryBytesMax, Number(values[option]), least);
     return given.has(option) ? [] : [[option, BigInt(share)]];
   });
-  const hasShortHeads = memoryBytesMax < shortHeads.memoryBytesMin && !given.has("http-header-max");
-  return { ...Object.fromEntries(fitted), ...(hasShortHeads && { "http-header-max": shortHeads.headerBytesMax }) };
+  const hasShortHeaders = memoryPlan.hasShortHeaders && !given.has("http-header-max");
+  return { ...Object.fromEntries(fitted), ...(hasShortHeaders && { "http-header-max": shortHeaderBytesMax }) };
 }
 
 const exit = (code: 0 | 1 | 2, error: string, logged = false): CommandLine => ({ type: "exit", code, error, logged });
@@ -235,17 +235,9 @@ function asksForMissing(name: OptionName, values: OptionValues): boolean {
   return missing !== undefined && values[name] !== initial && values[name] !== withoutEffect;
 }
 
-/** Returns one reader for each core but one. On small machines each also needs its part of the memory. */
-function defaultReaders(cpus: number, memoryBytesMax: number): number {
-  const affordable = memoryBytesMax < 2 ** 31 ? Math.floor(memoryBytesMax / 2 ** 27) : Number.POSITIVE_INFINITY;
-  return Math.max(1, Math.min(cpus - 1, affordable));
-}
-
-/** The meaning of `-http-threads=-1`. It leaves two cores to the main thread and the engine, and allows 512 MiB for each thread. */
-function automaticHttpThreads({ os, cpus, processBytesMax }: Machine): number {
-  if (os !== "linux" || cpus < 4 || processBytesMax < 2 ** 30) return 0;
-  return Math.min(cpus - 2, 8, Math.floor(processBytesMax / 2 ** 29));
-}
+/** The meaning of `-http-threads=-1`. It leaves two cores to the main thread and the engine. */
+const automaticHttpThreads = ({ os, cpus, memoryPlan }: Machine): number =>
+  os !== "linux" || cpus < 4 ? 0 : Math.min(cpus - 2, memoryPlan.servingThreads);
 
 /** Returns the packs of `-extensions`, each once. */
 function extensions({ extensions }: OptionValues): readonly ExtensionPack[] {
@@ -258,7 +250,7 @@ const notNegative = (value: bigint): number => Math.max(0, Number(value));
 
 /** Share of the machine that a node may use. */
 type Machine = Pick<HostEnvironment, "os" | "cpus"> &
-  Pick<Config, "systemBytesMax" | "processBytesMax" | "memoryBytesMax">;
+  Pick<Config, "systemBytesMax" | "processBytesMax" | "memoryBytesMax" | "memoryPlan">;
 
 function buildConfig(
   { values, given }: NodeFlags,
@@ -267,7 +259,7 @@ function buildConfig(
   dataFolder: string,
   machine: Machine,
 ): Config {
-  const { cpus, systemBytesMax, processBytesMax, memoryBytesMax } = machine;
+  const { cpus, systemBytesMax, processBytesMax, memoryBytesMax, memoryPlan } = machine;
   const logLevel = logLevels.find((level) => level === values["raft-log-level"].toUpperCase());
   return Object.freeze<Config>({
     dataFolder,
@@ -332,17 +324,17 @@ function buildConfig(
     systemBytesMax,
     processBytesMax,
     memoryBytesMax,
+    memoryPlan,
     foreignKeys: values.fk,
     extensions: Object.freeze(extensions(values)),
     extensionPaths: Object.freeze(values["extensions-path"].split(",").filter((path) => path !== "")),
     statementBounds: Object.freeze({
       sqlBytesMax: Number(values["sql-length-max"]),
       resultBytesMax: Number(values["sql-result-max"]),
-      // The program itself takes 64 MiB, and a quarter of the rest is for parsing.
-      parseBytesMax: (memoryBytesMax - 64 * 1024 * 1024) / 4,
+      parseBytesMax: memoryPlan.parseBytesMax,
     }),
     sqlMemoryBytesMax: Number(values["sql-memory-max"]),
-    readers: Number(values.readers) || defaultReaders(cpus, memoryBytesMax),
+    readers: Number(values.readers) || Math.max(1, Math.min(cpus - 1, memoryPlan.readersMax)),
     readOnlyConnectionsMax: notNegative(values["db-max-ro-conns"]),
     writeQueueCapacity: notNegative(values["write-queue-capacity"]),
     writeQueueBatchSize: notNegative(values["write-queue-batch-size"]),

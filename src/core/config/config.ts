@@ -1,4 +1,4 @@
-import type { NodeId } from "../base/mod.ts";
+import type { MemoryPlan, NodeId } from "../base/mod.ts";
 import type { Address } from "./address.ts";
 import type { extensionPacks } from "./option-table.ts";
 
@@ -201,6 +201,7 @@ export interface Config {
   readonly processBytesMax: number;
   /** The process's memory without the runtime's own. It sets the sizes of caches, queues and limits. */
   readonly memoryBytesMax: number;
+  readonly memoryPlan: MemoryPlan;
   readonly foreignKeys: boolean;
   readonly extensions: readonly ExtensionPack[];
   readonly extensionPaths: readonly string[];

@@ -30,8 +30,8 @@ export const memoryShares = {
   "sql-memory-max": 4_194_304,
 } as const;
 
-/** The default of `-http-header-max` with less memory than this: there, long heads of many clients would fill it. */
-export const shortHeads = { memoryBytesMin: 268_435_456, headerBytesMax: 16_384n } as const;
+/** The default of `-http-header-max` if `MemoryPlan.hasShortHeaders`. */
+export const shortHeaderBytesMax = 16_384n;
 
 const http = {
   "http-addr": string("localhost:4001", "HOST:PORT", "Address to serve HTTP on."),

@@ -15,7 +15,6 @@ import { storeSources } from "./store-sources.ts";
 
 /** Memory for the recent states, with which the newest backup is compared: enough for about 100,000 entries. */
 const historyBytesMax = 1024 * 1024;
-const smallNodeBytes = 128 * 1024 * 1024;
 
 /** Backups by `-auto-backup`. Their code is loaded only with that flag. */
 class AutoBackup {
@@ -137,9 +136,9 @@ export class Backups {
     for (const key of recipients.value?.keys ?? [])
       this.#log.log("quolite", `encrypting backups for ${key.slice(0, 62)}`);
     if (recipients.value?.warning) this.#log.log("quolite", recipients.value.warning);
-    // Each kind has its own thread for directories, so that a hung disk stops only one. A small node can't spare those 10 MB.
+    // Each kind has its own thread for directories, so that a hung disk stops only one.
     const sources = storeSources(this.#ports);
-    const scheduledSources = config.memoryBytesMax <= smallNodeBytes ? sources : storeSources(this.#ports);
+    const scheduledSources = config.memoryPlan.sharesBackupThread ? sources : storeSources(this.#ports);
     const shipping = await this.#shipping.load(config, sources, recipients.value);
     if (!shipping.ok) return failed(`failed to start replicating: ${shipping.error}`);
     const scheduled =

@@ -20,7 +20,7 @@ import type { Service } from "../service/mod.ts";
 import { MeasuredMemory, openNameless } from "../storage/work/mod.ts";
 import { boundAddress, isLoopback } from "./bound-address.ts";
 import { listenError } from "./error-hints.ts";
-import { memoryGuardFor } from "./memory-guard.ts";
+import { MemoryGuard } from "./memory-guard.ts";
 import type { Monitoring } from "./monitoring/mod.ts";
 import { portOf } from "./network.ts";
 import {
@@ -52,9 +52,6 @@ function requestLine({ remoteAddress, method, path, status, elapsedMs, user }: A
 /** Memory budget for request bodies, as a multiple of the maximum body size. Small nodes get one. */
 const bodiesMax = 4;
 
-/** Below this much memory, client load could get the process killed for lack of memory. */
-const smallNodeBytes = 512 * 1024 * 1024;
-
 export interface HttpApiOptions {
   readonly ports: RuntimePorts;
   readonly config: Config;
@@ -80,8 +77,6 @@ export interface ClientListener {
 
 /** Creates the HTTP API of a node. */
 export const createHttpApi = (options: HttpApiOptions): App => createApp(options.service, httpConfig(options));
-
-const unsentBytesLeast = 12 * 1024 * 1024;
 
 function apiSettings({ config, keys }: HttpApiOptions): ApiSettings {
   const { httpAddress, httpAdvertised } = config;
@@ -157,7 +152,7 @@ export async function listenToClients(options: HttpApiOptions, app: App): Promis
       connectionsMax: Math.min(config.httpConnectionsMax, connectionsMax(ports)),
       headMsMax: config.httpRequestTimeoutMs,
       idleMsMax: config.httpIdleTimeoutMs,
-      unsentBytesMax: Math.max(unsentBytesLeast, (config.memoryBytesMax - 80 * 1024 * 1024) / 4),
+      unsentBytesMax: config.memoryPlan.unsentBytesMax,
     };
     const started = config.httpThreads === 0 ? null : await serveInThreads(options, app, settings, https);
     const threads = started?.ok === true ? started.value : null;
@@ -182,7 +177,8 @@ function serveOnMain(
   https: HttpsOptions | null,
 ): Promise<HttpServer> {
   const { ports, config } = options;
-  const guard = memoryGuardFor(ports, config, config.processBytesMax < smallNodeBytes);
+  const { guardedBytes } = config.memoryPlan;
+  const guard = guardedBytes === null ? null : new MemoryGuard(ports, guardedBytes);
   const { process: system } = ports;
   const guarded = guard?.around(app) ?? app;
   // On a single core, busy polling would steal time from the threads that do the work.
@@ -204,7 +200,7 @@ async function serveInThreads(
   const { ports, config, monitoring } = options;
   const { process: system } = ports;
   if (system.os !== "linux") return failed("only Linux lets threads share a port");
-  if (config.processBytesMax < smallNodeBytes) return failed("they need a node with 512 MiB of memory");
+  if (!config.memoryPlan.allowsServingThreads) return failed("they need a node with 512 MiB of memory");
   try {
     const serving = await importServingThreads();
     const threads = await serving.ServingThreads.start({

@@ -1,5 +1,4 @@
 import { garbage, protocolTexts } from "../base/mod.ts";
-import type { Config } from "../config/mod.ts";
 import {
   type Clock,
   type Files,
@@ -60,16 +59,6 @@ interface WaitingRequest {
   readonly credentials: string | null;
   take(): Response | Promise<Response>;
   answer(response: Response | Promise<Response>): void;
-}
-
-/** Returns the guard that a node needs, or null. Containers under 1 GiB get one, because several budgets together can fill them. */
-export function memoryGuardFor(
-  ports: MemoryGuardPorts,
-  { processBytesMax, systemBytesMax }: Pick<Config, "processBytesMax" | "systemBytesMax">,
-  hasLittleMemory: boolean,
-): MemoryGuard | null {
-  if (hasLittleMemory) return new MemoryGuard(ports, processBytesMax);
-  return systemBytesMax < 2 ** 30 ? new MemoryGuard(ports, systemBytesMax) : null;
 }
 
 /**

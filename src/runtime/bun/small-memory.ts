@@ -1,13 +1,11 @@
 import { dlopen, ptr } from "bun:ffi";
 import { existsSync, readdirSync, readlinkSync } from "node:fs";
 import process from "node:process";
+import { planMemory } from "../../core/base/mod.ts";
 
 /** The compiled executable keeps its files in a virtual file system. */
 export const isCompiled: boolean = /^(?:\/\$bunfs|[A-Z]:[\\/]~BUN)[\\/]/.test(Bun.main);
 
-const smallBytes = 256 * 1024 * 1024;
-const leanBytes = 192 * 1024 * 1024;
-const tinyBytes = 128 * 1024 * 1024;
 const ampleSettings = {
   // Each thread collects after a fixed number of bytes, because its heap would otherwise grow in proportion to SQLite's memory.
   BUN_JSC_gcMaxHeapSize: String(8 * 1024 * 1024),
@@ -84,9 +82,8 @@ export function restartWithLeanJsc(): void {
   const { argv, argv0, env, execPath } = process;
   const isSet = Object.keys(tinySettings).some((name) => name.startsWith("BUN_") && env[name] !== undefined);
   if (!isCompiled || isSet || process.platform !== "linux") return;
-  const memoryBytes = process.constrainedMemory() || Number.POSITIVE_INFINITY;
-  const small = memoryBytes < tinyBytes ? tinySettings : memoryBytes < leanBytes ? leanSettings : smallSettings;
-  const fitting = memoryBytes < smallBytes ? small : ampleSettings;
+  const { jscSettings } = planMemory(process.constrainedMemory() || Number.POSITIVE_INFINITY);
+  const fitting = { tiny: tinySettings, lean: leanSettings, small: smallSettings, ample: ampleSettings }[jscSettings];
   try {
     execKeepingDescriptors(execPath, [argv0, ...argv.slice(2)], { ...env, ...fitting });
   } catch {

@@ -1,6 +1,6 @@
 import process from "node:process";
+import { planMemory } from "../../core/base/mod.ts";
 
-const smallBytes = 512 * 1024 * 1024;
 /** These make glibc return free memory to the system, instead of keeping it for other threads. */
 const settings = { MALLOC_ARENA_MAX: "1", MALLOC_MMAP_THRESHOLD_: "16384" };
 
@@ -11,7 +11,7 @@ const settings = { MALLOC_ARENA_MAX: "1", MALLOC_MMAP_THRESHOLD_: "16384" };
 export function restartIfSmall(): void {
   try {
     const limitBytes = process.constrainedMemory() || Number.POSITIVE_INFINITY;
-    if (limitBytes >= smallBytes) return;
+    if (!planMemory(limitBytes).isV8Lean) return;
     const env = Deno.env.toObject();
     if (Object.keys(settings).some((name) => name in env)) return;
     const heapMb = Math.floor(limitBytes / 2 / 1024 / 1024);

@@ -1,6 +1,6 @@
 import process from "node:process";
+import { planMemory } from "../../core/base/mod.ts";
 
-const smallBytes = 512 * 1024 * 1024;
 /**
  * Node reads sockets into 64 KiB buffers and then shrinks them, and glibc would keep the freed memory. These settings make it return
  * that memory, which saves 50 MB after a thousand requests of 60 KB.
@@ -16,7 +16,7 @@ const options = "--max-semi-space-size=2";
 export function restartIfSmall(): void {
   const { argv, argv0, env, execArgv, execPath } = process;
   const limitBytes = process.constrainedMemory() || Number.POSITIVE_INFINITY;
-  if (limitBytes >= smallBytes || Object.keys(settings).some((name) => name in env)) return;
+  if (!planMemory(limitBytes).isV8Lean || Object.keys(settings).some((name) => name in env)) return;
   // The restart would close the low descriptors, which zsh uses for `<(…)`.
   if (argv.some((word) => /\/fd\/1?\d$/.test(word))) return;
   const nodeOptions = `${options} ${env.NODE_OPTIONS ?? ""}`;

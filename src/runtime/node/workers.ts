@@ -1,4 +1,5 @@
 import process from "node:process";
+import { planMemory } from "../../core/base/mod.ts";
 import type { WorkerMain } from "../../core/ports/mod.ts";
 import { Inbox, type StartThread } from "../shared/mod.ts";
 
@@ -31,10 +32,10 @@ export function threadsOf(source: URL | string): StartThread {
   return (events) => {
     const { Worker } = process.getBuiltinModule("node:worker_threads");
     // Zero means that no limit is known, as on Windows and macOS.
-    const isSmall = (process.constrainedMemory() || Number.POSITIVE_INFINITY) < 512 * 1024 * 1024;
+    const { isV8Lean } = planMemory(process.constrainedMemory() || Number.POSITIVE_INFINITY);
     const worker = new Worker(source, {
       eval: typeof source === "string",
-      ...(isSmall && { resourceLimits: smallLimits }),
+      ...(isV8Lean && { resourceLimits: smallLimits }),
     });
     let mayHang = false;
     worker.on("message", isWatched ? (message) => isWatchReport(message) || events.message(message) : events.message);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { nodeId } from "../../../src/core/base/mod.ts";
+import { nodeId, planMemory } from "../../../src/core/base/mod.ts";
 import { type CommandLine, type Config, type HostEnvironment, parseCommandLine } from "../../../src/core/config/mod.ts";
 import { optionNames, optionTable } from "../../../src/core/config/option-table.ts";
 import type { Program } from "../../../src/core/ports/mod.ts";
@@ -393,6 +393,7 @@ describe("the settings", () => {
       systemBytesMax: 2 ** 33,
       processBytesMax: 2 ** 33,
       memoryBytesMax: 2 ** 33,
+      memoryPlan: planMemory(2 ** 33),
       foreignKeys: false,
       extensions: [],
       extensionPaths: [],

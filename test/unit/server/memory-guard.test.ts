@@ -1,5 +1,5 @@
 import { beforeEach, expect, test, vi } from "vitest";
-import { garbage } from "../../../src/core/base/mod.ts";
+import { garbage, planMemory } from "../../../src/core/base/mod.ts";
 import {
   answerRequest,
   type ConnectionInfo,
@@ -7,7 +7,7 @@ import {
   type HttpRequest,
   type HttpResponse,
 } from "../../../src/core/ports/mod.ts";
-import { MemoryGuard, memoryGuardFor } from "../../../src/core/server/memory-guard.ts";
+import { MemoryGuard } from "../../../src/core/server/memory-guard.ts";
 import { watchCollections } from "../../support/collected.ts";
 import { FaultyFiles } from "../../support/faulty-files.ts";
 import { VirtualTime } from "../cdc/virtual-time.ts";
@@ -320,8 +320,10 @@ test("a burst of messages ends a WebSocket while the memory is critical, before 
 });
 
 test("a container with 512 MiB is guarded, unlike a large machine with -memory-max at that value", () => {
-  const guardWith = (systemBytesMax: number) =>
-    memoryGuardFor({ clock: time, timers: time, files }, { processBytesMax: 2 ** 29, systemBytesMax }, false);
+  const guardWith = (systemBytes: number) => {
+    const { guardedBytes } = planMemory(systemBytes, 2 ** 29);
+    return guardedBytes === null ? null : new MemoryGuard({ clock: time, timers: time, files }, guardedBytes);
+  };
   expect(guardWith(2 ** 33)).toBeNull();
   const guarded = guardWith(2 ** 29)?.around({ fetch: () => new Response(), fastPath: () => new Promise(() => {}) });
   watchCollections().mockImplementation(() => use(450_000));

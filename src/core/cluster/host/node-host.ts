@@ -26,7 +26,7 @@ import {
   StorageThreads,
   type StorageThreadsEvents,
 } from "../../storage/threads/mod.ts";
-import { DiskWatch, type FromEngine, memorySizes, SqlMemory, type ToBackground } from "../../storage/work/mod.ts";
+import { DiskWatch, type FromEngine, SqlMemory, type ToBackground } from "../../storage/work/mod.ts";
 import {
   type FileEraser,
   type FullDisk,
@@ -41,14 +41,7 @@ import { EventLoop } from "./event-loop.ts";
 import type { Identity } from "./identity.ts";
 import { LeadershipLog } from "./leadership-log.ts";
 import { LifeCycle, type LifeCycleEvents } from "./life-cycle.ts";
-import {
-  type NodeSizes,
-  nodeOptions,
-  poolLimits,
-  replicationLimits,
-  runsInline,
-  threadSettings,
-} from "./node-limits.ts";
+import { type NodeSizes, nodeOptions, poolLimits, replicationLimits, threadSettings } from "./node-limits.ts";
 import { type NodeTimerEvent, NodeTimers } from "./node-timers.ts";
 import { OpenStore, type RecoveredStore } from "./open-store.ts";
 import { raftSettings } from "./raft-settings.ts";
@@ -193,7 +186,7 @@ export class NodeHost implements RequestContext {
     this.#threads = new StorageThreads(
       workers,
       { ...this.#threadData, segmentBytes, keptBytesMax, diskCalls: this.#diskWatch.calls },
-      new SqlMemory(config.sqlMemoryBytesMax, memorySizes(config.memoryBytesMax), config.systemBytesMax),
+      new SqlMemory(config.sqlMemoryBytesMax, config.memoryPlan.sizes, config.systemBytesMax),
       this.#watch,
       {
         fromEngine: this.#engineHandlers(),
@@ -509,7 +502,7 @@ export class NodeHost implements RequestContext {
     const limits = poolLimits(config, system.openFilesMax?.());
     const readers = { ...limits, data: this.#threadData, memory: this.#threads.memory, mayBeFull };
     const common = { ports: this.#ports, cancelTokens: this.cancelTokens, metrics };
-    const options = { ...common, readers, readsInline: runsInline(config) };
+    const options = { ...common, readers, readsInline: config.memoryPlan.runsInline };
     const store = new OpenStore(recovered, node.commitIndex, options, {
       dispatch: (event) => this.dispatch(event),
       pagesRead: (ask, bytes) => this.snapshots.pagesRead(ask, bytes),
@@ -520,7 +513,7 @@ export class NodeHost implements RequestContext {
     });
     this.#store = store;
     this.#replication.opened(recovered.lastIndex);
-    if (runsInline(config) && threads !== "callerThread")
+    if (config.memoryPlan.runsInline && threads !== "callerThread")
       this.#threads.enableInlineWrites(this.#ports, this, sizes.leaseAfterWrites);
     this.dispatch(node);
     this.#timers.startCheckpoints();

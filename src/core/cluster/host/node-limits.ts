@@ -122,26 +122,17 @@ export function replicationLimits(
   };
 }
 
-/** Maximum number of extra readers, started when all others are stuck. */
-const extraReadersMax = 16;
-/** Memory needed per extra reader. A reader with an 8 MB string takes 120 MB, of which `-sql-memory-max` counts only a fifth. */
-const extraReaderBytes = 192 * 1024 * 1024;
 /** A reader holds about 24 descriptors: its event loop, spares and the log's segments. The rest is left to other threads and clients. */
 const filesPerReader = 36;
-/** With less memory, a node runs no SQL inline, because each SQLite instance takes 15 MB. */
-const smallNodeBytes = 256 * 1024 * 1024;
-/** With less memory, a node starts no extra readers, and accepts that long reads delay others. */
-const tinyNodeBytes = 192 * 1024 * 1024;
-
-/** Returns whether short statements run inline, which is faster than handing them to another thread. */
-export const runsInline = ({ memoryBytesMax }: Config): boolean => memoryBytesMax >= smallNodeBytes;
 
 /** Returns the initial and the maximum number of reader threads. */
-export function poolLimits({ readers, readOnlyConnectionsMax, memoryBytesMax }: Config, openFilesMax = Infinity) {
-  const fitting = Math.floor((memoryBytesMax - smallNodeBytes) / extraReaderBytes);
-  const extraMax = memoryBytesMax < tinyNodeBytes ? 0 : Math.max(1, Math.min(extraReadersMax, fitting));
+export function poolLimits({ readers, readOnlyConnectionsMax, memoryPlan }: Config, openFilesMax = Infinity) {
   const connectionsMax = readOnlyConnectionsMax === 0 ? Number.POSITIVE_INFINITY : readOnlyConnectionsMax;
-  const readersMax = Math.min(readers + extraMax, connectionsMax, Math.floor(openFilesMax / filesPerReader));
+  const readersMax = Math.min(
+    readers + memoryPlan.extraReadersMax,
+    connectionsMax,
+    Math.floor(openFilesMax / filesPerReader),
+  );
   return { readersMin: readers, readersMax: Math.max(readers, readersMax) };
 }
 

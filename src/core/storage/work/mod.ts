@@ -1,5 +1,6 @@
 /** storage/work: the messages, cancel tokens, limits and memory that all threads share. */
 
+export { memorySizes } from "../../base/mod.ts";
 export type { BackgroundData, FolderSizes, FromBackground, ToBackground } from "./background-messages.ts";
 export {
   beginCancelToken,
@@ -66,7 +67,7 @@ export { type LimitParts, RequestLimit } from "./request-limit.ts";
 export { RunCounter, type RunCounts } from "./run-counts.ts";
 export { createCells } from "./shared-cells.ts";
 export { type SlowParts, type SlowRequest, SlowRequests } from "./slow-requests.ts";
-export { type MemoryShare, memorySizes, SqlMemory, ThreadMemory } from "./sql-memory.ts";
+export { type MemoryShare, SqlMemory, ThreadMemory } from "./sql-memory.ts";
 export { SqliteRecycler } from "./sqlite-recycler.ts";
 export { DeadlineExceeded, StatementDeadline } from "./statement-deadline.ts";
 export * from "./statement-messages.ts";

@@ -34,7 +34,7 @@ test.each([
   [1024, 5],
   [4096, 17],
 ])("a node with %d MiB has %d readers at most", (mebibytes, readersMax) => {
-  const config = { ...configOf(["-readers=1"]), memoryBytesMax: mebibytes * 1024 * 1024 };
+  const config = configOf(["-readers=1", `-memory-max=${mebibytes}MiB`]);
   expect(poolLimits(config).readersMax).toBe(readersMax);
 });
 
@@ -43,6 +43,6 @@ test.each([
   [256, 9, 9],
   [1024, 9, 25],
 ])("with %d open files and -readers=%d a node has %d readers at most", (openFilesMax, readers, readersMax) => {
-  const config = { ...configOf([`-readers=${readers}`]), memoryBytesMax: 2 ** 33 };
+  const config = configOf([`-readers=${readers}`]);
   expect(poolLimits(config, openFilesMax).readersMax).toBe(readersMax);
 });
