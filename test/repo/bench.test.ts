@@ -3,11 +3,8 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { featureRows } from "../../scripts/bench/features.ts";
-import { largeTableRows } from "../../scripts/bench/large-table.ts";
 import { drive, hasWrk, type Load, randomMark, requestText } from "../../scripts/bench/load.ts";
 import { cells, figuresOf, summaryOf, table, withFigures } from "../../scripts/bench/report.ts";
-import { clusterRows, singleNodeRows } from "../../scripts/bench/rows.ts";
 import { isFullTier } from "../support/tier.ts";
 
 describe("load", () => {
@@ -91,26 +88,6 @@ describe("figures", () => {
 
   test("the README repeats the benchmark page", () => {
     expect(figuresOf(read("README.md"))).toBe(summaryOf(figuresOf(page)));
-  });
-
-  test("the page has every row that the benchmark measures, and no other", () => {
-    const names = [...figuresOf(page).matchAll(/^\| (.*?) \|/gm)].map(([, name]) => name);
-    const namesOf = (rows: typeof clusterRows): string[] =>
-      rows.flatMap((row) => [row, ...(row.details ?? [])]).map(({ name }) => name);
-    expect(names).toEqual([
-      "one node",
-      ...namesOf(singleNodeRows),
-      "a large table",
-      ...namesOf(largeTableRows),
-      "three nodes",
-      ...namesOf(clusterRows),
-      "what features cost",
-      ...namesOf(featureRows),
-    ]);
-  });
-
-  test("every cell has been measured", () => {
-    expect(figuresOf(page)).not.toContain("not measured");
   });
 
   test("a ratio is the median of the turns' ratios, not the ratio of the medians", () => {

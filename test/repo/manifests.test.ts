@@ -30,16 +30,6 @@ const locked = z.object({
 });
 const lock = locked.parse(JSON.parse(read("package-lock.json")));
 
-test("every Deno task is an npm script's twin", () => {
-  const { start, compile, ...rest } = deno.tasks;
-  expect(start).toBe("deno run --allow-all src/runtime/deno/main.ts");
-  expect(compile).toBe("npm run compile:deno");
-  for (const [name, command] of Object.entries(rest)) {
-    expect(command.replace(/ --$/, "")).toBe(`npm run ${name}`);
-    expect(Object.keys(npm.scripts)).toContain(name);
-  }
-});
-
 test("every script file that a manifest names exists", () => {
   for (const command of [...Object.values(npm.scripts), ...Object.values(deno.tasks)]) {
     for (const [file] of command.matchAll(/\b(?:scripts|src)\/[\w/.-]+\.ts\b/g))

@@ -46,6 +46,8 @@ export class PageShell {
 export interface PageCommands {
   /** The page's `sh` blocks, in order. */
   readonly blocks: readonly string[];
+  /** Returns the `sh` blocks between a heading and the next one. Throws if there are none. */
+  under(heading: string): readonly string[];
   /** Returns the free port that replaces a port of the page, such as 4001. */
   port(named: number): number;
 }
@@ -56,11 +58,17 @@ export async function commandsOf(page: string, samePortsAs?: PageCommands): Prom
   for (let port = 4001; port <= 4006; port++) ports.set(String(port), samePortsAs?.port(port) ?? (await freePort()));
   const start = commandFor("node", "src/runtime/node/main.ts").join(" ");
   const text = readFileSync(join(root, page), "utf8");
-  const blocks = [...text.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block = ""]) =>
-    block
-      .replace(/\b400[1-6]\b/g, (port) => String(ports.get(port)))
-      .replace("node_modules/.bin/", `${root}/node_modules/.bin/`)
-      .replace(/\bnpm start( --)?/g, start),
-  );
-  return { blocks, port: (named) => ports.get(String(named)) ?? 0 };
+  const blocksIn = (part: string) =>
+    [...part.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block = ""]) =>
+      block
+        .replace(/\b400[1-6]\b/g, (port) => String(ports.get(port)))
+        .replace("node_modules/.bin/", `${root}/node_modules/.bin/`)
+        .replace(/\bnpm start( --)?/g, start),
+    );
+  const under = (heading: string): readonly string[] => {
+    const blocks = blocksIn(text.split(/^##+ /m).find((section) => section.startsWith(`${heading}\n`)) ?? "");
+    if (blocks.length === 0) throw new Error(`${page} has no commands under "${heading}"`);
+    return blocks;
+  };
+  return { blocks: blocksIn(text), under, port: (named) => ports.get(String(named)) ?? 0 };
 }

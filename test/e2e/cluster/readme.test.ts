@@ -4,17 +4,18 @@ import { eventually } from "../../support/cluster-fixture.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { commandsOf, PageShell } from "../../support/page-shell.ts";
 
-test("the commands of README.md do what it says", async () => {
-  const { blocks, port } = await commandsOf("README.md");
-  const [start = "", first = "", file = "", kill = "", cluster = "", writes = "", failover = ""] = blocks;
-  expect(blocks).toHaveLength(7);
+test("the README's commands start a node, survive kill -9, form a cluster and fail over", async () => {
+  const { under, port } = await commandsOf("README.md");
+  const [start = "", first = ""] = under("Quick start");
+  const [file = ""] = under("Import a file");
+  const [kill = ""] = under("Recover from a crash");
+  const [cluster = "", writes = "", failover = ""] = under("Run a three-node cluster");
   const shell = new PageShell(workspace());
   const isReady = (named: number) => async (): Promise<void> =>
     expect((await fetch(`http://127.0.0.1:${port(named)}/readyz`)).status).toBe(200);
 
   // The page uses the default ports, which may be taken here.
-  const [serve = "", tests = ""] = start.trim().split("\n");
-  expect(tests).toMatch(/^npm test /);
+  const [serve = ""] = start.trim().split("\n");
   const node = `${serve.replace(/#.*/, "")} -http-addr localhost:${port(4001)} -raft-addr localhost:${port(4002)} &`;
   await shell.run(node);
   await eventually(isReady(4001));

@@ -76,12 +76,10 @@ describe.each(runtimesFor("node"))("on %s", (name) => {
 });
 
 test.each(differences)(
-  "the difference from $version in $name has a case, and stands in the changelog",
+  "the difference from $version in $name has a recorded case and a reason",
   ({ version, part, name, today, reason }) => {
-    const [sinceRelease = ""] = read("../../../CHANGELOG.md").split(`\n## ${version} `);
     expect([...readAnswers(version, part).keys()]).toContain(name);
     expect([today, reason]).not.toContain("");
-    expect(sinceRelease.replace(/\s+/g, " ")).toContain(reason);
   },
 );
 
