@@ -140,31 +140,6 @@ const exempt = new Set(["scripts/check/tidy.ts", "test/repo/tidy.test.ts"]);
 
 const vagueName = /(?:^|[-/])(?:utils?|helpers?|misc|common|stuff)(?:\.test)?\.tsx?$/;
 
-/**
- * Finds exported functions, classes and interfaces without a comment. Declarations on one line need none, and an
- * interface may have comments at its members instead.
- */
-function undocumented(source: SourceFile, code: string): readonly Finding[] {
-  const lines = source.text.split("\n");
-  const findings: Finding[] = [];
-  const declaration = /^export (?:async function|function|class|abstract class|interface) (\w+)[^\n]*/gm;
-  for (const match of code.matchAll(declaration)) {
-    const line = lineAt(code, match.index ?? 0);
-    const shown = (lines[line - 1] ?? "").trimEnd();
-    const before = (lines[line - 2] ?? "").trim();
-    const overload = new RegExp(`^export (?:async )?function ${match[1]}\\b`).test(before);
-    const body = source.text.slice(match.index, source.text.indexOf("\n}", match.index));
-    const saysItInside = /^export interface/.test(match[0]) && body.includes("/**");
-    if (shown.endsWith("}") || before.endsWith("*/") || before.startsWith("//") || overload || saysItInside) continue;
-    findings.push({
-      path: source.path,
-      line,
-      message: `${match[1]} is exported: document what its name can't say (units, errors, invariants)`,
-    });
-  }
-  return findings;
-}
-
 /** Checks sources. A rule applies by path. */
 export function checkTidy(sources: readonly SourceFile[]): readonly Finding[] {
   const findings: Finding[] = [];
@@ -193,7 +168,6 @@ export function checkTidy(sources: readonly SourceFile[]): readonly Finding[] {
         message: `${lines} lines: the limit is ${linesMax}, so split the file by concept`,
       });
     }
-    if (core.test(path) && !path.endsWith(".d.ts")) findings.push(...undocumented(source, code));
   }
   return findings;
 }

@@ -31,12 +31,6 @@ describe("banned, with what to use instead", () => {
     ["src/core/consensus/raft/a.ts", "\n".repeat(1000), "split the file by concept"],
     ["src/runtime/http/a.ts", "class PartingServer {}", "the field's own term"],
     ["src/core/client/a.ts", "const patienceMs = 1;", "the field's own term"],
-    [
-      "src/core/consensus/raft/a.ts",
-      "export function step(input: Input): Output {\n  return 1;\n}",
-      "step is exported",
-    ],
-    ["src/core/consensus/raft/a.ts", "export interface Peer {\n  readonly id: NodeId;\n}", "Peer is exported"],
   ])("%s %s", (path, text, message) => expect(messages(path, text)).toContain(message));
 });
 
@@ -52,12 +46,6 @@ describe("fine", () => {
     ["src/core/cluster/host/a.ts", "const x = async () => 1;"],
     ["src/runtime/node/clock.ts", "const nowMs = Date.now();"],
     ["src/core/consensus/raft/a.ts", "interface A { timeoutMs: number }"],
-    [
-      "src/core/consensus/raft/a.ts",
-      "/** Returns the next output. */\nexport function step(input: Input): Output {\n  return 1;\n}",
-    ],
-    ["src/core/consensus/raft/a.ts", "export interface Peer {\n  /** Its name. */\n  readonly id: NodeId;\n}"],
-    ["src/core/consensus/raft/a.ts", "export const done = <T>(value: T) => ({ ok: true, value });"],
   ])("%s %s", (path, text) => expect(messages(path, text)).toBe(""));
 });
 
