@@ -11,7 +11,8 @@ test("source files with CRLF give the same published types", async () => {
   onTestFinished(() => rmSync(copy, { recursive: true }));
   const script = "scripts/build/package-types.ts";
   const sources = ["sql/extensions/registry", "client/database", "library/node-options", "library/open-options"];
-  for (const path of ["package.json", script, ...sources.map((name) => `src/core/${name}.ts`)]) {
+  const adapters = ["drizzle", "kysely", "prisma"].map((name) => `scripts/build/types/${name}.d.ts`);
+  for (const path of ["package.json", script, ...adapters, ...sources.map((name) => `src/core/${name}.ts`)]) {
     const text = readFileSync(join(import.meta.dirname, "../..", path), "utf8");
     mkdirSync(dirname(join(copy, path)), { recursive: true });
     writeFileSync(join(copy, path), text.replace(/\r?\n/g, "\r\n"));
