@@ -39,7 +39,6 @@ export async function bundleConsole(): Promise<Metafile> {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
     entryPoints: { "static/js/app": "src/console/main.tsx", "static/css/style": "src/console/style/style.css" },
-    tsconfig: "tsconfig.console.json",
     outdir: folder,
     chunkNames: "static/js/[name]-[hash]",
     assetNames: "static/fonts/[name]-[hash]",

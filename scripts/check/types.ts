@@ -1,15 +1,17 @@
 /**
- * Type-checks each part of the source with only the platform types that it may use. The modules of `tsconfig.core.json`
- * see plain ECMAScript, those of `tsconfig.web.json` the web's types, each runtime its own, and the console a browser's.
+ * Type-checks each part of the source with only the platform types that it may use. The modules of `src/core/tsconfig.plain.json`
+ * see plain ECMAScript, the rest of the core the web's types, each runtime its own, and the console a browser's.
  * `node scripts/check/types.ts`
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 
 const root = join(import.meta.dirname, "../..");
-const projects = ["core", "web", "node", "bun", "deno", "console"]
-  .map((name) => `tsconfig.${name}.json`)
-  .concat("tsconfig.json");
+const projects = [
+  "src/core/tsconfig.plain.json",
+  ...["core", "runtime", "runtime/bun", "runtime/deno", "console"].map((name) => `src/${name}/tsconfig.json`),
+  "tsconfig.json",
+];
 /** Results of the last check, so that the next one reads only what has changed. */
 const cache = join(root, "node_modules/.cache/types");
 /** The compiler is written in Go. Fewer collections of its garbage save a third of its time. */

@@ -64,9 +64,11 @@ test("each package with an install script is decided on", () => {
   }
 });
 
-test("every room is compiled either with the web's types or without", () => {
+test("each module of the core is type-checked either with the web's types or without them", () => {
   const project = z.object({ include: z.array(z.string()), exclude: z.array(z.string()).optional() });
-  const [core, web] = ["core", "web"].map((name) => project.parse(JSON.parse(read(`tsconfig.${name}.json`))));
+  const [core, web] = ["tsconfig.plain.json", "tsconfig.json"].map((name) =>
+    project.parse(JSON.parse(read(`src/core/${name}`))),
+  );
   expect(core?.exclude).toEqual(web?.include);
-  for (const folder of web?.include ?? []) expect(existsSync(join(root, folder)), folder).toBe(true);
+  for (const folder of web?.include ?? []) expect(existsSync(join(root, "src/core", folder)), folder).toBe(true);
 });

@@ -1,4 +1,4 @@
-// The subset of the web classes that ports use. The modules in `tsconfig.web.json` are compiled against the full classes.
+// The subset of the web classes that ports use. The modules in `src/core/tsconfig.json` are compiled against the full classes.
 declare class Request {
   private readonly opaque: never;
 }

@@ -31,7 +31,7 @@ test("mutants pass the check of types", () => {
     return path;
   });
   const compilerOptions = { noUnusedLocals: false, noUnusedParameters: false };
-  const project = { extends: join(root, "tsconfig.web.json"), compilerOptions, include: [], files };
+  const project = { extends: join(root, "src/core/tsconfig.json"), compilerOptions, include: [], files };
   writeFileSync(join(home, "tsconfig.json"), JSON.stringify(project));
   const tsc = join(root, "node_modules/typescript/bin/tsc");
   const { status, stdout } = spawnSync(process.execPath, [tsc], { cwd: home, encoding: "utf8" });
