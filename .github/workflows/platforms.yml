@@ -27,7 +27,7 @@ jobs:
         with:
           node-version: 24
       # As in a fresh clone, this installs the packages first.
-      - run: npm run test:quick
+      - run: npm test -- --only "quick tests"
 
   # Each step has one command, because PowerShell would ignore the failure of all but the last.
   smoke:

@@ -1,7 +1,7 @@
 /**
  * Measures the cost of a new node for a cluster under writes: its database is copied, and no write should wait for
  * that.
- * `npm run catch-up [-- --megabytes 400 --runtime node|bun|deno|compiled --clients 16 --rows 1 --times 1]`
+ * `npm run bench -- catch-up [--megabytes 400 --runtime node|bun|deno|compiled --clients 16 --rows 1 --times 1]`
  * `--rows`: rows of each write. `--times`: number of new nodes, one after the other; each leaves again.
  */
 import { mkdtempSync, rmSync } from "node:fs";

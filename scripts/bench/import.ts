@@ -1,6 +1,6 @@
 /**
  * Imports a CSV file in turns into a new node and with `.import` of the `sqlite3` shell, and compares their times.
- * `npm run bench:import [-- --runtime node] [--rows 500000] [--turns 5] [--only plain] [--memory 128] [--program dist/quolite]`
+ * `npm run bench -- import [--runtime node] [--rows 500000] [--turns 5] [--only plain] [--memory 128] [--program dist/quolite]`
  * Needs Linux, `bash` and `sqlite3`. `--memory` also needs cgroups and root.
  */
 import { spawnSync } from "node:child_process";

@@ -1,6 +1,6 @@
 /**
  * Measures the processor time that idempotency keys add to the inserts of `quolite/client`. The baseline is the same client, with the
- * key removed from each request. `npm run bench:keys -- PATTERN` measures only the rows that match.
+ * key removed from each request. `npm run bench -- keys PATTERN` measures only the rows that match.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,7 +1,7 @@
 /**
  * Measures `open()` beside `node:sqlite` and, if it is installed, `better-sqlite3`, on one file system and with a sync for each
  * commit. The databases take turns of a fraction of a second, so that a busy machine slows all of them down.
- * `npm run bench:library -- [--seconds N] [--folder FOLDER] [--better-sqlite3 FOLDER]`
+ * `npm run bench -- library [--seconds N] [--folder FOLDER] [--better-sqlite3 FOLDER]`
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";

@@ -1,6 +1,6 @@
 /**
  * Measures the time until a waiting client gets the lock of a killed holder, in quolite and in etcd, which must be on the PATH.
- * `npm run bench:locks [-- --ttl 3 --turns 7 --runtime node|bun|deno|compiled]`. The TTL is in seconds.
+ * `npm run bench -- locks [--ttl 3 --turns 7 --runtime node|bun|deno|compiled]`. The TTL is in seconds.
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";

@@ -12,7 +12,7 @@ import { postFile, queryNumber } from "../../test/support/http-calls.ts";
 import { runtimeNamed, ServerProcess } from "../../test/support/server-process.ts";
 import { median, short } from "./report.ts";
 
-const usage = `npm run bench:maintenance -- OPTIONS
+const usage = `npm run bench -- maintenance OPTIONS
   --megabytes N   size of the table (500); an empty node already takes about 50 MB of disk
   --turns N       turns for each statement (3)
   --only PATTERN  run only the statements that match this regular expression, such as "vacuum"

@@ -1,6 +1,6 @@
 /**
  * Compares the CPU time of a repeated table scan in an embedded node with that of the same WASM build on an in-memory database.
- * The two take turns, so that a busy machine slows both down. `npm run bench:scan -- [--rounds N] [--rows N] [--memory MIB]`
+ * The two take turns, so that a busy machine slows both down. `npm run bench -- scan [--rounds N] [--rows N] [--memory MIB]`
  */
 import { strictEqual } from "node:assert";
 import { mkdtempSync, rmSync } from "node:fs";

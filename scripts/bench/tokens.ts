@@ -1,6 +1,6 @@
 /**
- * `npm run bench:tokens -- reads` compares the processor time of point reads with a token and with a plain password.
- * `npm run bench:tokens -- memory` creates and uses many tokens on a small node, which needs Linux with cgroups, and root.
+ * `npm run bench -- tokens reads` compares the processor time of point reads with a token and with a plain password.
+ * `npm run bench -- tokens memory` creates and uses many tokens on a small node, which needs Linux with cgroups, and root.
  * Options: `--runtime compiled`, `--program dist/quolite`, `--pairs 20`, `--tokens 100000`, `--memory 128`.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

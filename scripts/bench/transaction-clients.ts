@@ -1,4 +1,4 @@
-/** The databases and clients that `npm run bench:transactions` compares, behind one interface. */
+/** The databases and clients that `npm run bench -- transactions` compares, behind one interface. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { chownSync, existsSync, readdirSync, readFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** The workloads of `npm run bench:transactions`, in SQL that both SQLite and PostgreSQL accept. */
+/** The workloads of `npm run bench -- transactions`, in SQL that both SQLite and PostgreSQL accept. */
 
 /** Runs a statement, and returns the first value of its first row, if it has one. */
 export type Run = (sql: string, ...values: number[]) => Promise<unknown>;

@@ -20,7 +20,7 @@ import {
 } from "./transaction-clients.ts";
 import { orders, type Run, transfers, transfersAmong200Tables, type Workload } from "./transaction-workloads.ts";
 
-const usage = `npm run bench:transactions -- OPTIONS
+const usage = `npm run bench -- transactions OPTIONS
   --only PATTERN     measure only the rows that match this regular expression, such as "transfers, 1 client"
   --clients PATTERN  measure only the clients that match, such as "PostgreSQL|remote parallel"
   --turns N          turns of each client for each row (5)

@@ -1,7 +1,7 @@
 /**
  * Measures a node's memory for many connections. Most have sent one request and stay open; some send requests all the
  * time.
- * `npm run crowd [-- --runtime node|bun|deno|compiled] [--idle 10000] [--busy 2000] [--seconds 10] [--max-mb 300]
+ * `npm run stress -- crowd [--runtime node|bun|deno|compiled] [--idle 10000] [--busy 2000] [--seconds 10] [--max-mb 300]
  * [--memory MB]`: the node gets only so much. Needs Linux with cgroups, and root.
  * Exits with 1 if a request failed, a connection was lost, or the node took more memory.
  */

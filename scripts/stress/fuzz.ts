@@ -1,6 +1,6 @@
 /**
  * Sends invalid input, generated from a seed, to the parsers in this process and to real nodes.
- * `npm run fuzz -- --minutes 10`
+ * `npm run stress -- fuzz --minutes 10`
  *
  *   --minutes M        total time (1)
  *   --seed S           first seed; by default another one each time
@@ -52,7 +52,7 @@ function report({ target, seed, fault, input }: Failure, runtime: string): void 
   writeFileSync(file, Buffer.concat([Buffer.from(heading(target, runtime)), input]));
   console.log(`FAILED ${target} on ${runtime}, seed ${seed}: ${fault}`);
   console.log(`  ${input.length} bytes: ${JSON.stringify(Buffer.from(input).toString("latin1").slice(0, 300))}`);
-  console.log(`  npm run fuzz -- --replay ${file}`);
+  console.log(`  npm run stress -- fuzz --replay ${file}`);
 }
 
 async function turn(target: FuzzTarget, seed: number, budgetMs: number, runtime: string, renew: () => Promise<void>) {

@@ -1,6 +1,6 @@
 /**
  * Lets clients ask a small node for more memory than it has. It may refuse them, but it must live and answer others.
- * `npm run greedy-clients [-- --runtime compiled] [--memory 128] [--only bodies,sorts] [--body 2000000] [--program dist/quolite] [--flag=-http-conns-max=100]`
+ * `npm run stress -- greedy-clients [--runtime compiled] [--memory 128] [--only bodies,sorts] [--body 2000000] [--program dist/quolite] [--flag=-http-conns-max=100]`
  * `--body` is the length of long bodies, up to `-http-body-max`. Exits with 1 if the system kills the node, or an honest request fails. Needs Linux with cgroups, and root.
  */
 import { mkdtempSync, rmSync } from "node:fs";

@@ -1,6 +1,6 @@
 /**
  * Runs a cluster of real processes under clients and faults, and checks the history with the simulator's checks
- * (docs/contributing/testing.md). `npm run nemesis -- --minutes 5 --runtime mixed`
+ * (docs/contributing/testing.md). `npm run stress -- nemesis --minutes 5 --runtime mixed`
  *
  *   --minutes M            duration of the faults (2)
  *   --runtime R            node, bun, deno, compiled, or mixed for one of each (node)

@@ -1,6 +1,6 @@
 /**
  * Runs random clusters without engines and HTTP: thousands of them in the time of one whole simulation.
- * `npm run raft-sim -- --seed 42` prints the events of one seed, `--seeds 1000 [--from 1]` runs many.
+ * `npm run stress -- raft-sim --seed 42` prints the events of one seed, `--seeds 1000 [--from 1]` runs many.
  * `--nodes` runs the node's state machine around Raft instead of Raft alone.
  */
 import { parseArgs } from "node:util";

@@ -1,6 +1,6 @@
 /**
  * Runs a node in little memory: 300,000 rows, 32 clients that insert, 32 that read, a GROUP BY without an index, a backup.
- * `npm run small-machine [-- --runtime compiled] [--memory 128] [--seconds 3] [--program dist/quolite] [--encrypted]`
+ * `npm run stress -- small-machine [--runtime compiled] [--memory 128] [--seconds 3] [--program dist/quolite] [--encrypted]`
  * With `--encrypted`, the node also makes both kinds of encrypted backup of more data than it has memory, and they are restored.
  * Exits with 1 if the system kills the node, or an answer is wrong. Needs Linux with cgroups, and root.
  */

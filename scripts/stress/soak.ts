@@ -1,6 +1,6 @@
 /**
  * Sends a steady mix of work to a cluster, and prints the leader's memory each minute. Fails if the last third of the run needs a
- * quarter more than the second. `npm run soak -- [--minutes 60] [--runtime node] [--without vacuums,backups,…]`
+ * quarter more than the second. `npm run stress -- soak [--minutes 60] [--runtime node] [--without vacuums,backups,…]`
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { request } from "node:http";

@@ -11,7 +11,7 @@ const ordinaryBytes = 16 * 1024 * 1024;
 const headerBytes = 200;
 
 /**
- * Large page caches that survive writes (`npm run bench:scan`). SQLite clears a cache when the file has changed, so we intercept that
+ * Large page caches that survive writes (`npm run bench -- scan`). SQLite clears a cache when the file has changed, so we intercept that
  * call and evict only the changed pages. The size is set here too, because `PRAGMA cache_size` would also enlarge every sort.
  */
 export class ScanCaches {
