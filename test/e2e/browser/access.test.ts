@@ -25,9 +25,9 @@ describe.skipIf(!hasChromium)("the console", () => {
   const open = sharedBrowser();
 
   test.runIf(isFullTier).each([
-    ["sees the members", ["all"]],
-    ["can't see the members", ["ui", "query", "execute", "join", "ready"]],
-  ])("offers the node's copy without a majority to a user who %s", async (_, perms) => {
+    ["can list the members", ["all"]],
+    ["can't list the members", ["ui", "query", "execute", "join", "ready"]],
+  ])("the console offers the node's local data during a loss of quorum to a user who %s", async (_, perms) => {
     const file = join(workspace(), "users");
     writeFileSync(file, JSON.stringify([{ username: "*", perms }, users[0]]));
     const cluster = await startCluster(["bun", "bun"], ["-auth", file]);
@@ -46,7 +46,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.shows(".outage, .live", /^Live$/);
   });
 
-  test.runIf(isFullTier)("creates a token, logs in with it, and withdraws it", async () => {
+  test.runIf(isFullTier)("the console creates an access token, logs in with it, and revokes it", async () => {
     const { url } = await startNode("bun", undefined, ["-cluster-key", keyFile]);
     const logIn = async (secret: string) => {
       const tab = await open(`${url}/console/#tokens`);
@@ -73,7 +73,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     await shop.button("Use a token").waitFor();
   });
 
-  test("logs in by password or token, shows a reader no editing, and offers another member", {
+  test("the console logs in by password or token, hides editing from read-only users, and links to a live node", {
     tags: "gate",
   }, async () => {
     const [home, issuer] = [workspace(), new TokenIssuer()];
@@ -128,7 +128,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.shows(".login", `Log in to ${cluster.node(2).httpAddress}`);
   });
 
-  test("works below a path, and imports more than a small node takes in one request", async () => {
+  test("the console works behind a proxy's path prefix, and imports a file larger than -http-body-max", async () => {
     const node = await startNode("bun", undefined, ["-http-body-max", "1048576"]);
     const proxy = createServer((incoming, outgoing) => {
       const { method, headers, url = "" } = incoming;
@@ -154,7 +154,7 @@ describe.skipIf(!hasChromium)("the console", () => {
   });
 
   test.runIf(isFullTier)(
-    "shows the example and imports 5 MB from the executable with 128 MB of memory",
+    "the console loads the example and imports 5 MB on the executable with 128 MB of memory",
     async ({ skip }) => {
       const group = MemoryGroup.create(128 * 1024 * 1024);
       if (group === null) return skip("this machine can't limit a group's memory");
@@ -173,7 +173,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     },
   );
 
-  test("records no changes on a node in production until somebody asks, and is live all the same", async () => {
+  test("the console updates live on a production node without enabling change capture until the user asks", async () => {
     const node = await startNode("bun");
     await rowsOf(node.url, ...music);
     const isRecording = async (): Promise<unknown> =>

@@ -11,11 +11,13 @@ const png =
     "",
   );
 
-describe.skipIf(!hasChromium)("the view Data", () => {
+describe.skipIf(!hasChromium)("the console's Data view", () => {
   const open = sharedBrowser();
   const { at, sql } = sharedDatabase();
 
-  test("opens with a table, shows values as they are stored, and follows them", { tags: "gate" }, async () => {
+  test("the data grid shows values as stored, and updates live until the user pauses it", {
+    tags: "gate",
+  }, async () => {
     await sql(...music);
     const tab = await open(at());
     await expect.poll(() => tab.row(1)).toEqual(["1", "Sinnerman", "Nina Simone1", "1.5", "1965-10-01"]);
@@ -45,7 +47,7 @@ describe.skipIf(!hasChromium)("the view Data", () => {
     await tab.shows(tab.cell(1, 2), "So What");
   });
 
-  test("filters, sorts and follows keys, and the address keeps all of that", async () => {
+  test("the data grid filters, sorts and follows foreign keys, and keeps that state in the URL", async () => {
     await sql(...music);
     const tab = await open(at("data/track"));
     await tab.shows(".count", "4 rows");
@@ -70,7 +72,7 @@ describe.skipIf(!hasChromium)("the view Data", () => {
     expect(await sql("SELECT count(*) FROM track")).toEqual([[4]]);
   });
 
-  test("takes keys without pauses, and finds a foreign key by its name", async () => {
+  test("the data grid accepts fast keyboard input, and completes a foreign key from the referenced row's name", async () => {
     await sql(...music);
     const tab = await open(at("data/track"));
     await tab.shows(".count", "4 rows");
@@ -83,7 +85,7 @@ describe.skipIf(!hasChromium)("the view Data", () => {
     await tab.shows(".lately", "title Sinnerman It's");
   });
 
-  test("doesn't overwrite what somebody else has changed meanwhile", async () => {
+  test("saving grid edits reports a conflict instead of overwriting a concurrent update", async () => {
     await sql(...music);
     const tab = await open(at("data/track"));
     await tab.cell(1, 2).click();
@@ -102,7 +104,7 @@ describe.skipIf(!hasChromium)("the view Data", () => {
     expect(await sql("SELECT title FROM track WHERE id < 4")).toEqual([["One"], ["Two"], ["Jóga"]]);
   });
 
-  test("copies and deletes several rows, and Changes brings them back", async () => {
+  test("the data grid copies and deletes several rows, and Undo in the Changes view restores them", async () => {
     await sql(
       ...music,
       `ALTER TABLE track ADD COLUMN cover DEFAULT x'00ff'`,
@@ -138,7 +140,7 @@ describe.skipIf(!hasChromium)("the view Data", () => {
     expect(await sql("SELECT id FROM track")).toEqual([[2], [3], [4]]);
   });
 
-  test("hits no other row of a table without a key when VACUUM has renumbered its rows", async () => {
+  test("a grid edit fails instead of changing the wrong row after VACUUM renumbers the rowids", async () => {
     await sql(
       "CREATE TABLE visit (who, note, raw DEFAULT (CAST(x'ff' AS TEXT)))",
       "INSERT INTO visit (rowid, who) VALUES (2, 'Ada'), (3, 'Ben'), (4, 'Chen'), (5, 'Dina')",
@@ -159,7 +161,7 @@ describe.skipIf(!hasChromium)("the view Data", () => {
     await tab.shows(".notice, .fault", "Saved 1 row");
   });
 
-  test("offers no undo that would lose the values of a renamed column", async () => {
+  test("the console refuses to undo a delete after one of the table's columns was renamed", async () => {
     await sql(...music);
     const tab = await open("about:blank");
     await Promise.all([tab.page.waitForResponse("**/db/changes?*"), tab.page.goto(at("changes"))]);
@@ -170,7 +172,7 @@ describe.skipIf(!hasChromium)("the view Data", () => {
     await tab.shows(".proposal p", "The table track has no column price any more.");
   });
 
-  test("lets a column's edge be dragged, without sorting", async () => {
+  test("dragging a grid column's edge resizes the column without sorting it", async () => {
     await sql(...music);
     const tab = await open(at("data/track"));
     const head = tab.page.getByRole("columnheader", { name: "title" });
@@ -188,7 +190,7 @@ describe.skipIf(!hasChromium)("the view Data", () => {
     expect(await head.getAttribute("aria-sort")).toBe(null);
   });
 
-  test("shows the example's SQL first, and spares own tables that have taken its place unseen", async () => {
+  test("the console previews the example's SQL, and never changes user tables that replaced the example's", async () => {
     const tab = await open("about:blank");
     // Without its stream the page keeps the old schema, as a hidden tab does.
     await tab.page.route(/db\/(?:changes|watch)/, () => undefined);
@@ -214,7 +216,7 @@ describe.skipIf(!hasChromium)("the view Data", () => {
     expect(await own()).toEqual(before);
   });
 
-  test("shows hostile names and values as text, and changes exactly their row", async () => {
+  test("the data grid renders HTML and SQL in names and values as text, and edits only the selected row", async () => {
     const name = `a "b" <i>'c'; --/#?%+&`;
     const table = `"${name.replaceAll('"', '""')}"`;
     const html = "<img src=x onerror=alert(1)>";
@@ -257,7 +259,7 @@ describe.skipIf(!hasChromium)("the view Data", () => {
     expect(csv).toContain(`9007199254740995,'=1+1,"one\ntwo",x'${"00".repeat(2_000_000)}'\r\n`);
   });
 
-  test("has views, tables without a rowid, virtual tables and 200 columns", async () => {
+  test("the data grid handles views, WITHOUT ROWID tables, virtual tables and 200 columns", async () => {
     const columns = Array.from({ length: 200 }, (_, at) => `c${at + 1} DEFAULT ${at + 1}`);
     await sql(
       "CREATE TABLE pair (a TEXT, b INTEGER, note, twice AS (b * 2), PRIMARY KEY (a, b)) WITHOUT ROWID",
@@ -289,7 +291,7 @@ describe.skipIf(!hasChromium)("the view Data", () => {
     expect(await tab.page.getByRole("gridcell").count()).toBeLessThan(1500);
   });
 
-  test("widens a column for longer texts further down", async () => {
+  test("the data grid widens a column when longer values scroll into view", async () => {
     await sql(
       "CREATE TABLE note (id INTEGER PRIMARY KEY, text)",
       `${numbers(1000)} INSERT INTO note SELECT i, iif(i < 900, 'a', 'a longer text than above') FROM n`,
@@ -301,7 +303,7 @@ describe.skipIf(!hasChromium)("the view Data", () => {
     await expect.poll(async () => (await tab.cell(1000, 2).boundingBox())?.width).toBeGreaterThan(150);
   });
 
-  test("fetches only the rows that it shows of 300,000, also sorted without an index", async () => {
+  test("the data grid fetches only the visible rows of 300,000, even when sorted by an unindexed column", async () => {
     await sql(
       "CREATE TABLE many (id INTEGER PRIMARY KEY, rank)",
       `${numbers(300_000)} INSERT INTO many SELECT i, 300001 - i FROM n`,
@@ -327,47 +329,51 @@ describe.skipIf(!hasChromium)("the view Data", () => {
     expect(Math.max(...(await Promise.all(sizes)))).toBeLessThan(10_000);
   });
 
-  test.runIf(isFullTier)("reaches, finds and changes the last of ten million rows", { timeout: 900_000 }, async () => {
-    await sql(
-      "CREATE TABLE huge (id INTEGER PRIMARY KEY, note)",
-      `${numbers(10_000_000)} INSERT INTO huge SELECT i, i % 1000 FROM n`,
-    );
-    const tab = await open(at("data/huge"));
-    // The console counts by itself only if that is quick.
-    await expect
-      .poll(
-        async () => {
-          if (await tab.button("Count").isVisible())
-            await tab
-              .button("Count")
-              .click({ timeout: 1_000 })
-              .catch(() => undefined);
-          return tab.page.locator(".count").textContent();
-        },
-        { interval: 2_000 },
-      )
-      .toContain("10,000,000 rows");
-    await tab.cell(1, 1).hover();
-    await tab.page.mouse.wheel(0, 900);
-    await expect.poll(async () => (await tab.cell(31, 1).boundingBox())?.y).toBeLessThan(160);
-    await tab.page.getByRole("grid").press("Control+End");
-    await tab.shows(tab.cell(10_000_000, 1), "10000000");
-    await tab.press("ArrowUp", ..."last", "Control+s");
-    await tab.button("Save as text").click();
-    await tab.shows(".notice", "Saved 1 row");
-    await sql("UPDATE huge SET note = 'live' WHERE id = 10000000");
-    await tab.shows(tab.cell(10_000_000, 2), "live");
-    await tab.page.getByRole("columnheader", { name: "note" }).click();
-    await tab.shows(tab.cell(1, 1), /^1000$/);
-    const byRowids = tab.page.waitForRequest((request) => request.postData()?.includes("WHERE id IN (") ?? false);
-    await tab.page.evaluate("document.querySelector('.grid').scrollTop = 9000");
-    await byRowids;
-    await tab.shows(tab.cell(15_010, 1), /^5010001$/);
-    await tab.press("/", ..."note = 'last'", "Enter");
-    await expect.poll(() => tab.row(1)).toEqual(["9999999", "last"]);
-  });
+  test.runIf(isFullTier)(
+    "the data grid scrolls to, filters and edits the last of ten million rows",
+    { timeout: 900_000 },
+    async () => {
+      await sql(
+        "CREATE TABLE huge (id INTEGER PRIMARY KEY, note)",
+        `${numbers(10_000_000)} INSERT INTO huge SELECT i, i % 1000 FROM n`,
+      );
+      const tab = await open(at("data/huge"));
+      // The console counts by itself only if that is quick.
+      await expect
+        .poll(
+          async () => {
+            if (await tab.button("Count").isVisible())
+              await tab
+                .button("Count")
+                .click({ timeout: 1_000 })
+                .catch(() => undefined);
+            return tab.page.locator(".count").textContent();
+          },
+          { interval: 2_000 },
+        )
+        .toContain("10,000,000 rows");
+      await tab.cell(1, 1).hover();
+      await tab.page.mouse.wheel(0, 900);
+      await expect.poll(async () => (await tab.cell(31, 1).boundingBox())?.y).toBeLessThan(160);
+      await tab.page.getByRole("grid").press("Control+End");
+      await tab.shows(tab.cell(10_000_000, 1), "10000000");
+      await tab.press("ArrowUp", ..."last", "Control+s");
+      await tab.button("Save as text").click();
+      await tab.shows(".notice", "Saved 1 row");
+      await sql("UPDATE huge SET note = 'live' WHERE id = 10000000");
+      await tab.shows(tab.cell(10_000_000, 2), "live");
+      await tab.page.getByRole("columnheader", { name: "note" }).click();
+      await tab.shows(tab.cell(1, 1), /^1000$/);
+      const byRowids = tab.page.waitForRequest((request) => request.postData()?.includes("WHERE id IN (") ?? false);
+      await tab.page.evaluate("document.querySelector('.grid').scrollTop = 9000");
+      await byRowids;
+      await tab.shows(tab.cell(15_010, 1), /^5010001$/);
+      await tab.press("/", ..."note = 'last'", "Enter");
+      await expect.poll(() => tab.row(1)).toEqual(["9999999", "last"]);
+    },
+  );
 
-  test("stays live in four tabs side by side, and a hidden tab catches up", async () => {
+  test("the data grid updates live in four browser tabs, and a hidden tab catches up when it is shown", async () => {
     await sql(...music);
     const first = await open(at("data/track"));
     const tabs = [first];
@@ -391,7 +397,7 @@ describe.skipIf(!hasChromium)("the view Data", () => {
     await first.shows(".latest", "title All Unseen");
   });
 
-  test("has its list behind a button on a telephone, and opens a row as a form", async () => {
+  test("on a phone, the console hides the table list behind a button and edits a row in a form", async () => {
     await sql(...music);
     const tab = await open(at(), telephone);
     await tab.button("Tables").tap();

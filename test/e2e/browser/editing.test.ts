@@ -12,7 +12,9 @@ describe.skipIf(!hasChromium)("editing cells", () => {
   const open = sharedBrowser();
   const { at, sql } = sharedDatabase();
 
-  test("reads a decimal comma, and asks before it stores text among numbers", { tags: "gate" }, async () => {
+  test("the cell editor parses a decimal comma, and asks before it stores text in a numeric column", {
+    tags: "gate",
+  }, async () => {
     await sql(...music);
     const tab = await open(at("data/track"));
     await tab.cell(1, 4).click();
@@ -24,7 +26,7 @@ describe.skipIf(!hasChromium)("editing cells", () => {
     expect(await sql("SELECT price FROM track WHERE id < 3")).toEqual([[12.5], ["1,234"]]);
   });
 
-  test("pastes a block from a spreadsheet, and adds the rows past the end", async () => {
+  test("pasting spreadsheet cells into the data grid appends the rows that extend past the table's end", async () => {
     await sql("CREATE TABLE t (name TEXT, price REAL DEFAULT 9)", "INSERT INTO t VALUES ('a', 1), ('b', 2)");
     const tab = await open(at("data/t"));
     await tab.cell(2, 2).click();
@@ -39,7 +41,7 @@ describe.skipIf(!hasChromium)("editing cells", () => {
     expect(rows.flat()).toEqual(["a=1.0", 'two\n"lines"=1234.5', '"Tea" time=9.0', "007=3.0"]);
   });
 
-  test("pastes into an empty table, and fills a selection with one value", async () => {
+  test("the data grid pastes into an empty table, and fills a selection with one pasted value", async () => {
     await sql("CREATE TABLE t (n INTEGER)");
     const tab = await open(at("data/t"));
     await tab.page.getByRole("grid").focus();
@@ -53,7 +55,7 @@ describe.skipIf(!hasChromium)("editing cells", () => {
     await expect.poll(() => sql("SELECT n FROM t")).toEqual([[1], [7], [7]]);
   });
 
-  test("pastes its own cells exactly", async () => {
+  test("copying and pasting within the data grid preserves values and types", async () => {
     await sql("CREATE TABLE t (a, b, c, d, e)");
     await sql("INSERT INTO t VALUES ('=1', NULL, '', x'00ff', 9007199254740993), ('a', 1, 'c', 1, 1)");
     const tab = await open(at("data/t"));
@@ -64,7 +66,7 @@ describe.skipIf(!hasChromium)("editing cells", () => {
     expect(await sql("SELECT count(*) FROM (SELECT DISTINCT * FROM t)")).toEqual([[1]]);
   });
 
-  test("shows the name of the edited table in full in a narrow window", async () => {
+  test("the console shows the edited table's name untruncated in a narrow window", async () => {
     await sql(...music);
     const tab = await open(at("data/track"));
     await tab.page.setViewportSize({ width: 1000, height: 700 });
@@ -73,7 +75,7 @@ describe.skipIf(!hasChromium)("editing cells", () => {
     expect(await tab.page.evaluate(`${heading}.scrollWidth - ${heading}.clientWidth`)).toBe(0);
   });
 
-  test("marks unsaved edits by shape, and buttons that destroy in red", async () => {
+  test("the console marks unsaved edits by more than colour, and shows destructive buttons in red", async () => {
     await sql(...music);
     const tab = await open(at("data/track"));
     const style = (selector: string, property: string): Promise<unknown> =>

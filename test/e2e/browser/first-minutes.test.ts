@@ -55,7 +55,7 @@ const keys: Hands = {
   },
 };
 
-/** Waits until the text of elements is another one. */
+/** Waits until the text of the matching elements changes. */
 async function changes(tab: Tab, selector: string): Promise<void> {
   const text = async (): Promise<string> => (await tab.page.locator(selector).allTextContents()).join();
   await tab.shows(selector, /\S/);
@@ -68,70 +68,77 @@ describe.skipIf(!hasChromium)("the console", () => {
 
   test.each([
     ["the mouse", mouse, ["node", "deno", "bun"]],
-    ...(isFullTier ? ([["keys only", keys, ["deno", "bun", "bun"]]] as const) : []),
-  ] as const)("leads through the first five minutes with %s", { tags: "gate" }, async (_, hands, runtimes) => {
-    const cluster = await startCluster(runtimes);
-    const home = await cluster.leader();
-    const tab = await open(home.url);
+    ...(isFullTier ? ([["the keyboard only", keys, ["deno", "bun", "bun"]]] as const) : []),
+  ] as const)(
+    "a new user can edit, chart, import and watch a failover in the console with %s",
+    { tags: "gate" },
+    async (_, hands, runtimes) => {
+      const cluster = await startCluster(runtimes);
+      const home = await cluster.leader();
+      const tab = await open(home.url);
 
-    await hands.push(tab, "Open the shop");
-    await tab.shows(tab.cell(1, 1), /^\d{3}$/);
-    await changes(tab, '[aria-rowindex="2"] > :first-child');
+      await hands.push(tab, "Open the shop");
+      await tab.shows(tab.cell(1, 1), /^\d{3}$/);
+      await changes(tab, '[aria-rowindex="2"] > :first-child');
 
-    await tab.shows(".tables", /customer 60.*product 10.*purchase \d{3}/);
-    await tab.shows(tab.cell(1, 2), /^[A-Z]\w+ [A-Z][a-z]+\d+$/);
+      await tab.shows(".tables", /customer 60.*product 10.*purchase \d{3}/);
+      await tab.shows(tab.cell(1, 2), /^[A-Z]\w+ [A-Z][a-z]+\d+$/);
 
-    await hands.goTo(tab, "customer");
-    await tab.shows(tab.cell(3, 2), "Chen Diaz");
-    await hands.editThirdName(tab, "Chen Li");
-    await tab.shows(".sql-lines", "UPDATE customer SET name = 'Chen Li' WHERE id = 3 AND name IS 'Chen Diaz'");
-    // A purchase may replace the commit in the strip at any moment.
-    await tab.page.evaluate(`window.strips = [];
+      await hands.goTo(tab, "customer");
+      await tab.shows(tab.cell(3, 2), "Chen Diaz");
+      await hands.editThirdName(tab, "Chen Li");
+      await tab.shows(".sql-lines", "UPDATE customer SET name = 'Chen Li' WHERE id = 3 AND name IS 'Chen Diaz'");
+      // A purchase may replace the commit in the strip at any moment.
+      await tab.page.evaluate(`window.strips = [];
       new MutationObserver(() => strips.push(document.querySelector(".latest").textContent))
         .observe(document.querySelector(".strip"), { subtree: true, childList: true, characterData: true })`);
-    await hands.push(tab, "Stop purchases", "Shift+Tab");
-    await hands.save(tab);
-    await expect.poll(() => tab.page.evaluate("strips.join()")).toMatch(/customer 3 +name Chen Diaz Chen Li/);
-    expect(await rowsOf(home.url, "SELECT name FROM customer WHERE id = 3")).toEqual([["Chen Li"]]);
-    await hands.push(tab, "Start purchases");
+      await hands.push(tab, "Stop purchases", "Shift+Tab");
+      await hands.save(tab);
+      await expect.poll(() => tab.page.evaluate("strips.join()")).toMatch(/customer 3 +name Chen Diaz Chen Li/);
+      expect(await rowsOf(home.url, "SELECT name FROM customer WHERE id = 3")).toEqual([["Chen Li"]]);
+      await hands.push(tab, "Start purchases");
 
-    await hands.follow(tab, "Edit as query");
-    // The table's view says "60 rows", too, and stays until the editor is loaded.
-    await tab.shows(".count", "60 rows in");
-    await tab.shows(".cm-content:focus", "customer");
-    await tab.press("Control+a");
-    await tab.page.keyboard.type(byCountry);
-    await hands.run(tab);
-    await tab.shows(".count", "9 rows");
-    await hands.push(tab, "Live");
-    await hands.push(tab, "Chart");
-    await changes(tab, ".bars li");
+      await hands.follow(tab, "Edit as query");
+      // The table's view says "60 rows", too, and stays until the editor is loaded.
+      await tab.shows(".count", "60 rows in");
+      await tab.shows(".cm-content:focus", "customer");
+      await tab.press("Control+a");
+      await tab.page.keyboard.type(byCountry);
+      await hands.run(tab);
+      await tab.shows(".count", "9 rows");
+      await hands.push(tab, "Live");
+      await hands.push(tab, "Chart");
+      await changes(tab, ".bars li");
 
-    await hands.push(tab, "Share");
-    await tab.shows(".notice", "Copied the link");
-    const colleague = await open(String(await tab.page.evaluate("navigator.clipboard.readText()")));
-    await colleague.shows(".cm-content", byCountry);
-    await changes(colleague, ".bars li");
-    await colleague.page.close();
+      await hands.push(tab, "Share");
+      await tab.shows(".notice", "Copied the link");
+      const colleague = await open(String(await tab.page.evaluate("navigator.clipboard.readText()")));
+      await colleague.shows(".cm-content", byCountry);
+      await changes(colleague, ".bars li");
+      await colleague.page.close();
 
-    await hands.bring(tab, "Suppliers.csv", suppliers);
-    await tab.shows("dialog code", "CREATE TABLE suppliers (id INTEGER PRIMARY KEY, name TEXT, zip TEXT, price REAL)");
-    await hands.push(tab, "Import 2 rows");
-    await expect.poll(() => tab.row(1)).toEqual(["1", "Müller & Söhne", "01234", "1234.5"]);
+      await hands.bring(tab, "Suppliers.csv", suppliers);
+      await tab.shows(
+        "dialog code",
+        "CREATE TABLE suppliers (id INTEGER PRIMARY KEY, name TEXT, zip TEXT, price REAL)",
+      );
+      await hands.push(tab, "Import 2 rows");
+      await expect.poll(() => tab.row(1)).toEqual(["1", "Müller & Söhne", "01234", "1234.5"]);
 
-    await hands.goTo(tab, "Cluster");
-    await tab.shows(".count", "3 of 3 nodes answer. 1 may fail.");
-    await tab.shows(".try code", /^kill -9 \d+$/);
-    tab.expected.push(connectionLost);
-    await home.kill();
-    await tab.shows(".count", "2 of 3 nodes answer. No other may fail.");
-    await tab.shows(".members .bad", new RegExp(`${home.id}.*no answer`));
-    await tab.shows(".events", `${(await cluster.leader()).id} became the leader`);
-    await changes(tab, ".latest");
+      await hands.goTo(tab, "Cluster");
+      await tab.shows(".count", "3 of 3 nodes answer. 1 may fail.");
+      await tab.shows(".try code", /^kill -9 \d+$/);
+      tab.expected.push(connectionLost);
+      await home.kill();
+      await tab.shows(".count", "2 of 3 nodes answer. No other may fail.");
+      await tab.shows(".members .bad", new RegExp(`${home.id}.*no answer`));
+      await tab.shows(".events", `${(await cluster.leader()).id} became the leader`);
+      await changes(tab, ".latest");
 
-    await hands.push(tab, "Remove the example", "Shift+Tab");
-    await tab.shows(".tables", /^Tablessuppliers 2$/);
-  });
+      await hands.push(tab, "Remove the example", "Shift+Tab");
+      await tab.shows(".tables", /^Tablessuppliers 2$/);
+    },
+  );
 
   /** Adds a row and raises a price. A trigger notes each change that is carried out. */
   async function edit(cluster: ClusterProcess, url: string): Promise<Tab> {
@@ -154,8 +161,8 @@ describe.skipIf(!hasChromium)("the console", () => {
 
   test.each([
     ["before the commit", "db/execute"],
-    ["after the commit, whose answer is lost", "db/transaction/commit"],
-  ])("saves edits once if its node, the leader, dies %s", async (_, path) => {
+    ["after the commit but before the response", "db/transaction/commit"],
+  ])("the console saves edits exactly once if its node, the leader, dies %s", async (_, path) => {
     const cluster = await startCluster(["bun", "bun", "bun"]);
     const leader = await cluster.leader();
     const tab = await edit(cluster, leader.url);
@@ -171,7 +178,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     await tab.shows(tab.cell(5, 2), "Blue");
   });
 
-  test("runs a statement of the editor once if its node, the leader, dies before it answers", async () => {
+  test("the console's SQL editor runs a write exactly once if the leader dies before it responds", async () => {
     const cluster = await startCluster(["bun", "bun", "bun"]);
     const leader = await cluster.leader();
     await rowsOf(leader.url, "CREATE TABLE done (what)");
@@ -189,7 +196,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     expect(await rowsOf((await cluster.leader()).url, "SELECT * FROM done")).toEqual([["once"]]);
   });
 
-  test("saves edits once if a lone node starts again before it has answered the commit", async () => {
+  test("the console saves edits exactly once if a single node restarts before it acknowledges the commit", async () => {
     const cluster = await startCluster(["bun"]);
     const node = cluster.node(1);
     const tab = await edit(cluster, node.url);
@@ -208,7 +215,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     expect(await rowsOf(node.url, "SELECT * FROM done")).toEqual([[7.5], ["Blue"]]);
   });
 
-  test.runIf(isFullTier)("leaves a node that hangs, and saves edits through another one", async () => {
+  test.runIf(isFullTier)("the console fails over from a hung node, and saves edits through another node", async () => {
     const cluster = await startCluster(["bun", "bun", "bun"]);
     const leader = await cluster.leader();
     const tab = await edit(cluster, leader.url);

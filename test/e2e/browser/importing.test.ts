@@ -20,7 +20,9 @@ describe.skipIf(!hasChromium)("the import dialog", () => {
     await tab.shows(".notice, .fault", /^Imported/);
   }
 
-  test("unpacks a gzipped table, and renames and leaves out its columns", { tags: "gate" }, async () => {
+  test("the import dialog decompresses a gzipped CSV file, and can rename and omit its columns", {
+    tags: "gate",
+  }, async () => {
     const tab = await drop("Orders.csv.gz", gzipSync("Item,Note,Qty\ntea,x,2\nmilk,y,3\n"));
     await tab.page.getByLabel("Import Note").uncheck();
     await tab.page.getByLabel("Name of Qty").fill("item");
@@ -39,16 +41,16 @@ describe.skipIf(!hasChromium)("the import dialog", () => {
     ["a.ndjson.gz", '{"n":1}\n', "dialog", "CREATE TABLE a "],
     ["a.sql.gz", "CREATE TABLE a (n);", ".proposal", "If it holds SQL, that is run."],
     ["backup.gz", "SQLite format 3\0", ".proposal", "replaces the whole database"],
-  ])("tells a table from a backup: %s", async (name, content, where, text) => {
+  ])("the console detects whether the dropped file %s is a table or a backup", async (name, content, where, text) => {
     await (await drop(name, gzipSync(content))).shows(where, text);
   });
 
-  test("refuses a gzipped file that is cut off", async () => {
+  test("the import dialog rejects a truncated gzip file", async () => {
     const tab = await drop("a.csv.gz", gzipSync("n,m\n1,2\n").subarray(0, -6));
     await tab.shows("dialog .fault", "damaged or incomplete");
   });
 
-  test("shows the first lines of a file that it can't read, and takes the chosen header row", async () => {
+  test("the import dialog previews a file that it can't parse, and uses the header row that the user selects", async () => {
     const tab = await drop("bank.csv", 'Account,"Main\n\nDate,Text,Amount\n2026-01-05,Rent,-900\n');
     await tab.shows("dialog .fault", "never closed");
     await tab.page.getByRole("radio", { name: "3 Date,Text,Amount" }).check();
@@ -58,7 +60,7 @@ describe.skipIf(!hasChromium)("the import dialog", () => {
     expect(await sql("SELECT Date, Text, Amount FROM bank")).toEqual([["2026-01-05", "Rent", -900]]);
   });
 
-  test("takes the console's own JSON export", async () => {
+  test("the import dialog imports the console's own JSON export", async () => {
     await sql(...music);
     const tab = await open(at("query"));
     await tab.run("SELECT * FROM track");
@@ -67,7 +69,7 @@ describe.skipIf(!hasChromium)("the import dialog", () => {
     expect(await sql("SELECT * FROM copy")).toEqual(await sql("SELECT * FROM track"));
   });
 
-  test("imports a lossless export with every value and type unchanged", async () => {
+  test("importing the console's lossless CSV export preserves every value and type", async () => {
     await sql("CREATE TABLE t (id INTEGER PRIMARY KEY, v)");
     await sql("INSERT INTO t (v) VALUES ('=1'), (''), (NULL), ('12'), (12), (2.0), (x'00ff'), ('31.01.2026')");
     const tab = await open(at("data/t"));
@@ -77,7 +79,7 @@ describe.skipIf(!hasChromium)("the import dialog", () => {
     expect(await sql("SELECT quote(v) FROM t_lossless")).toEqual(await sql("SELECT quote(v) FROM t"));
   });
 
-  test("skips a typed number of lines, and shows warnings before it imports", async () => {
+  test("the import dialog skips the given number of lines, and shows warnings before it imports", async () => {
     const tab = await drop("list.csv", "a,b\nc,d\nday,n\n31.01.2026,2\n");
     await tab.page.getByLabel("Skip lines").fill("2");
     await tab.shows(".warnings", /day .*31\.01\.2026/);
@@ -85,7 +87,7 @@ describe.skipIf(!hasChromium)("the import dialog", () => {
     expect(await sql("SELECT day, n FROM list")).toEqual([["2026-01-31", 2]]);
   });
 
-  test("maps columns to those of an existing table", async () => {
+  test("the import dialog maps a file's columns to the columns of an existing table", async () => {
     await sql(...music);
     const tab = await drop("new.csv", "Song,PRICE,Shop\nBlue,2.5,x\nRed,free,y\n");
     await tab.page.getByLabel("New table").fill("track");

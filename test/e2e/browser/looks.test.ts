@@ -29,7 +29,7 @@ const cluster = {
   ],
 };
 
-/** Leads through all views, and calls `look` in each. */
+/** Visits all views, and calls `look` in each. */
 async function tour(tab: Tab, { at, sql }: Database, look: (view: string) => Promise<void>): Promise<void> {
   await tab.page.route("**/cluster", (route) => route.fulfill({ json: cluster }));
   const following = tab.page.waitForResponse("**/db/changes?*");
@@ -101,13 +101,13 @@ async function tour(tab: Tab, { at, sql }: Database, look: (view: string) => Pro
   await look("no-majority");
 }
 
-/** Gives times and durations fixed texts, and hides the line that grows with time. */
+/** Replaces times and durations with fixed strings, and hides the line that grows with time. */
 const stopClock = `for (const line of document.querySelectorAll(".rate svg > *")) line.style.display = "none";
 for (const element of document.querySelectorAll("time, .count")) {
   for (const text of element.childNodes) if (text.data) text.data = text.data.replace(/^\\d\\d:.*/, "09:41:00").replace(/ in .*s$/, " in 4 ms");
 }`;
 
-describe.skipIf(!hasChromium)("all views", () => {
+describe.skipIf(!hasChromium)("the console's views", () => {
   const open = sharedBrowser();
   const database = sharedDatabase();
   const screens = [
@@ -118,7 +118,7 @@ describe.skipIf(!hasChromium)("all views", () => {
   ] as const;
 
   test.each(isFullTier ? screens : [screens[0], screens[3]])(
-    "satisfy axe and fit the screen: $name",
+    "every console view passes the axe accessibility checks and fits the screen ($name)",
     async ({ name, options }) => {
       const tab = await open("about:blank", { ...options, reducedMotion: "reduce" });
       const hashes: string[] = [];

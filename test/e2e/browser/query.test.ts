@@ -10,8 +10,10 @@ describe.skipIf(!hasChromium)("the console", () => {
   const open = sharedBrowser();
   const { at, sql } = sharedDatabase();
 
-  describe("in Query", () => {
-    test("shows that a query runs, stops it, and lets no slow answer cover a newer one", { tags: "gate" }, async () => {
+  describe("in the Query view", () => {
+    test("the SQL editor can stop a running query, and a slow response never replaces a newer result", {
+      tags: "gate",
+    }, async () => {
       const tab = await open(at("query"));
       await tab.run(endless);
       await tab.shows(".count", "Running…");
@@ -37,7 +39,7 @@ describe.skipIf(!hasChromium)("the console", () => {
       expect(await tab.row(1)).toEqual(["fast"]);
     });
 
-    test("runs a rewritten query for Live and for Chart, but never a write", async () => {
+    test("the Live and Chart buttons run the edited query, but never run a write", async () => {
       await sql(...music);
       const tab = await open(at("query?sql=SELECT+*+FROM+track"));
       const rewrite = (text: string): Promise<void> => tab.run(text, "End");
@@ -57,7 +59,7 @@ describe.skipIf(!hasChromium)("the console", () => {
       expect(await sql("SELECT id FROM artist")).toEqual([[2], [3]]);
     });
 
-    test("completes names, runs the statement at the cursor, and shows each of several results", async () => {
+    test("the SQL editor completes names, runs the statement at the cursor, and shows each result of a script", async () => {
       await sql(...music);
       const tab = await open(at("query"));
       await tab.shows(".tables", "track");
@@ -86,7 +88,7 @@ describe.skipIf(!hasChromium)("the console", () => {
       expect(await sql("SELECT count(*) FROM artist")).toEqual([[3]]);
     });
 
-    test("asks with the number of rows before it deletes, and never writes for an address", async () => {
+    test("the SQL editor confirms a DELETE with its row count, and never runs a write from the URL unprompted", async () => {
       await sql(...music);
       const tab = await open(at(`query?sql=${encodeURIComponent("DELETE FROM track WHERE price < 5")}`));
       await tab.shows(".cm-content", "DELETE FROM track");
@@ -108,7 +110,7 @@ describe.skipIf(!hasChromium)("the console", () => {
       ]);
     });
 
-    test("rolls a rehearsal back whose answer comes too late", async () => {
+    test("the SQL editor rolls back the dry run of a DELETE when its response times out", async () => {
       await sql(...music);
       const tab = await open(at("query"));
       tab.expected.push(/status of 409.*rollback/);
@@ -122,7 +124,7 @@ describe.skipIf(!hasChromium)("the console", () => {
       await expect.poll(() => rollbacks).toContain(200);
     });
 
-    test("lets no query break off a write unnoticed", async () => {
+    test("the SQL editor refuses to start a query while a write is still running", async () => {
       await sql(...music);
       const tab = await open(at("query"));
       const { promise: released, resolve: release } = Promise.withResolvers<void>();
@@ -136,7 +138,7 @@ describe.skipIf(!hasChromium)("the console", () => {
       await tab.shows(".count", "1 row added");
     });
 
-    test("keeps a query with its chart under a name", async () => {
+    test("the SQL editor saves a named query together with its chart", async () => {
       const tab = await open(at(`query?chart&sql=${encodeURIComponent("SELECT 'tea', 3")}`));
       await tab.button("Name this query").click();
       await tab.press(..."Teas", "Enter");
@@ -148,7 +150,7 @@ describe.skipIf(!hasChromium)("the console", () => {
       await tab.shows(".bars", "tea 3");
     });
 
-    test("gets 10,000 of 100,000 rows, and exports all", async () => {
+    test("the SQL editor fetches the first 10,000 of 100,000 rows, and exports all of them", async () => {
       const tab = await open(at("query"));
       const answer = tab.page.waitForResponse((response) => response.request().postData()?.includes("100000") ?? false);
       await tab.run(`${numbers(100_000)} SELECT i, i + 9007199254740992 AS big FROM n`);
@@ -159,7 +161,7 @@ describe.skipIf(!hasChromium)("the console", () => {
   });
 
   describe("with a file", () => {
-    test("imports a large Excel sheet, and adds rows to its table, all or none", async () => {
+    test("the console imports a large Excel sheet, and appends a file to an existing table atomically", async () => {
       const tab = await open(at());
       await tab.button("Open the shop").waitFor();
       await tab.drop("stock.xlsx", workbook(8000));
@@ -185,7 +187,7 @@ describe.skipIf(!hasChromium)("the console", () => {
       await tab.shows("dialog .fault", "The quote in line 2 is never closed.");
     });
 
-    test("downloads a backup, and asks before it restores one", async () => {
+    test("the console downloads a backup, and asks for confirmation before it restores one", async () => {
       await sql(...music);
       const tab = await open(at("cluster"));
       const backup = await tab.download(tab.link("Download"));

@@ -10,7 +10,7 @@ export const telephone = { viewport: { width: 390, height: 844 }, hasTouch: true
 /** The browser's own message about a node that is gone. */
 export const connectionLost = /^Failed to load resource: net::ERR_|status of (?:409|503)/;
 
-/** Limit that only ends what hangs. */
+/** A generous timeout that only catches hangs. */
 const timeoutMs = Number(process.env.QUOLITE_BROWSER_TIMEOUT_MS ?? 60_000);
 
 export class Tab {
@@ -31,17 +31,17 @@ export class Tab {
     return this.page.getByRole("link", { name, exact: true });
   }
 
-  /** Returns a cell. Rows and columns count from 1, and the heads don't count. */
+  /** Returns a cell. Rows and columns count from 1, excluding the headers. */
   cell(row: number, column: number): Locator {
     return this.page.locator(`[aria-rowindex="${row + 1}"] > [aria-colindex="${column}"]`);
   }
 
-  /** Returns the texts of a row's visible cells. */
+  /** Returns the text of a row's visible cells. */
   row(row: number): Promise<readonly string[]> {
     return this.page.locator(`[aria-rowindex="${row + 1}"] > [aria-colindex]`).allTextContents();
   }
 
-  /** Waits until the text of the elements fits. */
+  /** Waits until the text of the elements matches. */
   async shows(where: string | Locator, text: string | RegExp): Promise<void> {
     const found = typeof where === "string" ? this.page.locator(where) : where;
     await expect.poll(async () => (await found.allTextContents()).join("\n"), { timeout: timeoutMs }).toMatch(text);
@@ -81,13 +81,13 @@ export class Tab {
     for (const type of ["dragover", "drop"]) await this.page.dispatchEvent("main", type, { dataTransfer });
   }
 
-  /** Clicks, and returns the file that the page hands over. */
+  /** Clicks, and returns the file that the page downloads. */
   async download(control: Locator): Promise<Buffer> {
     const [download] = await Promise.all([this.page.waitForEvent("download"), control.click()]);
     return readFileSync(await download.path());
   }
 
-  /** Returns what axe finds wrong for screen readers, keys and weak eyes. */
+  /** Returns the accessibility violations that axe finds. */
   async violations(): Promise<unknown> {
     if (!(await this.page.evaluate("'axe' in window"))) await this.page.evaluate(axe.source);
     return this.page.evaluate(`axe.run({ resultTypes: ["violations"], preload: false }).then(({ violations }) =>

@@ -17,7 +17,7 @@ const orms = [
 ];
 
 test.for(orms)(
-  "$name runs over its adapter, and has its types",
+  "the $name adapter works with the real ORM, and its types compile",
   { tags: "gate" },
   async ({ name, packages }, { skip }) => {
     const home = await application(packages, "links").catch((error) =>

@@ -1,4 +1,4 @@
-/** Folders of applications that have the packed package, and others from npm. */
+/** Application directories with the packed quolite package and other packages from npm. */
 import { createHash } from "node:crypto";
 import { cpSync, mkdtempSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +8,7 @@ import { cachedFolder } from "../../support/package-cache.ts";
 import { npmInstall } from "./packages.ts";
 
 /**
- * Returns a new folder, which the caller deletes. It has quolite, and these packages from the cache. Bundlers need copies, because they
+ * Returns a new directory, which the caller deletes. It has quolite, and these packages from the cache. Bundlers need copies, because they
  * follow no links out of a project.
  */
 export async function application(packages: readonly string[], how: "links" | "copies"): Promise<string> {

@@ -57,33 +57,37 @@ async function withToken(client: string, leaderUrl: string, command: readonly st
 const keyed = ["-cluster-key", keyFile, "-auth", join(import.meta.dirname, "../../fixtures/public-status.json")];
 const logins = isFullTier ? ["no login", "a token"] : ["no login"];
 
-describe.each(logins)("published clients with %s, on three nodes of which one dies", (login) => {
+describe.each(logins)("published clients with %s, on three nodes", (login) => {
   const hasToken = login === "a token";
   const shared = sharedCluster(threeNodes, [...patient, ...(hasToken ? keyed : [])]);
   const tried = clients.filter(({ name }) => !hasToken || /rqlite|^@libsql\/client/.test(name));
 
-  test.for(tried)("$name over $scheme", { tags: "gate", timeout: 3 * limitMs }, async (client, { skip }) => {
-    let folder = "";
-    try {
-      folder = await broughtPackage(client);
-    } catch (error) {
-      const [command, ...why] = messageOf(error).split("\n");
-      const reason = `${client.name} can't be had here: ${[command, ...why.slice(0, 3)].join("; ")}`;
-      console.warn(reason);
-      skip(reason);
-    }
-    const { cluster } = shared;
-    const leader = await cluster.leader();
-    const urls = [leader, ...(await cluster.followers())].map(({ url }) => url.replace(/^http:/, client.scheme));
-    const plain = [...client.command(folder), ...urls];
-    const command = hasToken ? await withToken(client.name, leader.url, plain) : plain;
-    let death = Promise.resolve();
-    const { code, errors, lines } = await runProgram(command, (line) => {
-      if (line === "half") death = leader.kill();
-    });
-    await death;
-    expect(code, errors).toBe(0);
-    expect(lines).toEqual(["half", "done"]);
-    await leader.start();
-  });
+  test.for(tried)(
+    "the client $name keeps working over $scheme when the leader is killed",
+    { tags: "gate", timeout: 3 * limitMs },
+    async (client, { skip }) => {
+      let folder = "";
+      try {
+        folder = await broughtPackage(client);
+      } catch (error) {
+        const [command, ...why] = messageOf(error).split("\n");
+        const reason = `${client.name} can't be had here: ${[command, ...why.slice(0, 3)].join("; ")}`;
+        console.warn(reason);
+        skip(reason);
+      }
+      const { cluster } = shared;
+      const leader = await cluster.leader();
+      const urls = [leader, ...(await cluster.followers())].map(({ url }) => url.replace(/^http:/, client.scheme));
+      const plain = [...client.command(folder), ...urls];
+      const command = hasToken ? await withToken(client.name, leader.url, plain) : plain;
+      let death = Promise.resolve();
+      const { code, errors, lines } = await runProgram(command, (line) => {
+        if (line === "half") death = leader.kill();
+      });
+      await death;
+      expect(code, errors).toBe(0);
+      expect(lines).toEqual(["half", "done"]);
+      await leader.start();
+    },
+  );
 });

@@ -93,38 +93,44 @@ test.for([
   ["drizzle", "node", ["drizzle-orm@0.45.4"]],
   ["kysely", "node", ["kysely@0.29.10"]],
   ["prisma", "node", ["@prisma/client@7.10.1", "prisma@7.10.1"]],
-] as const)("a %s program on %s", async ([kind, runtime, packages], { skip }) => {
-  const home =
-    kind === "plain"
-      ? installed(packageFolder)
-      : await application(packages, "links").catch((error) => skip(messageOf(error)));
-  onTestFinished(() => rmSync(home, { recursive: true, force: true }));
-  cpSync(join(import.meta.dirname, "adapters"), home, { recursive: true });
-  const env = { ...process.env, CHECKPOINT_DISABLE: "1", PRISMA_SCHEMA_ENGINE_BINARY: process.execPath };
-  if (kind === "prisma")
-    await run(process.execPath, ["node_modules/prisma/build/index.js", "generate"], { cwd: home, env });
-  await expectUnnoticed(async (urls, end) => {
-    const running = start([...commandFor(runtime, "writers.mjs", home), kind, urls.join()]);
-    void end.then(() => running.child.stdin?.end());
-    return Number((await running).stdout);
-  });
-});
+] as const)(
+  "a %s client program on %s writes each row exactly once while its node is killed or paused",
+  async ([kind, runtime, packages], { skip }) => {
+    const home =
+      kind === "plain"
+        ? installed(packageFolder)
+        : await application(packages, "links").catch((error) => skip(messageOf(error)));
+    onTestFinished(() => rmSync(home, { recursive: true, force: true }));
+    cpSync(join(import.meta.dirname, "adapters"), home, { recursive: true });
+    const env = { ...process.env, CHECKPOINT_DISABLE: "1", PRISMA_SCHEMA_ENGINE_BINARY: process.execPath };
+    if (kind === "prisma")
+      await run(process.execPath, ["node_modules/prisma/build/index.js", "generate"], { cwd: home, env });
+    await expectUnnoticed(async (urls, end) => {
+      const running = start([...commandFor(runtime, "writers.mjs", home), kind, urls.join()]);
+      void end.then(() => running.child.stdin?.end());
+      return Number((await running).stdout);
+    });
+  },
+);
 
-test.skipIf(!hasChromium)("a page in Chromium", async () => {
-  const browser = await launchChromium();
-  onTestFinished(() => browser.close());
-  const client = `data:text/javascript;base64,${readFileSync(join(packageFolder, "client.js"), "base64")}`;
-  await expectUnnoticed(async (urls, end) => {
-    const page = await browser.newPage({ bypassCSP: true });
-    await page.goto(`${urls[1]}/readyz`);
-    await page.evaluate(
-      `import("${client}").then(async ({ open }) => { globalThis.db = await open({ url: "${urls}" }); })`,
-    );
-    return writers(end, (n) => page.evaluate(`db.execute("${insert(n)}")`));
-  });
-});
+test.skipIf(!hasChromium)(
+  "the client in Chromium writes each row exactly once while its node is killed or paused",
+  async () => {
+    const browser = await launchChromium();
+    onTestFinished(() => browser.close());
+    const client = `data:text/javascript;base64,${readFileSync(join(packageFolder, "client.js"), "base64")}`;
+    await expectUnnoticed(async (urls, end) => {
+      const page = await browser.newPage({ bypassCSP: true });
+      await page.goto(`${urls[1]}/readyz`);
+      await page.evaluate(
+        `import("${client}").then(async ({ open }) => { globalThis.db = await open({ url: "${urls}" }); })`,
+      );
+      return writers(end, (n) => page.evaluate(`db.execute("${insert(n)}")`));
+    });
+  },
+);
 
-test("the shell", () =>
+test("the SQL shell writes each row exactly once while its node is killed or paused", () =>
   expectUnnoticed(async (urls, end) => {
     const [first, ...others] = urls.map((url) => new URL(url));
     const hosts = ["-H", "127.0.0.1", "-p", `${first?.port}`, "-a", others.map(({ host }) => host).join()];
@@ -162,21 +168,23 @@ async function haproxy(urls: readonly string[], retries: readonly string[]): Pro
 test.skipIf(spawnSync("haproxy", ["-v"]).status !== 0).for([
   ["curl --retry", ["--retry", "30", "--retry-delay", "1", "--retry-all-errors"], ["retries 0"]],
   ["a retrying HAProxy", [], ["retries 30", "retry-on all-retryable-errors", "option redispatch 1"]],
-] as const)("%s", ([, flags, retries]) =>
-  expectUnnoticed(async (urls, end) => {
-    const url = await haproxy(urls, retries);
-    return writers(end, async (n) => {
-      const headers = ["-H", `Idempotency-Key: ${randomUUID()}`, "-H", "Content-Type: application/json"];
-      const { stdout } = await run("curl", ["-fsS", ...flags, ...headers, url, "-d", JSON.stringify([insert(n)])]);
-      expect(stdout).toContain('"rows_affected":1');
-    });
-  }),
+] as const)(
+  "with idempotency keys, %s writes each row exactly once while a node is killed or paused",
+  ([, flags, retries]) =>
+    expectUnnoticed(async (urls, end) => {
+      const url = await haproxy(urls, retries);
+      return writers(end, async (n) => {
+        const headers = ["-H", `Idempotency-Key: ${randomUUID()}`, "-H", "Content-Type: application/json"];
+        const { stdout } = await run("curl", ["-fsS", ...flags, ...headers, url, "-d", JSON.stringify([insert(n)])]);
+        expect(stdout).toContain('"rows_affected":1');
+      });
+    }),
 );
 
-describe("a rolling upgrade from 0.1.0, which has no keys", () => {
+describe("a rolling upgrade from 0.1.0, which has no idempotency keys", () => {
   const oldRelease = releaseCheckout("0.1.0");
 
-  test("doubles no write and loses none, even if nodes are killed", async (context) => {
+  test("a rolling upgrade from 0.1.0 neither duplicates nor loses a client's write, even if nodes are killed", async (context) => {
     const cluster = await idleCluster(["node", "node", "node"], patient);
     for (const node of cluster.nodes) node.checkout = await oldRelease(context);
     await cluster.formUp();

@@ -28,9 +28,12 @@ function recipeOf(heading: string): { readonly path: string; readonly code: stri
   return { path, code };
 }
 
-test.for(page.match(/(?<=^## ).*/gm) ?? [])("the recipe for %s has ten lines at most", (heading) => {
-  expect(recipeOf(heading).code.trimEnd().split("\n").length).toBeLessThan(10);
-});
+test.for(page.match(/(?<=^## ).*/gm) ?? [])(
+  "the manual's recipe for %s has fewer than ten lines of code",
+  (heading) => {
+    expect(recipeOf(heading).code.trimEnd().split("\n").length).toBeLessThan(10);
+  },
+);
 
 /** A project with a recipe. Its commands are those of a shell. */
 class Project {
@@ -132,37 +135,40 @@ export default { plugins: [sveltekit({ adapter: adapter() })] };`,
   { heading: "Express", commands: ["node --watch server.js", `${bundle} --packages=external`, "node out.mjs"] },
 ];
 
-describe.runIf(isFullTier)("recipes", { timeout: 900_000 }, () => {
+describe.runIf(isFullTier)("the framework recipes of the manual", { timeout: 900_000 }, () => {
   let home = "";
   beforeAll(async () => {
     home = await application(packages, "copies");
     return () => rmSync(home, { recursive: true, force: true });
   }, 1_200_000);
 
-  test.for(servers)("$heading: $commands.0", async ({ heading, files = {}, lastLine, commands }) => {
-    const port = await freePort();
-    const project = new Project(home, heading, files, { PORT: String(port) });
-    if (lastLine !== undefined) project.edit(/^serve\(.*/m, lastLine);
-    let last = 0;
-    /** Expects a page with this word, and all visits before it. */
-    const expectPage = async (word: string): Promise<void> => {
-      const load = async (): Promise<string> => (await fetch(`http://127.0.0.1:${port}/`)).text();
-      await expect.poll(load, patience).toContain(`${word}: `);
-      const count = Number(new RegExp(`${word}: (\\d+)`).exec(await load())?.[1]);
-      expect(count).toBeGreaterThan(last + 1);
-      last = count;
-    };
-    const [develop, build, start] = commands;
-    await project.beside(develop, async () => {
-      await expectPage("Visits");
-      project.edit("Visits", "Guests", ...Object.keys(files).slice(0, 1));
-      await expectPage("Guests");
-    });
-    await project.run(build);
-    await project.beside(start, () => expectPage("Guests"));
-  });
+  test.for(servers)(
+    "the $heading recipe keeps its data across a reload under $commands.0, and in a production build",
+    async ({ heading, files = {}, lastLine, commands }) => {
+      const port = await freePort();
+      const project = new Project(home, heading, files, { PORT: String(port) });
+      if (lastLine !== undefined) project.edit(/^serve\(.*/m, lastLine);
+      let last = 0;
+      /** Expects a page with this word, and all visits before it. */
+      const expectPage = async (word: string): Promise<void> => {
+        const load = async (): Promise<string> => (await fetch(`http://127.0.0.1:${port}/`)).text();
+        await expect.poll(load, patience).toContain(`${word}: `);
+        const count = Number(new RegExp(`${word}: (\\d+)`).exec(await load())?.[1]);
+        expect(count).toBeGreaterThan(last + 1);
+        last = count;
+      };
+      const [develop, build, start] = commands;
+      await project.beside(develop, async () => {
+        await expectPage("Visits");
+        project.edit("Visits", "Guests", ...Object.keys(files).slice(0, 1));
+        await expectPage("Guests");
+      });
+      await project.run(build);
+      await project.beside(start, () => expectPage("Guests"));
+    },
+  );
 
-  test("Vite, in the browser", async () => {
+  test("the Vite recipe shows live query results in a browser, in development and in a production build", async () => {
     const [port, httpAddr] = [await freePort(), `127.0.0.1:${await freePort()}`];
     const origin = `http://127.0.0.1:${port}`;
     const db = await open({ memory: true, httpAddr, httpAllowOrigin: origin, schema: "CREATE TABLE visit(id)" });
@@ -191,7 +197,7 @@ describe.runIf(isFullTier)("recipes", { timeout: 900_000 }, () => {
     });
   });
 
-  test("Vitest", async () => {
+  test("the Vitest recipe passes in watch mode and in a single run", async () => {
     const project = new Project(home, "Vitest", { "schema.sql": "CREATE TABLE visit(id INTEGER PRIMARY KEY);" }, {});
     const passes = (): number => project.output.match(/Tests +1 passed/g)?.length ?? 0;
     await project.beside("vitest --watch", async () => {

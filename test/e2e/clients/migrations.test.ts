@@ -20,7 +20,7 @@ const migrations = [`${author}\n${book}`, "ALTER TABLE author ADD email TEXT;"];
 
 interface Tool {
   readonly name: string;
-  /** Returns a folder with the program in `bin`, or with `node_modules`. */
+  /** Returns a directory with the program in `bin`, or with `node_modules`. */
   readonly install: () => Promise<string>;
   /** The path and content of the file for step 0, which creates the tables, or step 1, which adds `email`. */
   readonly file: (step: number) => readonly [string, string];
@@ -82,42 +82,50 @@ async function startNode(): Promise<{ readonly url: string; readonly db: Databas
   return { url, db };
 }
 
-test.for(tools)("$name creates and changes a schema, and keeps its rows", slow, async (tool, { skip }) => {
-  const folder = await tool.install().catch((error) => skip(String(error)));
-  const { url, db } = await startNode();
-  const home = workspace();
-  mkdirSync(join(home, "migrations"));
-  symlinkSync(join(folder, "node_modules"), join(home, "node_modules"));
-  const line = page.split("\n").find((text) => text.endsWith(`# ${tool.name}`)) ?? "false";
-  const command = line.replace("localhost:4001", new URL(url).host).replace("schema apply", "$& --auto-approve");
-  const env = {
-    PATH: `${folder}/bin:${process.env.PATH}`,
-    ATLAS_NO_UPDATE_NOTIFIER: "true",
-    ATLAS_NO_ANON_TELEMETRY: "true",
-    npm_config_update_notifier: "false",
-  };
-  const migrate = (step: number): Promise<void> => {
-    const [path, text] = tool.file(step);
-    writeFileSync(join(home, path), text);
-    return run(["sh", "-c", command], env, home);
-  };
-
-  await migrate(0);
-  await db.exec(rows);
-  await migrate(1);
-  await migrate(1);
-  expect(await db.query("SELECT * FROM author, book")).toEqual([{ id: 1, name: "Ada", email: null, author: 1 }]);
-});
-
-test.for(rebuildingTools)("$name treats child rows as the page says", slow, async (tool, { skip }) => {
-  const folder = await broughtPackage(tool).catch((error) => skip(String(error)));
-  const booksAfter = async (...statements: readonly string[]): Promise<unknown> => {
+test.for(tools)(
+  "the migration tool $name creates and alters a schema without losing rows",
+  slow,
+  async (tool, { skip }) => {
+    const folder = await tool.install().catch((error) => skip(String(error)));
     const { url, db } = await startNode();
-    await db.exec(author + book + rows);
-    await run([...tool.command(folder), url.replace("http:", tool.scheme), ...statements]);
-    await expect(db.execute("UPDATE author SET name = NULL")).rejects.toThrow("NOT NULL");
-    return db.query("SELECT * FROM book");
-  };
-  expect(await booksAfter()).toEqual(tool.name.startsWith("alembic") ? [] : [{ author: 1 }]);
-  expect(await booksAfter("PRAGMA foreign_keys=OFF")).toEqual([{ author: 1 }]);
-});
+    const home = workspace();
+    mkdirSync(join(home, "migrations"));
+    symlinkSync(join(folder, "node_modules"), join(home, "node_modules"));
+    const line = page.split("\n").find((text) => text.endsWith(`# ${tool.name}`)) ?? "false";
+    const command = line.replace("localhost:4001", new URL(url).host).replace("schema apply", "$& --auto-approve");
+    const env = {
+      PATH: `${folder}/bin:${process.env.PATH}`,
+      ATLAS_NO_UPDATE_NOTIFIER: "true",
+      ATLAS_NO_ANON_TELEMETRY: "true",
+      npm_config_update_notifier: "false",
+    };
+    const migrate = (step: number): Promise<void> => {
+      const [path, text] = tool.file(step);
+      writeFileSync(join(home, path), text);
+      return run(["sh", "-c", command], env, home);
+    };
+
+    await migrate(0);
+    await db.exec(rows);
+    await migrate(1);
+    await migrate(1);
+    expect(await db.query("SELECT * FROM author, book")).toEqual([{ id: 1, name: "Ada", email: null, author: 1 }]);
+  },
+);
+
+test.for(rebuildingTools)(
+  "a table rebuild by $name keeps or deletes child rows as docs/schema-tools.md describes",
+  slow,
+  async (tool, { skip }) => {
+    const folder = await broughtPackage(tool).catch((error) => skip(String(error)));
+    const booksAfter = async (...statements: readonly string[]): Promise<unknown> => {
+      const { url, db } = await startNode();
+      await db.exec(author + book + rows);
+      await run([...tool.command(folder), url.replace("http:", tool.scheme), ...statements]);
+      await expect(db.execute("UPDATE author SET name = NULL")).rejects.toThrow("NOT NULL");
+      return db.query("SELECT * FROM book");
+    };
+    expect(await booksAfter()).toEqual(tool.name.startsWith("alembic") ? [] : [{ author: 1 }]);
+    expect(await booksAfter("PRAGMA foreign_keys=OFF")).toEqual([{ author: 1 }]);
+  },
+);

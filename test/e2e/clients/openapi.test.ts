@@ -31,7 +31,7 @@ async function projectWith(packages: readonly string[], skip: TestContext["skip"
 }
 
 test.for(runtimesFor("deno"))(
-  "the description from %s is valid OpenAPI 3.1",
+  "/openapi.json from a node on %s is valid OpenAPI 3.1",
   { tags: "gate" },
   async (runtime, { skip }) => {
     const { folder, node } = await projectWith(validator, skip);
@@ -44,7 +44,9 @@ test.for(runtimesFor("deno"))(
   },
 );
 
-test("a generated client passes the type checker and runs the README's example", { tags: "gate" }, async ({ skip }) => {
+test("a client generated from /openapi.json passes the type checker and runs the README's example", {
+  tags: "gate",
+}, async ({ skip }) => {
   const { folder, node } = await projectWith(generator, skip);
   const { url } = await startNode("node");
   await node("node_modules/openapi-typescript/bin/cli.js", `${url}/openapi.json`, "-o", "quolite.d.ts");

@@ -1,6 +1,6 @@
 /**
  * Clients of rqlite and libSQL for these tests. quolite does not depend on them. A test downloads them once into the user's cache
- * folder, and is skipped if the toolchain or the registry is missing.
+ * directory, and is skipped if the toolchain or the registry is missing.
  */
 import { createHash } from "node:crypto";
 import { cpSync, readFileSync } from "node:fs";
@@ -14,9 +14,9 @@ export interface ClientPackage {
   readonly name: string;
   /** Changes with what `bring` installs. */
   readonly contents: string;
-  /** Installs the package into a folder. */
+  /** Installs the package into a directory. */
   readonly bring: (folder: string) => Promise<void>;
-  /** Returns the command for the program, given that folder. The nodes' URLs are appended. */
+  /** Returns the command for the program, given that directory. The nodes' URLs are appended. */
   readonly command: (folder: string) => readonly string[];
   /** Scheme of the URLs. */
   readonly scheme: "http:" | "ws:";
@@ -107,7 +107,7 @@ export const clientPackages: readonly ClientPackage[] = [
   },
 ];
 
-/** Returns the folder with the package. Throws the reason if it can't be installed. */
+/** Returns the directory with the package. Throws the reason if it can't be installed. */
 export function broughtPackage({ name, contents, bring }: ClientPackage): Promise<string> {
   const digest = createHash("sha256").update(contents);
   return cachedFolder(`${name}-${digest.digest("hex").slice(0, 8)}`, bring);

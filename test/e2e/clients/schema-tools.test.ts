@@ -39,34 +39,37 @@ test.for([
   ["Prisma", "acme"],
   ["MikroORM", null],
   ["MikroORM", "globex"],
-] as const)("%s updates the schema of %s beside tokens, keys and named databases", async ([tool, name], { skip }) => {
-  const home = await cachedFolder(packages.join(), (folder) => npmInstall(folder, packages, undefined, 280_000)).catch(
-    (error) => skip(`the tools can't be had here: ${messageOf(error)}`),
-  );
-  for (const file of ["prisma.config.mjs", "mikro-orm.mjs"])
-    cpSync(join(import.meta.dirname, "programs", file), join(home, file));
-  const { url } = await shared.cluster.follower();
-  const admin = await open({ url, auth: adminSecret });
-  onTestFinished(() => admin.close());
-  const label = `${tool}-${name}`.toLowerCase();
-  const tenant = await admin.databases.create(name ?? label);
-  const db = name === null ? admin : tenant;
-  const { secret } = await admin.tokens.create(label, { perms: ["query", "execute"], ...(name && { db: name }) });
-  await db.execute("DROP TABLE IF EXISTS author", { key: label });
-  const env = {
-    ...process.env,
-    URL: name === null ? url : `${url}/dev/${name}/`,
-    TOKEN: secret,
-    CHECKPOINT_DISABLE: "1",
-    PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
-  };
-  const update = async (...columns: readonly string[]) =>
-    (await promisify(execFile)(process.execPath, tools[tool](home, columns), { cwd: home, env })).stdout;
+] as const)(
+  "%s migrates a schema (named database: %s) without dropping quolite's internal tables",
+  async ([tool, name], { skip }) => {
+    const home = await cachedFolder(packages.join(), (folder) =>
+      npmInstall(folder, packages, undefined, 280_000),
+    ).catch((error) => skip(`the tools can't be had here: ${messageOf(error)}`));
+    for (const file of ["prisma.config.mjs", "mikro-orm.mjs"])
+      cpSync(join(import.meta.dirname, "programs", file), join(home, file));
+    const { url } = await shared.cluster.follower();
+    const admin = await open({ url, auth: adminSecret });
+    onTestFinished(() => admin.close());
+    const label = `${tool}-${name}`.toLowerCase();
+    const tenant = await admin.databases.create(name ?? label);
+    const db = name === null ? admin : tenant;
+    const { secret } = await admin.tokens.create(label, { perms: ["query", "execute"], ...(name && { db: name }) });
+    await db.execute("DROP TABLE IF EXISTS author", { key: label });
+    const env = {
+      ...process.env,
+      URL: name === null ? url : `${url}/dev/${name}/`,
+      TOKEN: secret,
+      CHECKPOINT_DISABLE: "1",
+      PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
+    };
+    const update = async (...columns: readonly string[]) =>
+      (await promisify(execFile)(process.execPath, tools[tool](home, columns), { cwd: home, env })).stdout;
 
-  await update("name");
-  await db.execute("INSERT INTO author(id, name) VALUES(1, 'Ada')");
-  await update("name", "email");
-  expect(await update("name", "email")).toContain(inSync[tool]);
-  expect(await db.query("SELECT * FROM author")).toEqual([{ id: 1, name: "Ada", email: null }]);
-  expect(await db.query("SELECT count(*) > 0 AS has FROM sqlite_requests")).toEqual([{ has: 1 }]);
-});
+    await update("name");
+    await db.execute("INSERT INTO author(id, name) VALUES(1, 'Ada')");
+    await update("name", "email");
+    expect(await update("name", "email")).toContain(inSync[tool]);
+    expect(await db.query("SELECT * FROM author")).toEqual([{ id: 1, name: "Ada", email: null }]);
+    expect(await db.query("SELECT count(*) > 0 AS has FROM sqlite_requests")).toEqual([{ has: 1 }]);
+  },
+);

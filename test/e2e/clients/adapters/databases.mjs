@@ -139,7 +139,7 @@ export async function checkFailovers(transactionOn) {
   const node = await open({ memory: true, schema: "CREATE TABLE counter(n); INSERT INTO counter VALUES(0)" });
   const interfere = () => node.execute("UPDATE counter SET n = n + 1");
   let losesCommit = false;
-  /** Answers a COMMIT as a new leader does, after another write has changed the counter. */
+  /** Responds to a COMMIT as a new leader does, after another write has changed the counter. */
   const fetch = async (url, init) => {
     if (!losesCommit || !String(init.body).includes("COMMIT")) return node.fetch(url, init);
     losesCommit = false;

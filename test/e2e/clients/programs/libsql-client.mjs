@@ -59,7 +59,7 @@ const addOne = async (transaction) => {
   const { rows } = await transaction.execute("SELECT age FROM libsql WHERE id = 1");
   await transaction.execute({ sql: "UPDATE libsql SET age = ? WHERE id = 1", args: [rows[0].age + 1] });
 };
-// Nobody's addition is lost.
+// No increment is lost.
 await Promise.all([first, second, third, second, third].map((client) => transact(client, addOne)));
 assert.equal((await first.execute("SELECT age FROM libsql WHERE id = 1")).rows[0].age, 25);
 const undone = await second.transaction("write");
