@@ -33,7 +33,7 @@ test("the commands of docs/api.md work", async () => {
   expect(results).toEqual([{ columns: ["name"], types: ["text"], values: [["fiona"]] }]);
 });
 
-test("the request with a key in docs/guarantees.md writes once", async () => {
+test("the request with an idempotency key in docs/guarantees.md writes only once when it is repeated", async () => {
   const { port } = await startNode("node");
   const sh = (command: string) =>
     execFileSync("sh", ["-ec", command.replace(":4001", `:${port}`)], { encoding: "utf8", stdio: "pipe" });

@@ -39,31 +39,35 @@ async function behindProxy({ url }: { url: string }) {
   return db;
 }
 
-describe("automatic keys", () => {
+describe("the client's automatic idempotency keys", () => {
   const shared = sharedCluster(["node", "bun", "deno"]);
   const count = async () => numberOf(await shared.cluster.leader(), "SELECT n FROM counter");
   afterEach(() => void vi.restoreAllMocks());
 
-  test("apply each write and import once behind a proxy that repeats them, and leave no table", gate, async () => {
-    const node = await shared.cluster.follower();
-    const db = await behindProxy(node);
-    await ask(node, "/databases/acme", { method: "POST" });
-    for (const [one, query] of [
-      [db, ""],
-      [db.database("acme"), "?db=acme"],
-    ] as const) {
-      await expect(one.execute("INSERT INTO counter VALUES(1)")).rejects.toThrow("no such table");
-      await one.exec("CREATE TABLE counter AS SELECT 0 AS n");
-      expect(await one.query(bump)).toEqual([{ n: 1 }]);
-      expect(await one.import("people", "name\nAda\n")).toMatchObject({ created: true, rows: 1 });
-      await (await one.lock("job")).release();
-      expect(await one.query("SELECT count(*) AS n FROM people")).toEqual([{ n: 1 }]);
-      const backup = await ask(node, `/db/backup${query}`);
-      expect(backup.text).toMatch(/^(?!.*sqlite_requests).*people/s);
-    }
-  });
+  test(
+    "automatic idempotency keys deduplicate writes and imports that a proxy repeats, and create no table",
+    gate,
+    async () => {
+      const node = await shared.cluster.follower();
+      const db = await behindProxy(node);
+      await ask(node, "/databases/acme", { method: "POST" });
+      for (const [one, query] of [
+        [db, ""],
+        [db.database("acme"), "?db=acme"],
+      ] as const) {
+        await expect(one.execute("INSERT INTO counter VALUES(1)")).rejects.toThrow("no such table");
+        await one.exec("CREATE TABLE counter AS SELECT 0 AS n");
+        expect(await one.query(bump)).toEqual([{ n: 1 }]);
+        expect(await one.import("people", "name\nAda\n")).toMatchObject({ created: true, rows: 1 });
+        await (await one.lock("job")).release();
+        expect(await one.query("SELECT count(*) AS n FROM people")).toEqual([{ n: 1 }]);
+        const backup = await ask(node, `/db/backup${query}`);
+        expect(backup.text).toMatch(/^(?!.*sqlite_requests).*people/s);
+      }
+    },
+  );
 
-  test("belong to one database", gate, async () => {
+  test("an automatic idempotency key is scoped to one database", gate, async () => {
     const [once, node] = [newKey(), await shared.cluster.follower()];
     for (const name of ["ab", "ba"]) await ask(node, `/databases/${name}`, { method: "POST" });
     const queries = ["", "?db=ab", "?db=ba"];
@@ -73,7 +77,7 @@ describe("automatic keys", () => {
     }
   });
 
-  test("follow their database through renames, and into later copies", gate, async () => {
+  test("automatic idempotency keys stay valid after their database is renamed or copied", gate, async () => {
     const { cluster } = shared;
     const [early, late, node] = [newKey(), newKey(), await cluster.follower()];
     await createCounter(node, "first");
@@ -93,7 +97,7 @@ describe("automatic keys", () => {
   test.each([
     ["a dropped database", "dropped"],
     ["a renamed database", "renamed"],
-  ])("are new to a database that reuses the name of %s", gate, async (_, name) => {
+  ])("automatic idempotency keys don't carry over to a database that reuses the name of %s", gate, async (_, name) => {
     const [once, node] = [newKey(), await shared.cluster.follower()];
     await createCounter(node, name);
     await send(node, once, bump, `?db=${name}`);
@@ -106,73 +110,89 @@ describe("automatic keys", () => {
     }
   });
 
-  test("follow their database through a swap of names, a checkpoint and a restart", gate, async () => {
-    const { cluster } = shared;
-    const [once, node] = [newKey(), await cluster.follower()];
-    for (const name of ["draft", "green"]) await createCounter(node, name);
-    await send(node, once, bump, "?db=draft");
-    await rename(node, "draft", "blue");
-    await rename(node, "blue", "spare");
-    await rename(node, "green", "blue");
-    await rename(node, "spare", "green");
-    await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?db=green&level=none")).toBe(1);
-    await ask(node, "/snapshot", { method: "POST" });
-    await node.kill();
-    await node.start();
-    await handOver(cluster, node);
-    for (const query of ["?db=green", "?db=blue"]) {
-      await send(node, once, bump, query);
-      expect(await numberOf(node, "SELECT n FROM counter", query)).toBe(1);
-    }
-  });
+  test(
+    "automatic idempotency keys stay with their database through a name swap, a checkpoint and a restart",
+    gate,
+    async () => {
+      const { cluster } = shared;
+      const [once, node] = [newKey(), await cluster.follower()];
+      for (const name of ["draft", "green"]) await createCounter(node, name);
+      await send(node, once, bump, "?db=draft");
+      await rename(node, "draft", "blue");
+      await rename(node, "blue", "spare");
+      await rename(node, "green", "blue");
+      await rename(node, "spare", "green");
+      await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?db=green&level=none")).toBe(1);
+      await ask(node, "/snapshot", { method: "POST" });
+      await node.kill();
+      await node.start();
+      await handOver(cluster, node);
+      for (const query of ["?db=green", "?db=blue"]) {
+        await send(node, once, bump, query);
+        expect(await numberOf(node, "SELECT n FROM counter", query)).toBe(1);
+      }
+    },
+  );
 
-  test.each([-86_400_000, 86_400_000])("work for a client whose clock is off by %i ms", gate, async (offsetMs) => {
-    const { now } = Date;
-    vi.spyOn(Date, "now").mockImplementation(() => now() + offsetMs);
-    const before = await count();
-    const db = await behindProxy(await shared.cluster.follower());
-    await Promise.all([db.execute(bump), db.execute(bump), db.execute(bump)]);
-    expect(await count()).toBe(before + 3);
-  });
+  test.each([-86_400_000, 86_400_000])(
+    "automatic idempotency keys work for a client whose clock is off by %i ms",
+    gate,
+    async (offsetMs) => {
+      const { now } = Date;
+      vi.spyOn(Date, "now").mockImplementation(() => now() + offsetMs);
+      const before = await count();
+      const db = await behindProxy(await shared.cluster.follower());
+      await Promise.all([db.execute(bump), db.execute(bump), db.execute(bump)]);
+      expect(await count()).toBe(before + 3);
+    },
+  );
 
-  test("outlast an election, a checkpoint and a restart of all nodes, also without changes", gate, async () => {
-    const { cluster } = shared;
-    const [changed, unchanged] = [newKey(), newKey()];
-    const late = `UPDATE counter SET n = -1 WHERE n = ${(await count()) + 2}`;
-    const node = await cluster.follower();
-    const sendBoth = async () => [await send(node, changed), await send(node, unchanged, late)];
-    const first = await sendBoth();
-    await write(node, bump);
-    const before = await count();
-    await handOver(cluster, node);
-    expect(await sendBoth()).toEqual(first);
-    const nodes = cluster.up;
-    for (const one of nodes) await ask(one, "/snapshot", { method: "POST" });
-    await Promise.all(nodes.map((one) => one.kill()));
-    await Promise.all(nodes.map((one) => one.start()));
-    await cluster.leader();
-    expect(await sendBoth()).toEqual(first);
-    expect(await send(node, changed, late)).toMatchObject({ status: 422 });
-    expect(await send(node, [changed[0], changed[1] - 1])).toMatchObject({ status: 409 });
-    expect(await count()).toBe(before);
-  });
+  test(
+    "automatic idempotency keys survive an election and a full restart, even for writes that changed nothing",
+    gate,
+    async () => {
+      const { cluster } = shared;
+      const [changed, unchanged] = [newKey(), newKey()];
+      const late = `UPDATE counter SET n = -1 WHERE n = ${(await count()) + 2}`;
+      const node = await cluster.follower();
+      const sendBoth = async () => [await send(node, changed), await send(node, unchanged, late)];
+      const first = await sendBoth();
+      await write(node, bump);
+      const before = await count();
+      await handOver(cluster, node);
+      expect(await sendBoth()).toEqual(first);
+      const nodes = cluster.up;
+      for (const one of nodes) await ask(one, "/snapshot", { method: "POST" });
+      await Promise.all(nodes.map((one) => one.kill()));
+      await Promise.all(nodes.map((one) => one.start()));
+      await cluster.leader();
+      expect(await sendBoth()).toEqual(first);
+      expect(await send(node, changed, late)).toMatchObject({ status: 422 });
+      expect(await send(node, [changed[0], changed[1] - 1])).toMatchObject({ status: 409 });
+      expect(await count()).toBe(before);
+    },
+  );
 
-  test("are refused, and never run twice, by a leader that has lost their receipts", gate, async () => {
-    const { cluster } = shared;
-    const [once, node] = [newKey(), await cluster.follower()];
-    await send(node, once);
-    const before = await count();
-    await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?level=none")).toBe(before);
-    await ask(node, "/snapshot", { method: "POST" });
-    await node.kill();
-    rmSync(join(node.folder, "receipts"));
-    await node.start();
-    await handOver(cluster, node);
-    expect(await send(node, once)).toMatchObject({ status: 409 });
-    const db = await behindProxy(node);
-    await db.execute(bump);
-    expect(await count()).toBe(before + 1);
-  });
+  test(
+    "a leader that has lost its receipts file rejects a retried write with 409 instead of running it twice",
+    gate,
+    async () => {
+      const { cluster } = shared;
+      const [once, node] = [newKey(), await cluster.follower()];
+      await send(node, once);
+      const before = await count();
+      await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?level=none")).toBe(before);
+      await ask(node, "/snapshot", { method: "POST" });
+      await node.kill();
+      rmSync(join(node.folder, "receipts"));
+      await node.start();
+      await handOver(cluster, node);
+      expect(await send(node, once)).toMatchObject({ status: 409 });
+      const db = await behindProxy(node);
+      await db.execute(bump);
+      expect(await count()).toBe(before + 1);
+    },
+  );
 });
 
 /** Returns a client whose next `bump` is sent twice by a proxy, with `between` in between. With `isLost`, the client gets no response to it. */
@@ -200,41 +220,49 @@ const backupOf = async ({ url }: MemberProcess, query = "") =>
   new Uint8Array(await (await fetch(`${url}/db/backup${query}`)).arrayBuffer());
 const unknown = { code: "OUTCOME_UNKNOWN", key: expect.any(String) };
 
-describe("a call of the client is applied once", () => {
-  test("if its second copy reaches a leader that has just installed a snapshot", gate, async () => {
-    const cluster = await startCluster(["node"], ["-raft-snap", "1"]);
-    const first = cluster.node(1);
-    const { db, proxy } = await interrupted(first);
-    await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
-    proxy.between = async () => {
-      await ask(first, "/snapshot", { method: "POST" });
-      proxy.target = await cluster.add("bun");
-      await proxy.target.start(["-join", first.raftAddress]);
-      expect(proxy.target.server.said).toContain("fetching snapshot");
-      await handOver(cluster, proxy.target);
-    };
-    expect(await db.query(bump)).toEqual([{ n: 1 }]);
-    expect(await db.query(bump)).toEqual([{ n: 2 }]);
-  });
+describe("duplicate delivery of a client's write", () => {
+  test(
+    "a write is applied once if its duplicate reaches a leader that has just installed a snapshot",
+    gate,
+    async () => {
+      const cluster = await startCluster(["node"], ["-raft-snap", "1"]);
+      const first = cluster.node(1);
+      const { db, proxy } = await interrupted(first);
+      await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
+      proxy.between = async () => {
+        await ask(first, "/snapshot", { method: "POST" });
+        proxy.target = await cluster.add("bun");
+        await proxy.target.start(["-join", first.raftAddress]);
+        expect(proxy.target.server.said).toContain("fetching snapshot");
+        await handOver(cluster, proxy.target);
+      };
+      expect(await db.query(bump)).toEqual([{ n: 1 }]);
+      expect(await db.query(bump)).toEqual([{ n: 2 }]);
+    },
+  );
 
-  test("if the cluster is booted from a backup between its copies, and again with error.key", gate, async () => {
-    const node = (await startCluster(["bun"])).node(1);
-    const { db, proxy } = await interrupted(node);
-    await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
-    proxy.between = async () => {
-      const body = await backupOf(node);
-      await node.kill();
-      node.wipe();
-      await node.start();
-      expect((await ask(node, "/boot", { method: "POST", body })).status).toBe(200);
-    };
-    const error = await db.query(bump).catch((reason) => reason);
-    expect(error).toMatchObject(unknown);
-    await expect(db.query(bump, { key: error.key })).rejects.toMatchObject({ ...unknown, key: error.key });
-    expect(await db.query(bump)).toEqual([{ n: 2 }]);
-  });
+  test(
+    "a retried write reports OUTCOME_UNKNOWN and is not reapplied after the cluster is booted from a backup",
+    gate,
+    async () => {
+      const node = (await startCluster(["bun"])).node(1);
+      const { db, proxy } = await interrupted(node);
+      await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
+      proxy.between = async () => {
+        const body = await backupOf(node);
+        await node.kill();
+        node.wipe();
+        await node.start();
+        expect((await ask(node, "/boot", { method: "POST", body })).status).toBe(200);
+      };
+      const error = await db.query(bump).catch((reason) => reason);
+      expect(error).toMatchObject(unknown);
+      await expect(db.query(bump, { key: error.key })).rejects.toMatchObject({ ...unknown, key: error.key });
+      expect(await db.query(bump)).toEqual([{ n: 2 }]);
+    },
+  );
 
-  test("and a standby goes on waiting for its lock while the cluster is replaced", gate, async () => {
+  test("a client that waits for a lock acquires it after the cluster is wiped and recreated", gate, async () => {
     const node = (await startCluster(["bun"])).node(1);
     const [holder, standby] = [await open({ url: node.url }), await open({ url: node.url })];
     onTestFinished(() => standby.close());
@@ -248,46 +276,54 @@ describe("a call of the client is applied once", () => {
     await holder.close();
   });
 
-  test("if error.key comes back as an ordinary key, as from an older client", gate, async () => {
-    const node = (await startCluster(["node"])).node(1);
-    const { db, proxy } = await interrupted(node);
-    await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
-    Object.assign(proxy, { isLost: true, between: async () => undefined });
-    const { key } = await db.query(bump).catch((reason) => reason);
-    const headers = { "content-type": "application/json", "idempotency-key": key };
-    expect((await ask(node, "/db/execute", { method: "POST", headers, body: JSON.stringify([bump]) })).status).toBe(
-      422,
-    );
-    expect(await db.query(bump, { key })).toEqual([{ n: 1 }]);
-    expect(await numberOf(node, "SELECT n FROM counter")).toBe(1);
-  });
-
-  test.each(["", "&fmt=sql"])("if error.key is used after a load (%s) has moved or undone it", gate, async (format) => {
-    const node = (await startCluster(["node"])).node(1);
-    const { db, proxy } = await interrupted(node);
-    for (const name of ["old", "idle"]) await createCounter(node, name);
-    await ask(node, "/databases/new", { method: "POST" });
-    const before = await backupOf(node, `?db=old${format}`);
-    const lose = async (name: string) => {
+  test(
+    "a write is not reapplied when an older client sends error.key as an ordinary Idempotency-Key",
+    gate,
+    async () => {
+      const node = (await startCluster(["node"])).node(1);
+      const { db, proxy } = await interrupted(node);
+      await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
       Object.assign(proxy, { isLost: true, between: async () => undefined });
-      return (
-        await db
-          .database(name)
-          .query(bump)
-          .catch((reason) => reason)
-      ).key;
-    };
-    const [key, idleKey] = [await lose("old"), await lose("idle")];
-    await ask(node, "/db/load?db=new", { method: "POST", body: await backupOf(node, `?db=old${format}`) });
-    await db.database("old").exec("DROP TABLE counter");
-    await ask(node, "/db/load?db=old", { method: "POST", body: before });
-    for (const [name, n] of [
-      ["new", 1],
-      ["old", 0],
-    ] as const) {
-      await expect(db.database(name).query(bump, { key })).rejects.toMatchObject(unknown);
-      expect(await db.database(name).query(bump)).toEqual([{ n: n + 1 }]);
-    }
-    expect(await db.database("idle").query(bump, { key: idleKey })).toEqual([{ n: 1 }]);
-  });
+      const { key } = await db.query(bump).catch((reason) => reason);
+      const headers = { "content-type": "application/json", "idempotency-key": key };
+      expect((await ask(node, "/db/execute", { method: "POST", headers, body: JSON.stringify([bump]) })).status).toBe(
+        422,
+      );
+      expect(await db.query(bump, { key })).toEqual([{ n: 1 }]);
+      expect(await numberOf(node, "SELECT n FROM counter")).toBe(1);
+    },
+  );
+
+  test.each(["", "&fmt=sql"])(
+    "a retry with error.key reports OUTCOME_UNKNOWN after a load (%s) has moved or undone the write",
+    gate,
+    async (format) => {
+      const node = (await startCluster(["node"])).node(1);
+      const { db, proxy } = await interrupted(node);
+      for (const name of ["old", "idle"]) await createCounter(node, name);
+      await ask(node, "/databases/new", { method: "POST" });
+      const before = await backupOf(node, `?db=old${format}`);
+      const lose = async (name: string) => {
+        Object.assign(proxy, { isLost: true, between: async () => undefined });
+        return (
+          await db
+            .database(name)
+            .query(bump)
+            .catch((reason) => reason)
+        ).key;
+      };
+      const [key, idleKey] = [await lose("old"), await lose("idle")];
+      await ask(node, "/db/load?db=new", { method: "POST", body: await backupOf(node, `?db=old${format}`) });
+      await db.database("old").exec("DROP TABLE counter");
+      await ask(node, "/db/load?db=old", { method: "POST", body: before });
+      for (const [name, n] of [
+        ["new", 1],
+        ["old", 0],
+      ] as const) {
+        await expect(db.database(name).query(bump, { key })).rejects.toMatchObject(unknown);
+        expect(await db.database(name).query(bump)).toEqual([{ n: n + 1 }]);
+      }
+      expect(await db.database("idle").query(bump, { key: idleKey })).toEqual([{ n: 1 }]);
+    },
+  );
 });

@@ -83,7 +83,7 @@ describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 Mi
     return cluster;
   }
 
-  test("for an SQL script", { tags: "gate" }, async () => {
+  test("loading a 200 MiB SQL script keeps only one copy of it in each node's memory", { tags: "gate" }, async () => {
     const [cluster, file] = [await start(), script()];
     for (const route of isFullTier ? routes : routes.filter((_, at) => at % 3 === 0))
       await send(cluster, "/db/load?", file, route);
@@ -99,12 +99,12 @@ describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 Mi
   if (!isFullTier) return;
 
   if (runtime !== "bun")
-    test("for an SQL script, apart from the freed memory that glibc keeps by default", async () => {
+    test("with glibc's default settings, loading a 200 MiB SQL script keeps only one copy plus freed memory", async () => {
       const [cluster, file] = [await startCluster([runtime, runtime, runtime], patient), script()];
       for (const route of routes) await send(cluster, "/db/load?", file, route, file.length + keptBytesMax);
     });
 
-  test("for a compressed SQL script", async () => {
+  test("loading a gzipped 200 MiB SQL script keeps only one copy of it in each node's memory", async () => {
     const [cluster, file] = [await start(), script()];
     // Level 0 makes the compressed body as long as the script.
     for (const [at, route] of routes.entries())
@@ -114,12 +114,12 @@ describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 Mi
   test.each([
     ["CSV", () => fileOf("id,s\n", (id) => `${id},${text}`)],
     ["NDJSON", () => fileOf("", (id) => `{"id":${id},"s":"${text}"}`)],
-  ])("for an import of %s", async (_, make) => {
+  ])("importing 200 MiB of %s keeps only one copy of it in each node's memory", async (_, make) => {
     const [cluster, file] = [await start(), make()];
     for (const route of routes) await send(cluster, "/db/import?table=t&", file, route);
   });
 
-  test("for a SQLite file", async () => {
+  test("loading a 200 MiB SQLite file keeps only one copy of it in each node's memory", async () => {
     const cluster = await start();
     const file = await databaseFile();
     // The default database comes first, because its file would replace the named ones.

@@ -45,7 +45,9 @@ function expectOutcomes({ server }: MemberProcess, ...outcomes: readonly string[
   return eventually(() => expect(found()).toEqual(outcomes));
 }
 
-test("the audit logs say ok only for a complete backup", { tags: "gate" }, async () => {
+test("the audit log records outcome=ok only for a backup that was downloaded completely", {
+  tags: "gate",
+}, async () => {
   const [leader, follower] = await filledCluster();
   const complete = await beginBackup(follower);
   for (const node of [leader, follower]) await expectOutcomes(node, "started");
@@ -61,7 +63,7 @@ test("the audit logs say ok only for a complete backup", { tags: "gate" }, async
   await expectOutcomes(follower, "started", "ok", "started", "error", "started", "error");
 });
 
-test("a backup that an endless query starves breaks off on both nodes", async () => {
+test("a forwarded backup is aborted on both nodes when an endless query starves it for 60 s", async () => {
   // Such a small node has only one reader thread.
   const [leader, follower] = await filledCluster(["-memory-max=134217728", "-readers=1"]);
   const body = await beginBackup(follower);
@@ -75,7 +77,7 @@ test("a backup that an endless query starves breaks off on both nodes", async ()
   await finish(await beginBackup(follower));
 });
 
-test("an endless query makes way for a backup", { tags: "gate" }, async () => {
+test("a backup completes while an endless query runs on a node with -readers=1", { tags: "gate" }, async () => {
   const [leader] = await filledCluster(["-readers=1"]);
   const body = await beginBackup(leader);
   const stop = await beginEndlessQuery(leader);
@@ -83,7 +85,7 @@ test("an endless query makes way for a backup", { tags: "gate" }, async () => {
   stop();
 });
 
-test("a follower breaks off a backup when the leader freezes", async () => {
+test("a follower aborts a forwarded backup when the leader freezes", async () => {
   const [leader, follower] = await filledCluster();
   const body = await beginBackup(follower, "&compress");
   leader.pause();

@@ -28,10 +28,10 @@ async function sentBytes(node: MemberProcess): Promise<number> {
 
 const idsOf = ({ nodes }: ClusterProcess): readonly string[] => nodes.map(({ id }) => id).sort();
 
-describe("a new node while the cluster takes writes", () => {
+describe("catching up with the leader", () => {
   const shared = sharedCluster(["node", "node"], smallLog);
 
-  test("gets the database and what follows; no write waits for it", async () => {
+  test("a new node catches up from a snapshot and the log without blocking writes", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     await fillBig(leader, megabytes);
@@ -51,7 +51,7 @@ describe("a new node while the cluster takes writes", () => {
     expect((await query(joiner, "PRAGMA integrity_check", "?level=none")).text).toContain(`[["ok"]]`);
   });
 
-  test("killed in the middle, it goes on where it was", async () => {
+  test("a node that is killed during a snapshot transfer resumes the transfer after its restart", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     // Large enough that the node is killed before it has everything.
@@ -77,7 +77,7 @@ describe("a new node while the cluster takes writes", () => {
     expect((await query(joiner, "PRAGMA integrity_check", "?level=none")).text).toContain(`[["ok"]]`);
   });
 
-  test("a follower that was away for a short time gets the entries that it missed", async () => {
+  test("a follower that was down briefly catches up from the log without a snapshot", async () => {
     const { cluster } = shared;
     const away = await cluster.follower();
     await away.stop();
@@ -91,10 +91,10 @@ describe("a new node while the cluster takes writes", () => {
 /** Size of the follower's database before it stops. */
 const heldMegabytes = 25;
 
-describe("a follower that was away for longer than the log reaches", () => {
+describe("a follower that is behind the start of the leader's log", () => {
   const shared = sharedCluster(["node", "node", "node"], smallLog);
 
-  test("gets the pages that differ, no others", async () => {
+  test("a snapshot transfer to a lagging follower sends only the pages that differ", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     await fillBig(leader, heldMegabytes);
@@ -119,7 +119,7 @@ describe("a follower that was away for longer than the log reaches", () => {
   });
 });
 
-test("-compress-snap-transport: a database travels gzipped", async () => {
+test("-compress-snap-transport compresses a database that is sent between nodes", async () => {
   const cluster = await startCluster(["node", "node"], ["-compress-snap-transport", ...patient]);
   const leader = await cluster.leader();
   await write(leader, "CREATE TABLE foo(a)", "INSERT INTO foo VALUES(zeroblob(4000000))");

@@ -24,7 +24,9 @@ async function insertRows(cluster: ClusterProcess, from: number, count: number):
   return ids;
 }
 
-test("a stream and a webhook miss no change, whoever dies or does not answer", { tags: "gate" }, async () => {
+test("a change stream and a webhook miss no change when nodes die or the webhook's receiver fails", {
+  tags: "gate",
+}, async () => {
   const receiver = await WebhookReceiver.start();
   const config = JSON.stringify({
     endpoint: receiver.url,
@@ -58,14 +60,14 @@ test("a stream and a webhook miss no change, whoever dies or does not answer", {
   expect(follower.events.filter(({ type }) => type === "reset")).toEqual([]);
 });
 
-test("a new webhook gets all that is written once the nodes are ready", async () => {
+test("a newly configured webhook receives every change that is written after the node is ready", async () => {
   const receiver = await WebhookReceiver.start();
   const cluster = await startCluster(["node"], ["-cdc-config", receiver.url]);
   await write(await cluster.leader(), "CREATE TABLE foo(id INTEGER PRIMARY KEY)", "INSERT INTO foo VALUES(1)");
   await eventually(() => expect(receiver.inserted).toEqual([1]));
 });
 
-test("a node with a wrong -cdc-config does not start, and says why", async () => {
+test("a node with an invalid -cdc-config exits with the reason", async () => {
   const { nodes } = await idleCluster(["node"]);
   for (const node of nodes) {
     const { code, said } = await refusedStart(node, ["-cdc-config", "cdc.json"]);
@@ -111,7 +113,7 @@ async function startShop(): Promise<MemberProcess> {
   return node;
 }
 
-test("the cache of the manual is never stale, even if its node dies", async () => {
+test("the cache example in docs/changes.md stays current, even across a crash of its node", async () => {
   const node = await startShop();
   const path = join(workspace(), "cache.mjs");
   const shown = "setInterval(() => console.log(JSON.stringify([...prices].sort())), 20);\n";
@@ -128,12 +130,15 @@ test("the cache of the manual is never stale, even if its node dies", async () =
   await expectFresh(node, async () => output.trimEnd().split("\n").at(-1));
 });
 
-test.skipIf(!hasChromium)("the same in a browser", async () => {
-  const node = await startShop();
-  const browser = await launchChromium();
-  onTestFinished(() => browser.close());
-  const page = await browser.newPage();
-  await page.goto(`${node.url}/readyz`);
-  await page.addScriptTag({ content: cacheProgram("/db") });
-  await expectFresh(node, async () => String(await page.evaluate("JSON.stringify([...prices].sort())")));
-});
+test.skipIf(!hasChromium)(
+  "the cache example in docs/changes.md stays current in a browser, even across a crash of its node",
+  async () => {
+    const node = await startShop();
+    const browser = await launchChromium();
+    onTestFinished(() => browser.close());
+    const page = await browser.newPage();
+    await page.goto(`${node.url}/readyz`);
+    await page.addScriptTag({ content: cacheProgram("/db") });
+    await expectFresh(node, async () => String(await page.evaluate("JSON.stringify([...prices].sort())")));
+  },
+);

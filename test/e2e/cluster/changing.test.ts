@@ -32,7 +32,7 @@ const remove = (node: MemberProcess, id: string): Promise<Answer> =>
 describe("read replicas", () => {
   const shared = sharedCluster(["node", "bun"], rather);
 
-  test("adding a read replica: it has no vote, serves reads and takes writes to the leader", {
+  test("a read replica joins as a non-voter, serves reads, and forwards writes to the leader", {
     tags: "gate",
   }, async () => {
     const { cluster } = shared;
@@ -59,7 +59,7 @@ describe("read replicas", () => {
     expect(JSON.parse(await listed("?nonvoters")).n3).toMatchObject({ voter: false, reachable: true, leader: false });
   });
 
-  test("a replica becomes a voter by being removed and joining again", async () => {
+  test("a read replica becomes a voter by being removed and joining again", async () => {
     const { cluster } = shared;
     const [first, replica] = [cluster.node(1), cluster.node(3)];
     const change = async (flags: readonly string[], members: readonly string[]): Promise<void> => {
@@ -72,7 +72,7 @@ describe("read replicas", () => {
     await change(["-raft-non-voter"], ["n1", "n2", "n3?"]);
   });
 
-  test("a replica's death costs no quorum, and it comes back by itself", async () => {
+  test("a read replica's crash doesn't affect the quorum, and the replica catches up after a restart", async () => {
     const { cluster } = shared;
     const [first, replica] = [cluster.node(1), cluster.node(3)];
     await replica.kill();
@@ -81,7 +81,7 @@ describe("read replicas", () => {
     await expectSame(cluster, ["n1", "n2", "n3?"]);
   });
 
-  test("a replica is no target of a step-down, and never leads", async () => {
+  test("a read replica can't be the target of a leadership transfer, and is never elected", async () => {
     const { cluster } = shared;
     const { status, text } = await giveUpLeadership(await cluster.leader(), `{"id":"n3"}`);
     expect([status, text]).toEqual([500, "stepdown: target is not a voter\n"]);
@@ -98,7 +98,7 @@ describe("read replicas", () => {
 describe("leadership", () => {
   const shared = sharedCluster(threeNodes, patient);
 
-  test("transferring leadership: to whoever is fit, or to a node by name, asked of any node", async () => {
+  test("any node accepts a request to transfer leadership, with or without a named target", async () => {
     const { cluster } = shared;
     await write(await cluster.leader(), table, insert);
     const before = await cluster.leader();
@@ -122,7 +122,7 @@ describe("leadership", () => {
     expect(follower).not.toBe(leader);
   });
 
-  test("step-downs that can't be", async () => {
+  test("a leadership transfer to the current leader or to an unknown node is rejected", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     for (const node of cluster.nodes) {
@@ -134,7 +134,7 @@ describe("leadership", () => {
     expect(await cluster.leader()).toBe(leader);
   });
 
-  test("GET /leader and /readyz name it on every node", async () => {
+  test("every node reports the leader in GET /leader, and is ready according to /readyz", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     for (const node of cluster.nodes) {
@@ -153,7 +153,7 @@ describe("leadership", () => {
 });
 
 describe("shrinking a cluster", () => {
-  test("removing a node, asked of the leader or of a follower", async () => {
+  test("DELETE /remove removes a member through the leader or a follower, but never the last voter", async () => {
     const cluster = await startCluster([...threeNodes, "bun"], rather);
     const leader = await cluster.leader();
     await write(leader, table, insert);
@@ -177,7 +177,7 @@ describe("shrinking a cluster", () => {
     // Without heartbeats it soon has no leader, and keeps its old data.
     await eventually(async () => expect((await execute(second, [insert])).status).toBe(503));
     expect((await query(second, count, "?level=none")).text).toContain("values");
-    // The others send it nothing, so it asks them.
+    // The other nodes no longer contact it, so it polls them for its membership.
     await eventually(() => expect(second.server.said).toContain("this node has been removed from its cluster"));
     // Removing a node twice or an unknown one is no error.
     expect((await remove(first, "n9")).status).toBe(200);
@@ -198,7 +198,7 @@ describe("shrinking a cluster", () => {
     expect([status, text]).toEqual([500, "need at least one voter in configuration: {[]}\n"]);
   });
 
-  test("a removed node that is to join again does so when there is a leader", async () => {
+  test("a removed node that restarts with -join waits for a leader, and then rejoins", async () => {
     const cluster = await startCluster(threeNodes, rather);
     const leader = await cluster.leader();
     await write(leader, table, insert);
@@ -216,7 +216,7 @@ describe("shrinking a cluster", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("a removed node is a member again after its start with -join, even if the others start later", async () => {
+  test("a removed node that restarts with -join rejoins, even if the other members start later", async () => {
     const cluster = await startCluster(threeNodes, rather);
     const leader = await cluster.leader();
     const [removed, other] = await cluster.followers();
@@ -230,7 +230,7 @@ describe("shrinking a cluster", () => {
     await expectMembers(leader, ["n1", "n2", "n3"]);
   });
 
-  test("replacing a lost disk: it doesn't vote before it has joined anew", async () => {
+  test("a node that has lost its disk doesn't vote until it has rejoined the cluster", async () => {
     const cluster = await startCluster(threeNodes, rather);
     const leader = await cluster.leader();
     await write(leader, table, insert);
@@ -254,7 +254,7 @@ describe("shrinking a cluster", () => {
     for (const node of cluster.nodes) expect(await numberOf(node, count, "?level=linearizable")).toBe(2);
   });
 
-  test("nodes that lost their disks found no new cluster while one has the old: -bootstrap-expect", async () => {
+  test("wiped nodes with -bootstrap-expect don't bootstrap a new cluster while a member still has the old one", async () => {
     const cluster = await idleCluster(threeNodes);
     const { nodes } = cluster;
     const [first, second, kept] = [cluster.node(1), cluster.node(2), cluster.node(3)];
@@ -278,7 +278,7 @@ describe("shrinking a cluster", () => {
     for (const node of nodes) expect((await node.view())?.leader).toBe("");
   });
 
-  test("leaving the cluster on shutdown: -raft-cluster-remove-shutdown, down to one", async () => {
+  test("-raft-cluster-remove-shutdown removes each node that stops, except the last one", async () => {
     const cluster = await startCluster(threeNodes, [...patient, "-raft-cluster-remove-shutdown"]);
     await write(await cluster.leader(), table, insert);
     const follower = await cluster.follower();
@@ -291,12 +291,12 @@ describe("shrinking a cluster", () => {
     await write(last, insert);
     await expectSame(cluster, [last.id]);
     expect(await last.stop()).toBe(0);
-    // Alone, it leads after this time.
+    // As the only member, it elects itself after this timeout.
     await last.start(raftTimeouts("500ms"));
     expect(await numberOf(last, count)).toBe(2);
   });
 
-  test("a node that has left on shutdown is ready only once it is a member again", async () => {
+  test("a node that left the cluster on shutdown is ready only after it has rejoined and caught up", async () => {
     const cluster = await startCluster(threeNodes, [...patient, "-raft-cluster-remove-shutdown"]);
     const leader = await cluster.leader();
     const follower = await cluster.follower();
@@ -308,7 +308,7 @@ describe("shrinking a cluster", () => {
     expect(await numberOf(follower, count, "?level=none")).toBe(30);
   });
 
-  test("removing unreachable nodes automatically: -raft-reap-node-timeout", async () => {
+  test("-raft-reap-node-timeout removes unreachable nodes automatically", async () => {
     const flags = [...patient, "-raft-reap-node-timeout", "4s", "-raft-reap-read-only-node-timeout", "4s"];
     const cluster = await startCluster(threeNodes, flags);
     const leader = await cluster.leader();
@@ -332,7 +332,7 @@ describe("shrinking a cluster", () => {
 });
 
 describe("advertised addresses", () => {
-  test("advertised addresses: others find the node by them", async () => {
+  test("peers, /nodes and redirects use a node's advertised addresses", async () => {
     const cluster = await startCluster(["bun"], patient);
     const first = cluster.node(1);
     await write(first, table, insert);
@@ -354,7 +354,7 @@ describe("advertised addresses", () => {
     expect([redirected.status, redirected.location]).toEqual([301, `http://${told[0]}/db/execute?redirect`]);
   });
 
-  test("an address that can't be advertised is refused", async () => {
+  test("a node refuses to start if its advertised Raft address is 0.0.0.0", async () => {
     const cluster = await startCluster(["bun"], patient);
     const second = await cluster.add("bun");
     const server = await second.launch(["-raft-addr", `0.0.0.0:${await freePort()}`]);

@@ -13,7 +13,7 @@ const shared = sharedCluster(threeNodes, patient);
 const schema = "DROP TABLE IF EXISTS foo; CREATE TABLE foo(n); INSERT INTO foo VALUES(0)";
 const increment = "UPDATE foo SET n = n + 1 RETURNING n";
 
-test("behind a proxy that drops answers and delivers copies late, each call counts once", async () => {
+test("each client write is applied exactly once behind a proxy that drops responses and duplicates requests", async () => {
   const copies: Promise<unknown>[] = [];
   const proxy = createServer(async (request, response) => {
     const [body, turn] = [(await text(request)) || null, copies.length];
@@ -45,7 +45,7 @@ test("behind a proxy that drops answers and delivers copies late, each call coun
   }
 });
 
-test("a retry reports a stored error as the outcome of its write", async () => {
+test("a client's retry after a lost response reports the error that was stored for the original write", async () => {
   let losesAnswer = false;
   const lossy = async (url: string, init: RequestInit): Promise<Response> => {
     const response = await fetch(url, init);
@@ -71,24 +71,24 @@ test("a retry reports a stored error as the outcome of its write", async () => {
 const read = (tx: Transaction) => tx.query(increment);
 
 test.for([
-  ["continues if its results are the same", "immediate", read, 0, ["done", 1, 1]],
-  ["fails if a result differs", "immediate", read, 10, ["STREAM_EXPIRED", 1, 10]],
-  ["runs again if it is parallel and a result differs", "parallel", read, 10, ["done", 2, 11]],
+  ["continues if its replay returns the same results", "immediate", read, 0, ["done", 1, 1]],
+  ["fails if its replay returns a different result", "immediate", read, 10, ["STREAM_EXPIRED", 1, 10]],
+  ["runs again if it is parallel and its replay returns a different result", "parallel", read, 10, ["done", 2, 11]],
   [
-    "fails if it has committed a part",
+    "fails if it has already committed part of its work",
     "immediate",
     (tx: Transaction) => tx.exec(`${increment}; COMMIT; BEGIN`),
     0,
     ["STREAM_EXPIRED", 1, 1],
   ],
   [
-    "fails if it is too large to keep",
+    "fails if it is too large to record for replay",
     "immediate",
     (tx: Transaction) => tx.query("SELECT zeroblob(800000)"),
     0,
     ["STREAM_EXPIRED", 1, 0],
   ],
-] as const)("a transaction whose leader dies %s", async ([, mode, work, added, expected]) => {
+] as const)("a client transaction whose leader dies %s", async ([, mode, work, added, expected]) => {
   const leader = await shared.cluster.leader();
   const db = await open({ url: (await shared.cluster.follower()).url, schema });
   onTestFinished(() => db.close());

@@ -62,7 +62,9 @@ async function untilOnSocket(proxy: { readonly posts: number }, tx: Transaction)
   }
 }
 
-test("transactions move to a WebSocket, and a COMMIT survives its loss", { tags: "gate" }, async () => {
+test("the client upgrades a transaction to a WebSocket, and COMMIT applies once if that socket drops", {
+  tags: "gate",
+}, async () => {
   const node = shared.cluster.node(1);
   const proxy = await proxyTo(node);
   const db = await opened({ url: [proxy.url, node.url] });
@@ -74,7 +76,7 @@ test("transactions move to a WebSocket, and a COMMIT survives its loss", { tags:
   expect(await stored(db)).toBe(1);
 });
 
-test("a parallel transaction runs again after a conflict, and takes the lock after three", {
+test("a parallel transaction retries after a conflict, and takes the write lock after three conflicts", {
   tags: "gate",
 }, async () => {
   const db = await opened({ url: shared.cluster.node(1).url });
@@ -95,7 +97,7 @@ test("a parallel transaction runs again after a conflict, and takes the lock aft
   expect(runs).toBe(6);
 });
 
-test("a parallel transaction begins with its first statement, whatever that is", async () => {
+test("the client sends a parallel transaction's BEGIN with its first statement, even if that statement fails", async () => {
   const proxy = await proxyTo(shared.cluster.node(1));
   const db = await opened({ url: proxy.url });
   const before = proxy.posts;
@@ -116,7 +118,7 @@ test("a parallel transaction begins with its first statement, whatever that is",
   expect(await stored(db)).toBe(1);
 });
 
-test("long values, named databases and abort signals work beside other transactions on the WebSocket", async () => {
+test("large values, named databases and abort signals work for transactions that share one WebSocket", async () => {
   const proxy = await proxyTo(shared.cluster.node(1));
   const db = await opened({ url: proxy.url });
   const named = await db.databases.create("acme");
@@ -149,8 +151,8 @@ async function expectHttp(proxy: Awaited<ReturnType<typeof proxyTo>>, options: P
 test.for([
   ["drops the upgrade", /^upgrade:.*\r\n/im, ""],
   ["adds credentials", /\r\n/, "\r\nAuthorization: Basic YTpi\r\n"],
-  ["adds a query", / HTTP/, "?db=other HTTP"],
-] as const)("the client stays on HTTP behind a proxy that %s", async ([, pattern, replacement]) => {
+  ["adds a query string", / HTTP/, "?db=other HTTP"],
+] as const)("the client falls back from WebSocket to HTTP behind a proxy that %s", async ([, pattern, replacement]) => {
   await expectHttp(await proxyTo(shared.cluster.node(1), (text) => text.replace(pattern, replacement)));
 });
 
@@ -161,7 +163,7 @@ test("a client with its own fetch opens no WebSocket", async () => {
 describe("a node of 0.1.0", () => {
   const oldRelease = releaseCheckout("0.1.0");
 
-  test("runs parallel transactions over HTTP", async (context) => {
+  test("the client runs parallel transactions over HTTP against a node of release 0.1.0", async (context) => {
     const node = (await idleCluster(["node"])).node(1);
     node.checkout = await oldRelease(context);
     await node.start();
@@ -171,25 +173,30 @@ describe("a node of 0.1.0", () => {
   });
 });
 
-test.for(["node", "deno"] as const)("permissions and the body limit hold on the WebSocket of %s", async (runtime) => {
-  const cluster = await idleCluster([runtime]);
-  const users = ["all", "query"].map((name) => ({ username: name, password: "ö", perms: [name] }));
-  const file = join(cluster.home, "users.json");
-  writeFileSync(file, JSON.stringify([...users, { username: "*", perms: ["ready"] }]));
-  await cluster.node(1).start(["-auth", file, "-http-body-max", "2000"]);
-  const proxy = await proxyTo(cluster.node(1));
-  const run = (db: Database, work: (tx: Transaction) => Promise<unknown>) =>
-    db.transaction((tx) => untilOnSocket(proxy, tx).then(() => work(tx)), "deferred");
-  const writer = await opened({ url: proxy.url, auth: "all:ö" });
-  await run(writer, increment);
-  await expect(run(writer, (tx) => tx.query("SELECT ?", "x".repeat(3_000)))).rejects.toThrow("larger than 2000 bytes");
-  const reader = await opened({ url: proxy.url, auth: "query:ö", schema: undefined });
-  await expect(run(reader, increment)).rejects.toMatchObject({ code: "SQLITE_AUTH" });
-  expect(await stored(reader)).toBe(1);
-});
+test.for(["node", "deno"] as const)(
+  "a node on %s enforces permissions and the body size limit on WebSocket requests",
+  async (runtime) => {
+    const cluster = await idleCluster([runtime]);
+    const users = ["all", "query"].map((name) => ({ username: name, password: "ö", perms: [name] }));
+    const file = join(cluster.home, "users.json");
+    writeFileSync(file, JSON.stringify([...users, { username: "*", perms: ["ready"] }]));
+    await cluster.node(1).start(["-auth", file, "-http-body-max", "2000"]);
+    const proxy = await proxyTo(cluster.node(1));
+    const run = (db: Database, work: (tx: Transaction) => Promise<unknown>) =>
+      db.transaction((tx) => untilOnSocket(proxy, tx).then(() => work(tx)), "deferred");
+    const writer = await opened({ url: proxy.url, auth: "all:ö" });
+    await run(writer, increment);
+    await expect(run(writer, (tx) => tx.query("SELECT ?", "x".repeat(3_000)))).rejects.toThrow(
+      "larger than 2000 bytes",
+    );
+    const reader = await opened({ url: proxy.url, auth: "query:ö", schema: undefined });
+    await expect(run(reader, increment)).rejects.toMatchObject({ code: "SQLITE_AUTH" });
+    expect(await stored(reader)).toBe(1);
+  },
+);
 
 test.for(["kill", "stop", "pause"] as const)(
-  "a transaction continues after a %s of its WebSocket's node",
+  "a client transaction continues on another node after a %s of the node that holds its WebSocket",
   async (end) => {
     const cluster = await startCluster(threeNodes, [...patient, "-tx-idle-max", "60s"]);
     const follower = await cluster.follower();
@@ -204,26 +211,29 @@ test.for(["kill", "stop", "pause"] as const)(
   },
 );
 
-test.for(["node", "bun", "deno"] as const)("a program on %s ends without close", async (runtime) => {
-  const node = shared.cluster.node(1);
-  const proxy = await proxyTo(node);
-  const client = `file://${packageFolder}/client.js`;
-  writeFileSync(
-    join(shared.cluster.home, "program.mjs"),
-    `const db = await (await import("${client}")).open({ url: "${proxy.url}" });
+test.for(["node", "bun", "deno"] as const)(
+  "a client program on %s exits without calling close(), despite an open WebSocket",
+  async (runtime) => {
+    const node = shared.cluster.node(1);
+    const proxy = await proxyTo(node);
+    const client = `file://${packageFolder}/client.js`;
+    writeFileSync(
+      join(shared.cluster.home, "program.mjs"),
+      `const db = await (await import("${client}")).open({ url: "${proxy.url}" });
     for (let count = 0; count < 100; count++) await db.transaction((tx) => tx.query("SELECT 1"));
     console.log("done");`,
-  );
-  const [program = "", ...args] = commandFor(runtime, "program.mjs", shared.cluster.home);
-  const child = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"], timeout: 60_000 });
-  let hasFinished = false;
-  child.stdout.once("data", () => {
-    hasFinished = true;
-    // It ends even if the node hangs, except on Deno, which can't drop a WebSocket whose peer doesn't answer.
-    if (runtime !== "deno") node.pause();
-  });
-  const [code] = await once(child, "close");
-  node.resume();
-  expect([code, hasFinished]).toEqual([0, true]);
-  expect(proxy.posts).toBeLessThan(300);
-});
+    );
+    const [program = "", ...args] = commandFor(runtime, "program.mjs", shared.cluster.home);
+    const child = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"], timeout: 60_000 });
+    let hasFinished = false;
+    child.stdout.once("data", () => {
+      hasFinished = true;
+      // It ends even if the node hangs, except on Deno, which can't drop a WebSocket whose peer doesn't respond.
+      if (runtime !== "deno") node.pause();
+    });
+    const [code] = await once(child, "close");
+    node.resume();
+    expect([code, hasFinished]).toEqual([0, true]);
+    expect(proxy.posts).toBeLessThan(300);
+  },
+);

@@ -3,7 +3,7 @@ import { open } from "../../../src/runtime/web/client.ts";
 import { startCluster, threeNodes } from "../../support/cluster-fixture.ts";
 import { patient } from "../../support/raft-timeouts.ts";
 
-test("a client that was given only the leader survives its death: no error, no write twice, no change missed", {
+test("a client that knows only the leader's URL survives its death without errors, duplicates or missed changes", {
   tags: "gate",
 }, async () => {
   const cluster = await startCluster(threeNodes, patient);
@@ -48,7 +48,7 @@ test("a client that was given only the leader survives its death: no error, no w
   }
 });
 
-test("a planned stop of the leader fails none of the transactions that compete for the lock", async () => {
+test("a graceful stop of the leader fails none of the transactions that compete for the write lock", async () => {
   const cluster = await startCluster(threeNodes, patient);
   const leader = await cluster.leader();
   const urls = (await cluster.followers()).map(({ url }) => url);

@@ -50,7 +50,7 @@ function send(node: MemberProcess, secret: string, path: string, body?: unknown)
 }
 
 test.each(runtimeNames)(
-  "the key changes under load while %s leads, and a node with only the old key is cut off",
+  "the cluster key rotates under load with a leader on %s, and a node with only the old key is disconnected",
   async (runtime) => {
     const cluster = await idleCluster([runtime, ...runtimeNames.filter((other) => other !== runtime)], patient);
     const [leader, stale] = [cluster.node(1), cluster.node(4)];
@@ -99,34 +99,37 @@ test.each(runtimeNames)(
   },
 );
 
-test.each(runtimeNames)("%s refuses a node with another key or none, and both logs say why", async (runtime) => {
-  const cluster = await idleCluster([runtime, runtime]);
-  const [member, stranger] = [cluster.node(1), cluster.node(2)];
-  await member.start([giveKeys(member, oldKey)]);
-  const joining = ["-join", member.raftAddress, "-join-attempts=1"];
-  const reason = "may have a different cluster key, or none; this node has";
-  const { code, said } = await refusedStart(stranger, [giveKeys(stranger, nextKey), ...joining]);
-  expect([code, said]).toEqual([1, expect.stringContaining(`${reason} ${nextKey.fingerprint}`)]);
-  await logs(member, `${reason} ${oldKey.fingerprint}`);
-  // This one trusts the member, so it is the member that has to refuse.
-  expect((await refusedStart(stranger, [giveKeys(stranger, nextKey, oldKey), ...joining])).code).toBe(1);
-  await logs(member, /refused: .*certificate/);
-  stranger.wipe();
-  expect(await refusedStart(stranger, joining)).toEqual({ code: 1, said: expect.stringContaining("-cluster-key") });
+test.each(runtimeNames)(
+  "a node on %s rejects a peer with a different cluster key or none, and both log the reason",
+  async (runtime) => {
+    const cluster = await idleCluster([runtime, runtime]);
+    const [member, stranger] = [cluster.node(1), cluster.node(2)];
+    await member.start([giveKeys(member, oldKey)]);
+    const joining = ["-join", member.raftAddress, "-join-attempts=1"];
+    const reason = "may have a different cluster key, or none; this node has";
+    const { code, said } = await refusedStart(stranger, [giveKeys(stranger, nextKey), ...joining]);
+    expect([code, said]).toEqual([1, expect.stringContaining(`${reason} ${nextKey.fingerprint}`)]);
+    await logs(member, `${reason} ${oldKey.fingerprint}`);
+    // This one trusts the member, so it is the member that has to refuse.
+    expect((await refusedStart(stranger, [giveKeys(stranger, nextKey, oldKey), ...joining])).code).toBe(1);
+    await logs(member, /refused: .*certificate/);
+    stranger.wipe();
+    expect(await refusedStart(stranger, joining)).toEqual({ code: 1, said: expect.stringContaining("-cluster-key") });
 
-  giveKeys(member, { text: oldKey.text.slice(0, -1) });
-  await logs(member, /so the previous one remains in use: .* key 1 is malformed/);
-  const { text: status } = await asAdmin(member, oldKey, "/status");
-  expect(JSON.parse(status)).toMatchObject({
-    http: { auth: "enabled" },
-    mux: { tls: "enabled" },
-    store: { nodes: [{ id: "n1" }] },
-  });
-  expect(status + (await asAdmin(member, oldKey, "/debug/vars")).text + member.server.said).not.toMatch(anySecret);
-});
+    giveKeys(member, { text: oldKey.text.slice(0, -1) });
+    await logs(member, /so the previous one remains in use: .* key 1 is malformed/);
+    const { text: status } = await asAdmin(member, oldKey, "/status");
+    expect(JSON.parse(status)).toMatchObject({
+      http: { auth: "enabled" },
+      mux: { tls: "enabled" },
+      store: { nodes: [{ id: "n1" }] },
+    });
+    expect(status + (await asAdmin(member, oldKey, "/debug/vars")).text + member.server.said).not.toMatch(anySecret);
+  },
+);
 
 test.each(runtimeNames.flatMap((runtime) => [0, 1].map((threads) => [runtime, threads] as const)))(
-  "-http-cert auto follows the key on %s with %i serving threads",
+  "-http-cert auto issues a new certificate when the cluster key rotates, on %s with %i serving threads",
   async (runtime, threads) => {
     const node = (await idleCluster([runtime])).node(1);
     await node.launch([giveKeys(node, oldKey), "-http-cert=auto", `-http-threads=${threads}`]);
@@ -142,7 +145,7 @@ test.each(runtimeNames.flatMap((runtime) => [0, 1].map((threads) => [runtime, th
   },
 );
 
-test("certificate flags beside the key decide the TLS between nodes", async () => {
+test("-node-cert takes precedence over the cluster key for TLS between nodes", async () => {
   const pem = join(workspace(), "node.pem");
   const request = "req -x509 -newkey rsa:2048 -nodes -subj /CN=ours -addext subjectAltName=DNS:localhost";
   execFileSync("openssl", [...request.split(" "), "-keyout", `${pem}.key`, "-out", pem], { stdio: "ignore" });
@@ -167,7 +170,7 @@ function quolite(
   return spawnSync(program, [...rest, ...args], { env, cwd: workspace(), encoding: "utf8", timeout: 60_000 });
 }
 
-test("quolite key prints new keys, and the token and the CAs of given ones", () => {
+test("quolite key generates a cluster key, and prints the admin token and CA certificates of existing keys", () => {
   const { stdout: key } = quolite(["key"]);
   expect(key).toMatch(/^qlk_[0-9a-f]{64}\n$/);
   expect(quolite(["key"]).stdout).not.toBe(key);
@@ -184,13 +187,13 @@ test.each([
   ["write quolite key > FILE", ["key", "cluster.key"], undefined],
   ["expected the file of the cluster key", ["key", "-ca"], undefined],
   ["-http-cert auto needs -cluster-key", ["-http-cert=auto", "-raft-addr=localhost:0"], undefined],
-])("a mistake is refused without showing a secret: %s", (message, args, variable) => {
+])("an invalid use of the cluster key fails without printing a secret: %s", (message, args, variable) => {
   const { status, stdout, stderr } = quolite(args, variable);
   expect([status, stderr]).toEqual([1, expect.stringContaining(message)]);
   expect(stdout + stderr).not.toMatch(anySecret);
 });
 
-test("quolite repair uses the key", async () => {
+test("quolite repair authenticates with the cluster key", async () => {
   const cluster = await idleCluster(["bun", "bun"]);
   const [leader, damaged] = [cluster.node(1), cluster.node(2)];
   await leader.start([giveKeys(leader, oldKey)]);
@@ -200,7 +203,7 @@ test("quolite repair uses the key", async () => {
   expect(quolite(["repair", ...flags, "-node-id=n2", damaged.folder]).stderr).toContain("n2 has left its cluster");
 });
 
-test("an embedded database joins with the key from its option or the environment, and needs no token itself", async () => {
+test("an embedded node joins with the cluster key from its options or the environment, and needs no token", async () => {
   const leader = (await idleCluster(["bun"])).node(1);
   await leader.start([giveKeys(leader, oldKey)]);
   const options = {

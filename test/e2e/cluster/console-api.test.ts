@@ -29,10 +29,12 @@ async function follow(url: string): Promise<Event[]> {
   return events;
 }
 
-describe("a cluster", () => {
+describe("the console's HTTP endpoints", () => {
   const shared = sharedCluster(["node", "bun", "deno"]);
 
-  test("lists its tables, and estimates what it can't count in time", { tags: "gate" }, async () => {
+  test("/db/tables lists the tables, and estimates the row counts that it can't compute in time", {
+    tags: "gate",
+  }, async () => {
     const node = await shared.cluster.follower();
     await write(
       node,
@@ -54,7 +56,7 @@ describe("a cluster", () => {
     expect(JSON.parse((await ask(node, "/db/tables?tables=PAIR,none")).text).tables).toMatchObject([{ name: "pair" }]);
   });
 
-  test("sends changes and live queries in one stream", async () => {
+  test("/db/changes sends commits and live query results in one stream", async () => {
     const node = await shared.cluster.follower();
     await write(node, "CREATE TABLE t(a)");
     expect(await ask(node, "/db/changes?q=DROP+TABLE+t")).toMatchObject({ status: 400 });
@@ -70,7 +72,7 @@ describe("a cluster", () => {
     });
   });
 
-  test.each([1, 2, 3])("refuses foreign pages at node %i", async (number) => {
+  test.each([1, 2, 3])("node %i rejects browser requests with a foreign Origin or Host header", async (number) => {
     const node = shared.cluster.node(number);
     const headers = { "content-type": "text/plain", origin: "https://evil.example" };
     expect((await ask(node, "/db/execute", { method: "POST", headers, body: "DROP TABLE t" })).status).toBe(403);
@@ -88,7 +90,7 @@ describe("a cluster", () => {
     expect((await ask(node, "/readyz", { method: "HEAD" })).status).toBe(200);
   });
 
-  test("reports the death of its leader, whose console may then use the others", async () => {
+  test("/cluster reports the leader's death, and the other nodes allow CORS requests from its console", async () => {
     const [leader, node] = [await shared.cluster.leader(), await shared.cluster.follower()];
     const { nodes } = JSON.parse((await ask(leader, "/cluster")).text);
     expect(nodes.map(({ id, role }: Event) => [id, role])).toEqual(
@@ -116,7 +118,7 @@ describe("a cluster", () => {
   });
 });
 
-test("a login stands for a password or a token", async () => {
+test("a console login exchanges a password or a token for a session cookie, and logout invalidates it", async () => {
   const [home, issuer] = [workspace(), new TokenIssuer()];
   const users = [
     { username: "ada", password: "ä:1", perms: ["ui", "query"] },

@@ -45,7 +45,7 @@ describe("a cluster with credentials", () => {
     await shared.cluster.formUp();
   });
 
-  test("admits a node whose user has the permission, in the role that it allows", { tags: "gate" }, async () => {
+  test("a node can join only with a -join-as user that has the permission for its role", { tags: "gate" }, async () => {
     const first = nodeOf(1);
     const through = ["-join", first.raftAddress, "-join-attempts", "1"];
     const nobody = await refusedStart(await add("node", ""), through);
@@ -69,7 +69,7 @@ describe("a cluster with credentials", () => {
     await expectMembers(first, ["n1", "n2", "n3", "n6?"]);
   });
 
-  test("asks the leader, by the client's own credentials, whether he may", async () => {
+  test("the leader authorizes a forwarded request with the client's own credentials", async () => {
     const requests: readonly (readonly [method: string, path: string, body: string, refusal: string])[] = [
       ["POST", "/db/execute", '["CREATE TABLE IF NOT EXISTS foo(a)"]', "remote Execute not authorized\n"],
       ["POST", "/db/query", '["SELECT 1"]', "remote query not authorized\n"],
@@ -98,7 +98,7 @@ describe("a cluster with credentials", () => {
     }
   });
 
-  test("continues a transaction only for the user who has begun it", async () => {
+  test("only the user who began a transaction can continue it", async () => {
     const send = async (node: number, path: string, name: string) =>
       ask(nodeOf(node), `/db/transaction${path}`, { method: "POST", headers: { authorization: basic(name) } });
     const { tx } = JSON.parse((await send(1, "", "app")).text);
@@ -109,7 +109,7 @@ describe("a cluster with credentials", () => {
     expect((await send(2, `/rollback?tx=${tx}&seq=1`, "app")).status).toBe(200);
   });
 
-  describe("does nothing for strangers who speak as nodes do", () => {
+  describe("a non-member that speaks the peer protocol", () => {
     const heard: string[] = [];
     const stranger = new PeerNetwork(
       { peers, clock, timers },
@@ -144,7 +144,7 @@ describe("a cluster with credentials", () => {
       return result.type === "failed" ? result.error.type : result.type;
     }
 
-    test("calls need credentials, and pages are for members", async () => {
+    test("peer RPCs from a non-member need credentials, and only members can fetch snapshot pages", async () => {
       const parameters = parseParameters("timeout=1s");
       if (!parameters.ok) throw new Error(parameters.error);
       const requestOptions = parameters.value.requestOptions.query;
@@ -171,7 +171,7 @@ describe("a cluster with credentials", () => {
       expect(await endOf("backup", backup, basic("app"))).toBe("answered");
     });
 
-    test("Raft's messages are heard from members only, whatever name they bear", async () => {
+    test("a node ignores Raft messages from a non-member, even if they carry a member's ID", async () => {
       const leader = await shared.cluster.leader();
       const before = await leader.view();
       stranger.setMembers([{ id: nodeId(leader.id), address: leader.raftAddress }]);

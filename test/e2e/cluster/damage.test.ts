@@ -77,7 +77,7 @@ function harmVotes({ folder }: MemberProcess): void {
 }
 
 describe("replacing a damaged node", () => {
-  test("through a follower; while nobody leads nothing is changed; where nothing is there is nothing to do", async () => {
+  test("quolite repair works through a follower, changes nothing without a leader, and is idempotent", async () => {
     const { cluster, leader, follower } = await stoppedFollower();
     const [other] = (await cluster.followers()).filter((node) => node !== follower);
     if (other === undefined) throw new Error("three nodes");
@@ -96,9 +96,9 @@ describe("replacing a damaged node", () => {
   });
 
   test.each<[what: string, harm: (node: MemberProcess) => void, reason: RegExp]>([
-    ["its log", harmLog, /the log is damaged at byte \d+/],
-    ["its votes", harmVotes, /hard-state/],
-  ])("%s: it refuses to start with the reason", async (_, harm, reason) => {
+    ["Raft log", harmLog, /the log is damaged at byte \d+/],
+    ["hard-state file", harmVotes, /hard-state/],
+  ])("a node with a corrupt %s exits with the reason, and quolite repair lets it rejoin", async (_, harm, reason) => {
     const { cluster, leader, follower } = await stoppedFollower();
     harm(follower);
     const server = await follower.launch();
@@ -109,7 +109,7 @@ describe("replacing a damaged node", () => {
     expect(await numberOf(follower, count, "?level=none")).toBe(25);
   });
 
-  test("its database: nothing of it is shown, and the node ends with the reason", async () => {
+  test("a node with corrupt database pages serves none of them and exits, and quolite repair lets it rejoin", async () => {
     const { cluster, leader, follower } = await stoppedFollower();
     const path = join(follower.folder, "db.sqlite");
     for (let page = 2; page <= statSync(path).size / 4096; page++) flip(path, (page - 1) * 4096 + 2_000);
@@ -130,7 +130,7 @@ describe("replacing a damaged node", () => {
 });
 
 test.each(["tmpfs", "btrfs"] as const)(
-  "a full disk (%s): a follower stays, says so, serves what it has, and goes on by itself when there is room",
+  "a follower with a full disk (%s) reports it, serves local reads, and catches up once space is freed",
   async (kind) => {
     const cluster = await idleCluster(threeNodes, rather);
     const follower = cluster.node(3);
@@ -158,7 +158,7 @@ test.each(["tmpfs", "btrfs"] as const)(
   },
 );
 
-test("three disks that fill up alike: the cluster refuses to grow, and takes deletes and rows in their place", async () => {
+test("when all disks fill up, the cluster rejects growth but accepts deletes and inserts into the freed space", async () => {
   const cluster = await idleCluster(threeNodes, rather);
   const disks = [1, 2, 3].map((number) => SmallDisk.mount(cluster.node(number).folder));
   onTestFinished(() => {
@@ -183,7 +183,7 @@ test("three disks that fill up alike: the cluster refuses to grow, and takes del
   await expectSame(cluster, ["n1", "n2", "n3"]);
 });
 
-test("a leader with a full disk hands over, and the database grows on", async () => {
+test("a leader with a full disk transfers leadership, so that the database can keep growing", async () => {
   const cluster = await idleCluster(threeNodes, rather);
   const full = cluster.node(1);
   const disk = SmallDisk.mount(full.folder);

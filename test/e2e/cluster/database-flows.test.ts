@@ -103,7 +103,7 @@ function fileOf(sql: string): Buffer {
   return readFileSync(path);
 }
 
-test("a transaction holds up only its own database, and outlives copies and the writes of neighbours", {
+test("a transaction blocks only its own named database, and survives copies and writes to other databases", {
   tags: "gate",
 }, async () => {
   await create("ada", "bob");
@@ -134,7 +134,7 @@ test("a transaction holds up only its own database, and outlives copies and the 
   );
 });
 
-test("a transaction fails if what it has read was changed, loaded or dropped", async () => {
+test("a transaction fails if the rows that it read were changed, or its database was dropped", async () => {
   await create("stock");
   const [late, optimist] = [await begin("stock", "deferred"), await begin("stock", "concurrent")];
   await late.run("SELECT v FROM t");
@@ -153,7 +153,7 @@ test("a transaction fails if what it has read was changed, loaded or dropped", a
   expect(await run("stock", "SELECT count(*) FROM sqlite_schema")).toEqual([[0]]);
 });
 
-test("a transaction over attached databases is atomic, and has their locks", async () => {
+test("a transaction over attached databases is atomic, and holds the write lock of each", async () => {
   await create("from", "to");
   const changes = await follow("/db/changes?db=to");
   const transfer = ["ATTACH 'to' AS m", "UPDATE main.t SET v = v - 10", "UPDATE m.t SET v = v + 10"];
@@ -177,7 +177,7 @@ test("a transaction over attached databases is atomic, and has their locks", asy
   );
 });
 
-test("the limits of a database hold in its transactions, and it can't have all of them", async () => {
+test("a named database's size and time limits apply in transactions, and it can't use all transaction slots", async () => {
   await create("small", "other");
   await order("PATCH", "small", { limits: { bytes_max: 100_000, timeout_ms: 200 } });
   const big = await begin("small");
@@ -194,7 +194,7 @@ test("the limits of a database hold in its transactions, and it can't have all o
   expect(await run("small", "SELECT count(*) FROM t")).toEqual([[1]]);
 });
 
-test("streams have one database, and tell its load, rename and drop", async () => {
+test("change streams and live queries cover one database, and report when it is loaded, renamed or dropped", async () => {
   await create("shop", "next-door");
   const [changes, ofFirst] = [await follow("/db/changes?db=shop"), await follow("/db/changes")];
   const results = await follow("/db/watch?db=shop&interval=10ms&q=SELECT sum(v) FROM t");
@@ -228,7 +228,7 @@ test("streams have one database, and tell its load, rename and drop", async () =
     expect(valuesOf(await ask(node, `/db/${path}`))).toBe("404 no such database: shop");
 });
 
-test("a backup of one database is an ordinary file, and a load leaves the others alone", async () => {
+test("a backup of a named database is a plain SQLite file, and a load leaves the other databases unchanged", async () => {
   await create("books", "shelf");
   await run("books", fill(2000), "DELETE FROM t WHERE id > 1000", "CREATE TABLE u(a)");
   await order("POST", "books-copy?from=books");
@@ -261,7 +261,7 @@ test("a backup of one database is an ordinary file, and a load leaves the others
   expect(String(await download("fmt=sql"))).not.toContain("sqlite_");
 });
 
-test("a whole backup brings all databases to a new cluster, whose webhook and replica know them", async () => {
+test("a full backup restores all named databases to a new cluster, whose webhook and replica include them", async () => {
   await create("moved");
   const [receiver, home] = [await WebhookReceiver.start(), workspace()];
   const flags = ["-cdc-config", receiver.url, "-replicate", `file://${home}/replica`, "-replicate-interval=100ms"];

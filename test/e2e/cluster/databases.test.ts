@@ -21,7 +21,9 @@ async function as(user: string, node: MemberProcess, request: string, body?: unk
   return `${status} ${text.trim()}`;
 }
 
-test("named databases work through followers, hold a bound user, and outlast SIGKILL", { tags: "gate" }, async () => {
+test("named databases work through followers, confine a user to one database, and survive SIGKILL", {
+  tags: "gate",
+}, async () => {
   const file = join(workspace(), "users");
   writeFileSync(file, JSON.stringify(users));
   const cluster = await startCluster(["bun", "bun", "bun"], ["-auth", file, ...patient]);
@@ -38,7 +40,7 @@ test("named databases work through followers, hold a bound user, and outlast SIG
     expect(await as("ada", follower, request)).toBe("401 unauthorized: this user reaches only the database acme");
   expect(await as("ada", follower, "POST /db/request", ["ATTACH 'zeta' AS zeta"])).toContain('"error"');
 
-  // The token of another database's transaction opens no door.
+  // The ID of another database's transaction grants no access to that database.
   const { tx } = JSON.parse((await as("shop", follower, "POST /db/transaction?db=zeta")).slice(4));
   expect(await as("ada", follower, `${notes}&tx=${tx}&seq=1`)).toMatch(/^4/);
 

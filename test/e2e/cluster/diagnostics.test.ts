@@ -14,7 +14,7 @@ async function samplesOf(node: MemberProcess, start: string): Promise<Readonly<R
   return Object.fromEntries(lines.map((line) => [line.slice(0, line.lastIndexOf(" ")), Number(line.split(" ").pop())]));
 }
 
-test("/status, /nodes, /readyz and /metrics on a leader, a follower, a replica, and without a leader", {
+test("/status, /nodes, /readyz and /metrics report each node's role, and the loss of the leader", {
   tags: "gate",
 }, async () => {
   const cluster = await idleCluster(["node", "bun", "deno"], patient);

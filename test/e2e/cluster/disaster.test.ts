@@ -20,7 +20,7 @@ const loadMs = 6_000;
 const lagMsMax = 1_200;
 const lostMsMax = 2_000;
 
-test("all nodes die under load, with their disks: a new cluster has all but the last two seconds", {
+test("after all nodes and disks are lost under load, -restore-from recovers all but the last two seconds", {
   tags: "gate",
 }, async () => {
   const url = `file://${join(workspace(), "replica")}`;
@@ -40,7 +40,7 @@ test("all nodes die under load, with their disks: a new cluster has all but the 
   };
   const load = Promise.allSettled(Array.from({ length: writers }, (_, writer) => work(writer)));
   await later(loadMs);
-  // A busy machine may not keep the promise all the time. The nodes die when they say that they keep it.
+  // A busy machine may exceed the promised lag, so kill the nodes only when the leader reports a lag within it.
   const killedMs = await eventually(async () => {
     const askedMs = performance.now();
     const { shipping, lacks_since: since } = JSON.parse((await ask(leader, "/status?key=replication")).text);

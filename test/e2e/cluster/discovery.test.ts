@@ -82,7 +82,7 @@ describe("automatic node discovery, through a registered leader", () => {
     ["consul-kv", async () => ({ address: await startConsul(), token: "$DISCO_TOKEN" })],
   ] as const;
   test.each(registries.filter(([mode]) => hasEtcd || mode !== "etcd-kv"))(
-    "%s: three nodes started together form one cluster",
+    "three nodes that start together with -disco-mode %s form one cluster",
     { tags: "gate" },
     async (mode, start) => {
       vi.stubEnv("DISCO_TOKEN", "secret");
@@ -113,8 +113,8 @@ describe("automatic node discovery, through a registered leader", () => {
 
 const canUnshare = spawnSync("unshare", ["--mount", "true"]).status === 0;
 
-describe.runIf(canUnshare)("with a name server", () => {
-  test("nodes find each other by SRV records, and later ones their cluster", async ({ skip }) => {
+describe.runIf(canUnshare)("discovery through a DNS server", () => {
+  test("nodes bootstrap a cluster from DNS SRV records, and a later node joins through them", async ({ skip }) => {
     const dns = await DnsServer.start("127.53.0.1");
     if (dns === null) return skip("the port of name servers is taken");
     onTestFinished(() => dns.close());
@@ -143,7 +143,7 @@ describe.runIf(canUnshare)("with a name server", () => {
     });
     await write(first, "CREATE TABLE foo(id INTEGER PRIMARY KEY)");
 
-    // The name server is down: nobody minds, and a node that restarts is back.
+    // Without the DNS records the cluster keeps working, and a restarted node rejoins.
     dns.services.clear();
     await second.stop();
     await second.start();
@@ -156,7 +156,7 @@ describe.runIf(canUnshare)("with a name server", () => {
   });
 });
 
-test("the list of a variable stands for the lookup of a name", async () => {
+test("RQLITE_DISCO_DNS_HOSTS replaces the DNS lookup for discovery", async () => {
   const cluster = await idleCluster(threeNodes, ["-disco-mode", "dns", "-bootstrap-expect", "3"]);
   vi.stubEnv("RQLITE_DISCO_DNS_HOSTS", cluster.nodes.map(({ ports }) => `localhost:${ports.raft}`).join());
   await Promise.all(cluster.nodes.map((node) => node.start()));

@@ -49,7 +49,9 @@ async function metric(node: MemberProcess, name: string): Promise<number> {
 
 const stalled = /^503 \[\+\]disk stalled: /;
 
-test("a disk that hangs: its leader is replaced, says why, and catches up", { tags: "gate" }, async ({ skip }) => {
+test("a leader whose disk hangs is replaced, reports the stall in /readyz, and catches up afterwards", {
+  tags: "gate",
+}, async ({ skip }) => {
   const { cluster, leader, follower } = await clusterWithTable();
   const resume = await hang(leader, skip);
   const sinceMs = performance.now();
@@ -71,7 +73,7 @@ test("a leader is replaced if its disk hangs before a large write could be repli
   expect(await cluster.leader()).not.toBe(leader);
 });
 
-test("a transfer of the leadership does not wait for a hung disk", async ({ skip }) => {
+test("a leadership transfer does not wait for the leader's hung disk", async ({ skip }) => {
   const { cluster, leader, follower } = await clusterWithTable();
   await hang(leader, skip);
   const writing = write(follower, insert);
@@ -81,7 +83,9 @@ test("a transfer of the leadership does not wait for a hung disk", async ({ skip
   await writing;
 });
 
-test("while all disks hang, the leader stays and every node says why it isn't ready", async ({ skip }) => {
+test("while all disks hang, the leader keeps its term and every node reports the stall in /readyz", async ({
+  skip,
+}) => {
   const { cluster, leader } = await clusterWithTable();
   // After so many small writes, a single node would sync on its main thread.
   for (let row = 0; row < 300; row++) await write(leader, "INSERT INTO foo VALUES(1)");
@@ -95,7 +99,7 @@ test("while all disks hang, the leader stays and every node says why it isn't re
   expect(await leader.view()).toMatchObject({ state: "Leader", term });
 });
 
-test("a long statement causes no election, and is not taken for a hung disk", async () => {
+test("a long-running statement causes no election, and is not reported as a hung disk", async () => {
   const { leader } = await clusterWithTable();
   const term = await metric(leader, "quolite_raft_term");
   const endless = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) SELECT count(*) FROM c";
@@ -118,7 +122,9 @@ test("a joining read replica is not ready before its membership is on its disk",
   expect(await metric(replica, "quolite_raft_last_index")).toBeGreaterThan(before);
 });
 
-test("a follower without room for the leader's database is not ready", { tags: "gate" }, async ({ skip }) => {
+test("a follower without disk space for the leader's snapshot is not ready until space is freed", {
+  tags: "gate",
+}, async ({ skip }) => {
   const cluster = await idleCluster(["bun", "bun"], ["-raft-log-segment", "1048576"]);
   const [leader, replica] = [cluster.node(1), cluster.node(2)];
   const disk = SmallDisk.mount(replica.folder) ?? skip("only root can mount a small disk");

@@ -1,4 +1,4 @@
-/** A name server on a loopback address of its own, for tests. Its answers may not be cached. */
+/** A name server on a loopback address of its own, for tests. Its responses may not be cached. */
 import { createSocket, type Socket } from "node:dgram";
 
 const types = { a: 1, srv: 33 } as const;

@@ -11,7 +11,7 @@ const post = async (node: MemberProcess, path: string, body?: unknown, method = 
   return `${status} ${text.trim()}`;
 };
 
-/** Returns the files of a data folder that have the text. */
+/** Returns the files in a data directory that contain the text. */
 const filesWith = ({ folder }: MemberProcess, text: string): string[] =>
   readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && readFileSync(join(entry.parentPath, entry.name)).includes(text))
@@ -28,7 +28,7 @@ async function changesUntil(node: MemberProcess, search: string, text: string): 
   return read;
 }
 
-test("a dropped database leaves the files of all nodes, also of one that was down, and others keep their history", {
+test("/erase removes a dropped database from every node's files, and other databases keep their change history", {
   tags: "gate",
 }, async () => {
   const cluster = await startCluster(["bun", "node", "deno"], patient);
@@ -57,7 +57,7 @@ test("a dropped database leaves the files of all nodes, also of one that was dow
   expect(cluster.nodes.map((node) => filesWith(node, "SECRET"))).toEqual([[], [], []]);
   expect((await ask(leader, "/db/backup")).text).not.toContain("SECRET");
 
-  // The log goes on behind its erased part after a crash.
+  // After a crash, the log continues after its erased part.
   for (const node of cluster.nodes) await node.kill();
   await Promise.all(cluster.nodes.map((node) => node.start()));
   await eventually(async () => expect(await write("kept", "last", 1)).toContain('"rows_affected":1'));

@@ -22,7 +22,7 @@ const unhurried = "timeout=60s";
 
 /** Clients that write one row after another, each through its own node, until they are stopped. */
 class Writers {
-  /** The answer to each row's INSERT, or "" if there was none. */
+  /** The response to each row's INSERT, or "" if there was none. */
   readonly answers = new Map<string, string>();
   #isOver = false;
   readonly #all: Promise<unknown>;
@@ -66,7 +66,7 @@ class Writers {
 
 const isDone = (answer: string): boolean => answer.includes(`"values"`);
 
-/** Expects each acknowledged row exactly once, under the ID in its answer, and no other row twice. */
+/** Expects each acknowledged row exactly once, under the ID in its response, and no other row twice. */
 async function expectOnce(node: MemberProcess, { answers }: Writers): Promise<void> {
   const sql = "SELECT name, group_concat(id) FROM foo GROUP BY name";
   const { text } = await query(node, sql, "?level=linearizable&linearizable_timeout=60s&timeout=60s");
@@ -76,7 +76,9 @@ async function expectOnce(node: MemberProcess, { answers }: Writers): Promise<vo
     if (isDone(answer)) expect(answer, name).toContain(`"values":[[${rows.get(name)},"${name}"]]`);
 }
 
-test("clients of others don't notice that the leader is killed, again and again", { tags: "gate" }, async () => {
+test("writes through followers succeed exactly once while the leader is killed repeatedly", {
+  tags: "gate",
+}, async () => {
   const cluster = await startCluster(threeNodes, patient);
   await write(await cluster.leader(), table);
   for (let round = 0; round < 3; round++) {
@@ -94,7 +96,7 @@ test("clients of others don't notice that the leader is killed, again and again"
   }
 });
 
-test("a leader that stands still and comes back carries out nothing twice", async () => {
+test("a leader that is paused and resumed executes no forwarded write twice", async () => {
   const cluster = await startCluster();
   await write(await cluster.leader(), table);
   for (const [parameters, stillMs] of [
@@ -119,7 +121,7 @@ test("a leader that stands still and comes back carries out nothing twice", asyn
   }
 });
 
-test("long writes that leave the log of a deposed leader go to the next leader", async () => {
+test("large writes that are truncated from a deposed leader's log are retried on the new leader", async () => {
   const cluster = await startCluster(threeNodes, raftTimeouts("2s"));
   const leader = await cluster.leader();
   const followers = await cluster.followers();
@@ -190,7 +192,7 @@ class CutRoad {
   }
 }
 
-test("connections that break leave no write undone or done twice", async () => {
+test("dropped connections between nodes neither lose nor duplicate a forwarded write", async () => {
   const cluster = await idleCluster([]);
   const roads: CutRoad[] = [];
   for (let nth = 0; nth < 3; nth++) {
@@ -214,7 +216,7 @@ test("connections that break leave no write undone or done twice", async () => {
   expect(await numberOf(leader, "SELECT count(*) FROM foo", "?level=strong")).toBe(writers.done);
 });
 
-test("a leader's own client that keeps keys of its own may send again, to any node, what it heard nothing of", async () => {
+test("a write guarded by the application's own unique key can be resent to any node after the leader dies", async () => {
   const cluster = await startCluster(threeNodes, patient);
   const leader = await cluster.leader();
   await write(leader, "CREATE TABLE done(key TEXT PRIMARY KEY)", "CREATE TABLE stock(id INTEGER PRIMARY KEY, left)");

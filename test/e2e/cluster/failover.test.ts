@@ -4,10 +4,10 @@ import { failoverGap, type Gap, type LeaderEnd, prepareFailover } from "../../su
 import { patient } from "../../support/raft-timeouts.ts";
 
 const runs = 3;
-/** Half of the time after which the nodes would notice it by the leader's silence. */
+/** Half of the timeout after which followers would detect the failure from missing heartbeats. */
 const gapMsMax = 5_000;
 
-describe("when the leader goes, under load on the others", () => {
+describe("leader failover under write load", () => {
   const shared = sharedCluster(threeNodes, patient);
 
   async function gaps(how: LeaderEnd): Promise<readonly Gap[]> {
@@ -24,7 +24,7 @@ describe("when the leader goes, under load on the others", () => {
     return found;
   }
 
-  test("leader failure: writes go on before any timeout", { tags: "gate" }, async () => {
+  test("writes resume before the election timeout when the leader's process is killed", { tags: "gate" }, async () => {
     const { cluster } = shared;
     const found = await gaps("kill");
     // The best run counts, because another job on the machine may take the processor for a second.
@@ -37,7 +37,7 @@ describe("when the leader goes, under load on the others", () => {
     expect(rows).toBeLessThanOrEqual(written + failed);
   });
 
-  test("graceful leader shutdown: no write through other nodes fails, and hardly any waits", async () => {
+  test("a graceful leader shutdown fails no write through the followers, and needs no election timeout", async () => {
     const found = await gaps("stop");
     expect(found.flatMap(({ failures }) => failures)).toEqual([]);
     // Below 100 ms on an idle machine.

@@ -23,7 +23,7 @@ const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
 
 describe("forming a cluster", () => {
-  test("joining nodes one by one: one founds it, two join, any node answers", { tags: "gate" }, async () => {
+  test("one node bootstraps a cluster, two join it, and every node serves requests", { tags: "gate" }, async () => {
     const cluster = await startCluster();
     const { nodes } = cluster;
     await write(cluster.node(1), table);
@@ -32,7 +32,7 @@ describe("forming a cluster", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("bootstrapping all nodes at once: -bootstrap-expect with the same list on each", async () => {
+  test("nodes with -bootstrap-expect and the same -join list form one cluster", async () => {
     const cluster = await idleCluster([...threeNodes, "bun"]);
     const founders = cluster.nodes.slice(0, 3);
     const flags = ["-bootstrap-expect", "3", "-join", founders.map(({ raftAddress }) => raftAddress).join(",")];
@@ -48,7 +48,7 @@ describe("forming a cluster", () => {
     await expectSame(cluster, ["n1", "n2", "n3", "n4"]);
   });
 
-  test("founders of which one is missing wait for it, and give up when their time is over", async () => {
+  test("nodes with -bootstrap-expect exit after the timeout if an expected node never starts", async () => {
     const cluster = await idleCluster(["node", "bun"]);
     const [first, second] = [cluster.node(1), cluster.node(2)];
     const absent = `localhost:${await freePort()}`;
@@ -65,7 +65,7 @@ describe("forming a cluster", () => {
 describe("growing a cluster", () => {
   const shared = sharedCluster(["node", "bun"]);
 
-  test("adding a node: through any member", async () => {
+  test("a new node can join through a follower", async () => {
     const { cluster } = shared;
     const follower = await cluster.follower();
     await write(await cluster.leader(), table, insert);
@@ -75,7 +75,7 @@ describe("growing a cluster", () => {
     await write(third, insert);
   });
 
-  test("joining again changes nothing", async () => {
+  test("restarting a member with -join leaves the membership unchanged", async () => {
     const { cluster } = shared;
     const [first, second] = [cluster.node(1), cluster.node(2)];
     for (let time = 0; time < 2; time++) {
@@ -86,7 +86,7 @@ describe("growing a cluster", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("addresses that nobody is at are passed over", async () => {
+  test("-join skips addresses where no node is listening", async () => {
     const { cluster } = shared;
     const fourth = await cluster.add("bun");
     const leader = await cluster.leader();
@@ -94,7 +94,7 @@ describe("growing a cluster", () => {
     await expectSame(cluster, ["n1", "n2", "n3", "n4"]);
   });
 
-  test("moving a node to another address", async () => {
+  test("a member that restarts at a new address updates that address on every node", async () => {
     const { cluster } = shared;
     const second = cluster.node(2);
     await second.stop();
@@ -127,10 +127,10 @@ describe("growing a cluster", () => {
   });
 
   test.each([
-    ["founded it alone", []],
-    ["founded it with -bootstrap-expect 1", ["-bootstrap-expect", "1"]],
-    ["is all that is left of it", ["shrunk"]],
-  ])("moving a node that is a cluster by itself and %s: others can join it", async (_, [flag, ...values]) => {
+    ["bootstrapped the cluster alone", []],
+    ["bootstrapped with -bootstrap-expect 1", ["-bootstrap-expect", "1"]],
+    ["is the last node of a larger cluster", ["shrunk"]],
+  ])("the only member of a cluster can change its address and accept joins if it %s", async (_, [flag, ...values]) => {
     const cluster = await idleCluster(["node", "bun"]);
     const [first, second] = [cluster.node(1), cluster.node(2)];
     const founding = (): readonly string[] =>
@@ -150,7 +150,7 @@ describe("growing a cluster", () => {
     await write(second, "CREATE TABLE foo(id)");
   });
 
-  test("moving the only voter: a read replica that was away finds it", async () => {
+  test("a read replica that was down finds the only voter at its new address", async () => {
     const cluster = await idleCluster(["node", "bun"]);
     const [voter, replica] = [cluster.node(1), cluster.node(2)];
     await voter.start();
@@ -163,7 +163,7 @@ describe("growing a cluster", () => {
     await expectSame(cluster, ["n1", "n2?"]);
   });
 
-  test("moving one of two nodes, or both at once", async () => {
+  test("a two-node cluster recovers after one or both nodes change their addresses", async () => {
     const cluster = await startCluster(["node", "bun"]);
     await write(await cluster.leader(), table, insert);
     const move = async (...moved: readonly MemberProcess[]): Promise<void> => {
@@ -186,7 +186,7 @@ describe("growing a cluster", () => {
     await move(...cluster.nodes);
   });
 
-  test("moving the second of two nodes before it has learned where the first one went", async () => {
+  test("a two-node cluster recovers if the second node moves before it learns the first node's new address", async () => {
     const cluster = await startCluster(["node", "node"]);
     await write(await cluster.leader(), table);
     await Promise.all(cluster.nodes.map((node) => node.stop()));
@@ -204,7 +204,7 @@ describe("growing a cluster", () => {
     await expectSame(cluster, ["n1", "n2"]);
   });
 
-  test("undoing the move of one of two nodes to an address that it doesn't have", async () => {
+  test("a node of a two-node cluster can return to its old address after advertising an unreachable one", async () => {
     const cluster = await startCluster(["node", "node"]);
     const [first, second] = [cluster.node(1), cluster.node(2)];
     await second.stop();
@@ -221,7 +221,7 @@ describe("growing a cluster", () => {
     await expectSame(cluster, ["n1", "n2"]);
   });
 
-  test("renaming a node: the new name takes the place of the one that had its address", async () => {
+  test("a node that joins with a new ID replaces the member that had its address", async () => {
     const { cluster } = shared;
     const third = cluster.node(3);
     await third.stop();
@@ -233,7 +233,7 @@ describe("growing a cluster", () => {
     await expectSame(cluster, ["n1", "n2", "n4", "n5"]);
   });
 
-  test("a folder keeps its name: another one is refused", async () => {
+  test("a node refuses to start if -node-id differs from the ID in its data directory", async () => {
     const { cluster } = shared;
     const fourth = cluster.node(4);
     await fourth.stop();
@@ -244,11 +244,11 @@ describe("growing a cluster", () => {
   });
 });
 
-describe("refused joins", () => {
+describe("rejected joins", () => {
   const shared = sharedCluster(["node", "bun"]);
   const attempts = ["-join-attempts", "2", "-join-interval", "200ms"];
 
-  test("the HTTP port as an address to join", async () => {
+  test("joining through a node's HTTP port fails with a message that explains the mistake", async () => {
     const { cluster } = shared;
     const third = await cluster.add("bun");
     const leader = await cluster.leader();
@@ -258,7 +258,7 @@ describe("refused joins", () => {
     expect(code).toBe(1);
   });
 
-  test("nobody there: as many rounds as -join-attempts says, with -join-interval between them", async () => {
+  test("a node exits after -join-attempts failed attempts to reach the join address", async () => {
     const { cluster } = shared;
     const third = await cluster.add("bun");
     const port = await freePort();
@@ -269,7 +269,7 @@ describe("refused joins", () => {
     expect(code).toBe(1);
   });
 
-  test("a node of another cluster", async () => {
+  test("a member of another cluster can't join", async () => {
     const { cluster } = shared;
     const others = await startCluster(["node", "bun"]);
     const second = others.node(2);
@@ -283,7 +283,7 @@ describe("refused joins", () => {
     await others.leader();
   });
 
-  test("a cluster of one, started with -join", async () => {
+  test("the only node of a single-node cluster refuses to join another cluster, and keeps its data", async () => {
     const { cluster } = shared;
     const lone = await startCluster(["bun"]);
     const only = lone.node(1);
@@ -299,7 +299,7 @@ describe("refused joins", () => {
     expect(await numberOf(only, "SELECT count(*) FROM foo")).toBe(1);
   });
 
-  test("a node that joins itself, or joins as a replica without a cluster", async () => {
+  test("a node refuses to join itself, or to start as a non-voter without -join", async () => {
     const { cluster } = shared;
     const third = await cluster.add("bun");
     const itself = await refusedStart(third, ["-join", third.raftAddress]);
@@ -310,7 +310,7 @@ describe("refused joins", () => {
     expect(alone.code).toBe(1);
   });
 
-  test("a new node under the name of one that is running, which stays", async () => {
+  test("a new node can't join with the ID of a running member", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     const { id, raftAddress } = await cluster.follower();
@@ -324,7 +324,7 @@ describe("refused joins", () => {
     expect(members.map(({ addr }) => addr)).toContain(raftAddress);
   });
 
-  test("an address that the leader can't resolve", async () => {
+  test("a join fails if the leader can't resolve the advertised address", async () => {
     const { cluster } = shared;
     const third = await cluster.add("bun");
     const leader = await cluster.leader();
@@ -334,7 +334,7 @@ describe("refused joins", () => {
     expect(code).toBe(1);
   });
 
-  test("a node that can't be reached back doesn't take a lone node down", async () => {
+  test("a join from an unreachable address fails without interrupting writes on a single-node cluster", async () => {
     // A leader waits for a new node for a number of ticks. These flags make that short.
     const times = ["-raft-heartbeat-timeout", "300ms", "-raft-election-timeout", "300ms"];
     const cluster = await startCluster(["bun"], [...times, "-raft-leader-lease-timeout", "50ms"]);
@@ -367,7 +367,7 @@ describe("refused joins", () => {
   });
 });
 
-test("a node that joins names a leader only once it is ready", async () => {
+test("a joining node reports a leader only once it is ready", async () => {
   const cluster = await idleCluster(["node", "node"]);
   const [first, second] = [cluster.node(1), cluster.node(2)];
   await first.start();
@@ -379,7 +379,7 @@ test("a node that joins names a leader only once it is ready", async () => {
   await started;
 });
 
-test("a leader that is killed while it removes itself outlasts its failed joins, and gets the other node a leader", async () => {
+test("a leader that crashed while removing itself stays up after a failed join, so that its peer can be elected", async () => {
   const cluster = await startCluster(["node", "node"], patient);
   const [other, leaver] = [cluster.node(1), cluster.node(2)];
   await handOver(cluster, leaver);

@@ -20,10 +20,12 @@ const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
 const count = "SELECT count(*) FROM foo";
 
-describe("what only the leader can do", () => {
+describe("requests that need the leader", () => {
   const shared = sharedCluster(threeNodes, patient);
 
-  test("is taken there from any node, and the answer says who served it", { tags: "gate" }, async () => {
+  test("a follower forwards a request to the leader, and the response names the node that served it", {
+    tags: "gate",
+  }, async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     const follower = await cluster.follower();
@@ -52,7 +54,7 @@ describe("what only the leader can do", () => {
     const cut = await ask(follower, "/db/query?exact&rows_max=1&value_max=2", postOf(["SELECT 1.0, name FROM foo"]));
     expect(cut.servedBy).toBe(leader.raftAddress);
     expect(cut.text).toContain('"values":[[1.0,{"text":"fi","bytes":5}]],"more":true}');
-    // An SQL error is a normal answer.
+    // An SQL error is a normal response.
     const wrong = await execute(follower, ["INSERT INTO nowhere VALUES(1)"]);
     expect([wrong.text, wrong.servedBy]).toEqual([
       `{"results":[{"error":"no such table: nowhere"}]}`,
@@ -62,7 +64,7 @@ describe("what only the leader can do", () => {
     expect((await query(follower, "SELECT CAST(x'ff' AS TEXT)")).status).toBe(200);
   });
 
-  test("redirect answers where the leader's API is, and the request is whole there", async () => {
+  test("with ?redirect, a follower responds with 301 and the leader's URL instead of forwarding", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     const follower = await cluster.follower();
@@ -71,7 +73,7 @@ describe("what only the leader can do", () => {
     expect([status, text, location]).toEqual([301, "", `http://${leader.httpAddress}/db/execute?redirect&timings`]);
     expect(await numberOf(leader, count)).toBe(before);
     expect((await query(follower, count, "?redirect&level=strong")).status).toBe(301);
-    // A read that needs no leader is answered here.
+    // A read that needs no leader is served locally.
     expect((await query(follower, count, "?redirect&level=none")).servedBy).toBe(follower.httpAddress);
     expect((await ask(follower, "/db/backup?redirect")).location).toBe(
       `http://${leader.httpAddress}/db/backup?redirect`,
@@ -83,7 +85,7 @@ describe("what only the leader can do", () => {
     expect((await execute(leader, [insert], "?redirect")).status).toBe(200);
   });
 
-  test("backups, and databases to load, go through any node", async () => {
+  test("a follower forwards backups and loads to the leader, and relays its warnings and errors", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     const [follower, other] = await cluster.followers();
@@ -103,7 +105,7 @@ describe("what only the leader can do", () => {
     expect([loaded.status, loaded.servedBy]).toEqual([200, leader.raftAddress]);
     for (const node of cluster.nodes)
       await eventually(async () => expect(await numberOf(node, count, "?level=none")).toBe(rows));
-    // The leader checks the file, and what it finds comes back.
+    // The leader checks the file, and the follower relays its findings.
     const file = fileWithNull();
     const warned = await ask(other, "/db/load", { method: "POST", body: file });
     expect([warned.status, warned.warning]).toEqual([200, "NULL value in plant.name"]);
@@ -118,7 +120,7 @@ describe("what only the leader can do", () => {
     expect([booted.status, booted.text]).toEqual([503, expect.stringMatching(/^not leader: .* use \/db\/load/)]);
   });
 
-  test("results of any size come through, in order", async () => {
+  test("large results and large writes are forwarded intact", async () => {
     const { cluster } = shared;
     const follower = await cluster.follower();
     const sql =
@@ -135,11 +137,11 @@ describe("what only the leader can do", () => {
   });
 });
 
-describe("a leader that doesn't answer", () => {
+describe("an unresponsive leader", () => {
   // A paused leader is replaced only after the test.
   const shared = sharedCluster(threeNodes, raftTimeouts("20s"));
 
-  test("a forwarded write whose answer is late is done once at most, however often it may be retried", async () => {
+  test("a forwarded write that times out is applied at most once, despite retries", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     const followers = await cluster.followers();
@@ -158,7 +160,7 @@ describe("a leader that doesn't answer", () => {
     await write(followers[0] ?? leader, insert);
   });
 
-  test("a write that is under way when the leader pauses is done once at most", async () => {
+  test("a write that is in flight when the leader pauses is applied at most once", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     const followers = await cluster.followers();
@@ -179,7 +181,7 @@ describe("a leader that doesn't answer", () => {
   });
 
   /**
-   * Sends the writes with a timeout of one second and three retries. Whatever the answers are, no write happens twice.
+   * Sends the writes with a timeout of one second and three retries. Whatever the responses are, no write happens twice.
    */
   async function expectOnceAtMost(
     writes: readonly { readonly node: Parameters<typeof execute>[0]; readonly name: string }[],
@@ -214,8 +216,8 @@ describe("a leader that doesn't answer", () => {
   }
 });
 
-describe("a leader that pauses until there is another", () => {
-  test("nothing that it took is done twice, and nothing acknowledged is lost", async () => {
+describe("forwarding across a leader change", () => {
+  test("replacing a paused leader duplicates no forwarded write and loses no acknowledged write", async () => {
     const cluster = await startCluster();
     const before = await cluster.leader();
     const [one, two] = await cluster.followers();
@@ -251,7 +253,7 @@ describe("a leader that pauses until there is another", () => {
     for (const id of acknowledged) expect([id, counts.get(id)]).toEqual([id, 1]);
   });
 
-  test("a dead leader: what certainly did not reach it is taken to the next, without an error", async () => {
+  test("a write that could not reach a dead leader is forwarded to the new leader without an error", async () => {
     const cluster = await startCluster(threeNodes, patient);
     const before = await cluster.leader();
     const one = await cluster.follower();

@@ -51,7 +51,7 @@ function shownBy({ ports }: MemberProcess): Promise<readonly [commonName: string
 }
 
 describe.each(runtimesFor("bun"))("HTTPS for clients on %s", (runtime) => {
-  test("with certificates on both sides, renewed without a pause, and told to others as https", {
+  test("HTTPS verifies client certificates, reloads a renewed certificate, and is advertised to peers", {
     tags: "gate",
     // Deno before 2.8 refuses -http-verify-client, which old-deno.test.ts checks.
     skip: runtime === "deno" && usesOldestRuntimes,
@@ -108,7 +108,7 @@ describe.each(runtimesFor("bun"))("HTTPS for clients on %s", (runtime) => {
     );
 
     expect(await shownBy(first)).toEqual(["node-1", "h2"]);
-    // A file system may know the time to a second or two only.
+    // File timestamps may have a resolution of only one or two seconds.
     const dated = (afterMs: number): void => {
       const changed = new Date(Date.now() + afterMs);
       for (const path of [cert, key]) utimesSync(path, changed, changed);
@@ -127,7 +127,7 @@ describe.each(runtimesFor("bun"))("HTTPS for clients on %s", (runtime) => {
   });
 });
 
-test("files that aren't there, no pair, or hold no certificate are the end of the start, with the reason", async () => {
+test("a node exits with the reason if its HTTPS certificate files are missing, mismatched or invalid", async () => {
   const cluster = await idleCluster(["node"]);
   const node = cluster.node(1);
   const own = ["-http-cert", pem("node"), "-http-key"];

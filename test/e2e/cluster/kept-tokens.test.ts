@@ -57,7 +57,7 @@ function edited(bytes: Uint8Array, sql: string): Buffer {
   return readFileSync(path);
 }
 
-describe("a cluster's tokens", () => {
+describe("access tokens", () => {
   const shared = sharedCluster(["node", "bun", "deno"], flags);
   const follower = () => shared.cluster.follower();
   const statuses = (secret: string, query = "") =>
@@ -65,50 +65,58 @@ describe("a cluster's tokens", () => {
   const expectAll = (secret: string, status: number, query = "") =>
     expect.poll(() => statuses(secret, query)).toEqual([status, status, status]);
 
-  test("work on every node at once, with only their permissions, until they are withdrawn", gate, async () => {
-    const node = await follower();
-    const secret = await create(node, "app");
-    expect(await statuses(secret)).toEqual([200, 200, 200]);
-    expect([await statusOf(node, `app:${secret}`), await statusOf(node, `ada:${secret}`)]).toEqual([200, 401]);
-    expect((await call(node, "POST /db/execute", ["CREATE TABLE t(x)"], secret)).text).toBe('{"results":[{}]}');
-    expect((await call(node, "POST /db/execute", ["DELETE FROM sqlite_tokens"], secret)).text).toContain(
-      "may not be modified",
-    );
-    expect((await call(node, "GET /tokens", undefined, secret)).status).toBe(401);
-    expect((await call(node, "GET /db/backup?fmt=sql")).text).toMatch(/^(?!.*sqlite_tokens).*TABLE t/s);
-    const { folder } = await shared.cluster.leader();
-    for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true }))
-      if (entry.isFile())
-        expect(readFileSync(join(entry.parentPath, entry.name)).includes(secret.slice(4))).toBe(false);
-    expect((await call(node, "DELETE /tokens/app")).status).toBe(200);
-    await expectAll(secret, 401);
-    const query = await call(node, "POST /db/query", ["SELECT 1"], secret);
-    const hrana = await call(node, "POST /v1/execute", { stmt: { sql: "SELECT 1" } }, secret);
-    for (const { text } of [query, hrana]) expect(text).toContain("the token is unknown, expired or withdrawn");
-    expect(shared.cluster.said).not.toMatch(/ql[atnk]_[0-9a-f]{8}/);
-  });
+  test(
+    "an access token works on every node at once, with only its permissions, until it is revoked",
+    gate,
+    async () => {
+      const node = await follower();
+      const secret = await create(node, "app");
+      expect(await statuses(secret)).toEqual([200, 200, 200]);
+      expect([await statusOf(node, `app:${secret}`), await statusOf(node, `ada:${secret}`)]).toEqual([200, 401]);
+      expect((await call(node, "POST /db/execute", ["CREATE TABLE t(x)"], secret)).text).toBe('{"results":[{}]}');
+      expect((await call(node, "POST /db/execute", ["DELETE FROM sqlite_tokens"], secret)).text).toContain(
+        "may not be modified",
+      );
+      expect((await call(node, "GET /tokens", undefined, secret)).status).toBe(401);
+      expect((await call(node, "GET /db/backup?fmt=sql")).text).toMatch(/^(?!.*sqlite_tokens).*TABLE t/s);
+      const { folder } = await shared.cluster.leader();
+      for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true }))
+        if (entry.isFile())
+          expect(readFileSync(join(entry.parentPath, entry.name)).includes(secret.slice(4))).toBe(false);
+      expect((await call(node, "DELETE /tokens/app")).status).toBe(200);
+      await expectAll(secret, 401);
+      const query = await call(node, "POST /db/query", ["SELECT 1"], secret);
+      const hrana = await call(node, "POST /v1/execute", { stmt: { sql: "SELECT 1" } }, secret);
+      for (const { text } of [query, hrana]) expect(text).toContain("the token is unknown, expired or withdrawn");
+      expect(shared.cluster.said).not.toMatch(/ql[atnk]_[0-9a-f]{8}/);
+    },
+  );
 
-  test("follow their database through a rename, and end with it", gate, async () => {
-    const node = await follower();
-    await call(node, "POST /databases/one");
-    const secret = await create(node, "tenant", { db: "one", perms: ["all"] });
-    await create(node, "tenant2", { db: "one" });
-    await expectAll(secret, 200, "&db=one");
-    expect((await call(node, "POST /tokens/more", { perms: ["all"] }, secret)).status).toBe(401);
-    await call(node, "PATCH /databases/one", { name: "two" });
-    await expectAll(secret, 200, "&db=two");
-    await expectAll(secret, 401, "&db=one");
-    expect(JSON.parse((await call(node, "GET /tokens?db=two&limit=1")).text)).toEqual({
-      tokens: [{ name: "tenant", perms: ["all"], db: "two", expires: null, subject: null }],
-      next: "tenant",
-    });
-    await call(node, "DELETE /databases/two");
-    await expectAll(secret, 401);
-    expect((await call(node, "GET /tokens?db=two")).text).toBe('{"tokens":[],"next":null}');
-  });
+  test(
+    "an access token follows its database through a rename, and is deleted when the database is dropped",
+    gate,
+    async () => {
+      const node = await follower();
+      await call(node, "POST /databases/one");
+      const secret = await create(node, "tenant", { db: "one", perms: ["all"] });
+      await create(node, "tenant2", { db: "one" });
+      await expectAll(secret, 200, "&db=one");
+      expect((await call(node, "POST /tokens/more", { perms: ["all"] }, secret)).status).toBe(401);
+      await call(node, "PATCH /databases/one", { name: "two" });
+      await expectAll(secret, 200, "&db=two");
+      await expectAll(secret, 401, "&db=one");
+      expect(JSON.parse((await call(node, "GET /tokens?db=two&limit=1")).text)).toEqual({
+        tokens: [{ name: "tenant", perms: ["all"], db: "two", expires: null, subject: null }],
+        next: "tenant",
+      });
+      await call(node, "DELETE /databases/two");
+      await expectAll(secret, 401);
+      expect((await call(node, "GET /tokens?db=two")).text).toBe('{"tokens":[],"next":null}');
+    },
+  );
 
   test.for([0, 1])(
-    "don't reach the next database with the same name, with %i serving threads",
+    "a dropped database's token can't access a new database with the same name, with %i serving threads",
     gate,
     async (threads) => {
       const node =
@@ -128,7 +136,7 @@ describe("a cluster's tokens", () => {
     },
   );
 
-  test("are withdrawn with db= only if they are bound to that database", gate, async () => {
+  test("DELETE /tokens with ?db revokes a token only if it is bound to that database", gate, async () => {
     const node = await follower();
     for (const name of ["mine", "yours"]) await call(node, `POST /databases/${name}`);
     const [bound, unbound] = [await create(node, "yours", { db: "yours" }), await create(node, "unbound")];
@@ -144,7 +152,7 @@ describe("a cluster's tokens", () => {
     for (const name of ["mine", "yours"]) await call(node, `DELETE /databases/${name}`);
   });
 
-  test("can be withdrawn although a table hides one of SQLite's functions", gate, async () => {
+  test("an access token can be revoked even if a user table shadows pragma_table_info", gate, async () => {
     const node = await follower();
     const secret = await create(node, "stubborn");
     await call(node, "POST /db/execute", ["CREATE TABLE pragma_table_info(x)"], secret);
@@ -153,7 +161,7 @@ describe("a cluster's tokens", () => {
     expect(status, text).toBe(200);
   });
 
-  test("can't be given another table definition by a loaded file", gate, async () => {
+  test("/db/load rejects a file with a modified definition of the token table", gate, async () => {
     const node = await follower();
     await create(node, "loader");
     const file = edited(
@@ -164,7 +172,7 @@ describe("a cluster's tokens", () => {
     expect((await call(node, "POST /db/load", file, "ada:pw")).text).toContain("not the one that quolite creates");
   });
 
-  test("are refused with a reason if the request is wrong", gate, async () => {
+  test("/tokens rejects invalid requests with the reason, and changes nothing", gate, async () => {
     const node = await follower();
     const perms = ["query"];
     await create(node, "robot", { subject: "r2" });
@@ -190,7 +198,7 @@ describe("a cluster's tokens", () => {
     expect(await call(node, "GET /tokens")).toEqual(before);
   });
 
-  test("stay as they are through a load", gate, async () => {
+  test("loading a backup keeps the current access tokens, and doesn't revive revoked ones", gate, async () => {
     const node = await follower();
     const withdrawn = await create(node, "withdrawn");
     const other = edited(new Uint8Array(), "PRAGMA page_size=512; PRAGMA auto_vacuum=1; CREATE TABLE u(x)");
@@ -211,7 +219,7 @@ describe("a cluster's tokens", () => {
     expect((await call(node, "POST /db/query", ["PRAGMA integrity_check"])).text).toContain('[["ok"]]');
   });
 
-  test("are managed by the commands of docs/tokens.md", gate, async () => {
+  test("the commands of docs/tokens.md create, use and list an access token", gate, async () => {
     const page = readFileSync(join(import.meta.dirname, "../../../docs/tokens.md"), "utf8");
     const script = /```sh\n(.*?)```/s.exec(page)?.[1]?.replaceAll("localhost:4001", (await follower()).httpAddress);
     const output = execFileSync("sh", ["-ec", script ?? ""], {
@@ -221,7 +229,7 @@ describe("a cluster's tokens", () => {
     expect(output).toMatch(/"values":\[\[1\]\].*"name":"acme-app","perms"/s);
   });
 
-  test("can't exceed their database's time limit by a trigger on its leases", async () => {
+  test("a token's holder can't evade the database's time limit with a trigger on the lease table", async () => {
     const node = await follower();
     await call(node, "POST /databases/slow");
     const secret = await create(node, "slow", { db: "slow" });
@@ -238,14 +246,14 @@ describe("a cluster's tokens", () => {
     expect(`${released.status} ${released.text}`).toMatch(/db_timeout|timeout_ms|interrupt/);
   });
 
-  test("expire", async () => {
+  test("an access token is rejected on every node after it expires", async () => {
     const node = await follower();
     const secret = await create(node, "brief", { expires: "1s" });
     await expectAll(secret, 401);
     expect((await call(node, "GET /db/tables", undefined, secret)).text).toContain("has expired");
   });
 
-  test("are restored into a new cluster, except for those that were tampered with", async () => {
+  test("/boot restores access tokens into a new cluster, except for those that were tampered with", async () => {
     const node = await follower();
     const [honest, forged] = [await create(node, "honest"), await create(node, "forged")];
     const file = edited(
@@ -260,21 +268,25 @@ describe("a cluster's tokens", () => {
     expect(tokens.filter((token: object) => "invalid" in token)).toMatchObject([{ name: "forged", invalid: true }]);
   });
 
-  test("are listed as invalid once the key that sealed them is gone", gate, async () => {
-    const file = join(home, "replaced.key");
-    writeFileSync(file, oldKey);
-    const node = (await startCluster(["bun"], ["-cluster-key", file])).node(1);
-    const secret = await create(node, "orphan");
-    writeFileSync(file, newKey);
-    await expect.poll(() => statusOf(node, secret)).toBe(401);
-    const newAdmin = Object(parseClusterKeys(newKey)).value[0].adminSecret;
-    expect(JSON.parse((await call(node, "GET /tokens", undefined, newAdmin)).text).tokens).toMatchObject([
-      { name: "orphan", invalid: true },
-    ]);
-    expect((await call(node, "DELETE /tokens/orphan", undefined, newAdmin)).status).toBe(200);
-  });
+  test(
+    "access tokens are rejected and listed as invalid once the cluster key that sealed them is replaced",
+    gate,
+    async () => {
+      const file = join(home, "replaced.key");
+      writeFileSync(file, oldKey);
+      const node = (await startCluster(["bun"], ["-cluster-key", file])).node(1);
+      const secret = await create(node, "orphan");
+      writeFileSync(file, newKey);
+      await expect.poll(() => statusOf(node, secret)).toBe(401);
+      const newAdmin = Object(parseClusterKeys(newKey)).value[0].adminSecret;
+      expect(JSON.parse((await call(node, "GET /tokens", undefined, newAdmin)).text).tokens).toMatchObject([
+        { name: "orphan", invalid: true },
+      ]);
+      expect((await call(node, "DELETE /tokens/orphan", undefined, newAdmin)).status).toBe(200);
+    },
+  );
 
-  test("are not needed by an application whose embedded member has the key", async () => {
+  test("an embedded node that has the cluster key needs no access token", async () => {
     const { cluster } = shared;
     const { raftAddress, httpAddress, folder } = await cluster.add("node");
     const place = { raftAddr: raftAddress, httpAddr: httpAddress, join: (await cluster.leader()).raftAddress };
@@ -284,7 +296,7 @@ describe("a cluster's tokens", () => {
     expect(await db.query("SELECT x FROM embedded")).toEqual([{ x: 1 }]);
   });
 
-  test("outlast a change of the key and a restart", async () => {
+  test("access tokens survive a rotation of the cluster key and a restart", async () => {
     const { cluster } = shared;
     const node = await follower();
     const secrets = await Promise.all(Array.from({ length: 450 }, (_, at) => create(node, `many${at}`)));

@@ -21,7 +21,9 @@ const users = [
   { username: "reader", password: "1", perms: ["query"] },
 ];
 
-test("leases work through a follower, and the next leader finds them", { tags: "gate" }, async () => {
+test("leases are granted, renewed and released through a follower, and still expire after a leader change", {
+  tags: "gate",
+}, async () => {
   const file = join(workspace(), "users");
   writeFileSync(file, JSON.stringify(users));
   const cluster = await startCluster(["bun", "bun", "bun"], ["-auth", file, ...patient]);
@@ -84,7 +86,9 @@ function lockAt(node: MemberProcess, query: string) {
 const everyDatabase = ["", "?db=acme"];
 const backupOf = async ({ url }: MemberProcess) => (await fetch(`${url}/db/backup`)).bytes();
 
-test("a load neither revives nor ends a lease, even if the leader dies right after it", { tags: "gate" }, async () => {
+test("loading a backup neither revives nor ends a lease, even if the leader dies right afterwards", {
+  tags: "gate",
+}, async () => {
   const cluster = await startCluster();
   const follower = await cluster.follower();
   await ask(follower, "/databases/acme", { method: "POST" });
@@ -104,7 +108,7 @@ test("a load neither revives nor ends a lease, even if the leader dies right aft
 test.each([
   ["-auto-restore", 404],
   ["-restore-from", 200],
-])("after %s, renewing a lock of the backup gets %i, and its name is free one TTL later", async (flag, status) => {
+])("after %s, renewing a lock from the backup returns %i, and the lock is free one TTL later", async (flag, status) => {
   const folder = workspace();
   const [replica, plan] = [`file://${folder}/replica`, join(folder, "plan.json")];
   const lost = (await startCluster(["bun"], ["-replicate", replica])).node(1);
@@ -120,7 +124,7 @@ test.each([
   for (const [at, { grant }] of locks.entries()) expect(await grant("1s")).toBeGreaterThan(ids[at] ?? 0);
 });
 
-test("fences never fall, and no two hold a lock, while holders and leaders are killed and paused", {
+test("locks stay exclusive and fencing tokens never decrease while holders and leaders are killed or paused", {
   timeout: 300_000,
 }, async () => {
   const cluster = await startCluster(["node", "bun", "deno"]);
@@ -175,7 +179,7 @@ test("fences never fall, and no two hold a lock, while holders and leaders are k
   expect(holders.map(({ exitCode }) => exitCode)).toEqual([null, null, null, null]);
 });
 
-test("a leader that wakes from a long pause ends no lease, and renewals write nothing", async () => {
+test("a leader that resumes after a long pause expires no lease, and renewals add no log entries", async () => {
   const cluster = await startCluster();
   const [leader, follower] = [await cluster.leader(), await cluster.follower()];
   const db = await open({ url: follower.url });
@@ -196,7 +200,7 @@ test("a leader that wakes from a long pause ends no lease, and renewals write no
   expect(await numberOf(leader, "SELECT count(*) FROM quolite_leases", "?level=linearizable")).toBe(50);
 });
 
-test("the manual's commands work on serving threads, a database has its share, and a restart finds leases", async () => {
+test("the manual's lease commands work, leases are limited per database, and they expire after a restart", async () => {
   const node = (await startCluster(["bun"], ["-http-threads", "2"])).node(1);
   const printed = await new PageShell(workspace()).run(blockOf("sh").replaceAll("localhost:4001", node.httpAddress));
   expect(printed).toMatch(/^(\{"id":\d+,"ttl_ms":15000\})\1/);
@@ -218,7 +222,9 @@ test("the manual's commands work on serving threads, a database has its share, a
   await eventually(async () => expect(await numberOf(node, marks)).toBe(0), 100_000);
 }, 200_000);
 
-test("drizzle-kit push and Prisma work with the manual's definitions", { timeout: 400_000 }, async ({ skip }) => {
+test("drizzle-kit push and Prisma work with the manual's definitions of the lease table", { timeout: 400_000 }, async ({
+  skip,
+}) => {
   const packages = [
     "drizzle-kit@0.31",
     "drizzle-orm@0.45",

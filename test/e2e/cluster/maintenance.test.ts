@@ -45,7 +45,7 @@ async function expectNoTrace(node: MemberProcess): Promise<void> {
   expect(await numberOf(node, "SELECT count(*) FROM t WHERE x = 1")).toBe(0);
 }
 
-test("the manual's loop deletes old rows in batches", async () => {
+test("the loop in docs/limits.md deletes old rows in batches", async () => {
   const node = await (await startCluster(["bun"])).leader();
   await write(
     node,
@@ -62,7 +62,9 @@ test("the manual's loop deletes old rows in batches", async () => {
 });
 
 describe("writes that wait behind a long statement fail without effect", () => {
-  test("on a single node, after -raft-apply-timeout", { tags: "gate" }, async () => {
+  test("a write queued behind a long statement fails without effect after -raft-apply-timeout", {
+    tags: "gate",
+  }, async () => {
     const node = await (await startCluster(["bun"], ["-raft-apply-timeout", "1s"])).leader();
     await write(node, table);
     const release = await occupy(node);
@@ -71,7 +73,7 @@ describe("writes that wait behind a long statement fail without effect", () => {
     await expectNoTrace(node);
   });
 
-  test("in a named database, whose writes wait for its share of the writer", async () => {
+  test("a write to a named database that is queued behind a long statement fails after -raft-apply-timeout", async () => {
     const node = await (await startCluster(["bun"], ["-raft-apply-timeout", "1s"])).leader();
     expect((await ask(node, "/databases/shop", { method: "POST" })).status).toBe(201);
     const slow =
@@ -84,15 +86,18 @@ describe("writes that wait behind a long statement fail without effect", () => {
   test.for([
     ["-raft-apply-timeout", "1s", ""],
     ["their own timeout", "1m", "?timeout=4s"],
-  ] as const)("through a follower, within %s", async ([, applyTimeout, parameters]) => {
-    const cluster = await startCluster(threeNodes, [...patient, "-raft-apply-timeout", applyTimeout]);
-    const follower = await cluster.follower();
-    await eventually(() => write(follower, table));
-    const release = await occupy(await cluster.leader());
-    expect(await smallWrites(follower, `/db/execute${parameters}`)).toEqual([refused, refused, refused]);
-    release();
-    await expectNoTrace(follower);
-  });
+  ] as const)(
+    "forwarded writes queued behind a long statement fail without effect within %s",
+    async ([, applyTimeout, parameters]) => {
+      const cluster = await startCluster(threeNodes, [...patient, "-raft-apply-timeout", applyTimeout]);
+      const follower = await cluster.follower();
+      await eventually(() => write(follower, table));
+      const release = await occupy(await cluster.leader());
+      expect(await smallWrites(follower, `/db/execute${parameters}`)).toEqual([refused, refused, refused]);
+      release();
+      await expectNoTrace(follower);
+    },
+  );
 });
 
 describe("a COMMIT behind a long statement", () => {
@@ -109,36 +114,39 @@ describe("a COMMIT behind a long statement", () => {
     };
   }
 
-  test.for([1, 3])("outwaits -raft-apply-timeout in every mode and database (%i nodes)", async (count) => {
-    const flags = [...patient, "-raft-apply-timeout", "1s", "-tx-idle-max", "1m", "-tx-lock-max", "1m"];
-    const cluster = await startCluster(threeNodes.slice(0, count), flags);
-    const leader = await cluster.leader();
-    const node = count === 1 ? leader : await cluster.follower();
-    await eventually(() => write(node, table, "CREATE TABLE u(x)", "CREATE TABLE v(x)"));
-    for (const name of ["shop", "locked"]) {
-      expect((await ask(leader, `/databases/${name}`, { method: "POST" })).status).toBe(201);
-      await execute(node, [table], `?db=${name}`);
-    }
-    const commits = [
-      await begin(node, "parallel"),
-      await begin(node, "parallel"),
-      await begin(node, "concurrent", "", "INSERT INTO u VALUES(1)"),
-      // This one is too large for a replay, and commits its pages.
-      await begin(node, "concurrent", "", `INSERT INTO v VALUES(1 /*${" ".repeat(1_100_000)}*/)`),
-      await begin(node, "parallel", "&db=shop"),
-      await begin(node, "immediate", "&db=locked"),
-    ];
-    const release = await occupy(leader);
-    const answers = Promise.all(commits.map((commit, at) => later(100 * at).then(() => commit())));
-    await later(1_000);
-    expect(await smallWrites(leader, "/db/execute")).toEqual([refused, refused, refused]);
-    release();
-    expect(await answers).toEqual(commits.map(() => committed));
-    expect(await numberOf(node, "SELECT count(*) FROM (SELECT x FROM t UNION ALL SELECT u.x FROM u, v)")).toBe(3);
-    for (const name of ["shop", "locked"]) expect(await numberOf(node, "SELECT x FROM t", `?db=${name}`)).toBe(1);
-  });
+  test.for([1, 3])(
+    "a queued COMMIT waits beyond -raft-apply-timeout in every transaction mode and database (%i nodes)",
+    async (count) => {
+      const flags = [...patient, "-raft-apply-timeout", "1s", "-tx-idle-max", "1m", "-tx-lock-max", "1m"];
+      const cluster = await startCluster(threeNodes.slice(0, count), flags);
+      const leader = await cluster.leader();
+      const node = count === 1 ? leader : await cluster.follower();
+      await eventually(() => write(node, table, "CREATE TABLE u(x)", "CREATE TABLE v(x)"));
+      for (const name of ["shop", "locked"]) {
+        expect((await ask(leader, `/databases/${name}`, { method: "POST" })).status).toBe(201);
+        await execute(node, [table], `?db=${name}`);
+      }
+      const commits = [
+        await begin(node, "parallel"),
+        await begin(node, "parallel"),
+        await begin(node, "concurrent", "", "INSERT INTO u VALUES(1)"),
+        // This one is too large for a replay, and commits its pages.
+        await begin(node, "concurrent", "", `INSERT INTO v VALUES(1 /*${" ".repeat(1_100_000)}*/)`),
+        await begin(node, "parallel", "&db=shop"),
+        await begin(node, "immediate", "&db=locked"),
+      ];
+      const release = await occupy(leader);
+      const answers = Promise.all(commits.map((commit, at) => later(100 * at).then(() => commit())));
+      await later(1_000);
+      expect(await smallWrites(leader, "/db/execute")).toEqual([refused, refused, refused]);
+      release();
+      expect(await answers).toEqual(commits.map(() => committed));
+      expect(await numberOf(node, "SELECT count(*) FROM (SELECT x FROM t UNION ALL SELECT u.x FROM u, v)")).toBe(3);
+      for (const name of ["shop", "locked"]) expect(await numberOf(node, "SELECT x FROM t", `?db=${name}`)).toBe(1);
+    },
+  );
 
-  test("is rolled back at the timeout of a follower, which tells its client so", async () => {
+  test("a forwarded COMMIT that times out behind a long statement is rolled back, and returns 503", async () => {
     const cluster = await startCluster(threeNodes, patient);
     const follower = await cluster.follower();
     await eventually(() => write(follower, table));
@@ -150,7 +158,7 @@ describe("a COMMIT behind a long statement", () => {
     await expectNoTrace(follower);
   });
 
-  test("is rolled back if its leader loses the majority", async () => {
+  test("a COMMIT queued behind a long statement fails with 409 if the leader loses its quorum", async () => {
     const cluster = await startCluster(threeNodes);
     const leader = await cluster.leader();
     await write(leader, table);
@@ -164,7 +172,7 @@ describe("a COMMIT behind a long statement", () => {
 });
 
 test.for([1, 3])(
-  "writes don't wait for a long statement that follows them in their group (%i nodes)",
+  "writes don't wait for a long statement that follows them in the same group commit (%i nodes)",
   async (count) => {
     const cluster = await startCluster(threeNodes.slice(0, count), [...patient, "-raft-apply-timeout", "1m"]);
     const leader = await cluster.leader();
@@ -181,7 +189,7 @@ test.for([1, 3])(
   },
 );
 
-test("a write on the leader outwaits its timeout, which only limits forwarding", async () => {
+test("?timeout limits only forwarding, so a write sent to the leader can wait longer", async () => {
   const node = await (await startCluster(["bun"], ["-raft-apply-timeout", "0"])).leader();
   await write(node, table);
   const release = await occupy(node);

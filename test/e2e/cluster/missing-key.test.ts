@@ -36,7 +36,7 @@ async function served(options: OpenOptions): Promise<readonly [number, string]> 
   return [status, lines.filter((line) => line.includes("warning")).join()];
 }
 
-test("it is served only with other protection or with the override", async () => {
+test("a secured data directory is served without its cluster key only with -auth or withoutClusterKey", async () => {
   const dir = await securedFolder(false);
   await expect(served({ dir })).rejects.toThrow(refusal);
   await expect(open({ dir, raftAddr: await address() })).rejects.toThrow(refusal);
@@ -46,13 +46,13 @@ test("it is served only with other protection or with the override", async () =>
   expect(await served({ dir, clusterKey: keyFile() })).toEqual([401, ""]);
 });
 
-test("a folder without the mark, as 0.2.0 leaves it, is recognized by its tokens", async () => {
+test("a data directory from 0.2.0 without the marker file is recognized as secured by its tokens", async () => {
   const dir = await securedFolder(true);
   rmSync(join(dir, "raft/secured"));
   await expect(served({ dir })).rejects.toThrow(refusal);
 });
 
-test("an application without ports can use it, but can't serve it", async () => {
+test("an embedded node without ports can query a secured directory without the key, but fetch() returns 403", async () => {
   const db = await open({ dir: await securedFolder(false) });
   expect(await db.query("SELECT count(*) AS n FROM t")).toEqual([{ n: 0 }]);
   const response = await db.fetch("/db/query?q=SELECT+1");
@@ -60,7 +60,7 @@ test("an application without ports can use it, but can't serve it", async () => 
   await db.close();
 });
 
-test("its backup loads into a node without a key, with a warning, and all files are private", async () => {
+test("a secured node's backup loads into a node without a key with a warning, and its files are owner-only", async () => {
   const source = await open({ dir: await securedFolder(true), clusterKey: keyFile() });
   const admin = await source.tokens.create("backup", { perms: ["backup"] });
   const backup = await source.fetch("/db/backup", { headers: { authorization: `Bearer ${admin.secret}` } });

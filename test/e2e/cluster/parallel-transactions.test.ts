@@ -41,7 +41,7 @@ describe.each(["", "?db=acme"])("/v3/pipeline%s", (choice) => {
     );
 
   // This comes first, because sessions begin on the main thread only after some use.
-  test("a session sees nothing of the one before it, and every new schema", async () => {
+  test("a reused connection keeps no state from the previous session, and sees the current schema", async () => {
     await ask(await started.cluster.leader(), "/databases/acme", { method: "POST" });
     await table();
     const state = "SELECT last_insert_rowid(), total_changes(), 'a' LIKE 'A', count(*) FROM t";
@@ -63,7 +63,7 @@ describe.each(["", "?db=acme"])("/v3/pipeline%s", (choice) => {
   });
 
   test.each(["", "AUTOINCREMENT"])(
-    "inserts and blind updates commit in any order, beside other writers %s",
+    "parallel transactions with inserts and blind updates commit in any order alongside other writers %s",
     async (key) => {
       await table(key);
       const insert = "INSERT INTO t(n) VALUES(0) RETURNING id";
@@ -81,7 +81,7 @@ describe.each(["", "?db=acme"])("/v3/pipeline%s", (choice) => {
   );
 
   test.each(["PARALLEL", "CONCURRENT", "EXCLUSIVE"])(
-    "%s stores the times and random values that its client saw",
+    "a BEGIN %s transaction stores the same timestamps and random values that its client saw",
     async (mode) => {
       await table();
       const send = await stream(`BEGIN ${mode}`);
@@ -93,7 +93,7 @@ describe.each(["", "?db=acme"])("/v3/pipeline%s", (choice) => {
     },
   );
 
-  test("a session keeps its snapshot when it leaves the main thread", async () => {
+  test("a read-only transaction keeps its snapshot when it moves from the main thread to a worker", async () => {
     await table();
     const send = await stream("BEGIN READONLY", "SELECT n FROM t");
     await run("UPDATE t SET n = 9", "ALTER TABLE t ADD x", "BEGIN READONLY", "SELECT * FROM t, t AS o", "COMMIT");
@@ -103,29 +103,33 @@ describe.each(["", "?db=acme"])("/v3/pipeline%s", (choice) => {
   });
 
   test.each([
-    ["a read", ["SELECT sum(n) FROM t"], ["UPDATE t SET n = 0 WHERE id = 2"]],
-    ["a type", ["SELECT n FROM t"], ["UPDATE t SET n = 1.0 WHERE id = 2"]],
-    ["a missing row", ["SELECT 1 FROM t WHERE u = 5"], ["UPDATE t SET u = 5 WHERE id = 2"]],
-    ["a number of changes", ["DELETE FROM t WHERE id = 2"], ["DELETE FROM t WHERE id = 2"]],
-    ["an error", ["INSERT INTO t(id) VALUES(2)"], ["DELETE FROM t WHERE id = 2"]],
+    ["changes a sum that it read", ["SELECT sum(n) FROM t"], ["UPDATE t SET n = 0 WHERE id = 2"]],
+    ["changes the type of a value that it read", ["SELECT n FROM t"], ["UPDATE t SET n = 1.0 WHERE id = 2"]],
+    ["adds a row that it found missing", ["SELECT 1 FROM t WHERE u = 5"], ["UPDATE t SET u = 5 WHERE id = 2"]],
+    ["changes its count of affected rows", ["DELETE FROM t WHERE id = 2"], ["DELETE FROM t WHERE id = 2"]],
+    ["removes the cause of an error that it saw", ["INSERT INTO t(id) VALUES(2)"], ["DELETE FROM t WHERE id = 2"]],
     [
-      "an undone statement",
+      "changes the result of a statement that it rolled back",
       ["SAVEPOINT s", "DELETE FROM t RETURNING n", "ROLLBACK TO s"],
       ["UPDATE t SET n = 3 WHERE id = 2"],
     ],
     [
-      "a read after the writer's savepoint name",
+      "changes a read that follows a savepoint named quolite_replay",
       ["SAVEPOINT quolite_replay", "SELECT * FROM t"],
       ["DELETE FROM t WHERE id = 2"],
     ],
-    ["OR ROLLBACK", ["INSERT OR ROLLBACK INTO t(u) VALUES(5)"], ["UPDATE t SET u = 5 WHERE id = 2"]],
-    ["a taken ID", ["REPLACE INTO t(n) VALUES(5)"], ["INSERT INTO t(n) SELECT 6"]],
     [
-      "a used and deleted ID",
+      "makes its INSERT OR ROLLBACK fail",
+      ["INSERT OR ROLLBACK INTO t(u) VALUES(5)"],
+      ["UPDATE t SET u = 5 WHERE id = 2"],
+    ],
+    ["takes the rowid that it was assigned", ["REPLACE INTO t(n) VALUES(5)"], ["INSERT INTO t(n) SELECT 6"]],
+    [
+      "uses and then deletes the rowid that it was assigned",
       ["INSERT INTO t(n) VALUES(5)"],
       ["INSERT INTO t(n) SELECT 6", "DELETE FROM t WHERE n = 6"],
     ],
-  ])("%s conflicts, and the transaction leaves nothing", async (_, statements, others) => {
+  ])("a parallel transaction rolls back with a conflict when a concurrent write %s", async (_, statements, others) => {
     await table("AUTOINCREMENT");
     const send = await parallel("UPDATE t SET n = 100 WHERE id = 1");
     for (const sql of statements) await send(sql).catch((error) => expect(error.message).toContain("UNIQUE"));
@@ -134,7 +138,7 @@ describe.each(["", "?db=acme"])("/v3/pipeline%s", (choice) => {
     expect(await run("SELECT * FROM t")).toBe(before);
   });
 
-  test("deferred foreign keys are checked on the snapshot and in the replay", async () => {
+  test("a parallel transaction checks deferred foreign keys both on its snapshot and in its replay at commit", async () => {
     await table();
     await run("CREATE TABLE child(t REFERENCES t DEFERRABLE INITIALLY DEFERRED)");
     const send = await parallel("INSERT INTO child VALUES(9)");
@@ -145,7 +149,7 @@ describe.each(["", "?db=acme"])("/v3/pipeline%s", (choice) => {
     await run("DROP TABLE child");
   });
 
-  test("a replay that would never end is a conflict", async () => {
+  test("a parallel transaction fails with a conflict if its replay at commit would never finish", async () => {
     await table();
     const endless = "WITH r(i) AS (SELECT 1 FROM t WHERE n = 0 UNION ALL SELECT 1 FROM r) SELECT count(*) FROM r";
     const send = await parallel("UPDATE t SET u = 1 WHERE id = 1", endless);
@@ -153,7 +157,7 @@ describe.each(["", "?db=acme"])("/v3/pipeline%s", (choice) => {
     await expect(send("COMMIT")).rejects.toThrow(conflict);
   });
 
-  test("a transaction that is too large for a replay commits its pages", async () => {
+  test("a parallel transaction that is too large to replay commits its modified pages instead", async () => {
     await table();
     const send = await parallel("INSERT INTO t(n) VALUES(randomblob(2000000))");
     const start = "SELECT hex(substr(n, 1, 8)) FROM t WHERE id > 2";

@@ -74,7 +74,7 @@ function headOf(bytes: Buffer): unknown {
   return head?.ok === true ? head.value : null;
 }
 
-/** Returns the head of a node's answer to a hello. */
+/** Returns the head of a node's reply to a hello. */
 async function answerTo(node: MemberProcess, hello: Uint8Array): Promise<unknown> {
   return headOf((await say(node, [preamble, hello], (bytes) => headOf(bytes) !== null)).bytes);
 }
@@ -85,10 +85,12 @@ const dice = (count: number): Uint8Array => {
   return bytes;
 };
 
-describe("the port among nodes", () => {
+describe("the Raft port", () => {
   const shared = sharedCluster(threeNodes, patient);
 
-  test("says nothing to strangers, closes their connections, and the cluster goes on", { tags: "gate" }, async () => {
+  test("the Raft port closes connections that send malformed data, and the cluster keeps accepting writes", {
+    tags: "gate",
+  }, async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     await write(leader, "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)");
@@ -144,7 +146,7 @@ describe("the port among nodes", () => {
     expect(await numberOf(leader, "SELECT count(*) FROM foo", "?level=strong")).toBe(written);
   });
 
-  test("refuses other clusters' nodes, and those that take it for another, with the reason", async () => {
+  test("the peer handshake rejects a wrong cluster ID, node ID or protocol version, and gives the reason", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     const reasonFor = async (rest: Partial<Hello>): Promise<unknown> => {
@@ -167,7 +169,7 @@ describe("the port among nodes", () => {
     ]);
   });
 
-  test("has a bound for connections, and room for nodes beyond it", async () => {
+  test("the Raft port limits its open connections, and a member can still connect at the limit", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     const sockets = Array.from({ length: 700 }, () =>
@@ -176,7 +178,7 @@ describe("the port among nodes", () => {
     try {
       await eventually(() => expect(sockets.filter((socket) => socket.closed).length).toBeGreaterThan(180));
       const follower = await cluster.follower();
-      // A new node gets a connection although strangers hold all of them.
+      // A new node gets a connection although unidentified clients hold all slots.
       await follower.stop();
       await follower.start();
       await write(follower, "INSERT INTO foo(name) VALUES('fiona')");

@@ -142,7 +142,7 @@ export class ProductionCluster {
     return (await promisify(execFile)("sh", ["-ec", script], { cwd: this.cluster.home })).stdout;
   }
 
-  /** Waits until the leader says that the replica lacks nothing. A new cluster first waits for a minute. */
+  /** Waits until the leader reports that the replica is up to date. A new cluster first waits for a minute. */
   async shipped(): Promise<void> {
     const status = async (): Promise<string> => this.send("GET /status?key=replication");
     await expect

@@ -54,7 +54,7 @@ async function expectInOrder(reader: MemberProcess, { label, rows, others }: Que
   expect(written.map(([name]) => name)).toEqual(rows);
 }
 
-test("what is queued at any node is written once and in order, though the leader is killed, and stopped", {
+test("queued writes on any node are applied once and in order, even if the leader is killed or stopped", {
   tags: "gate",
 }, async () => {
   const cluster = await startCluster(threeNodes, patient);

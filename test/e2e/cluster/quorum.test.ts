@@ -40,7 +40,7 @@ async function fill(node: MemberProcess): Promise<void> {
 
 describe("losing nodes", () => {
   test.each(["lost its quorum", "been removed"])(
-    "a node that has %s can't leave on shutdown, and says so",
+    "a node that has %s can't leave the cluster on shutdown, and exits with an error",
     async (cause) => {
       const cluster = await startCluster(["node", "node"], [...rather, "-raft-cluster-remove-shutdown"]);
       const [leader, follower] = [await cluster.leader(), await cluster.follower()];
@@ -54,7 +54,9 @@ describe("losing nodes", () => {
     },
   );
 
-  test("losing a minority: the rest goes on, and who comes back catches up", { tags: "gate" }, async () => {
+  test("the cluster stays writable after losing a minority, and restarted nodes catch up", {
+    tags: "gate",
+  }, async () => {
     const cluster = await startCluster(threeNodes, rather);
     await fill(await cluster.leader());
     const follower = await cluster.follower();
@@ -71,7 +73,7 @@ describe("losing nodes", () => {
     expect(await numberOf(leader, count, "?level=linearizable")).toBe(22);
   });
 
-  test("losing the quorum: no write, old data for those who ask for it; it is back when a majority is", {
+  test("without a quorum only level=none reads succeed, and writes resume when a majority returns", {
     tags: "gate",
   }, async () => {
     const cluster = await startCluster(threeNodes, rather);
@@ -93,8 +95,8 @@ describe("losing nodes", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("losing the quorum during a write: the answer comes in time, and says that the outcome is unknown", async () => {
-    // Other than with this election timeout, the node itself would soon give the write up.
+  test("a write during which the leader loses its quorum reports an unknown outcome before its timeout", async () => {
+    // With a shorter election timeout, the node itself would soon abandon the write.
     const timing = ["-raft-heartbeat-timeout", "4s", "-raft-leader-lease-timeout", "4s"];
     const cluster = await startCluster(threeNodes, [...timing, "-raft-election-timeout", "60s"]);
     const leader = await cluster.leader();
@@ -105,7 +107,7 @@ describe("losing nodes", () => {
     expect([status, text]).toEqual([200, `{"results":[],"error":"${reason}"}`]);
   });
 
-  test("all of them at once: acknowledged writes are there when they are back", { tags: "gate" }, async () => {
+  test("acknowledged writes survive a simultaneous crash of all nodes", { tags: "gate" }, async () => {
     const cluster = await startCluster(threeNodes, rather);
     await fill(await cluster.leader());
     const views = async () => (await Promise.all(cluster.up.map((node) => node.view()))).map((view) => view?.term);
@@ -119,8 +121,8 @@ describe("losing nodes", () => {
   });
 });
 
-describe("getting a quorum back with raft/peers.json", () => {
-  test("recovering from one surviving node", async () => {
+describe("recovering a quorum with raft/peers.json", () => {
+  test("peers.json recovers a cluster from one surviving node", async () => {
     const cluster = await startCluster(threeNodes, rather);
     const leader = await cluster.leader();
     await fill(leader);
@@ -135,10 +137,10 @@ describe("getting a quorum back with raft/peers.json", () => {
     await expectMembers(follower, [follower.id]);
     expect(await numberOf(follower, count, "?level=strong")).toBe(20);
     await write(follower, insert);
-    // The lost nodes are no members any more. With their old folders they are another cluster.
+    // The lost nodes are no members any more. With their old data directories they belong to another cluster.
     const { said } = await refusedStart(other, ["-join", follower.raftAddress, "-join-attempts", "1"]);
     expect(said).toMatch(/belongs to another cluster/);
-    // With empty folders they join like new nodes.
+    // With empty data directories they join like new nodes.
     for (const node of [leader, other]) {
       node.wipe();
       await node.start(["-join", follower.raftAddress]);
@@ -151,7 +153,7 @@ describe("getting a quorum back with raft/peers.json", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("recovering from two surviving nodes, at new addresses", async () => {
+  test("peers.json recovers a cluster from two surviving nodes at new addresses", async () => {
     const cluster = await startCluster(threeNodes, rather);
     const leader = await cluster.leader();
     await fill(leader);
@@ -169,7 +171,7 @@ describe("getting a quorum back with raft/peers.json", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("two empty nodes with the same list wait for the survivor, also after a restart", async () => {
+  test("two empty nodes with peers.json wait for the node that has the data, even after a restart", async () => {
     const cluster = await startCluster(threeNodes, rather);
     const survivor = await cluster.leader();
     await fill(survivor);
@@ -191,7 +193,9 @@ describe("getting a quorum back with raft/peers.json", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("a survivor with writes that were never acknowledged saves them, and follows", { tags: "gate" }, async () => {
+  test("in a peers.json recovery, a node with unacknowledged writes saves a copy and follows the new leader", {
+    tags: "gate",
+  }, async () => {
     const cluster = await startCluster(threeNodes, raftTimeouts("1s"));
     const deposed = await cluster.leader();
     await write(deposed, table);
@@ -223,7 +227,9 @@ describe("getting a quorum back with raft/peers.json", () => {
     saved.close();
   });
 
-  test("a change stream gets a reset after each recovery with the same list", { tags: "gate" }, async () => {
+  test("a change stream gets a reset event after each peers.json recovery, even with the same members", {
+    tags: "gate",
+  }, async () => {
     const node = (await startCluster(["bun"])).node(1);
     await write(node, table);
     /** Returns the first event of a stream that resumes after `id`. */
@@ -243,7 +249,7 @@ describe("getting a quorum back with raft/peers.json", () => {
     }
   });
 
-  test("a late survivor saves its database before a snapshot replaces it, and stops if it can't", async () => {
+  test("a node that joins a recovery late saves its database before a snapshot replaces it, or exits if it can't", async () => {
     const cluster = await startCluster(threeNodes, raftTimeouts("1s"));
     await fill(await cluster.leader());
     await expectSame(cluster, ["n1", "n2", "n3"]);
@@ -278,7 +284,7 @@ describe("getting a quorum back with raft/peers.json", () => {
     saved.close();
   });
 
-  test("a file that is wrong is refused with the reason, and nothing is changed", async () => {
+  test("an invalid peers.json stops the node with the reason, and leaves its data unchanged", async () => {
     const cluster = await startCluster(["bun"]);
     const node = cluster.node(1);
     await fill(node);
@@ -302,7 +308,7 @@ describe("getting a quorum back with raft/peers.json", () => {
 });
 
 describe("upgrading", () => {
-  test("a rolling restart: under load, no request fails that goes to a node that is up", async () => {
+  test("a rolling restart under load fails no request to a running node", async () => {
     const cluster = await startCluster(threeNodes, patient);
     await write(await cluster.leader(), table, insert);
     const open = new Set(cluster.nodes);

@@ -18,7 +18,9 @@ const count = "SELECT count(*) FROM foo";
 describe("reading through any node", () => {
   const shared = sharedCluster(threeNodes, patient);
 
-  test("each level is served where the contract says", { tags: "gate" }, async () => {
+  test("followers serve none and linearizable reads locally, and forward weak, auto and strong reads", {
+    tags: "gate",
+  }, async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     await write(leader, table, insert);
@@ -59,7 +61,7 @@ describe("reading through any node", () => {
     expect(new Set(await Promise.all(reads))).toEqual(new Set([rows + 1]));
   });
 
-  test("/db/request resolves its level as a query does", async () => {
+  test("/db/request routes reads by consistency level like /db/query, and forwards writes to the leader", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     const follower = await cluster.follower();
@@ -75,11 +77,11 @@ describe("reading through any node", () => {
   });
 });
 
-describe("reading while the leader is silent", () => {
+describe("reading while the leader is unresponsive", () => {
   // A paused leader is replaced only after the test.
   const shared = sharedCluster(threeNodes, raftTimeouts("30s"));
 
-  test("freshness is kept: old data only for those who take it", async () => {
+  test("a follower that has lost contact with the leader rejects reads that exceed their freshness bound", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     await write(leader, table, insert);

@@ -12,7 +12,7 @@ const users = [
   { username: "ada", password: "1", perms: ["all"], db: "acme" },
 ];
 
-test("streams, transactions, batons and queued writes end with their database, after a drop or a rename", {
+test("streams, transactions and queued writes don't carry over to a new database that reuses a name", {
   tags: "gate",
 }, async () => {
   const file = join(workspace(), "users");

@@ -1,4 +1,4 @@
-/** A token that is withdrawn or expires takes along everything that was opened with it. */
+/** Revoking a token, or its expiry, closes everything that was opened with it. */
 import { once } from "node:events";
 import { request as httpRequest } from "node:http";
 import { text as textOf } from "node:stream/consumers";
@@ -84,7 +84,7 @@ async function withdraw(node: MemberProcess, name: string): Promise<void> {
   expect(response.status, await response.text()).toBe(200);
 }
 
-test("a withdrawn token loses its streams, WebSockets, downloads and transaction", { tags: "gate" }, async () => {
+test("revoking a token ends its streams, WebSockets, downloads and transaction", { tags: "gate" }, async () => {
   const cluster = await idleCluster([], [...patient, ...noTimeouts, ...keyedFlags()]);
   const node = await cluster.add("bun", ["-http-threads", "1"]);
   await cluster.formUp();
@@ -117,7 +117,7 @@ function holdBack(token: string, node: MemberProcess, path: string, body: string
 }
 
 test.for(runtimesFor("bun").flatMap((runtime) => [0, 1].map((threads) => [runtime, threads] as const)))(
-  "a body that arrives after its token has lost access is not executed, on %s with %i serving threads",
+  "a request whose body arrives after its token was revoked is not executed, on %s with %i serving threads",
   { tags: "gate" },
   async ([runtime, threads]) => {
     const cluster = await idleCluster([], [...patient, ...keyedFlags()]);
@@ -152,7 +152,7 @@ test.for(runtimesFor("bun").flatMap((runtime) => [0, 1].map((threads) => [runtim
   },
 );
 
-test("withdrawal and expiry take effect on all nodes, also if the leader is killed", async () => {
+test("token revocation and expiry take effect on all nodes, even if the leader is killed", async () => {
   const cluster = await idleCluster(["node", "deno"], [...noTimeouts, ...keyedFlags()]);
   await cluster.add("bun", ["-http-threads", "2"]);
   await cluster.formUp();

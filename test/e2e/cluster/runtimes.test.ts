@@ -32,7 +32,7 @@ async function exercise(cluster: ClusterProcess): Promise<void> {
       expect(await numberOf(node, count, "?level=linearizable")).toBe(rows);
       expect(await numberOf(node, count, "?level=weak")).toBe(rows);
     }
-    // Long answers are forwarded as streams.
+    // Large responses are forwarded as streams.
     for (const node of cluster.nodes) {
       const { text } = await query(
         node,
@@ -58,4 +58,5 @@ async function exercise(cluster: ClusterProcess): Promise<void> {
 }
 
 /** Each runtime meets each other one and itself: here, in the clusters of other tests, or in the nemesis of the gate. */
-test("clusters on Node, Deno and Deno", async () => exercise(await startCluster(["node", "deno", "deno"], flags)));
+test("a cluster that mixes Node and Deno replicates, forwards and fails over with each node as leader", async () =>
+  exercise(await startCluster(["node", "deno", "deno"], flags)));

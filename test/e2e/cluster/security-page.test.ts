@@ -13,7 +13,7 @@ const isReady = (port: number): Promise<boolean> =>
     ).on("error", () => resolve(false));
   });
 
-test("the first lines of docs/security.md secure a cluster with a key", async () => {
+test("the first commands of docs/security.md secure a cluster with a cluster key", async () => {
   const { blocks, port } = await commandsOf("docs/security.md");
   const [secure = "", request = ""] = blocks;
   const addresses = (http: number): string =>

@@ -42,7 +42,7 @@ function shownBy({ ports }: MemberProcess): Promise<string> {
 }
 
 describe.each(runtimesFor("deno"))("TLS between nodes on %s", (runtime) => {
-  test("TLS between nodes: both sides are verified, certificates are renewed without a pause", {
+  test("mutual TLS between nodes verifies both sides, and reloads a renewed certificate without a restart", {
     tags: "gate",
   }, async () => {
     const folder = mkdtempSync(join(tmpdir(), "quolite-tls-"));
@@ -73,7 +73,7 @@ describe.each(runtimesFor("deno"))("TLS between nodes on %s", (runtime) => {
     // New connections use the renewed certificate without a restart.
     expect(await shownBy(first)).toBe("node-1");
     install("renewed");
-    // A file system may know the time to a second or two only.
+    // File timestamps may have a resolution of only one or two seconds.
     const changed = new Date(Date.now() + 3_000);
     for (const path of [cert, key]) utimesSync(path, changed, changed);
     await eventually(async () => {
@@ -88,7 +88,7 @@ describe.each(runtimesFor("deno"))("TLS between nodes on %s", (runtime) => {
 });
 
 describe("TLS between nodes", () => {
-  test("server names: the host dialled, or the one that -node-verify-server-name gives", async () => {
+  test("a node verifies a peer's certificate against the dialled host, or against -node-verify-server-name", async () => {
     const cluster = await startCluster(["node", "bun"], [...shows("node"), ...trusts(), ...patient]);
     const first = cluster.node(1);
     await write(first, table);
@@ -100,7 +100,7 @@ describe("TLS between nodes", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("a certificate without the host's name is refused, but by those that verify nothing", async () => {
+  test("a peer certificate that lacks the host name is rejected unless -node-no-verify is set", async () => {
     const cluster = await startCluster(["bun"], [...shows("unnamed"), ...trusts()]);
     const first = cluster.node(1);
     await write(first, table);
@@ -113,7 +113,7 @@ describe("TLS between nodes", () => {
     await expectSame(careless, ["n1", "n2"]);
   });
 
-  test("a dialling node must carry the common name that -node-verify-common-name gives", async () => {
+  test("a connecting peer's certificate must have the common name in -node-verify-common-name", async () => {
     const flags = [...shows("node"), ...mutual, "-node-verify-common-name", "node-1", ...patient];
     const cluster = await startCluster(["node", "bun"], flags);
     const first = cluster.node(1);
@@ -129,7 +129,7 @@ describe("TLS between nodes", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("plain nodes and TLS nodes don't mix, and neither is harmed", async () => {
+  test("a join between a plaintext node and a TLS node fails, and both clusters keep working", async () => {
     const secured = await startCluster(["node"], [...shows("node"), ...mutual]);
     const plain = await startCluster(["bun"]);
     const [safe, open] = [secured.node(1), plain.node(1)];
@@ -142,7 +142,7 @@ describe("TLS between nodes", () => {
     await write(open, table);
   });
 
-  test("files that aren't there, or hold no certificate, are the end of the start, with the reason", async () => {
+  test("a node exits with the reason if its peer TLS files are missing or contain no certificate", async () => {
     const cluster = await startCluster([]);
     const node = await cluster.add("bun");
     const missing = await refusedStart(node, ["-node-cert", "nowhere.pem", "-node-key", pem("node-key")]);

@@ -22,7 +22,7 @@ const oneReader = [
 ];
 
 test.for(oneReader.map((flags) => ({ flags })))(
-  "tokens are checked while a read occupies the only reader: $flags",
+  "access tokens are verified while a query occupies the only reader thread ($flags)",
   { tags: "gate" },
   async ({ flags }) => {
     const cluster = await startCluster(["bun", "bun"], [...patient, ...keyedFlags(), ...flags]);
@@ -45,7 +45,7 @@ test.for(oneReader.map((flags) => ({ flags })))(
 );
 
 test.for(runtimesFor("bun"))(
-  "%s trusts NODE_EXTRA_CA_CERTS for a provider, a webhook and a bucket",
+  "a node on %s trusts NODE_EXTRA_CA_CERTS for an identity provider, a webhook and an S3 bucket",
   { tags: "gate" },
   async (runtime) => {
     const [issuer, port, paths] = [new TokenIssuer(), await freePort(), new Set<string>()];

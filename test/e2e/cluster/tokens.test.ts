@@ -6,7 +6,7 @@ import { workspace } from "../../support/node-fixture.ts";
 import { patient } from "../../support/raft-timeouts.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
 
-test("a libSQL token reaches only its namespaces, also through a follower's serving thread", {
+test("a libSQL JWT can access only its namespaces, even through a follower's serving thread", {
   tags: "gate",
 }, async () => {
   const [old, current, home] = [new TokenIssuer(), new TokenIssuer(), workspace()];

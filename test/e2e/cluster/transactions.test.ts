@@ -51,7 +51,9 @@ class Transaction {
 const balance = "SELECT balance FROM account WHERE id = 1";
 const paid = "UPDATE account SET balance = balance - 10 WHERE id = 1";
 
-test("a transaction goes through any node, and its COMMIT happens once", { tags: "gate" }, async () => {
+test("a transaction's requests can go to any node, and a repeated COMMIT applies only once", {
+  tags: "gate",
+}, async () => {
   const cluster = await startCluster(threeNodes, [...patient, "-tx-idle-max=100s"]);
   const leader = await cluster.leader();
   const nodes = [...(await cluster.followers()), leader];
@@ -114,9 +116,9 @@ test("a transaction goes through any node, and its COMMIT happens once", { tags:
 });
 
 test.each([
-  ["has ended", (node: MemberProcess) => node.kill()],
+  ["has crashed", (node: MemberProcess) => node.kill()],
   ["can't be reached", async (node: MemberProcess) => node.pause()],
-])("a transaction whose node %s does not keep others from writing", async (_, lose) => {
+])("a transaction whose forwarding node %s releases the write lock", async (_, lose) => {
   const limits = ["-tx-idle-max=1h", "-tx-lock-max=1h", "-tx-wait-max=2h"];
   const cluster = await startCluster(threeNodes, [...patient, ...limits]);
   const leader = await cluster.leader();
@@ -130,7 +132,7 @@ test.each([
   expect(await numberOf(leader, "SELECT sum(id) FROM foo")).toBe(2);
 });
 
-test("a transaction can commit, and a stream has its changes, although the stream began later", async () => {
+test("a transaction that began before change capture was enabled commits, and its changes are streamed", async () => {
   const cluster = await startCluster(["bun"], ["-tx-idle-max=100s"]);
   const leader = await cluster.leader();
   await write(leader, "CREATE TABLE foo(id INTEGER PRIMARY KEY)");
@@ -143,7 +145,7 @@ test("a transaction can commit, and a stream has its changes, although the strea
   await eventually(() => expect(follower.inserted).toEqual([7]));
 });
 
-test("a script that fails in its transaction moves to a session, also through a follower", async () => {
+test("a libSQL script that fails inside its transaction leaves that transaction open, even through a follower", async () => {
   const cluster = await startCluster(["node", "node"], patient);
   const leader = await cluster.leader();
   const [follower] = await cluster.followers();

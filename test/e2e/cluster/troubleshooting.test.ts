@@ -30,7 +30,7 @@ async function expectBackupError(site: ProductionCluster, error: string): Promis
   expect(leader.server.said).toContain(quoted("nothing is replicated to"));
 }
 
-test("no leader: two nodes are down, and one returns with the wrong key", async () => {
+test("runbook: a cluster without a leader is diagnosed and recovers, even if a node returns with the wrong key", async () => {
   const site = await ProductionCluster.running();
   const [left, second, third] = [site.cluster.node(1), site.cluster.node(2), site.cluster.node(3)];
   await site.placeOrders();
@@ -50,7 +50,7 @@ test("no leader: two nodes are down, and one returns with the wrong key", async 
 });
 
 describe("a lost quorum", () => {
-  test("recovering from one surviving node", async () => {
+  test("runbook: peers.json restores a lost quorum from one surviving node, and backups continue", async () => {
     const site = await ProductionCluster.running();
     const [before, orders] = [await restorePoint(site), [...site.orders.acme]];
     const [survivor, lost] = [site.cluster.node(2), [site.cluster.node(1), site.cluster.node(3)]];
@@ -66,7 +66,7 @@ describe("a lost quorum", () => {
     await site.expectRestored("acme", orders, `-timestamp ${before}`);
   });
 
-  test("recovering from two surviving nodes, of which one is behind, and an empty one", async () => {
+  test("runbook: peers.json restores a lost quorum from a current, a lagging and an empty node", async () => {
     const site = await ProductionCluster.running();
     await site.cluster.node(1).stop();
     await site.placeOrders();
@@ -79,7 +79,7 @@ describe("a lost quorum", () => {
   });
 });
 
-test("all nodes are lost", async () => {
+test("runbook: -restore-from rebuilds a cluster from its replica after all nodes are lost", async () => {
   const site = await ProductionCluster.running();
   await destroy(site.cluster.nodes);
   await site.start(site.cluster.nodes, quoted("-restore-from"), `file://${site.replicaFolder}`);
@@ -87,7 +87,7 @@ test("all nodes are lost", async () => {
   await site.expectHealthy();
 });
 
-test("a full disk: a tenant fills all disks, and then another program does", async ({ skip }) => {
+test("runbook: a cluster recovers after a tenant, and then another program, fills all disks", async ({ skip }) => {
   const site = await ProductionCluster.idle();
   const disks = site.cluster.nodes.flatMap(({ folder }) => SmallDisk.mount(folder) ?? []);
   onTestFinished(() => {
@@ -134,7 +134,7 @@ test("a full disk: a tenant fills all disks, and then another program does", asy
   await site.expectHealthy();
 });
 
-test("a stalled writer", async () => {
+test("runbook: a stalled writer recovers when the client disconnects or the forwarding node restarts", async () => {
   const site = await ProductionCluster.running();
   const leader = await site.leader();
   const follower = site.cluster.nodes.find((node) => node !== leader) ?? leader;
@@ -157,7 +157,7 @@ test("a stalled writer", async () => {
   await site.expectHealthy();
 });
 
-test("a corrupt node", async () => {
+test("runbook: quolite check detects a corrupt node, and quolite repair lets it rejoin", async () => {
   const site = await ProductionCluster.running();
   const damaged = site.cluster.node(3);
   await site.expectHealthy();
@@ -184,14 +184,14 @@ test("a corrupt node", async () => {
 describe("a lost key", () => {
   const printAdmin = "quolite key -admin cluster.key";
 
-  test("a lost token", async () => {
+  test("runbook: a lost admin token is derived from the cluster key, and a lost access token is replaced", async () => {
     const site = await ProductionCluster.running();
     expect(await site.shell(quoted(printAdmin))).toBe(`${site.admin}\n`);
     await site.replaceToken("app");
     await site.expectHealthy();
   });
 
-  test("a lost or stolen cluster key", async () => {
+  test("runbook: replacing a lost or stolen cluster key invalidates all old tokens", async () => {
     const site = await ProductionCluster.running();
     const first = site.cluster.node(1);
     const unknown = await site.cluster.add("bun");
@@ -213,7 +213,7 @@ describe("a lost key", () => {
     await site.expectHealthy();
   });
 
-  test("Prometheus after a lost key", async () => {
+  test("runbook: Prometheus can scrape again with new credentials after the cluster key is replaced", async () => {
     const site = await ProductionCluster.running();
     const renew = blockWith("prometheus-password");
     const scrape = 'curl -fsS -u "prometheus:$(cat prometheus-password)" localhost:4001/metrics';
@@ -226,7 +226,9 @@ describe("a lost key", () => {
     expect(await site.shell(`${renew}! cmp -s ca.pem old.pem && ${scrape}`)).toContain("quolite_raft_leader_known");
   });
 
-  test("a lost backup identity, and later the loss of all nodes", async ({ skip }) => {
+  test("runbook: after the backup encryption key is lost and replaced, new backups can restore the cluster", async ({
+    skip,
+  }) => {
     skip(spawnSync("age-keygen", ["--version"]).error !== undefined, "age is not installed");
     const site = await ProductionCluster.idle();
     const { home, nodes } = site.cluster;
@@ -256,7 +258,7 @@ describe("a lost key", () => {
 test.each([
   ["one named database", "acme.sqlite", ["acme"]],
   ["all databases", "all.sqlite", owners],
-] as const)("a bad migration: %s", async (_, file, affected) => {
+] as const)("runbook: a point-in-time restore undoes a bad migration in %s", async (_, file, affected) => {
   const site = await ProductionCluster.running();
   const before = await restorePoint(site);
   await site.placeOrders();
@@ -272,7 +274,7 @@ test.each([
   await site.expectRestored("acme", laterOrders, `-timestamp ${after}`);
 });
 
-test("a rolled-back tenant gets 401", async () => {
+test("runbook: a dropped tenant that is restored from a backup gets 401 until it has a new token", async () => {
   const site = await ProductionCluster.running();
   const before = await restorePoint(site);
   await site.send("DELETE /databases/acme");
@@ -285,7 +287,7 @@ test("a rolled-back tenant gets 401", async () => {
 });
 
 describe("a stopped backup", () => {
-  test("the store fails", async () => {
+  test("runbook: a failing backup store shows in /status and /metrics, and replication resumes when it returns", async () => {
     const site = await ProductionCluster.running();
     const away = `${site.replicaFolder}-away`;
     renameSync(site.replicaFolder, away);
@@ -298,7 +300,7 @@ describe("a stopped backup", () => {
     await site.expectHealthy();
   });
 
-  test("a copy of the cluster has written to the replica", async () => {
+  test("runbook: -replicate-takeover resumes backups after a copy of the cluster has written to the replica", async () => {
     const site = await ProductionCluster.running();
     const { nodes } = site.cluster;
     await Promise.all(nodes.map((node) => node.stop()));

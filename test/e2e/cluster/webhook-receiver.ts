@@ -6,11 +6,11 @@ interface Item {
   readonly events: readonly { readonly after?: { readonly id: number } }[];
 }
 
-/** A receiver for `-cdc-config` that answers as it is told. */
+/** A receiver for `-cdc-config` whose responses the test controls. */
 export class WebhookReceiver {
   /** Every item that was received, confirmed or not. */
   readonly items: Item[] = [];
-  /** Returns the status, and the delay of the answer. Null: there is no answer. */
+  /** Returns the status, and the delay of the response, or null to send no response. */
   answer: () => { readonly status: number; readonly delayMs: number } | null = () => ({ status: 200, delayMs: 0 });
   readonly #server: Server;
 
@@ -41,7 +41,7 @@ export class WebhookReceiver {
     return `http://127.0.0.1:${typeof address === "object" ? address?.port : ""}/`;
   }
 
-  /** IDs of the inserted rows as a receiver knows them that drops items with an index that it has had. */
+  /** IDs of the inserted rows, after dropping items whose index was already received. */
   get inserted(): readonly number[] {
     let highest = 0;
     const ids: number[] = [];

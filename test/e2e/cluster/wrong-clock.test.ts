@@ -8,7 +8,7 @@ import { restore } from "../node/restore-command.ts";
 
 const yearMs = 365 * 86_400_000;
 
-test("a wrong clock: a node that becomes the leader with one dates restore points by the others", {
+test("a new leader with a wrong clock timestamps restore points by its peers' clocks", {
   tags: "gate",
 }, async () => {
   const home = workspace();

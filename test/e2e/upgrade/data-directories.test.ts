@@ -1,5 +1,5 @@
 // @module-tag gate
-/** Data folders that earlier releases wrote open whole in this one. `scripts/check/save-data-folders.ts` made them. */
+/** Data directories that earlier releases wrote open in this one with all their data. `scripts/check/save-data-folders.ts` made them. */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -33,7 +33,7 @@ const contentOf = (release: string): z.infer<typeof Content> =>
 
 const json = { "content-type": "application/json" };
 
-/** Returns the files of a data folder that hold the row of the dropped database. */
+/** Returns the files of a data directory that hold the row of the dropped database. */
 function filesWithSecret({ folder }: MemberProcess): readonly string[] {
   return readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && readFileSync(join(entry.parentPath, entry.name)).includes("a dropped secret"))
@@ -75,7 +75,7 @@ async function expectAppliedOnce(node: MemberProcess, writes: readonly HeldWrite
     expect(await numberOf(node, "SELECT count(*) FROM paid", query)).toBe(writes.length / 2);
 }
 
-/** Expects that a repeated write gets its first answer, which has a random number, and that each lease is still held. */
+/** Expects that a repeated write gets its original response, which has a random number, and that each lease is still held. */
 async function expectHeld(node: MemberProcess, { writes, leases }: z.infer<typeof Held>): Promise<void> {
   for (const sent of writes) expect(await repeat(node, sent)).toBe(sent.answer);
   await expectAppliedOnce(node, writes);
@@ -88,7 +88,7 @@ async function expectHeld(node: MemberProcess, { writes, leases }: z.infer<typeo
   }
 }
 
-/** Expects the saved content, a sound database, and that it takes new writes. */
+/** Expects the saved content, an intact database, and that it takes new writes. */
 async function expectWhole(node: MemberProcess, release: string, name: string): Promise<void> {
   const { contentSql, content, databases, held } = contentOf(release);
   const { text } = await query(node, contentSql, "?level=strong");
@@ -108,9 +108,9 @@ async function member(id: string, runtime: RuntimeName, home: string, http?: num
   return node;
 }
 
-describe.each(readdirSync(savedFolders))("data folders of %s", (release) => {
+describe.each(readdirSync(savedFolders))("data directories written by release %s", (release) => {
   test.each(["stopped", "killed"].flatMap((id) => runtimesFor("bun").map((runtime) => [id, runtime] as const)))(
-    "a lone node that was %s, on %s",
+    "a single node's data directory from an earlier release (%s) opens with all its data, on %s",
     async (id, runtime) => {
       const home = workspace();
       unpack(release, id, home);
@@ -125,7 +125,7 @@ describe.each(readdirSync(savedFolders))("data folders of %s", (release) => {
 
   const { tokens } = contentOf(release);
   if (tokens !== undefined) {
-    test("a node with a cluster key and tokens", async () => {
+    test("access tokens in a data directory from an earlier release keep their permissions", async () => {
       const home = workspace();
       unpack(release, "secured", home);
       writeFileSync(join(home, "cluster.key"), clusterKey);
@@ -145,7 +145,7 @@ describe.each(readdirSync(savedFolders))("data folders of %s", (release) => {
     });
   }
 
-  test("three members, of which the leader was killed", async () => {
+  test("a three-node cluster from an earlier release, whose leader was killed, restarts with all its data", async () => {
     const home = workspace();
     const nodes: MemberProcess[] = [];
     for (const [id, http] of Object.entries({ n1: 19_411, n2: 19_415, n3: 19_419 })) {
@@ -163,7 +163,7 @@ describe.each(readdirSync(savedFolders))("data folders of %s", (release) => {
   });
 });
 
-test("a node of 0.3.0 that has lost the file `receipts` replays the receipts in its log, and applies no write again", async () => {
+test("a 0.3.0 data directory without its receipts file recovers receipts from the log, and repeats no write", async () => {
   const [release, home] = [releaseCommits["0.3.0"], workspace()];
   rmSync(join(unpack(release, "killed", home), "receipts"));
   const node = await member("killed", "node", home);

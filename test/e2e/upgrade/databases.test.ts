@@ -21,7 +21,7 @@ const startTimeoutMs = 120_000;
 const tokenlessCheckoutFor = releaseCheckout("0.1.0");
 const checkoutFor = releaseCheckout("second");
 
-test("the first named database waits for the upgrade of all nodes, and then there is no way back", {
+test("named databases need all nodes to be upgraded, and afterwards an old release can't join or start", {
   tags: "gate",
 }, async (context) => {
   const checkout = await checkoutFor(context);
@@ -59,7 +59,7 @@ test("the first named database waits for the upgrade of all nodes, and then ther
   }
 });
 
-test("so does the first token, in a cluster that has its own certificates and gains a key", async (context) => {
+test("access tokens need all nodes to be upgraded, and afterwards 0.1.0 can't join or start", async (context) => {
   const checkout = await tokenlessCheckoutFor(context);
   const pem = (name: string) => join(import.meta.dirname, `../../fixtures/tls/${name}.pem`);
   const tls = ["-node-cert", pem("node"), "-node-key", pem("node-key"), "-node-ca-cert", pem("authority")];

@@ -8,7 +8,7 @@ import { releaseCheckout } from "../../support/release-checkout.ts";
 
 const checkoutFor = releaseCheckout("0.2.0");
 
-test("one user's OFF survives changes of the leader, and doesn't override another's ON", async (context) => {
+test("a user's PRAGMA foreign_keys=OFF survives leader changes to and from 0.2.0, and doesn't override another's ON", async (context) => {
   const cluster = await idleCluster(["node", "node"], ["-fk", ...patient]);
   const [oldNode, node, users] = [cluster.node(1), cluster.node(2), join(cluster.home, "users")];
   writeFileSync(users, '[{"username": "*", "perms": ["all"]}]');

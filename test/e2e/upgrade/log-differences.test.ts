@@ -14,7 +14,7 @@ async function change(node: MemberProcess): Promise<void> {
   for (const table of ["a", "b", "a", "b"]) await write(node, `UPDATE ${table} SET n = n + 1`);
 }
 
-test("a killed node goes back while the cluster is mixed; later the second release refuses its log", async (context) => {
+test("a killed node can be downgraded in a mixed cluster, but not once its log contains page diffs", async (context) => {
   const checkout = await checkoutFor(context);
   const cluster = await idleCluster(["node", "node"], patient);
   const [node, other] = [cluster.node(1), cluster.node(2)];

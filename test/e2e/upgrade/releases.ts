@@ -1,4 +1,4 @@
-/** The commits of the numbered releases, oldest first. Each names a folder of `test/fixtures/corpus` and of `data-folders`. */
+/** The commits of the numbered releases, oldest first. Each names a directory of `test/fixtures/corpus` and of `data-folders`. */
 export const releaseCommits = { "0.1.0": "4db68345", "0.2.0": "fa38d638", "0.3.0": "b848e083" } as const;
 export type Version = keyof typeof releaseCommits;
 

@@ -97,12 +97,12 @@ test(
 );
 
 for (const [version, earlierCheckoutFor] of Object.entries(earlierCheckouts)) {
-  test(`so is a cluster of ${version}`, { timeout: 400_000 }, async (context) =>
+  test(`a cluster of release ${version} is upgraded node by node under load`, { timeout: 400_000 }, async (context) =>
     upgradeUnderLoad(await earlierCheckoutFor(context)),
   );
 }
 
-test("database files are loaded through old nodes and new ones", async (context) => {
+test("/db/load is forwarded in both directions between nodes of an old and the current release", async (context) => {
   const cluster = await idleCluster(["node", "node"], patient);
   const [oldNode, node] = [cluster.node(1), cluster.node(2)];
   oldNode.checkout = await firstCheckoutFor(context);
@@ -119,7 +119,7 @@ test("database files are loaded through old nodes and new ones", async (context)
   expect((await load(oldNode, packed.subarray(0, 1500))).text).not.toContain('"results":[]');
 });
 
-test("clients of libSQL write once the leader is upgraded", async (context) => {
+test("in a mixed-version cluster, libSQL clients can write once the leader is upgraded", async (context) => {
   const cluster = await idleCluster(["node", "node"], patient);
   const [oldNode, node] = [cluster.node(1), cluster.node(2)];
   oldNode.checkout = await firstCheckoutFor(context);
@@ -136,7 +136,7 @@ test("clients of libSQL write once the leader is upgraded", async (context) => {
   expect(await numberOf(oldNode, "SELECT count(*) FROM t")).toBe(0);
 });
 
-test("leases are granted once all members are upgraded", async (context) => {
+test("leases are refused until all members are upgraded from 0.1.0", async (context) => {
   const cluster = await idleCluster(["node", "node"], patient);
   const [oldNode, node] = [cluster.node(1), cluster.node(2)];
   oldNode.checkout = await earlierCheckouts["0.1.0"](context);
@@ -152,7 +152,7 @@ test("leases are granted once all members are upgraded", async (context) => {
   await eventually(async () => expect((await grant()).status).toBe(201));
 });
 
-test("old and new nodes found a cluster together, and refuse nodes of another one", async (context) => {
+test("nodes of the last and the current release bootstrap a cluster together, and can't join another cluster", async (context) => {
   const checkout = await checkoutFor(context);
   const cluster = await idleCluster(["node", "node"]);
   const [node, oldNode] = [cluster.node(1), cluster.node(2)];

@@ -27,7 +27,7 @@ async function firstChange({ url }: MemberProcess): Promise<{ readonly status: n
   return { status, text: new TextDecoder().decode(first?.value) };
 }
 
-test("row changes are recorded once all nodes are upgraded, and no earlier release joins any more", async (context) => {
+test("change capture needs all nodes to be upgraded, and afterwards an old release can't join", async (context) => {
   const checkout = await checkoutFor(context);
   const cluster = await idleCluster(["node", "node", "node"], patient);
   const [node, oldNode, late] = [cluster.node(1), cluster.node(2), cluster.node(3)];
@@ -53,7 +53,7 @@ test("row changes are recorded once all nodes are upgraded, and no earlier relea
   expect(await numberOf(oldNode, "SELECT count(*) FROM foo", "?level=strong")).toBe(2);
 });
 
-test("a node goes back to the first release once no row changes are recorded any more", async (context) => {
+test("a node can be downgraded to the first release once change capture has stopped", async (context) => {
   const checkout = await checkoutFor(context);
   const later = await MemberProcess.create({ id: "n1", runtime: "node", home: workspace() });
   onTestFinished(() => later.kill());

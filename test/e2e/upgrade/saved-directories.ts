@@ -2,10 +2,10 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 
-/** Data folders of earlier releases, which `scripts/check/save-data-folders.ts` made. */
+/** Data directories of earlier releases, which `scripts/check/save-data-folders.ts` made. */
 export const savedFolders = join(import.meta.dirname, "../../fixtures/data-folders");
 
-/** Writes the files of a saved folder to `home`, as they were. Returns the folder's path. */
+/** Writes the files of a saved data directory to `home` unchanged, and returns its path. */
 export function unpack(release: string, id: string, home: string): string {
   const folder = join(savedFolders, release, id);
   for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {

@@ -1,4 +1,4 @@
-/** Writes that wait for the writer get the same answers from 0.2.0 and from this checkout. */
+/** Writes that wait for the writer get the same responses from 0.2.0 and from this checkout. */
 import { describe, expect, onTestFinished, type TestContext, test } from "vitest";
 import { ask, execute, idleCluster, later, numberOf, write } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
@@ -36,7 +36,7 @@ async function occupy(leader: MemberProcess): Promise<() => void> {
   return () => stop.abort();
 }
 
-describe.for(["0.2.0", "this checkout"])("%s", (version) => {
+describe.for(["0.2.0", "this checkout"])("writes that wait for the writer, in %s", (version) => {
   async function start(context: TestContext, count: 1 | 2, applyTimeout: string) {
     const runtimes = Array<"node">(count).fill("node");
     const cluster = await idleCluster(runtimes, [...patient, "-raft-apply-timeout", applyTimeout]);
@@ -51,18 +51,21 @@ describe.for(["0.2.0", "this checkout"])("%s", (version) => {
   test.for([
     [7, 1_300],
     [20, 400],
-  ] as const)("a group of %i writes of %i ms may outlast -raft-apply-timeout", async ([count, durationMs], context) => {
-    const { leader } = await start(context, 1, "5s");
-    const sql = await writeOf(leader, durationMs);
-    const release = await occupy(leader);
-    const answers = Promise.all(Array.from({ length: count }, async () => (await execute(leader, [sql])).text));
-    await later(500);
-    release();
-    expect(await answers).toEqual(Array(count).fill(written));
-    expect(await numberOf(leader, "SELECT count(*) FROM t")).toBe(count);
-  });
+  ] as const)(
+    "a group commit of %i writes of %i ms each succeeds although it outlasts -raft-apply-timeout",
+    async ([count, durationMs], context) => {
+      const { leader } = await start(context, 1, "5s");
+      const sql = await writeOf(leader, durationMs);
+      const release = await occupy(leader);
+      const answers = Promise.all(Array.from({ length: count }, async () => (await execute(leader, [sql])).text));
+      await later(500);
+      release();
+      expect(await answers).toEqual(Array(count).fill(written));
+      expect(await numberOf(leader, "SELECT count(*) FROM t")).toBe(count);
+    },
+  );
 
-  test("a forwarded write may wait for all of its timeout", async (context) => {
+  test("a forwarded write waits for its full timeout while the leader's writer is busy", async (context) => {
     const { leader, last } = await start(context, 2, "1m");
     await occupy(leader);
     for (const timeoutMs of [400, 1_000, 3_000]) {
@@ -72,7 +75,7 @@ describe.for(["0.2.0", "this checkout"])("%s", (version) => {
     }
   });
 
-  test("libSQL's clients get the code FAILED from an overloaded leader", async (context) => {
+  test("a libSQL client gets the error code FAILED when its write times out in the leader's queue", async (context) => {
     const { leader } = await start(context, 1, "1s");
     await occupy(leader);
     const requests = [{ type: "execute", stmt: { sql: "INSERT INTO t VALUES(1)" } }, { type: "close" }];

@@ -56,7 +56,7 @@ const grammars = {
   changes: { row: /"after":\{"id":(\d+),"k":(\d+),"s":"(\w+)"\}/g, end: null },
 } as const;
 
-/** Returns the digest of the rows in a text. Throws if it ends wrongly. A change stream has no end, and is read for `rowsMax` rows. */
+/** Returns the digest of the rows in a text stream. Throws if it is truncated. A change stream has no end, and is read for `rowsMax` rows. */
 export async function digestOfText(
   chunks: AsyncIterable<Uint8Array>,
   format: keyof typeof grammars,

@@ -40,7 +40,7 @@ class Sweep {
     return join(this.cluster.processes.home, name);
   }
 
-  /** Declares a test whose memory must not depend on the size, and during which the nodes must keep in touch. */
+  /** Declares a test whose memory must not depend on the size, and during which no election may happen. */
   stream(title: string, work: () => Promise<void>): void {
     test(title, async () => {
       const { leader, follower } = this.cluster;
@@ -75,7 +75,7 @@ class Sweep {
 /** Declares all tests for the database with this name, or for the default one. */
 export function describeWaysInAndOut(database: string | null, runtimes: Runtimes): void {
   const peaks = new PeakMemory();
-  describe.each(sizes)("%d MB", { timeout: 2 * waitMsMax }, (megabytes) => {
+  describe.each(sizes)("a table of %d MB", { timeout: 2 * waitMsMax }, (megabytes) => {
     const sweep = new Sweep(runtimes, peaks);
     beforeAll(async () => {
       sweep.cluster = await LargeCluster.create(runtimes.slice(0, 2), database);
@@ -103,7 +103,7 @@ function fileLoads(sweep: Sweep): void {
     for (const format of slowRoles.some((one) => one === role)
       ? (["sqlite", "sqlite.gz"] as const)
       : (["sqlite"] as const))
-      sweep.stream(`a ${format} file is loaded through the ${role}`, async () => {
+      sweep.stream(`a large ${format} file is loaded through the ${role}`, async () => {
         const { cluster, table } = sweep;
         await cluster.clear();
         await cluster.upload(role, "load", await table.file(format));
@@ -113,7 +113,7 @@ function fileLoads(sweep: Sweep): void {
 
 function downloads(sweep: Sweep, role: (typeof roles)[number]): void {
   for (const parameters of ["fmt=binary", "fmt=delete", "vacuum", "compress", "noleader", "fmt=sql"])
-    sweep.stream(`a backup with ${parameters} from the ${role} is complete`, async () => {
+    sweep.stream(`a large backup with ${parameters} from the ${role} is complete`, async () => {
       const { cluster, table } = sweep;
       const body = await cluster.get(cluster[role], "backup", parameters);
       const plain = parameters === "compress" ? Readable.from(body).compose(createGunzip()) : body;
@@ -122,7 +122,7 @@ function downloads(sweep: Sweep, role: (typeof roles)[number]): void {
     });
 
   for (const format of ["csv", "ndjson", "json"] as const)
-    sweep.stream(`a ${format} export from the ${role} is complete`, async () => {
+    sweep.stream(`a large ${format} export from the ${role} is complete`, async () => {
       const { cluster, table } = sweep;
       const parameters = `q=${encodeURIComponent(selectAll)}${format === "json" ? "" : `&fmt=${format}`}`;
       expect(await digestOfText(await cluster.get(cluster[role], "query", parameters), format)).toBe(table.digest);
@@ -133,7 +133,7 @@ function restores(sweep: Sweep): void {
   const replica = (): string => `file://${sweep.path("replica")}`;
   const plan = (): string => sweep.path("backup.json");
 
-  test("a scheduled backup and a replica are uploaded", async () => {
+  test("a large database is uploaded as a scheduled backup and as a replica", async () => {
     const { cluster, peaks } = sweep;
     const sub = { dir: sweep.path("scheduled"), name: "db.gz" };
     writeFileSync(plan(), JSON.stringify({ version: 1, type: "file", interval: "1s", timeout: "30m", sub }));
@@ -149,7 +149,7 @@ function restores(sweep: Sweep): void {
     await cluster.start();
   });
 
-  test("quolite restore writes the database to a file", async () => {
+  test("quolite restore writes a large database to a file", async () => {
     const { database } = sweep.cluster;
     const path = sweep.path("restored.sqlite");
     onTestFinished(() => rmSync(path, { force: true }));
@@ -162,7 +162,7 @@ function restores(sweep: Sweep): void {
     ["-auto-restore", plan],
     ["-restore-from", replica],
   ] as const)
-    test(`${flag} starts a new cluster with the data`, async () => {
+    test(`${flag} starts a new cluster from a large backup`, async () => {
       const restored = await LargeCluster.create(sweep.runtimes.slice(0, 2), sweep.cluster.database);
       onTestFinished(() => restored.end());
       await restored.start([flag, source()]);
@@ -181,7 +181,7 @@ function restores(sweep: Sweep): void {
 }
 
 function snapshotTransfer(sweep: Sweep): void {
-  sweep.stream("a new node receives a snapshot", async () => {
+  sweep.stream("a new node receives a large snapshot", async () => {
     const { cluster, table, runtimes, peaks } = sweep;
     await cluster.manage("leader", "POST", "/snapshot");
     const joiner = await cluster.processes.add(runtimes[2], ["-raft-non-voter"]);
@@ -212,7 +212,7 @@ async function isStoredIn(folder: string, text: string): Promise<boolean> {
 
 function copyAndErasure(sweep: Sweep): void {
   for (const role of slowRoles)
-    test(`a copy is made, rewritten and erased through the ${role}`, async () => {
+    test(`a large database is copied, rewritten and erased through the ${role}`, async () => {
       const { cluster, table } = sweep;
       await cluster.manage(role, "POST", `/databases/copy?from=${cluster.database}&timeout=30m`);
       await cluster.expectEverywhere(table.digest, "copy");
@@ -228,7 +228,7 @@ function copyAndErasure(sweep: Sweep): void {
 }
 
 function clients(sweep: Sweep): void {
-  test("the shell restores, saves, dumps and imports the table", async () => {
+  test("the shell restores, backs up, dumps and imports a large table", async () => {
     const { cluster, table } = sweep;
     const shell = async (name: string, rest: string) => sweep.peaks.check(name, await sweep.shell(`${name} ${rest}`));
     const path = sweep.path("shell.out");
@@ -245,7 +245,7 @@ function clients(sweep: Sweep): void {
   });
 
   test.each(["embedded", "remote"])(
-    "the %s library imports, follows, iterates and backs up the table",
+    "the %s library imports, streams the changes of, iterates over and backs up a large table",
     async (kind) => {
       const { cluster, table } = sweep;
       const dir = sweep.path("embedded");
@@ -298,7 +298,7 @@ function textLoads(sweep: Sweep, megabytes: number): void {
       await recording.return?.();
     });
 
-  test.each(slowRoles)("SQL text is loaded through the %s", async (role) => {
+  test.each(slowRoles)("a large SQL dump is loaded through the %s", async (role) => {
     const { cluster } = sweep;
     const size = Math.min(megabytes, sqlMegabytesMax);
     if (sweep.table.rows > size * 2_000) sweep.table = new LargeTable(cluster.processes.home, size);
@@ -309,7 +309,7 @@ function textLoads(sweep: Sweep, megabytes: number): void {
 
   // The shell holds a whole result in memory, so it gets the table of the SQL loads.
   if (isFullTier)
-    test("the shell exports a result to a file", async () => {
+    test("the shell exports a large result to a CSV file", async () => {
       const path = sweep.path("export.csv");
       await sweep.shell(".mode csv", `.once ${path}`, selectAll);
       expect(await digestOfText(createReadStream(path), "csv")).toBe(sweep.table.digest);
