@@ -9,7 +9,7 @@ import { ServerProcess } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
 import { type StoreServers, StoreServices } from "../runtimes/store-servers.ts";
 
-/** Writes a configuration file for backups into a folder, and returns both. */
+/** Writes a configuration file for backups into a directory, and returns both. */
 function folderPlan(more: object = {}): { readonly file: string; readonly folder: string } {
   const home = workspace();
   const [file, folder] = [join(home, "backup.json"), join(home, "backups")];
@@ -26,7 +26,7 @@ async function varsOf(url: string): Promise<Readonly<Record<string, number>>> {
 }
 
 test.each(runtimesFor("deno"))(
-  "scheduled backups: a changed database, into a folder, on %s",
+  "-auto-backup writes a changed database to a directory, on %s",
   { tags: "gate" },
   async (runtime) => {
     const { file, folder } = folderPlan();
@@ -51,7 +51,7 @@ test.each(runtimesFor("deno"))(
   },
 );
 
-test("manual backups: the file is a whole database, and another node takes it", async () => {
+test("/db/backup returns a complete database that another node can load", async () => {
   const { url } = await startNode("bun");
   await post(url, "/db/execute", ["CREATE TABLE t (a)", "INSERT INTO t VALUES (7)"]);
   const backup = await (await fetch(`${url}/db/backup`)).arrayBuffer();
@@ -60,7 +60,7 @@ test("manual backups: the file is a whole database, and another node takes it", 
   expect(await post(other.url, "/db/query", ["SELECT a FROM t"])).toContain('"values":[[7]]');
 });
 
-test("an unchanged database is not uploaded again, also after a restart", async () => {
+test("-auto-backup doesn't upload an unchanged database again, even after a restart", async () => {
   const { file, folder } = folderPlan({ no_compress: true, vacuum: true });
   const data = join(workspace(), "data");
   const flags = ["-auto-backup", file];
@@ -76,7 +76,7 @@ test("an unchanged database is not uploaded again, also after a restart", async 
   expect(readFileSync(join(folder, "db.gz")).subarray(0, 13).toString()).toBe("SQLite format");
 });
 
-test("copied and recovered data directories: an old copy replaces no backup until it is recovered", async () => {
+test("a stale copy of a data directory overwrites no backup until it is recovered with peers.json", async () => {
   const { file, folder } = folderPlan();
   const home = workspace();
   const [data, copy] = [join(home, "data"), join(home, "copy")];
@@ -111,7 +111,7 @@ test("copied and recovered data directories: an old copy replaces no backup unti
   });
 });
 
-test("the metrics show failures and the last success, and a deleted backup of an idle database is replaced", async () => {
+test("-auto-backup reports failures and the last success as metrics, and replaces a deleted backup", async () => {
   const { file, folder } = folderPlan();
   const { url } = await startNode("bun", undefined, ["-auto-backup", file]);
   const metric = async (name: string): Promise<number> => {
@@ -132,7 +132,7 @@ test("the metrics show failures and the last success, and a deleted backup of an
   expect(namesIn(folder)).toContain("db.gz");
 });
 
-test("a recovered copy uploads nothing while its predecessor does", async () => {
+test("a recovered copy of a cluster uploads no backup while the original cluster is still uploading", async () => {
   const { file } = folderPlan({ interval: "1s" });
   const [data, copy] = [join(workspace(), "data"), join(workspace(), "copy")];
   const flags = ["-node-id", "a", "-auto-backup", file];
@@ -152,7 +152,7 @@ test("a recovered copy uploads nothing while its predecessor does", async () => 
   await eventually(async () => expect((await varsOf(drill.url)).num_uploads_ok).toBeGreaterThan(before));
 });
 
-describe("an idle leader", () => {
+describe("scheduled backups on an idle leader", () => {
   async function idle(file: string, table = "production", data?: string): Promise<ServerProcess> {
     const server = await startNode("bun", data, ["-auto-backup", file]);
     await post(server.url, "/db/execute", [`CREATE TABLE ${table} (a)`]);
@@ -161,7 +161,7 @@ describe("an idle leader", () => {
   }
   const textIn = (folder: string): string => gunzipSync(readFileSync(join(folder, "db.gz"))).toString();
 
-  test("replaces an empty backup, and fails once the store can't be read", async () => {
+  test("an idle leader replaces an empty backup file, and counts failures when the store is unreadable", async () => {
     const { file, folder } = folderPlan();
     const { url } = await idle(file);
     writeFileSync(join(folder, "db.gz"), "");
@@ -171,7 +171,7 @@ describe("an idle leader", () => {
     await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(1));
   });
 
-  test("reports a restored drill, which yields after the next change", async () => {
+  test("an idle leader reports that a restored test cluster replaced its backup, and takes over after a write", async () => {
     const { file, folder } = folderPlan({ interval: "1s" });
     const production = await idle(file);
     const drill = await startNode("bun", undefined, ["-auto-backup", file, "-auto-restore", file]);
@@ -183,7 +183,7 @@ describe("an idle leader", () => {
     expect(textIn(folder)).not.toContain("drill");
   });
 
-  test("never overwrites the backup of the cluster that has succeeded it", async () => {
+  test("an idle leader never overwrites the backup of the cluster that has succeeded it", async () => {
     const { file, folder } = folderPlan();
     const { url } = await idle(file);
     await idle(file, "successor");
@@ -192,7 +192,7 @@ describe("an idle leader", () => {
     expect(textIn(folder)).toContain("successor");
   });
 
-  test("never overwrites a backup that an older release has uploaded since", async () => {
+  test("an idle leader never overwrites a newer backup that an older release has uploaded", async () => {
     const { file, folder } = folderPlan();
     const { url } = await idle(file);
     const about = join(folder, "METADATA.json");
@@ -203,7 +203,7 @@ describe("an idle leader", () => {
     expect((await varsOf(url)).num_uploads_ok).toBe(1);
   });
 
-  test("takes the age and the due time from the stored backup after a restart", async () => {
+  test("after a restart, -auto-backup derives the backup's age and next due time from the stored backup", async () => {
     const { file, folder } = folderPlan();
     const [data, about] = [join(workspace(), "data"), join(folder, "METADATA.json")];
     let server = await idle(file, "production", data);
@@ -227,7 +227,7 @@ describe("an idle leader", () => {
   });
 });
 
-test("timestamp and keep: the newest backups stay", async () => {
+test("-auto-backup with timestamp and keep retains only the newest backups", async () => {
   const { file, folder } = folderPlan({ interval: "1s", timestamp: true, keep: 2 });
   mkdirSync(folder);
   writeFileSync(join(folder, "20200101000000_other.gz"), "");
@@ -245,7 +245,7 @@ test("timestamp and keep: the newest backups stay", async () => {
   expect(namesIn(folder)).toContain("20200101000000_other.gz");
 });
 
-test("only the leader uploads", async () => {
+test("only the leader uploads scheduled backups", async () => {
   const { file } = folderPlan();
   const cluster = await startCluster(threeNodes, ["-auto-backup", file, ...patient]);
   const leader = await cluster.leader();
@@ -259,7 +259,7 @@ test.each([
   ["", /failed to read auto-backup file: open .*: no such file/],
   ["{", /failed to parse auto-backup file: JSON syntax error in line 1, column 2/],
   ['{"type": "file", "interval": "5s", "sub": {"dir": "/proc/none", "name": "n"}}', /\/proc\/none is not writable/],
-])("a wrong file ends the start: %s", async (text, error) => {
+])("a node exits with the reason if its -auto-backup file is missing or invalid: %s", async (text, error) => {
   const file = join(workspace(), "backup.json");
   if (text !== "") writeFileSync(file, text);
   const server = await ServerProcess.launch({
@@ -272,7 +272,7 @@ test.each([
   expect(server.said).toContain("failed to start auto-backups: ");
 });
 
-describe("in the cloud", () => {
+describe("scheduled backups to object storage", () => {
   const services = new StoreServices();
   let servers: StoreServers;
   beforeAll(async () => {
@@ -280,7 +280,7 @@ describe("in the cloud", () => {
   }, 900_000);
   afterAll(() => services.close());
 
-  test("S3, with keys of the environment in the file", async ({ skip }) => {
+  test("-auto-backup uploads to S3, with environment variables expanded in its configuration", async ({ skip }) => {
     const { s3, bucket } = servers;
     if (s3 === null) return skip("no S3 server");
     const sub = { endpoint: s3.url, bucket, path: "a/db", force_path_style: true };
@@ -294,7 +294,7 @@ describe("in the cloud", () => {
     expect(headers.get("x-amz-meta-x-rqlite-auto-backup-id")).toMatch(/^\d+$/);
   });
 
-  test("Google Cloud Storage", async ({ skip }) => {
+  test("-auto-backup uploads to Google Cloud Storage", async ({ skip }) => {
     const { gcs, bucket } = servers;
     if (gcs === null) return skip("no server for Google Cloud Storage");
     const key = join(workspace(), "key.json");

@@ -18,7 +18,7 @@ beforeEach(() => {
   backup ??= makeBackup();
 });
 
-/** Writes backups into a folder, and a configuration file that names `db`. Returns the flags for it. */
+/** Writes backups into a directory, and a configuration file that names `db`. Returns the flags for it. */
 function restoring(files: Readonly<Record<string, Uint8Array>>, more: object = {}): readonly string[] {
   const home = workspace();
   const dir = join(home, "backups");
@@ -33,7 +33,7 @@ const countOf = (url: string, table = "t"): Promise<string> =>
   post(url, "/db/query", [`SELECT count(*) FROM ${table}`]);
 const allRows = '"values":[[5000]]';
 
-/** Starts a node that must not start. Returns what it said. */
+/** Starts a node that must not start. Returns its output. */
 async function refusedStart(folder: string, flags: readonly string[]): Promise<string> {
   const server = await ServerProcess.launch({ runtime: "node", folder, flags });
   expect(await server.ended).toBe(1);
@@ -41,7 +41,7 @@ async function refusedStart(folder: string, flags: readonly string[]): Promise<s
 }
 
 test.each(runtimesFor("node"))(
-  "restoring a backup into a new cluster: a new node on %s",
+  "-auto-restore loads a backup into a new node on %s, and is skipped once the node has data",
   { tags: "gate" },
   async (runtime) => {
     const folder = join(workspace(), "data");
@@ -58,7 +58,7 @@ test.each(runtimesFor("node"))(
   },
 );
 
-test("the newest timestamped backup is taken if there is no other, or with timestamp", async () => {
+test("-auto-restore picks the newest timestamped backup if timestamp is set or no plain backup exists", async () => {
   const older = fileOf("CREATE TABLE old (a)");
   const files = { "20250101000000_db": older, "20260101000000_db": backup, "20270101000000_other": older };
   for (const flags of [restoring(files), restoring({ ...files, db: older }, { timestamp: true })]) {
@@ -67,7 +67,7 @@ test("the newest timestamped backup is taken if there is no other, or with times
   }
 });
 
-test("a damaged backup is refused before anything is founded", async () => {
+test("-auto-restore rejects a corrupt backup before it bootstraps a cluster", async () => {
   const damaged = backup.slice();
   damaged.fill(7, 8192, 20_000);
   const packed = gzipSync(backup);
@@ -84,7 +84,7 @@ test("a damaged backup is refused before anything is founded", async () => {
   }
 });
 
-test("a missing backup ends the start, or is left out with continue_on_failure", async () => {
+test("-auto-restore stops the node if the backup is missing, unless continue_on_failure is set", async () => {
   const folder = join(workspace(), "data");
   expect(await refusedStart(folder, restoring({}))).toMatch(
     /failed to download auto-restore file: .*: there is no such/,
@@ -94,7 +94,7 @@ test("a missing backup ends the start, or is left out with continue_on_failure",
   expect(await post(server.url, "/db/execute", ["CREATE TABLE t (a)"])).not.toContain("error");
 });
 
-test("a wrong file ends the start", async () => {
+test("a node exits with the reason if its -auto-restore file is missing or invalid", async () => {
   const folder = join(workspace(), "data");
   expect(await refusedStart(folder, restoring({}, { timeout: "0s" }))).toContain(
     "failed to download auto-restore file: failed to parse auto-restore file: invalid interval",
@@ -105,7 +105,7 @@ test("a wrong file ends the start", async () => {
   expect(existsSync(folder)).toBe(false);
 });
 
-test("three new nodes found one cluster with the backup", async () => {
+test("three new nodes with -auto-restore bootstrap one cluster from the backup", async () => {
   const cluster = await idleCluster(threeNodes, restoring({ db: backup }));
   const join = cluster.nodes.map(({ raftAddress }) => raftAddress).join(",");
   await Promise.all(cluster.nodes.map((node) => node.start(["-bootstrap-expect=3", "-join", join])));
@@ -118,7 +118,7 @@ test("three new nodes found one cluster with the backup", async () => {
     );
 });
 
-test("no client writes before the backup is there", async () => {
+test("a node rejects writes until -auto-restore has finished", async () => {
   const port = await freePort();
   const waiting = Promise.withResolvers<ServerResponse>();
   const store = createServer((_, response) => waiting.resolve(response));
@@ -144,7 +144,7 @@ test("no client writes before the backup is there", async () => {
   expect(await countOf(server.url)).toContain(allRows);
 });
 
-test("disaster recovery: the only one dies under load, and a new one has its last backup", async () => {
+test("after a single node and its disk are lost under load, -auto-restore recovers its last backup", async () => {
   const home = workspace();
   const [dir, data, plan] = [join(home, "backups"), join(home, "data"), join(home, "backup.json")];
   writeFileSync(plan, JSON.stringify({ type: "file", interval: "500ms", sub: { dir, name: "db" } }));
@@ -176,7 +176,7 @@ test("disaster recovery: the only one dies under load, and a new one has its las
   expect(await post(restored.url, "/db/query", ["SELECT max(a) + 1 = count(*) FROM t"])).toContain('"values":[[1]]');
 });
 
-test("disaster recovery: they start with the old flags, -join too, and -auto-restore", async () => {
+test("wiped nodes recover their data with their original flags, including -join, plus -auto-restore", async () => {
   const home = workspace();
   const plan = join(home, "backup.json");
   const text = JSON.stringify({ type: "file", interval: "200ms", sub: { dir: home, name: "db" } });

@@ -42,7 +42,7 @@ class NodeWithClock {
 const rowsIn = (file: string): number => Number(execFileSync("sqlite3", [file, "SELECT count(*) FROM t"]));
 
 test.each([4 * dayMs, -4 * dayMs])(
-  "wrong clocks: every restore point keeps its true time while the leader's clock is off by %i ms",
+  "restore points keep their true times while the leader's clock is off by %i ms",
   { tags: "gate" },
   async (errorMs) => {
     const node = new NodeWithClock();
@@ -69,7 +69,7 @@ test.each([4 * dayMs, -4 * dayMs])(
 );
 
 test.each([dayMs, -dayMs])(
-  "keep and restores follow the order of uploads after a node has started with its clock off by %i ms",
+  "backup retention and restores follow upload order after a node starts with its clock off by %i ms",
   { tags: "gate" },
   async (errorMs) => {
     const node = new NodeWithClock();
@@ -106,7 +106,9 @@ test.each([dayMs, -dayMs])(
   },
 );
 
-test("-verify dates a scheduled backup by its last change, not by its upload", { tags: "gate" }, async () => {
+test("quolite restore -verify dates a scheduled backup by its last change, not by its upload", {
+  tags: "gate",
+}, async () => {
   const home = workspace();
   const [file, backup] = [join(home, "backup.json"), join(home, "backups/db.gz")];
   writeFileSync(file, JSON.stringify({ type: "file", interval: "2s", sub: { dir: `${home}/backups`, name: "db.gz" } }));
@@ -122,7 +124,7 @@ test("-verify dates a scheduled backup by its last change, not by its upload", {
 });
 
 test.each([0, 9])(
-  "-verify fails if level %i of a young replica has a damaged copy of the database",
+  "quolite restore -verify fails if a new replica's first LTX file at level %i is corrupt",
   { tags: "gate" },
   async (level) => {
     const folder = join(workspace(), "replica");

@@ -4,7 +4,9 @@ import { postOf, startNode } from "../../support/node-fixture.ts";
 import { commandFor } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
 
-test("quolite bench on all runtimes", { tags: "gate" }, async () => {
+test("quolite bench runs its statements and reports throughput and latency on each runtime", {
+  tags: "gate",
+}, async () => {
   const { port, url } = await startNode("node");
   for (const runtime of runtimesFor("bun")) await measure(runtime, port, url);
 });

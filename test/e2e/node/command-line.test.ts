@@ -59,7 +59,7 @@ describe.each(runtimesFor("deno"))("the command line on %s", (runtime) => {
     return { code: run.status, out: run.stdout, error: run.stderr };
   };
 
-  test("says what is wrong and exits as the contract says", { tags: "gate" }, () => {
+  test("invalid flags, -help and -version print the expected message and exit code", { tags: "gate" }, () => {
     const home = workspace();
     for (const { line, code, error } of cases) {
       const said = say(line, home);
@@ -70,7 +70,7 @@ describe.each(runtimesFor("deno"))("the command line on %s", (runtime) => {
     expect(existsSync(join(home, "data"))).toBe(false);
   });
 
-  test("a port that is taken is a fatal line and exit code 1", async () => {
+  test("a node whose HTTP port is in use logs the error and exits with code 1", async () => {
     const home = workspace();
     const server = await startNode(runtime);
     const raft = `localhost:${await freePort()}`;
@@ -79,7 +79,7 @@ describe.each(runtimesFor("deno"))("the command line on %s", (runtime) => {
     expect(said.code).toBe(1);
   });
 
-  test("SIGTERM ends it cleanly, also in the middle of work", async () => {
+  test("SIGTERM stops a node with exit code 0, even with requests in flight", async () => {
     const server = await startNode(runtime);
     const requests = Array.from({ length: 20 }, (_, n) =>
       fetch(`${server.url}/db/execute`, postOf([`CREATE TABLE t${n}(a)`])).then(
@@ -96,7 +96,7 @@ describe.each(runtimesFor("deno"))("the command line on %s", (runtime) => {
 });
 
 describe("the name rqlited", () => {
-  test("asks for a data folder", () => {
+  test("the executable requires a data directory argument when it is invoked as rqlited", () => {
     const [program = "", ...args] = commandFor("node", "test/e2e/node/rqlited.ts");
     const said = spawnSync(program, args, { encoding: "utf8", timeout: 120_000 });
     expect(said.stderr).toMatch(/failed to parse command-line flags: missing required argument: DataPath/);

@@ -80,7 +80,9 @@ class DatabaseFile {
   }
 }
 
-test("a snapshot and the changed pages after it are the database, byte by byte", { tags: "gate" }, async () => {
+test("a snapshot plus the pages changed by later log entries equals the database, byte for byte", {
+  tags: "gate",
+}, async () => {
   const [httpPort, raftPort] = [await freePort(), await freePort()];
   const address = `127.0.0.1:${httpPort}`;
   const flags = [`-http-addr=${address}`, `-raft-addr=127.0.0.1:${raftPort}`, "-raft-snap=20", "-raft-snap-int=50ms"];
@@ -112,7 +114,7 @@ test("a snapshot and the changed pages after it are the database, byte by byte",
   expect(pagesRead).toBeLessThan(2000);
 
   const backup = Buffer.from(await (await fetch(`http://${address}/db/backup`)).arrayBuffer());
-  // A backup says that it may be opened in WAL mode, and that its file is whole.
+  // A backup's header marks it as a complete file that may be opened in WAL mode.
   setJournalVersion(file.bytes, 2);
   markBackup(file.bytes);
   expect(file.bytes.equals(backup)).toBe(true);

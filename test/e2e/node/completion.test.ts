@@ -39,14 +39,14 @@ test("bash completes commands, flags and their values", { tags: "gate" }, () => 
   expect(completed?.map((line) => line.split(" ").sort())).toEqual(cases.map(([, words]) => words));
 });
 
-test("fish does, too", (context) => {
+test("fish completes commands, flags and their values", (context) => {
   const lines = cases.map(([line]) => `complete -C '${line}' | string split -f1 \\t | string join ' '`);
   const said = run("fish", ["--no-config", "-c", `${quolite("completion", "fish")}\n${lines.join("\n")}`]);
   if (said === null) return context.skip("fish is not installed");
   expect(said.trimEnd().split("\n")).toEqual(cases.map(([, words]) => words.join(" ")));
 });
 
-test("zsh does, too", (context) => {
+test("zsh completes commands, flags and their values", (context) => {
   const script = join(workspace(), "_quolite");
   writeFileSync(script, quolite("completion", "zsh"));
   // Only an interactive shell completes, so this one runs another in a terminal. The pattern waits for its output.
@@ -69,7 +69,7 @@ zpty -d z`,
   expect(said).toBe(completed.map(([, whole]) => `${whole}\n`).join(""));
 });
 
-test("man shows the page without complaints", (context) => {
+test("the output of quolite man renders in groff without warnings", (context) => {
   const page = quolite("man");
   const said = run("groff", ["-man", "-ww", "-Tutf8", "-P-cbou"], page);
   if (said === null) return context.skip("groff is not installed");

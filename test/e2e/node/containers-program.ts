@@ -171,7 +171,7 @@ async function held(): Promise<void> {
   console.log("a listed node has stayed stopped");
 }
 
-/** Pods with the command, flags, folders and user of rqlite's Helm chart. */
+/** Pods with the command, flags, directories and user of rqlite's Helm chart. */
 async function helm(): Promise<void> {
   const hosts = [0, 1, 2].map((index) => `db-rqlite-${index}.db-rqlite-headless.default.svc.cluster.local`);
   const args = [

@@ -7,8 +7,11 @@ import { clientCount, killUnderLoad } from "./kills.ts";
 
 const rounds = Number(process.env.QUOLITE_CRASH_ROUNDS ?? "5");
 
-describe.each(runtimesFor("bun"))("plugs pulled on %s", (runtime) => {
-  test(`${rounds} times under ${clientCount} writing clients`, { tags: "gate", timeout: 300_000 }, async () => {
+describe.each(runtimesFor("bun"))("crash recovery on %s", (runtime) => {
+  test(`a node loses no acknowledged write when it is killed ${rounds} times under ${clientCount} writing clients`, {
+    tags: "gate",
+    timeout: 300_000,
+  }, async () => {
     const home = mkdtempSync(join(tmpdir(), "quolite-crash-"));
     onTestFinished(() => rmSync(home, { recursive: true, force: true }));
     await killUnderLoad({ runtime, folder: join(home, "data") }, rounds, "SIGTERM");

@@ -54,7 +54,9 @@ const basic = (text: string): string => `Authorization: Basic ${Buffer.from(text
 const headerOf = (name: string): string => basic(`${name}:of ${name}`);
 
 describe.each(runtimesFor("node"))("credentials on %s", (runtime) => {
-  test("every route asks for its permissions, and the file counts as it is now", { tags: "gate" }, async () => {
+  test("every route requires its permissions, and changes to the credentials file apply without a restart", {
+    tags: "gate",
+  }, async () => {
     const file = join(workspace(), "users.json");
     const write = (entries: readonly Entry[]): void => writeFileSync(file, JSON.stringify(entries));
     write([...users, { username: "*", perms: ["ready"] }]);
@@ -125,7 +127,7 @@ describe.each(runtimesFor("node"))("credentials on %s", (runtime) => {
     }
   });
 
-  test("a flood of wrong passwords against a hash keeps nobody from his work", async () => {
+  test("a flood of wrong passwords for a bcrypt user doesn't block other users' requests", async () => {
     const file = join(workspace(), "users.json");
     writeFileSync(file, JSON.stringify([...users, { username: "*", perms: ["ready"] }]));
     const { port } = await startNode(runtime, undefined, ["-auth", file]);
@@ -142,16 +144,16 @@ describe.each(runtimesFor("node"))("credentials on %s", (runtime) => {
     }
     const statuses = (await ended).map(({ status }) => status);
     expect([...new Set(statuses)].sort()).toEqual([401, 503]);
-    // Each password takes a tenth of a second. If others had to wait for it, there would be few answers.
+    // Each password takes a tenth of a second. If others had to wait for it, there would be few responses.
     expect(tookMs.length).toBeGreaterThan(20);
   });
 });
 
 describe("a credentials file", () => {
   test.each([
-    ["that isn't there", null, /failed to get credential store: open .*: no such file or directory/],
-    ["that makes no sense", "null", /failed to get credential store: .*users\.json: expected a JSON array/],
-  ])("%s ends the start", async (_name, text, reason) => {
+    ["is missing", null, /failed to get credential store: open .*: no such file or directory/],
+    ["is not a JSON array", "null", /failed to get credential store: .*users\.json: expected a JSON array/],
+  ])("a node exits with the reason if its credentials file %s", async (_name, text, reason) => {
     const folder = workspace();
     const file = join(folder, "users.json");
     if (text !== null) writeFileSync(file, text);

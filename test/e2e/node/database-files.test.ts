@@ -30,7 +30,9 @@ async function send(server: ServerProcess, route: string, body: Bytes): Promise<
   };
 }
 
-test("sound files are loaded, with a warning about what will not work", { tags: "gate" }, async () => {
+test("/boot and /db/load accept a valid SQLite file, and warn about features that won't work", {
+  tags: "gate",
+}, async () => {
   const server = await startNode("bun");
   const plain = fileOf(plants);
   const collated = plants.replace("name TEXT", "name TEXT COLLATE NOCASE");
@@ -61,7 +63,7 @@ test("sound files are loaded, with a warning about what will not work", { tags: 
   }
 });
 
-test("a file with a trigger on its own search_content is written, also after a restart", async () => {
+test("a loaded database with a trigger on its FTS5 content table accepts writes, even after a restart", async () => {
   const folder = join(workspace(), "data");
   const file = fileOf(`CREATE TABLE search_content(id INTEGER PRIMARY KEY, body);
     CREATE TRIGGER ai AFTER INSERT ON search_content BEGIN INSERT INTO search(rowid, body) VALUES(new.id, new.body); END;
@@ -76,7 +78,7 @@ test("a file with a trigger on its own search_content is written, also after a r
   expect(await query(second.url, "SELECT rowid FROM search('word')")).toContain("[[1],[2]]");
 });
 
-test("a file that can't be loaded gets a 400 with the reason, and changes nothing", async () => {
+test("/boot and /db/load reject an unusable file with 400 and the reason, and change nothing", async () => {
   const server = await startNode("bun");
   await execute(server.url, ["CREATE TABLE kept(a)"]);
   const plain = fileOf(plants);
@@ -100,21 +102,24 @@ test("a file that can't be loaded gets a 400 with the reason, and changes nothin
   }
 });
 
-test.each(runtimesFor("bun"))("own backups come back without a warning, on %s", async (runtime) => {
-  const server = await startNode(runtime);
-  await execute(server.url, ["CREATE TABLE letter(body)", "INSERT INTO letter VALUES(randomblob(300000))"]);
-  const content = await query(server.url, "SELECT hex(body) FROM letter");
-  for (const parameters of ["", "?compress", "?fmt=delete&compress", "?fmt=sql&compress"]) {
-    const backup = new Uint8Array(await (await fetch(`${server.url}/db/backup${parameters}`)).arrayBuffer());
-    for (const route of parameters.includes("sql") ? ["/db/load"] : ["/db/load", "/boot"]) {
-      await execute(server.url, ["DROP TABLE letter"]);
-      expect(await send(server, route, backup)).toMatchObject({ status: 200, warning: null });
-      expect(await query(server.url, "SELECT hex(body) FROM letter"), parameters + route).toBe(content);
+test.each(runtimesFor("bun"))(
+  "a node on %s loads its own backups in every format without a warning",
+  async (runtime) => {
+    const server = await startNode(runtime);
+    await execute(server.url, ["CREATE TABLE letter(body)", "INSERT INTO letter VALUES(randomblob(300000))"]);
+    const content = await query(server.url, "SELECT hex(body) FROM letter");
+    for (const parameters of ["", "?compress", "?fmt=delete&compress", "?fmt=sql&compress"]) {
+      const backup = new Uint8Array(await (await fetch(`${server.url}/db/backup${parameters}`)).arrayBuffer());
+      for (const route of parameters.includes("sql") ? ["/db/load"] : ["/db/load", "/boot"]) {
+        await execute(server.url, ["DROP TABLE letter"]);
+        expect(await send(server, route, backup)).toMatchObject({ status: 200, warning: null });
+        expect(await query(server.url, "SELECT hex(body) FROM letter"), parameters + route).toBe(content);
+      }
     }
-  }
-});
+  },
+);
 
-describe.skipIf(!hasSqlite3)("text backups, read by sqlite3", () => {
+describe.skipIf(!hasSqlite3)("SQL dumps that sqlite3 reads", () => {
   /** Lets `sqlite3` read a node's text backup, and returns what a query then gives. */
   async function readBack(server: ServerProcess, sql: string): Promise<string> {
     const path = join(workspace(), "new.db");
@@ -124,7 +129,7 @@ describe.skipIf(!hasSqlite3)("text backups, read by sqlite3", () => {
     return spawnSync("sqlite3", [path, sql], { encoding: "utf8" }).stdout.trim();
   }
 
-  test("carriage returns are kept", async () => {
+  test("an SQL dump preserves carriage returns when sqlite3 loads it", async () => {
     const server = await startNode("bun");
     await execute(server.url, [
       "CREATE TABLE letter(body)",
@@ -136,7 +141,7 @@ describe.skipIf(!hasSqlite3)("text backups, read by sqlite3", () => {
     expect(await readBack(server, "SELECT hex(body) FROM letter")).toBe(stored.results[0].values[0][0]);
   });
 
-  test("a table of a missing module comes back where there is the module", async () => {
+  test("an SQL dump preserves an FTS4 table for sqlite3, although the node lacks that module", async () => {
     const server = await startNode("bun");
     const words = `CREATE VIRTUAL TABLE "a\nb" USING fts4(name); INSERT INTO "a\nb" VALUES('old ash')`;
     await send(server, "/boot", fileOf(`${plants}; ${words}`));

@@ -11,7 +11,7 @@ import { commandFor, ServerProcess } from "../../support/server-process.ts";
 const root = join(import.meta.dirname, "../../..");
 const read = (path: string): string => readFileSync(join(root, path), "utf8");
 
-test("single executable", { tags: "gate" }, async () => {
+test("the executable starts and becomes ready with the command in docs/deploying.md", { tags: "gate" }, async () => {
   const { blocks, port } = await commandsOf("docs/deploying.md");
   const [compile, start = ""] = blocks[0]?.trim().split("\n") ?? [];
   expect(compile).toBe("npm run compile");
@@ -20,7 +20,7 @@ test("single executable", { tags: "gate" }, async () => {
   await expect.poll(() => fetch(`http://127.0.0.1:${port(4001)}/readyz`).then(({ status }) => status)).toBe(200);
 });
 
-test("systemd service", async () => {
+test("the systemd unit's ExecStart command starts a node that stops cleanly on SIGTERM", async () => {
   const [, line = ""] = /^ExecStart=(.*)$/m.exec(read("deploy/quolite.service")) ?? [];
   const folder = join(workspace(), "data");
   const raft = await freePort();
@@ -40,7 +40,7 @@ test("systemd service", async () => {
   expect(existsSync(join(folder, "db.sqlite"))).toBe(true);
 });
 
-test("stopping a node under systemd", ({ skip }) => {
+test("the systemctl commands in docs/troubleshooting.md disable and re-enable the service", ({ skip }) => {
   skip(spawnSync("systemctl", ["--version"]).error !== undefined, "systemctl is not installed");
   const root = workspace();
   const [stop = "", start = ""] = read("docs/troubleshooting.md").match(/(?<=```sh\n)[^`]*systemctl[^`]*/g) ?? [];
@@ -55,12 +55,12 @@ test("stopping a node under systemd", ({ skip }) => {
   expect([start, stop, start].map(run)).toEqual(["enabled\n", "disabled\n", "enabled\n"]);
 });
 
-test("the service never gives up, and the pods are fit for restricted namespaces", () => {
+test("the systemd unit restarts without a limit, and the pods use the RuntimeDefault seccomp profile", () => {
   expect(read("deploy/quolite.service")).toMatch(/^\[Unit\][^[]*^StartLimitIntervalSec=0$.*^RestartSec=\d/ms);
   expect(read("deploy/kubernetes.yaml")).toMatch(/^ {8}seccompProfile:\n {10}type: RuntimeDefault$/m);
 });
 
-test("the pods spread over machines, and the manual's key file is the one that the service loads", () => {
+test("the Kubernetes pods spread across hosts, and the manual names the key file that the systemd unit loads", () => {
   expect(read("deploy/kubernetes.yaml")).toMatch(
     /^ {6}topologySpreadConstraints:\n {8}- topologyKey: kubernetes.io\/hostname$/m,
   );
@@ -71,7 +71,7 @@ test("the pods spread over machines, and the manual's key file is the one that t
 const namespaces = ["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
 const canUnshare = spawnSync("unshare", [...namespaces, "ip", "link"]).status === 0;
 
-describe.runIf(canUnshare)("without a container engine", () => {
+describe.runIf(canUnshare)("deployment files, run in Linux namespaces", () => {
   /** Runs a scenario of `containers-program.ts` and returns its output. */
   function run(scenario: string): string {
     const program = commandFor("node", "test/e2e/node/containers-program.ts");
@@ -81,23 +81,23 @@ describe.runIf(canUnshare)("without a container engine", () => {
     return stdout + stderr;
   }
 
-  test("container image", () => {
+  test("the container image's command starts and stops a single node", () => {
     expect(run("single")).toBe("a single container has started and stopped\n");
   });
 
-  test("docker compose", () => {
+  test("the three services of the Docker Compose file form a cluster", () => {
     expect(run("compose")).toBe("3 services have formed a cluster\n");
   });
 
-  test("kubernetes", () => {
+  test("the Kubernetes pods form a cluster, and recover after restarting at new addresses", () => {
     expect(run("kubernetes")).toMatch(/^.* formed a cluster\n.* is back\nall pods have restarted at new addresses\n$/);
   });
 
-  test("stopping a node under Kubernetes", () => {
+  test("a Kubernetes pod starts without its node while the runbook's ConfigMap lists it", () => {
     expect(run("held")).toBe("a listed node has stayed stopped\n");
   });
 
-  test("a Helm chart for rqlite", () => {
+  test("pods configured as in rqlite's Helm chart form a cluster", () => {
     expect(run("helm")).toBe("the chart's pods have formed a cluster\n");
   });
 });

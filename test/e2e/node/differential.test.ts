@@ -7,7 +7,7 @@ import { PlainSqlite } from "./plain-sqlite.ts";
 const statementsPerRequest = 25;
 const requests = Number(process.env.QUOLITE_REQUESTS ?? "200");
 
-test(`${requests * statementsPerRequest} generated statements (seed ${seed}) answer as plain SQLite does, to the byte`, {
+test(`${requests * statementsPerRequest} generated statements (seed ${seed}) return the same results as plain SQLite, byte for byte`, {
   tags: "gate",
 }, async () => {
   const server = await startNode("node");

@@ -81,7 +81,9 @@ const cases: readonly EntryCase[] = [
   },
 ];
 
-test("the image's first program starts a node as rqlite's image does", { tags: "gate" }, () => {
+test("the Docker entrypoint turns arguments and environment variables into flags as rqlite's image does", {
+  tags: "gate",
+}, () => {
   const bin = workspace();
   const program = (name: string, lines: string): void =>
     writeFileSync(join(bin, name), `#!/bin/sh\n${lines}\n`, { mode: 0o755 });

@@ -1,4 +1,4 @@
-/** Client-side encryption, with the system's `age` as the maker of keys and as an independent reader. */
+/** Client-side encryption, with the system's `age` as the key generator and as an independent reader. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -55,7 +55,7 @@ async function backedUp(runtime: "node" | "bun" | "deno") {
 
 describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () => {
   test.each(runtimesFor("bun"))(
-    "age and quolite restore decrypt both kinds, on %s",
+    "age and quolite restore decrypt encrypted scheduled backups and replicas, on %s",
     { tags: "gate" },
     async (runtime) => {
       const { key, backups } = await backedUp(runtime);
@@ -75,7 +75,7 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     },
   );
 
-  test("a missing or wrong key changes nothing, and a restored node no longer needs its key", async () => {
+  test("restoring an encrypted backup fails without the right key, and a restored node restarts without it", async () => {
     const { key, backups } = await backedUp("bun");
     const cases = [
       ["", /the backup is encrypted: pass its private key with -(backup-)?identity FILE/],
@@ -109,7 +109,9 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     }
   });
 
-  test("a repeated identity flag uses the keys of all its files", { tags: "gate" }, async () => {
+  test("repeated -identity and -backup-identity flags use the keys from all of their files", {
+    tags: "gate",
+  }, async () => {
     const [{ key, backups }, other] = [await backedUp("bun"), newKey()];
     const flags = (flag: string, ...paths: string[]) => paths.flatMap((path) => [flag, path]);
     const verify = (...paths: string[]) => restore("bun", ...flags("-identity", ...paths), "-verify", backups.url);
@@ -120,7 +122,7 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     expect(await post(server.url, "/db/query", ["SELECT a FROM t"])).toContain(secret);
   });
 
-  test("a new recipient can restore at once, although the database is idle", async () => {
+  test("adding a backup recipient uploads backups that its key can restore, even if the database is idle", async () => {
     const [old, next, backups, data] = [newKey(), newKey(), newBackups(), join(workspace(), "data")];
     writeFileSync(next.recipients, readFileSync(old.recipients), { flag: "a" });
     const verify = ({ identity }: typeof old) =>
@@ -136,7 +138,7 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     expect(codes).toEqual(["0000", "0011", "0000"]);
   });
 
-  test("a node without the flag does not continue them in plaintext", async () => {
+  test("a node without -backup-recipients refuses to continue encrypted backups in plaintext", async () => {
     const { backups, data } = await backedUp("bun");
     const stored = () => [filesOf(backups.folder), readFileSync(backups.file, "hex")];
     const before = stored();
@@ -148,7 +150,7 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     expect(stored()).toEqual(before);
   });
 
-  test("a restored cluster continues the replica once it gets the forgotten flag", async () => {
+  test("a restored cluster resumes its encrypted replica once it is restarted with -backup-recipients", async () => {
     const [{ key, backups }, data] = [await backedUp("bun"), join(workspace(), "data")];
     const past = new Date(Date.now() - 120_000);
     for (const file of filesOf(backups.folder)) utimesSync(join(backups.folder, file.key), past, past);
@@ -160,7 +162,7 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     await expect.poll(() => statusOf(again)).toMatchObject({ replication: { shipping: true } });
   });
 
-  test("a new leader continues the replica with the changed pages alone, without a private key", async () => {
+  test("a new leader continues an encrypted replica incrementally, without the private key", async () => {
     const [key, backups] = [newKey(), newBackups()];
     const cluster = await startCluster(threeNodes, [...backups.flags, ...key.flags]);
     const first = await cluster.leader();
@@ -177,30 +179,33 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     expect(second.server.said).not.toContain("shipping the whole database");
   });
 
-  test.for(["s3", "gcs", "ssh"] as const)("they work in %s, in several parts too", async (type, context) => {
-    const services = new StoreServices();
-    context.onTestFinished(() => services.close());
-    const store = await storeOf(type, services);
-    if (store === null) return context.skip(`no server for ${type}`);
-    const [key, { plan }, data] = [newKey(), newBackups(), join(workspace(), "data")];
-    if (store.sub) writeFileSync(plan, JSON.stringify({ type, interval: "200ms", sub: store.sub }));
-    const flags = ["-replicate", store.url, "-auto-backup", plan, ...key.flags];
-    const server = await startNode("node", data, flags);
-    await post(server.url, "/db/execute", ["CREATE TABLE t AS SELECT randomblob(9000000) AS a"]);
-    await uploaded(server);
-    await server.end("SIGTERM");
-    const again = await startNode("node", data, flags);
-    const continued = { replication: { last_txid: 1 }, auto_backups: { last_index: expect.stringMatching(/^[^0]/) } };
-    await expect.poll(() => statusOf(again)).toMatchObject(continued);
-    expect(again.said).not.toMatch(/completed auto upload|shipping the whole/);
-    for (const source of [`-restore-from=${store.url}`, `-auto-restore=${plan}`]) {
-      const folder = join(workspace(), "data");
-      const keyless = await ServerProcess.launch({ runtime: "node", folder, flags: [source] });
-      expect([await keyless.ended, keyless.said]).toEqual([1, expect.stringContaining("the backup is encrypted")]);
-      const restored = await startNode("node", folder, [source, "-backup-identity", key.identity]);
-      expect(await post(restored.url, "/db/query", ["SELECT length(a) FROM t"])).toContain("[[9000000]]");
-    }
-  });
+  test.for(["s3", "gcs", "ssh"] as const)(
+    "a large encrypted backup is uploaded to %s and restored from there",
+    async (type, context) => {
+      const services = new StoreServices();
+      context.onTestFinished(() => services.close());
+      const store = await storeOf(type, services);
+      if (store === null) return context.skip(`no server for ${type}`);
+      const [key, { plan }, data] = [newKey(), newBackups(), join(workspace(), "data")];
+      if (store.sub) writeFileSync(plan, JSON.stringify({ type, interval: "200ms", sub: store.sub }));
+      const flags = ["-replicate", store.url, "-auto-backup", plan, ...key.flags];
+      const server = await startNode("node", data, flags);
+      await post(server.url, "/db/execute", ["CREATE TABLE t AS SELECT randomblob(9000000) AS a"]);
+      await uploaded(server);
+      await server.end("SIGTERM");
+      const again = await startNode("node", data, flags);
+      const continued = { replication: { last_txid: 1 }, auto_backups: { last_index: expect.stringMatching(/^[^0]/) } };
+      await expect.poll(() => statusOf(again)).toMatchObject(continued);
+      expect(again.said).not.toMatch(/completed auto upload|shipping the whole/);
+      for (const source of [`-restore-from=${store.url}`, `-auto-restore=${plan}`]) {
+        const folder = join(workspace(), "data");
+        const keyless = await ServerProcess.launch({ runtime: "node", folder, flags: [source] });
+        expect([await keyless.ended, keyless.said]).toEqual([1, expect.stringContaining("the backup is encrypted")]);
+        const restored = await startNode("node", folder, [source, "-backup-identity", key.identity]);
+        expect(await post(restored.url, "/db/query", ["SELECT length(a) FROM t"])).toContain("[[9000000]]");
+      }
+    },
+  );
 });
 
 /** Returns a replica's URL and the `sub` of a scheduled backup, and puts the credentials into the environment. */

@@ -1,6 +1,6 @@
 /**
- * One node's answers byte by byte, in this order and on one fresh node. `golden-cases.ts`
- * has the answers to statements.
+ * One node's responses byte by byte, in this order and on one fresh node. `golden-cases.ts`
+ * has the responses to statements.
  */
 
 export interface EndpointCase {
@@ -55,16 +55,22 @@ export const endpointCases: readonly EndpointCase[] = [
       "www-authenticate": null,
     },
   }),
-  get("1.2 the query string comes first", "/nowhere?timeout=x", 400, "timeout is not a valid duration\n", {
-    headers: { "content-type": text, "x-content-type-options": "nosniff" },
-  }),
+  get(
+    "1.2 the query string is validated before the route",
+    "/nowhere?timeout=x",
+    400,
+    "timeout is not a valid duration\n",
+    {
+      headers: { "content-type": text, "x-content-type-options": "nosniff" },
+    },
+  ),
   case_("OPTIONS")("1.2", "/nowhere?timeout=x", 200, "", { headers: { "content-type": null } }),
   case_("HEAD")("1.5 no alias of GET", "/db/query?q=SELECT%201", 405, "", { headers: { allow: "GET, POST, OPTIONS" } }),
   get("1.5", "/", 302, /\/console\//, { headers: { location: "/console/" } }),
   get("1.5", "/nowhere", 404, "", { headers: { "content-type": null } }),
   get("3.1", "/db/query?q=SELECT%201;", 400, "invalid semicolon separator in query\n"),
   get("3.1", "/db/query?q=%ZZ", 400, 'invalid URL escape "%ZZ"\n'),
-  get("3.1 a flag is on, whatever it says", "/db/query?q=SELECT+1&pretty=false&q=SELECT+2", 200, /^\{\n.* 1\n/s),
+  get("3.1 a flag is on regardless of its value", "/db/query?q=SELECT+1&pretty=false&q=SELECT+2", 200, /^\{\n.* 1\n/s),
   get("3.2", "/db/query?q=", 400, "query parameter not set\n"),
 
   post("13, a table", "/db/execute", 200, '{"results":[{}]}', { body: '["CREATE TABLE foo(id integer)"]' }),
@@ -91,7 +97,7 @@ export const endpointCases: readonly EndpointCase[] = [
   post("13.3 a broken file", "/boot", 400, /^invalid SQLite data: /, { body: brokenFile }),
   post("13.3", "/boot", 400, "invalid SQLite data: only 5 bytes\n", { body: "short" }),
   post("13.3", "/boot", 400, "invalid SQLite data\n", { body: "x".repeat(40) }),
-  get("13 all is as it was", "/db/query?q=SELECT+count(*)+FROM+foo", 200, /\[\[2\]\]/),
+  get("13 failed loads changed nothing", "/db/query?q=SELECT+count(*)+FROM+foo", 200, /\[\[2\]\]/),
   get("13.4", "/db/sql", 400, "query not specified\n"),
   get("13.4", "/db/sql?q=SLECT+1", 200, /^\{"results":\[\{"original":"SLECT 1","error":"[^"]+/),
 
@@ -102,13 +108,13 @@ export const endpointCases: readonly EndpointCase[] = [
   }),
   get("14.3", "/leader", 200, whole(nodeObject)),
   get("14.3", "/leader?pretty", 200, /^\{\n {4}"id": "/),
-  post("14.3 alone", "/leader?wait", 500, "stepdown: cannot find peer\n"),
+  post("14.3 a single node", "/leader?wait", 500, "stepdown: cannot find peer\n"),
   post("14.3", "/leader", 400, /^invalid JSON: /, { type: "application/json", body: "{" }),
   post("14.3", "/leader", 500, "stepdown: node not found in cluster\n", {
     type: "application/json",
     body: '{"id":"n9"}',
   }),
-  post("14.3 another type is not read", "/leader?wait", 500, "stepdown: cannot find peer\n", {
+  post("14.3 a body with another content type is ignored", "/leader?wait", 500, "stepdown: cannot find peer\n", {
     type: json,
     body: '{"id":"n9"}',
   }),

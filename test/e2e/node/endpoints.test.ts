@@ -30,14 +30,14 @@ async function expectAnswers(
 }
 
 test.each(["node", "bun", "deno"] as const)(
-  "endpoints on %s answer as the contract says, to the header",
+  "the HTTP endpoints on %s return the specified status, headers and body",
   async (runtime) => {
     const { port } = await startNode(runtime);
     await expectAnswers((...request) => ask(port, ...request));
   },
 );
 
-test.each(runtimesFor("bun"))("endpoints on %s answer the same over HTTP/2", async (runtime) => {
+test.each(runtimesFor("bun"))("the HTTP endpoints on %s return the same responses over HTTP/2", async (runtime) => {
   const node = (await idleCluster([runtime])).node(1);
   const pem = (name: string): string => join(import.meta.dirname, `../../fixtures/tls/${name}.pem`);
   const server = await node.launch([

@@ -57,7 +57,7 @@ async function serve(name: string, path: string, use: (url: string) => Promise<v
 }
 
 describe.concurrent("the examples", () => {
-  test("a program on Node, and in one file by esbuild and by Bun", async () => {
+  test("the shopping list example runs on Node, as an esbuild bundle and as a Bun executable", async () => {
     expect(await run(`${scripts.node} milk eggs`)).toBe("1. milk\n2. eggs\n");
     // Neither the package nor other files are near the programs.
     const alone = async (command: string, made: string, start: string): Promise<string> => {
@@ -74,13 +74,13 @@ describe.concurrent("the examples", () => {
     expect(await Promise.all(said)).toEqual(["1. milk\n", "1. milk\n"]);
   });
 
-  test("a server on Bun", () =>
+  test("the visitor counter example counts requests on Bun", () =>
     serve("bun", "/", async (url) => {
       const visit = async (): Promise<string> => (await fetch(`${url}/page`)).text();
       expect([await visit(), await visit()]).toEqual(["You are visitor 1.\n", "You are visitor 2.\n"]);
     }));
 
-  test("a server on Deno, which streams changes", () =>
+  test("the Deno server example streams new rows to its client", () =>
     serve("deno", "/", async (url) => {
       const { body } = await fetch(url);
       const read = body?.pipeThrough(new TextDecoderStream()).getReader();
@@ -90,7 +90,7 @@ describe.concurrent("the examples", () => {
       await read?.cancel();
     }));
 
-  test("a server with the HTTP API, for one user", () =>
+  test("the Hono example mounts the HTTP API, and requires its user's password", () =>
     serve("hono", "/notes", async (url) => {
       const write = postOf(["INSERT INTO note(text) VALUES('buy milk')"]);
       expect((await fetch(`${url}/sql/db/execute`, write)).status).toBe(401);
@@ -99,14 +99,14 @@ describe.concurrent("the examples", () => {
       expect(await (await fetch(`${url}/notes`)).json()).toEqual([{ id: 1, text: "buy milk" }]);
     }));
 
-  test("a cluster in one process", async () => {
+  test("the cluster example replicates among three embedded nodes, and survives the loss of one", async () => {
     const members = [await freePort(), await freePort(), await freePort()].map((port) => `localhost:${port}`);
     const said = await run(`MEMBERS="${members.join(" ")}" ${scripts.cluster}`);
     expect(said).toContain("the third has [ { id: 1, text: 'written on the second member' } ]");
     expect(said).toContain("written without the first member");
   });
 
-  test("their types, as strict as they can be", async () => {
+  test("the examples and the package's type declarations pass a strict type check", async () => {
     const strict =
       "--ignoreConfig --noEmit --strict --exactOptionalPropertyTypes --noUncheckedIndexedAccess --target es2024";
     const nodenext = "--module nodenext";

@@ -6,7 +6,7 @@ import { ServerProcess } from "../../support/server-process.ts";
 import { runtimesFor, usesOldestRuntimes } from "../../support/tier.ts";
 
 test.each(runtimesFor("deno"))(
-  "packs of functions work in every kind of request, on %s",
+  "built-in extensions work in schemas, queries, writes and transactions, on %s",
   { tags: "gate" },
   async (runtime) => {
     const folder = join(workspace(), "data");
@@ -45,57 +45,60 @@ test.each(runtimesFor("deno"))(
   },
 );
 
-test.each(runtimesFor("node"))("extensions in files are loaded, on %s", async (runtime) => {
-  const home = workspace();
-  // URLs have other rules for some of these characters.
-  const folder = join(home, "my #1 100% ext");
-  mkdirSync(folder);
-  for (const name of ["crashes.wasm", "rot13.wasm"])
-    copyFileSync(`test/fixtures/extensions/${name}`, join(folder, name));
-  const [, module = ""] = /```js\n(.*?)```/s.exec(readFileSync("docs/extensions.md", "utf8")) ?? [];
-  writeFileSync(join(folder, "slug.mjs"), module);
-  const [endless, type] = runtime === "node" && usesOldestRuntimes ? ["endless.mjs", ""] : ["endless.ts", ": any"];
-  writeFileSync(
-    join(folder, endless),
-    `export const register = (db${type}) => db.function('endless', () => { for (;;); });`,
-  );
-  const { url } = await startNode(runtime, join(home, "data"), ["-extensions-path", folder]);
-  expect(await (await fetch(`${url}/status?key=extensions`)).json()).toEqual({
-    names: ["crashes.wasm", endless, "rot13.wasm", "slug.mjs"],
-  });
-  await post(url, "/db/execute", ["CREATE TABLE t(a, b AS (rot13(a)), c AS (slug(a)))"]);
-  for (const text of ["Hello you", "world"])
-    expect(await post(url, "/db/execute", [["INSERT INTO t(a) VALUES(?)", text]])).toContain('"rows_affected":1');
-  for (let read = 0; read < 3; read += 1)
-    expect(await post(url, "/db/query", ["SELECT b, c FROM t"])).toContain(
-      '"values":[["Uryyb lbh","hello-you"],["jbeyq","world"]]',
+test.each(runtimesFor("node"))(
+  "-extensions-path loads Wasm and JavaScript extensions, and isolates their crashes and loops, on %s",
+  async (runtime) => {
+    const home = workspace();
+    // URLs have other rules for some of these characters.
+    const folder = join(home, "my #1 100% ext");
+    mkdirSync(folder);
+    for (const name of ["crashes.wasm", "rot13.wasm"])
+      copyFileSync(`test/fixtures/extensions/${name}`, join(folder, name));
+    const [, module = ""] = /```js\n(.*?)```/s.exec(readFileSync("docs/extensions.md", "utf8")) ?? [];
+    writeFileSync(join(folder, "slug.mjs"), module);
+    const [endless, type] = runtime === "node" && usesOldestRuntimes ? ["endless.mjs", ""] : ["endless.ts", ": any"];
+    writeFileSync(
+      join(folder, endless),
+      `export const register = (db${type}) => db.function('endless', () => { for (;;); });`,
     );
-  expect(await post(url, "/db/query", ["SELECT value FROM countdown(2)"])).toContain('"values":[[2],[1]]');
+    const { url } = await startNode(runtime, join(home, "data"), ["-extensions-path", folder]);
+    expect(await (await fetch(`${url}/status?key=extensions`)).json()).toEqual({
+      names: ["crashes.wasm", endless, "rot13.wasm", "slug.mjs"],
+    });
+    await post(url, "/db/execute", ["CREATE TABLE t(a, b AS (rot13(a)), c AS (slug(a)))"]);
+    for (const text of ["Hello you", "world"])
+      expect(await post(url, "/db/execute", [["INSERT INTO t(a) VALUES(?)", text]])).toContain('"rows_affected":1');
+    for (let read = 0; read < 3; read += 1)
+      expect(await post(url, "/db/query", ["SELECT b, c FROM t"])).toContain(
+        '"values":[["Uryyb lbh","hello-you"],["jbeyq","world"]]',
+      );
+    expect(await post(url, "/db/query", ["SELECT value FROM countdown(2)"])).toContain('"values":[[2],[1]]');
 
-  // A crash that breaks SQLite itself costs only its own request, and an endless loop ends at its time limit.
-  await post(url, "/db/execute", ["CREATE TABLE n(value)"]);
-  const crash = "an extension crashed: ";
-  const writes = ["1", "crash_sqlite()", "2", "crash()", "3", "crash_sqlite()", "4"].map((value) =>
-    post(url, "/db/execute", [`INSERT INTO n VALUES(${value})`]),
-  );
-  expect((await Promise.all(writes)).map((answer) => answer.includes(crash))).toEqual(
-    [0, 1, 0, 1, 0, 1, 0].map(Boolean),
-  );
-  expect(await post(url, "/db/query", ["SELECT crash_sqlite()"])).toContain(crash);
-  for (const loop of ["loop()", "endless()"]) {
-    expect(await post(url, "/db/query?db_timeout=50ms", [`SELECT ${loop}`])).toContain("query timeout");
-    const insert = [`INSERT INTO n VALUES(${loop})`];
-    expect(await post(url, "/db/execute?db_timeout=50ms", insert)).toContain("execute timeout");
-  }
-  expect(await post(url, "/db/query", ["SELECT sum(value), count(*) FROM n"])).toContain('"values":[[10,4]]');
+    // A crash that breaks SQLite itself costs only its own request, and an endless loop ends at its time limit.
+    await post(url, "/db/execute", ["CREATE TABLE n(value)"]);
+    const crash = "an extension crashed: ";
+    const writes = ["1", "crash_sqlite()", "2", "crash()", "3", "crash_sqlite()", "4"].map((value) =>
+      post(url, "/db/execute", [`INSERT INTO n VALUES(${value})`]),
+    );
+    expect((await Promise.all(writes)).map((answer) => answer.includes(crash))).toEqual(
+      [0, 1, 0, 1, 0, 1, 0].map(Boolean),
+    );
+    expect(await post(url, "/db/query", ["SELECT crash_sqlite()"])).toContain(crash);
+    for (const loop of ["loop()", "endless()"]) {
+      expect(await post(url, "/db/query?db_timeout=50ms", [`SELECT ${loop}`])).toContain("query timeout");
+      const insert = [`INSERT INTO n VALUES(${loop})`];
+      expect(await post(url, "/db/execute?db_timeout=50ms", insert)).toContain("execute timeout");
+    }
+    expect(await post(url, "/db/query", ["SELECT sum(value), count(*) FROM n"])).toContain('"values":[[10,4]]');
 
-  const dump = await (await fetch(`${url}/db/backup?fmt=sql`)).text();
-  await post(url, "/db/execute", ["DROP TABLE t", "DROP TABLE n"]);
-  expect(await post(url, "/db/load", dump)).not.toContain("error");
-  expect(await post(url, "/db/query", ["SELECT b FROM t LIMIT 1"])).toContain('"values":[["Uryyb lbh"]]');
-});
+    const dump = await (await fetch(`${url}/db/backup?fmt=sql`)).text();
+    await post(url, "/db/execute", ["DROP TABLE t", "DROP TABLE n"]);
+    expect(await post(url, "/db/load", dump)).not.toContain("error");
+    expect(await post(url, "/db/query", ["SELECT b FROM t LIMIT 1"])).toContain('"values":[["Uryyb lbh"]]');
+  },
+);
 
-test("a Node that can't load TypeScript says which version can", async () => {
+test("loading a TypeScript extension without type stripping fails with the required Node version", async () => {
   const home = workspace();
   const path = join(home, "typed.ts");
   writeFileSync(path, "export const register = (): void => {};");
@@ -110,13 +113,16 @@ test("a Node that can't load TypeScript says which version can", async () => {
   expect([await node.ended, node.said]).toEqual([1, expect.stringContaining("TypeScript needs Node 22.18 or newer")]);
 });
 
-test.each(runtimesFor("bun"))("a node stops at once while a module of its start loops, on %s", async (runtime) => {
-  const home = workspace();
-  const path = join(home, "endless.mjs");
-  writeFileSync(path, 'import { writeSync } from "node:fs"; writeSync(2, "the loop begins"); for (;;);');
-  const folder = join(home, "data");
-  const node = await ServerProcess.launch({ runtime, folder, flags: ["-extensions-path", path] });
-  await expect.poll(() => node.said, { interval: 10 }).toContain("the loop begins");
-  expect(await node.end("SIGTERM")).toBe(0);
-  expect(node.said).toContain("server stopped");
-});
+test.each(runtimesFor("bun"))(
+  "SIGTERM stops a node while an extension loops forever during startup, on %s",
+  async (runtime) => {
+    const home = workspace();
+    const path = join(home, "endless.mjs");
+    writeFileSync(path, 'import { writeSync } from "node:fs"; writeSync(2, "the loop begins"); for (;;);');
+    const folder = join(home, "data");
+    const node = await ServerProcess.launch({ runtime, folder, flags: ["-extensions-path", path] });
+    await expect.poll(() => node.said, { interval: 10 }).toContain("the loop begins");
+    expect(await node.end("SIGTERM")).toBe(0);
+    expect(node.said).toContain("server stopped");
+  },
+);

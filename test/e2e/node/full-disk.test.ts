@@ -17,7 +17,7 @@ async function countOf(node: ServerProcess): Promise<number> {
   return answer.results[0].values[0][0];
 }
 
-/** Adds rows until the node refuses them for three seconds, in which it tidies up. Returns the refusal. */
+/** Adds rows until the node refuses them for three seconds, during which it reclaims space. Returns the refusal. */
 async function fill(node: Pick<ServerProcess, "url">): Promise<string> {
   for (let refusals = 0; ; ) {
     const answer = await write(node, insert);
@@ -27,7 +27,7 @@ async function fill(node: Pick<ServerProcess, "url">): Promise<string> {
   }
 }
 
-test("a leader with room stops the growth before the smaller disks of its followers are full", async () => {
+test("the leader stops the database's growth before its followers' smaller disks are full", async () => {
   const cluster = await idleCluster(["bun", "bun", "bun"], patient);
   for (const { folder } of cluster.nodes.slice(1)) {
     const disk = SmallDisk.mount(folder);
@@ -44,7 +44,7 @@ test("a leader with room stops the growth before the smaller disks of its follow
 });
 
 test.each(["tmpfs", "btrfs"] as const)(
-  "%s: a database that fills its disk refuses to grow, and deleted rows make room for new ones",
+  "a node with a full %s disk rejects growth, and reuses the space of deleted rows",
   async (kind) => {
     const home = workspace();
     const folder = join(home, "disk");
@@ -63,7 +63,7 @@ test.each(["tmpfs", "btrfs"] as const)(
     expect(left).toBe(Math.ceil(count / 2));
     for (let row = 0; row < 100; row++) expect(await write(node, insert)).toMatch(done);
 
-    // Another program takes all the room that is left.
+    // Another program takes all the remaining space.
     disk.fill();
     for (const rest of [1, 2, 3])
       await expect.poll(() => write(node, `DELETE FROM t WHERE id % 4 = ${rest}`)).toMatch(done);

@@ -1,4 +1,4 @@
-/** Requests to one node, with rqlite's answers. They run in order on one fresh node. */
+/** Requests to one node, with rqlite's responses. They run in order on one fresh node. */
 
 export interface GoldenCase {
   /** The number of the case, or the purpose of a preparing step. */

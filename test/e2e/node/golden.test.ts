@@ -12,8 +12,8 @@ function send(url: string, { path, body }: GoldenCase): Promise<Response> {
 
 describe.each(runtimesFor("deno"))("golden cases on %s", (runtime) => {
   test.each([
-    ["in order", goldenCases],
-    ["stale counters", staleCounterCases],
+    ["SQL requests return the same responses as rqlite, byte for byte", goldenCases],
+    ["DROP TABLE repeats the previous insert's last_insert_id and rows_affected, as in rqlite", staleCounterCases],
   ])("%s", async (_name, cases) => {
     const server = await startNode(runtime);
     for (const golden of cases) {

@@ -6,7 +6,7 @@ import { runtimesFor } from "../../support/tier.ts";
 const numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 60000)";
 
 test.each(runtimesFor("bun"))(
-  "an idle node gives its caches' memory back, and goes on serving: %s",
+  "an idle node on %s releases its caches' memory, and keeps serving requests",
   async (runtime) => {
     const server = await startNode(runtime);
     const { url } = server;

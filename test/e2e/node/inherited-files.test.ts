@@ -24,7 +24,7 @@ test("the executable reads a file that it has inherited as a descriptor", async 
   expect(stderr).toContain("/dev/fd/3: JSON syntax error");
 });
 
-/** Starts the executable under a command, and returns its folder in /proc. */
+/** Starts the executable under a command, and returns its directory in /proc. */
 async function startUnder(under: readonly string[]): Promise<string> {
   const server = await ServerProcess.start({ runtime: "compiled", folder: join(workspace(), "data"), under });
   onTestFinished(async () => void (await server.end("SIGKILL")));
@@ -34,18 +34,30 @@ async function startUnder(under: readonly string[]): Promise<string> {
 
 const onLinux = test.runIf(process.platform === "linux");
 
-onLinux.for([3, 9])("the executable keeps the descriptor %i that nothing names, such as a lock", async (number) => {
-  const lock = join(workspace(), "lock");
-  const folder = await startUnder(["sh", "-c", `exec "$@" ${number}>"$0"`, lock]);
-  expect(readlinkSync(`${folder}/fd/${number}`)).toBe(lock);
-  expect(readFileSync(`${folder}/environ`, "utf8")).toContain("BUN_JSC_gcMaxHeapSize=");
-});
+onLinux.for([3, 9])(
+  "the executable keeps the inherited file descriptor %i open although no argument refers to it",
+  async (number) => {
+    const lock = join(workspace(), "lock");
+    const folder = await startUnder(["sh", "-c", `exec "$@" ${number}>"$0"`, lock]);
+    expect(readlinkSync(`${folder}/fd/${number}`)).toBe(lock);
+    expect(readFileSync(`${folder}/environ`, "utf8")).toContain("BUN_JSC_gcMaxHeapSize=");
+  },
+);
 
-onLinux("a small node tunes its garbage collector even with an inherited descriptor", async ({ skip }) => {
-  const group = MemoryGroup.create(128 * 1024 * 1024) ?? skip("no memory group can be created");
-  onTestFinished(() => group.remove());
-  const folder = await startUnder([...group.under, "sh", "-c", `LOG=/dev/fd/3 NAME=größe exec "$@" 3>/dev/null`, "sh"]);
-  expect(readFileSync(`${folder}/environ`, "utf8")).toContain("BUN_JSC_criticalGCMemoryThreshold=1");
-  expect(readFileSync(`${folder}/environ`, "utf8").split("\0")).toContain("NAME=größe");
-  expect(readlinkSync(`${folder}/fd/3`)).toBe("/dev/null");
-});
+onLinux(
+  "the executable tunes its garbage collector for 128 MiB even if it has an inherited file descriptor",
+  async ({ skip }) => {
+    const group = MemoryGroup.create(128 * 1024 * 1024) ?? skip("no memory group can be created");
+    onTestFinished(() => group.remove());
+    const folder = await startUnder([
+      ...group.under,
+      "sh",
+      "-c",
+      `LOG=/dev/fd/3 NAME=größe exec "$@" 3>/dev/null`,
+      "sh",
+    ]);
+    expect(readFileSync(`${folder}/environ`, "utf8")).toContain("BUN_JSC_criticalGCMemoryThreshold=1");
+    expect(readFileSync(`${folder}/environ`, "utf8").split("\0")).toContain("NAME=größe");
+    expect(readlinkSync(`${folder}/fd/3`)).toBe("/dev/null");
+  },
+);

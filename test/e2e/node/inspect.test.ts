@@ -35,14 +35,18 @@ function flip(path: string, position: number): void {
   writeFileSync(path, bytes);
 }
 
-test.each(runtimesFor("node"))("quolite check on %s: a sound folder is left as it was", { tags: "gate" }, (runtime) => {
-  const folder = unpack(release, "killed", workspace());
-  const before = stateOf(folder);
-  const { status, said } = run(runtime, "check", folder);
-  expect(said).toMatch(/^node: killed\nlog: .*\n(?:log: .*\n)?database: .*\nverdict: sound\n$/);
-  expect(status).toBe(0);
-  expect(stateOf(folder)).toEqual(before);
-});
+test.each(runtimesFor("node"))(
+  "quolite check on %s accepts an intact data directory without modifying it",
+  { tags: "gate" },
+  (runtime) => {
+    const folder = unpack(release, "killed", workspace());
+    const before = stateOf(folder);
+    const { status, said } = run(runtime, "check", folder);
+    expect(said).toMatch(/^node: killed\nlog: .*\n(?:log: .*\n)?database: .*\nverdict: sound\n$/);
+    expect(status).toBe(0);
+    expect(stateOf(folder)).toEqual(before);
+  },
+);
 
 test("quolite check finds damage in the database and in the log", () => {
   const home = workspace();
@@ -72,7 +76,7 @@ test("quolite peers lists the members, also as peers.json", () => {
   expect(listed).toEqual(["n1", "n2", "n3"].map((id) => ({ id, address: expect.any(String), non_voter: false })));
 });
 
-test("a running node's folder is refused, and so is one without a node", async () => {
+test("quolite check and quolite peers reject a directory that is in use or is not a data directory", async () => {
   const folder = join(workspace(), "data");
   await startNode("node", folder);
   expect(run("node", "check", folder)).toEqual({

@@ -19,7 +19,9 @@ const limits = [
 ];
 
 describe.each(runtimesFor("node"))("the limits of a node on %s", (runtime) => {
-  test("bodies, heads, statements, answers, and clients that fall silent", { tags: "gate" }, async () => {
+  test("a node enforces its limits on bodies, headers, SQL length, result size, memory and request time", {
+    tags: "gate",
+  }, async () => {
     const { port, url } = await startNode(runtime, undefined, limits);
     const tooLong = await ask(port, "/db/query", "POST", "Content-Length: 20001\r\n", `["${"x".repeat(19_997)}"]`);
     expect([tooLong.status, tooLong.body.toString()]).toEqual([400, "request body is larger than 20000 bytes\n"]);
@@ -44,7 +46,7 @@ describe.each(runtimesFor("node"))("the limits of a node on %s", (runtime) => {
     expect(await post(url, "/db/execute", ["INSERT INTO t VALUES(4)"])).toContain('"rows_affected":1');
     expect(await post(url, "/db/query", ["SELECT count(*) FROM t"])).toContain("[[4]]");
 
-    // The journal goes on in a file on disk, which undoes everything.
+    // The journal spills to a file on disk, and the rollback still undoes everything.
     const many =
       "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 15000) SELECT 1, zeroblob(900) FROM c";
     await post(url, "/db/execute", ["CREATE TABLE big(x, y)", `INSERT INTO big ${many}`]);
@@ -60,20 +62,20 @@ describe.each(runtimesFor("node"))("the limits of a node on %s", (runtime) => {
     );
     for (const connection of late) {
       await connection.until((text) => text.includes("request timeout\n"));
-      // The end of the connection may overtake the answer.
+      // The end of the connection may overtake the response.
       expect(readResponses(connection.received)[0]?.status ?? 408).toBe(408);
       connection.leave("reset");
     }
   });
 
-  test("an idle connection ends", async () => {
+  test("-http-idle-timeout closes an idle connection", async () => {
     const { port } = await startNode(runtime, undefined, ["-http-idle-timeout=2s"]);
     const idle = new RawConnection(port).send("GET /readyz HTTP/1.1\r\nHost: x\r\n\r\n");
     await idle.closed;
     expect(readResponses(idle.received)[0]?.status).toBe(200);
   });
 
-  test("a flood of connections takes the system's last, and the node goes on to write", async () => {
+  test("a node still accepts writes after a flood of connections beyond its file descriptor limit", async () => {
     const folder = join(workspace(), "data");
     const raft = await freePort();
     const server = await ServerProcess.launch({
@@ -104,7 +106,7 @@ describe.each(runtimesFor("node"))("the limits of a node on %s", (runtime) => {
 });
 
 describe.each(runtimes)("connections on %s", (runtime) => {
-  test("at the limit what is idle gives way; where all are busy a new one hears 503, and when to come again", async () => {
+  test("at -http-conns-max an idle connection is evicted; if all are busy, a new one gets 503 with Retry-After", async () => {
     const server = await startNode(runtime, undefined, ["-http-conns-max=8"]);
     const idle = new RawConnection(server.port).send("GET /readyz HTTP/1.1\r\nHost: x\r\n\r\n");
     await idle.until((text) => text.includes("ok"));
@@ -128,7 +130,7 @@ describe.each(runtimes)("connections on %s", (runtime) => {
     expect((await ask(server.port, "/readyz")).status).toBe(200);
   });
 
-  test("pipelined writes are stored in order, and garbage behind them doesn't take the place of an answer", {
+  test("pipelined HTTP writes are applied in order, and all get responses even if garbage follows them", {
     tags: "gate",
   }, async () => {
     const server = await startNode(runtime);

@@ -5,7 +5,7 @@ import { post, startNode, workspace } from "../../support/node-fixture.ts";
 
 const mib = 1024 * 1024;
 
-test("a small device has small log files, and they may change their size", { tags: "gate" }, async () => {
+test("-raft-log-segment keeps the log files small, and can change between restarts", { tags: "gate" }, async () => {
   const folder = join(workspace(), "data");
   const logBytes = (): number =>
     readdirSync(join(folder, "log")).reduce((sum, name) => sum + statSync(join(folder, "log", name)).size, 0);

@@ -17,7 +17,7 @@ async function nodeWithTable() {
   return { folder, node };
 }
 
-test("a node without its newest log segment refuses to start, and fails the check", { tags: "gate" }, async () => {
+test("a node without its newest log segment refuses to start, and fails quolite check", { tags: "gate" }, async () => {
   const { folder, node } = await nodeWithTable();
   for (let row = 0; row < 3; row++) expect(await insert(node, 400_000)).toContain('"rows_affected":1');
   await node.end("SIGKILL");

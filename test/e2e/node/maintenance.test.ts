@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";
 import { post, startNode } from "../../support/node-fixture.ts";
 
-test("/snapshot and /reap bring the checkpoint up to date, and say whether there was anything to do", {
+test("/snapshot and /reap write a checkpoint, and report whether there was anything new", {
   tags: "gate",
 }, async () => {
   const { url } = await startNode("node", undefined, ["-raft-snap-int=1h"]);
@@ -23,7 +23,7 @@ test("/snapshot and /reap bring the checkpoint up to date, and say whether there
   expect(vars.http).toMatchObject({ user_snapshots: 3, user_reaps: 2 });
 });
 
-test("with -raft-snap and -raft-snap-wal-size the log's length brings checkpoints about", async () => {
+test("-raft-snap and -raft-snap-wal-size each trigger a checkpoint when the log grows", async () => {
   for (const flag of ["-raft-snap=5", "-raft-snap-wal-size=20000"]) {
     const { url } = await startNode("node", undefined, ["-raft-snap-int=100ms", flag]);
     await post(url, "/db/execute", ["CREATE TABLE t (a)"]);
@@ -38,7 +38,7 @@ test("with -raft-snap and -raft-snap-wal-size the log's length brings checkpoint
   }
 });
 
-test("-auto-vacuum-int and -auto-optimize-int: the database shrinks, and its indexes are known, without a word", async () => {
+test("-auto-vacuum-int and -auto-optimize-int vacuum and analyze the database periodically", async () => {
   const server = await startNode("node", undefined, ["-auto-vacuum-int=1s", "-auto-optimize-int=1s"]);
   const { url } = server;
   await post(url, "/db/execute", [

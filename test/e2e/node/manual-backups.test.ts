@@ -50,12 +50,15 @@ async function expectHarmless(script: string, respond: (response: ServerResponse
   for (const path of earlier) expect(readFileSync(path, "utf8"), script).toBe("earlier");
 }
 
-test.each(Object.entries(failures))("every command that saves a backup stops at %s", async (_, respond) => {
-  expect(commands.length).toBeGreaterThanOrEqual(7);
-  for (const { script } of commands) await expectHarmless(script, respond);
-});
+test.each(Object.entries(failures))(
+  "every backup command in the manual fails without overwriting the previous file after %s",
+  async (_, respond) => {
+    expect(commands.length).toBeGreaterThanOrEqual(7);
+    for (const { script } of commands) await expectHarmless(script, respond);
+  },
+);
 
-test("no procedure deletes a database whose backup is corrupt", async () => {
+test("no procedure in the manual deletes a database whose backup is corrupt", async () => {
   const deleting = commands.filter(({ script }) => script.includes("DELETE"));
   expect(deleting.map(({ page }) => page)).toEqual(["docs/databases.md"]);
   for (const { script } of deleting) await expectHarmless(script, (response) => response.end(header.repeat(256)));

@@ -9,7 +9,7 @@ const docs = join(import.meta.dirname, "../../../docs");
 const page = readFileSync(join(docs, "monitoring.md"), "utf8");
 const dashboard = readFileSync(join(docs, "../deploy/grafana-dashboard.json"), "utf8");
 
-test("the page lists what /metrics prints, and the dashboard asks for no other labels", async () => {
+test("docs/monitoring.md lists every metric of /metrics, and the Grafana dashboard uses only existing labels", async () => {
   const plan = join(workspace(), "backup.json");
   writeFileSync(plan, JSON.stringify({ type: "file", interval: "1h", sub: { dir: workspace(), name: "db.gz" } }));
   const backups = ["-replicate", `file://${workspace()}`, "-auto-backup", plan];

@@ -30,13 +30,13 @@ async function launch(flags: readonly string[]): Promise<ServerProcess> {
   return server;
 }
 
-test("an old Deno serves with little memory", { tags: "gate" }, async () => {
+test("a node on an old Deno serves queries with -memory-max at 300 MiB", { tags: "gate" }, async () => {
   const server = await launch([`-memory-max=${300 << 20}`]);
   await server.ready("/readyz");
   expect(await post(server.url, "/db/query", ["SELECT 7"])).toContain("[[7]]");
 });
 
-test("an old Deno stops although a client has connected and sends nothing", async () => {
+test("a node on an old Deno stops on SIGTERM although a connected client sends nothing", async () => {
   const server = await launch([]);
   await server.ready("/readyz");
   const silent = new RawConnection(server.port);
@@ -46,7 +46,7 @@ test("an old Deno stops although a client has connected and sends nothing", asyn
   await silent.closed;
 });
 
-test("an old Deno evicts an idle connection at -http-conns-max", async () => {
+test("a node on an old Deno evicts an idle connection at -http-conns-max", async () => {
   const server = await launch(["-http-conns-max=2"]);
   await server.ready("/readyz");
   const silent = [1, 2, 3].map(() => new RawConnection(server.port));
@@ -54,7 +54,7 @@ test("an old Deno evicts an idle connection at -http-conns-max", async () => {
   for (const connection of silent) connection.leave("reset");
 });
 
-test("an old Deno serves HTTPS with a P-256 key", async () => {
+test("a node on an old Deno serves HTTPS with a P-256 key", async () => {
   const { port } = await launch(httpsFlags("node-key"));
   await eventually(async () => {
     const request = get(`https://localhost:${port}/readyz`, { ca: pem("authority"), agent: false });
@@ -70,7 +70,7 @@ test.each([
     [...httpsFlags("node-key"), "-http-verify-client", "-http-ca-cert", pemPath("authority")],
   ],
   ["-node-cert needs Deno 2.8", ["-node-cert", pemPath("node"), "-node-key", pemPath("node-key")]],
-])("an old Deno refuses to start: %s", async (message, flags) => {
+])("a node on an old Deno refuses to start with the error: %s", async (message, flags) => {
   const server = await launch(flags);
   expect([await server.ended, server.said]).toEqual([1, expect.stringContaining(message)]);
 });

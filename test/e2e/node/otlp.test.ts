@@ -29,8 +29,8 @@ const sendsTo = (endpoint: string, ...flags: readonly string[]): readonly string
 const metricsIn = ({ scopeMetrics }: Export) =>
   new Map(scopeMetrics.flatMap(({ metrics }) => metrics.map((metric) => [metric.name, metric])));
 
-describe.each(runtimesFor("deno"))("metrics are pushed from %s", (runtime) => {
-  test("plainly: counters under rqlite's names, measures under ours, the last at the end", {
+describe.each(runtimesFor("deno"))("OTLP metrics export on %s", (runtime) => {
+  test("the OTLP exporter pushes rqlite's counters and quolite's histograms, and flushes them on shutdown", {
     tags: "gate",
   }, async () => {
     const collector = await startCollector();
@@ -68,7 +68,7 @@ describe.each(runtimesFor("deno"))("metrics are pushed from %s", (runtime) => {
     expect(metrics.get("quolite_log_sync_duration_seconds")?.unit).toBe("s");
   });
 
-  test("with TLS: checked against an authority, with a certificate of its own, or not checked at all", async () => {
+  test("the OTLP exporter supports TLS with a CA, with a client certificate, and without verification", async () => {
     const pair = { cert_chain: readFileSync(pem("node")), private_key: readFileSync(pem("node-key")) };
     const authority = readFileSync(pem("authority"));
     const demanding = await startCollector(ServerCredentials.createSsl(authority, [pair], true));
@@ -93,7 +93,7 @@ describe.each(runtimesFor("deno"))("metrics are pushed from %s", (runtime) => {
   });
 });
 
-test("a node goes on without its collector, and not without its certificates", async () => {
+test("a node runs with an unreachable OTLP collector, but refuses to start if -otlp-ca-cert is missing", async () => {
   patienceMs(1_000);
   const server = await startNode("node", undefined, sendsTo("localhost:1", "-otlp-insecure"));
   await eventually(() => expect(server.said).toContain("error exporting metrics: "));

@@ -10,7 +10,7 @@ import { commandFor, ServerProcess } from "../../support/server-process.ts";
 const root = join(import.meta.dirname, "../../..");
 const [node = ""] = commandFor("node", "");
 
-/** Installs a folder with npm for one test. */
+/** Installs a package directory with npm for one test. */
 function installedOnce(folder: string): string {
   const home = installed(folder);
   onTestFinished(() => rmSync(home, { recursive: true, force: true }));
@@ -23,7 +23,7 @@ function say(home: string, command: string, args: readonly string[], input = "")
   return said.stdout + said.stderr;
 }
 
-test("npm package: the commands are a node and a shell, no other package comes along, and the end of npx ends the node", {
+test("the npm package installs the server and the shell without dependencies, and stopping npx stops the node", {
   tags: "gate",
 }, async () => {
   const home = installedOnce(packageFolder);
@@ -46,7 +46,7 @@ test("npm package: the commands are a node and a shell, no other package comes a
   expect(readdirSync(join(home, "quolite-data"))).toContain("db.sqlite");
 });
 
-test("the package's command runs on Deno's own threads, so that a huge body does not end the node", {
+test("the npm package's server uses Deno's native workers, so a 150 MB load doesn't crash it", {
   tags: "gate",
 }, async () => {
   const deno = commandFor("deno", "").slice(0, -1);
@@ -67,7 +67,7 @@ test("the package's command runs on Deno's own threads, so that a huge body does
 });
 
 // npm runs `prepare` in a clone, and packs the clone.
-test("npm package, from a git repository: the same commands", () => {
+test("installing from a git clone provides the same commands as the npm package", () => {
   const clone = workspace();
   mkdirSync(join(clone, "dist"));
   cpSync(packageFolder, join(clone, "dist/npm"), { recursive: true });
@@ -81,7 +81,7 @@ test("npm package, from a git repository: the same commands", () => {
 test.each([
   ["start.js", /^quolite needs Node 22\.15 or newer, and this is v20\S+: see \S+\n$/],
   ["library.js", /^Error: quolite needs Node 22\.15 or newer, and this is v20\S+: see \S+\n/m],
-])("%s tells users of an old Node what it needs", (file, sentence) => {
+])("the package's %s reports the required Node version when it runs on Node 20", (file, sentence) => {
   const old = `Object.defineProperty(process.versions, "node", { value: "20.20.2" }); await import("./${file}")`;
   const options = { cwd: packageFolder, encoding: "utf8" } as const;
   const { stderr, status } = spawnSync(node, ["--input-type=module", "--eval", old], options);
@@ -89,13 +89,13 @@ test.each([
   expect(status).toBe(1);
 });
 
-test("the package has the licences of the packages in it", () => {
+test("the npm package includes the licences of its bundled dependencies", () => {
   const texts = readFileSync(join(packageFolder, "third-party-licenses.txt"), "utf8");
   for (const part of ["@sqlite.org/sqlite-wasm", "hono", "Apache License", "MIT License"])
     expect(texts).toContain(part);
 });
 
-test("no thread loads the main thread's code", () => {
+test("the package's worker threads don't import the main thread's bundle", () => {
   const files = readdirSync(packageFolder);
   const loaded = new Set<string>();
   const load = (file: string): void => {

@@ -13,7 +13,7 @@ import { runtimesFor } from "../../support/tier.ts";
 
 const clusterKey = join(import.meta.dirname, "../../fixtures/cluster-key.txt");
 
-describe.each(runtimesFor("bun"))("on %s", (runtime) => {
+describe.each(runtimesFor("bun"))("files from pipes on %s", (runtime) => {
   const command = commandFor(runtime, `src/runtime/${runtime}/main.ts`);
   /** Runs a line of bash, in which `"$@"` is the program. */
   const run = (line: string, cwd: string, input = "") =>
@@ -26,7 +26,7 @@ describe.each(runtimesFor("bun"))("on %s", (runtime) => {
     return server;
   }
 
-  test("backups are encrypted and verified without a key on the disk", async () => {
+  test("backups are encrypted and verified with keys that are read from pipes", async () => {
     const home = workspace();
     const [identity, other] = [await generateIdentity(), await generateHybridIdentity()];
     const recipients = `${await identityToRecipient(identity)}\n${await identityToRecipient(other)}`;
@@ -45,7 +45,7 @@ describe.each(runtimesFor("bun"))("on %s", (runtime) => {
     expect(run(verify("<(false)"), home)).toMatchObject({ status: 1, stderr: expect.stringContaining("found no key") });
   });
 
-  test("a pipe's contents stay in use when another file is reloaded", async () => {
+  test("credentials that were read from a pipe stay in use when another file is reloaded", async () => {
     const home = workspace();
     const users = '[{"username": "*", "perms": ["all"]}]';
     writeFileSync(
@@ -62,7 +62,7 @@ describe.each(runtimesFor("bun"))("on %s", (runtime) => {
     await expect.poll(async () => (await fetch(`${server.url}/status`)).status, { timeout: 30_000 }).toBe(401);
   });
 
-  test("an endless pipe or device is refused", () => {
+  test("a key file that is an endless pipe or device is rejected after 16 MiB", () => {
     const home = workspace();
     expect(run(`"$@" key -admin <(cat ${clusterKey})`, home).status).toBe(0);
     for (const path of ["<(yes)", "/dev/zero"])
@@ -70,7 +70,7 @@ describe.each(runtimesFor("bun"))("on %s", (runtime) => {
   });
 });
 
-test("a named pipe without a writer fails after a minute", () => {
+test("reading a named pipe that has no writer times out after a minute", () => {
   const path = join(workspace(), "pipe");
   execFileSync("mkfifo", [path]);
   let sleptMs = 0;

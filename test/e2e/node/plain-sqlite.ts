@@ -51,7 +51,7 @@ function timeOfInteger(value: bigint): string {
   return timeText(date, String(((ms % 1000) + 1000) % 1000).padStart(3, "0"), "Z");
 }
 
-/** Handles the texts that the generator produces. */
+/** Handles the strings that the generator produces. */
 function timeOfText(text: string): string {
   const match = /^(\d{4}-\d\d-\d\d)(?:[ T](\d\d:\d\d:\d\d)(?:\.(\d+))?([+-]\d\d:\d\d)?)?Z?$/.exec(text);
   const date = new Date(`${match?.[1]}T${match?.[2] ?? "00:00:00"}Z`);

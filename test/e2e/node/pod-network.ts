@@ -109,7 +109,7 @@ export interface PodOptions {
   /** The command instead of the image's entrypoint. */
   readonly command?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
-  /** Folder of the volume in the container. */
+  /** Mount point of the volume in the container. */
   readonly volume?: string;
 }
 

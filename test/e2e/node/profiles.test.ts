@@ -9,32 +9,36 @@ import { runtimesFor } from "../../support/tier.ts";
 const cpuProfile = { nodes: expect.any(Array), samples: expect.any(Array), timeDeltas: expect.any(Array) };
 const heapSnapshot = /^\{"snapshot":\{"meta":\{"node_fields":.*\}\s*$/s;
 
-test.each(runtimesFor("node"))("%s profiles itself", { tags: "gate" }, async (runtime) => {
-  const home = workspace();
-  const [cpuFile, heapFile] = [join(home, "run.cpuprofile"), join(home, "run.heapsnapshot")];
-  const quick = await startNode(runtime);
-  const pprof = (rest: string): Promise<Response> => fetch(`${quick.url}/debug/pprof/${rest}`);
-  expect(await (await pprof("profile?seconds=0.2")).json()).toMatchObject(cpuProfile);
-  expect(heapSnapshot.test(await (await pprof("heap")).text())).toBe(true);
-  expect(await (await pprof("cmdline")).text()).toContain("\0-http-addr\0");
+test.each(runtimesFor("node"))(
+  "a node on %s produces CPU and heap profiles through /debug/pprof and through flags",
+  { tags: "gate" },
+  async (runtime) => {
+    const home = workspace();
+    const [cpuFile, heapFile] = [join(home, "run.cpuprofile"), join(home, "run.heapsnapshot")];
+    const quick = await startNode(runtime);
+    const pprof = (rest: string): Promise<Response> => fetch(`${quick.url}/debug/pprof/${rest}`);
+    expect(await (await pprof("profile?seconds=0.2")).json()).toMatchObject(cpuProfile);
+    expect(heapSnapshot.test(await (await pprof("heap")).text())).toBe(true);
+    expect(await (await pprof("cmdline")).text()).toContain("\0-http-addr\0");
 
-  const usersFile = join(home, "users.json");
-  const users = [
-    { username: "ada", password: "ada's secret", perms: ["all"] },
-    { username: "*", perms: ["ready", "status"] },
-  ];
-  writeFileSync(usersFile, JSON.stringify(users));
-  const flags = ["-cpu-profile", cpuFile, "-mem-profile", heapFile, "-auth", usersFile];
-  const whole = await startNode(runtime, undefined, flags);
-  expect((await fetch(`${whole.url}/debug/pprof/profile?seconds=0.2`)).status).toBe(503);
-  expect((await fetch(`${whole.url}/debug/pprof/heap`)).status).toBe(401);
-  expect(await whole.end("SIGTERM")).toBe(0);
-  expect(JSON.parse(readFileSync(cpuFile, "utf8"))).toMatchObject(cpuProfile);
-  const heap = readFileSync(heapFile, "utf8");
-  expect([heapSnapshot.test(heap), heap.includes("ada's secret")]).toEqual([true, false]);
-});
+    const usersFile = join(home, "users.json");
+    const users = [
+      { username: "ada", password: "ada's secret", perms: ["all"] },
+      { username: "*", perms: ["ready", "status"] },
+    ];
+    writeFileSync(usersFile, JSON.stringify(users));
+    const flags = ["-cpu-profile", cpuFile, "-mem-profile", heapFile, "-auth", usersFile];
+    const whole = await startNode(runtime, undefined, flags);
+    expect((await fetch(`${whole.url}/debug/pprof/profile?seconds=0.2`)).status).toBe(503);
+    expect((await fetch(`${whole.url}/debug/pprof/heap`)).status).toBe(401);
+    expect(await whole.end("SIGTERM")).toBe(0);
+    expect(JSON.parse(readFileSync(cpuFile, "utf8"))).toMatchObject(cpuProfile);
+    const heap = readFileSync(heapFile, "utf8");
+    expect([heapSnapshot.test(heap), heap.includes("ada's secret")]).toEqual([true, false]);
+  },
+);
 
-test("a profile that can't be written ends the start", async () => {
+test("a node refuses to start if it can't create the -cpu-profile file", async () => {
   const folder = join(workspace(), "data");
   const flags = ["-cpu-profile", "/nowhere/run.cpuprofile"];
   const server = await ServerProcess.launch({ runtime: "node", folder, flags });

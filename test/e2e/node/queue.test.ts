@@ -3,7 +3,7 @@ import { post, startNode, workspace } from "../../support/node-fixture.ts";
 
 const queued = /^\{"results":\[\],"sequence_number":\d+\}$/;
 
-/** Queues statements and returns the whole answer. */
+/** Queues statements and returns the whole response. */
 const enqueue = (url: string, statements: unknown, parameters = ""): Promise<string> =>
   post(url, `/db/execute?queue${parameters}`, statements as readonly unknown[]);
 
@@ -35,7 +35,7 @@ test("queued writes are acknowledged at once, and written in order", { tags: "ga
   expect(await enqueue(url, "", "&wait&timings")).toMatch(/^\{"results":\[\],"time":[\d.e-]+,"sequence_number":\d+\}$/);
 });
 
-test("what can't be run is refused as it comes; what fails later is told to who waits, the log and a counter", async () => {
+test("the write queue rejects invalid requests at once, and reports later failures to waiters, log and counters", async () => {
   const server = await startNode("bun", undefined, oneBatch);
   const { url } = server;
   await post(url, "/db/execute", ["CREATE TABLE t (a UNIQUE)"]);
@@ -68,7 +68,7 @@ test("what can't be run is refused as it comes; what fails later is told to who 
   expect(vars.db).toMatchObject({ executions: 8, execution_errors: 1 });
 });
 
-test("however many fail, and in however many ways, each hears of it", async () => {
+test("every waiting request in a queued batch receives its own error", async () => {
   const server = await startNode("bun", undefined, ["-write-queue-timeout=0", "-write-queue-batch-size=64"]);
   const { url } = server;
   const names = Array.from({ length: 64 }, (_, nth) => `a_missing_table_with_a_name_of_its_own_${nth}`);
@@ -79,7 +79,7 @@ test("however many fail, and in however many ways, each hears of it", async () =
   expect(vars.http).toMatchObject({ queued_executions_ok: 1, queued_executions_rejected: 64 });
 });
 
-test("with -write-queue-tx each request is all or nothing", async () => {
+test("with -write-queue-tx each queued request is atomic", async () => {
   const { url } = await startNode("bun", undefined, ["-write-queue-tx", ...oneBatch]);
   await post(url, "/db/execute", ["CREATE TABLE t (a UNIQUE)"]);
   await Promise.all([
@@ -90,8 +90,8 @@ test("with -write-queue-tx each request is all or nothing", async () => {
   expect([...(await rows(url))].sort()).toEqual([1, 2, 5]);
 });
 
-describe("a node that stops", () => {
-  test("first writes what is queued", async () => {
+describe("the write queue during shutdown", () => {
+  test("a stopping node flushes its write queue first", async () => {
     const folder = `${workspace()}/data`;
     const flags = ["-write-queue-timeout=0"];
     const first = await startNode("bun", folder, flags);
@@ -103,7 +103,7 @@ describe("a node that stops", () => {
     expect(await rows(second.url)).toHaveLength(10);
   });
 
-  test("writes the queue although a client has begun a transaction meanwhile", async () => {
+  test("a stopping node flushes its write queue even if a client begins a transaction during the shutdown", async () => {
     const folder = `${workspace()}/data`;
     const first = await startNode("bun", folder, ["-tx-lock-max=20s", "-tx-wait-max=25s"]);
     await post(first.url, "/db/execute", ["CREATE TABLE t (a UNIQUE)"]);

@@ -51,7 +51,7 @@ async function liveWith(server: ServerProcess, source: string, home: string): Pr
 }
 
 describe.skipIf(!hasSqlite3)("databases made by sqlite3", () => {
-  test(`${bigRows} rows, WAL mode, through /boot and /db/load, then a restart that does not read them`, async () => {
+  test(`a WAL-mode sqlite3 file with ${bigRows} rows loads through /boot and /db/load, and survives a crash`, async () => {
     const home = workspace();
     const source = join(home, "source.sqlite");
     makeRichDatabase({ path: source, pageSize: 4096, rows: bigRows, wal: true });
@@ -77,21 +77,24 @@ describe.skipIf(!hasSqlite3)("databases made by sqlite3", () => {
     ["bun", 1024],
     ["deno", 8192],
     ["node", 65_536],
-  ] as const)("on %s with pages of %i bytes", async (runtime, pageSize) => {
-    const home = workspace();
-    const source = join(home, "source.sqlite");
-    makeRichDatabase({ path: source, pageSize, rows: 20_000, wal: false });
-    const server = await startNode(runtime, join(home, "data"));
-    await postFile(`${server.url}/db/load`, source);
-    await liveWith(server, source, home);
-    expect(await query(server.url, "PRAGMA page_size")).toContain(`"values":[[${pageSize}]]`);
-    const live = await fingerprint(server.url);
-    await server.end("SIGKILL");
-    const again = await startNode(runtime, join(home, "data"));
-    expect(await fingerprint(again.url)).toBe(live);
-  });
+  ] as const)(
+    "a node on %s loads a sqlite3 file with %i-byte pages, and keeps it through a crash",
+    async (runtime, pageSize) => {
+      const home = workspace();
+      const source = join(home, "source.sqlite");
+      makeRichDatabase({ path: source, pageSize, rows: 20_000, wal: false });
+      const server = await startNode(runtime, join(home, "data"));
+      await postFile(`${server.url}/db/load`, source);
+      await liveWith(server, source, home);
+      expect(await query(server.url, "PRAGMA page_size")).toContain(`"values":[[${pageSize}]]`);
+      const live = await fingerprint(server.url);
+      await server.end("SIGKILL");
+      const again = await startNode(runtime, join(home, "data"));
+      expect(await fingerprint(again.url)).toBe(live);
+    },
+  );
 
-  test("what is no database is refused, says why and changes nothing", async () => {
+  test("/boot and /db/load reject corrupt and non-SQLite files with the reason, and change nothing", async () => {
     const home = workspace();
     const source = join(home, "source.sqlite");
     makeRichDatabase({ path: source, pageSize: 4096, rows: 20_000, wal: false });

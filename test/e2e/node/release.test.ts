@@ -7,7 +7,7 @@ import { commandFor } from "../../support/server-process.ts";
 const root = join(import.meta.dirname, "../../..");
 const read = (path: string): string => readFileSync(join(root, path), "utf8");
 
-test("release artifacts", () => {
+test("the release script writes a bill of materials and checksums, and the workflow's scripts exist", () => {
   const workflow = read(".github/workflows/release.yml");
   for (const [path] of workflow.matchAll(/\b(?:scripts|deploy)\/[\w-]+\.\w+/g))
     expect(existsSync(join(root, path)), path).toBe(true);

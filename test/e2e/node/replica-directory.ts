@@ -4,13 +4,13 @@ import { newestOf, type ReplicaFile } from "../../../src/core/backup/log/replica
 import { createHasher, present } from "../../../src/core/base/mod.ts";
 import { replicaFile, restoreDatabase } from "../../support/restored-database.ts";
 
-/** Lists the files of a replica in a folder. */
+/** Lists the files of a replica in a directory. */
 export const filesOf = (folder: string): readonly ReplicaFile[] =>
   readdirSync(folder, { recursive: true, encoding: "utf8" }).flatMap(
     (key) => replicaFile(key, statSync(join(folder, key)).size, 0) ?? [],
   );
 
-/** Returns the newest database of a replica in a folder. */
+/** Returns the newest database of a replica in a directory. */
 export async function restoreFolder(folder: string): Promise<Buffer> {
   const files = filesOf(folder);
   const { last } = present(newestOf(files), "the replica has a file");

@@ -18,7 +18,7 @@ async function backupOf(url: string): Promise<Buffer> {
   return Buffer.from(await (await fetch(`${url}/db/backup`)).arrayBuffer());
 }
 
-/** A backup says that it may be opened in WAL mode, and that its file is whole. */
+/** A backup's header marks it as a complete file that may be opened in WAL mode. */
 function asBackup(database: Buffer): Buffer {
   setJournalVersion(database, 2);
   markBackup(database);
@@ -28,7 +28,7 @@ function asBackup(database: Buffer): Buffer {
 const statusOf = async (url: string) => (await fetch(`${url}/status?key=replication`)).json();
 
 test.each(runtimesFor("bun"))(
-  "continuous backups: every change is in the folder soon, on %s",
+  "-replicate ships every change to a directory, from which the database can be restored, on %s",
   { tags: "gate" },
   async (runtime) => {
     const folder = join(workspace(), "replica");
@@ -54,14 +54,14 @@ test.each(runtimesFor("bun"))(
 test.each([
   ["s3://bucket", "the URL needs a prefix"],
   ["ftp://host/folder", "the URL must be s3://BUCKET/PREFIX"],
-])("a node does not start with the URL %s", async (url, message) => {
+])("a node refuses to start with the invalid -replicate URL %s", async (url, message) => {
   const folder = join(workspace(), "data");
   const server = await ServerProcess.launch({ runtime: "node", folder, flags: ["-replicate", url] });
   expect(await server.ended).toBe(1);
   expect(server.said).toContain(`failed to start replicating: ${message}`);
 });
 
-test("every change is on an SSH server soon, and can be restored from there", async ({ skip, onTestFinished }) => {
+test("-replicate ships changes over SFTP, and quolite restore reads them back", async ({ skip, onTestFinished }) => {
   const servers = new SshServers();
   onTestFinished(() => servers.close());
   const account = await servers.open();
@@ -77,7 +77,7 @@ test("every change is on an SSH server soon, and can be restored from there", as
   expect(asBackup(readFileSync(output)).equals(backup)).toBe(true);
 });
 
-describe("in S3", () => {
+describe("continuous backups to S3", () => {
   const services = new StoreServices();
   let s3: StoreServers["s3"];
   beforeAll(async () => {
@@ -85,9 +85,7 @@ describe("in S3", () => {
   }, 300_000);
   afterAll(() => services.close());
 
-  test("server-side encryption: S3 encrypts both kinds of backup, in parts too, and they can be verified", async ({
-    skip,
-  }) => {
+  test("scheduled backups and replicas use S3 server-side encryption, also for multipart uploads", async ({ skip }) => {
     if (s3 === null) return skip("no S3 server");
     const [endpoint, bucket] = [s3.url, "backups"];
     vi.stubEnv("AWS_ACCESS_KEY_ID", s3.keys.accessKeyId);
@@ -124,7 +122,7 @@ describe("in S3", () => {
       });
   });
 
-  test("every change is in the bucket soon, in the layout and with the times that Litestream expects", async ({
+  test("-replicate ships changes to S3 in the layout and with the timestamps that Litestream expects", async ({
     skip,
   }) => {
     if (s3 === null) return skip("no S3 server");
@@ -163,15 +161,18 @@ describe("in S3", () => {
   });
 });
 
-test.each(runtimesFor("deno"))("a folder that does not answer holds up nothing, on %s", async (runtime) => {
-  const folder = join(workspace(), "replica");
-  mkdirSync(join(folder, "ltx/0"), { recursive: true });
-  // Opening it blocks until there is a writer.
-  execFileSync("mkfifo", [join(folder, "ltx/0/0000000000000001-0000000000000001.ltx")]);
-  const server = await startNode(runtime, undefined, ["-replicate", `file://${folder}`, ...fast]);
-  expect(await post(server.url, "/db/execute", ["CREATE TABLE t (a)"])).toBe('{"results":[{}]}');
-  expect(await post(server.url, "/db/execute", ["INSERT INTO t VALUES(1)"])).toContain('"rows_affected":1');
-  // Node's process waits for its thread, so the test's end kills it.
-  server.end("SIGTERM");
-  await eventually(() => expect(server.said).toContain("quolite server stopped"));
-});
+test.each(runtimesFor("deno"))(
+  "a replica directory that hangs blocks neither writes nor shutdown, on %s",
+  async (runtime) => {
+    const folder = join(workspace(), "replica");
+    mkdirSync(join(folder, "ltx/0"), { recursive: true });
+    // Opening it blocks until there is a writer.
+    execFileSync("mkfifo", [join(folder, "ltx/0/0000000000000001-0000000000000001.ltx")]);
+    const server = await startNode(runtime, undefined, ["-replicate", `file://${folder}`, ...fast]);
+    expect(await post(server.url, "/db/execute", ["CREATE TABLE t (a)"])).toBe('{"results":[{}]}');
+    expect(await post(server.url, "/db/execute", ["INSERT INTO t VALUES(1)"])).toContain('"rows_affected":1');
+    // Node's process waits for its thread, so the test's end kills it.
+    server.end("SIGTERM");
+    await eventually(() => expect(server.said).toContain("quolite server stopped"));
+  },
+);

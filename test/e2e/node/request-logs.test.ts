@@ -7,7 +7,7 @@ import { post, startNode, workspace } from "../../support/node-fixture.ts";
 /** Counts far enough to take a while on any machine. */
 const counting = "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 300000)";
 
-test("slow requests are logged without their values", { tags: "gate" }, async () => {
+test("-slow-query logs slow statements without their literals and parameters", { tags: "gate" }, async () => {
   const server = await startNode("bun", undefined, ["-slow-query", "10ms"]);
   await post(server.url, "/db/execute", ["CREATE TABLE t (a)"]);
   const summary = "WITH RECURSIVE n(i) AS (VALUES (?) UNION ALL SELECT i + ? FROM n WHERE i < ?)";
@@ -22,7 +22,7 @@ test("slow requests are logged without their values", { tags: "gate" }, async ()
   expect(server.said).not.toMatch(/bound|told|SELECT 1/);
 });
 
-test("requests are logged if one wants, without what is in their query", async () => {
+test("-http-log logs each request without its query string", async () => {
   const server = await startNode("bun", undefined, ["-http-log"]);
   await fetch(`${server.url}/db/query?q=SELECT+'secret'`);
   await fetch(`${server.url}/no%0Awhere`);
@@ -31,7 +31,7 @@ test("requests are logged if one wants, without what is in their query", async (
   expect(server.said).not.toContain("secret");
 });
 
-test("the logs say who changed databases and members, and hold no secret", { tags: "gate" }, async () => {
+test("the audit log records who changed databases and members, and contains no secrets", { tags: "gate" }, async () => {
   const file = join(workspace(), "users.json");
   const perms = { "ada\nl": ["all"], reader: ["query"], peer: ["join", "remove"] };
   const users = Object.entries(perms).map(([username, perms]) => ({ username, password: "hunter2", perms }));

@@ -21,7 +21,7 @@ const [newest = "", newestState] = states.at(-1) ?? [];
 const sha256 = (path: string): string => createHash("sha256").update(readFileSync(path)).digest("hex");
 
 test.each(runtimesFor("node"))(
-  "restoring a replica into a file: the same as litestream restore writes, on %s",
+  "quolite restore writes the same file as litestream restore, on %s",
   { tags: "gate" },
   (runtime) => {
     const output = join(workspace(), "out.db");
@@ -34,7 +34,7 @@ test.each(runtimesFor("node"))(
   },
 );
 
-test("quolite restore lists states, and restores each", () => {
+test("quolite restore lists restore points, and restores one by -txid or -timestamp", () => {
   const home = workspace();
   const { stdout } = restore("node", "-list", url);
   expect(stdout.split("\n").slice(1, -1)).toEqual(states.map(([txid, { timestamp }]) => `${txid}  ${timestamp}`));
@@ -44,7 +44,7 @@ test("quolite restore lists states, and restores each", () => {
   expect([sha256(join(home, "a")), sha256(join(home, "b"))]).toEqual([state?.sha256, state?.sha256]);
 });
 
-test("quolite restore replaces a file only if asked, with all that belongs to it", () => {
+test("quolite restore overwrites a database and its -wal and -shm files only with -force", () => {
   const home = workspace();
   const output = join(home, "out.db");
   writeFileSync(`${output}-wal`, "of another database");
@@ -84,7 +84,9 @@ test("quolite restore refuses to replace the database of a running node", async 
   expect(restore("node", "-force", "-o", output, url).status).toBe(0);
 });
 
-test("-if-db-not-exists leaves an existing file alone, without opening the replica", { tags: "gate" }, () => {
+test("quolite restore -if-db-not-exists leaves an existing file alone, without opening the replica", {
+  tags: "gate",
+}, () => {
   const output = join(workspace(), "out.db");
   expect(restore("bun", "-if-db-not-exists", "-if-replica-exists", "-o", output, url).status).toBe(0);
   expect(sha256(output)).toBe(newestState?.sha256);
@@ -96,7 +98,9 @@ test("-if-db-not-exists leaves an existing file alone, without opening the repli
   expect(readFileSync(output, "utf8")).toBe("mine");
 });
 
-test("-if-replica-exists excuses a missing replica, but not an unusable one", { tags: "gate" }, () => {
+test("quolite restore -if-replica-exists ignores a missing replica, but fails on an unusable one", {
+  tags: "gate",
+}, () => {
   const home = workspace();
   for (const folder of ["empty/ltx/0", "old/generations/1", "gap/ltx/0", "cut/ltx/9"])
     mkdirSync(join(home, folder), { recursive: true });
@@ -110,7 +114,7 @@ test("-if-replica-exists excuses a missing replica, but not an unusable one", { 
   expect(readdirSync(home)).toEqual(["cut", "empty", "file", "gap", "old"]);
 });
 
-test("a restored file follows the umask", { tags: "gate" }, () => {
+test("quolite restore creates its output file according to the umask", { tags: "gate" }, () => {
   const home = workspace();
   writeFileSync(join(home, "usual"), "", { mode: 0o644 });
   restore("bun", "-o", join(home, "out.db"), url);
@@ -139,18 +143,22 @@ test("quolite restore leaves no file behind if the replica is damaged or missing
   expect(readdirSync(home)).toEqual(["replica"]);
 });
 
-test.each(runtimesFor("bun"))("verifying a backup: the CronJob's command, on %s", { tags: "gate" }, (runtime) => {
-  const { spec } = parse(readFileSync(join(import.meta.dirname, "../../../deploy/backup-drill.yaml"), "utf8"));
-  const { command }: { command: string[] } = spec.jobTemplate.spec.template.spec.containers[0];
-  expect(command.slice(0, 2)).toEqual(["quolite", "restore"]);
-  expect(restore(runtime, ...command.slice(2, -1), url)).toMatchObject({
-    status: 0,
-    stdout: expect.stringMatching(`state ${newest}.: 4.1 kB, 0 named databases, restore point .*Z, age -?\\d.*s\n$`),
-    stderr: "",
-  });
-});
+test.each(runtimesFor("bun"))(
+  "the command in the backup drill CronJob verifies a replica, on %s",
+  { tags: "gate" },
+  (runtime) => {
+    const { spec } = parse(readFileSync(join(import.meta.dirname, "../../../deploy/backup-drill.yaml"), "utf8"));
+    const { command }: { command: string[] } = spec.jobTemplate.spec.template.spec.containers[0];
+    expect(command.slice(0, 2)).toEqual(["quolite", "restore"]);
+    expect(restore(runtime, ...command.slice(2, -1), url)).toMatchObject({
+      status: 0,
+      stdout: expect.stringMatching(`state ${newest}.: 4.1 kB, 0 named databases, restore point .*Z, age -?\\d.*s\n$`),
+      stderr: "",
+    });
+  },
+);
 
-test("-verify checks both kinds of backup with their named databases, and leaves no file behind", async () => {
+test("quolite restore -verify checks the named databases in backups and replicas, and leaves no temporary file", async () => {
   const [home, scratch] = [workspace(), workspace()];
   const [plan, folder, replica] = [join(home, "backup.json"), join(home, "backups"), `file://${home}/replica`];
   const sub = { dir: folder, name: "db.gz" };
@@ -199,7 +207,7 @@ test("-verify checks both kinds of backup with their named databases, and leaves
   expect(readdirSync(scratch).filter((one) => one.startsWith("quolite"))).toEqual([]);
 });
 
-test("restoring a replica into a new cluster: a new node has the state, and keeps its data later", async () => {
+test("-restore-from with -restore-at initializes a new node, and is skipped once the node has data", async () => {
   const folder = join(workspace(), "data");
   const [, second] = states;
   const flags = ["-restore-from", url, "-restore-at", second?.[0] ?? ""];
@@ -213,7 +221,7 @@ test("restoring a replica into a new cluster: a new node has the state, and keep
   expect(again.said).toContain("restore-from requested, but this node has data already: skipped");
 });
 
-test("after the loss of all nodes a new cluster has every shipped write, and goes on with the replica", async () => {
+test("after the loss of all nodes, a new cluster restores every shipped write and continues the same replica", async () => {
   const home = workspace();
   const replica = `file://${home}/replica`;
   const shipping = ["-replicate", replica, "-replicate-interval", "100ms"];
@@ -238,7 +246,7 @@ test("after the loss of all nodes a new cluster has every shipped write, and goe
   expect(readdirSync(join(home, "replica/ltx/9"))).toHaveLength(1);
 });
 
-test("three new nodes found one cluster with a replica", async () => {
+test("three new nodes with -restore-from bootstrap one cluster from a replica", async () => {
   const cluster = await idleCluster(threeNodes, ["-restore-from", url]);
   const join = cluster.nodes.map(({ raftAddress }) => raftAddress).join(",");
   await Promise.all(cluster.nodes.map((node) => node.start(["-bootstrap-expect=3", "-join", join])));
@@ -246,7 +254,7 @@ test("three new nodes found one cluster with a replica", async () => {
     await eventually(async () => expect(await numberOf(node, "SELECT count(*) FROM t", "?level=none")).toBe(21));
 });
 
-test("a replica that can't be restored ends the start", async () => {
+test("a node exits with the reason if its -restore-from replica can't be restored", async () => {
   const folder = join(workspace(), "data");
   for (const [flags, reason] of [
     [["-restore-from", "file:///none"], "failed to preload restore-from data: file:///none: no LTX files were found"],

@@ -18,7 +18,7 @@ async function slowest(tries: number, request: () => Promise<unknown>): Promise<
 }
 
 describe.each(runtimesFor("bun"))("runaway statements on %s", (runtime) => {
-  test("end inside a function, and other databases lose neither writes nor transactions", {
+  test("a statement stuck in a function times out, and other databases lose neither writes nor transactions", {
     tags: "gate",
   }, async () => {
     const { url } = await startNode(runtime, undefined, ["-readers", "1"]);
@@ -49,7 +49,7 @@ describe.each(runtimesFor("bun"))("runaway statements on %s", (runtime) => {
     expect(await values("good")).toContain(`[["open,beside,beside"]]`);
   });
 
-  test("end at their time limit", async () => {
+  test("endless queries and writes are interrupted at db_timeout", async () => {
     const { url } = await startNode(runtime);
     await post(url, "/db/execute", ["CREATE TABLE t(a)"]);
     const limited = "?db_timeout=300ms";
@@ -58,7 +58,7 @@ describe.each(runtimesFor("bun"))("runaway statements on %s", (runtime) => {
     expect(await post(url, "/db/request", ["INSERT INTO t VALUES(1)"])).toContain(`"rows_affected":1`);
   });
 
-  test("end when their client leaves, and delay nobody meanwhile", async () => {
+  test("endless queries don't block other requests, and are cancelled when their clients disconnect", async () => {
     const server = await startNode(runtime, undefined, ["-readers", "2"]);
     const { url } = server;
     await post(url, "/db/execute", ["CREATE TABLE t(a)"]);
@@ -83,7 +83,7 @@ describe.each(runtimesFor("bun"))("runaway statements on %s", (runtime) => {
     expect(await post(url, "/db/query", ["SELECT count(*) FROM t"])).toContain(`"values":[[5]]`);
   });
 
-  test("a runaway write ends with its client, and its neighbours' writes go on", async () => {
+  test("an endless write is cancelled when its client disconnects, and the waiting writes succeed", async () => {
     const server = await startNode(runtime);
     const { url } = server;
     await post(url, "/db/execute", ["CREATE TABLE t(a)"]);
@@ -102,7 +102,7 @@ describe.each(runtimesFor("bun"))("runaway statements on %s", (runtime) => {
   });
 });
 
-test("a write without a limit shows in the log, a metric and /readyz until its client leaves", async () => {
+test("a stalled write shows in the log, /metrics and /readyz until its client disconnects", async () => {
   const [runtime = "node"] = runtimesFor("deno");
   const server = await startNode(runtime);
   const { url } = server;
@@ -125,7 +125,7 @@ test("a write without a limit shows in the log, a metric and /readyz until its c
   expect(server.said).toContain("the writer is working again after");
 });
 
-test("a named database's dump and the check of its file end in time, although their client waits", async () => {
+test("dumping a named database and checking a loaded file time out if its schema has a stuck expression", async () => {
   const [runtime = "node"] = runtimesFor("node");
   const { url } = await startNode(runtime);
   await fetch(`${url}/databases/slow`, { method: "POST", body: `{"limits": {"timeout_ms": 100}}` });
@@ -144,7 +144,7 @@ test("a named database's dump and the check of its file end in time, although th
   expect(`${response.status} ${await response.text()}`).toMatch(/^400 .*its check did not finish within 5 s/);
 });
 
-test("a node stops with code 0 while a statement is inside one call of a function", async () => {
+test("SIGTERM stops a node cleanly while a statement is stuck in a single function call", async () => {
   const runs = runtimesFor("bun").map(async (runtime) => {
     const server = await startNode(runtime);
     const { url } = server;

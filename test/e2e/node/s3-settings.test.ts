@@ -11,33 +11,36 @@ import { workspace } from "../../support/node-fixture.ts";
 import { commandFor } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
 
-test.each(runtimesFor("bun"))("restore follows an endpoint's path, skipVerify and the keys, on %s", async (runtime) => {
-  const pem = (name: string): Buffer => readFileSync(join(import.meta.dirname, `../../fixtures/tls/${name}.pem`));
-  const asked = new Set<string>();
-  const server = createServer(
-    { cert: pem("stranger"), key: pem("stranger-key") },
-    ({ url = "", headers }, response) => {
-      asked.add(`${url.split("?")[0]} ${/Credential=(\w+)/.exec(headers.authorization ?? "")?.[1]}`);
-      response.statusCode = url.startsWith("/locked") ? 403 : 200;
-      response.end(url.startsWith("/s3") ? "<ListBucketResult></ListBucketResult>" : "<html>Welcome</html>");
-    },
-  ).listen(0, "127.0.0.1");
-  onTestFinished(() => void server.close());
-  await once(server, "listening");
-  const home = workspace();
-  const keys = { LITESTREAM_ACCESS_KEY_ID: "mine", LITESTREAM_SECRET_ACCESS_KEY: "secret" };
-  const env = { ...keys, PATH: process.env.PATH, HOME: home, AWS_EC2_METADATA_DISABLED: "true" };
-  const [program = "", ...before] = commandFor(runtime, `src/runtime/${runtime}/main.ts`);
-  const restore = (rest: string) => {
-    const url = `s3://b/p?endpoint=https://127.0.0.1:${(server.address() as AddressInfo).port}${rest}`;
-    const args = [...before, "restore", "-if-replica-exists", "-o", `${home}/db`, url];
-    return new Promise((resolve) => {
-      execFile(program, args, { env }, (error, out, errors) => resolve(`${error?.code ?? 0} ${out}${errors}`));
-    });
-  };
-  expect(await restore("/s3/v1")).toMatch(/^1 fatal: .*certificate/);
-  expect(await restore("/s3/v1&skipVerify=true")).toBe("0 no matching backups found\n");
-  expect([...asked]).toEqual(["/s3/v1/b/ mine"]);
-  expect(await restore("/locked&skip-verify=1")).toMatch(/^1 fatal: .*status 403/);
-  expect(await restore("/&skipVerify=true")).toMatch(/^1 fatal: expected a list of b\/p\/.*check the endpoint/);
-});
+test.each(runtimesFor("bun"))(
+  "quolite restore honours an S3 endpoint's path, skipVerify and Litestream's key variables, on %s",
+  async (runtime) => {
+    const pem = (name: string): Buffer => readFileSync(join(import.meta.dirname, `../../fixtures/tls/${name}.pem`));
+    const asked = new Set<string>();
+    const server = createServer(
+      { cert: pem("stranger"), key: pem("stranger-key") },
+      ({ url = "", headers }, response) => {
+        asked.add(`${url.split("?")[0]} ${/Credential=(\w+)/.exec(headers.authorization ?? "")?.[1]}`);
+        response.statusCode = url.startsWith("/locked") ? 403 : 200;
+        response.end(url.startsWith("/s3") ? "<ListBucketResult></ListBucketResult>" : "<html>Welcome</html>");
+      },
+    ).listen(0, "127.0.0.1");
+    onTestFinished(() => void server.close());
+    await once(server, "listening");
+    const home = workspace();
+    const keys = { LITESTREAM_ACCESS_KEY_ID: "mine", LITESTREAM_SECRET_ACCESS_KEY: "secret" };
+    const env = { ...keys, PATH: process.env.PATH, HOME: home, AWS_EC2_METADATA_DISABLED: "true" };
+    const [program = "", ...before] = commandFor(runtime, `src/runtime/${runtime}/main.ts`);
+    const restore = (rest: string) => {
+      const url = `s3://b/p?endpoint=https://127.0.0.1:${(server.address() as AddressInfo).port}${rest}`;
+      const args = [...before, "restore", "-if-replica-exists", "-o", `${home}/db`, url];
+      return new Promise((resolve) => {
+        execFile(program, args, { env }, (error, out, errors) => resolve(`${error?.code ?? 0} ${out}${errors}`));
+      });
+    };
+    expect(await restore("/s3/v1")).toMatch(/^1 fatal: .*certificate/);
+    expect(await restore("/s3/v1&skipVerify=true")).toBe("0 no matching backups found\n");
+    expect([...asked]).toEqual(["/s3/v1/b/ mine"]);
+    expect(await restore("/locked&skip-verify=1")).toMatch(/^1 fatal: .*status 403/);
+    expect(await restore("/&skipVerify=true")).toMatch(/^1 fatal: expected a list of b\/p\/.*check the endpoint/);
+  },
+);

@@ -11,8 +11,10 @@ const pairs = [
   ["deno", "node"],
 ] as const;
 
-describe.each(pairs)("a data folder that a node on %s uses", (first, second) => {
-  test(`is refused to one on ${second}, until the first has gone, however it went`, { tags: "gate" }, async () => {
+describe.each(pairs)("a data directory in use by a node on %s", (first, second) => {
+  test(`a node on ${second} can't open a data directory that is in use, but can after its owner is killed`, {
+    tags: "gate",
+  }, async () => {
     const folder = join(workspace(), "data");
     const owner = await startNode(first, folder);
     const { url } = owner;

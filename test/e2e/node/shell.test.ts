@@ -46,7 +46,7 @@ function rqliteIn(home: string, runtime: "node" | "bun" | "deno"): readonly stri
 }
 
 describe.each(runtimesFor("node"))("the shell on %s", (runtime) => {
-  test("answers a script as rqlite's does", { tags: "gate" }, async () => {
+  test("the shell prints the same output for a piped script as rqlite's shell", { tags: "gate" }, async () => {
     const { port } = await startNode("node");
     const home = workspace();
     writeFileSync(join(home, "more.sql"), "-- a comment\n\nSELECT 1 AS one\nDELETE FROM foo\nWHERE id = 1;\n");
@@ -100,33 +100,36 @@ describe.each(runtimesFor("node"))("the shell on %s", (runtime) => {
   });
 });
 
-test.each(runtimesFor("bun"))("on %s, a pipe gets all, and ends the shell when it closes", async (runtime) => {
-  const { port } = await startNode("node");
-  const shell = `${commandFor(runtime, `src/runtime/${runtime}/main.ts`).join(" ")} sql -p ${port}`;
-  const pipe = (line: string) => spawnSync("sh", ["-c", line], { encoding: "utf8", timeout: 60_000 });
-  // A person may read for longer than a node waits for a reader of its log.
-  const slow = pipe(`echo "SELECT hex(zeroblob(200000))" | ${shell} | { read -r line; sleep 2; tr -dc 0 | wc -c; }`);
-  expect(slow.stdout).toMatch(/^ *4\d{5}\n$/);
-  expect(pipe(`yes "SELECT 1" | ${shell} | head -n 1`)).toMatchObject({
-    status: 0,
-    stdout: "+---+\n",
-  });
-  const file = join(workspace(), "pets.csv");
-  writeFileSync(file, "name;weight\nRex;12,5\n");
-  // The input stays for the next command.
-  expect(
-    pipe(`echo rest | { ${shell} ".import ${file}" "SELECT * FROM pets" "SELECT no"; echo $?; cat; }`).stdout,
-  ).toBe("1|Rex|12.5\n1\nrest\n");
-});
+test.each(runtimesFor("bun"))(
+  "the shell on %s writes all output to a slow pipe, and exits when the pipe closes",
+  async (runtime) => {
+    const { port } = await startNode("node");
+    const shell = `${commandFor(runtime, `src/runtime/${runtime}/main.ts`).join(" ")} sql -p ${port}`;
+    const pipe = (line: string) => spawnSync("sh", ["-c", line], { encoding: "utf8", timeout: 60_000 });
+    // A person may read for longer than a node waits for a reader of its log.
+    const slow = pipe(`echo "SELECT hex(zeroblob(200000))" | ${shell} | { read -r line; sleep 2; tr -dc 0 | wc -c; }`);
+    expect(slow.stdout).toMatch(/^ *4\d{5}\n$/);
+    expect(pipe(`yes "SELECT 1" | ${shell} | head -n 1`)).toMatchObject({
+      status: 0,
+      stdout: "+---+\n",
+    });
+    const file = join(workspace(), "pets.csv");
+    writeFileSync(file, "name;weight\nRex;12,5\n");
+    // The input stays for the next command.
+    expect(
+      pipe(`echo rest | { ${shell} ".import ${file}" "SELECT * FROM pets" "SELECT no"; echo $?; cat; }`).stdout,
+    ).toBe("1|Rex|12.5\n1\nrest\n");
+  },
+);
 
-test("without a node it says so, and ends with 0 as rqlite's does", async () => {
+test("the shell reports that no node is reachable, and exits with 0 as rqlite's shell does", async () => {
   const [program = "", ...args] = commandFor("node", "src/runtime/node/main.ts");
   const ran = spawnSync(program, [...args, "sql", "-p", String(await freePort())], { input: "", encoding: "utf8" });
   expect([ran.status, ran.stdout]).toEqual([0, "ERR! no host available to perform the request\n"]);
   expect(ran.stderr).toMatch(/; name a running node with -H and -p, or start one\n$/);
 });
 
-test(".sysdump writes what each node tells, and which do not answer", async () => {
+test("the shell's .sysdump writes each node's diagnostics, and the error of each unreachable node", async () => {
   const silent = `http://127.0.0.1:${await freePort()}`;
   const server = createServer((request, response) => {
     const own = `http://${request.headers.host}`;
@@ -157,7 +160,7 @@ test(".sysdump writes what each node tells, and which do not answer", async () =
   );
 });
 
-test(".read runs dumps and transactions as one connection would", async () => {
+test("the shell's .read runs dumps and transactions as a single connection would", async () => {
   const home = workspace();
   const { port } = await startNode("node", join(home, "data"), ["-fk"]);
   const files = {

@@ -46,21 +46,24 @@ test.each<[runtime: RuntimeName, smallMb: number, ...settings: string[]]>([
     "MALLOC_MMAP_THRESHOLD_=16384",
     `DENO_V8_FLAGS=--max-semi-space-size=2,--max-old-space-size=96,${ownOption}`,
   ],
-])("with little memory a node changes the settings of its runtime: %s", async (runtime, smallMb, ...settings) => {
-  vi.stubEnv("NODE_OPTIONS", ownOption);
-  vi.stubEnv("DENO_V8_FLAGS", ownOption);
-  const small = await startWith(runtime, smallMb);
-  const ample = await startWith(runtime, 1024);
-  if (small === null || ample === null) return;
-  for (const setting of settings) {
-    expect(small.environment).toContain(`\0${setting}\0`);
-    expect(ample.environment).not.toContain(setting);
-  }
-  expect(small.line).toHaveLength(ample.line.length);
-  expect(small.line[0]).toBe(ample.line[0]);
-});
+])(
+  "with little memory, a node tunes the garbage collector and allocator of its runtime (%s)",
+  async (runtime, smallMb, ...settings) => {
+    vi.stubEnv("NODE_OPTIONS", ownOption);
+    vi.stubEnv("DENO_V8_FLAGS", ownOption);
+    const small = await startWith(runtime, smallMb);
+    const ample = await startWith(runtime, 1024);
+    if (small === null || ample === null) return;
+    for (const setting of settings) {
+      expect(small.environment).toContain(`\0${setting}\0`);
+      expect(ample.environment).not.toContain(setting);
+    }
+    expect(small.line).toHaveLength(ample.line.length);
+    expect(small.line[0]).toBe(ample.line[0]);
+  },
+);
 
-test("unfinished requests of a thousand clients don't end a small node on Deno", async () => {
+test("a thousand unfinished requests don't crash a node with 192 MiB on Deno", async () => {
   const group = MemoryGroup.create(192 * 1024 * 1024);
   if (group === null) return;
   onTestFinished(() => group.remove());
@@ -110,7 +113,7 @@ async function greedyClients(skip: () => never, ...flags: readonly string[]): Pr
 }
 
 test.for(["named-transactions", "temp-views"])(
-  "a tenant that fills a node with 128 MiB with %s leaves room for its neighbour",
+  "a tenant that exhausts a 128 MiB node's memory with %s doesn't fail another tenant's requests",
   async (trial, { skip }) => {
     const stdout = await greedyClients(skip, `--only=${trial}`);
     expect(stdout).toMatch(/^\S+ .*x 200, .*not enough memory.*; neighbour: 200\nit lived$/m);

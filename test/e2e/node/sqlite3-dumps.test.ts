@@ -18,7 +18,7 @@ async function contentOf(url: string): Promise<Record<string, unknown>> {
   return Object.fromEntries(queries.map((sql, at) => [sql, results[at]?.error ?? results[at]?.values?.[0]?.[0]]));
 }
 
-test("dumps by sqlite3 load with the content that they have in SQLite", { tags: "gate" }, async () => {
+test("dumps from several sqlite3 versions load with the same content as in SQLite", { tags: "gate" }, async () => {
   expect(dumps.length).toBeGreaterThan(3);
   for (const name of dumps) {
     const { url } = await startNode("node");
@@ -32,7 +32,7 @@ test("dumps by sqlite3 load with the content that they have in SQLite", { tags: 
   }
 });
 
-test("texts in other encodings are converted or refused, on every route", async () => {
+test("a UTF-16 dump is converted, and a request that isn't valid UTF-8 is rejected on every route", async () => {
   const { url } = await startNode("node");
   const send = async (path: string, body: Buffer, type = "application/json"): Promise<string> => {
     const answer = await fetch(url + path, { method: "POST", headers: { "content-type": type }, body });

@@ -45,8 +45,10 @@ class Speaker {
   }
 }
 
-describe.each(runtimes)("on %s", (runtime) => {
-  test("what it says, and where, from the start to the end", { tags: "gate" }, async () => {
+describe.each(runtimes)("the server process on %s", (runtime) => {
+  test("a node prints its banner to stdout, and logs its startup and shutdown to stderr", {
+    tags: "gate",
+  }, async () => {
     const [http, raft] = [await freePort(), await freePort()];
     const folder = join(workspace(), "data");
     const flags = ["-http-addr", `localhost:${http}`, "-raft-addr", `localhost:${raft}`, folder];
@@ -96,7 +98,7 @@ test("a node without configuration files or tokens loads neither zod nor jose", 
   expect(packages).not.toContain("jose");
 });
 
-test("a clock that is behind the data is reported", async () => {
+test("a node warns at startup if the clock is earlier than its data directory's last use", async () => {
   const folder = unpack(readdirSync(savedFolders)[0] ?? "", "stopped", workspace());
   const later = new Date(Date.now() + 3 * 3_600_000);
   utimesSync(join(folder, "db.sqlite"), later, later);
@@ -126,8 +128,8 @@ const ends: readonly (readonly [flags: string, said: RegExp])[] = [
   ["-raft-non-voter", /clustering failure: cannot create a new non-voting node without joining it to an existing clus/],
 ];
 
-describe("a start that fails says why and exits with 1", () => {
-  test("each for its own reason", async () => {
+describe("startup failures", () => {
+  test("a node logs the reason and exits with 1 for an unusable port, a missing file or conflicting flags", async () => {
     const home = workspace();
     const owner = await startNode("node");
     const starts = ends.map(async ([flags, said], index) => {
@@ -147,7 +149,7 @@ describe("a start that fails says why and exits with 1", () => {
     await Promise.all(starts);
   });
 
-  test("a data folder that is a file, or used by another node", async () => {
+  test("a node exits with 1 if its data directory is a file or is in use by another node", async () => {
     const folder = join(workspace(), "data");
     await startNode("node", folder);
     const ports = ["-http-addr", `localhost:${await freePort()}`, "-raft-addr", `localhost:${await freePort()}`];
@@ -159,7 +161,7 @@ describe("a start that fails says why and exits with 1", () => {
     expect(onFile.error).toMatch(/not a directory.*; choose a directory, not a file/);
   });
 
-  test("a signal ends the search for a cluster", async () => {
+  test("SIGTERM cancels a pending join, and the node exits without draining requests", async () => {
     const [http, raft, nobody] = [await freePort(), await freePort(), await freePort()];
     const addresses = ["-http-addr", `localhost:${http}`, "-raft-addr", `localhost:${raft}`];
     const node = new Speaker("node", [...addresses, "-join", `localhost:${nobody}`, join(workspace(), "data")]);

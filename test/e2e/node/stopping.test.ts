@@ -4,7 +4,7 @@ import { ask } from "../../support/raw-http.ts";
 import { BusyClients } from "../runtimes/busy-clients.ts";
 
 test.each(["node", "bun", "deno"] as const)(
-  "busy clients notice the stop and lose no write, on %s",
+  "a stopping node on %s fails /readyz, and drains busy clients without dropping a request",
   { tags: "gate" },
   async (runtime) => {
     const server = await startNode(runtime);

@@ -32,7 +32,7 @@ describe.each(runtimesFor("node"))("streams on %s", (runtime) => {
   const rows = rowsOf[runtime];
   const numbers = `WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < ${rows})`;
 
-  test(`${rows} rows and the backup of their table never sit in memory whole`, async () => {
+  test(`a result of ${rows} rows and a backup of their table are streamed in bounded memory`, async () => {
     // As many threads on every machine.
     const server = await startNode(runtime, undefined, ["-readers=1"]);
     const { url } = server;
@@ -55,7 +55,7 @@ describe.each(runtimesFor("node"))("streams on %s", (runtime) => {
     expect(peakBytes - restingBytes, `from ${restingBytes}`).toBeLessThan(rows * growthBytesMax);
   });
 
-  test("a client that leaves in the middle of a stream ends its work", async () => {
+  test("a client that disconnects during a streamed result cancels the query and releases its snapshot", async () => {
     const server = await startNode(runtime);
     const endless =
       "WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r) SELECT n, hex(zeroblob(100)) FROM r";
@@ -75,7 +75,7 @@ describe.each(runtimesFor("node"))("streams on %s", (runtime) => {
     expect(await server.end("SIGTERM")).toBe(0);
   });
 
-  test("a body of 10 MB goes in and comes out as it was", async () => {
+  test("a 10 MB text value with Unicode and control characters is stored and returned unchanged", async () => {
     const { url } = await startNode(runtime);
     const text = 'žluťoučký 😀 <&> \\ " \u0001 '.repeat(400_000);
     await post(url, "/db/execute", ["CREATE TABLE t(a TEXT)"]);

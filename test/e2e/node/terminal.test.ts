@@ -44,10 +44,14 @@ class Pane {
   }
 }
 
-test.runIf(hasTmux)("a person at the shell on all runtimes", { tags: "gate" }, async () => {
-  const { port } = await startNode("node");
-  for (const runtime of runtimesFor("bun")) await converse(runtime, port);
-});
+test.runIf(hasTmux)(
+  "the interactive shell supports pasting, history search, line editing and completion in a terminal",
+  { tags: "gate" },
+  async () => {
+    const { port } = await startNode("node");
+    for (const runtime of runtimesFor("bun")) await converse(runtime, port);
+  },
+);
 
 async function converse(runtime: "node" | "bun" | "deno", port: number): Promise<void> {
   const prompt = `127.0.0.1:${port}>`;

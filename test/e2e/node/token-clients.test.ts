@@ -57,7 +57,7 @@ if (isFullTier)
     expect(await Readable.from(db.tokens.list()).toArray()).toHaveLength(1_001);
   });
 
-test("the remote library manages tokens, and the log names a token that withdraws itself", async () => {
+test("the remote client manages tokens, and the audit log names a token that revokes itself", async () => {
   const server = await startNode("bun", undefined, ["-cluster-key", keyFile, "-http-log"]);
   const db = await opened({ url: server.url, auth: adminSecret });
   await manage(db);

@@ -4,7 +4,7 @@ import { NodeUnderFire } from "../../stress/fuzz/node-under-fire.ts";
 import { fuzz } from "../../stress/fuzz/run.ts";
 import { runtimesFor } from "../../support/tier.ts";
 
-test.each(runtimesFor("deno"))("hostile clients and peers leave a node on %s as it was", async (runtime) => {
+test.each(runtimesFor("deno"))("a node on %s stays healthy under fuzzed client and peer traffic", async (runtime) => {
   const node = await NodeUnderFire.start(runtime);
   try {
     for (const make of nodeTargets) {

@@ -26,8 +26,10 @@ class EventText {
   }
 }
 
-describe.each(runtimesFor("node"))("on %s", (runtime) => {
-  test("a client sees a query's result change, and the node's stop", { tags: "gate" }, async () => {
+describe.each(runtimesFor("node"))("/db/watch on %s", (runtime) => {
+  test("/db/watch streams a query's new result, and sends an end event when the node stops", {
+    tags: "gate",
+  }, async () => {
     const node = await startNode(runtime);
     await post(node.url, "/db/execute", ["CREATE TABLE foo(name TEXT)"]);
     const response = await fetch(`${node.url}/db/watch?q=SELECT+name+FROM+foo`);

@@ -9,7 +9,7 @@ const under = ["python3", join(import.meta.dirname, "../../fixtures/without-ipv6
 const canFilter = process.arch === "x64" && spawnSync("python3", [...under.slice(1), "/bin/true"]).status === 0;
 
 test.skipIf(!canFilter).each(["node", "bun", "deno"] as const)(
-  "all addresses are IPv4's, on %s",
+  "a node on %s can listen on 0.0.0.0 on a system without IPv6",
   { tags: "gate" },
   async (runtime) => {
     const ports = { http: await freePort(), raft: await freePort() };

@@ -13,13 +13,13 @@ mknod /dev/null c 1 3 && mknod /dev/urandom c 1 9 && exec "$0" "$@"`;
 const under = ["unshare", "--mount", "sh", "-c", hide];
 const canHide = spawnSync("unshare", [...under.slice(1), "true"]).status === 0;
 
-/** Runs the folder's `app.mjs` on Node. */
+/** Runs the directory's `app.mjs` on Node. */
 function runHidden(home: string): SpawnSyncReturns<string> {
   const command = [...under.slice(1), ...commandFor("node", "app.mjs", home)];
   return spawnSync("unshare", command, { cwd: home, encoding: "utf8", timeout: 60_000 });
 }
 
-test.skipIf(!canHide)("a node works without Linux's special directories", { tags: "gate" }, async () => {
+test.skipIf(!canHide)("a node works without /proc, /sys and /dev/shm", { tags: "gate" }, async () => {
   const server = await ServerProcess.start({ runtime: "node", folder: join(workspace(), "data"), under });
   onTestFinished(async () => {
     await server.end("SIGKILL");
@@ -34,7 +34,7 @@ test.skipIf(!canHide)("a node works without Linux's special directories", { tags
   expect(await server.end("SIGTERM")).toBe(0);
 });
 
-test.skipIf(!canHide)("the library works without Linux's special directories", { tags: "gate" }, () => {
+test.skipIf(!canHide)("the embedded library works without /proc, /sys and /dev/shm", { tags: "gate" }, () => {
   const home = workspace();
   writeFileSync(
     join(home, "app.mjs"),

@@ -37,7 +37,7 @@ async function startOwner() {
 }
 
 test.each(runtimesFor("deno"))(
-  "a container without a volume: each node ships from its first write on, however the last one ended, on %s",
+  "a node without a persistent volume takes over the replica after its predecessor stops or crashes, on %s",
   { tags: "gate" },
   async (runtime) => {
     const { owner, flags } = await startOwner();
@@ -59,7 +59,7 @@ test.each(runtimesFor("deno"))(
   },
 );
 
-test("in an overlapping deployment, the new node ships its writes once the old one stops", {
+test("in an overlapping deployment, the new node ships its writes to the replica once the old node stops", {
   tags: "gate",
 }, async () => {
   const { owner, has, flags } = await startOwner();
@@ -69,7 +69,7 @@ test("in an overlapping deployment, the new node ships its writes once the old o
   expect(has("second-row")).toBe(true);
 });
 
-test("a drill beside a running owner reports that it can't ship, and exits with 1 if it has changes", {
+test("a second node can't ship to a replica whose owner is running, and exits with 1 if it has unshipped writes", {
   tags: "gate",
 }, async () => {
   const { owner, has, flags } = await startOwner();

@@ -10,9 +10,9 @@ export class WritingClient {
   readonly client: number;
   /** Successful writes. They must be there for ever. */
   readonly acknowledged: Write[] = [];
-  /** Writes without an answer. They may be there or not. */
+  /** Writes without a response, which may or may not have been applied. */
   readonly unknown: Write[] = [];
-  /** Answers that are neither a success nor a broken connection. */
+  /** Responses that are neither a success nor a broken connection. */
   readonly refused: string[] = [];
   #seq: number;
 
