@@ -6,11 +6,11 @@ const stallMsMax = 50;
 
 /** Clients that send one request after another, until the server accepts no more connections. */
 export class BusyClients {
-  /** Requests that got no answer, although their client was not stalled. */
+  /** Requests that got no response, although their client was not stalled. */
   readonly lost: string[] = [];
   /** Resolves when the last client has given up. */
   readonly ended: Promise<unknown>;
-  /** Answers by client. */
+  /** Number of responses by client. */
   readonly #answers: number[];
   readonly #port: number;
   readonly #requestOf: (client: number, nth: number) => string;
@@ -32,7 +32,7 @@ export class BusyClients {
     return () => this.#tick() - beforeMs >= stallMsMax;
   }
 
-  /** Returns the total time for which the event loop has stood still. */
+  /** Returns the total time for which the event loop has been blocked. */
   #tick(): number {
     const gapMs = performance.now() - this.#tickedMs;
     this.#tickedMs += gapMs;
@@ -40,7 +40,7 @@ export class BusyClients {
     return this.#stalledMs;
   }
 
-  /** Number of answers that each client has got at least. */
+  /** The smallest number of responses that any client has received. */
   get answersMin(): number {
     return Math.min(...this.#answers);
   }

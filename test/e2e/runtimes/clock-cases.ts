@@ -5,18 +5,18 @@ import type { Cases } from "./verdicts.ts";
 const later = (delayMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delayMs));
 
 export const clockCases = ({ clock, timers }: { readonly clock: Clock; readonly timers: Timers }): Cases => ({
-  "the wall clock is Unix time": () => {
+  "the wall clock returns Unix time in milliseconds": () => {
     const [before, nowMs, after] = [Date.now(), clock.nowMs(), Date.now()];
     assert.ok(nowMs > before - 2 && nowMs < after + 2, `${nowMs} is not between ${before} and ${after}`);
   },
-  "the monotonic clock never goes back and has digits below the millisecond": () => {
+  "the monotonic clock never goes backwards, and has sub-millisecond resolution": () => {
     const times = Array.from({ length: 10_000 }, () => clock.monotonicMs());
     for (let i = 1; i < times.length; i++) assert.ok((times[i] ?? 0) >= (times[i - 1] ?? 0));
     assert.ok(times.some((time) => time !== Math.trunc(time)));
     const took = (times.at(-1) ?? 0) - (times[0] ?? 0);
     assert.ok(took > 0 && took < 60_000);
   },
-  "timers fire once, in order, not too early": async () => {
+  "timers fire once, in order, and not before their delay": async () => {
     const fired: string[] = [];
     const startMs = clock.monotonicMs();
     let tookMs = 0;
@@ -29,7 +29,7 @@ export const clockCases = ({ clock, timers }: { readonly clock: Clock; readonly 
     assert.deepEqual(fired, ["first", "second"]);
     assert.ok(tookMs >= 29, `${tookMs} ms`);
   },
-  "a cancelled timer never fires; cancelling twice, or late, does nothing": async () => {
+  "a cancelled timer never fires, and cancelling twice or after it fired has no effect": async () => {
     let fired = 0;
     const cancel = timers.after(5, () => fired++);
     const cancelLate = timers.after(1, () => fired++);
@@ -39,14 +39,14 @@ export const clockCases = ({ clock, timers }: { readonly clock: Clock; readonly 
     cancelLate();
     assert.equal(fired, 1);
   },
-  "a delay longer than any timer's doesn't fire at once": async () => {
+  "a timer whose delay exceeds the runtime's maximum doesn't fire immediately": async () => {
     let fired = 0;
     const cancels = [1e12, Number.POSITIVE_INFINITY].map((delayMs) => timers.after(delayMs, () => fired++));
     await later(20);
     for (const cancel of cancels) cancel();
     assert.equal(fired, 0);
   },
-  "soon comes after what runs now and before a later timer, once": async () => {
+  "timers.soon runs its callback once, after microtasks and before a later timer": async () => {
     const order: string[] = [];
     const over = new Promise<void>((resolve) => {
       timers.after(1_000, () => {

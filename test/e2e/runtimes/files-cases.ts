@@ -21,7 +21,7 @@ function failsWith(code: string, run: () => unknown): void {
 }
 
 export const filesCases = (files: Files, folder: string): Cases => ({
-  "bytes are read where they were written, by position": () => {
+  "readAt returns the bytes that writeAt stored at that position, and zeros for a gap": () => {
     const handle = files.open(join(folder, "positions"), "create");
     handle.writeAt(pattern(5000, 1), 0);
     handle.writeAt(pattern(100, 2), 4097);
@@ -36,7 +36,7 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     );
     handle.close();
   },
-  "a read is short only at the file's end": () => {
+  "readAt returns fewer bytes than requested only at the end of the file": () => {
     const handle = files.open(join(folder, "short"), "create");
     handle.writeAt(pattern(100, 1), 0);
     assert.equal(handle.readAt(new Uint8Array(64), 80), 20);
@@ -47,7 +47,7 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     assert.equal(handle.sizeBytes(), 100);
     handle.close();
   },
-  "views into bigger buffers, shared ones too, keep their borders": () => {
+  "readAt and writeAt stay within a view of a larger or shared buffer": () => {
     const handle = files.open(join(folder, "views"), "create");
     const whole = pattern(300, 5);
     handle.writeAt(whole.subarray(100, 200), 0);
@@ -60,7 +60,7 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     }
     handle.close();
   },
-  "eight megabytes in one call, and positions beyond 4 GiB": () => {
+  "readAt and writeAt handle 8 MiB in one call, and positions beyond 4 GiB": () => {
     const handle = files.open(join(folder, "big"), "create");
     const bytes = pattern(8 * 1024 * 1024, 9);
     handle.writeAt(bytes, 3);
@@ -72,7 +72,7 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     handle.truncate(0);
     handle.close();
   },
-  "truncate shrinks, and grows with zeros": () => {
+  "truncate shrinks a file, or extends it with zeros": () => {
     const handle = files.open(join(folder, "truncate"), "create");
     handle.writeAt(pattern(100, 1), 0);
     handle.truncate(40);
@@ -81,7 +81,7 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     assert.deepEqual(readBack(handle, 200, 0), Uint8Array.from([...pattern(40, 1), ...new Uint8Array(40)]));
     handle.close();
   },
-  "modes: read must exist and can't write, write must exist, create keeps what is there": () => {
+  "opening a file to read or write requires it to exist, and create keeps its existing content": () => {
     const path = join(folder, "modes");
     failsWith("ENOENT", () => files.open(path, "read"));
     failsWith("ENOENT", () => files.open(path, "write"));
@@ -101,7 +101,7 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     writing.close();
     failsWith("ENOENT", () => files.open(join(folder, "no", "such"), "create"));
   },
-  "what is written through one handle is seen through another": () => {
+  "a write through one file handle is visible through another": () => {
     const path = join(folder, "two");
     const writing = files.open(path, "create");
     const reading = files.open(path, "read");
@@ -111,7 +111,7 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     writing.close();
     reading.close();
   },
-  "a folder's file system has a size, and the free room is a part of it": () => {
+  "files.space reports the total and free bytes of a directory's file system": () => {
     const { freeBytes, totalBytes } = files.space(folder);
     assert.ok(
       freeBytes > 0 && freeBytes <= totalBytes && Number.isInteger(totalBytes),
@@ -119,20 +119,20 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     );
     failsWith("ENOENT", () => files.space(join(folder, "none")));
   },
-  "a full disk is ENOSPC": () => {
+  "a write to a full disk fails with ENOSPC": () => {
     if (!files.exists("/dev/full")) return;
     const handle = files.open("/dev/full", "write");
     failsWith("ENOSPC", () => handle.writeAt(pattern(4096, 1), 0));
     handle.close();
   },
-  "a closed handle's calls fail": () => {
+  "calls on a closed file handle fail with EBADF": () => {
     const handle = files.open(join(folder, "closed"), "create");
     handle.close();
     failsWith("EBADF", () => handle.dataSync());
     failsWith("EBADF", () => handle.writeAt(pattern(1, 1), 0));
     failsWith("EBADF", () => handle.readAt(new Uint8Array(1), 0));
   },
-  "rename replaces, remove removes, list is sorted and names files only": () => {
+  "rename replaces its target, remove is idempotent, and list returns only file names, sorted": () => {
     const home = join(folder, "home", "deep");
     files.makeFolder(home);
     files.makeFolder(home);
@@ -150,7 +150,7 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     failsWith("EEXIST", () => files.makeFolder(join(home, "c")));
     if (files.exists("/proc/self")) failsWith("ENOENT", () => files.makeFolder("/proc/none/deep"));
   },
-  "new files and folders are private, unless a file is meant to be shared": () => {
+  "new files and directories are owner-only, unless a file is opened with create-shared": () => {
     const home = join(folder, "private");
     files.makeFolder(join(home, "inner"));
     files.open(join(home, "own"), "create").close();
@@ -159,7 +159,7 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     const modeOf = (name: string): number => statSync(join(home, name)).mode & 0o777;
     assert.deepEqual([".", "inner", "own", "shared"].map(modeOf), [0o700, 0o700, 0o600, modeOf("usual")]);
   },
-  "link gives a second name, unless it is taken": () => {
+  "files.link creates a hard link, and returns false if the name exists": () => {
     const [first, second] = [join(folder, "first"), join(folder, "second")];
     files.open(first, "create").close();
     assert.equal(files.link(first, second), true);
@@ -168,7 +168,7 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     assert.ok(files.exists(second));
     failsWith("ENOENT", () => files.link(first, join(folder, "third")));
   },
-  "a file that is removed stays for those who have it open": () => {
+  "a removed file stays usable through its open handles": () => {
     const path = join(folder, "nameless");
     const handle = files.open(path, "create");
     files.remove(path);
@@ -178,7 +178,7 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     handle.close();
     assert.equal(files.exists(path), false);
   },
-  "exists and the time of the last change": () => {
+  "files.exists and files.modifiedMs report a file's presence and modification time": () => {
     const path = join(folder, "time");
     assert.equal(files.exists(path), false);
     assert.equal(files.modifiedMs(path), 0);

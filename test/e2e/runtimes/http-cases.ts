@@ -14,7 +14,7 @@ export function httpCases(ask: Ask, isShared: boolean, version: "1.1" | "2"): vo
   test.each([
     ...["/db/execute/../query", "/db/./query", "/db/%2e%2E/query", "//db/query", "/db/query/", "/db%2Fquery"],
     ...["/db/query?q=a;b&c=../d", "/db/query?q=SELECT%20'%zz'", "/%zz%", "/%00%ff", "/db/query#x?y", "/?"],
-  ])("the path %s reaches the app as it is", async (target) => {
+  ])("the HTTP server passes the path %s to the app unchanged", async (target) => {
     const url = (await seen(await ask(target))).url;
     // An old Deno drops the fragment, which a valid request never has.
     expect(url.slice(url.indexOf("/", 8))).toBe(isShared ? target : target.split("#")[0]);
@@ -28,18 +28,18 @@ export function httpCases(ask: Ask, isShared: boolean, version: "1.1" | "2"): vo
     "[0:0:0:0:0:0:0:1]:4001",
     "localhost:",
     "x:99999",
-  ])("the host %s reaches the app as it is", async (host) => {
+  ])("the HTTP server passes the Host header %s to the app unchanged", async (host) => {
     expect(seen(await ask("/db/query", "GET", `Host: ${host}\r\n`))).toMatchObject({
       host,
       url: expect.stringMatching(/\/db\/query$/),
     });
   });
 
-  test("cookies in several fields reach the app as one", async () => {
+  test("the HTTP server joins several Cookie headers into one", async () => {
     expect(seen(await ask("/x", "GET", "Cookie: a=1\r\nCookie: b=2\r\n")).cookie).toBe("a=1; b=2");
   });
 
-  test("methods, content type and the client's address reach the app", async () => {
+  test("the HTTP server passes the method, the content type and the client's address to the app", async () => {
     for (const method of ["GET", "POST", "PUT", "DELETE", "PATCH", "OPTIONS"]) {
       expect(seen(await ask("/x", method, "Content-Type: a/b\r\n"))).toMatchObject({
         method,
@@ -49,7 +49,7 @@ export function httpCases(ask: Ask, isShared: boolean, version: "1.1" | "2"): vo
     }
   });
 
-  test("HEAD is the app's own affair", async () => {
+  test("the HTTP server passes HEAD requests to the app, and sends no body", async () => {
     const response = await ask("/none", "HEAD");
     expect(response.status).toBe(404);
     const found = await ask("/x", "HEAD");
@@ -57,7 +57,7 @@ export function httpCases(ask: Ask, isShared: boolean, version: "1.1" | "2"): vo
     expect(found.body.length).toBe(0);
   });
 
-  test("an answer has the app's headers, a date, a length, and nothing else", async () => {
+  test("an HTTP response has only the app's headers, a date and a length", async () => {
     for (const [target, extra] of [
       ["/none", []],
       ["/unicode", ["content-type"]],
@@ -75,12 +75,12 @@ export function httpCases(ask: Ask, isShared: boolean, version: "1.1" | "2"): vo
     }
   });
 
-  test("an app that throws is a 500, and the server lives", async () => {
+  test("the HTTP server responds with 500 when the app throws, and keeps serving", async () => {
     expect((await ask("/throw")).status).toBe(500);
     expect((await ask("/x")).status).toBe(200);
   });
 
-  test("bodies come out as they are", async () => {
+  test("the HTTP server sends response bodies from 0 bytes to 3 MiB unchanged", async () => {
     for (const count of [0, 1, 256, 16_384, 16_385, 3 * mebibyte]) {
       const { body, headers } = await ask(`/bytes?count=${count}`);
       if (version === "2" ? "content-length" in headers : !isRelayed)
@@ -91,7 +91,7 @@ export function httpCases(ask: Ask, isShared: boolean, version: "1.1" | "2"): vo
     expect((await ask("/unicode")).body.toString()).toBe("grüße \u{1f600} \u0000");
   });
 
-  test("many requests at once", async () => {
+  test("the HTTP server matches 500 concurrent requests with their responses", async () => {
     const targets = Array.from({ length: 500 }, (_, i) => `/db/query?number=${i}`);
     const responses = await Promise.all(targets.map((target) => ask(target, "POST", "Content-Length: 3\r\n", "[1]")));
     for (const [i, response] of responses.entries()) expect(seen(response).url.endsWith(targets[i] ?? "")).toBe(true);

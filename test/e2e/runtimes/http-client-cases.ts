@@ -95,7 +95,7 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
   };
 
   return {
-    "a request arrives as it was given": async () => {
+    "the HTTP client sends the method, target and headers unchanged": async () => {
       const headers = { Host: "bucket.test", "X-Amz-Date": "now", authorization: "a b" };
       const target = "/a%2Fb//../c/%C3%A4'(1)?x=%20&y";
       const got = await arrival(plain + target, { headers });
@@ -113,7 +113,7 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
       assert.equal(signed.headers.filter((name) => name.toLowerCase() === "content-length").length, 1);
       assert.equal((await arrival(plain, { method: "POST" })).sizeBytes, 0);
     },
-    "a response comes as it was sent: no redirects, nothing decompressed": async () => {
+    "the HTTP client neither follows redirects nor decompresses responses": async () => {
       const moved = await ask(`${plain}/moved`);
       assert.deepEqual([moved.status, moved.headers.get("location"), await textOf(moved)], [307, "/stats", "moved"]);
       const packed = await ask(`${plain}/compressed`);
@@ -121,7 +121,7 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
       assert.deepEqual([packed.headers.get("x-twice"), packed.headers.get("content-encoding")], ["a, b", "gzip"]);
       assert.equal((await readResponse(packed, 1000))[0], 0x1f);
     },
-    "connections are used again, also after responses without a body": async () => {
+    "the HTTP client reuses connections, even after responses without a body": async () => {
       const client = clientWith();
       const { connection } = await arrival(plain, {}, never, client);
       assert.equal((await ask(`${plain}/no-content`, {}, never, client)).status, 204);
@@ -136,7 +136,7 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
       // Renewed certificates come in another object.
       assert.notEqual((await arrival(secure, { tls: tlsOf() }, never, client)).connection, first.connection);
     },
-    "few connections are kept when idle, and not for long": async () => {
+    "the HTTP client limits its idle connections, and closes them after a timeout": async () => {
       const client = clientWith({ maxFreeSockets: 2, timeout: 700 });
       const { open } = await stats();
       const asked = Array.from({ length: 9 }, () => arrival(`${plain}/slow?count=200`, {}, never, client));
@@ -146,7 +146,7 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
       assert.ok(again.connection >= 0, "a request may take longer");
       await until(async () => (await stats()).open <= open);
     },
-    "a connection that the server closes as it is used again": async () => {
+    "the HTTP client retries a GET but not a POST when the server closes a reused connection": async () => {
       const client = clientWith();
       await ask(`${plain}/last`, {}, never, client);
       await later(20);
@@ -159,7 +159,7 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
     ...Object.fromEntries(
       [plain, secure].flatMap((url) => [
         [
-          `a big body is sent as fast as it is taken: ${url.split(":")[0]}`,
+          `the HTTP client applies backpressure to a large request body over ${url.split(":")[0]}`,
           async () => {
             const body = new Source(64 * mebibyte, mebibyte);
             const sent = arrival(`${url}/held`, { method: "PUT", body });
@@ -174,7 +174,7 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
           },
         ],
         [
-          `a big body is received as fast as it is read: ${url.split(":")[0]}`,
+          `the HTTP client applies backpressure to a large response body over ${url.split(":")[0]}`,
           async () => {
             const before = (await stats()).sentBytes;
             const reader = (await ask(`${url}/download?count=${64 * 16}`)).body.getReader();
@@ -191,7 +191,7 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
         ],
       ]),
     ),
-    "a body that is not as long as it was said, or breaks off": async () => {
+    "the HTTP client fails a request whose body stream errors or doesn't have its declared length": async () => {
       for (const [sizeBytes, isBroken] of [
         [9, false],
         [11, false],
@@ -215,13 +215,13 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
         );
       }
     },
-    "a response that comes before the end of the request's body": async () => {
+    "the HTTP client returns an early response, and cancels the rest of the request body": async () => {
       const body = new Source(1000 * mebibyte, mebibyte);
       const refused = await ask(`${plain}/refused`, { method: "PUT", body });
       assert.deepEqual([refused.status, await textOf(refused)], [403, "not you"]);
       await until(() => body.isCancelled);
     },
-    "Expect: 100-continue": async () => {
+    "with Expect: 100-continue, the HTTP client sends no body to a server that rejects the request": async () => {
       const headers = { Expect: "100-continue" };
       const unwanted = new Source(mebibyte);
       const refused = await ask(`${plain}/refused`, { method: "PUT", body: unwanted, headers });
@@ -233,7 +233,7 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
       const bytes = new Uint8Array(5);
       assert.equal((await arrival(`${plain}/slow?count=0`, { method: "PUT", body: bytes, headers })).sizeBytes, 5);
     },
-    "a signal ends a request at any time, and frees its connection": async () => {
+    "an abort signal cancels an HTTP request in every phase, and frees its connection": async () => {
       const { open } = await stats();
       await assertFault(ask(plain, {}, AbortSignal.abort()), "aborted", "aborted");
       const phases: Readonly<Record<string, (signal: AbortSignal) => Promise<unknown>>> = {
@@ -257,22 +257,22 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
       }
       await until(async () => (await stats()).open <= open);
     },
-    "a body that is cancelled frees its connection": async () => {
+    "cancelling a response body frees the HTTP client's connection": async () => {
       const { open } = await stats();
       const { body } = await ask(`${plain}/download?count=1000`);
       await body.cancel();
       await assertFault(ask(`${plain}/download?count=1000`).then(textOf), "too-large", /over 1048576 bytes/);
       await until(async () => (await stats()).open <= open);
     },
-    "no connection": async () => {
+    "the HTTP client reports a refused connection and an unknown host with distinct codes": async () => {
       const refused = "dial tcp 127.0.0.1:1: connect: connection refused";
       await assertFault(ask("http://127.0.0.1:1"), "connect-refused", refused);
       await assertFault(ask("https://127.0.0.1:1"), "connect-refused", refused);
-      // The machine may have no name server that answers.
+      // The machine may have no reachable name server.
       const unknown = /^dial tcp: lookup nohost\.invalid: (?:no such host|server misbehaving)$/;
       await assertFault(ask("http://nohost.invalid"), "unknown-host", unknown);
     },
-    "servers that break off or talk nonsense": async () => {
+    "the HTTP client reports truncated and malformed responses": async () => {
       const closed = /^127\.0\.0\.1:\d+ closed the connection before the end of its response$/;
       for (const url of [plain, secure]) {
         await assertFault(ask(`${url}/cut`), "reset", closed);
@@ -283,7 +283,7 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
       }
       await assertFault(ask(`http://127.0.0.1:${ports.https}`), "reset", closed);
     },
-    "what can't be sent": async () => {
+    "the HTTP client rejects an invalid URL, header or method": async () => {
       for (const url of [
         "",
         "ftp://localhost",
@@ -296,7 +296,7 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
       await assertFault(ask(plain, { headers: { a: "b\r\nc: d" } }), "invalid-request", /header/);
       await assertFault(ask(plain, { method: "G T" }), "invalid-request", /[Mm]ethod/);
     },
-    "which servers are trusted": async () => {
+    "the HTTP client verifies the server certificate's CA, name and expiry, unless verification is off": async () => {
       const unverified = "tls: failed to verify certificate: x509:";
       const unknown = `${unverified} certificate signed by unknown authority`;
       const localhost = `https://localhost:${ports.https}`;
@@ -317,7 +317,7 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
         /first record does not look like a TLS handshake/,
       );
     },
-    "a system without authorities: the runtime's own are taken": async () => {
+    "the HTTP client falls back to the runtime's bundled CAs if the system has none": async () => {
       const { createSecureContext, getCACertificates } = nodeTls;
       const authorities: unknown[] = [];
       nodeTls.getCACertificates = () => [];
@@ -332,7 +332,7 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
       }
       assert.deepEqual(authorities, [undefined]);
     },
-    "certificates of clients": async () => {
+    "the HTTP client presents a client certificate for mutual TLS, and rejects a mismatched key": async () => {
       const mutual = `https://127.0.0.1:${ports.mutual}`;
       const shown = (name: string): ClientTls => tlsOf({ cert: pem(name), key: pem(`${name}-key`) });
       assert.equal((await arrival(mutual, { tls: shown("node") })).method, "GET");
@@ -345,7 +345,7 @@ export function httpClientCases(httpClient: HttpClient, quirks: SocketQuirks, po
       const noPair = tlsOf({ cert: pem("node"), key: pem("renewed-key") });
       await assertFault(ask(mutual, { tls: noPair }), "tls", "tls: private key does not match public key");
     },
-    "proxies of the environment": async () => {
+    "the HTTP client honours HTTP_PROXY, HTTPS_PROXY and NO_PROXY": async () => {
       const proxy = `http://ada:secret@127.0.0.1:${ports.proxy}`;
       const environment = { HTTP_PROXY: proxy, HTTPS_PROXY: proxy, NO_PROXY: "localhost" };
       const client = clientWith({ proxyEnv: environment });

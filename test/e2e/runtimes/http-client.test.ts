@@ -12,8 +12,8 @@ beforeAll(async () => {
 });
 afterAll(() => service.close());
 
-describe.each(runtimes)("on %s", (runtime) => {
-  test("the port HttpClient", async () => {
+describe.each(runtimes)("the HTTP client on %s", (runtime) => {
+  test("the runtime's HttpClient adapter passes all contract cases", async () => {
     const child = new Child(runtime, "fixture.ts", [runtime, "http client", JSON.stringify(ports)]);
     await child.ended;
     const verdicts = readVerdicts(child.out);
@@ -21,7 +21,7 @@ describe.each(runtimes)("on %s", (runtime) => {
     expect(verdicts.length).toBeGreaterThan(3);
   });
 
-  test("idle connections don't keep the process from its end", async () => {
+  test("the HTTP client's idle connections don't keep the process from exiting", async () => {
     const child = new Child(runtime, "http-client-ends.ts", [runtime, `${ports.http}`, `${ports.https}`]);
     expect(await child.line(1)).toBe("200");
     const startMs = performance.now();
@@ -31,7 +31,7 @@ describe.each(runtimes)("on %s", (runtime) => {
   });
 });
 
-test("a version of Node that can't use the environment's proxy says so", () => {
+test("a warning names the proxy variable that an old Node version ignores", () => {
   const environment = { HTTP_PROXY: "", https_proxy: "http://ada:secret@proxy.test" };
   expect(proxyWarning(environment, new Set())).toBe(
     "https_proxy is ignored, and quolite connects directly: proxies need Node 22.21, 24.5 or newer",

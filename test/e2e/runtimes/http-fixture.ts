@@ -115,7 +115,7 @@ function download(bytes: number, breaksAt: number): HttpResponse {
   return { status: 200, headers: { ...headers, "Content-Type": "application/octet-stream" }, body };
 }
 
-/** Returns an answer that begins and never ends. */
+/** Returns a response that begins and never ends. */
 function silentStream(): HttpResponse {
   const body = new ReadableStream<Uint8Array>({
     start: (controller) => controller.enqueue(new TextEncoder().encode("begun")),
@@ -197,7 +197,7 @@ function shownBy(name: string): ServerTls {
   return { cert: pem(name), key: pem(`${name}-key`), authorities: null, verifiesClients: false, commonName: null };
 }
 
-/** Echoes messages. Some texts are orders. */
+/** Echoes messages. Some text messages are commands. */
 const webSockets: WebSocketApp = {
   messageBytesMax: mebibyte,
   subprotocolFor(headers) {
@@ -250,7 +250,7 @@ const options = {
   https: scheme === "https" ? { tls: shownBy("node"), refused: (_: string, reason: string) => say(reason) } : null,
 };
 const app: HttpApp = {
-  // Adapters have a faster path for answers without a promise.
+  // Adapters have a faster path for responses without a promise.
   fastPath(request, connection) {
     if (request.url.endsWith("?standard")) return null;
     return request.url.endsWith("/none") ? { status: 404, headers, body: null } : answer(request, connection);

@@ -38,7 +38,7 @@ function chunked(bytes: Uint8Array): Buffer {
   return Buffer.concat([...parts, Buffer.from("0\r\n\r\n")]);
 }
 
-/** Posts pieces as fast as the server accepts them. Resolves to the response. */
+/** Posts chunks as fast as the server accepts them. Resolves to the response. */
 function upload(port: number, path: string, pieces: Iterable<Uint8Array>): Promise<string> {
   return new Promise((resolve, reject) => {
     const posted = request({ port, path, method: "POST", host: "127.0.0.1" }, (response) => {
@@ -92,14 +92,14 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     }
   };
 
-  test("a port that is taken", async () => {
+  test('listening on a port that is in use fails with "address already in use"', async () => {
     expect(await child.line(1)).toBe(`listen tcp localhost:${port}: bind: address already in use`);
   });
 
   httpCases((...request) => ask(port, ...request), isShared, "1.1");
 
   test.each(["/db/\xe9", "/db/query?q=\xff", "/a b", "/db\\query", "*", ""])(
-    "the bad target %j harms nobody",
+    "the HTTP server keeps serving after the malformed request target %j",
     async (target) => {
       const [response] = await exchange(port, requestText(target));
       expect([undefined, 200, 400, 505]).toContain(response?.status);
@@ -107,16 +107,16 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     },
   );
 
-  test("an absolute target's path counts, its host does not", async () => {
+  test("the HTTP server takes the path from an absolute-form request target", async () => {
     expect(new URL(seen(await ask(port, "http://elsewhere/db/query?a")).url).pathname).toBe("/db/query");
   });
 
-  test("HTTP/1.0 needs no Host", async () => {
+  test("an HTTP/1.0 request needs no Host header", async () => {
     const [older] = await exchange(port, "GET /x?y HTTP/1.0\r\n\r\n");
     expect(seen(older as RawResponse).url).toMatch(/^http:\/\/[^/]+\/x\?y$/);
   });
 
-  test("a head is the same whether the connection goes on or ends", async () => {
+  test("response headers are the same with keep-alive and with Connection: close", async () => {
     for (const target of ["/x", "/bytes?count=9", "/unicode", "/none", "/refuse", "/x?standard", "/none?standard"]) {
       const connection = new RawConnection(port).send(`GET ${target} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
       await connection.until(() => readResponses(connection.received).length > 0);
@@ -128,13 +128,16 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     }
   });
 
-  test.runIf(isShared && !isRelayed)("a header that can't be sent makes a 500, and cancels the body", async () => {
-    const { cancels } = await stats();
-    expect((await ask(port, "/bad-header")).status).toBe(500);
-    expect((await until((now) => now.cancels > cancels)).cancels).toBe(cancels + 1);
-  });
+  test.runIf(isShared && !isRelayed)(
+    "an invalid response header causes a 500, and cancels the response body",
+    async () => {
+      const { cancels } = await stats();
+      expect((await ask(port, "/bad-header")).status).toBe(500);
+      expect((await until((now) => now.cancels > cancels)).cancels).toBe(cancels + 1);
+    },
+  );
 
-  test("bodies go in as they are, of a known length and chunked", async () => {
+  test("request bodies reach the app unchanged, with Content-Length and with chunked encoding", async () => {
     for (const count of [0, 1, 1000, 16_384, 16_385, 70_000, 10 * mebibyte]) {
       const bytes = Buffer.alloc(
         count,
@@ -152,7 +155,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     }
   });
 
-  test("a body that comes in drops, and a client that asks first", async () => {
+  test("the HTTP server sends 100 Continue, and accepts a body that arrives byte by byte", async () => {
     const connection = new RawConnection(port);
     connection.send("POST /whole HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Le");
     await later(20);
@@ -167,7 +170,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     connection.leave("fin");
   });
 
-  test("a client that offers HTTP/2 is answered in HTTP/1.1", async () => {
+  test("the HTTP server ignores an h2c upgrade, and responds in HTTP/1.1", async () => {
     // Java's standard client does so with every request.
     const offer = "Upgrade: h2c\r\nHTTP2-Settings: AAEAAEAAAAIAAAABAAMAAABkAAQBAAAAAAUAAEAA\r\n";
     const head = `HTTP/1.1\r\nHost: x\r\nConnection: Upgrade, HTTP2-Settings\r\n${offer}`;
@@ -179,7 +182,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     connection.leave("fin");
   });
 
-  test("pipelined requests are answered in order", async () => {
+  test("the HTTP server responds to pipelined requests in order", async () => {
     const lines = (target: string, body: string): string =>
       `POST ${target} HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
     const connection = new RawConnection(port);
@@ -190,7 +193,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     connection.leave("fin");
   });
 
-  test.runIf(isShared)("a long pipeline is worked off one request at a time", async () => {
+  test.runIf(isShared)("the HTTP server handles a long pipeline one request at a time", async () => {
     const before = await stats();
     const slow = ["\r\n", "Content-Length: 2\r\n\r\n[]", "Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n"]
       .map((rest) => `POST /slow?ms=0 HTTP/1.1\r\nHost: x\r\n${rest}`)
@@ -204,7 +207,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect(readResponses(connection.received).length).toBe(901);
   });
 
-  test.runIf(isShared)("requests that wait behind others have a limit for all clients together", async () => {
+  test.runIf(isShared)("buffered pipelined requests have one limit across all connections", async () => {
     const pipeline = Buffer.from("GET /held HTTP/1.1\r\nHost: x\r\n\r\n".repeat(10_000));
     const connections = Array.from({ length: 400 }, () => new RawConnection(port).send(pipeline));
     await expect.poll(() => connections.some(({ socket }) => socket.closed), { timeout: 10_000 }).toBe(true);
@@ -214,34 +217,37 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
   });
 
   // Serving threads of the fixture pass every request on.
-  test.runIf(isShared && !isRelayed)("a connection returns to the shortcut", async () => {
-    const connection = new RawConnection(port);
-    const post = (target: string, length: number): string =>
-      `POST ${target} HTTP/1.1\r\nHost: x\r\nContent-Length: ${length}\r\n\r\n`;
-    const expectAnswer = async (answer: string, first: string, rest = ""): Promise<void> => {
-      const count = readResponses(connection.received).length;
-      connection.send(first);
-      if (rest !== "") await later(200).then(() => connection.send(rest));
-      await expect.poll(() => readResponses(connection.received)[count]?.body.toString()).toBe(answer);
-      // The end of a stream may follow its last chunk.
-      if (first.includes("download")) await connection.until((text) => text.endsWith("0\r\n\r\n"));
-    };
-    const others = [
-      [post("/way?standard", 0), "", "library"],
-      [post("/whole", 100_000) + "\0".repeat(100_000), "", '{"length":100000,"sum":0}'],
-      [post("/whole", 2), "\0\0", '{"length":2,"sum":0}'],
-      [post("/download?bytes=3", 0), "", "AAA"],
-    ] as const;
-    for (const [first, rest, answer] of others) {
-      await expectAnswer(answer, first, rest);
-      await expectAnswer("shortcut", `${post("/way", 2)}[]`);
-    }
-    const chunks = "POST /way HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n";
-    for (const request of [chunks, post("/way", 0)]) await expectAnswer("library", request);
-    connection.leave("fin");
-  });
+  test.runIf(isShared && !isRelayed)(
+    "a connection returns to the HTTP fast path after a request that needed the full parser",
+    async () => {
+      const connection = new RawConnection(port);
+      const post = (target: string, length: number): string =>
+        `POST ${target} HTTP/1.1\r\nHost: x\r\nContent-Length: ${length}\r\n\r\n`;
+      const expectAnswer = async (answer: string, first: string, rest = ""): Promise<void> => {
+        const count = readResponses(connection.received).length;
+        connection.send(first);
+        if (rest !== "") await later(200).then(() => connection.send(rest));
+        await expect.poll(() => readResponses(connection.received)[count]?.body.toString()).toBe(answer);
+        // The end of a stream may follow its last chunk.
+        if (first.includes("download")) await connection.until((text) => text.endsWith("0\r\n\r\n"));
+      };
+      const others = [
+        [post("/way?standard", 0), "", "library"],
+        [post("/whole", 100_000) + "\0".repeat(100_000), "", '{"length":100000,"sum":0}'],
+        [post("/whole", 2), "\0\0", '{"length":2,"sum":0}'],
+        [post("/download?bytes=3", 0), "", "AAA"],
+      ] as const;
+      for (const [first, rest, answer] of others) {
+        await expectAnswer(answer, first, rest);
+        await expectAnswer("shortcut", `${post("/way", 2)}[]`);
+      }
+      const chunks = "POST /way HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n";
+      for (const request of [chunks, post("/way", 0)]) await expectAnswer("library", request);
+      connection.leave("fin");
+    },
+  );
 
-  test("a request in the body of another one is not answered", async () => {
+  test("the HTTP server doesn't run a request that is smuggled in another request's unread body", async () => {
     const inner = "GET /slow?ms=1 HTTP/1.1\r\nHost: x\r\n\r\n";
     for (const length of [1_000, 100_000]) {
       const connection = new RawConnection(port);
@@ -254,7 +260,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     }
   });
 
-  test("a connection is kept, also when idle for a while", async () => {
+  test("a keep-alive connection serves further requests after an idle period", async () => {
     const connection = new RawConnection(port);
     for (let i = 1; i <= 3; i++) {
       connection.send(`GET /slow?ms=${i} HTTP/1.1\r\nHost: x\r\n\r\n`);
@@ -264,14 +270,19 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     connection.leave("fin");
   });
 
-  test.runIf(showsTimers && isShared)("a client that falls silent is probed after 15 s", async () => {
-    const connection = new RawConnection(port).send("GET /x HTTP/1.1\r\nHost: x\r\n\r\n");
-    await connection.until((text) => text.includes("}"));
-    await expect.poll(() => probedInMs(port, connection.socket.localPort ?? 0) ?? Infinity).toBeLessThanOrEqual(15_000);
-    connection.leave("fin");
-  });
+  test.runIf(showsTimers && isShared)(
+    "the HTTP server sends TCP keepalive probes after 15 s of inactivity",
+    async () => {
+      const connection = new RawConnection(port).send("GET /x HTTP/1.1\r\nHost: x\r\n\r\n");
+      await connection.until((text) => text.includes("}"));
+      await expect
+        .poll(() => probedInMs(port, connection.socket.localPort ?? 0) ?? Infinity)
+        .toBeLessThanOrEqual(15_000);
+      connection.leave("fin");
+    },
+  );
 
-  test("heads have a limit; beyond it the request is refused and nobody else notices", async () => {
+  test("the HTTP server rejects an oversized request line or header, and keeps serving", async () => {
     expect((await ask(port, `/long?q=${"a".repeat(40_000)}`)).status).toBe(200);
     const beyond = await ask(port, `/long?q=${"a".repeat(90_000)}`);
     // Deno closes the connection, which may overtake its response.
@@ -280,7 +291,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect((await ask(port, "/x")).status).toBe(200);
   });
 
-  test("an upload is taken no faster than it is read", async () => {
+  test("the HTTP server applies backpressure to an upload that the app doesn't read", async () => {
     const before = await stats();
     const connection = new RawConnection(port);
     const piece = Buffer.alloc(mebibyte, 66);
@@ -292,7 +303,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect((await until((now) => now.readErrors > before.readErrors)).readErrors).toBe(before.readErrors + 1);
   });
 
-  test("an upload may be of any size", async () => {
+  test("the HTTP server streams a 200 MiB upload to the app", async () => {
     const piece = Buffer.alloc(mebibyte, 67);
     const pieces = function* (): Iterable<Uint8Array> {
       for (let i = 0; i < 200; i++) yield piece;
@@ -300,7 +311,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect(await upload(port, "/read", pieces())).toBe(`{"length":${200 * mebibyte}}`);
   });
 
-  test("an app may answer without reading the body", async () => {
+  test("the app can respond without reading the request body", async () => {
     const connection = new RawConnection(port);
     connection.send("POST /refuse HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\n").send(Buffer.alloc(400_000));
     expect(await connection.until((text) => text.includes("no\n"))).toBe(true);
@@ -309,7 +320,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
   });
 
   test.runIf(isShared).each(["/refuse", "/read-some"])(
-    "a long upload to %s is dropped after the answer",
+    "the unread rest of a large upload to %s is discarded, and the connection stays usable",
     async (path) => {
       const connection = new RawConnection(port);
       connection.send(`POST ${path} HTTP/1.1\r\nHost: x\r\nContent-Length: ${80 * mebibyte}\r\n\r\n`);
@@ -322,7 +333,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     },
   );
 
-  test.runIf(isShared)("a head has a time limit, and an idle connection has none", async () => {
+  test.runIf(isShared)("incomplete request headers time out with 408, but an idle connection stays open", async () => {
     const impatient = new Child(runtime, "http-fixture.ts", [runtime, "localhost", scheme, "0", "2000"]);
     onTestFinished(() => impatient.end());
     const to = Number(await impatient.line(0));
@@ -353,7 +364,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect(readResponses(padded.received).map(({ status }) => status)).toEqual([200, 200]);
   });
 
-  test("a download is made no faster than it is taken, and stops when the client leaves", async () => {
+  test("the HTTP server applies backpressure to a download, and cancels it when the client disconnects", async () => {
     const before = await stats();
     const connection = new RawConnection(port, "127.0.0.1", { keep: false });
     connection.send(`GET /download?bytes=${1024 * mebibyte} HTTP/1.1\r\nHost: x\r\n\r\n`);
@@ -372,7 +383,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect((await until((now) => now.cancels > before.cancels)).cancels).toBe(before.cancels + 1);
   });
 
-  test("a download arrives whole; one that breaks is cut", async () => {
+  test("a streamed response arrives complete, or without its final chunk if its source fails", async () => {
     const whole = await ask(port, `/download?bytes=${8 * mebibyte + 1}`);
     expect(whole.body.length).toBe(8 * mebibyte + 1);
     expect(whole.headers["content-type"]).toBe("application/octet-stream");
@@ -384,7 +395,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect((await ask(port, "/x")).status).toBe(200);
   });
 
-  test.runIf(isShared)("a client that closes its sending side still gets its answer", async () => {
+  test.runIf(isShared)("a client that half-closes its connection still gets its response", async () => {
     for (const target of ["/x", "/slow?ms=1300", "/download?bytes=9000000"]) {
       const connection = new RawConnection(port).send(`GET ${target} HTTP/1.1\r\nHost: x\r\n\r\n`);
       connection.leave("fin");
@@ -393,20 +404,23 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     }
   });
 
-  // Deno's own server takes both for clients that have left.
-  test.runIf(isShared)("a client that has left is told from one that only sends no more", async () => {
-    const before = await stats();
-    const [waiting, leaving] = [new RawConnection(port), new RawConnection(port)];
-    for (const connection of [waiting, leaving]) connection.send(requestText("/wait"));
-    await until((now) => now.waiting >= before.waiting + 2);
-    waiting.leave("fin");
-    leaving.socket.destroy();
-    expect((await until((now) => now.gone > before.gone)).gone).toBe(before.gone + 1);
-    expect(waiting.socket.closed).toBe(false);
-    await waiting.closed;
-  });
+  // Deno's own server treats both as disconnected.
+  test.runIf(isShared)(
+    "the HTTP server distinguishes a disconnected client from a half-closed connection",
+    async () => {
+      const before = await stats();
+      const [waiting, leaving] = [new RawConnection(port), new RawConnection(port)];
+      for (const connection of [waiting, leaving]) connection.send(requestText("/wait"));
+      await until((now) => now.waiting >= before.waiting + 2);
+      waiting.leave("fin");
+      leaving.socket.destroy();
+      expect((await until((now) => now.gone > before.gone)).gone).toBe(before.gone + 1);
+      expect(waiting.socket.closed).toBe(false);
+      await waiting.closed;
+    },
+  );
 
-  test.runIf(isShared)("a stream that has nothing to send is cancelled when its client leaves", async () => {
+  test.runIf(isShared)("an idle response stream is cancelled when its client disconnects", async () => {
     const before = await stats();
     const connection = new RawConnection(port).send(requestText("/silent"));
     await connection.until((text) => text.includes("begun"));
@@ -414,7 +428,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     await expect.poll(async () => (await stats()).cancels, { timeout: 12_000 }).toBe(before.cancels + 1);
   });
 
-  test.each(["fin", "reset"] as const)("a client that leaves (%s) is noticed", async (how) => {
+  test.each(["fin", "reset"] as const)("the app is notified when a waiting client disconnects (%s)", async (how) => {
     const before = await stats();
     const connection = new RawConnection(port);
     connection.send("POST /wait HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n[]");
@@ -426,7 +440,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect((await until((now) => now.gone > before.gone)).gone).toBe(before.gone + 1);
   });
 
-  test("a client that leaves before the app first asks for it is noticed", async () => {
+  test("the app sees a disconnect that happened before it began to watch for one", async () => {
     const before = await stats();
     const connection = new RawConnection(port).send(requestText("/wait?ms=300"));
     await until((now) => now.waiting > before.waiting);
@@ -434,7 +448,7 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect((await until((now) => now.gone > before.gone)).gone).toBe(before.gone + 1);
   });
 
-  test("stdout is not the server's", () => {
+  test("the HTTP server writes nothing to stdout", () => {
     expect(child.out.split("\n").length).toBe(3);
   });
 });
@@ -448,17 +462,20 @@ describe.each(servers)("closing the HTTP server on %s", (_, runtime, scheme) => 
   const inFlight = (port: number, count = 1): Promise<void> =>
     expect.poll(async () => JSON.parse((await ask(port, "/stats")).body.toString()).slow).toBe(count);
 
-  test.each(["", "0.0.0.0", "[::]"])("a server on %j is reached by IPv4 and IPv6", async (host) => {
-    const { child, port } = await start(host);
-    for (const address of ["127.0.0.1", ...(hasIpv6 ? ["::1"] : [])]) {
-      const connection = new RawConnection(port, address).send(requestText("/x"));
-      await connection.closed;
-      expect(readResponses(connection.received)[0]?.status, address).toBe(200);
-    }
-    child.end();
-  });
+  test.each(["", "0.0.0.0", "[::]"])(
+    "an HTTP server that listens on %j accepts IPv4 and IPv6 connections",
+    async (host) => {
+      const { child, port } = await start(host);
+      for (const address of ["127.0.0.1", ...(hasIpv6 ? ["::1"] : [])]) {
+        const connection = new RawConnection(port, address).send(requestText("/x"));
+        await connection.closed;
+        expect(readResponses(connection.received)[0]?.status, address).toBe(200);
+      }
+      child.end();
+    },
+  );
 
-  test("what is under way is finished, what is idle is closed, nothing new is taken", async () => {
+  test("a closing HTTP server finishes requests in flight, closes idle connections and refuses new ones", async () => {
     const { child, port } = await start("localhost");
     const idle = new RawConnection(port).send("GET /x HTTP/1.1\r\nHost: x\r\n\r\n");
     await idle.until((text) => text.includes("}"));
@@ -478,13 +495,13 @@ describe.each(servers)("closing the HTTP server on %s", (_, runtime, scheme) => 
     expect(slow.received.toString()).toContain("slow 1000");
     expect(sending.received.toString()).toContain(`{"length":20000`);
     expect(readResponses(download.received)[0]?.body.length).toBe(mebibyte);
-    // The silent client's time is a minute.
+    // The silent client would time out only after a minute.
     expect(Number((await child.line(2)).split(" ")[1])).toBeLessThan(30_000);
     child.end();
     silent.leave("reset");
   });
 
-  test("responses that are ready just as idle connections are closed still arrive", async () => {
+  test("a closing HTTP server delivers responses that finish just as it closes idle connections", async () => {
     const { child, port } = await start("localhost");
     const slow = Array.from({ length: 60 }, (_, at) =>
       new RawConnection(port).send(`GET /slow?ms=${1_500 + at} HTTP/1.1\r\nHost: x\r\n\r\n`),
@@ -496,10 +513,10 @@ describe.each(servers)("closing the HTTP server on %s", (_, runtime, scheme) => 
     child.end();
   });
 
-  test("busy clients leave without losing a request", async () => {
+  test("a closing HTTP server drains busy keep-alive clients without dropping a request", async () => {
     const { child, port } = await start("localhost");
     const clients = new BusyClients(port, 20, (client, nth) => {
-      // The app answers some requests at once, and others later.
+      // The app responds to some requests at once, and others later.
       return `GET /${nth % 3 === 0 ? "x?standard" : `slow?ms=${client % 3}`} HTTP/1.1\r\nHost: x\r\n\r\n`;
     });
     await expect.poll(() => clients.answersMin).toBeGreaterThan(100);
@@ -509,7 +526,7 @@ describe.each(servers)("closing the HTTP server on %s", (_, runtime, scheme) => 
     child.end();
   });
 
-  test("past the grace, connections are cut", async () => {
+  test("a closing HTTP server drops the remaining connections after the grace period", async () => {
     const { child, port } = await start("localhost");
     const slow = new RawConnection(port).send("GET /slow?ms=60000 HTTP/1.1\r\nHost: x\r\n\r\n");
     await inFlight(port);

@@ -50,9 +50,9 @@ export class HttpService {
   readonly #sockets = new Set<Socket>();
   readonly #numbers = new Map<Socket, number>();
   readonly #proxied: string[] = [];
-  /** Answers the requests that wait for `/go-on`. */
+  /** Responds to the requests that wait for `/go-on`. */
   readonly #held: (() => void)[] = [];
-  /** Connections whose next request is not answered. */
+  /** Connections whose next request gets no response. */
   readonly #last = new Set<number>();
   #connections = 0;
   #sentBytes = 0;
@@ -90,7 +90,7 @@ export class HttpService {
     return (server.address() as AddressInfo).port;
   }
 
-  /** Connects tunnels to this machine, whatever their host is. Answers plain requests itself. */
+  /** Connects tunnels to this machine, whatever their host is. Responds to plain requests itself. */
   #proxy(): Server {
     const noted = ({ method, url, headers }: IncomingMessage): unknown =>
       this.#proxied.push(`${method} ${url} ${headers["proxy-authorization"]}`);
@@ -161,7 +161,7 @@ export class HttpService {
         this.#last.add(connection);
         response.end();
         return;
-      // Never answers.
+      // Never responds.
       case "/stall":
         request.resume();
         return;
@@ -201,7 +201,7 @@ export class HttpService {
     }
   }
 
-  /** Answers with the `Arrival`. */
+  /** Responds with the `Arrival`. */
   #tell(request: IncomingMessage, response: ServerResponse, connection: number): void {
     const hash = createHash("sha256");
     let sizeBytes = 0;

@@ -22,7 +22,7 @@ describe.each([
 
   // Deno 2.5 rejects it.
   test.runIf(scheme !== "old")(
-    "a target may have unescaped UTF-8, also in a later request of a connection",
+    "the HTTP server accepts unescaped UTF-8 in a request target, also on a reused connection",
     async () => {
       const target = Buffer.from("/db/query?q='Köln😀'").toString("latin1");
       const first = `POST ${target} HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n`;
@@ -34,7 +34,7 @@ describe.each([
   );
 
   if (runtime === "deno")
-    test("a client may begin with HTTP/2, without TLS", async () => {
+    test("the HTTP server on Deno accepts cleartext HTTP/2 with prior knowledge", async () => {
       const session = connect(`http://127.0.0.1:${port}`);
       const posts = [2, 300_000].map((length) =>
         textOf(session.request({ ":method": "POST", ":path": "/whole" }).end("x".repeat(length))),
@@ -44,7 +44,7 @@ describe.each([
     });
 
   if (runtime === "deno")
-    test("an HTTP/2 connection is closed when its client has left", async () => {
+    test("the server closes an HTTP/2 connection when its client disconnects", async () => {
       const connection = new RawConnection(port).send("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0");
       await connection.until((text) => text.length > 0);
       connection.leave("fin");
@@ -52,7 +52,7 @@ describe.each([
     });
 
   if (runtime === "deno")
-    test("a stop waits for requests over HTTP/2", async ({ onTestFinished }) => {
+    test("a closing server waits for HTTP/2 requests in flight", async ({ onTestFinished }) => {
       const server = new Child(runtime, "http-fixture.ts", [runtime, "localhost", scheme]);
       onTestFinished(() => server.end());
       const session = connect(`http://127.0.0.1:${await server.line(0)}`);
@@ -61,7 +61,7 @@ describe.each([
       expect(await server.line(2)).toMatch(/^closed/);
     });
 
-  test("an empty Expect and a repeated Content-Length are accepted, however the bytes are split", async () => {
+  test("the HTTP parser accepts an empty Expect and a repeated Content-Length, however the bytes are split", async () => {
     const body = "Content-Length: 2\r\nContent-Length: 2\r\n\xe9";
     const length = `Content-Length: ${body.length}\r\n`;
     const text = requestText("/whole", "POST", `${length}Expect:\r\n${length}`, body);
@@ -74,7 +74,7 @@ describe.each([
     expect(readResponses(dripping.received)[0]?.body.toString()).toBe(answer);
   });
 
-  test("the lines of a head may end without a carriage return, and a body keeps its own", async () => {
+  test("the HTTP parser accepts header lines that end in a bare LF, and leaves the body's line ends unchanged", async () => {
     const body = "a\n\nb\n";
     const length = `Content-Length: ${body.length}`;
     const answer = (await ask(port, "/whole", "POST", `${length}\r\n`, body)).body.toString();
@@ -95,12 +95,12 @@ describe.each([
     [requestText("/x", "GET", "Expect: a-miracle\r\n"), 417, "Expect"],
     [requestText("localhost:1", "CONNECT"), 405, "proxy"],
     ["GET /x HTTP/1.1\r\n\r\n", 400, "Host"],
-  ])("the refusal of %j names its cause", async (text, status, cause) => {
+  ])("the HTTP server rejects the malformed request %j, and names the cause", async (text, status, cause) => {
     const [response] = await exchange(port, text);
     expect([response?.status, response?.body.toString()]).toEqual([status, expect.stringContaining(cause)]);
   });
 
-  test("a request behind one that closes the connection does not run", async () => {
+  test("the HTTP server ignores a pipelined request that follows Connection: close", async () => {
     const slowCount = async (): Promise<number> => JSON.parse((await ask(port, "/stats")).body.toString()).slow;
     const before = await slowCount();
     const responses = await exchange(

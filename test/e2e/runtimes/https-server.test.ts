@@ -64,7 +64,7 @@ describe.each(runtimesFor("deno"))("the HTTPS server on %s", (runtime) => {
         ? askH2(session, path, body === null ? "GET" : "POST", "", body ?? "")
         : askH1(port, path, agent, body);
 
-    test("requests reach the app as they are", async () => {
+    test("the HTTPS server passes the URL, method and client address to the app unchanged", async () => {
       const seen: Seen = JSON.parse((await say("/db/execute/../query?q=a;b%20'")).body.toString());
       expect(seen.url.slice(seen.url.indexOf("/", 8))).toBe("/db/execute/../query?q=a;b%20'");
       expect([seen.method, seen.remoteAddress]).toEqual(["GET", "127.0.0.1"]);
@@ -72,7 +72,7 @@ describe.each(runtimesFor("deno"))("the HTTPS server on %s", (runtime) => {
       expect((await say("/throw")).status).toBe(500);
     });
 
-    test("bodies come and go as they are", async () => {
+    test("the HTTPS server passes request and response bodies unchanged", async () => {
       for (const count of [0, 1, 256, 16_384, 16_385, 3 * mebibyte]) {
         const { body, isWhole } = await say(`/bytes?count=${count}`);
         expect([body.length, isWhole, body.every((byte, at) => byte === at % 256)]).toEqual([count, true, true]);
@@ -82,7 +82,7 @@ describe.each(runtimesFor("deno"))("the HTTPS server on %s", (runtime) => {
       expect((await say("/unicode")).body.toString()).toBe("grüße \u{1f600} \u0000");
     });
 
-    test("a download that breaks is cut", async () => {
+    test("an HTTPS download whose source fails is aborted, so that the client sees it as incomplete", async () => {
       expect(await say(`/download?bytes=${2 * mebibyte}`)).toMatchObject({ status: 200, isWhole: true });
       const broken = await say(`/download?bytes=${8 * mebibyte}&breaks=${mebibyte}`);
       expect([broken.status, broken.isWhole]).toEqual([200, false]);
@@ -92,7 +92,7 @@ describe.each(runtimesFor("deno"))("the HTTPS server on %s", (runtime) => {
 
   describe("over HTTP/2, as over HTTP/1.1", () => httpCases((...request) => askH2(session, ...request), true, "2"));
 
-  test("an HTTP/2 client that cancels a request is noticed", async () => {
+  test("the app is notified when an HTTP/2 client cancels a request", async () => {
     const before = await stats();
     const streams = ["/wait", "/silent"].map((path) => session.request({ ":path": path }).on("error", () => undefined));
     await until((now) => now.waiting > before.waiting);
@@ -100,7 +100,7 @@ describe.each(runtimesFor("deno"))("the HTTPS server on %s", (runtime) => {
     await expect.poll(stats, { timeout: 15_000 }).toMatchObject({ gone: before.gone + 1, cancels: before.cancels + 1 });
   });
 
-  test("requests of one HTTP/2 connection don't wait for one another", async () => {
+  test("a slow request doesn't block others on the same HTTP/2 connection", async () => {
     const slow = askH2(session, "/held");
     const quick = await Promise.all(Array.from({ length: 50 }, (_, nth) => askH2(session, `/x?${nth}`)));
     expect(quick.every(({ status }) => status === 200)).toBe(true);
@@ -109,13 +109,13 @@ describe.each(runtimesFor("deno"))("the HTTPS server on %s", (runtime) => {
     expect((await slow).status).toBe(200);
   });
 
-  test.skipIf(!showsTimers)("a client that falls silent is probed after 15 s", async () => {
+  test.skipIf(!showsTimers)("the HTTPS server sends TCP keepalive probes after 15 s of inactivity", async () => {
     await askH2(session, "/x");
     const from = session.socket.localPort ?? 0;
     await expect.poll(() => probedInMs(port, from) ?? Infinity).toBeLessThanOrEqual(15_000);
   });
 
-  test("an upload is taken no faster than it is read, and a client that leaves is noticed", async () => {
+  test("the HTTPS server applies backpressure to an upload, and fails the read when the client disconnects", async () => {
     const before = await stats();
     const socket = connect({ port, host: "127.0.0.1", rejectUnauthorized: false }).on("error", () => undefined);
     // Always close it, since the server waits for it at its end.
@@ -128,7 +128,7 @@ describe.each(runtimesFor("deno"))("the HTTPS server on %s", (runtime) => {
     await until((now) => now.readErrors > before.readErrors);
   });
 
-  test("whoever speaks plain HTTP is told so; old versions of TLS and silence lead to nothing", async () => {
+  test("the HTTPS server responds to plain HTTP with 400, and rejects TLS older than 1.2", async () => {
     const plain = await ask(port, "/x");
     expect([plain.status, plain.body.toString()]).toEqual([400, "Client sent an HTTP request to an HTTPS server.\n"]);
     const old = connect({
@@ -142,7 +142,7 @@ describe.each(runtimesFor("deno"))("the HTTPS server on %s", (runtime) => {
     expect((await askH1(port, "/x", agent)).status).toBe(200);
   });
 
-  test("who falls silent in a small body hears 408, and who asks for nothing more is let go", async () => {
+  test("the HTTPS server times out a stalled request body with 408, and closes idle connections", async () => {
     const impatient = new Child(runtime, "http-fixture.ts", [runtime, "localhost", "https", "3000"]);
     onTestFinished(() => impatient.end());
     const to = { port: Number(await impatient.line(0)), host: "127.0.0.1", rejectUnauthorized: false };
@@ -170,7 +170,7 @@ describe.each(runtimesFor("deno"))("the HTTPS server on %s", (runtime) => {
     ]);
   });
 
-  test("closing waits for what is under way", async () => {
+  test("a closing HTTPS server finishes its requests in flight, and then refuses connections", async () => {
     const before = await stats();
     const slow = [
       askH2(session, "/slow?ms=500"),

@@ -1,4 +1,4 @@
-/** Exits with 0 while a thread waits for a disk: `hung-disk.ts RUNTIME FIFO`. Nobody writes to the FIFO. */
+/** Exits with 0 while a thread waits for a disk: `hung-disk.ts RUNTIME FIFO`. The FIFO has no writer. */
 import type { FileCall, RuntimePorts } from "../../../src/core/ports/mod.ts";
 
 const [runtime = "", path = ""] = process.argv.slice(2);
@@ -8,7 +8,7 @@ const thread = ports.workers.start("files", null, { message: resolve, exit: () =
 thread.post({ file: null, name: "exists", args: [path] } satisfies FileCall);
 await hasBegun;
 thread.post({ file: null, name: "open", args: [path, "read"] } satisfies FileCall);
-// Nothing tells that the thread waits now.
+// No event signals that the thread is now blocked.
 await new Promise((resolve) => setTimeout(resolve, 200));
 thread.terminate();
 ports.process.exit(0);

@@ -68,7 +68,7 @@ function countedPorts(ports: RuntimePorts): { readonly counted: RuntimePorts; le
 }
 
 export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cases => ({
-  "values keep their types": () =>
+  "the library returns bound values with their types unchanged": () =>
     withDatabase(open, async (db) => {
       await db.execute("CREATE TABLE foo(id INTEGER PRIMARY KEY, value)");
       const values = [null, 7, 1.5, 2n ** 62n, "Zoë's \u0000", new Uint8Array([0, 255]), new Uint8Array(0)];
@@ -87,7 +87,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       );
       assert.equal(long.at(-1)?.n, 100_000);
     }),
-  "the program may use its BLOBs and objects again at once": () =>
+  "a caller can modify its BLOBs and parameter objects right after a call without affecting it": () =>
     withDatabase(open, async (db) => {
       await db.execute("CREATE TABLE foo(blob)");
       const blob = new Uint8Array(1);
@@ -102,7 +102,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       const expected = [...reads.keys(), 199].map((id) => ({ blob: new Uint8Array([id]) }));
       assert.deepEqual(rows.flat(), expected);
     }),
-  "reads see every write before them, and have the same rows as in a transaction": async () => {
+  "db.query sees every earlier write, and returns the same rows as a query in a transaction": async () => {
     const db = await open({ dir: join(home, "reads") });
     await db.execute("CREATE TABLE foo(id INTEGER PRIMARY KEY, value)");
     for (let id = 1; id <= 40; id++) {
@@ -129,7 +129,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       await assert.rejects(db.query("SELECT * FROM foo WHERE id = :id", ...values), `${values.length}`);
     await db.close();
   },
-  "errors are rejections": () =>
+  "the library rejects SQL errors and invalid arguments with an error code": () =>
     withDatabase(open, async (db) => {
       await db.execute("CREATE TABLE foo(name TEXT UNIQUE)");
       await db.execute("INSERT INTO foo VALUES('fiona')");
@@ -150,7 +150,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
           code: "ARGS_INVALID",
         });
       await assert.rejects(db.changes({ since: -1 })[Symbol.asyncIterator]().next(), { code: "ARGS_INVALID" });
-      // `Object` returns `any`: programs in JavaScript have no types that would tell them.
+      // `Object` returns `any`: JavaScript callers have no type checker to catch this.
       const changes = db.changes({ tables: Object("foo") });
       await assert.rejects(changes[Symbol.asyncIterator]().next(), {
         code: "ARGS_INVALID",
@@ -168,7 +168,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
         await assert.rejects(call, { code: "ARGS_INVALID", message: /must be/ });
       assert.deepEqual(await db.query("SELECT count(*) AS n FROM foo"), [{ n: 1 }]);
     }),
-  "errors name the broken constraint, wherever the statement ran": () =>
+  "a constraint error has its extended code in execute, query, batch and transaction": () =>
     withDatabase(open, async (db) => {
       await db.batch([
         "CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT UNIQUE NOT NULL CHECK(name <> ''))",
@@ -195,7 +195,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       }
       await assert.rejects(db.query("SELECT * FROM nothing"), ({ extendedCode }) => extendedCode === undefined);
     }),
-  "a transaction happens whole or not at all": () =>
+  "db.transaction commits all of its statements or none": () =>
     withDatabase(open, async (db) => {
       await db.execute("CREATE TABLE foo(name TEXT UNIQUE)");
       const count = async (): Promise<unknown> =>
@@ -241,7 +241,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       await Promise.all([counting, db.execute("INSERT INTO foo VALUES('c')")]);
       assert.equal(await count(), 4);
     }),
-  "a write with the program's key happens once": () =>
+  "a library call with an explicit idempotency key is applied once": () =>
     withDatabase(open, async (db) => {
       await db.exec("CREATE TABLE foo(n)");
       const insert = "INSERT INTO foo VALUES(1) RETURNING rowid";
@@ -266,7 +266,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       );
       assert.deepEqual(await db.query("SELECT count(*) || :key AS n FROM foo", { key: " rows" }), [{ n: "6 rows" }]);
     }),
-  "a program may begin more transactions at a time than the node keeps open": () =>
+  "db.transaction queues calls beyond the node's limit of open transactions": () =>
     withDatabase(open, async (db) => {
       await db.execute("CREATE TABLE foo(id INTEGER PRIMARY KEY, value)");
       const write = (value: number): Promise<unknown> =>
@@ -274,7 +274,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       await Promise.all(Array.from({ length: 300 }, (_, value) => write(value)));
       assert.deepEqual(await db.query("SELECT count(*) AS n FROM foo WHERE value = id - 1"), [{ n: 300 }]);
     }),
-  "a batch happens whole or not at all": () =>
+  "db.batch commits all of its statements or none": () =>
     withDatabase(open, async (db) => {
       const results = await db.batch([
         "CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT UNIQUE)",
@@ -291,7 +291,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       assert.deepEqual(await db.batch([]), []);
       assert.deepEqual(await db.query("SELECT count(*) AS n FROM foo"), [{ n: 2 }]);
     }),
-  "a text may have many statements": () =>
+  "db.exec runs a script of several statements": () =>
     withDatabase(open, async (db) => {
       await db.exec(`CREATE TABLE foo(id INTEGER PRIMARY KEY); -- a comment;
         CREATE TRIGGER more AFTER INSERT ON foo WHEN new.id < 3 BEGIN INSERT INTO foo VALUES(new.id + 1); END;
@@ -312,7 +312,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       assert.equal(await count(), 2);
       assert.deepEqual(await db.query("PRAGMA foreign_keys"), [{ foreign_keys: 1 }]);
     }),
-  "rows can be had one by one": async () => {
+  "db.iterate streams rows, and stops on an abort signal or when the database closes": async () => {
     const db = await open({ dir: join(home, "rows") });
     const numbers = (count: number): string =>
       `WITH RECURSIVE t(n) AS (SELECT ? UNION ALL SELECT n + 1 FROM t WHERE n < ${count}) SELECT n, NULL AS __proto__ FROM t`;
@@ -343,7 +343,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
     await assert.rejects(closing, { code: "CLOSED" });
     await closed;
   },
-  "a long read on the program's own thread leaves time for a signal": () =>
+  "a long db.iterate on the main thread yields, so that an abort signal can stop it": () =>
     withDatabase(open, async (db) => {
       const stop = new AbortController();
       setTimeout(() => stop.abort(), 1);
@@ -365,7 +365,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       await assert.rejects(reading, { name: "AbortError" });
       assert.equal(rows, 1);
     }),
-  "a folder that is opened again is shared until its last close": async () => {
+  "opening a directory twice shares one node until the last handle is closed": async () => {
     const dir = join(home, "shared");
     const [first, second] = await Promise.all([open({ dir }), open({ dir: `${dir}/../shared` })]);
     await first.execute("CREATE TABLE foo(x)");
@@ -378,11 +378,11 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
     const [, third] = await Promise.all([second.close(), delay(1).then(() => open({ dir }))]);
     assert.deepEqual(await third.query("SELECT x FROM foo"), [{ x: 1 }]);
     await third.close();
-    // Only a folder without a node takes other options.
+    // A directory accepts different options only while no node has it open.
     await (await open({ dir, readers: 3 })).close();
   },
 
-  "two databases in one process; a folder has one set of options, and keeps its data": async () => {
+  "two embedded databases are independent, and an open directory can't be reopened with other options": async () => {
     const [one, two] = [join(home, "one"), join(home, "two")];
     const [first, second] = await Promise.all([open({ dir: one }), open({ dir: two })]);
     await first.execute("CREATE TABLE foo(x)");
@@ -402,7 +402,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
     assert.deepEqual(await again.query("SELECT count(*) AS n FROM foo"), [{ n: 50 }]);
     await again.close();
   },
-  "close leaves no timer, thread or file behind, not even of an open transaction": async () => {
+  "db.close releases all timers, threads and files, even with an open transaction": async () => {
     const { counted, left } = countedPorts(ports);
     const folders: string[] = [];
     const openCounted = createOpen(
@@ -439,7 +439,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
     assert.deepEqual(files[1], files[0]);
     assert.deepEqual(folders.map(existsSync), [false, false]);
   },
-  "three members are one cluster, and one of them serves the HTTP API, too": async () => {
+  "three embedded nodes form a cluster, and one of them also serves the HTTP API": async () => {
     const [firstRaft, secondRaft, thirdRaft, http] = await Promise.all([
       freePort(),
       freePort(),
@@ -487,7 +487,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
     await third.close();
     await second.close();
   },
-  "changes come as they are committed, until the database is closed": () =>
+  "db.changes yields committed changes until the database is closed": () =>
     withDatabase(open, async (db) => {
       await db.execute("CREATE TABLE foo(id INTEGER PRIMARY KEY, after)");
       const seen: unknown[] = [];
@@ -502,7 +502,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       assert.deepEqual(seen, rows);
       await assert.rejects(db.changes()[Symbol.asyncIterator]().next(), { code: "CLOSED" });
     }),
-  "a program can stop to follow changes": () =>
+  "an abort signal ends db.changes": () =>
     withDatabase(open, async (db) => {
       const stop = new AbortController();
       const following = (async () => {
@@ -511,7 +511,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       await assert.rejects(following, { name: "AbortError" });
       await assert.rejects(db.changes({ signal: stop.signal })[Symbol.asyncIterator]().next(), { name: "AbortError" });
     }),
-  "a signal ends a statement, and disturbs no other": async () => {
+  "an abort signal cancels and rolls back a running statement without affecting later ones": async () => {
     const db = await open({ dir: join(home, "signals") });
     await db.execute("CREATE TABLE foo(n)");
     // Starts its thread, so that later a statement is already running when it is stopped.
@@ -541,7 +541,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
     assert.deepEqual(await db.query("SELECT sum(n) AS sum, count(*) AS n FROM foo"), [{ sum: 5, n: 5 }]);
     await db.close();
   },
-  "a worker thread of the program has a database of its own": async () => {
+  "an application's worker thread can open its own embedded database": async () => {
     const [workerData] = ports.process.runtime.split(" ");
     const worker = new Worker(new URL("./library-worker.ts", import.meta.url), { workerData });
     const messages: unknown[] = [];
@@ -550,7 +550,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
     // `node --watch` sends messages of its own.
     assert.deepEqual(messages.filter(Array.isArray), [[{ one: 1 }]]);
   },
-  "a clock that a test has stopped does not stop the database": async () => {
+  "the embedded database works while a test has replaced the global timers with fakes": async () => {
     const { setTimeout, setImmediate, performance } = globalThis;
     const still = (): number => 0;
     const stopped = { setTimeout: still, setImmediate: still, performance: { now: still } };
@@ -564,7 +564,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       Object.assign(globalThis, { setTimeout, setImmediate, performance });
     }
   },
-  "an error of the program's log does not break the database": async () => {
+  "an exception in the log callback doesn't break the embedded database": async () => {
     const unhandled = once(process, "unhandledRejection");
     let lines = 0;
     const log = (): void => {
@@ -576,7 +576,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
     await db.execute("CREATE TABLE foo(x)");
     await db.close();
   },
-  "another app mounts the HTTP API": () =>
+  "a Hono app can mount the database's HTTP API under a path prefix": () =>
     withDatabase(open, async (db) => {
       const app = new Hono().all("/quolite/*", mount(db.fetch));
       const request = {
@@ -592,7 +592,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       await db.close();
       assert.equal((await app.request("/quolite/db/query?q=SELECT+1")).status, 503);
     }),
-  "the HTTP API leaves the bytes of a request to the program": () =>
+  "db.fetch neither modifies nor detaches the caller's request body": () =>
     withDatabase(open, async (db) => {
       const file = Buffer.from(await (await db.fetch("/db/backup")).arrayBuffer());
       const sql = new TextEncoder().encode('["SELECT 1"]');

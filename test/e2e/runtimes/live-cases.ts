@@ -12,7 +12,7 @@ async function first<T>(values: AsyncIterable<T>): Promise<T> {
 
 /** Cases of live queries, imports and the template, for a database anywhere. */
 export const liveCases = (open: Open): Cases => ({
-  "a live query follows the commits, until the database is closed": () =>
+  "db.live yields a new result after each commit, until the database is closed": () =>
     withDatabase(open, async (db) => {
       await db.exec("CREATE TABLE foo(id INTEGER PRIMARY KEY, name)");
       const seen: unknown[] = [];
@@ -28,7 +28,7 @@ export const liveCases = (open: Open): Cases => ({
       assert.deepEqual(seen, ["", "b", "b,c"]);
       await assert.rejects(first(db.live("SELECT 1")), { code: "CLOSED" });
     }),
-  "a live query has the values and errors of other queries": () =>
+  "db.live returns the same values and errors as db.query": () =>
     withDatabase(open, async (db) => {
       await db.exec("CREATE TABLE foo(at DATETIME, is_on BOOLEAN); INSERT INTO foo VALUES(2, 1), (1, 0)");
       const values = [null, -7, 0.1, 2 ** 53, -(2n ** 63n), "'); --\u0000é\\?", new Uint8Array([0, 255]), true];
@@ -59,7 +59,7 @@ export const liveCases = (open: Open): Cases => ({
         { code: "SQLITE_UNKNOWN", message: "no such table: foo" },
       );
     }),
-  "the values of the template never become SQL": () =>
+  "the sql template tag binds values as parameters, so that they can't inject SQL": () =>
     withDatabase(open, async (db) => {
       const evil = "x'`\"); DROP TABLE foo; --";
       const table = sql.identifier(evil);
@@ -93,7 +93,7 @@ export const liveCases = (open: Open): Cases => ({
       ])
         await assert.rejects(call, { code: "ARGS_INVALID" });
     }),
-  "an import stores nothing of a stream that fails, or that has no bytes": () =>
+  "db.import stores nothing if its stream fails or yields a chunk that isn't bytes": () =>
     withDatabase(open, async (db) => {
       for (const last of [new Error("the source has failed"), "3,4\n"]) {
         const pull = (controller: ReadableStreamDefaultController): void => {
@@ -106,7 +106,7 @@ export const liveCases = (open: Open): Cases => ({
       }
       assert.deepEqual(await db.query("SELECT name FROM sqlite_schema"), []);
     }),
-  "a database opens with its schema": async () => {
+  "open() runs the schema option, and rejects if its SQL is invalid": async () => {
     const db = await open({ memory: true, schema: "CREATE TABLE foo(x); INSERT INTO foo VALUES(1)" });
     assert.deepEqual(await db.query("SELECT x FROM foo"), [{ x: 1 }]);
     await db.close();

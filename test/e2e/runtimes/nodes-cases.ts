@@ -36,7 +36,7 @@ async function submit(service: Service, endpoint: StatementEndpoint, sql: string
   return reply.type === "json" ? new TextDecoder().decode(reply.body) : JSON.stringify(reply);
 }
 
-/** A node's data folder and ports, which stay the same between runs. */
+/** A node's data directory and ports, which stay the same between runs. */
 class Member {
   readonly folder: string;
   readonly http: number;
@@ -68,7 +68,7 @@ class Member {
     return new NodeServer({ ports, config: configOf(flags, this.folder), log });
   }
 
-  /** Starts the node. On a busy machine, threads of the node before it may still use the folder. */
+  /** Starts the node. On a busy machine, threads of the node before it may still use the directory. */
   async start(): Promise<NodeServer> {
     for (;;) {
       const node = this.create();
@@ -85,7 +85,7 @@ class Member {
   }
 }
 
-/** Rejects if somebody listens on the port. */
+/** Rejects if the port is in use. */
 async function expectFree(port: number): Promise<void> {
   const server = createServer();
   await new Promise<void>((resolve, reject) => {
@@ -162,7 +162,7 @@ async function serveInThreads(ports: RuntimePorts, home: string): Promise<void> 
   threads[0]?.post("a message that makes it throw");
   await until(() => threads.length === 3);
   await writeAndRead("ann:newer");
-  // After that only successors are left.
+  // After that, only replacement threads are left.
   threads[1]?.terminate();
   await until(() => threads.length === 4);
   while ((await ask(member.http, "/readyz", "ann:newer").catch(() => null)) === null);
@@ -195,7 +195,7 @@ async function raceForPort(ports: RuntimePorts, home: string): Promise<void> {
   assert.equal(failureOf(starts[1]), "address");
 }
 
-/** Checks that a serving thread learns the members' pages without having relayed a request. */
+/** Checks that a serving thread learns the members' origins without having relayed a request. */
 async function admitMembersPage(ports: RuntimePorts, home: string): Promise<void> {
   const members = await Promise.all(["a", "b"].map((name) => Member.create(ports, join(home, `pages-${name}`))));
   for (const member of members) member.joining(members);
@@ -216,7 +216,7 @@ async function admitMembersPage(ports: RuntimePorts, home: string): Promise<void
   }
 }
 
-/** Checks that a leader whose process stood still does not answer a weak read by its old role. */
+/** Checks that a leader whose process was suspended does not serve a weak read based on its old role. */
 async function readAfterSuspension(ports: RuntimePorts, home: string): Promise<void> {
   let suspendedMs = 0;
   const clock = { nowMs: () => ports.clock.nowMs(), monotonicMs: () => ports.clock.monotonicMs() + suspendedMs };
@@ -247,7 +247,7 @@ const stopped: NodeExit = { ok: true, value: null };
 const failureOf = (outcome: NodeExit): string => (outcome.ok ? "none" : outcome.error.type);
 
 export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
-  "three nodes are one cluster; one stops, misses a write and comes back to the same folder": async () => {
+  "three nodes in one process form a cluster, and a restarted node catches up on a missed write": async () => {
     const members = await Promise.all([1, 2, 3].map((number) => Member.create(ports, join(home, `n${number}`))));
     for (const member of members) member.joining(members);
     const nodes = await Promise.all(members.map((member) => member.start()));
@@ -270,17 +270,18 @@ export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
       assert.deepEqual(end, stopped);
     for (const member of members) await member.expectPortsFree();
   },
-  "serving threads share a port with no other node, see writes and passwords, and come back": async () => {
+  "serving threads own their port, see new writes and passwords, and restart after a crash": async () => {
     if (ports.process.os === "linux") await serveInThreads(ports, home);
   },
-  "of two nodes that start at once, one gets the port": async () => {
+  "when two nodes with serving threads start on one port at once, only the first gets it": async () => {
     if (ports.process.os === "linux") await raceForPort(ports, home);
   },
-  "a serving thread takes the WebSocket of another member's page": async () => {
+  "a serving thread accepts a WebSocket from another member's origin, but not from a foreign one": async () => {
     if (ports.process.os === "linux") await admitMembersPage(ports, home);
   },
-  "a leader that was suspended answers no weak read": () => readAfterSuspension(ports, home),
-  "a start that fails leaves nothing behind": async () => {
+  "a leader that was suspended doesn't serve a weak read before it confirms its leadership": () =>
+    readAfterSuspension(ports, home),
+  "a node that fails to start releases its ports, and leaves a running node unaffected": async () => {
     const owner = await Member.create(ports, join(home, "owner"));
     const running = await owner.start();
     const fails = async (member: Member, type: string): Promise<void> => {
@@ -306,7 +307,7 @@ export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
     await fails(owner, "data-folder");
     await owner.expectPortsFree();
   },
-  "a node that fails says so and releases its folder": async () => {
+  "a node whose engine thread dies reports the error, and releases its data directory": async () => {
     const member = await Member.create(ports, join(home, "failing"));
     const node = await member.start();
     assert.match(await submit(node.service, "execute", "CREATE TABLE foo(x)", "weak"), /\{\}/);
@@ -331,7 +332,7 @@ export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
     assert.deepEqual(await remainingFiles(home), filesBefore);
     await (await member.start()).stop();
   },
-  "a thread that ends after its node keeps the folder until then": async () => {
+  "a data directory stays locked until the last thread of its stopped node has exited": async () => {
     const member = await Member.create(ports, join(home, "late"));
     const end = Promise.withResolvers<void>();
     const workers: Workers = {
@@ -348,7 +349,7 @@ export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
     end.resolve();
     await (await member.start()).stop();
   },
-  "a stop ends a start, and calls that are under way": async () => {
+  "stopping a node cancels its startup and its pending calls": async () => {
     const member = await Member.create(ports, join(home, "stopped"));
     const early = member.create();
     const start = early.start();
@@ -369,7 +370,7 @@ export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
     await Promise.all(calls);
     assert.equal(failureOf(await search), "cluster");
   },
-  "files don't stay open": async () => {
+  "restarting a node leaks no file descriptors": async () => {
     const member = await Member.create(ports, join(home, "again"));
     const files: (readonly string[])[] = [];
     for (let run = 0; run < 3; run++) {

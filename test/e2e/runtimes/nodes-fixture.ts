@@ -1,4 +1,4 @@
-/** Nodes inside a program of somebody else: `node|bun|deno nodes-fixture.ts RUNTIME`; prints the verdicts and ends by itself. */
+/** Nodes embedded in an application: `node|bun|deno nodes-fixture.ts RUNTIME`; prints the verdicts and ends by itself. */
 import { mkdtempSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

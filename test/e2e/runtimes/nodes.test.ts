@@ -7,7 +7,7 @@ import { readVerdicts } from "./verdicts.ts";
 
 // The bodies are `nodes-cases.ts`; they run inside each runtime.
 test.concurrent.for(runtimesFor("bun"))(
-  "nodes inside a program on %s, which ends by itself",
+  "in-process nodes on %s pass all lifecycle cases, and the program exits by itself",
   async (runtime, { expect }) => {
     const child = new Child(runtime, "nodes-fixture.ts", [runtime]);
     const code = await child.ended;

@@ -60,11 +60,11 @@ const keysOf = async (objects: AsyncIterable<ObjectInfo>): Promise<readonly stri
   (await listed(objects)).map(({ key }) => key);
 
 /** Returns the cases that hold for every store. `folder`: prefix for this run's objects, with a final slash. */
-function casesOf(name: "folder" | "S3" | "GCS" | "SFTP", store: ObjectStore, folder: string): Cases {
+function casesOf(name: "directory" | "S3" | "GCS" | "SFTP", store: ObjectStore, folder: string): Cases {
   const hasMetadata = name === "S3" || name === "GCS";
   const key = (rest: string): string => `${folder}${rest}`;
   const cases: Cases = {
-    "stores, describes and reads an object": async () => {
+    "put stores an object, head describes it, and get reads all of it or a range": async () => {
       const named = key("a b+c&d=ü('!*).txt");
       const beganMs = Date.now();
       assert.equal(await store.head(named, never), null);
@@ -81,7 +81,7 @@ function casesOf(name: "folder" | "S3" | "GCS" | "SFTP", store: ObjectStore, fol
       assert.equal(await store.put(named, bytesOf(""), {}, never), "stored");
       assert.equal(await textOf(await store.get(named, null, never)), "");
     },
-    "keeps an object's own time": async () => {
+    "put keeps the modification time that the caller gives": async () => {
       const timeMs = Date.UTC(2026, 0, 1) + (name === "SFTP" ? 0 : 123);
       for (const body of [bytesOf("x"), source(9_000_000).stream]) {
         await store.put(key("t/old"), body, { timeMs }, never);
@@ -90,7 +90,7 @@ function casesOf(name: "folder" | "S3" | "GCS" | "SFTP", store: ObjectStore, fol
       const [object] = await listed(store.list(key("t/"), null, never));
       if (name !== "S3") assert.equal(object?.modifiedMs, timeMs);
     },
-    "stores under a free key only, if asked": async () => {
+    "put with ifAbsent doesn't overwrite an existing object": async () => {
       const once = { ifAbsent: true };
       assert.equal(await store.put(key("once"), bytesOf("first"), once, never), "stored");
       assert.equal(await store.put(key("once"), bytesOf("second"), once, never), "exists");
@@ -98,7 +98,7 @@ function casesOf(name: "folder" | "S3" | "GCS" | "SFTP", store: ObjectStore, fol
       if (name !== "GCS") assert.equal(await store.put(key("once"), source(9_000_000).stream, once, never), "exists");
       assert.equal(await textOf(await store.get(key("once"), null, never)), "first");
     },
-    "stores a stream of several parts": async () => {
+    "put uploads a large stream in several parts": async () => {
       for (const sizeBytes of [8 * 1024 * 1024, 9_000_000]) {
         const { stream, hash } = source(sizeBytes);
         assert.equal(await store.put(key("big"), stream, {}, never), "stored");
@@ -107,15 +107,15 @@ function casesOf(name: "folder" | "S3" | "GCS" | "SFTP", store: ObjectStore, fol
         assert.equal(createHash("sha256").update(bytes).digest("hex"), hash.digest("hex"));
       }
     },
-    "stores nothing of a stream that breaks off": async () => {
+    "put stores nothing if its source stream fails": async () => {
       for (const breaksAt of [1_000_000, 8_900_000])
         await assert.rejects(store.put(key("broken"), source(9_000_000, breaksAt).stream, {}, never), /broke off/);
       assert.equal(await store.head(key("broken"), never), null);
       assert.deepEqual(await keysOf(store.list(key("bro"), null, never)), []);
     },
-    "lists one folder in order, and removes": async () => {
+    "list returns one directory's keys in order, and remove deletes them": async () => {
       const names = ["l/2", "l/1 &<", "l/3", "l/3/deeper", "l2"].map(key);
-      // A folder of a disk has no file and folder of one name.
+      // A file system can't have a file and a directory with the same name.
       const stored = hasMetadata ? names : names.filter((one) => !one.endsWith("deeper"));
       for (const one of stored) await store.put(one, bytesOf(one), {}, never);
       assert.deepEqual(await keysOf(store.list(key("l/"), null, never)), ["l/1 &<", "l/2", "l/3"].map(key));
@@ -134,7 +134,7 @@ function casesOf(name: "folder" | "S3" | "GCS" | "SFTP", store: ObjectStore, fol
 export function objectStoreCases(ports: RuntimePorts, folder: string, { bucket, s3, gcs, ssh }: StoreServers): Cases {
   const prefix = `${Math.random()}/`;
   return {
-    ...casesOf("folder", new FileStore(new ThreadFiles(ports).files, ports, folder), prefix),
+    ...casesOf("directory", new FileStore(new ThreadFiles(ports).files, ports, folder), prefix),
     ...(s3 === null ? {} : s3Cases(ports, bucket, s3, prefix)),
     ...(gcs === null ? {} : gcsCases(ports, bucket, gcs, prefix)),
     ...(ssh === null ? {} : sftpCases(ports, folder, ssh, prefix)),
@@ -154,7 +154,7 @@ function s3Cases(
   const put = (store: S3Store): Promise<unknown> => store.put("x", bytesOf("x"), {}, never);
   return {
     ...casesOf("S3", storeOf(own), prefix),
-    "S3: says why it refuses": async () => {
+    "S3: errors report a wrong signature and a missing bucket": async () => {
       await checkSignatures(url, true);
       await put(storeOf(own));
       await assert.rejects(put(storeOf(own, "wrong")), /SignatureDoesNotMatch/);
@@ -178,13 +178,13 @@ function gcsCases(
     new GcsStore(ports, { bucket, endpoint: url, credentials: new GoogleCredentials(ports, account.value, nowhere) });
   return {
     ...casesOf("GCS", storeOf(own), prefix),
-    "GCS: says why it refuses": async () => {
+    "GCS: an upload to a missing bucket fails with the status": async () => {
       await assert.rejects(storeOf("missing").put("x", bytesOf("x"), {}, never), /POST missing: .*status 404/);
     },
   };
 }
 
-/** `home`: folder for the file `known_hosts`. */
+/** `home`: directory for the file `known_hosts`. */
 function sftpCases(ports: RuntimePorts, home: string, account: SshAccount, prefix: string): Cases {
   const { user, address, cutAddress, passwordAddress, keyPath, hostKey } = account;
   const nowhere = "http://127.0.0.1:9";
@@ -210,7 +210,7 @@ function sftpCases(ports: RuntimePorts, home: string, account: SshAccount, prefi
   const own = `${user}@${address}`;
   return {
     ...casesOf("SFTP", storeAt(own, { keyPath, hostKey }), prefix),
-    "SFTP: goes on after cut connections": async () => {
+    "SFTP: uploads and downloads resume after dropped connections": async () => {
       const cut = storeAt(`${user}@${cutAddress}`, { keyPath, hostKey });
       const { stream, hash } = source(9_000_000);
       assert.equal(await cut.put(`${prefix}cut`, stream, { ifAbsent: true }, never), "stored");
@@ -222,7 +222,7 @@ function sftpCases(ports: RuntimePorts, home: string, account: SshAccount, prefi
         hash.digest("hex"),
       );
     },
-    "SFTP: trusts only known servers, and says how to make one known": async () => {
+    "SFTP: an unknown or changed host key is rejected, and the error gives the line for known_hosts": async () => {
       const file = `${home}/.ssh/known_hosts`;
       await mkdir(`${home}/.ssh`);
       const head = (query: Readonly<Record<string, string>>): Promise<unknown> =>
@@ -235,13 +235,13 @@ function sftpCases(ports: RuntimePorts, home: string, account: SshAccount, prefi
       await assert.rejects(head({}), /has another host key than in/);
       await assert.rejects(head({ hostKey: "SHA256:other" }), /has the host key SHA256:.*, and not that of the URL/);
     },
-    "SFTP: logs in with a password": async () => {
+    "SFTP: the store logs in with a password, and reports a wrong one": async () => {
       const head = (password: string): Promise<unknown> =>
         storeAt(`backup:${encodeURIComponent(password)}@${passwordAddress}`, { hostKey }).head("x", never);
       assert.equal(await head("p@ss/word"), null);
       await assert.rejects(head("wrong"), /refuses the login of backup$/);
     },
-    "SFTP: says why it can't log in": async () => {
+    "SFTP: errors report a rejected private key and a missing key file": async () => {
       const otherKey = `${home}/other`;
       execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", otherKey]);
       await assert.rejects(storeAt(own, { hostKey, keyPath: otherKey }).head("x", never), /refuses the login of/);

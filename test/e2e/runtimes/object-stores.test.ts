@@ -11,8 +11,8 @@ beforeAll(async () => {
 }, 900_000);
 afterAll(() => services.close());
 
-describe.each(runtimes)("on %s", (runtime) => {
-  test("object stores", async () => {
+describe.each(runtimes)("object stores on %s", (runtime) => {
+  test("the directory, S3, GCS and SFTP stores pass all object store contract cases", async () => {
     const child = new Child(runtime, "fixture.ts", [runtime, "object stores", JSON.stringify(servers)]);
     await child.ended;
     const verdicts = readVerdicts(child.out);

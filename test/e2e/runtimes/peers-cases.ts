@@ -19,7 +19,7 @@ async function plainly(port: number): Promise<Socket> {
 
 export const peersCases = (peers: Peers): Cases => ({
   ...streamCases(peers, null),
-  "nobody listens": async () => {
+  'dialling a peer port that has no listener reports "connection refused"': async () => {
     const end = dial(peers, 1, null);
     assert.equal(await end.reason(), "dial tcp 127.0.0.1:1: connect: connection refused");
     assert.deepEqual([end.opens, end.late, end.isRefused], [0, 0, true]);
@@ -28,20 +28,20 @@ export const peersCases = (peers: Peers): Cases => ({
     const byName = dial(peers, 1, null, { host: "localhost" });
     assert.equal(await byName.reason(), "dial tcp 127.0.0.1:1: connect: connection refused");
   },
-  "no such host, no such port": async () => {
+  "dialling an unknown host or an invalid port fails with the reason": async () => {
     const end = dial(peers, 4002, null, { host: "nohost.invalid" });
-    // The machine may have no name server that answers.
+    // The machine may have no reachable name server.
     const why = /lookup nohost\.invalid: (?:no such host|server misbehaving)$/;
     assert.match((await end.reason()) ?? "", why);
     assert.match((await dial(peers, 70_000, null).reason()) ?? "", /^dial tcp 127\.0\.0\.1:70000: /);
     await assert.rejects(peers.resolve("nohost.invalid"), { message: why });
   },
-  "names and addresses": async () => {
+  "peers.resolve looks up a host name, and returns an IP address unchanged": async () => {
     assert.equal((await peers.resolve("localhost"))[0], "127.0.0.1");
     assert.deepEqual(await peers.resolve("10.1.2.3"), ["10.1.2.3"]);
     assert.deepEqual(await peers.resolve("[fe80::1]"), ["fe80::1"]);
   },
-  "a connection that takes too long": async () => {
+  "dialling an unresponsive peer times out without leaking sockets": async () => {
     const [program = "", ...args] = commandFor("node", "test/e2e/runtimes/deaf-listener.ts");
     const listener = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"] });
     try {
@@ -63,13 +63,13 @@ export const peersCases = (peers: Peers): Cases => ({
       listener.kill("SIGKILL");
     }
   },
-  "the port is taken": async () => {
+  'listening for peers on a port that is in use fails with "address already in use"': async () => {
     const gate = await Gate.open(peers, null);
     const again = peers.listen({ host: "127.0.0.1", port: gate.port, tls: null }, () => assert.fail(), assert.fail);
     await assert.rejects(again, { message: `listen tcp 127.0.0.1:${gate.port}: bind: address already in use` });
     gate.close();
   },
-  "an empty host, 0.0.0.0 and [::] are every address": async () => {
+  "a peer listener on an empty host, 0.0.0.0 or [::] accepts IPv4 connections": async () => {
     for (const host of ["", "0.0.0.0", "[::]"]) {
       const gate = await Gate.open(peers, null, host);
       for (const to of ["127.0.0.1", "localhost"]) {
@@ -81,7 +81,7 @@ export const peersCases = (peers: Peers): Cases => ({
       gate.close();
     }
   },
-  "the other side ends only its half": async () => {
+  "a peer connection delivers its last bytes and closes cleanly when the remote side half-closes": async () => {
     const gate = await Gate.open(peers, null);
     const socket = await plainly(gate.port);
     const end = await gate.end(0);
@@ -90,7 +90,7 @@ export const peersCases = (peers: Peers): Cases => ({
     assert.equal(end.text, "last words");
     gate.close();
   },
-  "the other side resets": async () => {
+  'a peer connection reports "connection reset by peer" after a TCP reset': async () => {
     const gate = await Gate.open(peers, null);
     const socket = await plainly(gate.port);
     const end = await gate.end(0);
@@ -99,7 +99,7 @@ export const peersCases = (peers: Peers): Cases => ({
     assert.equal(await end.reason(), `read tcp 127.0.0.1:${gate.port}->${remote}: read: connection reset by peer`);
     gate.close();
   },
-  "a side that vanishes while much is unsent": async () => {
+  "a peer connection that is reset with unsent data closes once, and drops its send buffer": async () => {
     let accepted: Socket | null = null;
     const server = createServer((socket) => {
       accepted = socket.pause().on("error", () => undefined);
@@ -116,8 +116,8 @@ export const peersCases = (peers: Peers): Cases => ({
     assert.deepEqual([end.reasons.length, end.drains, end.socket.unsentBytes], [1, 0, 0]);
     server.close();
   },
-  "sends are not held back for others to join them": async () => {
-    // Each message and each answer is two sends. With Nagle's algorithm, the second waits about 40 ms for an acknowledgement.
+  "peer connections disable Nagle's algorithm, so that small sends are not delayed": async () => {
+    // Each message and each reply is two sends. With Nagle's algorithm, the second waits about 40 ms for an acknowledgement.
     const gate = await Gate.open(peers, null, "127.0.0.1", (end) => {
       end.take = () => {
         if (end.receivedBytes % 2 === 1) return;

@@ -26,7 +26,7 @@ function echo(end: End): void {
 
 /** Returns the cases that apply to connections with and without TLS. */
 export const streamCases = (peers: Peers, tls: PeerTls | null): Cases => ({
-  "both ends probe a silent connection after 15 s": async () => {
+  "both ends of a peer connection send TCP keepalive probes after 15 s of inactivity": async () => {
     if (!showsTimers) return;
     const gate = await Gate.open(peers, tls);
     const [, accepted] = await connected(peers, gate, tls);
@@ -35,7 +35,7 @@ export const streamCases = (peers: Peers, tls: PeerTls | null): Cases => ({
     await until(() => isProbed(gate.port, dialled) && isProbed(dialled, gate.port));
     gate.close();
   },
-  "a hundred megabytes come back as they were, with pauses on both sides": async () => {
+  "a peer connection echoes 100 MiB intact while both sides pause and resume": async () => {
     const gate = await Gate.open(peers, tls, "127.0.0.1", echo);
     const [end] = await connected(peers, gate, tls);
     const [sent, got] = [createHash("sha256"), createHash("sha256")];
@@ -69,7 +69,7 @@ export const streamCases = (peers: Peers, tls: PeerTls | null): Cases => ({
     assert.ok(pauses >= 9);
     gate.close();
   },
-  "many small sends arrive in order, whatever pieces they come in": async () => {
+  "many small sends on a peer connection arrive in order, however they are chunked": async () => {
     const gate = await Gate.open(peers, tls);
     const [end, other] = await connected(peers, gate, tls);
     const parts = Array.from({ length: 20_000 }, (_, i) => `${i},`.repeat(1 + (i % 7)));
@@ -83,7 +83,7 @@ export const streamCases = (peers: Peers, tls: PeerTls | null): Cases => ({
     assert.ok(other.chunks.every((chunk) => Object.getPrototypeOf(chunk) === Uint8Array.prototype));
     gate.close();
   },
-  "while the receiver is paused the sender knows what is unsent": async () => {
+  "a peer connection reports its unsent bytes while the receiver is paused, and drains afterwards": async () => {
     const gate = await Gate.open(peers, tls);
     const [end, other] = await connected(peers, gate, tls);
     other.take = () => undefined;
@@ -104,7 +104,7 @@ export const streamCases = (peers: Peers, tls: PeerTls | null): Cases => ({
     }
     gate.close();
   },
-  "a pause in the middle of what is received holds": async () => {
+  "pausing a peer connection from its receive callback stops further delivery": async () => {
     const gate = await Gate.open(peers, tls);
     const [end, other] = await connected(peers, gate, tls);
     other.take = () => other.socket.pause(true);
@@ -118,7 +118,7 @@ export const streamCases = (peers: Peers, tls: PeerTls | null): Cases => ({
     await until(() => other.receivedBytes === 32 * mebibyte);
     gate.close();
   },
-  "300 connections at once": async () => {
+  "a peer listener serves 300 concurrent connections": async () => {
     const gate = await Gate.open(peers, tls, "127.0.0.1", echo);
     const ends = Array.from({ length: 300 }, () => dial(peers, gate.port, tls, { timeoutMs: 100_000 }));
     for (const [i, end] of ends.entries()) {
@@ -135,7 +135,7 @@ export const streamCases = (peers: Peers, tls: PeerTls | null): Cases => ({
     assert.equal(gate.ends.length, 300);
     gate.close();
   },
-  "either side closes; both are told once, and nothing after": async () => {
+  "closing a peer connection notifies each side once, and no events follow": async () => {
     const gate = await Gate.open(peers, tls);
     for (const closing of [0, 1] as const) {
       const pair = await connected(peers, gate, tls);
@@ -157,7 +157,7 @@ export const streamCases = (peers: Peers, tls: PeerTls | null): Cases => ({
     }
     gate.close();
   },
-  "what was sent before the end arrives before it": async () => {
+  "bytes sent on a peer connection arrive before its close event": async () => {
     const gate = await Gate.open(peers, tls);
     const [end, other] = await connected(peers, gate, tls);
     const bytes = pattern(3 * mebibyte, 5);
@@ -169,7 +169,7 @@ export const streamCases = (peers: Peers, tls: PeerTls | null): Cases => ({
     assert.ok(Buffer.compare(Buffer.concat(other.chunks), bytes) === 0);
     gate.close();
   },
-  "sent before it is open, sent after": async () => {
+  "bytes sent before a peer connection opens are buffered, and delivered in order": async () => {
     const gate = await Gate.open(peers, tls);
     const end = dial(peers, gate.port, tls);
     end.say("one ");
@@ -182,7 +182,7 @@ export const streamCases = (peers: Peers, tls: PeerTls | null): Cases => ({
     assert.equal(other.text, "one two three");
     gate.close();
   },
-  "closed while it is being dialled": async () => {
+  "closing a peer connection while it is being dialled emits one close event and no open event": async () => {
     const gate = await Gate.open(peers, tls);
     const end = dial(peers, gate.port, tls);
     end.socket.close();
@@ -195,7 +195,7 @@ export const streamCases = (peers: Peers, tls: PeerTls | null): Cases => ({
     assert.deepEqual([end.opens, end.late, end.reasons.length, late.reasons.length], [0, 0, 1, 1]);
     gate.close();
   },
-  "a listener that is closed accepts nothing more; its connections go on": async () => {
+  "a closed peer listener refuses new connections, and its existing connections keep working": async () => {
     const gate = await Gate.open(peers, tls);
     const [end, other] = await connected(peers, gate, tls);
     gate.listener.close();
@@ -208,7 +208,7 @@ export const streamCases = (peers: Peers, tls: PeerTls | null): Cases => ({
     await until(() => end.receivedBytes === 4);
     gate.close();
   },
-  "both sides name each other": async () => {
+  "each end of a peer connection reports the other's address": async () => {
     const gate = await Gate.open(peers, tls);
     const [end, other] = await connected(peers, gate, tls);
     assert.equal(end.socket.remoteAddress, `127.0.0.1:${gate.port}`);

@@ -69,7 +69,7 @@ export function peersTlsCases(peers: Peers): Cases {
 
   return {
     ...streamCases(peers, tlsOf("node")),
-    "whom the dialling side trusts": async () => {
+    "a dialling peer accepts only a server certificate from one of its configured CAs": async () => {
       const gate = await gateOf(tlsOf("node"));
       assert.equal(await outcome(gate, tlsOf("node")), null);
       assert.equal(await outcome(gate, tlsOf("node"), "localhost"), null);
@@ -79,7 +79,7 @@ export function peersTlsCases(peers: Peers): Cases {
       assert.equal(await outcome(gate, tlsOf("node", { authorities: both })), null);
       gate.close();
     },
-    "the name in the certificate": async () => {
+    "a dialling peer verifies the host name or IP address in the server certificate": async () => {
       const gate = await gateOf(tlsOf("node"));
       assert.equal(await outcome(gate, tlsOf("node", { serverName: "node.test" })), null);
       assert.equal(await outcome(gate, tlsOf("node", { serverName: "127.0.0.1" }), "localhost"), null);
@@ -90,7 +90,7 @@ export function peersTlsCases(peers: Peers): Cases {
       await until(() => gate.refused.length === 2 || gate.ends.length === 4);
       gate.close();
     },
-    "certificates that are no good": async () => {
+    "a dialling peer rejects a server certificate that has expired or has no SAN": async () => {
       const unnamed = await gateOf(tlsOf("unnamed"));
       const legacy = `${unverified} certificate relies on legacy Common Name field, use SANs instead`;
       assert.equal(await outcome(unnamed, tlsOf("node"), "localhost"), legacy);
@@ -99,7 +99,7 @@ export function peersTlsCases(peers: Peers): Cases {
       assert.equal(await outcome(expired, tlsOf("node")), `${unverified} certificate has expired or is not yet valid`);
       expired.close();
     },
-    "nothing is checked by a side that trusts any server": async () => {
+    "a dialling peer with trustsAnyServer accepts any server certificate": async () => {
       for (const name of ["node", "unnamed", "expired", "stranger"]) {
         const gate = await gateOf(tlsOf(name));
         const trusting = tlsOf("node", { trustsAnyServer: true, serverName: "wrong.test", authorities: null });
@@ -107,7 +107,7 @@ export function peersTlsCases(peers: Peers): Cases {
         gate.close();
       }
     },
-    "clients have to show a valid certificate": async () => {
+    "a peer listener that verifies clients rejects untrusted, expired and missing certificates": async () => {
       const gate = await gateOf(tlsOf("node", { verifiesClients: true }));
       assert.equal(await outcome(gate, tlsOf("node")), null);
       assert.equal(await outcome(gate, tlsOf("renewed")), null);
@@ -130,14 +130,14 @@ export function peersTlsCases(peers: Peers): Cases {
       assert.equal(gate.ends.length, 2);
       gate.close();
     },
-    "clients of the system's authorities only": async () => {
+    "a peer listener without configured CAs rejects a client certificate from a private CA": async () => {
       const gate = await gateOf(tlsOf("node", { verifiesClients: true, authorities: null }));
       assert.match((await outcome(gate, tlsOf("node"))) ?? "", cut);
       assert.equal(await gate.refusal(), unknownAuthority);
       assert.equal(gate.ends.length, 0);
       gate.close();
     },
-    "the common name of clients": async () => {
+    "a peer listener rejects a client certificate with the wrong common name": async () => {
       const gate = await gateOf(tlsOf("node", { verifiesClients: true, commonName: "node-2" }));
       assert.equal(await outcome(gate, tlsOf("renewed")), null);
       assert.match((await outcome(gate, tlsOf("node"))) ?? "", cut);
@@ -146,14 +146,14 @@ export function peersTlsCases(peers: Peers): Cases {
       assert.equal(gate.ends.length, 1);
       gate.close();
     },
-    "a client may come without a certificate where none is asked for": async () => {
+    "a peer listener without client verification needs no certificate, but requires TLS 1.2 or newer": async () => {
       const gate = await gateOf(tlsOf("node"));
       assert.equal(await foreign(gate.port, {}), "node-1");
       assert.equal(await foreign(gate.port, { maxVersion: "TLSv1.2" }), "node-1");
       assert.notEqual(await foreign(gate.port, { minVersion: "TLSv1", maxVersion: "TLSv1.1" }), "node-1");
       gate.close();
     },
-    "plain text and HTTP are refused, and the next is served": async () => {
+    "a TLS peer listener rejects plaintext and HTTP, and serves the next client": async () => {
       const gate = await gateOf(tlsOf("node", { verifiesClients: true }));
       for (const text of ["QUOLITE/1\r\n\r\n", "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "\0".repeat(500), "\x16\x03\x01"]) {
         const count = gate.refused.length;
@@ -172,7 +172,7 @@ export function peersTlsCases(peers: Peers): Cases {
       assert.equal(await outcome(gate, tlsOf("node")), null);
       gate.close();
     },
-    "a plain connection to a secured port gets no answer that is ours": async () => {
+    "a plaintext connection to a TLS peer port receives at most a TLS alert": async () => {
       const gate = await gateOf(tlsOf("node"));
       const end = dial(peers, gate.port, null);
       end.say("QUOLITE/1\r\n\r\n and more");
@@ -180,7 +180,7 @@ export function peersTlsCases(peers: Peers): Cases {
       assert.ok(end.text === "" || end.text.startsWith("\x15\x03"), JSON.stringify(end.text));
       gate.close();
     },
-    "a secured connection to a plain port": async () => {
+    "dialling a plaintext port with TLS fails with a handshake error": async () => {
       const gate = await Gate.open(peers, null, "127.0.0.1", (end) => {
         end.take = () => end.say("HTTP/1.1 400 Bad Request\r\n\r\n");
       });
@@ -192,7 +192,7 @@ export function peersTlsCases(peers: Peers): Cases {
       assert.equal(await dial(peers, cutting.port, tlsOf("node")).reason(), "EOF");
       cutting.close();
     },
-    "a server that never becomes secure": async () => {
+    "dialling with TLS times out if the server never completes the handshake": async () => {
       const server = createServer();
       await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
       const address = server.address();
@@ -204,7 +204,7 @@ export function peersTlsCases(peers: Peers): Cases {
       assert.equal(await dial(peers, 1, tlsOf("node")).reason(), "dial tcp 127.0.0.1:1: connect: connection refused");
       server.close();
     },
-    "renewed certificates are for new connections; old ones go on": async () => {
+    "a renewed peer certificate applies to new connections, and existing connections keep working": async () => {
       const gate = await gateOf(tlsOf("node", { verifiesClients: true }));
       const [old] = await connected(peers, gate, tlsOf("node"));
       assert.equal(await foreign(gate.port, { cert: pem("node"), key: pem("node-key") }), "node-1");
@@ -216,7 +216,7 @@ export function peersTlsCases(peers: Peers): Cases {
       await until(() => old.receivedBytes === 10);
       gate.close();
     },
-    "no pair, no change": async () => {
+    "an invalid certificate or key is rejected, and the peer listener keeps its current pair": async () => {
       const gate = await gateOf(tlsOf("node"));
       const broken: readonly (readonly [Partial<PeerTls>, string])[] = [
         [{ key: pem("renewed-key") }, "tls: private key does not match public key"],

@@ -8,36 +8,45 @@ import { Child, runtimes } from "./child.ts";
 import { readVerdicts } from "./verdicts.ts";
 
 // The files `…-cases.ts` contain these tests. They run inside each runtime, over its own adapters.
-describe.each(["clock", "entropy", "files", "peers", "peers with TLS", "process", "workers"])("the port %s", (port) => {
-  test.concurrent.for(runtimes)("on %s", async (runtime, { expect }) => {
-    const child = new Child(runtime, "fixture.ts", [runtime, port]);
-    await child.ended;
-    const verdicts = readVerdicts(child.out);
-    for (const { name, error } of verdicts) expect.soft(error, name).toBeNull();
-    expect(verdicts.length).toBeGreaterThan(3);
-  });
-});
+describe.each(["clock", "entropy", "files", "peers", "peers with TLS", "process", "workers"])(
+  "the runtime adapter for %s",
+  (port) => {
+    test.concurrent.for(runtimes)(
+      `the runtime's adapter for ${port} passes all contract cases on %s`,
+      async (runtime, { expect }) => {
+        const child = new Child(runtime, "fixture.ts", [runtime, port]);
+        await child.ended;
+        const verdicts = readVerdicts(child.out);
+        for (const { name, error } of verdicts) expect.soft(error, name).toBeNull();
+        expect(verdicts.length).toBeGreaterThan(3);
+      },
+    );
+  },
+);
 
-describe.each(runtimes)("on %s", (runtime) => {
+describe.each(runtimes)("system calls and signals on %s", (runtime) => {
   const canTrace = spawnSync("strace", ["-e", "trace=none", "true"]).status === 0;
-  test.skipIf(!canTrace)("writes, syncs and reads are one system call each, the sync an fdatasync", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "quolite-strace-"));
-    try {
-      const [path, trace] = [join(folder, "file"), join(folder, "trace")];
-      const strace = ["strace", "--follow-forks", "--trace-path", path, "--output", trace, "--seccomp-bpf"];
-      const calls = "fdatasync,fsync,sync_file_range,pwrite64,write,pread64,read,lseek,ftruncate";
-      const child = new Child(runtime, "file-calls.ts", [runtime, path], [...strace, "--trace", calls]);
-      expect(await child.ended, child.error).toBe(0);
-      const called = readFileSync(trace, "utf8").matchAll(/^\d+ +(\w+)\(/gm);
-      expect([...called].map(([, name]) => name)).toEqual(["pwrite64", "fdatasync", "pread64", "ftruncate"]);
-    } finally {
-      rmSync(folder, { recursive: true, force: true });
-    }
-  });
+  test.skipIf(!canTrace)(
+    "a file write, sync and read each make one system call, and the sync is an fdatasync",
+    async () => {
+      const folder = mkdtempSync(join(tmpdir(), "quolite-strace-"));
+      try {
+        const [path, trace] = [join(folder, "file"), join(folder, "trace")];
+        const strace = ["strace", "--follow-forks", "--trace-path", path, "--output", trace, "--seccomp-bpf"];
+        const calls = "fdatasync,fsync,sync_file_range,pwrite64,write,pread64,read,lseek,ftruncate";
+        const child = new Child(runtime, "file-calls.ts", [runtime, path], [...strace, "--trace", calls]);
+        expect(await child.ended, child.error).toBe(0);
+        const called = readFileSync(trace, "utf8").matchAll(/^\d+ +(\w+)\(/gm);
+        expect([...called].map(([, name]) => name)).toEqual(["pwrite64", "fdatasync", "pread64", "ftruncate"]);
+      } finally {
+        rmSync(folder, { recursive: true, force: true });
+      }
+    },
+  );
 
   if (runtime === "bun")
     test.skipIf(process.platform !== "linux" || !canTrace)(
-      "the call that flushes the drive on macOS reaches the system",
+      "Bun's FFI call for a full drive flush on macOS makes the system call, and reports its errors",
       async () => {
         const folder = mkdtempSync(join(tmpdir(), "quolite-strace-"));
         try {
@@ -60,21 +69,24 @@ describe.each(runtimes)("on %s", (runtime) => {
 
   const ownMounts = ["unshare", "--mount", "sh", "-c"];
   const canMount = spawnSync("unshare", ["--mount", "true"]).status === 0;
-  test.skipIf(!canMount)("random bytes come from the system, not from a file in the place of its device", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "quolite-random-"));
-    try {
-      const file = join(folder, "file");
-      writeFileSync(file, "");
-      const mount = [...ownMounts, `mount --bind ${file} /dev/urandom && exec "$@"`, "sh"];
-      const child = new Child(runtime, "fixture.ts", [runtime, "entropy"], ["timeout", "20", ...mount]);
-      expect(await child.ended, child.error).toBe(0);
-      for (const { name, error } of readVerdicts(child.out)) expect.soft(error, name).toBeNull();
-    } finally {
-      rmSync(folder, { recursive: true, force: true });
-    }
-  });
+  test.skipIf(!canMount)(
+    "random bytes come from the kernel even if /dev/urandom is replaced by a regular file",
+    async () => {
+      const folder = mkdtempSync(join(tmpdir(), "quolite-random-"));
+      try {
+        const file = join(folder, "file");
+        writeFileSync(file, "");
+        const mount = [...ownMounts, `mount --bind ${file} /dev/urandom && exec "$@"`, "sh"];
+        const child = new Child(runtime, "fixture.ts", [runtime, "entropy"], ["timeout", "20", ...mount]);
+        expect(await child.ended, child.error).toBe(0);
+        for (const { name, error } of readVerdicts(child.out)) expect.soft(error, name).toBeNull();
+      } finally {
+        rmSync(folder, { recursive: true, force: true });
+      }
+    },
+  );
 
-  test("a disk that does not answer does not keep the process", async () => {
+  test("a hung file operation doesn't keep the process from exiting", async () => {
     const folder = mkdtempSync(join(tmpdir(), "quolite-fifo-"));
     try {
       const path = join(folder, "fifo");
@@ -86,7 +98,7 @@ describe.each(runtimes)("on %s", (runtime) => {
     }
   });
 
-  test("signals are received, again and again; the last words get through", async () => {
+  test("the process receives repeated signals, and flushes all of its output before it exits", async () => {
     const child = new Child(runtime, "signals-fixture.ts", [runtime]);
     expect(await child.line(0)).toBe("ready");
     child.process.kill("SIGTERM");

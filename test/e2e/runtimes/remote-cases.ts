@@ -11,17 +11,17 @@ import type { Database, Open, OpenOptions } from "../../../src/core/library/mod.
 import { freePort } from "../../support/free-port.ts";
 import type { Cases } from "./verdicts.ts";
 
-/** Cases about the folders, threads and log of a node in the program. */
+/** The starts of the titles of cases about the directories, threads and log of an embedded node. */
 const embeddedOnly = [
-  "a folder that is opened again",
-  "two databases in one process",
-  "close leaves no timer",
-  "three members are one cluster",
-  "a worker thread of the program",
-  "a clock that a test has stopped",
-  "an error of the program's log",
-  // Two connections keep no order.
-  "a program may begin more transactions",
+  "opening a directory twice",
+  "two embedded databases",
+  "db.close releases all timers",
+  "three embedded nodes form a cluster",
+  "an application's worker thread",
+  "the embedded database works while a test",
+  "an exception in the log callback",
+  // Requests on different connections may be reordered.
+  "db.transaction queues calls",
 ];
 
 /** Runs `use` with the URL of a new node. */
@@ -58,14 +58,14 @@ function untilCommit(): TransformStream<Uint8Array, Uint8Array> {
   });
 }
 
-/** The cases of all databases for one with a URL, and its own. */
+/** Returns the shared library cases, run against a remote database, and the cases for remote databases only. */
 export const remoteCases = (open: Open, url: string, casesOf: (open: Open) => Cases): Cases => ({
   ...Object.fromEntries(
     Object.entries(casesOf(emptying(open, url))).filter(
       ([name]) => !embeddedOnly.some((start) => name.startsWith(start)),
     ),
   ),
-  "a program may begin more calls at a time than it has connections": async () => {
+  "the remote client queues calls beyond its connection limit without blocking an open transaction": async () => {
     await (await emptying(open, url)({ schema: "CREATE TABLE foo(n)" })).close();
     const db = await open({ url });
     const times = (count: number, call: () => Promise<unknown>) => Promise.all(Array.from({ length: count }, call));
@@ -80,7 +80,7 @@ export const remoteCases = (open: Open, url: string, casesOf: (open: Open) => Ca
     assert.deepEqual(await db.query("SELECT count(*) AS n FROM foo"), [{ n: 151 }]);
     await db.close();
   },
-  "a lost answer repeats no write, and a broken stream loses no change": async () => {
+  "the remote client repeats no write after a lost response, and resumes a broken change stream": async () => {
     await (await emptying(open, url)({ schema: "CREATE TABLE foo(n)" })).close();
     const lost = new Set(["VALUES(1)", "VALUES(2)", "COMMIT"]);
     const faulty = async (address: string, options: RequestInit): Promise<Response> => {
@@ -108,7 +108,7 @@ export const remoteCases = (open: Open, url: string, casesOf: (open: Open) => Ca
     assert.deepEqual(followed, rows);
     await db.close();
   },
-  "the runtime does not repeat an import whose connection has broken": async () => {
+  "an import whose connection drops fails with OUTCOME_UNKNOWN, and is not resent": async () => {
     let writes = 0;
     const server = createServer(async (request, response) => {
       if (!(await textOf(request)).includes("DELETE") || ++writes > 1) response.end('{"result":{}}');
@@ -122,14 +122,14 @@ export const remoteCases = (open: Open, url: string, casesOf: (open: Open) => Ca
     server.closeAllConnections();
     server.close();
   },
-  "a file is imported, behind a URL without a node": async () => {
+  "the remote client skips an unreachable URL when it imports a file": async () => {
     await (await emptying(open, url)({})).close();
     const db = await open({ url: `http://127.0.0.1:${await freePort()}, ${url}/` });
     assert.equal((await db.import("foo", new Blob(["a,b\n1,x\n"]).stream())).rows, 1);
     await assert.rejects(db.import("foo", "a,c\n1,2\n"), { code: "FILE_INVALID" });
     await db.close();
   },
-  "credentials are those of the program, but not for the requests that it passes on": async () => {
+  "the remote client sends its credentials with its own calls, but not with a Request that it proxies": async () => {
     const home = mkdtempSync(join(tmpdir(), "quolite-users-"));
     const auth = join(home, "users.json");
     writeFileSync(auth, JSON.stringify([{ username: "zoë", password: bcrypt.hashSync("a:b@c", 4), perms: ["query"] }]));

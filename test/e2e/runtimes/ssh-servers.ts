@@ -23,7 +23,7 @@ export interface SshAccount {
 }
 
 const program = "/usr/sbin/sshd";
-/** Bytes after which connections are cut, in turns. A part of an upload fits into the second. */
+/** Bytes after which connections are cut, alternately. A part of an upload fits into the second. */
 const cutBytes = [1_000_000, 12_000_000];
 
 /** A server for one file of tests, with the rights of this user. */
@@ -32,7 +32,7 @@ export class SshServers {
   readonly #others: Server[] = [];
   readonly #folder = mkdtempSync(join(tmpdir(), "quolite-ssh-"));
 
-  /** Resolves to null, and says why, if there is no server to start. */
+  /** Resolves to null, and logs the reason, if there is no server to start. */
   async open(): Promise<SshAccount | null> {
     if (!existsSync(program)) {
       console.warn("no tests with SSH servers: install openssh-server");
@@ -55,7 +55,7 @@ export class SshServers {
     const lines = Object.entries(settings).map(([name, value]) => `${name} ${value}\n`);
     writeFileSync(file("config"), lines.join(""));
     const { uid, username: user } = userInfo();
-    // The server of the root user needs this folder, which the system's own start creates.
+    // The server of the root user needs this directory, which the system's sshd service normally creates.
     if (uid === 0) mkdirSync("/run/sshd", { recursive: true });
     this.#server = spawn(program, ["-D", "-e", "-f", file("config")], { stdio: ["ignore", "ignore", "pipe"] });
     await listening(this.#server);

@@ -70,7 +70,7 @@ export class StoreServices {
   }
 }
 
-/** Returns null, and says why, if a server could not be installed. */
+/** Returns null, and logs the reason, if a server could not be installed. */
 const orMissing = (name: string, installed: Promise<string>): Promise<string | null> =>
   installed.catch((error: unknown) => {
     console.warn(`no tests with ${name}, which can't be had here: ${messageOf(error)}`);

@@ -68,7 +68,7 @@ class Client {
 const handshake = (more = ""): string =>
   `GET / HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n${more}\r\n`;
 const key = "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
-/** Texts masked with zeros. */
+/** Text frames masked with zeros. */
 const hi = "\x81\x82\0\0\0\0hi";
 const flood = "\x81\x85\0\0\0\0flood";
 
@@ -90,7 +90,7 @@ describe.each(runtimesFor("node"))("WebSockets on %s", (runtime) => {
     afterAll(() => child.end());
     const stats = async (): Promise<Stats> => JSON.parse((await ask(port, "/stats")).body.toString());
 
-    test("messages come and go as they are", async () => {
+    test("a WebSocket echoes text and binary messages unchanged", async () => {
       const client = new Client(port);
       for (const text of ["", "grüße \u{1f600} \u0000", "x".repeat(70_000), "y".repeat(mebibyte)])
         expect(await client.say(text)).toBe(text);
@@ -99,7 +99,7 @@ describe.each(runtimesFor("node"))("WebSockets on %s", (runtime) => {
       expect(client.socket.protocol).toBe("");
     });
 
-    test("a client may speak before it has the answer to its request", async () => {
+    test("the WebSocket server accepts frames sent before the handshake response, and replies to a ping", async () => {
       const connection = new RawConnection(port).send(handshake(key) + hi + hi);
       expect(await connection.until((text) => text.endsWith("\x81\x02hi\x81\x02hi"))).toBe(true);
       expect(connection.received.toString()).toMatch(/^HTTP\/1\.1 101 .*s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=/s);
@@ -108,7 +108,7 @@ describe.each(runtimesFor("node"))("WebSockets on %s", (runtime) => {
       connection.leave("reset");
     });
 
-    test("the app chooses the subprotocol, or refuses", async () => {
+    test("the app selects the WebSocket subprotocol or rejects the handshake", async () => {
       const client = new Client(port, ["other", "echo"]);
       expect([await client.say("subprotocol"), client.socket.protocol]).toEqual(["echo", "echo"]);
       expect(await new Client(port, ["other"]).opened).toBe(false);
@@ -121,7 +121,7 @@ describe.each(runtimesFor("node"))("WebSockets on %s", (runtime) => {
       expect((await ask(port, "/x")).status).toBe(200);
     });
 
-    test("both sides can close; the app hears it once", async () => {
+    test("either side can close a WebSocket, and the app is notified once", async () => {
       const told = new Client(port);
       await told.opened;
       told.socket.send("close");
@@ -136,14 +136,14 @@ describe.each(runtimesFor("node"))("WebSockets on %s", (runtime) => {
       await expect.poll(async () => (await stats()).openWebSockets).toBe(0);
     });
 
-    test("a message that is too big ends the connection", async () => {
+    test("an oversized message closes the WebSocket", async () => {
       const client = new Client(port);
       await client.opened;
       client.socket.send("x".repeat(mebibyte + 1));
       expect([1006, 1009]).toContain(await client.closed);
     });
 
-    test("the app sees what a client does not take", async () => {
+    test("a WebSocket reports its unsent bytes to the app while the client doesn't read", async () => {
       const slow = new RawConnection(port, undefined, { keep: false }).send(handshake(key));
       await slow.opened;
       slow.socket.pause();
@@ -154,7 +154,7 @@ describe.each(runtimesFor("node"))("WebSockets on %s", (runtime) => {
       slow.leave("fin");
     });
 
-    test("a silent WebSocket outlives an idle connection", async () => {
+    test("the HTTP idle timeout doesn't close an idle WebSocket", async () => {
       const impatient = new Child(runtime, "http-fixture.ts", [runtime, "localhost", scheme, "1500", "60000"]);
       onTestFinished(() => impatient.end());
       const its = await portOf(impatient);
@@ -166,7 +166,7 @@ describe.each(runtimesFor("node"))("WebSockets on %s", (runtime) => {
       expect(await client.say("y")).toBe("y");
     });
 
-    test("closing waits for work on WebSockets, and tells idle ones", async () => {
+    test("a closing server lets busy WebSockets finish, and closes idle ones with code 1001", async () => {
       const [idle, busy] = [new Client(port), new Client(port)];
       await idle.say("x");
       await busy.say("x");

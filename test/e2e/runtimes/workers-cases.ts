@@ -71,7 +71,7 @@ export function workersCases(workers: Workers): Cases {
     assert.deepEqual(thread.said, [started]);
   };
   return {
-    "role and data arrive first; messages come and go in order": async () => {
+    "a worker thread receives its role and data first, and then its messages in order": async () => {
       const thread = new Thread(workers, { name: "one" });
       for (let i = 0; i < 10_000; i++) thread.post({ type: "echo", value: i });
       const said = await thread.messages(10_001);
@@ -83,7 +83,7 @@ export function workersCases(workers: Workers): Cases {
       thread.terminate();
       assert.equal(await thread.exit(), null);
     },
-    "messages that come before there is a receiver wait for it": async () => {
+    "messages to a worker thread are queued until it registers a receiver": async () => {
       const thread = new Thread(workers, { name: "one", delayMs: 100 });
       for (let value = 0; value < 10; value++) thread.post({ type: "echo", value });
       await thread.messages(1);
@@ -95,7 +95,7 @@ export function workersCases(workers: Workers): Cases {
       );
       thread.terminate();
     },
-    "transferred buffers move, others are copied": async () => {
+    "posting to a worker thread moves transferred buffers and copies the others": async () => {
       const thread = new Thread(workers, { name: "one" });
       const [moved, copied] = [new Uint8Array(1_000_000).fill(7), new Uint8Array([1, 2, 3])];
       thread.post({ type: "give-back", bytes: moved }, [moved.buffer]);
@@ -107,7 +107,7 @@ export function workersCases(workers: Workers): Cases {
       assert.deepEqual(echo, { type: "echo", value: copied });
       thread.terminate();
     },
-    "values of every kind that messages are made of": async () => {
+    "worker messages preserve bigints, maps, null, floats and typed arrays": async () => {
       const thread = new Thread(workers, { name: "one" });
       const value = {
         big: 2n ** 63n,
@@ -121,7 +121,7 @@ export function workersCases(workers: Workers): Cases {
       assert.deepEqual(echo, { type: "echo", value });
       thread.terminate();
     },
-    "a SharedArrayBuffer is shared": async () => {
+    "worker threads share a SharedArrayBuffer": async () => {
       const counter = new SharedArrayBuffer(4);
       const cell = new Int32Array(counter);
       const threads = [1, 2].map(() => new Thread(workers, { name: "one", counter }));
@@ -131,19 +131,21 @@ export function workersCases(workers: Workers): Cases {
       assert.equal(Atomics.load(cell, 0), 100_000);
       for (const thread of threads) thread.terminate();
     },
-    "a compiled WASM module can be part of the data": async () => {
+    "a compiled WebAssembly module can be passed to a worker thread at its start": async () => {
       const path = createRequire(import.meta.url).resolve("@sqlite.org/sqlite-wasm/sqlite3.wasm");
       const wasm = await WebAssembly.compile(readFileSync(path));
       const thread = new Thread(workers, { name: "one", wasm });
       assert.deepEqual((await thread.messages(1))[0], { ...started, isModule: true });
       thread.terminate();
     },
-    "an error that nobody catches ends the thread and is told, once": () =>
+    "an uncaught error ends a worker thread, and is reported once": () =>
       dies("throw", /RangeError: thrown in a thread/),
-    "so does one in a callback": () => dies("throw-later", /RangeError: thrown later in a thread/),
-    "so does a promise": () => dies("reject", /RangeError: rejected in a thread/),
-    "a thread that ends itself is told, too": () => dies("exit", /ended by itself/),
-    "a thread that spins can be terminated; then it says nothing more": async () => {
+    "an uncaught error in a callback ends a worker thread, and is reported once": () =>
+      dies("throw-later", /RangeError: thrown later in a thread/),
+    "an unhandled rejection ends a worker thread, and is reported once": () =>
+      dies("reject", /RangeError: rejected in a thread/),
+    "a worker thread that exits by itself is reported once": () => dies("exit", /ended by itself/),
+    "a worker thread in a busy loop can be terminated, and sends no further messages": async () => {
       const thread = new Thread(workers, { name: "one" });
       thread.post({ type: "spin" });
       thread.post({ type: "echo", value: "never" });
@@ -155,7 +157,7 @@ export function workersCases(workers: Workers): Cases {
       assert.deepEqual(thread.exits, [null]);
       assert.deepEqual(thread.said, [started, { type: "spinning" }]);
     },
-    "a program that can't be started is told as an error": async () => {
+    "starting a worker thread with data that can't be cloned reports an error": async () => {
       const missing = createMissing(workers);
       assert.notEqual(await missing, null);
     },
