@@ -12,7 +12,7 @@ async function delayAt(nowMs: number, busyMs: number): Promise<number> {
   return tides.delay(busyMs);
 }
 
-test("busy time passes only while there is no calm", async () => {
+test("a workload delay counts only busy phases, and is extended by the idle phases between them", async () => {
   expect(await delayAt(0, 5)).toBe(5);
   expect(await delayAt(3, 6)).toBe(6);
   expect(await delayAt(3, 8)).toBe(98);
@@ -22,7 +22,7 @@ test("busy time passes only while there is no calm", async () => {
   expect(await delayAt(103, 6)).toBe(6);
 });
 
-test("without calms it is time as it passes", () => {
+test("a workload delay is unchanged if there are no idle phases", () => {
   const world = new World(1, new Trace());
   expect(new Tides(world, { busyMs: 10, calmMs: 0 }).delay(1_234)).toBe(1_234);
 });

@@ -10,17 +10,17 @@ import { runInProcess } from "./sim-process.ts";
 import { sometimes } from "./sometimes.ts";
 import type { Wishes } from "./swarm.ts";
 
-/** Number of seeds that draw everything. */
+/** Number of seeds that run without overrides. */
 const freeSeeds = isFullTier ? 24 : 4;
 /** In the full tier, later seeds run until every state of `sometimes.ts` was reached, but no more than these. */
 const seedsMax = 240;
-/** Wishes for the later seeds, one for each process. Nodes that move and members that lose their disks are rare otherwise. */
+/** Overrides for the later seeds, one for each process. Nodes that move and members that lose their disks are rare otherwise. */
 const rareClusters: readonly Wishes[] = [2, 3].map((voters) => ({ voters, replicas: 0, replacesOften: true }));
 /** The watchdog only aborts a statement if every node has a coarse clock, which is rare in a cluster. */
 const runaways: Wishes = { voters: 1, replicas: 0, favors: ["runaway"] };
 const flagsOf = ({ voters, replacesOften, favors = [] }: Wishes): string =>
   ` --voters ${voters} --replicas 0${replacesOften ? " --replace-often" : ""}${favors.map((name) => ` --favor ${name}`).join("")}`;
-/** Bugs that are found within seconds. The full tier hunts all mutants in steps of its own. */
+/** Bugs that are found within seconds. The full tier runs all mutants in separate steps. */
 const sought = ["log-never-synced", "vote-not-persisted"];
 
 const quietly = {
@@ -35,7 +35,9 @@ beforeAll(async () => {
   program = await buildSimulator(null);
 });
 
-test("clusters keep their promises through disasters, seed by seed", { timeout: 1_800_000 }, async () => {
+test("simulated clusters violate no invariant under injected faults, and the seeds reach the coverage probes", {
+  timeout: 1_800_000,
+}, async () => {
   const coverage = new Coverage();
   const failed: string[] = [];
   const missed = (): readonly string[] => sometimes.filter((name) => coverage.count(name) === 0);
@@ -60,7 +62,9 @@ test("clusters keep their promises through disasters, seed by seed", { timeout: 
   expect(missed().length, missed().join(", ")).toBeLessThanOrEqual(isFullTier ? 0 : sometimes.length / 2);
 });
 
-test("retried writes happen once, and a lock has one holder at a time", { timeout: 900_000 }, async () => {
+test("in a simulated cluster, retried writes apply once and a lock has one holder at a time", {
+  timeout: 900_000,
+}, async () => {
   const coverage = new Coverage();
   const failed: string[] = [];
   const wishes: Wishes = { voters: 3, replicas: 0, uses: ["idempotency keys", "leases"] };
@@ -75,7 +79,7 @@ test("retried writes happen once, and a lock has one holder at a time", { timeou
   expect(["write replayed", "lock taken over"].filter((name) => coverage.count(name) === 0)).toEqual([]);
 });
 
-test("a seed decides everything that happens", { timeout: 300_000 }, async () => {
+test("the simulator is deterministic for a given seed", { timeout: 300_000 }, async () => {
   const range: SeedRange = { ...quietly, first: 101, count: isFullTier ? 2 : 1, stride: 1, checksDeterminism: true };
   const violations: SeedResult["violation"][] = [];
   await runInProcess(program, range, ({ violation }) => {
@@ -86,7 +90,7 @@ test("a seed decides everything that happens", { timeout: 300_000 }, async () =>
 });
 
 test.each(mutants.filter(({ name }) => sought.includes(name)))(
-  "mutant $name is found",
+  "the simulator catches the mutant $name",
   { timeout: 300_000 },
   async (mutant) => {
     expect((await catchMutant(mutant)).caught).not.toBeNull();

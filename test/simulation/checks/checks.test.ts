@@ -11,7 +11,7 @@ import { VersionHistory } from "./version-history.ts";
 
 const span = (calledAt: number, returnedAt: number) => ({ calledAt, returnedAt, by: "client1" });
 
-describe("locks", () => {
+describe("the lock checker", () => {
   const tenure = (id: number, askedMs: number, grantedMs: number, heldUntilMs: number): Tenure => ({
     id,
     holder: "client1",
@@ -20,24 +20,24 @@ describe("locks", () => {
     heldUntilMs,
   });
 
-  test("holders follow each other, and a grant may arrive after its lease has ended", () => {
+  test("the lock checker accepts consecutive holders, and a grant that arrives after its lease has ended", () => {
     expect(() => judgeTenures([tenure(2, 0, 11, 20), tenure(3, 5, 20, 30), tenure(1, 0, 40, 10)])).not.toThrow();
   });
 
-  test("two holders at one time are found", () => {
+  test("the lock checker rejects two simultaneous holders", () => {
     expect(() => judgeTenures([tenure(1, 0, 1, 10), tenure(2, 0, 9, 20)])).toThrow(
       expect.objectContaining({ property: "no two clients hold a lock at one time" }),
     );
   });
 
-  test.each([1, 2])("the fence %i after the fence 2 is found", (id) => {
+  test.each([1, 2])("the lock checker rejects the fencing token %i after the token 2", (id) => {
     expect(() => judgeTenures([tenure(2, 0, 1, 10), tenure(id, 11, 12, 20)])).toThrow(
       expect.objectContaining({ property: "fences only grow" }),
     );
   });
 });
 
-describe("registers", () => {
+describe("the linearizability checker for registers", () => {
   const write = (value: number, from: number, to: number): RegisterOperation => ({
     type: "write",
     value,
@@ -53,26 +53,26 @@ describe("registers", () => {
     () =>
       checkRegister("r", 0, operations);
 
-  test("overlapping writes come in either order", () => {
+  test("the linearizability checker accepts either order of overlapping writes", () => {
     expect(judge(write(1, 1, 5), write(2, 2, 6), read(1, 7, 8))).not.toThrow();
     expect(judge(write(1, 1, 5), write(2, 2, 6), read(2, 7, 8))).not.toThrow();
   });
 
-  test("a stale read has no place", () => {
+  test("the linearizability checker rejects a stale read", () => {
     expect(judge(write(1, 1, 2), read(0, 3, 4))).toThrow("no order");
   });
 
-  test("two reads don't see writes in different orders", () => {
+  test("the linearizability checker rejects reads that see two writes in different orders", () => {
     expect(judge(write(1, 1, 9), write(2, 1, 9), read(1, 2, 3), read(2, 4, 5), read(1, 6, 7))).toThrow("no order");
   });
 
-  test("an unknown write may come late, or never", () => {
+  test("the linearizability checker lets a write of unknown outcome apply late or never, but not be undone", () => {
     expect(judge(write(1, 1, never), read(0, 2, 3), read(1, 8, 9))).not.toThrow();
     expect(judge(write(1, 1, never), read(0, 2, 3))).not.toThrow();
     expect(judge(write(1, 1, never), read(1, 2, 3), read(0, 4, 5))).toThrow("no order");
   });
 
-  test("a swap tells what was there, a miss what was not", () => {
+  test("the linearizability checker validates successful and failed compare-and-swap operations", () => {
     expect(judge(write(1, 1, 2), { type: "swap", old: 1, value: 3, ...span(3, 4) }, read(3, 5, 6))).not.toThrow();
     expect(judge(write(1, 1, 2), { type: "swap", old: 0, value: 3, ...span(3, 4) })).toThrow("no order");
     expect(judge(write(1, 1, 2), { type: "missed", old: 1, ...span(3, 4) })).toThrow("no order");
@@ -80,7 +80,7 @@ describe("registers", () => {
   });
 });
 
-describe("lists", () => {
+describe("the serializability checker for lists", () => {
   const list = (text: string) => text.split(" ");
   const append = (name: string, item: string, items: string): ListStep => ({
     type: "append",
@@ -100,42 +100,42 @@ describe("lists", () => {
     () =>
       checkLists(transactions);
 
-  test("one after another", () => {
+  test("the serializability checker accepts serial transactions", () => {
     expect(
       judge(did(1, 2, append("a", "1", "db 1")), did(3, 4, append("a", "2", "db 1 2"), look("b", "db"))),
     ).not.toThrow();
   });
 
-  test("two that each miss what the other did are a cycle (write skew)", () => {
+  test("the serializability checker reports write skew as a cycle", () => {
     const left = did(1, 9, look("a", "db"), append("b", "1", "db 1"));
     const right = did(1, 9, look("b", "db"), append("a", "2", "db 2"));
     expect(judge(left, right, did(10, 11, look("a", "db 2"), look("b", "db 1")))).toThrow("a cycle");
   });
 
-  test("a read that misses what was there before its call is a cycle in real time", () => {
+  test("the serializability checker reports a read that misses an earlier commit as a real-time cycle", () => {
     expect(judge(did(1, 2, append("a", "1", "db 1")), did(3, 4, look("a", "db")))).toThrow("a cycle");
   });
 
-  test("a read that is no beginning of the list", () => {
+  test("the serializability checker rejects a read that is not a prefix of the list", () => {
     const appends = ["1", "2", "3"].map((item) => did(1, never, { type: "append", list: "a", item, items: null }));
     expect(judge(...appends, did(1, 9, look("a", "db 1 2")), did(1, 9, look("a", "db 2 1 3")))).toThrow("read a");
   });
 
-  test("an item twice, one that nobody appended, one that was refused", () => {
+  test("the serializability checker rejects duplicate items, items never appended, and items of failed writes", () => {
     expect(judge(did(1, 2, append("a", "1", "db 1")), did(3, 4, look("a", "db 1 1")))).toThrow("twice");
     expect(judge(did(3, 4, look("a", "db 1")))).toThrow("nobody has appended");
     const refused = { ...did(1, 2, append("a", "1", "db")), mayHaveHappened: false };
     expect(judge(refused, did(3, 4, look("a", "db 1")))).toThrow("refused");
   });
 
-  test("an old read may miss what was there before its call, but not half of it", () => {
+  test("the serializability checker lets a stale read miss a whole transaction, but not half of one", () => {
     const both = did(1, 2, append("a", "1", "db 1"), append("b", "2", "db 2"));
     const old = (...steps: ListStep[]): ListTransaction => ({ ...did(3, 4, ...steps), isNewest: false });
     expect(judge(both, old(look("a", "db"), look("b", "db")))).not.toThrow();
     expect(judge(both, old(look("a", "db"), look("b", "db 2")))).toThrow("a cycle");
   });
 
-  test("half of a transaction of unknown outcome", () => {
+  test("the serializability checker rejects a partly visible transaction of unknown outcome", () => {
     const steps: ListStep[] = [
       { type: "append", list: "a", item: "1", items: null },
       { type: "append", list: "b", item: "2", items: null },
@@ -147,7 +147,7 @@ describe("lists", () => {
   });
 });
 
-describe("marks", () => {
+describe("the checker for inserted rows", () => {
   const scan = (numbers: number[], from: number, to: number, isNewest = true, source: string | null = null) => ({
     ...span(from, to),
     numbers,
@@ -162,7 +162,7 @@ describe("marks", () => {
     return () => history.judge();
   }
 
-  test("acknowledged, refused, unknown, twice", () => {
+  test("the insert checker rejects lost, duplicate, refused and unwritten rows, but allows unknown outcomes", () => {
     const found = (...numbers: number[]) =>
       judge((history) => {
         history.wrote(1, span(1, 2), "client1", 0);
@@ -178,7 +178,7 @@ describe("marks", () => {
     expect(found(1, 7)).toThrow("row 7");
   });
 
-  test("what was seen stays", () => {
+  test("the insert checker rejects a row that disappears after a scan has seen it", () => {
     const scans = judge((history) => {
       history.unknown(3, 1, "client1");
       history.scanned(scan([3], 5, 6));
@@ -187,7 +187,7 @@ describe("marks", () => {
     expect(scans).toThrow("row 3");
   });
 
-  test("an old scan misses what it likes, but is a beginning of what is there, and in one process grows", () => {
+  test("the insert checker requires a stale scan to be a prefix of the rows, and monotonic within a process", () => {
     const scans = (...told: [numbers: number[], source: string][]) =>
       judge((history) => {
         for (const number of [1, 2, 3]) history.wrote(number, span(1, 2), "client1", 0);
@@ -201,7 +201,7 @@ describe("marks", () => {
   });
 });
 
-test("a register's versions are the same for all, and in one process go up", () => {
+test("the version checker requires one value per register version, and monotonic reads within a process", () => {
   const judge = (...reads: [version: number, value: number, source: string][]) => {
     const history = new VersionHistory();
     return () => {
@@ -214,7 +214,7 @@ test("a register's versions are the same for all, and in one process go up", () 
   expect(judge([1, 7, "n1#1"], [0, 5, "n1#1"])).toThrow("n1#1");
 });
 
-test("a loaded database takes the place of the one before for all", () => {
+test("the epoch checker rejects a read of the old database after a load, or of the new one before it", () => {
   const judge = (...seen: [epoch: number, calledAt: number, returnedAt: number][]) => {
     const history = new EpochHistory();
     history.loaded(0, span(1, 2));

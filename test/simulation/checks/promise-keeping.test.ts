@@ -19,7 +19,7 @@ function answerOldIndex(commitTerm: number, requesterTerm: number): void {
   step("n3", 8, { type: "read-index", request: 1, requester }, { type: "tell-index", request: 1, index: 4 });
 }
 
-test("a follower's delayed read need not see what a later term has committed", () => {
+test("the read-index check lets a follower's delayed read miss a commit of a later term", () => {
   expect(() => answerOldIndex(9, 8)).not.toThrow();
 });
 
@@ -27,6 +27,9 @@ test.each([
   [7, 8],
   [8, 8],
   [9, 9],
-])("a commit of term %i must be seen by a follower's read of term %i", (commitTerm, requesterTerm) => {
-  expect(() => answerOldIndex(commitTerm, requesterTerm)).toThrow("5 was committed");
-});
+])(
+  "the read-index check requires a commit of term %i to be visible to a follower's read in term %i",
+  (commitTerm, requesterTerm) => {
+    expect(() => answerOldIndex(commitTerm, requesterTerm)).toThrow("5 was committed");
+  },
+);

@@ -7,11 +7,11 @@ const at = (index: number, byte: number) => ({
 });
 
 test.each([
-  ["equal bytes at any entries", [at(5, 1), at(6, 1)], undefined],
-  ["a late write on one node", [at(5, 1), at(6, 2)], true],
-  ["different bytes at one entry, beside a node that lags", [at(5, 1), at(6, 2), at(6, 3)], false],
-  ["a node that has lost a settled entry", [at(4, 1), at(5, 2)], false],
-  ["a single node without a database", [{ name: "n", stored: null }], false],
-])("the comparison judges %s", (_, nodes, mayBeLag) => {
+  ["accepts equal bytes at different log indexes", [at(5, 1), at(6, 1)], undefined],
+  ["treats a later write on one node as possible lag", [at(5, 1), at(6, 2)], true],
+  ["rejects different bytes at one log index, even if another node lags", [at(5, 1), at(6, 2), at(6, 3)], false],
+  ["rejects a node that has lost a settled entry", [at(4, 1), at(5, 2)], false],
+  ["rejects a single node without a database", [{ name: "n", stored: null }], false],
+])("the comparison of the nodes' databases %s", (_, nodes, mayBeLag) => {
   expect(compareDatabases(nodes, 5)?.mayBeLag).toBe(mayBeLag);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { copied } from "./copied.ts";
 
-test("is what structuredClone gives, and nothing is shared", () => {
+test("the simulator copies a message as structuredClone does, sharing no memory with the original", () => {
   const buffer = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8).buffer;
   const message = {
     type: "all",
@@ -22,7 +22,7 @@ test("is what structuredClone gives, and nothing is shared", () => {
   expect(copy.bytes[0]).toBe(3);
 });
 
-test("moves what is to be moved", () => {
+test("the simulator's message copy detaches transferred buffers, and leaves the others usable", () => {
   const [moved, kept] = [Uint8Array.of(1, 2, 3, 4), Uint8Array.of(5)];
   const message = { part: moved.subarray(1, 3), whole: moved, kept, buffer: moved.buffer };
   const copy = copied(message, [moved.buffer]);
@@ -32,7 +32,7 @@ test("moves what is to be moved", () => {
   expect(kept).toHaveLength(1);
 });
 
-test("memory that threads share stays shared", () => {
+test("the simulator's message copy keeps a SharedArrayBuffer shared", () => {
   const cells = new Int32Array(new SharedArrayBuffer(8));
   const copy = copied({ cells });
   copy.cells[1] = 7;

@@ -71,7 +71,7 @@ async function connected(pair: Pair) {
   return { dialled, accepted };
 }
 
-test("bytes arrive in their order, both ways", async () => {
+test("the simulated network delivers bytes in order in both directions", async () => {
   const pair = new Pair();
   const { dialled, accepted } = await connected(pair);
   for (let number = 0; number < 50; number++) dialled.socket.send(bytes(`${number},`));
@@ -85,7 +85,7 @@ test("bytes arrive in their order, both ways", async () => {
   expect(dialled.heard.at(-1)).toBe("<closed null>");
 });
 
-test("nobody listens, nobody is known by that name, nobody answers", async () => {
+test("a simulated dial fails for a closed port, an unknown host and a blocked link", async () => {
   const pair = new Pair();
   const refused = pair.dial();
   const unknown = pair.dial("n9");
@@ -100,7 +100,7 @@ test("nobody listens, nobody is known by that name, nobody answers", async () =>
   expect(silent.text()).toBe("<closed dial tcp n2:4002: i/o timeout>");
 });
 
-test("what a blocked link holds back arrives once it is open again", async () => {
+test("the simulated network delivers held bytes once a blocked link heals", async () => {
   const pair = new Pair();
   const { dialled, accepted } = await connected(pair);
   pair.network.block("n1", "n2");
@@ -113,7 +113,7 @@ test("what a blocked link holds back arrives once it is open again", async () =>
   expect(accepted.text()).toBe("abcd");
 });
 
-test("whoever gets nothing through gives up; the other end hears it when it asks", async () => {
+test("a simulated connection on a blocked link times out for the sender, without notifying the receiver", async () => {
   const pair = new Pair();
   const { dialled, accepted } = await connected(pair);
   pair.network.block("n1", "n2");
@@ -123,7 +123,7 @@ test("whoever gets nothing through gives up; the other end hears it when it asks
   expect(accepted.text()).toBe("");
 });
 
-test("a receiver that pauses makes the sender keep its bytes", async () => {
+test("a paused receiver applies backpressure to the sender in the simulated network", async () => {
   const pair = new Pair();
   const { dialled, accepted } = await connected(pair);
   accepted.socket.pause(true);
@@ -138,7 +138,7 @@ test("a receiver that pauses makes the sender keep its bytes", async () => {
   expect(accepted.text()).toHaveLength(10_000);
 });
 
-test("a process that ends closes its connections; a machine without power says nothing until it is on again", async () => {
+test("a simulated host without power stays silent, and resets its old connections when it is back", async () => {
   const pair = new Pair();
   const { dialled } = await connected(pair);
   const [, second] = pair.places;
@@ -159,7 +159,7 @@ test("a process that ends closes its connections; a machine without power says n
   expect(dialled.heard.at(-1)).toBe("<closed read: connection reset by peer>");
 });
 
-test("a connection is cut in the middle of what is sent", async () => {
+test("cutting a simulated connection resets both ends, and delivers at most a prefix of the bytes in flight", async () => {
   const pair = new Pair();
   const { dialled, accepted } = await connected(pair);
   dialled.socket.send(bytes("0123456789"));

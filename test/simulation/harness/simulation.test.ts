@@ -5,9 +5,9 @@ import { Thread } from "./thread.ts";
 import { Trace } from "./trace.ts";
 
 test.each([
-  ["is overtaken in a call", false, ["other event", "end of the call"]],
-  ["that has settled a promise finishes its call first", true, ["end of the call", "continuation", "other event"]],
-])("a thread %s", async (_, settles, expected) => {
+  ["is overtaken by other events", false, ["other event", "end of the call"]],
+  ["finishes that call first if it has settled a promise", true, ["end of the call", "continuation", "other event"]],
+])("a simulated thread that pauses in a call %s", async (_, settles, expected) => {
   const world = new World(1, new Trace());
   const thread = new Thread(world, "main", (error) => world.fail(error));
   const order: string[] = [];
@@ -56,18 +56,18 @@ async function expectStuck(world: World, loop: (world: World) => unknown, messag
   expect(await next.run(() => hasSlept, 20), "the next run is sound").toBe(true);
 }
 
-test.each(Object.entries(loops))("an endless loop of %s fails the run", (_, [message, loop]) =>
+test.each(Object.entries(loops))("an endless loop of %s fails the simulation run", (_, [message, loop]) =>
   expectStuck(new World(1, new Trace()), loop, message),
 );
 
-test("a thread that waits for the clock without yielding fails the run", () => {
+test("a thread that busy-waits for the simulated clock fails the simulation run", () => {
   const spin = (world: World): void => {
     while (world.nowMs < 6);
   };
   return expectStuck(new World(1, new Trace(), 1_000), spin, "in main: an event has not ended");
 });
 
-test("many events and promises are no standstill while time passes", async () => {
+test("the simulator reports no livelock for many events and promises while time advances", async () => {
   const world = new World(1, new Trace());
   let steps = 0;
   const work = async (): Promise<void> => {

@@ -9,22 +9,22 @@ import { mutants } from "./mutants.ts";
 
 const root = join(import.meta.dirname, "../../..");
 
-test.each(mutants)("mutant $name can be made", (mutant) => {
+test.each(mutants)("the patch of mutant $name applies to the current source", (mutant) => {
   const source = sourceOf(mutant.file);
   expect(mutated(mutant, source)).not.toBe(source);
 });
 
-test("every remembered seed belongs to a mutant", () => {
+test("every seed in last-catches.json belongs to an existing mutant", () => {
   expect(mutants.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys(lastCatches())));
 });
 
 // A mutant that uses a renamed symbol throws a TypeError, and the simulator would seem to have found its bug.
-test("mutants pass the check of types", () => {
+test("every mutant passes the type checker", () => {
   const home = workspace();
   cpSync(join(root, "src/core"), join(home, "src/core"), { recursive: true });
   cpSync(join(root, "package.json"), join(home, "package.json"));
   symlinkSync(join(root, "node_modules"), join(home, "node_modules"), "junction");
-  // Each lies beside its original, so that one run checks all.
+  // Each mutant is written beside its original, so that one run checks them all.
   const files = mutants.map((mutant) => {
     const path = join(home, mutant.file.replace(/ts$/, `${mutant.name}.ts`));
     writeFileSync(path, mutated(mutant, sourceOf(mutant.file)));
