@@ -95,8 +95,8 @@ const entry: fc.Arbitrary<LoggedEntry> = fc.oneof(
   { weight: 1, arbitrary: fc.constant({ type: "load" as const }) },
 );
 
-describe("a reader of the archive", () => {
-  test("gets every change once, through checkpoints, truncations, SIGKILL and power loss", () => {
+describe("reading the row change archive", () => {
+  test("the change archive returns each row change once, across checkpoints, truncations, SIGKILL and power loss", () => {
     const step = fc.oneof(
       { weight: 8, arbitrary: fc.record({ type: fc.constant("append" as const), entry }) },
       { weight: 2, arbitrary: fc.record({ type: fc.constant("catch-up" as const) }) },
@@ -135,7 +135,7 @@ describe("a reader of the archive", () => {
     );
   });
 
-  test("misses nothing if a process is killed while it begins a file, and the power fails later", () => {
+  test("the change archive loses nothing if the process is killed while creating a file and the power fails later", () => {
     for (let step = 1, isThrough = false; !isThrough; step++) {
       const node = new Node();
       for (let nth = 0; nth < 6; nth++) node.log.append({ type: "rows", changes: blobs(1, 3_000), cuts: [] });
@@ -156,7 +156,7 @@ describe("a reader of the archive", () => {
     }
   });
 
-  test("gets whole changes of a large transaction in pieces, from any row on", () => {
+  test("the change archive returns a large transaction in chunks of whole row changes, starting at any row", () => {
     const node = new Node();
     node.log.append({ type: "noop" });
     node.log.append({ type: "rows", changes: blobs(7, 400_000), cuts: [5, 1_000_000, 1_000_001, 2_500_000] });
@@ -168,7 +168,7 @@ describe("a reader of the archive", () => {
   });
 });
 
-describe("a damaged file", () => {
+describe("damage and gaps in the row change archive", () => {
   const small = new Node();
   for (let nth = 0; nth < 4; nth++) small.log.append({ type: "rows", changes: blobs(nth, 3 + nth), cuts: [] });
   small.checkpoint();
@@ -193,15 +193,15 @@ describe("a damaged file", () => {
     }
   };
 
-  test("cut at any position", () => {
+  test("a change archive file truncated at any offset yields correct changes or a reported gap", () => {
     for (let length = 0; length < whole.length; length++) expectNoneWrong(whole.slice(0, length));
   });
 
-  test("with a wrong byte at any position", () => {
+  test("a change archive file with a corrupt byte at any offset yields correct changes or a reported gap", () => {
     for (let at = 0; at < whole.length; at++) expectNoneWrong(whole.with(at, (whole[at] ?? 0) ^ 0x41));
   });
 
-  test("a node that has skipped entries keeps the changes before them", () => {
+  test("the change archive keeps the changes from before a range of log entries that the node skipped", () => {
     const node = new Node();
     for (let nth = 0; nth < 9; nth++) node.log.append({ type: "rows", changes: blobs(1, 100), cuts: [] });
     node.read(startAt(0), 3);
@@ -217,7 +217,7 @@ describe("a damaged file", () => {
     expect(node.told).toEqual([]);
   });
 
-  test("is found by a check, which changes nothing", () => {
+  test("inspecting a data directory detects a corrupt change archive file without writing anything", () => {
     const files = new FaultyFiles();
     mustOpen(openStorage(files, 8192)).close();
     const check = () => mustDo(InspectedFolder.open(files, folder, hasher)).readChanges();
@@ -230,7 +230,7 @@ describe("a damaged file", () => {
     expect(files.calls).toBe(calls);
   });
 
-  test("of the log costs changes, and nothing else", () => {
+  test("a corrupt log segment leaves a reported gap in the change archive, and later changes are still archived", () => {
     const node = new Node();
     for (let nth = 0; nth < 3; nth++) node.log.append({ type: "rows", changes: blobs(1, 1_000), cuts: [] });
     const [segment = ""] = node.files.list(logFolder(folder));
@@ -244,7 +244,7 @@ describe("a damaged file", () => {
     node.expectAll(startAt(found.after));
   });
 
-  test("of the archive is lost, while the log begins within a transaction", () => {
+  test("a lost change archive restarts at the next whole transaction if the log begins in the middle of one", () => {
     const node = new Node();
     node.log.append({ type: "rows", changes: blobs(5, 3_000), cuts: [3_000, 6_000, 9_000, 12_000] });
     node.checkpoint();
@@ -254,7 +254,7 @@ describe("a damaged file", () => {
     node.expectAll(startAt(5));
   });
 
-  test("costs what is before its end, and is told", () => {
+  test("the change archive logs a corrupt file as damaged and resumes reading after a gap", () => {
     const node = new Node();
     node.bytesMax = mebibyte;
     for (let nth = 0; nth < 12; nth++) node.log.append({ type: "rows", changes: blobs(1, 50_000), cuts: [] });
@@ -270,7 +270,7 @@ describe("a damaged file", () => {
   });
 });
 
-describe("limits", () => {
+describe("size limits of the row change archive", () => {
   const append = (node: Node, count: number, sizeBytes: number): void => {
     for (let nth = 0; nth < count; nth++) {
       node.log.append({ type: "rows", changes: blobs(1, sizeBytes), cuts: [] });
@@ -282,7 +282,7 @@ describe("limits", () => {
       .list(changesFolder(folder))
       .reduce((sum, name) => sum + files.bytes(`${changesFolder(folder)}/${name}`).length, 0);
 
-  test("the oldest changes go first", () => {
+  test("the change archive evicts its oldest changes to stay within its size limit", () => {
     const node = new Node();
     node.bytesMax = mebibyte;
     append(node, 60, 40_000);
@@ -294,7 +294,7 @@ describe("limits", () => {
     expect(node.told).toEqual([]);
   });
 
-  test("what the webhook needs stays longer, and its loss is told", () => {
+  test("the change archive retains undelivered webhook changes beyond its limit, and logs when it evicts them", () => {
     const node = new Node();
     node.bytesMax = mebibyte;
     node.neededAfter = logIndex(10);
@@ -306,7 +306,7 @@ describe("limits", () => {
     expect(node.told[0]).toMatch(/^row changes up to entry \d+ are dropped before the webhook has them$/);
   });
 
-  test("a transaction that is larger than the archive may be", () => {
+  test("the change archive skips and logs a transaction that exceeds its size limit", () => {
     const node = new Node();
     node.bytesMax = mebibyte;
     append(node, 3, 10);
@@ -317,7 +317,7 @@ describe("limits", () => {
     node.expectAll(startAt(4));
   });
 
-  test("a full disk costs changes, and nothing else", () => {
+  test("a checkpoint succeeds on a full disk, at the cost of a gap in the change archive", () => {
     for (const roomBytes of [0, 50_000, 500_000, 50 * mebibyte]) {
       const node = new Node();
       append(node, 20, 40_000);
@@ -332,7 +332,7 @@ describe("limits", () => {
     }
   });
 
-  test("a full disk costs a reader changes, and nothing else", () => {
+  test("reading the change archive on a full disk does not fail, and works normally once space is freed", () => {
     const node = new Node();
     append(node, 3, 4_000);
     node.archiver.sync();
@@ -343,7 +343,7 @@ describe("limits", () => {
     node.expectAll(startAt(found.type === "later" ? found.after : 0));
   });
 
-  test("a reader does not look for dropped changes in segments that the log may give up", () => {
+  test("reading dropped row changes reports a gap without scanning log segments that may be deleted meanwhile", () => {
     const node = new Node();
     node.log.append({ type: "rows", changes: blobs(5, 3_000), cuts: [3_000, 6_000, 9_000, 12_000] });
     node.files.roomBytes = node.files.usedBytes();
@@ -353,7 +353,7 @@ describe("limits", () => {
     const open = node.files.open.bind(node.files);
     const opened: string[] = [];
     node.files.open = (path, mode) => {
-      // The log gives up its first segment while the reader is behind it.
+      // The log deletes its first segment after the reader has moved past it.
       if (opened.includes(first) && path === later.at(-1)) node.files.remove(first);
       opened.push(path);
       return open(path, mode);
@@ -361,7 +361,7 @@ describe("limits", () => {
     expect(node.read(startAt(0))).toEqual({ type: "later", after: 5 });
   });
 
-  test("no files are left once changes are not recorded any more", () => {
+  test("disabling change capture deletes the archive's files, and enabling it again starts a new archive", () => {
     const node = new Node();
     append(node, 3, 10);
     node.archiver.remove();

@@ -46,7 +46,7 @@ function entriesOf(archive: RowArchive): string[] {
   return entries;
 }
 
-test("only the changes of dropped databases are erased, under all of their names, and the others keep their places", () => {
+test("erasure blanks only a dropped database's archived changes, even across renames, and keeps the others' positions", () => {
   const place = options();
   const archive = RowArchive.create(place, logIndex(0));
   const cases = [
@@ -58,7 +58,7 @@ test("only the changes of dropped databases are erased, under all of their names
     ["e:dropped b:dropped"],
   ];
   for (const [entry = ""] of cases) append(archive, entry);
-  // A second erasure meets the placeholders of the first.
+  // A second erasure encounters the placeholders that the first one left.
   for (const _ of [1, 2]) Array.from(eraseDropped(archive));
   append(archive, "a:11");
   archive.sync();
@@ -66,7 +66,7 @@ test("only the changes of dropped databases are erased, under all of their names
   expect([entriesOf(archive), entriesOf(RowArchive.open(place) ?? archive)]).toEqual([expected, expected]);
 });
 
-test("the changes before a gap go, because the node has missed whether their databases were dropped", () => {
+test("erasure discards archived changes before a gap, because their databases may have been dropped during the gap", () => {
   const archive = RowArchive.create(options(), logIndex(0));
   append(archive, "a:1");
   archive.skip(logIndex(9));

@@ -46,32 +46,35 @@ async function upload(background: WorkerDouble<ToBackground, FromBackground>, im
   return id;
 }
 
-describe("uploads", () => {
-  test.each([512, 1024, 4096, 16_384, 65_536])("a sound file with pages of %i bytes", async (pageSize) => {
-    const image = makeImage(await sqlite(), pageSize);
-    const background = startBackground();
-    const id = await upload(background, image);
-    const checked = await background.next("upload-checked");
-    const hasher = await createHasher();
-    expect(checked).toEqual({
-      type: "upload-checked",
-      hasDatabases: false,
-      id,
-      image: {
-        file: "image-1.sqlite",
-        pageSize,
-        pageCount: image.length / pageSize,
-        checksum: databaseChecksum(hasher, new MemoryStore(pageSize, image)),
-      },
-      warning: null,
-    });
-    expect(readdirSync(folder)).toEqual(["image-1.sqlite", "image-1.sums"]);
-    expect(Buffer.compare(readFileSync(join(folder, "image-1.sqlite")), image)).toBe(0);
-    background.post({ type: "image-drop", file: "image-1.sqlite" });
-    expect(readdirSync(folder)).toEqual([]);
-  });
+describe("database file uploads", () => {
+  test.each([512, 1024, 4096, 16_384, 65_536])(
+    "a valid uploaded database with %i-byte pages is stored unchanged and its checksum is reported",
+    async (pageSize) => {
+      const image = makeImage(await sqlite(), pageSize);
+      const background = startBackground();
+      const id = await upload(background, image);
+      const checked = await background.next("upload-checked");
+      const hasher = await createHasher();
+      expect(checked).toEqual({
+        type: "upload-checked",
+        hasDatabases: false,
+        id,
+        image: {
+          file: "image-1.sqlite",
+          pageSize,
+          pageCount: image.length / pageSize,
+          checksum: databaseChecksum(hasher, new MemoryStore(pageSize, image)),
+        },
+        warning: null,
+      });
+      expect(readdirSync(folder)).toEqual(["image-1.sqlite", "image-1.sums"]);
+      expect(Buffer.compare(readFileSync(join(folder, "image-1.sqlite")), image)).toBe(0);
+      background.post({ type: "image-drop", file: "image-1.sqlite" });
+      expect(readdirSync(folder)).toEqual([]);
+    },
+  );
 
-  test("a WAL-mode file becomes one with a rollback journal; images get names of their own", async () => {
+  test("an uploaded WAL-mode database is switched to rollback journal mode and stored under an unused file name", async () => {
     const image = makeImage(await sqlite());
     writeFileSync(join(folder, "image-6.sqlite"), "");
     setJournalVersion(image, 2);
@@ -81,7 +84,7 @@ describe("uploads", () => {
     expect([...readFileSync(join(folder, "image-7.sqlite")).subarray(18, 20)]).toEqual([1, 1]);
   });
 
-  test("an empty database, and one with pages behind its end, as SQLite leaves them", async () => {
+  test("an upload accepts an empty database, and trims trailing pages beyond the size in the header", async () => {
     const background = startBackground();
     await upload(background, emptyFirstPage(4096));
     expect((await background.next("upload-checked")).image.pageCount).toBe(1);
@@ -95,7 +98,7 @@ describe("uploads", () => {
     expect(statSync(join(folder, file)).size).toBe(image.length);
   });
 
-  test("a row that breaks a CHECK is its owner's business", async () => {
+  test("an uploaded database is accepted even if a row violates a CHECK constraint", async () => {
     const instance = await sqlite();
     const store = new MemoryStore(4096, makeImage(instance));
     const writer = instance.openWriter(store, { foreignKeys: false });
@@ -107,7 +110,7 @@ describe("uploads", () => {
     await background.next("upload-checked");
   });
 
-  test("a schema that this node's connections could not read is refused", async () => {
+  test("an uploaded database is rejected if its schema exceeds this node's SQL length limit", async () => {
     const store = new MemoryStore(4096);
     const writer = (await sqlite()).openWriter(store, { foreignKeys: false });
     writer.run(`CREATE TABLE t(${"a".repeat(10_000)})`);
@@ -118,17 +121,25 @@ describe("uploads", () => {
   });
 
   const broken: readonly (readonly [string, (image: Uint8Array) => Uint8Array, RegExp])[] = [
-    ["no SQLite file", () => new TextEncoder().encode("Hello, world! ".repeat(100)), /does not begin as a SQLite/],
+    [
+      "a file that is not a SQLite database",
+      () => new TextEncoder().encode("Hello, world! ".repeat(100)),
+      /does not begin as a SQLite/,
+    ],
     ["an empty file", () => new Uint8Array(0), /shorter than a database header/],
     ["a truncated file", (image) => image.subarray(0, image.length - 4096), /truncated/],
-    ["a file cut inside a page", (image) => image.subarray(0, image.length - 1000), /truncated/],
-    ["less than a page, without a valid size", (image) => image.fill(9, 92, 96).subarray(0, 1000), /truncated/],
-    ["zeros over a page", (image) => image.fill(0, 8192, 12_288), /./],
-    ["noise over a page", (image) => image.fill(0xa7, 4096 * 5, 4096 * 6), /./],
-    ["a good header over nothing", (image) => image.fill(0, 4096), /./],
-    ["a good header over noise", (image) => image.fill(0x5b, 100), /./],
+    ["a file truncated in the middle of a page", (image) => image.subarray(0, image.length - 1000), /truncated/],
+    [
+      "a partial first page without a valid page count",
+      (image) => image.fill(9, 92, 96).subarray(0, 1000),
+      /truncated/,
+    ],
+    ["a database with a zeroed page", (image) => image.fill(0, 8192, 12_288), /./],
+    ["a database with a page of garbage", (image) => image.fill(0xa7, 4096 * 5, 4096 * 6), /./],
+    ["a valid first page followed by zeros", (image) => image.fill(0, 4096), /./],
+    ["a valid header followed by garbage", (image) => image.fill(0x5b, 100), /./],
   ];
-  test.each(broken)("refused, with nothing left: %s", async (_name, damage, reason) => {
+  test.each(broken)("uploading %s is rejected and leaves no file behind", async (_name, damage, reason) => {
     const image = damage(makeImage(await sqlite()));
     const background = startBackground();
     const id = await upload(background, image);
@@ -137,7 +148,7 @@ describe("uploads", () => {
     expect(readdirSync(folder)).toEqual([]);
   });
 
-  test("any one page damaged: refused", async () => {
+  test("an uploaded database is rejected if any single page is corrupt", async () => {
     const image = makeImage(await sqlite(), 1024, 60);
     const background = startBackground();
     for (let page = 0; page < image.length / 1024; page++) {
@@ -148,7 +159,7 @@ describe("uploads", () => {
     expect(readdirSync(folder)).toEqual([]);
   });
 
-  test("a request that is taken back, or stopped, is not checked", async () => {
+  test("a canceled upload is reported as stopped and its file is deleted", async () => {
     const background = startBackground();
     reclaimCancelToken(cells, cell);
     await upload(background, makeImage(await sqlite()));
@@ -156,7 +167,7 @@ describe("uploads", () => {
     expect(readdirSync(folder)).toEqual([]);
   });
 
-  test("dropped half-way: nothing is left, later chunks do nothing", async () => {
+  test("aborting an upload midway deletes its temporary file, and later chunks are ignored", async () => {
     const background = startBackground();
     const id = requestId(++lastId);
     background.post({ type: "upload-begin", id });
@@ -170,7 +181,7 @@ describe("uploads", () => {
     expect(readdirSync(folder)).toEqual([]);
   });
 
-  test("a full disk refuses the upload, a spare, and no more", async () => {
+  test("a full disk fails an upload and a spare log segment, but the background thread keeps working", async () => {
     const disk = new FaultyFiles();
     disk.roomBytes = 1000;
     const background = startBackground(disk);
@@ -186,7 +197,7 @@ describe("uploads", () => {
     await background.next("spare-made");
   });
 
-  test("a disk that breaks ends the thread, once", async () => {
+  test("an I/O error stops the background thread, which reports the failure once", async () => {
     const disk = new FaultyFiles();
     const background = startBackground(disk);
     background.post({ type: "upload-begin", id: requestId(++lastId) });
@@ -200,7 +211,7 @@ describe("uploads", () => {
   });
 });
 
-test("measures the data folder", async () => {
+test("the background thread measures the sizes of the data directory, the database and the log", async () => {
   mkdirSync(join(folder, "log"));
   for (const [name, text] of [
     ["db.sqlite", "four"],
@@ -216,7 +227,7 @@ test("measures the data folder", async () => {
   });
 });
 
-test("a file for a replica is packed piece by piece", async () => {
+test("the background thread encodes an LTX file for a backup replica in chunks", async () => {
   const background = startBackground();
   const [pageSize, pages] = [512, new Uint8Array(1024).fill(7)];
   const range = { first: txid(1), last: txid(1) };

@@ -21,7 +21,7 @@ function filled(name: string, rows: number): void {
   engine.in(name, "CREATE TABLE t(v)", fill(rows));
 }
 
-test("an unknown name and a name that exists are refused, and nothing is written", () => {
+test("requests for a missing named database get 404 and duplicate names get 409, and neither writes a log entry", () => {
   expect(engine.in("a", "CREATE TABLE t(v)")).toBe("404 no such database: a");
   expect([drop("a"), copy("a", "b")]).toEqual(["404 no such database: a", "404 no such database: a"]);
   expect(engine.order({ type: "sweep" })).toBe(`{"needsSweep":false}`);
@@ -32,7 +32,7 @@ test("an unknown name and a name that exists are refused, and nothing is written
   expect(engine.storage.entries).toBe(1);
 });
 
-test("the rows have the format that every release reads", () => {
+test("named databases are stored in sqlite_databases and sqlite_pages in the format that every release reads", () => {
   engine.order({ type: "create", name: "a", limits: { bytesMax: 1_000_000 } });
   engine.in("a", "CREATE TABLE t(v)", "INSERT INTO t VALUES('hi')");
   const settings = expect.stringMatching(/^\{"bytesMax":1000000,"identity":\d+\}$/);
@@ -42,13 +42,13 @@ test("the rows have the format that every release reads", () => {
   ]);
 });
 
-test("a full page takes one page of the default database", () => {
+test("a full page of a named database occupies only one page of the default database", () => {
   engine.create("a");
   engine.in("a", "CREATE TABLE t(v)", "INSERT INTO t VALUES(randomblob(4000000))");
   expect(engine.storage.pageCount).toBeLessThan(engine.count("sqlite_pages") * 1.02);
 });
 
-test("databases work beyond the number 33,554,432", () => {
+test("named databases work with IDs above 33,554,432", () => {
   engine.create("first");
   engine.connection.run(`INSERT INTO sqlite_databases(id) VALUES(${2 ** 34})`);
   filled("a", 20);
@@ -63,7 +63,7 @@ test("databases work beyond the number 33,554,432", () => {
   expect(engine.count(`sqlite_pages WHERE id > ${2n ** 62n}`)).toBeGreaterThan(5);
 });
 
-test("all copies of a template share its pages, at one depth", () => {
+test("copies of a template database share its pages through a single common base layer", () => {
   filled("template", 400);
   const before = engine.count("sqlite_pages");
   for (let at = 0; at < 100; at++) copy("template", `copy${at}`);
@@ -73,7 +73,7 @@ test("all copies of a template share its pages, at one depth", () => {
   expect([letters("copy7"), letters("copy8")]).toEqual([[], [["x", 400]]]);
 });
 
-test("a copy of a copy of a copy keeps its content when the others go, and ends as one entry", () => {
+test("a third-generation database copy keeps its content when its ancestors are dropped, and ends with no base layer", () => {
   filled("a", 3000);
   for (const [from, name] of ["ab", "bc", "cd"] as const) {
     copy(from ?? "", name ?? "");
@@ -93,7 +93,7 @@ test("a copy of a copy of a copy keeps its content when the others go, and ends 
   expect(engine.count("sqlite_databases")).toBe(1);
 });
 
-test("a large database goes in pieces, and its name is free at once", () => {
+test("a large dropped database is freed over several sweeps, but its name can be reused at once", () => {
   filled("a", 5000);
   expect(drop("a")).toContain(`"needsSweep":true`);
   filled("a", 3);
@@ -101,7 +101,7 @@ test("a large database goes in pieces, and its name is free at once", () => {
   expect([letters("a"), engine.count("sqlite_pages")]).toEqual([[["x", 3]], 2]);
 });
 
-test("a client that creates, fills and drops in a loop does not make the file grow, even without sweeps", () => {
+test("creating, filling and dropping a named database in a loop does not keep growing the file, even without sweeps", () => {
   const sizes = Array.from({ length: 8 }, () => {
     filled("a", 4000);
     drop("a");
@@ -110,7 +110,7 @@ test("a client that creates, fills and drops in a loop does not make the file gr
   expect(sizes.at(-1)).toBeLessThan(2.1 * (sizes[0] ?? 0));
 });
 
-test("a database that is copied after each change gets its own pages again", () => {
+test("a named database that is copied after every change is eventually detached from its chain of base layers", () => {
   filled("a", 1200);
   for (let day = 0; day < 32; day++) {
     engine.in("a", fill(1, "y"));
@@ -128,7 +128,7 @@ test("a database that is copied after each change gets its own pages again", () 
   ]);
 });
 
-test("a drop frees its pages on a full disk, although the sweep of a newer database has no room", () => {
+test("a dropped database's pages are freed on a full disk, even if another database's sweep lacks space", () => {
   filled("old", 2000);
   filled("a", 400);
   for (let day = 0; day < 32; day++) {
@@ -144,7 +144,7 @@ test("a drop frees its pages on a full disk, although the sweep of a newer datab
   expect([engine.count("sqlite_sweeps WHERE id > 0"), letters("a")]).toEqual([0, [["x", 432]]]);
 });
 
-test("a copy that shrinks and grows again leaves the original alone", () => {
+test("shrinking and regrowing a copy of a named database does not affect the original", () => {
   filled("a", 200);
   copy("a", "b");
   engine.in("b", "DELETE FROM t", "VACUUM");
@@ -153,14 +153,14 @@ test("a copy that shrinks and grows again leaves the original alone", () => {
   expect([letters("a"), letters("b")]).toEqual([[["x", 200]], [["y", 300]]]);
 });
 
-test("schemas with the same version and first page are told apart", () => {
+test("two named databases with the same schema version and first page each use their own schema", () => {
   engine.create("a", "b");
   for (const name of ["a", "b"]) engine.in(name, `CREATE TABLE t(n, /* ${"long".repeat(3000)} */ v DEFAULT '${name}')`);
   engine.run(ask("a", "INSERT INTO t(n) VALUES(1)"), ask("b", "INSERT INTO t(n) VALUES(1)"));
   expect([letters("a"), letters("b")]).toEqual([[["a", 1]], [["b", 1]]]);
 });
 
-test("a virtual table does not keep the settings of its neighbour", () => {
+test("FTS5 settings of one named database don't leak into a table of the same name in another", () => {
   engine.create("a", "b");
   for (const [name, weight] of [
     ["a", 1],
@@ -186,7 +186,7 @@ test("a query is planned with the statistics of its own database", () => {
   expect(plans).toEqual([expect.stringContaining("INDEX x"), expect.stringContaining("INDEX y")]);
 });
 
-test("a foreign key to the list of databases does not disturb copies and drops", () => {
+test("copying a named database does not trigger ON UPDATE CASCADE on a foreign key to sqlite_databases", () => {
   engine.close();
   engine = new DatabasesEngine(instance, true);
   filled("a", 2);
@@ -196,7 +196,7 @@ test("a foreign key to the list of databases does not disturb copies and drops",
   expect(engine.values(undefined, "SELECT db FROM customers")).toEqual([["a"]]);
 });
 
-test("no database sees the counters of another", () => {
+test("last_insert_rowid(), changes() and total_changes() don't leak between databases", () => {
   filled("a", 5);
   engine.create("b");
   engine.run({ sql: ["CREATE TABLE t(v)", "INSERT INTO t(rowid) VALUES(77)"] }, ask("a", fill(9)));
@@ -204,7 +204,7 @@ test("no database sees the counters of another", () => {
   expect([engine.values(undefined, counters), engine.values("b", counters)]).toEqual([[[77, 1, 1]], [[0, 0, 0]]]);
 });
 
-test("SQL in the default database can't change the named ones, and VACUUM keeps them", () => {
+test("SQL in the default database can't modify the tables that store named databases, and VACUUM preserves them", () => {
   filled("a", 5);
   engine.run({ sql: ["CREATE TABLE t(v)", "CREATE TRIGGER r AFTER INSERT ON t BEGIN DELETE FROM sqlite_pages; END"] });
   for (const sql of ["UPDATE SQLITE_DATABASES SET name = 'b'", "INSERT INTO t VALUES(1)", "DROP TABLE sqlite_pages"])
@@ -218,7 +218,7 @@ test.for([
   "UPDATE sqlite_pages SET data = x'ffff0000' WHERE id = (1 << 28) + 2",
   "UPDATE sqlite_pages SET data = zeroblob(9000) WHERE id = (1 << 28) + 1",
   "DELETE FROM sqlite_pages WHERE id = (1 << 28) + 1",
-])("a damaged database fails its own requests, and can be dropped: %s", async (damage) => {
+])("a corrupt named database fails only its own requests, and can be dropped: %s", async (damage) => {
   await mayCrash(1);
   filled("a", 2);
   filled("b", 2);
@@ -231,7 +231,7 @@ test.for([
   expect(drop("a")).toContain(`"needsSweep":false`);
 });
 
-/** Makes an engine whose SQLite may crash so often. */
+/** Creates an engine that can survive this many crashes of SQLite. */
 async function mayCrash(times: number): Promise<void> {
   engine.close();
   engine = new DatabasesEngine(await ownSqlite());
@@ -241,11 +241,11 @@ async function mayCrash(times: number): Promise<void> {
 const damageFirstPage = (name: string): void => {
   const id = `(SELECT id << 28 FROM sqlite_databases WHERE name = '${name}') + 1`;
   engine.connection.run(`UPDATE sqlite_pages SET data = x'00' WHERE id = ${id}`);
-  // An order makes an entry of that change.
+  // A catalog command puts that change into a log entry.
   engine.order({ type: "change", name });
 };
 
-test("a damaged page 1 does not stop the sweeps", async () => {
+test("a corrupt page 1 in a named database does not stop sweeps from freeing dropped databases", async () => {
   await mayCrash(0);
   filled("a", 2);
   copy("a", "b");
@@ -260,7 +260,7 @@ test("a damaged page 1 does not stop the sweeps", async () => {
   expect(engine.count("sqlite_pages")).toBe(0);
 });
 
-test("queued writes to a damaged database fail, and are not repeated", async () => {
+test("queued writes to a corrupt named database fail and are not retried", async () => {
   await mayCrash(2);
   filled("a", 2);
   damageFirstPage("a");
@@ -270,7 +270,7 @@ test("queued writes to a damaged database fail, and are not repeated", async () 
   expect([...(faults ?? [])]).toEqual([[expect.stringContaining("page 1 is damaged"), [0, 1]]]);
 });
 
-test("a database with a damaged entry can be used and dropped", () => {
+test("a named database with a corrupt catalog row can still be listed, queried and dropped", () => {
   filled("a", 2);
   engine.connection.run("UPDATE sqlite_databases SET base = id, settings = '['");
   const listed = engine.values(undefined, listQuery({ name: "a" })) as unknown[][];

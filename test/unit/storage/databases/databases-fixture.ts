@@ -10,7 +10,7 @@ export class DatabasesEngine extends GroupEngine {
     return { ...this.request({ sql: JSON.stringify(order) }), endpoint: "catalog", format: null };
   }
 
-  /** Runs the orders as one group. Returns the last answer. */
+  /** Runs the catalog commands as one group. Returns the last response. */
   order(...orders: DatabaseOrder[]): string {
     return resultText(
       present(this.runRequests(orders.map((order) => this.orderRequest(order))).at(-1), "an order ran"),

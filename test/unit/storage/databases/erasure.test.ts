@@ -19,7 +19,7 @@ function pagesOf({ storage }: GroupEngine): Buffer[] {
   });
 }
 
-/** Returns the number of the default database's pages that have the text. */
+/** Returns the number of the default database's pages that contain the string. */
 const pagesWith = (text: string): number => pagesOf(engine).filter((page) => page.includes(text)).length;
 
 /** Returns statements that add, shorten and delete rows of all sizes, which consist of a word. */
@@ -34,7 +34,7 @@ function churn(word: string, dice: Prng): string[] {
   ];
 }
 
-/** Writes to the default database and to two named ones in turn, so that their rows share and swap pages. */
+/** Writes alternately to the default database and two named ones, so that their rows share and swap pages. */
 function interleave(): void {
   const dice = new Prng(1);
   for (let round = 0; round < 60; round++) {
@@ -47,19 +47,22 @@ function interleave(): void {
 const checks = (...names: (string | undefined)[]): unknown[] =>
   names.flatMap((name) => engine.values(name, "PRAGMA integrity_check")).flat();
 
-test.for([0, 1])("no page of the default database keeps a byte of a dropped one (auto_vacuum %i)", (mode) => {
-  engine.run({ sql: [`PRAGMA auto_vacuum=${mode}; CREATE TABLE t(v)`] });
-  engine.create("gone", "kept");
-  interleave();
-  engine.writer.close();
-  engine.values(undefined, "VACUUM");
-  expect(pagesWith("SECRET")).toBeGreaterThan(50);
-  engine.order({ type: "drop", name: "gone" });
-  engine.sweepAll();
-  expect([pagesWith("SECRET"), pagesWith("gone"), checks(undefined, "kept")]).toEqual([0, 0, ["ok", "ok"]]);
-});
+test.for([0, 1])(
+  "no page of the default database retains data of a dropped named database (auto_vacuum %i)",
+  (mode) => {
+    engine.run({ sql: [`PRAGMA auto_vacuum=${mode}; CREATE TABLE t(v)`] });
+    engine.create("gone", "kept");
+    interleave();
+    engine.writer.close();
+    engine.values(undefined, "VACUUM");
+    expect(pagesWith("SECRET")).toBeGreaterThan(50);
+    engine.order({ type: "drop", name: "gone" });
+    engine.sweepAll();
+    expect([pagesWith("SECRET"), pagesWith("gone"), checks(undefined, "kept")]).toEqual([0, 0, ["ok", "ok"]]);
+  },
+);
 
-test("the drop of an earlier release's database scrubs what that release has left anywhere in the file", () => {
+test("dropping a database created by an earlier release also scrubs stale copies of its data anywhere in the file", () => {
   engine.create("gone", "kept");
   interleave();
   // That release gave no identity, and moved rows without overwriting them.
@@ -70,7 +73,7 @@ test("the drop of an earlier release's database scrubs what that release has lef
   expect([pagesWith("SECRET"), checks(undefined, "kept")]).toEqual([0, ["ok", "ok"]]);
 });
 
-test("a named database drops a table without writing its pages", () => {
+test("DROP TABLE in a named database does not rewrite the table's pages", () => {
   engine.create("a");
   engine.in("a", "CREATE TABLE t(v)", fill(4000));
   const before = pagesOf(engine);
@@ -83,7 +86,7 @@ test.for([
   [["a", "b"], "DROP TABLE t"],
   [["a", "b"], "DELETE FROM t WHERE v LIKE 'S%'"],
   [["a", "b"], "UPDATE t SET v = 'T' || substr(v, 2); DROP TABLE t"],
-] as const)("the free pages of the copies %j keep no row of a dropped original: %s", ([names, sql]) => {
+] as const)("the free pages of the copies %j retain no row of their dropped original after %s", ([names, sql]) => {
   engine.create("original");
   engine.in("original", "CREATE TABLE t(v)", "CREATE TABLE kept AS SELECT 1", fill(5000, "S"));
   for (const name of names) engine.order({ type: "create", name, from: "original" });
@@ -95,7 +98,7 @@ test.for([
   expect(checks(undefined, ...names)).toEqual(["ok", ...names.map(() => "ok")]);
 });
 
-test("one sweep looks at only some of an original's copies, and the last one keeps its pages", () => {
+test("sweeps check a dropped database's copies in batches, and keep its pages until the last copy stops using them", () => {
   engine.create("original");
   engine.in("original", "CREATE TABLE t(v)", fill(1, "S"));
   const names = Array.from({ length: 200 }, (_, at) => `copy${at}`);
@@ -109,7 +112,7 @@ test("one sweep looks at only some of an original's copies, and the last one kee
   expect(pagesWith("SSSSSSSS")).toBe(0);
 });
 
-test("the pages of a dropped original go once no copy reads them, through any number of layers", () => {
+test("a dropped database's pages are erased once no copy uses them, through any number of copy layers", () => {
   engine.create("original");
   engine.in(
     "original",
@@ -140,7 +143,7 @@ test("the pages of a dropped original go once no copy reads them, through any nu
   expect(engine.values("d", "SELECT count(*) FROM t")).toEqual([[304]]);
 });
 
-test("a dropped database is erased although copies of a large template come and go all the time", () => {
+test("a dropped database is erased even while copies of a large template are constantly created and dropped", () => {
   engine.create("gone", "template");
   engine.in("gone", "CREATE TABLE t(v)", fill(2000, "S"));
   engine.in("template", "CREATE TABLE t AS SELECT zeroblob(25000000)");
@@ -155,7 +158,7 @@ test("a dropped database is erased although copies of a large template come and 
   expect(engine.count("sqlite_sweeps WHERE id = 0 AND pgno = 0")).toBe(1);
 });
 
-test("an erasure stays due until it was announced after the last drop", () => {
+test("sweeps report a pending erasure until it has been announced after the most recent database drop", () => {
   engine.create("a", "b");
   const isDue = (isAnnounced: boolean): boolean =>
     engine.order({ type: "sweep", isAnnounced }).includes("needsErasure");
@@ -166,7 +169,7 @@ test("an erasure stays due until it was announced after the last drop", () => {
   expect([isDue(true), isDue(true), engine.count("sqlite_sweeps")]).toEqual([true, false, 0]);
 });
 
-test("a repeated request for an erasure does not begin another one", () => {
+test("repeating a request to erase dropped databases does not start a second erasure", () => {
   engine.create("a");
   expect(engine.order({ type: "erase" })).toContain("isUrgent");
   engine.sweepAll();
@@ -175,7 +178,7 @@ test("a repeated request for an erasure does not begin another one", () => {
   expect(engine.order({ type: "erase" })).toBe(`{"needsSweep":false}`);
 });
 
-test("pages that only look like those of a B-tree stay as they are", () => {
+test("scrubbing unused page space leaves overflow and pointer-map pages that resemble B-tree pages unchanged", () => {
   const overflow = Buffer.alloc(4096, 1);
   overflow.set([0x02, 0, 0, 0, 1, 0x08, 0]);
   const map = Buffer.alloc(4096);

@@ -19,19 +19,19 @@ const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 const attachBoth = ["ATTACH 'b' AS b", "ATTACH c AS c"];
 const everywhere = ["main", "b", "c"].map((name) => `INSERT INTO ${name}.t VALUES(1)`);
 
-test("writes to many databases make one entry", () => {
+test("a group of writes to several named databases produces one log entry", () => {
   const before = engine.storage.entries;
   engine.run(...[...names, ...names].map((name, at) => ask(name, `INSERT INTO t VALUES(${at})`)));
   expect([engine.storage.entries - before, counts()]).toEqual([1, [2, 2, 2]]);
 });
 
-test("a transaction over attached databases commits as a whole, and they are detached afterwards", () => {
+test("a transaction across attached databases commits atomically, and they are detached afterwards", () => {
   expect(engine.in("a", ...attachBoth, "BEGIN", ...everywhere, "COMMIT")).not.toContain("error");
   expect(counts()).toEqual([1, 1, 1]);
   expect(engine.values("a", "SELECT * FROM b.t")).toBe("no such table: b.t");
 });
 
-test("a transaction over attached databases fails as a whole, also at its COMMIT", () => {
+test("a transaction across attached databases rolls back in all of them if a statement or the COMMIT fails", () => {
   const inTransaction = (...sql: string[]): string =>
     engine.run({ sql: [...attachBoth, ...everywhere, ...sql], options: { database: "a", transaction: true } }).join();
   expect(inTransaction("INSERT INTO c.t VALUES(1)")).toContain("UNIQUE constraint failed");
@@ -49,17 +49,17 @@ test.for([
   ["ATTACH 'b' || '' AS x", "needs the name of a database"],
   ["VACUUM INTO 'b'", "VACUUM INTO is not supported"],
   ["CREATE TEMP TABLE x(v)", "temporary objects are not supported"],
-] as const)("%s is refused", ([sql, reason]) => {
+] as const)("a named database rejects %s", ([sql, reason]) => {
   expect(engine.run({ sql: [sql], options: { database: "a" } }).join()).toContain(reason);
 });
 
-test("a user who is bound to a database can't attach, even after another user did", () => {
+test("a user confined to one database can't ATTACH another, even after an unconfined user ran the same statement", () => {
   expect(engine.in("a", "ATTACH 'b' AS b", "DETACH b", "ATTACH 'b' AS b")).not.toContain("error");
   const [answer] = engine.run({ sql: ["ATTACH 'b' AS b"], options: { database: "a", isConfined: true } });
   expect(answer).toContain("this user may reach one database only");
 });
 
-test("a write beyond a database's size fails alone, and a smaller one still works", () => {
+test("a write that exceeds a named database's size limit fails without affecting the other writes of its group", () => {
   engine.order({ type: "change", name: "b", limits: { bytesMax: 100_000 } });
   const answers = engine.run(ask("a", fill(1)), ask("b", fill(2)), ask("b", fill(200, "y")), ask("c", fill(200)));
   expect(answers.map((answer) => answer.includes("database or disk is full"))).toEqual([false, false, true, false]);
@@ -70,7 +70,7 @@ test("a write beyond a database's size fails alone, and a smaller one still work
   expect(engine.in("b", fill(200, "y"))).not.toContain("error");
 });
 
-test("a request beyond its database's time fails alone", () => {
+test("a request that exceeds its named database's timeout fails without affecting the others in its group", () => {
   engine.order(...names.map((name) => ({ type: "change", name, limits: { timeoutMs: 0.2 } }) as const));
   const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) INSERT INTO t SELECT i FROM n";
   const answers = engine.run(ask("a", fill(1)), ask("b", endless), ask("c", fill(1)));
@@ -78,7 +78,7 @@ test("a request beyond its database's time fails alone", () => {
   expect(counts()).toEqual([1, 0, 1]);
 });
 
-test("a database's time holds for each queued write, and those that a batch has no time for are left to the next", () => {
+test("a named database's timeout applies to each queued write, and the rest of a slow batch is deferred to the next", () => {
   engine.order({ type: "change", name: "a", limits: { timeoutMs: 0.05 } });
   const writes = Array.from({ length: 100 }, (_, at) => encode(`["INSERT INTO t VALUES(${at})"]`));
   const request = { ...engine.request({ sql: [], options: { database: "a" } }), body: joinBatch(writes) };
@@ -88,7 +88,7 @@ test("a database's time holds for each queued write, and those that a batch has 
   expect(counts()).toEqual([faults?.get(notBegun)?.[0], 0, 0]);
 });
 
-test("an error of SQL never looks like a queued write that has not begun, which would run again", () => {
+test("a SQL error can't imitate the marker for a queued write that never started, which would make it run twice", () => {
   engine.in(
     "a",
     `CREATE TRIGGER x AFTER INSERT ON t BEGIN SELECT RAISE(FAIL, CAST(x'${hexOf(encode(notBegun))}' AS TEXT)); END`,
@@ -101,7 +101,7 @@ test("an error of SQL never looks like a queued write that has not begun, which 
   expect([faults?.size, faults?.has(notBegun), counts()]).toEqual([1, false, [1, 0, 0]]);
 });
 
-test("a write that the log refuses does not fail those of other databases", () => {
+test("a write that the log rejects for lack of space does not fail the group's writes to other databases", () => {
   engine.storage.pageCountMax = engine.storage.pageCount;
   const insert = "INSERT INTO t VALUES(1)";
   const answers = engine.run(ask("a", insert), ask("b", fill(100)), ask("c", insert));
@@ -111,14 +111,14 @@ test("a write that the log refuses does not fail those of other databases", () =
   ]);
 });
 
-test("a full disk undoes all databases of a group, and their schemas", () => {
+test("a full disk rolls back a group's data and schema changes in every named database", () => {
   engine.storage.refusal = "the disk is full";
   engine.run(ask("a", fill(1)), ask("b", "CREATE TABLE u(v)", fill(1)));
   engine.storage.refusal = null;
   expect([counts(), engine.values("b", "SELECT * FROM u")]).toEqual([[0, 0, 0], "no such table: u"]);
 });
 
-test("no PRAGMA of one database changes what the next one reads", () => {
+test("no PRAGMA set in one named database changes the PRAGMA values seen in another", () => {
   // The version of the data counts the connection's transactions.
   const pragmas = engine.connection.firstColumn("PRAGMA pragma_list").filter((name) => name !== "data_version");
   const read = (pragma: string): string => engine.in("b", `PRAGMA ${pragma}`);

@@ -4,10 +4,10 @@ import { equalBytes } from "../../../../src/core/base/mod.ts";
 import { PagePacker, unpackPage } from "../../../../src/core/storage/databases/packed-page.ts";
 
 const sizes = fc.constantFrom(512, 4096, 65_536);
-/** Places near the fields that guide the packing, and anywhere. */
+/** Offsets near the header fields that control packing, and random ones. */
 const places = fc.oneof(fc.constantFrom(5, 6, 105, 106, 65_535), fc.nat(65_535));
 
-test("any page is the same after packing", () => {
+test("any page of a named database round-trips through packing and unpacking", () => {
   const packer = new PagePacker();
   const bytes = fc.array(fc.tuple(places, fc.nat(255)), { maxLength: 12 });
   fc.assert(
@@ -21,7 +21,7 @@ test("any page is the same after packing", () => {
   );
 });
 
-test("any bytes are unpacked or refused", () => {
+test("unpacking arbitrary bytes as a page never throws", () => {
   const heads = fc.uint8Array({ max: 2, maxLength: 4 });
   fc.assert(
     fc.property(heads, fc.nat(600), (head, length) => {

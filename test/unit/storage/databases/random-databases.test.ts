@@ -69,7 +69,7 @@ function copyOf({ storage }: GroupEngine): GroupEngine {
 }
 
 test.for(Array.from({ length: seeds }, (_, seed) => seed))(
-  "named databases answer as plain ones do, through copies, drops and sweeps: seed %i",
+  "named databases return the same results as standalone ones across random copies, drops and sweeps (seed %i)",
   (seed) => {
     const draw = drawing(seed);
     const engine = new DatabasesEngine(instance, false, pageSizes[seed % 2]);
@@ -79,7 +79,7 @@ test.for(Array.from({ length: seeds }, (_, seed) => seed))(
       for (const [database, twin] of twins)
         expect(engine.run({ ...content, options: { database } })).toEqual([runInTwin(twin, content)]);
     };
-    /** Returns a request and the start of its answer. The twins are changed already. */
+    /** Returns a request and the start of its expected response. The reference databases are already updated. */
     const next = (): readonly [WorkRequest, string] => {
       const [database, other] = [name(), name()];
       const twin = twins.get(database);

@@ -7,7 +7,7 @@ import { DatabasesEngine } from "./databases-fixture.ts";
 
 const instance = await sqlite();
 
-test("a small node does not copy a schema of several megabytes", () => {
+test("a node with little memory does not cache a copy of a named database's multi-megabyte schema", () => {
   const engine = new DatabasesEngine(instance);
   engine.create("acme");
   engine.in("acme", ...Array.from("abc", (name) => `CREATE VIEW ${name} AS SELECT '${"x".repeat(900_000)}'`));

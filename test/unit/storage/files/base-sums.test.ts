@@ -21,7 +21,7 @@ const pageCount = 600; // More than one block of page hashes.
 const database = `${folder}/db.sqlite`;
 const sums = `${folder}/db.sums`;
 
-/** Returns a folder with a checkpoint of random pages, and a newer version of page 7 in the log. */
+/** Returns a data directory with a checkpoint of random pages, and a newer version of page 7 in the log. */
 function filledFolder(): FaultyFiles {
   const files = new FaultyFiles();
   const dice = new Prng(1);
@@ -43,14 +43,14 @@ function filledFolder(): FaultyFiles {
 
 const opened = (files: FaultyFiles): Storage => mustOpen(openStorage(files, 16 * 1024 * 1024));
 
-describe("a damaged page of the database", () => {
+describe("corrupt pages in db.sqlite", () => {
   const files = filledFolder();
   files.flip(database, 555 * pageSize + 17, 1);
   files.flip(database, 6 * pageSize + 99, 128);
   const storage = opened(files);
   const page = new Uint8Array(pageSize);
 
-  test("is never shown to a reader", () => {
+  test("reading a corrupt page of db.sqlite from a snapshot throws, even if the page was read ahead", () => {
     const snapshot = snapshotAt(readerOf(files, storage), storage.lastIndex);
     for (const pgno of [1, 512, 513, 555, 557, 600]) snapshot.readPage(pgno, page);
     expect(() => snapshot.readPage(556, page)).toThrow(/page 556 of db.sqlite is corrupt/);
@@ -59,24 +59,24 @@ describe("a damaged page of the database", () => {
     expect(() => snapshot.readPage(556, page)).toThrow(/page 556/);
   });
 
-  test("is in no backup", () => {
+  test("a backup's bulk read of db.sqlite throws at a corrupt page", () => {
     const snapshot = snapshotAt(readerOf(files, storage), storage.lastIndex);
     snapshot.readPages(1, new Uint8Array(500 * pageSize));
     expect(() => snapshot.readPages(540, new Uint8Array(20 * pageSize))).toThrow(/page 556/);
   });
 
-  test("is nothing that a transaction builds on", () => {
+  test("the writer throws when it reads a corrupt page of db.sqlite", () => {
     storage.writerStore.readPage(1, page);
     expect(() => storage.writerStore.readPage(556, page)).toThrow(/page 556/);
   });
 
-  test("harms nobody when the log has a newer one that is whole", () => {
+  test("a corrupt page of db.sqlite is harmless if the log has a complete newer version of it", () => {
     snapshotAt(readerOf(files, storage), storage.lastIndex).readPage(7, page);
     storage.writerStore.readPage(7, page);
   });
 });
 
-describe("at a start", () => {
+describe("page checksums at startup", () => {
   const sound = (files: FaultyFiles): bigint =>
     checksumOf(hashPages(files, folder, hasher, { base: "db.sqlite", pageSize, pageCount }));
 
@@ -84,15 +84,15 @@ describe("at a start", () => {
     ["damaged", (files) => files.flip(sums, 4_000, 2)],
     ["missing", (files) => files.remove(sums)],
     ["too short", (files) => files.put(sums, files.bytes(sums).slice(0, 80))],
-    ["those of more pages", (files) => files.put(sums, new Uint8Array(pageCount * 8 + 8))],
-  ])("sums that are %s are made anew", (_, harm) => {
+    ["too long", (files) => files.put(sums, new Uint8Array(pageCount * 8 + 8))],
+  ])("startup rebuilds the page checksum file if it is %s", (_, harm) => {
     const files = filledFolder();
     harm(files);
     opened(files).close();
     expect(sumsChecksum(files, folder, "db.sqlite", pageCount)).toBe(sound(files));
   });
 
-  test("a database that neither its sums nor its pages prove is refused, with the way out", () => {
+  test("startup rejects a corrupt db.sqlite without a page checksum file, and explains how to recover", () => {
     const files = filledFolder();
     files.flip(database, 3_000, 4);
     files.remove(sums);

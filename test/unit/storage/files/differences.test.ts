@@ -64,7 +64,7 @@ class Node {
 
 const reopened = (files: FaultyFiles): Storage => mustOpen(openStorage(files, segmentBytes, 2));
 
-test("a row changed at random takes less than a tenth of its page, and counts as a page towards the checkpoint", () => {
+test("a small page change takes under a tenth of a page in the log, but counts as a full page towards a checkpoint", () => {
   const node = new Node(100);
   const before = node.storage.logBytes;
   let writtenBytes = 0;
@@ -79,7 +79,7 @@ test("a row changed at random takes less than a tenth of its page, and counts as
   expect(differenceAtEnd(node.files, again, node.version)).toBe(null);
 });
 
-test("the writer rebuilds no page that it has committed recently", () => {
+test("the writer does not reread recently committed pages from the log", () => {
   const node = new Node(20);
   const updateAll = (): void => {
     for (let pgno = 1; pgno <= 20; pgno++) node.update(pgno);
@@ -91,7 +91,7 @@ test("the writer rebuilds no page that it has committed recently", () => {
   expect(differenceAtEnd(node.files, reopened(node.files.clone()), node.version)).toBe(null);
 });
 
-test("a checkpoint syncs after 32 scattered pages, so that the log's sync waits for little", () => {
+test("a checkpoint syncs db.sqlite after every 32 scattered pages, so that it does not delay log syncs for long", () => {
   const node = new Node(200);
   node.update(...Array.from({ length: 100 }, (_, nth) => 2 * nth + 2));
   let steps = "";
@@ -107,7 +107,7 @@ test("a checkpoint syncs after 32 scattered pages, so that the log's sync waits 
   ).toEqual([32, 32, 32, 4]);
 });
 
-test("a chain has eight versions at most, and a page that every entry changes stays whole", () => {
+test("the log stores a page in full after eight diffs, or when consecutive entries keep changing it", () => {
   const node = new Node(3);
   const found = Array.from({ length: 18 }, () => {
     node.update(2);
@@ -117,7 +117,7 @@ test("a chain has eight versions at most, and a page that every entry changes st
   expect(Array.from({ length: 5 }, () => node.update(3)[0])).toEqual([true, true, false, false, false]);
 });
 
-test("power is lost at each step of a checkpoint, and again in the next one", () => {
+test("pages logged as diffs survive power loss at any step of two consecutive checkpoints", () => {
   let torn = 0;
   for (let seed = 0; seed < 150; seed++) {
     const node = new Node(4);
@@ -143,7 +143,7 @@ test("power is lost at each step of a checkpoint, and again in the next one", ()
   expect(torn).toBeGreaterThan(0);
 });
 
-test("a reader keeps its snapshot while checkpoints overwrite the bases of its differences", () => {
+test("a reader's snapshot stays intact while checkpoints overwrite the base pages of its diffs", () => {
   const node = new Node(2);
   for (const pgno of [1, 2, 1, 2, 1]) node.update(pgno);
   const pinned = node.version;
@@ -155,7 +155,7 @@ test("a reader keeps its snapshot while checkpoints overwrite the bases of its d
   }
 });
 
-test("a follower catches up from differences whose bases the leader has overwritten", () => {
+test("a follower catches up from page diffs even after the leader's checkpoint has overwritten their base pages", () => {
   const [leader, follower] = [new Node(3), new Node(3)];
   for (let round = 0; round < 12; round++) leader.update(1 + (round % 2), 3);
   leader.checkpoint();
@@ -167,7 +167,7 @@ test("a follower catches up from differences whose bases the leader has overwrit
   expect(differenceAtEnd(follower.files, reopened(follower.files), leader.version)).toBe(null);
 });
 
-test("a damaged base or difference reaches no reader, no checkpoint and no follower", () => {
+test("a corrupt base page or page diff is detected before it reaches a reader, a checkpoint or a follower", () => {
   const node = new Node(2);
   node.update(1);
   const { files, storage } = node;

@@ -72,13 +72,13 @@ class Disk {
   }
 }
 
-test("the database stops growing while pages can still be replaced and given back, as often as needed", () => {
+test("on a full disk the database stops growing, but can still be updated indefinitely and shrunk to free space", () => {
   const disk = new Disk(2 * 1024 * 1024);
   let refusal: string | null = null;
   for (let pgno = 1; refusal === null; pgno++) {
     refusal = disk.write(pgno);
     if (pgno % 40 === 0 || refusal !== null) disk.tidy();
-    // The checkpoint may have freed some of the log.
+    // The checkpoint may have freed part of the log.
     if (refusal !== null) refusal = disk.write(pgno);
   }
   expect(refusal).toBe("the disk is full: the database can't grow, but rows can be deleted and replaced");
@@ -102,15 +102,15 @@ test("the database stops growing while pages can still be replaced and given bac
   disk.expectWhole();
 });
 
-describe.each(["at-write", "at-sync"] as const)("where overwriting takes room, missed %s", (copiesOnWrite) => {
-  test("what the log has accepted is stored with the reserve's room, and the next entry has to wait", () => {
+describe.each(["at-write", "at-sync"] as const)("a full copy-on-write file system (ENOSPC %s)", (copiesOnWrite) => {
+  test("on a full copy-on-write disk, an accepted entry is stored using the reserve file, and the next is rejected", () => {
     const disk = new Disk(2 * 1024 * 1024);
     for (let pgno = 1; pgno <= 5; pgno++) expect(disk.write(pgno)).toBeNull();
     const roomBytes = disk.files.roomBytes;
     disk.files.copiesOnWrite = copiesOnWrite;
     disk.files.roomBytes = disk.files.usedBytes();
     expect(disk.write(2, 3)).toBeNull();
-    // Another program takes what is left of the reserve's room.
+    // Another program takes the rest of the space that the reserve freed.
     disk.files.roomBytes = disk.files.usedBytes();
     expect(disk.write(1)).toBe("no room for the log: the disk is full");
     expect(disk.storage.grantLease(null)).toBeNull();
@@ -124,7 +124,7 @@ describe.each(["at-write", "at-sync"] as const)("where overwriting takes room, m
     disk.expectWhole();
   });
 
-  test("without a reserve the log takes the room of its spares, and only then gives up", () => {
+  test("on a full copy-on-write disk without a reserve file, the log deletes its spare segments before it fails", () => {
     const disk = new Disk(2 * 1024 * 1024);
     disk.files.remove(`${folder}/reserve`);
     expect(disk.write(1, 2)).toBeNull();
@@ -140,7 +140,7 @@ describe.each(["at-write", "at-sync"] as const)("where overwriting takes room, m
   });
 });
 
-test("a checkpoint on a full disk takes the reserve's room, and so does a start", () => {
+test("a checkpoint and a restart both succeed on a full disk by releasing the reserve file", () => {
   const disk = new Disk(2 * 1024 * 1024);
   for (let pgno = 1; pgno <= 10; pgno++) expect(disk.write(pgno)).toBeNull();
   disk.files.roomBytes = disk.files.usedBytes();
@@ -155,7 +155,7 @@ test("a checkpoint on a full disk takes the reserve's room, and so does a start"
   disk.expectWhole();
 });
 
-test("the reserve is smaller on a small disk, and no reserve is made on a full one", () => {
+test("the reserve file is smaller on a small disk, and is not created on a full one", () => {
   const sizeOn = (roomBytes: number): number | null => {
     const files = new FaultyFiles();
     files.roomBytes = roomBytes;
@@ -166,7 +166,7 @@ test("the reserve is smaller on a small disk, and no reserve is made on a full o
   expect([Number.POSITIVE_INFINITY, 320_000, 1000].map(sizeOn)).toEqual([segmentBytes, 20_000, null]);
 });
 
-test("growth is refused on a nearly full disk even if the log's segment has room for it", () => {
+test("database growth is rejected on a nearly full disk even if the current log segment has space", () => {
   const disk = new Disk(Number.POSITIVE_INFINITY);
   expect(disk.write(1, 2)).toBeNull();
   disk.files.roomBytes = disk.files.usedBytes() + 1000;
@@ -174,7 +174,7 @@ test("growth is refused on a nearly full disk even if the log's segment has room
   expect(disk.write(2)).toBeNull();
 });
 
-test("the database grows no further than a majority of the voters can hold", () => {
+test("the database grows no further than a majority of the voters have disk space for", () => {
   const disk = new Disk(Number.POSITIVE_INFINITY);
   disk.storage.room.majorityBytesMax = 2 * pageSize;
   expect([disk.write(1, 2), disk.write(3)]).toEqual([

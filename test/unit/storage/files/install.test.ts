@@ -33,7 +33,7 @@ const installed = { index: snapshot.index, pageSize, pages };
 
 const putImage = (files: FaultyFiles): CheckedImage => putPages(files, "image-7.sqlite", pageSize, pages);
 
-test("a snapshot takes the place of database and log; what was pinned stays until it is recycled", () => {
+test("installing a snapshot replaces the database and the log, while pinned readers still see the old data", () => {
   const files = run.files.clone();
   const storage = mustOpen(openStorage(files, segmentBytes, 5));
   const reader = readerOf(files, storage);
@@ -67,7 +67,7 @@ test("a snapshot takes the place of database and log; what was pinned stays unti
   expect(differenceAtEnd(files, again, next)).toBe(null);
 });
 
-test("a thread finds the image at any moment, also while a checkpoint goes through it", () => {
+test("a reader can open an installed snapshot's file at any point of a concurrent checkpoint", () => {
   for (let before = 0; ; before++) {
     const files = run.files.clone();
     const storage = mustOpen(openStorage(files, segmentBytes, 5));
@@ -86,7 +86,7 @@ test("a thread finds the image at any moment, also while a checkpoint goes throu
   }
 });
 
-test("a crash at any step of an install leaves all of the old or all of the new", () => {
+test("a crash at any step of a snapshot installation leaves either the complete old state or the complete new one", () => {
   const outcomes = { old: 0, new: 0 };
   for (const seed of [1, 2, 3, 4, 5, 6]) {
     let isThrough = false;
@@ -129,7 +129,7 @@ test("a crash at any step of an install leaves all of the old or all of the new"
   expect(outcomes.new).toBeGreaterThan(20);
 });
 
-test("a checkpoint of the old database that is under way changes nothing of the new one", () => {
+test("a running checkpoint of the old database does not affect a newly installed snapshot", () => {
   for (const isStopped of [false, true]) {
     const files = run.files.clone();
     const storage = mustOpen(openStorage(files, segmentBytes, 5));
@@ -151,7 +151,7 @@ test("a checkpoint of the old database that is under way changes nothing of the 
   }
 });
 
-test("nothing that is committed is given up for a snapshot", () => {
+test("storage rejects a snapshot that is not newer than its checkpoint, or whose term it has not saved", () => {
   const files = run.files.clone();
   const storage = mustOpen(openStorage(files, segmentBytes, 5));
   const image = putImage(files);
@@ -159,7 +159,7 @@ test("nothing that is committed is given up for a snapshot", () => {
   expect(() => storage.installSnapshot({ ...snapshot, term: term(9) }, image)).toThrow(/of term 9/);
 });
 
-test("a checkpoint beyond it that was cut short is known at the next start", () => {
+test("startup detects an interrupted checkpoint that followed a snapshot installation, and recovers the data", () => {
   const files = run.files.clone();
   const storage = mustOpen(openStorage(files, segmentBytes, 5));
   storage.installSnapshot(snapshot, putImage(files));
@@ -180,7 +180,7 @@ test("a checkpoint beyond it that was cut short is known at the next start", () 
   expect(differenceAtEnd(files, again, next)).toBe(null);
 });
 
-test("a page that is kept must be the one that the other node has", () => {
+test("a snapshot fetch rejects a chunk that omits a page which the receiver does not already have", () => {
   const files = run.files.clone();
   const { pageCount, checksum, file } = putImage(files);
   const source = new FilePages(files.open(`${folder}/${file}`, "read"), pageSize);

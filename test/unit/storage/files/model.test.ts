@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { strideFor } from "../../../support/tier.ts";
 import { StorageSchedule } from "./storage-schedule.ts";
 
-test("any schedule of transactions, checkpoints and crashes leaves what a plain list of versions says", () => {
+test("storage matches a simple versioned model under random schedules of transactions, checkpoints and crashes", () => {
   const total: Record<string, number> = {};
   const step = strideFor(3);
   const isEnough = (): boolean => Object.values(total).every((count) => count > 20 / step);

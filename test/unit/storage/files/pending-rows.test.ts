@@ -4,7 +4,7 @@ import { FaultyFiles } from "../../../support/faulty-files.ts";
 
 const table = (name: string) => ({ name, hasRowIds: true, isInternal: false, columns: [] });
 
-/** Returns all bytes, read in pieces. */
+/** Returns all bytes, read in chunks. */
 function bytesOf(rows: PendingRows, pieceBytes = 7): number[] {
   const found: number[] = [];
   for (let at = 0; at < rows.bytes; at += pieceBytes) {
@@ -22,42 +22,45 @@ function add(rows: PendingRows, ...values: readonly number[]): void {
   }
 }
 
-test.each([1024, 0])("changes are taken back to a savepoint, with %i bytes of memory", (memoryBytes) => {
-  const rows = new PendingRows(new FaultyFiles(), "rows", memoryBytes);
-  expect([rows.isOn, rows.bytes]).toEqual([false, 0]);
-  rows.capture(true);
-  expect(bytesOf(rows)).toEqual([1]);
-  const [a, b] = [table("a"), table("b")];
-  expect(rows.numberOf(a)).toBe(0);
-  add(rows, 1);
-  rows.savepoint(-1);
-  rows.savepoint(0);
-  add(rows, 2);
-  rows.savepoint(1);
-  expect([rows.numberOf(b), rows.numberOf(a), rows.numberOf(b)]).toEqual([1, 0, 1]);
-  add(rows, 3);
-  rows.rollbackTo(1);
-  // The description was taken back, too.
-  expect(rows.numberOf(b)).toBe(1);
-  add(rows, 4);
-  rows.rollbackTo(0);
-  add(rows, 5);
-  const tableA = [1, 0, 0, 1, 0x61, 0];
-  expect(bytesOf(rows)).toEqual([1, ...tableA, 1, 2, 1, 10]);
-  rows.commit();
-  add(rows, 6);
-  rows.rollbackTo(1);
-  expect(bytesOf(rows).slice(-2)).toEqual([1, 10]);
-  add(rows, 7);
-  rows.rollback();
-  expect(bytesOf(rows).slice(-2)).toEqual([1, 10]);
-  rows.clear();
-  expect(bytesOf(rows)).toEqual([1]);
-  rows.capture(false);
-  expect(rows.bytes).toBe(0);
-});
+test.each([1024, 0])(
+  "captured row changes roll back to a savepoint, with a memory buffer of %i bytes",
+  (memoryBytes) => {
+    const rows = new PendingRows(new FaultyFiles(), "rows", memoryBytes);
+    expect([rows.isOn, rows.bytes]).toEqual([false, 0]);
+    rows.capture(true);
+    expect(bytesOf(rows)).toEqual([1]);
+    const [a, b] = [table("a"), table("b")];
+    expect(rows.numberOf(a)).toBe(0);
+    add(rows, 1);
+    rows.savepoint(-1);
+    rows.savepoint(0);
+    add(rows, 2);
+    rows.savepoint(1);
+    expect([rows.numberOf(b), rows.numberOf(a), rows.numberOf(b)]).toEqual([1, 0, 1]);
+    add(rows, 3);
+    rows.rollbackTo(1);
+    // The table's description was rolled back, too.
+    expect(rows.numberOf(b)).toBe(1);
+    add(rows, 4);
+    rows.rollbackTo(0);
+    add(rows, 5);
+    const tableA = [1, 0, 0, 1, 0x61, 0];
+    expect(bytesOf(rows)).toEqual([1, ...tableA, 1, 2, 1, 10]);
+    rows.commit();
+    add(rows, 6);
+    rows.rollbackTo(1);
+    expect(bytesOf(rows).slice(-2)).toEqual([1, 10]);
+    add(rows, 7);
+    rows.rollback();
+    expect(bytesOf(rows).slice(-2)).toEqual([1, 10]);
+    rows.clear();
+    expect(bytesOf(rows)).toEqual([1]);
+    rows.capture(false);
+    expect(rows.bytes).toBe(0);
+  },
+);
 
-test("a full disk makes the changes incomplete until they are dropped", () => {
+test("a full disk marks captured row changes as incomplete until they are discarded", () => {
   const files = new FaultyFiles();
   const rows = new PendingRows(files, "rows", 4);
   rows.capture(true);
@@ -74,7 +77,7 @@ test("a full disk makes the changes incomplete until they are dropped", () => {
   expect([rows.fault, rows.bytes]).toEqual([null, 1]);
 });
 
-test("closing frees the buffer, because a pooled connection keeps the object", () => {
+test("closing the row change buffer frees its memory, because a pooled connection keeps the object alive", () => {
   const rows = new PendingRows(new FaultyFiles(), "rows", 1 << 24);
   rows.capture(true);
   rows.encoder.copy(new Uint8Array(1 << 22));

@@ -47,7 +47,7 @@ function start() {
   };
 }
 
-test("sessions read an unchanged page from the files once", () => {
+test("the page cache reads an unchanged page from disk only once for all sessions", () => {
   const { storage, write, read, misses } = start();
   write(1, 7);
   storage.versions.recent.clear();
@@ -57,13 +57,13 @@ test("sessions read an unchanged page from the files once", () => {
   expect(misses).toHaveBeenCalledTimes(1);
 });
 
-test("each snapshot gets its own version of a page", () => {
+test("the page cache returns each snapshot's own version of a page", () => {
   const { write, read } = start();
   const [older, newer] = [write(1, 1), write(1, 2)];
   expect([read(1, older), read(1, newer), read(1, older)]).toEqual([1, 2, 1]);
 });
 
-test("a checkpoint outdates the pages of the base file", () => {
+test("a checkpoint invalidates cached pages of db.sqlite", () => {
   const { write, read, checkpoint } = start();
   for (const byte of [1, 2]) {
     write(1, byte);
@@ -72,13 +72,13 @@ test("a checkpoint outdates the pages of the base file", () => {
   }
 });
 
-test("the pages of a loaded file are not confused with those that it replaces", () => {
+test("the page cache does not confuse the pages of a loaded database file with those of the file it replaced", () => {
   const { load, read } = start();
   const loads = [4096, 4096, 512, 8192].map((pageSize, nth) => load(`image-${nth + 1}.sqlite`, pageSize, [nth + 1]));
   expect([...loads, ...loads].map((at) => read(1, at))).toEqual([1, 2, 3, 4, 1, 2, 3, 4]);
 });
 
-test("the cache keeps only some pages of a large database", () => {
+test("the page cache keeps only some pages of a large database", () => {
   const { load, read, misses } = start();
   const bytes = Array.from({ length: 255 }, (_, at) => at + 1);
   load("image-1.sqlite", 4096, bytes);
@@ -86,7 +86,7 @@ test("the cache keeps only some pages of a large database", () => {
   expect(misses.mock.calls.length).toBeGreaterThan(1.5 * bytes.length);
 });
 
-test("a page of a truncated entry is not taken for the one that gets its location", () => {
+test("the page cache does not return a truncated entry's page for a new page at the same log position", () => {
   const { storage, write, read } = start();
   write(1, 1);
   const truncated = write(1, 2);

@@ -38,7 +38,7 @@ function judge(files: FaultyFiles, what: string, isGoingOn: boolean): number | s
   return lastIndex;
 }
 
-test("the recorded run has what recovery must cope with", () => {
+test("the log fixture for recovery tests spans several segments and a checkpoint, and recovers completely", () => {
   expect(segments.length).toBeGreaterThan(3);
   expect(judge(run.files.clone(), "whole", true)).toBe(run.lastIndex);
   expect(run.checkpoint).toBeGreaterThan(0);
@@ -47,7 +47,7 @@ test("the recorded run has what recovery must cope with", () => {
   expect(lastGroup?.beganAt).toBeGreaterThan(1000);
 });
 
-test("cut at any byte: exactly the entries before it, or a refusal where the checkpoint was ahead", () => {
+test("a log truncated at any byte recovers the entries before that byte, or is rejected if the checkpoint is ahead", () => {
   let cuts = 0;
   for (const [number, path] of segments.entries()) {
     const bytes = run.files.bytes(path);
@@ -76,8 +76,8 @@ test.each<[string, (files: FaultyFiles, path: string) => void]>([
   ["deleted", (files, path) => files.remove(path)],
   ["emptied", (files, path) => files.put(path, new Uint8Array(0))],
   ["zeroed", (files, path) => files.put(path, files.bytes(path).fill(0))],
-  ["copied in part", (files, path) => files.put(path, files.part(path, 0, 512))],
-])("a newest segment that was %s is noticed, and its return repairs the log", (what, damage) => {
+  ["partially copied", (files, path) => files.put(path, files.part(path, 0, 512))],
+])("recovery detects that the newest log segment was %s, and succeeds once it is restored", (what, damage) => {
   const files = run.files.clone();
   const path = segments.at(-1) ?? "";
   damage(files, path);
@@ -86,7 +86,7 @@ test.each<[string, (files: FaultyFiles, path: string) => void]>([
   expect(judge(files, "returned", true)).toBe(run.lastIndex);
 });
 
-test("the loss of the only segment is noticed, also in a directory from a release that did not record it", () => {
+test("recovery detects the loss of the only log segment, even in a data directory upgraded from an older release", () => {
   const files = new FaultyFiles();
   const storage = mustOpen(openStorage(files, segmentBytes));
   storage.saveHardState(firstTerm, null);
@@ -102,7 +102,7 @@ test("the loss of the only segment is noticed, also in a directory from a releas
   }
 });
 
-test("after a truncation, the segment in which the log ends counts as the newest", () => {
+test("after a log truncation, recovery checks the segment in which the log now ends for missing data", () => {
   const files = run.files.clone();
   const storage = mustOpen(openStorage(files, segmentBytes));
   const kept = run.groups.findLast(({ end }) => end.path !== segments.at(-1));
@@ -113,7 +113,7 @@ test("after a truncation, the segment in which the log ends counts as the newest
   expect(judge(files, "shortened", false)).toMatch(lost);
 });
 
-test("a byte wrong anywhere in the log: all entries, or all but those of the last write, or a refusal", () => {
+test("with a corrupt byte anywhere in the log, recovery either refuses to start or loses at most the last write", () => {
   let refusals = 0;
   let losses = 0;
   for (const path of segments) {
@@ -136,7 +136,7 @@ test("a byte wrong anywhere in the log: all entries, or all but those of the las
   expect(losses).toBeGreaterThan(500 / step);
 });
 
-test("a byte wrong anywhere in the checkpoint record or the hard state changes nothing", () => {
+test("recovery tolerates a corrupt byte anywhere in the checkpoint record or the hard state file", () => {
   for (const name of ["checkpoint", "hard-state"]) {
     const path = `${folder}/${name}`;
     const bytes = run.files.bytes(path);
@@ -153,7 +153,7 @@ test("a byte wrong anywhere in the checkpoint record or the hard state changes n
   }
 });
 
-test("what a start has found is never taken for an unfinished write at the next", () => {
+test("corruption in entries that an earlier startup recovered is never mistaken for a torn write", () => {
   const found = run.files.clone();
   mustOpen(openStorage(found, segmentBytes, 2)).close();
   let refusals = 0;
@@ -170,7 +170,7 @@ test("what a start has found is never taken for an unfinished write at the next"
   expect(refusals).toBeGreaterThan(50);
 });
 
-test("what was given up behind the end never comes back", () => {
+test("entries that recovery discarded after a torn write never reappear", () => {
   const files = new FaultyFiles();
   const storage = mustOpen(openStorage(files, 16_384));
   storage.saveHardState(firstTerm, null);

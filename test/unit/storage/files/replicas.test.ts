@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { strideFor } from "../../../support/tier.ts";
 import { ReplicaSchedule } from "./replica-schedule.ts";
 
-test("two nodes that change places, crash, cut and catch up hold the same bytes at the same index", () => {
+test("two replicas hold identical data at the same log index despite leader changes, crashes and truncations", () => {
   const total: Record<string, number> = {};
   const step = strideFor(3);
   for (let seed = 1; seed <= 80; seed += step) {

@@ -101,40 +101,43 @@ test.each([
   [1, true],
   [20_000, true],
   [1_000_000, false],
-])("entries of every kind arrive, in messages of %i bytes, restarting: %s", (bytesMax, restarting) => {
-  const leader = nodeOf(1);
-  const follower = nodeOf(2);
-  mustDo(leader.storage.appendNoop(firstTerm));
-  const body = Uint8Array.of(1, 2, 3);
-  mustDo(leader.storage.appendMembership(firstTerm, body));
-  const settings = mustDo(leader.storage.appendSettings(firstTerm, { capture: true }));
-  // Thirty pages need several parts.
-  let version = write(leader.storage, [[1, 2], [2], range(30), [29]]);
-  leader.storage.writerStore.truncate(20);
-  version = { ...write(leader.storage, [[3], [20, 21]]), index: leader.storage.lastIndex };
-  send(leader, follower, bytesMax, [], restarting);
-  expectSame(follower, version);
-  expect(follower.storage.checksum).toBe(leader.storage.checksum);
-  expect(follower.storage.describeLog().memberships).toEqual([{ index: 2, term: 1, body }]);
-  expect(follower.storage.describeLog().settings).toEqual([settings]);
-  expect(follower.storage.pendingRows.isOn).toBe(true);
-  expect(follower.storage.describeLog().runs).toEqual(leader.storage.describeLog().runs);
+])(
+  "every kind of log entry replicates to a follower in messages of up to %i bytes (follower restarts: %s)",
+  (bytesMax, restarting) => {
+    const leader = nodeOf(1);
+    const follower = nodeOf(2);
+    mustDo(leader.storage.appendNoop(firstTerm));
+    const body = Uint8Array.of(1, 2, 3);
+    mustDo(leader.storage.appendMembership(firstTerm, body));
+    const settings = mustDo(leader.storage.appendSettings(firstTerm, { capture: true }));
+    // Thirty pages need several parts.
+    let version = write(leader.storage, [[1, 2], [2], range(30), [29]]);
+    leader.storage.writerStore.truncate(20);
+    version = { ...write(leader.storage, [[3], [20, 21]]), index: leader.storage.lastIndex };
+    send(leader, follower, bytesMax, [], restarting);
+    expectSame(follower, version);
+    expect(follower.storage.checksum).toBe(leader.storage.checksum);
+    expect(follower.storage.describeLog().memberships).toEqual([{ index: 2, term: 1, body }]);
+    expect(follower.storage.describeLog().settings).toEqual([settings]);
+    expect(follower.storage.pendingRows.isOn).toBe(true);
+    expect(follower.storage.describeLog().runs).toEqual(leader.storage.describeLog().runs);
 
-  const loaded = image(leader.files, "image-4.sqlite", 6);
-  mustDo(leader.storage.appendImage(term(2), loaded.image));
-  leader.storage.flush();
-  const from = logIndex(follower.storage.lastIndex + 1);
-  const batch = leader.storage.readEntries(from, all, 1);
-  if (batch === "compacted") throw new Error("compacted");
-  expect(batch.images).toEqual([{ ...loaded.image, index: from }]);
-  const refused = follower.storage.appendEntries(batch.bytes, from, []);
-  expect(refused).toEqual({ ok: false, error: `the image of entry ${from} is not here` });
-  const own = image(follower.files, "image-1.sqlite", 6);
-  send(leader, follower, bytesMax, [own.image], restarting);
-  expectSame(follower, { index: leader.storage.lastIndex, pageSize: 512, pages: loaded.pages });
-});
+    const loaded = image(leader.files, "image-4.sqlite", 6);
+    mustDo(leader.storage.appendImage(term(2), loaded.image));
+    leader.storage.flush();
+    const from = logIndex(follower.storage.lastIndex + 1);
+    const batch = leader.storage.readEntries(from, all, 1);
+    if (batch === "compacted") throw new Error("compacted");
+    expect(batch.images).toEqual([{ ...loaded.image, index: from }]);
+    const refused = follower.storage.appendEntries(batch.bytes, from, []);
+    expect(refused).toEqual({ ok: false, error: `the image of entry ${from} is not here` });
+    const own = image(follower.files, "image-1.sqlite", 6);
+    send(leader, follower, bytesMax, [own.image], restarting);
+    expectSame(follower, { index: leader.storage.lastIndex, pageSize: 512, pages: loaded.pages });
+  },
+);
 
-test("own entries are kept as what they change, and become what is read back from the log", () => {
+test("the leader sends new entries as compact page diffs, from which a follower rebuilds identical log entries", () => {
   const leader = nodeOf(1);
   const follower = nodeOf(2);
   expect(leader.storage.log.takeShared()).toBe(null);
@@ -163,7 +166,7 @@ test("own entries are kept as what they change, and become what is read back fro
   expect(leader.storage.log.takeShared()).toBe(null);
 });
 
-test("what is kept of a big group ends at an entry, and the sizes go on", () => {
+test("the leader buffers only whole entries of a large group for replication, but records the sizes of all of them", () => {
   const collector = new EntryCollector(hasher, nodeOf(1).storage.writerStore, 200);
   const header = {
     kind: 1,
@@ -189,7 +192,7 @@ test("what is kept of a big group ends at an entry, and the sizes go on", () => 
   ]);
 });
 
-test("reading: bounds are kept, what is gone is said to be compacted, what is not synced is not there", () => {
+test("reading log entries respects index and byte limits, reports compacted entries, and omits unsynced ones", () => {
   const leader = nodeOf(1);
   write(leader.storage, [[1], [2], [3], [1], [2]]);
   const read = (from: number, through: LogIndex, bytesMax: number): unknown => {
@@ -211,7 +214,7 @@ test("reading: bounds are kept, what is gone is said to be compacted, what is no
   expect(read(4, all, 100 * entry)).toBe(2);
 });
 
-test("entries that come twice are skipped; a gap is refused", () => {
+test("a follower's log skips duplicate entries and rejects entries that would leave a gap", () => {
   const leader = nodeOf(1);
   const follower = nodeOf(2);
   const version = write(leader.storage, [[1], [2], [3]]);
@@ -228,7 +231,7 @@ test("entries that come twice are skipped; a gap is refused", () => {
   expect(follower.storage.appendEntries(batch.bytes, logIndex(4), []).ok).toBe(false);
 });
 
-test("no byte on the way can be wrong without being noticed, and then nothing has changed", () => {
+test("a follower rejects replicated entries with any corrupt byte, and leaves its log unchanged", () => {
   const leader = nodeOf(1);
   const follower = nodeOf(2);
   write(leader.storage, [[1]]);
@@ -250,7 +253,7 @@ test("no byte on the way can be wrong without being noticed, and then nothing ha
   expect(follower.storage.lastIndex).toBe(0);
 });
 
-test("a follower whose database differs stops, and says both checksums", () => {
+test("a follower whose database has diverged from the leader's throws an error with both checksums", () => {
   const leader = nodeOf(1);
   const other = nodeOf(2);
   write(leader.storage, [[1, 2]], 1);
@@ -264,7 +267,7 @@ test("a follower whose database differs stops, and says both checksums", () => {
   );
 });
 
-test("changes lead to the leader's page or to none: nothing of them can be wrong, nor the page that they change", () => {
+test("a follower rejects a page diff if any byte is corrupt or its own base page differs from the leader's", () => {
   const leader = nodeOf(1);
   const follower = nodeOf(2);
   const other = nodeOf(3);
@@ -296,7 +299,7 @@ test("changes lead to the leader's page or to none: nothing of them can be wrong
   expect(isTaken(follower, bytes)).toBe(true);
 });
 
-test("a full disk refuses entries and leaves the log as it was", () => {
+test("a follower with a full disk rejects entries and leaves its log unchanged", () => {
   const leader = nodeOf(1);
   const follower = nodeOf(2);
   const version = write(leader.storage, [[1], range(30)]);
@@ -310,7 +313,7 @@ test("a full disk refuses entries and leaves the log as it was", () => {
   expectSame(follower, version);
 });
 
-test("a follower that becomes leader in the middle of a transaction of the old one gives it up", () => {
+test("a follower that becomes leader discards the old leader's partially replicated transaction", () => {
   const leader = nodeOf(1);
   const follower = nodeOf(2);
   const version = write(leader.storage, [[1, 2]]);

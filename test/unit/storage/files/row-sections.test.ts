@@ -49,7 +49,7 @@ function sectionsOf(storage: Storage): readonly Uint8Array[] {
   return sections;
 }
 
-test("changes of rows come with their entry, in parts if they are long, to other nodes and after a restart", () => {
+test("captured row changes replicate with their log entry, are split if large, and survive a restart", () => {
   const [leader, follower] = [new Node(), new Node()];
   const dice = new Prng(3);
   leader.storage.shareEntries(true);
@@ -78,7 +78,7 @@ test("changes of rows come with their entry, in parts if they are long, to other
   expect(sums(sectionsOf(follower.storage))).toEqual(sums(sections));
 });
 
-test("a transaction whose changes are incomplete is refused, and the next one is not", () => {
+test("a transaction whose captured row changes are incomplete is rejected, and the next one succeeds", () => {
   const { storage } = new Node();
   storage.pendingRows.capture(true);
   storage.writerStore.writePage(1, randomPage(new Prng(1), pageSize));
@@ -90,7 +90,7 @@ test("a transaction whose changes are incomplete is refused, and the next one is
   expect(storage.appendPending(firstTerm).ok).toBe(true);
 });
 
-test("entries are as they always were without a capture", () => {
+test("log entries contain no row changes while change capture is off", () => {
   const { storage } = new Node();
   storage.writerStore.writePage(1, randomPage(new Prng(1), pageSize));
   mustDo(storage.appendPending(firstTerm));

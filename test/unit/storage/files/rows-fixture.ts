@@ -25,7 +25,7 @@ export type LoggedEntry =
 const imageFile = "image-1.sqlite";
 const noPages = { pgnos: new Uint32Array(0), hashes: new BigUint64Array(0), from: 0, count: 0 };
 
-/** Returns the record of a data folder whose log begins behind entry `index`. */
+/** Returns the checkpoint record of a data directory whose log begins after entry `index`. */
 const recordAt = (index: LogIndex): CheckpointRecord => ({
   ...{ index, term: term(0), entryChecksum: 0n, checksum: 0n, segment: segmentId(1), position: 0 },
   ...{ pageSize: 512, pageCount: 0, target: index, base: databaseFile, membership: null, settings: null },
@@ -120,7 +120,7 @@ export class RowsLog {
   }
 }
 
-/** Reads everything behind a place. Checks that nothing is missing or twice. */
+/** Reads all changes after a position, and checks that none is missing or duplicated. */
 export function expectChanges(
   log: RowsLog,
   read: (after: RowPosition) => FoundPieces | LaterPieces,

@@ -90,7 +90,7 @@ export function randomPage(dice: Prng, pageSize: number): Uint8Array<ArrayBuffer
   return page;
 }
 
-/** Creates a checked image of these pages in the folder, with its page hashes. */
+/** Creates a checked image of these pages in the data directory, with its page hashes. */
 export function putImage(
   files: FaultyFiles,
   file: string,

@@ -386,7 +386,7 @@ export class StorageSchedule {
     assert(found === null, `seed ${this.#seed}, recovered at ${storage.lastIndex}: ${found}`);
     const { memberships, settings } = storage.describeLog();
     this.#judgeNewest(this.#memberships, memberships);
-    // A checkpoint leaves out settings that were all taken back.
+    // A checkpoint omits the settings if all of them were reset.
     this.#judgeNewest(this.#settings, settings, hasSettings);
     if (storage.hardState.term === 0) storage.saveHardState(firstTerm, "n1");
   }

@@ -47,8 +47,8 @@ function checkpoint(files: FaultyFiles, storage: Storage): void {
 const segmentsIn = (files: FaultyFiles): readonly string[] =>
   files.list(`${folder}/log`).filter((name) => name.endsWith(".log"));
 
-describe("opening", () => {
-  test("an empty folder gets an empty database and no log until something is written", () => {
+describe("opening storage", () => {
+  test("opening an empty data directory creates an empty database and no log segment", () => {
     const files = new FaultyFiles();
     const storage = mustOpen(openStorage(files, megabyte));
     expect([storage.lastIndex, storage.lastTerm, storage.checkpointIndex, storage.logBytes]).toEqual([0, 0, 0, 0]);
@@ -59,7 +59,7 @@ describe("opening", () => {
     expect(files.bytes(`${folder}/db.sqlite`).length).toBe(0);
   });
 
-  test("the hard state comes back", () => {
+  test("Raft's saved term and vote survive a power loss", () => {
     const files = new FaultyFiles();
     const storage = opened(files);
     storage.saveHardState(term(7), "some node");
@@ -68,9 +68,9 @@ describe("opening", () => {
   });
 
   test.each([
-    ["a folder of its own", (_files: FaultyFiles) => {}],
+    ["a new data directory", (_files: FaultyFiles) => {}],
     [
-      "one from before files were made whole",
+      "a data directory from before state files were preallocated",
       (files: FaultyFiles) => {
         const path = `${folder}/hard-state`;
         const bytes = files.bytes(path);
@@ -78,7 +78,7 @@ describe("opening", () => {
         files.remove(`${folder}/truncation`);
       },
     ],
-  ])("terms, votes and cuts of the log need no room on a full disk: %s", (_name, age) => {
+  ])("saving the term and vote and truncating the log work on a full disk, in %s", (_name, age) => {
     const files = new FaultyFiles();
     const first = mustOpen(openStorage(files, megabyte));
     first.saveHardState(firstTerm, null);
@@ -96,7 +96,7 @@ describe("opening", () => {
     expect([again.hardState, again.lastIndex]).toEqual([{ term: 4, votedFor: "some node" }, 1]);
   });
 
-  test("files of slots whose making was torn are made whole, and what is left of a first save goes", () => {
+  test("startup repairs state files whose creation was interrupted by a crash, and discards a torn first save", () => {
     for (let seed = 1; seed <= 200; seed++) {
       const files = new FaultyFiles();
       const dice = new Prng(seed);
@@ -123,16 +123,16 @@ describe("opening", () => {
       (files) => files.remove(`${folder}/checkpoint`),
       /has no checkpoint record/,
     ],
-    ["a missing database", (files) => files.remove(`${folder}/db.sqlite`), /db.sqlite is shorter .* or missing/],
-    ["a short database", (files) => files.put(`${folder}/db.sqlite`, filled(1)), /db.sqlite is shorter/],
+    ["a missing database file", (files) => files.remove(`${folder}/db.sqlite`), /db.sqlite is shorter .* or missing/],
+    ["a truncated database file", (files) => files.put(`${folder}/db.sqlite`, filled(1)), /db.sqlite is shorter/],
     [
-      "a missing segment",
+      "a missing log segment",
       (files) => files.remove(`${folder}/log/${segmentsIn(files)[0]}`),
       /segment 1 of the log.*is missing/,
     ],
-    ["a missing hard state", (files) => files.remove(`${folder}/hard-state`), /hard-state is older than the log/],
+    ["a missing hard state file", (files) => files.remove(`${folder}/hard-state`), /hard-state is older than the log/],
     [
-      "two damaged records",
+      "no intact copy of the checkpoint record",
       (files) =>
         files.put(
           `${folder}/checkpoint`,
@@ -141,7 +141,7 @@ describe("opening", () => {
       /the file checkpoint is damaged/,
     ],
   ];
-  test.each(refusals)("%s is refused", (_name, damage, reason) => {
+  test.each(refusals)("storage refuses to open a data directory with %s", (_name, damage, reason) => {
     const files = new FaultyFiles();
     const storage = opened(files);
     write(storage, { 1: 1, 2: 2 });
@@ -156,7 +156,7 @@ describe("opening", () => {
     const again = openStorage(files, megabyte);
     expect(again.ok ? "opened" : again.error).toMatch(reason);
   });
-  test("what a process that was killed had not synced is safe once it has been recovered", () => {
+  test("recovery makes a killed process's unsynced entries and term durable", () => {
     const files = new FaultyFiles();
     const storage = opened(files);
     write(storage, { 1: 1 });
@@ -178,7 +178,7 @@ describe("opening", () => {
     expect([again.lastIndex, again.hardState.term]).toEqual([2, 7]);
   });
 
-  test("nor does it count as damaged if the power goes while it is being recovered", () => {
+  test("a power loss during recovery does not make a killed process's unsynced entries look like corruption", () => {
     for (let seed = 1; seed <= 30; seed++) {
       const dice = new Prng(seed);
       const files = new FaultyFiles();
@@ -202,7 +202,7 @@ describe("opening", () => {
     }
   });
 
-  test("a database that is not ours is refused", () => {
+  test("storage refuses to open a directory that contains only a foreign db.sqlite", () => {
     const files = new FaultyFiles();
     files.put(`${folder}/db.sqlite`, filled(1));
     const storage = openStorage(files, megabyte);
@@ -210,8 +210,8 @@ describe("opening", () => {
   });
 });
 
-describe("transactions", () => {
-  test("what is written as it was makes no entry", () => {
+describe("appending transactions to the log", () => {
+  test("pages rewritten with identical content are omitted from the log", () => {
     const files = new FaultyFiles();
     const storage = opened(files);
     write(storage, { 1: 1, 2: 2 });
@@ -224,7 +224,7 @@ describe("transactions", () => {
     expect(mustDo(storage.appendPending(firstTerm))).toBe(null);
   });
 
-  test("pages cut off and brought back in one transaction are blank", () => {
+  test("pages that one transaction truncates and then grows back read as zeros", () => {
     const files = new FaultyFiles();
     const storage = opened(files);
     const store = storage.writerStore;
@@ -243,7 +243,7 @@ describe("transactions", () => {
     expect(difference(snapshotAt(reader, logIndex(2)), { index: logIndex(2), pageSize, pages })).toBe(null);
   });
 
-  test("a full disk refuses the group and leaves everything as it was", () => {
+  test("a full disk rejects a large transaction and leaves the log unchanged and usable", () => {
     const files = new FaultyFiles();
     const storage = opened(files, 65_536);
     for (let entry = 1; entry <= 3; entry++) {
@@ -270,7 +270,7 @@ describe("transactions", () => {
     expect(again.writerStore.pageCount).toBe(40);
   });
 
-  test("a transaction beyond memory goes through a file and comes back in parts", () => {
+  test("a transaction too large for memory is logged as several entries and recovered intact", () => {
     const files = new FaultyFiles();
     const storage = opened(files, 16 * megabyte);
     const count = 2500;
@@ -287,7 +287,7 @@ describe("transactions", () => {
     expect(databaseChecksum(hasher, snapshot)).toBe(again.checksum);
   });
 
-  test("pending pages beyond the bound are read from the file, and it goes", () => {
+  test("pending pages beyond the memory limit spill to a temporary file, which is deleted when they are cleared", () => {
     const files = new FaultyFiles();
     files.put("scratch", filled(1));
     const pending = new PendingPages(files, "scratch", 512, 1024);
@@ -304,7 +304,7 @@ describe("transactions", () => {
     expect([files.exists("scratch"), pending.has(1)]).toEqual([false, false]);
   });
 
-  test("pending pages go to the file once their budget is exhausted", () => {
+  test("pending pages spill to disk once their memory budget is exhausted", () => {
     const [files, budget] = [new FaultyFiles(), new Budget(64 * 1024)];
     const pending = new PendingPages(files, "scratch", pageSize, megabyte, { reservation: new Reservation(budget) });
     for (let pgno = 1; pgno <= 20; pgno++) pending.write(pgno, filled(pgno));
@@ -313,7 +313,7 @@ describe("transactions", () => {
     expect(budget.heldBy(null)).toBe(0);
   });
 
-  test("a transaction with more pages than the node can index is refused, and the next one is not", () => {
+  test("a transaction with more pages than the node can index is rejected, and the next one succeeds", () => {
     const storage = mustOpen(openStorage(new FaultyFiles(), megabyte, 1, [], 2));
     storage.saveHardState(firstTerm, "n1");
     const written = [1, 2, 3, 4].map((pgno) => storage.writerStore.writePage(pgno, filled(pgno)));
@@ -324,14 +324,14 @@ describe("transactions", () => {
     expect([storage.appendPending(firstTerm).ok, storage.room.fullReason]).toEqual([true, null]);
   });
 
-  test("an entry of a term that was not saved is a broken invariant", () => {
+  test("appending an entry of a term that has not been saved throws", () => {
     const storage = opened(new FaultyFiles());
     expect(() => storage.appendNoop(term(2))).toThrow(/entries of term 2/);
   });
 });
 
-describe("segments", () => {
-  test("spares are asked for, used, and segments recycled under new names", () => {
+describe("log segments", () => {
+  test("the log requests and uses spare segments, and recycles checkpointed segments under new names", () => {
     const files = new FaultyFiles();
     const wanted: { path: string; sizeBytes: number }[] = [];
     const storage = mustOpen(openStorage(files, 32_768, 1, wanted));
@@ -355,7 +355,7 @@ describe("segments", () => {
     expect([again.lastIndex, again.cut]).toEqual([120, null]);
   });
 
-  test("spares of another size, and segments before the checkpoint, are tidied up at a start", () => {
+  test("startup deletes spare segments of the wrong size and segments from before the checkpoint", () => {
     const files = new FaultyFiles();
     const storage = opened(files, 16_384);
     for (let entry = 1; entry <= 8; entry++) {
@@ -373,7 +373,7 @@ describe("segments", () => {
     expect(again.lastIndex).toBe(8);
   });
 
-  test("a group is one write and one sync", () => {
+  test("flushing a group of log entries takes one write and one sync", () => {
     const files = new FaultyFiles();
     const storage = opened(files);
     mustDo(storage.appendNoop(firstTerm));
@@ -392,7 +392,7 @@ describe("segments", () => {
 });
 
 describe("checkpoints", () => {
-  test("bring the file to the database, cut and all", () => {
+  test("a checkpoint copies changed pages into db.sqlite and truncates it to the database's size", () => {
     const files = new FaultyFiles();
     const storage = opened(files);
     write(storage, { 1: 1, 2: 2, 3: 3, 4: 4, 5: 5 });
@@ -411,7 +411,7 @@ describe("checkpoints", () => {
     expect(storage.logBytes).toBe(0);
   });
 
-  test("wait for what is not flushed, and go to entries without pages too", () => {
+  test("a checkpoint covers only flushed entries, including those without pages", () => {
     const files = new FaultyFiles();
     const storage = opened(files);
     write(storage, { 1: 1 });
@@ -425,7 +425,7 @@ describe("checkpoints", () => {
     expect(storage.checkpointIndex).toBe(2);
   });
 
-  test("an interrupted one is known at the next start: older snapshots are not whole", () => {
+  test("after an interrupted checkpoint, startup treats older snapshots as unreadable and requires the target entry", () => {
     const files = new FaultyFiles();
     const storage = opened(files);
     write(storage, { 1: 1, 2: 2 });
@@ -451,7 +451,7 @@ describe("checkpoints", () => {
     expect(refused.ok ? "opened" : refused.error).toMatch(/the log ends at entry 0, but entry 1 was committed before/);
   });
 
-  test("an interrupted one is followed by none to less", () => {
+  test("the checkpoint after an interrupted one never targets an earlier index", () => {
     const files = new FaultyFiles();
     const storage = opened(files);
     write(storage, { 1: 1, 2: 2, 3: 3 });
@@ -478,7 +478,7 @@ describe("checkpoints", () => {
     expect(files.bytes(`${folder}/db.sqlite`)).toEqual(filled(9));
   });
 
-  test("an image becomes the database, and those who read the old one keep it", () => {
+  test("a loaded database file replaces the database, while open snapshots still read the old one", () => {
     const files = new FaultyFiles();
     const storage = opened(files);
     write(storage, { 1: 1, 2: 2 });
@@ -507,7 +507,7 @@ describe("checkpoints", () => {
     expect(mustOpen(openStorage(files, megabyte)).writerStore.pageSize).toBe(1024);
   });
 
-  test("an image that another took the place of goes with the checkpoint that passes both", () => {
+  test("a checkpoint deletes loaded database files that a later load has replaced", () => {
     const files = new FaultyFiles();
     const storage = opened(files);
     const reader = readerOf(files, storage);
@@ -532,7 +532,7 @@ describe("checkpoints", () => {
   });
 });
 
-test("a snapshot's stamp changes when its pages may have", () => {
+test("a snapshot's version stamp changes only at log entries that change pages", () => {
   const files = new FaultyFiles();
   const storage = opened(files);
   write(storage, { 1: 1 });

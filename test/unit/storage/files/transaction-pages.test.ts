@@ -9,7 +9,7 @@ import { firstTerm, folder, hasher, mustDo, mustOpen, openStorage, putImage } fr
 
 const pageSize = 4096;
 
-test("blank pages of a transaction need no room", () => {
+test("a transaction that extends the database with blank pages needs no disk space for them", () => {
   const files = new FaultyFiles();
   const { versions } = mustOpen(openStorage(files, 65_536));
   const pending = new PendingPages(files, "pages", pageSize, pageSize);
@@ -23,7 +23,7 @@ test("blank pages of a transaction need no room", () => {
   pages.close();
 });
 
-test("a transaction that outlives its pin does not commit once a checkpoint passes its snapshot", () => {
+test("a transaction whose snapshot is no longer pinned fails to commit once a checkpoint has passed that snapshot", () => {
   const files = new FaultyFiles();
   const storage = mustOpen(openStorage(files, 65_536));
   storage.saveHardState(firstTerm, null);
@@ -55,7 +55,7 @@ test("a transaction that outlives its pin does not commit once a checkpoint pass
   storage.close();
 });
 
-test("a transaction commits to a loaded database with smaller pages before its first checkpoint", () => {
+test("a transaction can commit to a newly loaded database with a smaller page size before the first checkpoint", () => {
   const files = new FaultyFiles();
   const storage = mustOpen(openStorage(files, 65_536));
   storage.saveHardState(firstTerm, null);

@@ -18,7 +18,7 @@ import { goOn, recordRun, segmentBytes, versionAt } from "./storage-recording.ts
 
 const run = recordRun();
 
-test("an end that is cut off is gone for the writer, the index and the next start", () => {
+test("truncating the log removes the entries from the writer's view, from the page index and from the next recovery", () => {
   for (let from = run.checkpoint + 1; from <= run.lastIndex + 1; from++) {
     const files = run.files.clone();
     const storage = mustOpen(openStorage(files, segmentBytes, 5));
@@ -35,7 +35,7 @@ test("an end that is cut off is gone for the writer, the index and the next star
   }
 });
 
-/** Cuts the log, until the disk fails at this step. Returns whether the cut was done before. */
+/** Truncates the log with a disk that fails at this step. Returns whether the truncation finished first. */
 function cutUntil(files: FaultyFiles, from: number, step: number): boolean {
   const storage = mustOpen(openStorage(files, segmentBytes, 5));
   files.failAt = files.calls + step;
@@ -48,7 +48,7 @@ function cutUntil(files: FaultyFiles, from: number, step: number): boolean {
   }
 }
 
-test("a crash at any step of a cut leaves the old end or the new one, and nothing comes back", () => {
+test("a crash at any step of a log truncation leaves either the old or the new end of the log", () => {
   const outcomes = { old: 0, new: 0 };
   for (let from = run.checkpoint + 1; from <= run.lastIndex; from++) {
     for (const seed of [1, 2, 3]) {
@@ -83,7 +83,7 @@ test("a crash at any step of a cut leaves the old end or the new one, and nothin
   expect(outcomes.new).toBeGreaterThan(50);
 });
 
-test("what the next process finds cut off stays so, also if the power fails later", () => {
+test("a log truncation that a restarted process has seen stays in effect after a later power loss", () => {
   for (let from = run.checkpoint + 1; from <= run.lastIndex; from++) {
     for (let step = 1, isThrough = false; !isThrough; step++) {
       const files = run.files.clone();
@@ -100,7 +100,7 @@ test("what the next process finds cut off stays so, also if the power fails late
   }
 });
 
-test("the very entries that were cut off can be written again, and what followed them does not follow", () => {
+test("rewriting an identical entry after a log truncation does not revive the entries that followed it", () => {
   const files = new FaultyFiles();
   const storage = mustOpen(openStorage(files, 16_384));
   storage.saveHardState(firstTerm, null);
@@ -116,7 +116,7 @@ test("the very entries that were cut off can be written again, and what followed
   expect(mustOpen(openStorage(files, 16_384)).lastIndex).toBe(2);
 });
 
-test("segments keep to ids that were never used", () => {
+test("the log never reuses a segment ID after a truncation", () => {
   const files = new FaultyFiles();
   const dice = new Prng(3);
   const storage = mustOpen(openStorage(files, 16_384));
@@ -146,7 +146,7 @@ test("segments keep to ids that were never used", () => {
   expect(segments()).toBe("4 5 7 8");
 });
 
-test("what a checkpoint holds or was ordered to hold is never cut off", () => {
+test("the log refuses to truncate entries that a planned checkpoint covers", () => {
   const files = new FaultyFiles();
   const storage = mustOpen(openStorage(files, 16_384));
   storage.saveHardState(firstTerm, null);
@@ -160,7 +160,7 @@ test("what a checkpoint holds or was ordered to hold is never cut off", () => {
   expect(storage.lastIndex).toBe(1);
 });
 
-test("an image that was cut off goes with its entry", () => {
+test("truncating the log entry of a database load deletes the loaded file", () => {
   const files = new FaultyFiles();
   const storage = mustOpen(openStorage(files, 16_384));
   storage.saveHardState(firstTerm, null);
@@ -175,7 +175,7 @@ test("an image that was cut off goes with its entry", () => {
   expect(files.exists(`${folder}/image-1.sqlite`)).toBe(false);
 });
 
-test("memberships come back: the one in force at the checkpoint, and the later ones", () => {
+test("membership entries before a truncation point remain in the log and survive a restart", () => {
   const files = new FaultyFiles();
   const storage = mustOpen(openStorage(files, 16_384));
   storage.saveHardState(term(3), null);
@@ -194,7 +194,7 @@ test("memberships come back: the one in force at the checkpoint, and the later o
   expect(mustOpen(openStorage(files, 16_384)).describeLog()).toEqual(described);
 });
 
-test("a truncation brings the settings before it back", () => {
+test("truncating a settings entry from the log restores the previous cluster settings", () => {
   const files = new FaultyFiles();
   const storage = mustOpen(openStorage(files, 16_384));
   storage.saveHardState(firstTerm, null);

@@ -31,7 +31,7 @@ function change(files: Files, dice: Prng): void {
   }
 }
 
-test("files read as if the changes were on the disk, which stays as it was", () => {
+test("the in-memory file overlay for inspections shows writes as if they were on disk, but leaves the disk unchanged", () => {
   for (let seed = 1; seed <= 200; seed++) {
     const [disk, model] = [new FaultyFiles(), new FaultyFiles()];
     for (const files of [disk, model]) {

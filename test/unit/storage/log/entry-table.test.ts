@@ -20,7 +20,7 @@ function tableTo(last: number): EntryTable {
   return table;
 }
 
-test("a table answers for its start and every entry after it", () => {
+test("the log's entry table looks up its start and every later entry, and throws for other indexes", () => {
   const table = tableTo(500);
   for (let index = 10; index <= 500; index++) expect(table.at(logIndex(index))).toEqual(pointAt(index));
   expect(table.bytes).toBe(((11 + 500) * 490) / 2);
@@ -29,12 +29,12 @@ test("a table answers for its start and every entry after it", () => {
   expect(() => table.push(pointAt(502), { isWhole: true, entryBytes: 1 })).toThrow(/follows/);
 });
 
-test("a transaction of several entries is not divided", () => {
+test("the log's entry table rounds an index down to the end of the last complete transaction", () => {
   const table = tableTo(55);
   expect([11, 19, 20, 29, 55].map((index) => table.lastWholeIndex(logIndex(index)))).toEqual([10, 10, 20, 20, 50]);
 });
 
-test("entries go at both ends", () => {
+test("the log's entry table drops entries from its start and truncates them from its end", () => {
   const table = tableTo(300);
   table.truncateFrom(logIndex(250));
   table.dropThrough(logIndex(10));

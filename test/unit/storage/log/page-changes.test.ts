@@ -22,7 +22,7 @@ const versions = fc
     return { before, after };
   });
 
-test("a page and its changes make the next one, and take one word more than a page at most", () => {
+test("a page diff reproduces the new page and is at most one word larger than a page", () => {
   fc.assert(
     fc.property(versions, fc.nat(5), ({ before, after }, at) => {
       const into = new Uint32Array(at + pageWords + 1);
@@ -36,7 +36,7 @@ test("a page and its changes make the next one, and take one word more than a pa
   );
 });
 
-test("what hasn't changed takes nothing, every other word costs no more than the page", () => {
+test("the diff of an unchanged page is empty, and changing every other word costs no more than a page", () => {
   const before = new Uint32Array(pageWords);
   const into = new Uint32Array(pageWords + 1);
   expect(writePageChanges(before, before, into, 0)).toBe(0);
@@ -44,7 +44,7 @@ test("what hasn't changed takes nothing, every other word costs no more than the
   expect(writePageChanges(before, after, into, 0)).toBe(pageWords);
 });
 
-test("any words at all change a page or are refused; none reaches beyond it", () => {
+test("applying an arbitrary page diff never writes beyond the page, and out-of-range diffs are rejected", () => {
   fc.assert(
     fc.property(fc.uint32Array({ maxLength: 40 }), (changes) => {
       const memory = new Uint32Array(pageWords + 8);
@@ -56,7 +56,7 @@ test("any words at all change a page or are refused; none reaches beyond it", ()
   expect(applyPageChanges(Uint32Array.of(2, 7), new Uint32Array(pageWords))).toBe(false);
 });
 
-test("the biggest page there is may change as a whole, or in its last word", () => {
+test("page diffs work for 64 KiB pages, whether all words change or only the last", () => {
   const before = new Uint32Array(65_536 / 4);
   for (const after of [before.map((_, word) => word + 1), before.with(-1, 7)]) {
     const into = new Uint32Array(before.length + 1);

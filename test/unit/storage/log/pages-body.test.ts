@@ -35,8 +35,8 @@ function bodyOf(answers: Uint8Array, pages: readonly bigint[], partCount = 0): U
   return body;
 }
 
-describe("changes of rows in an entry", () => {
-  test("lie between the responses and the frame table, in a body of version 2", () => {
+describe("row changes in a log entry", () => {
+  test("a version 2 entry body round-trips its row changes between the stored replies and the frame table", () => {
     fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 1, maxLength: 40 }),
@@ -64,8 +64,8 @@ describe("changes of rows in an entry", () => {
   });
 });
 
-describe("an entry's section of stored replies", () => {
-  test("comes back as it was put in, between the fixed fields and the pages", () => {
+describe("stored replies in a log entry", () => {
+  test("replies stored in a log entry round-trip through encoding and decoding", () => {
     fc.assert(
       fc.property(fc.array(answer, { maxLength: 6 }), fc.array(word, { maxLength: 5 }), (answers, pages) => {
         const bytes = encodeReplies(answers);
@@ -87,7 +87,7 @@ describe("an entry's section of stored replies", () => {
     );
   });
 
-  test("has a fixed, word-aligned format", () => {
+  test("replies stored in a log entry have a fixed, word-aligned format", () => {
     const text = new TextEncoder().encode("{}");
     const bytes = encodeReplies([
       { token: 0x1122334455667788n, response: { kind: "json", bytes: text } },
@@ -102,7 +102,7 @@ describe("an entry's section of stored replies", () => {
     ]);
   });
 
-  test("records only the existence of a long response", () => {
+  test("a log entry keeps the idempotency token of an oversized response, but not its body", () => {
     const ofLength = (length: number): LoggedReply["response"] => ({ kind: "json", bytes: new Uint8Array(length) });
     const one = (length: number) => decodeReplies(encodeReplies([{ token: 7n, response: ofLength(length) }]));
     expect(one(1024)).toEqual([{ token: 7n, response: ofLength(1024) }]);
@@ -113,7 +113,7 @@ describe("an entry's section of stored replies", () => {
     expect(kept.filter(({ response }) => response !== null).length).toBe(131);
   });
 
-  test("takes no space in an entry without replies", () => {
+  test("a log entry without stored replies uses no space for them", () => {
     const body = bodyOf(noReplies, [6n]);
     expect(body.subarray(20, 24)).toEqual(new Uint8Array(4));
     expect(body.subarray(48, 60)).toEqual(Uint8Array.of(6, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0));
@@ -122,7 +122,7 @@ describe("an entry's section of stored replies", () => {
     expect(framesIn(64 + pageSize, pageSize)).toBe(1);
   });
 
-  test("is rejected if malformed", () => {
+  test("decoding rejects a log entry whose stored replies are malformed", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
         const decoded = decodeReplies(bytes);

@@ -34,95 +34,103 @@ function flip(bytes: Uint8Array, at: number): void {
   bytes[at] = (bytes[at] ?? 0) ^ 4;
 }
 
-describe("recovery, from bytes to outcome", () => {
+describe("log recovery from segment bytes", () => {
   const cases: readonly [name: string, make: () => SegmentFixture, expected: RegExp][] = [
-    ["no segment", () => new SegmentFixture(), /^0 \[\] 0\/0 whole$/],
-    ["a blank segment", () => blank(1), /^0 \[\] 1\/0 whole$/],
-    ["a header alone", () => new SegmentFixture().segment(1), /^0 \[\] 1\/64 whole$/],
-    ["entries of every kind", everyKind, /^7 \[2:1\+2 5:3\+4\+5 6:image-1\.sqlite 7:1\] 2\/1472 whole$/],
+    ["finds no entries if there is no segment", () => new SegmentFixture(), /^0 \[\] 0\/0 whole$/],
+    ["finds no entries in a blank segment", () => blank(1), /^0 \[\] 1\/0 whole$/],
+    ["finds no entries in a segment with only a header", () => new SegmentFixture().segment(1), /^0 \[\] 1\/64 whole$/],
     [
-      "a torn header",
+      "reads no-op, page, multi-part and image entries",
+      everyKind,
+      /^7 \[2:1\+2 5:3\+4\+5 6:image-1\.sqlite 7:1\] 2\/1472 whole$/,
+    ],
+    [
+      "discards a last entry with a torn header",
       () => change(new SegmentFixture().segment(1).noop().group().noop(), 128 + 20),
       /^1 \[\] 1\/128 an unfinished write at byte 128 of segment 1, after entry 1 \(the header's checksum is wrong\)$/,
     ],
     [
-      "a torn page",
+      "discards a last entry with a torn page",
       () => change(new SegmentFixture().segment(1).noop().group().pages([4]), 128 + 64 + 64 + 100),
       /^1 \[\] 1\/128 an unfinished .*\(the checksum of page 4 is wrong\)$/,
     ],
     [
-      "a torn frame table",
+      "discards a last entry with a torn frame table",
       () => change(new SegmentFixture().segment(1).noop().group().pages([4]), 128 + 64 + 50),
       /^1 \[\] 1\/128 an unfinished .*\(the body's checksum is wrong\)$/,
     ],
     [
-      "a torn entry inside the last group",
+      "stops at a torn entry inside the last write",
       () => change(new SegmentFixture().segment(1).noop().group().noop().noop().noop(), 192 + 8),
       /^2 \[\] 1\/192 an unfinished write at byte 192/,
     ],
     [
-      "a lost header inside the last group",
+      "stops at a zeroed entry header inside the last write",
       () => erase(new SegmentFixture().segment(1).noop().group().noop().noop().noop(), 192, 256),
       /^2 \[\] 1\/192 an unfinished write at byte 192.*\(no entry\)$/,
     ],
     [
-      "damage in front of a later group",
+      "fails on corruption that is followed by an intact write",
       () => change(new SegmentFixture().segment(1).noop().group().noop().group().noop(), 128 + 8),
       /^refused: the log is damaged at byte 128 of segment 1, after entry 1: no entry\. Later writes are intact/,
     ],
     [
-      "damage in front of a later segment",
+      "fails on corruption that is followed by another segment",
       () => changeIn(new SegmentFixture().segment(1).noop().noop().segment(2).noop(), 0, 128 + 60),
       /^refused: the log is damaged at byte 128 of segment 1, after entry 1: the header's checksum is wrong; segment 2, which follows, begins with entry 3/,
     ],
     [
-      "a segment missing in the middle",
+      "fails if a middle segment is missing",
       () => without(new SegmentFixture().segment(1).noop().segment(2).noop().segment(3).noop(), 1),
       /^refused: the log is damaged at byte 128 of segment 1, after entry 1: no entry; segment 3/,
     ],
     [
-      "the first segment missing",
+      "fails if the first segment is missing",
       () => without(new SegmentFixture().segment(1).noop().segment(2).noop(), 0),
       /^refused: the log is damaged at byte 0 of segment 0, after entry 0: no entry; segment 2/,
     ],
     [
-      "a segment's header torn with its first write",
+      "discards a last segment whose header was torn in its first write",
       () => changeIn(new SegmentFixture().segment(1).noop().segment(2).noop(), 1, 24),
       /^1 \[\] 2\/0 an unfinished write at byte 0 of segment 2, after entry 1 \(no header\)$/,
     ],
     [
-      "a segment's header damaged after its first write",
+      "fails on a corrupt header in a segment with more than one write",
       () => changeIn(new SegmentFixture().segment(1).noop().segment(2).noop().group().noop(), 1, 24),
       /^refused: the log is damaged at byte 0 of segment 2, after entry 1: no header/,
     ],
     [
-      "a middle segment's header damaged",
+      "fails on a corrupt header in a middle segment",
       () => changeIn(new SegmentFixture().segment(1).noop().segment(2).noop().segment(3).noop(), 1, 24),
       /^refused: the log is damaged at byte 0 of segment 2/,
     ],
     [
-      "a transaction without its last part, which may yet come",
+      "keeps the parts of an unfinished transaction without exposing their pages",
       () => new SegmentFixture().segment(1).noop().group().part([1]).segment(2).part([2]),
       /^3 \[\] 2\/704 whole$/,
     ],
     [
-      "a transaction that was given up for another entry",
+      "ignores the pages of an abandoned multi-part transaction",
       () => new SegmentFixture().segment(1).part([1]).noop().pages([3]),
       /^3 \[3:3\] 1\/1408 whole$/,
     ],
     [
-      "an end without its parts",
+      "fails on a transaction whose earlier parts are missing",
       () => new SegmentFixture().segment(1).part([1]).pages([3], 2),
       /^refused: the log is damaged .* entry 2 completes a transaction whose earlier parts are missing/,
     ],
-    ["a lower term", () => new SegmentFixture().segment(1).noop(2).noop(1), /^1 \[\] 1\/128 .*does not follow entry 1/],
+    [
+      "stops at an entry with a lower term than its predecessor",
+      () => new SegmentFixture().segment(1).noop(2).noop(1),
+      /^1 \[\] 1\/128 .*does not follow entry 1/,
+    ],
   ];
 
-  test.each(cases)("%s", (_name, make, expected) => {
+  test.each(cases)("log recovery %s", (_name, make, expected) => {
     expect(summary(recover(make().segments))).toMatch(expected);
   });
 
-  test("entries, segments and kinds of a newer version are refused", () => {
+  test("log recovery rejects entries, settings and segments written by a newer version", () => {
     for (const at of [4, 6]) {
       const log = new SegmentFixture().segment(1).noop();
       const entry = log.last.bytes.subarray(64, 128);
@@ -140,7 +148,7 @@ describe("recovery, from bytes to outcome", () => {
     expect(recover(log.segments)).toMatch(/segment 1 of the log was written by a newer version/);
   });
 
-  test("goes on in the middle of a segment, and reads nothing in front of it", () => {
+  test("log recovery can start in the middle of a segment, and ignores the bytes before that point", () => {
     const log = new SegmentFixture().segment(1).noop().pages([1, 2]).pages([2]);
     const whole = recover(log.segments);
     if (typeof whole === "string") throw new Error(whole);
@@ -149,7 +157,7 @@ describe("recovery, from bytes to outcome", () => {
     expect(summary(recover(log.segments, from))).toBe(`3 [3:2] 1/${log.last.end} whole`);
   });
 
-  test("notes say where each page lies", () => {
+  test("log recovery reports the segment and offset of every page", () => {
     const recovered = recover(everyKind().segments);
     if (typeof recovered === "string") throw new Error(recovered);
     const fixture = everyKind();
@@ -163,7 +171,7 @@ describe("recovery, from bytes to outcome", () => {
   });
 });
 
-test("the format is what it was when it was first released", () => {
+test("the log segment format is byte-identical to that of the first release", () => {
   const digests = everyKind().segments.map(({ bytes }) => hasher.hash64(bytes).toString(16));
   expect(digests).toEqual(["3f39e8ee7e366290", "ebcdcb4f0a596ce"]);
 });

@@ -18,7 +18,7 @@ const someSettings: fc.Arbitrary<ClusterSettings> = fc.record({
 });
 const bodyOf = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
 
-test("a change affects nothing else, and every body fits into a checkpoint record", () => {
+test("changing one cluster setting preserves the others, and the result fits into a checkpoint record", () => {
   fc.assert(
     fc.property(someSettings, someSettings, natural, (former, { capture, webhook }, at) => {
       const index = logIndex(at);
@@ -33,7 +33,7 @@ test("a change affects nothing else, and every body fits into a checkpoint recor
   );
 });
 
-test("the states of migrations are kept while they fit, and their databases always", () => {
+test("cluster settings keep the list of migrating databases, but drop their migration states if these don't fit", () => {
   const index = logIndex(4);
   const stored = (states: readonly string[]) => {
     const foreignKeysOff = { untilMs: 7, databases: ["a"], states };
@@ -44,7 +44,7 @@ test("the states of migrations are kept while they fit, and their databases alwa
   expect(stored(["x".repeat(settingsBytesMax)])).toEqual({ untilMs: 7, databases: ["a"] });
 });
 
-test("settings that were all reset count as absent", () => {
+test("a settings entry in which every setting is reset counts as having no settings", () => {
   const entry = (change: Parameters<typeof encodeSettings>[1]) => ({
     index: logIndex(4),
     term: term(1),
@@ -55,7 +55,7 @@ test("settings that were all reset count as absent", () => {
   expect(hasSettings(entry({ capture: false, webhook: null }))).toBe(false);
 });
 
-test("no change takes named databases back, and only they make an entry that older nodes refuse", () => {
+test("enabling named databases raises the settings entry's version, and later settings changes keep it raised", () => {
   const [index, versionOf] = [logIndex(4), (body: Uint8Array) => JSON.parse(new TextDecoder().decode(body)).version];
   const first = settingsOf({ index, body: encodeSettings(firstSettings, { databases: true }) });
   const body = encodeSettings(first, { capture: false, webhook: null });
@@ -70,6 +70,6 @@ test.each([
   [bodyOf({ version: 1, webhook: null }), "broken setting"],
   [bodyOf({ version: 1, capture: { since: -1 }, webhook: null }), "broken setting"],
   [bodyOf({ version: 1, capture: null, webhook: { through: 3 } }), "broken setting"],
-])("a body that this version can't read is refused: %#", (body, reason) => {
+])("decoding rejects a settings entry that is malformed or from a newer version (case %#)", (body, reason) => {
   expect(decodeSettings(logIndex(3), body)).toEqual({ ok: false, error: expect.stringContaining(reason) });
 });

@@ -33,7 +33,7 @@ const read = (bytes: Uint8Array): string | null => {
   return slot.value === null ? null : new TextDecoder().decode(slot.value.payload);
 };
 
-test("the newest slot counts", () => {
+test("a slot file returns the most recently saved value", () => {
   expect(read(fileOf())).toBe(null);
   expect(read(fileOf("a"))).toBe("a");
   expect(read(fileOf("a", "b"))).toBe("b");
@@ -41,7 +41,7 @@ test("the newest slot counts", () => {
   expect(read(new Uint8Array(0))).toBe(null);
 });
 
-test("a write that is torn anywhere leaves the value before it", () => {
+test("a torn write to a slot file leaves either the previous or the new value readable", () => {
   for (const saves of [["a"], ["a", "bb"], ["a", "bb", "ccc"]]) {
     const before = fileOf(...saves.slice(0, -1));
     const after = fileOf(...saves);
@@ -54,7 +54,7 @@ test("a write that is torn anywhere leaves the value before it", () => {
   }
 });
 
-test("a byte that goes bad anywhere leaves the newest value", () => {
+test("a slot file still returns its newest value with a corrupt byte at any offset", () => {
   for (const saves of [["a"], ["a", "bb"], ["a", "bb", "ccc"]]) {
     const sound = fileOf(...saves);
     for (let at = 0; at < slotFileBytes; at++) {
@@ -65,13 +65,13 @@ test("a byte that goes bad anywhere leaves the newest value", () => {
   }
 });
 
-test("a file from before there were copies is read; its newest value wants one", () => {
+test("a slot file in the old single-copy format is readable, and is reported as lacking its second copy", () => {
   const found = decodeSlots(kind, fileOf("a", "b").subarray(0, 2 * 4096), hasher);
   expect(found).toMatchObject({ ok: true, value: { sequence: 1, hasBothCopies: false } });
   expect(decodeSlots(kind, fileOf("a", "b"), hasher)).toMatchObject({ value: { hasBothCopies: true } });
 });
 
-test("damage in all copies, another kind and a newer version are refused", () => {
+test("a slot file is rejected if all copies are corrupt, or if it is of another kind or a newer version", () => {
   const damaged = fileOf("a", "b");
   for (const nth of [0, 1, 2, 3]) damaged[nth * 4096 + 30] = 9;
   expect(read(damaged)).toBe("is damaged in all of its copies");
@@ -84,7 +84,7 @@ test("damage in all copies, another kind and a newer version are refused", () =>
   expect(decodeSlots(SlotKind.checkpoint, fileOf("a", "b"), hasher).ok).toBe(false);
 });
 
-test("hard state and checkpoint record come back as they were", () => {
+test("the hard state and the checkpoint record round-trip through encoding and decoding", () => {
   fc.assert(
     fc.property(natural, fc.option(fc.string()), (number, votedFor) => {
       const state = { term: term(number), votedFor: votedFor?.toWellFormed() ?? null };
@@ -122,7 +122,7 @@ test("hard state and checkpoint record come back as they were", () => {
   expect(decodeCheckpointRecord(new Uint8Array(80)).ok).toBe(false);
 });
 
-test("a checkpoint record without settings is one that nodes of version 0.1 can read", () => {
+test("a checkpoint record without settings keeps the format that version 0.1 can read", () => {
   const record = {
     index: logIndex(7),
     term: term(3),

@@ -60,7 +60,7 @@ function shortened({ seed, pageSize, rowBytes, pages }: Entry) {
   return { dice, before, after, hashes, whole, bases, stored, body: buffer.subarray(0, stored?.bodyBytes) };
 }
 
-test("a stored body leads to the new pages, from any mixture of their old and new bytes", () => {
+test("a logged page diff restores the new page from any mixture of its old and new bytes", () => {
   let differences = 0;
   fc.assert(
     fc.property(entries, (entry) => {
@@ -89,7 +89,7 @@ test("a stored body leads to the new pages, from any mixture of their old and ne
   expect(differences).toBeGreaterThan(50);
 });
 
-test("another node gets the entry as it was made, and never takes the stored form", () => {
+test("an entry stored as page diffs replicates as the original entry, and followers reject the on-disk form", () => {
   fc.assert(
     fc.property(entries, (entry) => {
       const { whole, bases, stored, body } = shortened(entry);
@@ -112,7 +112,7 @@ test("another node gets the entry as it was made, and never takes the stored for
   );
 });
 
-test("a body with a wrong byte is refused, or has all of its pages within its bounds", () => {
+test("a corrupt entry body with page diffs is either rejected or keeps all page offsets within bounds", () => {
   fc.assert(
     fc.property(entries, fc.nat(), fc.integer({ min: 1, max: 255 }), (entry, at, bits) => {
       const { stored, body } = shortened({ ...entry, pageSize: 512 });

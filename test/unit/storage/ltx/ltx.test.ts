@@ -33,32 +33,35 @@ function indexOf(file: Uint8Array): readonly number[] | string {
   return read.ok && read.value.type === "pages" ? [...read.value.pgnos] : "no index";
 }
 
-test("files are written to the byte as the format says", () => {
+test("the LTX writer's output matches the reference files byte for byte", () => {
   const files = ltxFiles("tiny").map(readFixture);
   expect(hex(writeLtx(first, new Map([[1, pageOf("Q")]])))).toBe(hex(files[0] ?? new Uint8Array(0)));
   expect(hex(writeLtx(second, new Map([[1, pageOf("R")]])))).toBe(hex(files[1] ?? new Uint8Array(0)));
 });
 
-test("pages are read from LZ4 frames and from blocks", () => {
+test("the LTX reader decodes pages from both LZ4 frames and LZ4 blocks", () => {
   for (const path of [...ltxFiles("tiny").slice(0, 1), `${replicas}/tiny-block.ltx`])
     expect(readLtx(readFixture(path))).toMatchObject({ fault: null, pages: new Map([[1, pageOf("Q")]]) });
 });
 
-describe("a replica by Litestream", () => {
-  test.each(["litestream-frames", "litestream-blocks"])("%s is sound", (folder) => {
-    const paths = ltxFiles(folder);
-    expect(paths.length).toBeGreaterThan(15);
-    for (const path of paths) {
-      const file = readFixture(path);
-      const { header, pages, fault } = readLtx(file);
-      expect([path, fault]).toEqual([path, null]);
-      expect(header).toMatchObject(parseLtxName(basename(path)) ?? {});
-      expect(indexOf(file)).toEqual([...pages.keys()]);
-    }
-  });
+describe("replicas written by Litestream", () => {
+  test.each(["litestream-frames", "litestream-blocks"])(
+    "the LTX reader accepts every file of the Litestream replica %s",
+    (folder) => {
+      const paths = ltxFiles(folder);
+      expect(paths.length).toBeGreaterThan(15);
+      for (const path of paths) {
+        const file = readFixture(path);
+        const { header, pages, fault } = readLtx(file);
+        expect([path, fault]).toEqual([path, null]);
+        expect(header).toMatchObject(parseLtxName(basename(path)) ?? {});
+        expect(indexOf(file)).toEqual([...pages.keys()]);
+      }
+    },
+  );
 });
 
-test("names have both TXIDs as hexadecimal digits", () => {
+test("LTX file names hold both transaction IDs in hexadecimal, and other names are rejected", () => {
   const name = "00000000000000ff-0000000000000100.ltx";
   expect(ltxName(txid(255), txid(256))).toBe(name);
   expect(parseLtxName(name)).toEqual({ first: 255, last: 256 });
@@ -113,7 +116,7 @@ const anyFile: fc.Arbitrary<SomeFile> = fc
 /** Pages in a form that is quickly compared. */
 const sameOf = (pages: Pages): readonly string[] => Array.from(pages, ([pgno, bytes]) => `${pgno} ${hex(bytes)}`);
 
-test("what was written is read again, in chunks of any size", () => {
+test("any LTX file round-trips through the writer and the reader, in chunks of any size", () => {
   const chunkBytes = fc.integer({ min: 1, max: 100_000 });
   fc.assert(
     fc.property(anyFile, chunkBytes, ({ header, pages }, size) => {
@@ -128,7 +131,7 @@ test("what was written is read again, in chunks of any size", () => {
   );
 });
 
-test("a file that is cut anywhere, or has a wrong byte, is refused", () => {
+test("the LTX reader rejects a file that is truncated, has a corrupt byte or has trailing bytes", () => {
   const noise = Uint8Array.from({ length: 512 }, (_, at) => (at * at * 31) >>> 3);
   const whole = writeLtx(
     { ...second, pageCount: 9 },
@@ -148,7 +151,7 @@ test("a file that is cut anywhere, or has a wrong byte, is refused", () => {
   expect(readLtx(new Uint8Array([...whole, 0])).fault).toBe("has bytes after its end");
 });
 
-test("pages that no file may have are refused by writer and reader", () => {
+test("the LTX writer rejects the lock page, out-of-range or unordered pages, and incomplete snapshots", () => {
   const write =
     (header: LtxHeader, ...pgnos: readonly number[]) =>
     (): unknown =>
@@ -163,7 +166,7 @@ test("pages that no file may have are refused by writer and reader", () => {
   expect(write({ ...first, pageCount: 0 }), "no pages").toThrow("is valid");
 });
 
-test("headers of other formats are refused with the reason", () => {
+test("parsing a foreign, newer or corrupt LTX header fails with a specific reason", () => {
   const file = writeLtx(first, new Map([[1, pageOf("Q")]]));
   const withByte = (at: number, byte: number): string => {
     const changed = Uint8Array.from(file);

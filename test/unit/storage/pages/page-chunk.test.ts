@@ -23,7 +23,7 @@ function sourceOf(fill: readonly number[]): PageSource {
 const hashesOf = (first: number, fill: readonly number[]): BigUint64Array<ArrayBuffer> =>
   BigUint64Array.from(fill, (byte, nth) => pageHash(hasher, first + nth, new Uint8Array(pageSize).fill(byte)));
 
-test("the answer to an ask has all hashes, and the pages that differ", () => {
+test("a snapshot chunk contains the hashes of all its pages, but only the pages that differ on the receiver", () => {
   const bytes = fc.array(fc.nat(3), { maxLength: 12 });
   fc.assert(
     fc.property(bytes, bytes, fc.integer({ min: 1, max: 12 }), (fill, own, first) => {
@@ -39,7 +39,7 @@ test("the answer to an ask has all hashes, and the pages that differ", () => {
   );
 });
 
-test("a chunk speaks of a bounded number of pages", () => {
+test("a snapshot chunk covers a bounded number of pages", () => {
   const count = pagesPerChunk(pageSize);
   const source = sourceOf(new Array(count + 5).fill(1));
   const none = new BigUint64Array(0);
@@ -47,7 +47,7 @@ test("a chunk speaks of a bounded number of pages", () => {
   expect(decoded.ok && decoded.value.pgnos.length).toBe(count);
 });
 
-test("a byte wrong anywhere, or missing, is noticed", () => {
+test("decoding a snapshot chunk detects any corrupt byte and truncation", () => {
   const chunk = encodePageChunk(sourceOf([1, 2, 3]), { first: 1, hashes: hashesOf(1, [1]) }, hasher);
   for (let at = 0; at < chunk.length; at++) {
     const wrong = chunk.slice();

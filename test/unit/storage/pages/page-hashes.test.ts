@@ -6,7 +6,7 @@ import { databaseChecksum } from "./database-checksum.ts";
 
 const hasher = await createHasher();
 
-test("a database's checksum depends on every page's bytes and place", () => {
+test("a database's checksum depends on the content and position of every page", () => {
   const database = (...pages: readonly number[]): bigint =>
     databaseChecksum(hasher, {
       pageSize: 512,
@@ -20,7 +20,7 @@ test("a database's checksum depends on every page's bytes and place", () => {
   expect(database(1, 2) ^ pageHash(hasher, 2, page(2)) ^ pageHash(hasher, 2, page(9))).toBe(database(1, 9));
 });
 
-test("known hashes are those that were set", () => {
+test("the page hash table returns the hashes that were set, and zero for other pages", () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 20_000 })), (pgnos) => {
       const hashes = new PageHashes();
@@ -34,7 +34,7 @@ test("known hashes are those that were set", () => {
   );
 });
 
-test("a page map holds what a map holds", () => {
+test("PageMap behaves like a standard Map and returns its keys sorted", () => {
   fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.integer({ min: 1, max: 0xffff_ffff }), fc.integer({ min: -1, max: 9 }))),

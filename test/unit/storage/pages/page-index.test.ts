@@ -90,7 +90,7 @@ function compare(index: PageIndex, plain: PlainIndex): void {
   }
 }
 
-test("a page index finds what a search through all entries finds", () => {
+test("the page index finds the same page versions as a linear search of the log", () => {
   fc.assert(
     fc.property(fc.array(entry, { maxLength: 30 }), (entries) => {
       const index = new PageIndex(base);
@@ -121,7 +121,7 @@ test("a page index finds what a search through all entries finds", () => {
   );
 });
 
-test("a snapshot far in the past finds its version of a busy page without walking them all", () => {
+test("the page index finds old versions of a page that 50,000 entries have changed", () => {
   const index = new PageIndex(base);
   const entries = 50_000;
   for (let i = 0; i < entries; i++) index.add(noteOf(4 + i, [7], 9));
@@ -132,7 +132,7 @@ test("a snapshot far in the past finds its version of a busy page without walkin
   expect(index.find(7, logIndex(3))).toBe(-1);
 });
 
-test("what is older than the base, or out of order, is an error", () => {
+test("the page index throws for out-of-order entries and for indexes that are already checkpointed", () => {
   const index = new PageIndex(base);
   index.add(noteOf(5, [1], 4));
   expect(() => index.add(noteOf(5, [1], 4))).toThrow(/comes after/);
@@ -140,7 +140,7 @@ test("what is older than the base, or out of order, is an error", () => {
   expect(() => index.truncateFrom(logIndex(3))).toThrow(/in the base/);
 });
 
-test("equal change marks mean equal snapshots", () => {
+test("the page index reports the last entry that changed pages at or before a log index", () => {
   const index = new PageIndex(base);
   index.add(noteOf(5, [1], 4));
   expect([3, 4, 5, 6].map((at) => index.lastChangeAt(logIndex(at)))).toEqual([3, 3, 5, 5]);

@@ -19,7 +19,7 @@ const sqlMemory = new SqlMemory(1 << 29);
 let node: SmallNode;
 let reader: Awaited<ReturnType<SmallNode["reader"]>>;
 let quick: InlineReader;
-/** Notes up to here have been added to `quick`. */
+/** The frames up to this index have been added to `quick`. */
 let known = 0;
 
 async function startQuick(slowMs = Number.POSITIVE_INFINITY): Promise<InlineReader> {
@@ -87,18 +87,18 @@ afterAll(() => quick.close());
 
 beforeEach(() => {
   clock.pollMs = 0;
-  // The refused frames are forgotten.
+  // Lets the backoff for declined queries expire.
   clock.passedMs += 100_000;
 });
 
-describe("reads of the program that contains the node", () => {
+describe("inline reads by the embedded library", () => {
   const direct = (sql: string, ...values: unknown[]): readonly object[] | null => {
     quick.add(node.frames.filter(({ index }) => index > known));
     known = node.committed;
     return quick.query(node.committed, sql, values, 25);
   };
 
-  test("return values, and nothing for what only a thread may run", () => {
+  test("an embedded inline query returns row objects, and declines writes, multiple statements and invalid SQL", () => {
     const row = { name: "name 3", size: 0.375, data: new Uint8Array(3) };
     expect(direct("SELECT name, size, data FROM t WHERE id = :id", { id: 3 })).toEqual([row]);
     expect(direct("SELECT a.id FROM t a JOIN t b USING (id) WHERE a.id < ?", 3n)).toEqual([{ id: 1 }, { id: 2 }]);
@@ -106,7 +106,7 @@ describe("reads of the program that contains the node", () => {
       expect(direct(sql), sql).toBeNull();
   });
 
-  test("stop after their time if they have done much, and aren't tried again soon", () => {
+  test("a long embedded inline query stops at its time limit and is not retried inline soon afterwards", () => {
     const long =
       "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 1e9) SELECT count(*) AS n FROM c";
     clock.pollMs = 1;
@@ -117,14 +117,14 @@ describe("reads of the program that contains the node", () => {
     };
     expect(attemptMs()).toBeGreaterThan(25);
     expect(attemptMs()).toBeLessThan(25);
-    // Each look at the clock takes longer than the limit.
+    // Each reading of the clock takes longer than the limit.
     clock.pollMs = 30;
     expect(direct("SELECT count(*) AS n FROM t")).toEqual([{ n: 2000 }]);
   });
 });
 
-describe("a quick reader", () => {
-  test("answers what a reader's thread would, to the byte, or not at all", async () => {
+describe("the inline reader", () => {
+  test("an inline read either returns the same bytes as a reader thread or declines the query", async () => {
     const column = fc.constantFrom("id", "name", "size", "data", "rowid", '"name"', "none");
     const value = fc.constantFrom("1", "17", "-1", "2.5", "'name 3'", "'none'", "x'00'", "NULL", "1 + 2 * 3", "?");
     const result = fc.oneof(
@@ -164,7 +164,7 @@ describe("a quick reader", () => {
     expect(answered).toBeGreaterThan(100);
   });
 
-  test("takes parameters, several statements, and any way to write the answer", async () => {
+  test("inline reads support parameters, multiple statements and the associative and pretty formats", async () => {
     const sql = [
       ["SELECT name, size FROM t WHERE id = ?", 9],
       ["SELECT id FROM t WHERE id = :id", { id: 3 }],
@@ -182,7 +182,7 @@ describe("a quick reader", () => {
     "SELECT randomblob(100000000)",
     "SELECT printf('%1000000000d', 1)",
     "SELECT replace(name, 'a', 'b') FROM t WHERE id = 1",
-    // A generated column: nobody asks the authorizer about its functions.
+    // SQLite does not call the authorizer for the functions of a generated column.
     "SELECT b FROM long WHERE id = 2",
     "SELECT a FROM long WHERE id = 1",
     "SELECT * FROM v WHERE id = 1",
@@ -196,32 +196,32 @@ describe("a quick reader", () => {
     `SELECT ${"~".repeat(900)}1`,
     "INSERT INTO t VALUES(1)",
     "nonsense",
-  ])("leaves it to others: %s", (sql) => {
+  ])("the inline reader leaves %s to a worker thread", (sql) => {
     expect(["wasted", "passed"]).toContain(quickly(sql));
-    // It is remembered, and what comes next is not the worse for it.
+    // The reader remembers that it declined this query, and still serves the next one.
     expect(quickly(sql)).toBe("passed");
     expect(quickly("SELECT id FROM t WHERE id = 5")).toContain("[[5]]");
   });
 
-  test("an answer that is long is for others", () => {
+  test("the inline reader leaves a query with a large result to a reader thread", () => {
     expect(quickly("SELECT * FROM big")).toBe("wasted");
     expect(quickly("SELECT * FROM t LIMIT 100")).toContain("name 49");
   });
 
-  test("one step that reads many pages ends with the page that comes too late", () => {
+  test("an inline read that scans many pages is aborted at its deadline, and is not retried inline for a while", () => {
     expect(quickly("SELECT 1")).toContain("[[1]]");
     clock.pollMs = 0.01;
     expect(quickly("SELECT count(*) FROM big")).toBe("wasted");
     expect(quickly("SELECT count(*) FROM t WHERE size > 3")).toBe("wasted");
     expect(quickly("SELECT count(*) FROM t WHERE size > 3")).toBe("passed");
     expect(quickly("SELECT id FROM t WHERE id = 5")).toContain("[[5]]");
-    // Some time later there may be an index.
+    // The backoff expires, because an index may have been created in the meantime.
     clock.passedMs += 10_000;
     clock.pollMs = 0;
     expect(quickly("SELECT count(*) FROM t WHERE size > 3")).toContain("[[1976]]");
   });
 
-  test("a slow read is tried again soon, and less often if it stays slow", () => {
+  test("a slow query is retried inline with exponential backoff", () => {
     clock.pollMs = 0.01;
     const attempts = Array.from({ length: 30 }, () => {
       clock.passedMs += 100;
@@ -230,7 +230,7 @@ describe("a quick reader", () => {
     expect(attempts.flatMap((end, at) => (end === "wasted" ? at : []))).toEqual([0, 1, 5, 21]);
   });
 
-  test("a read outlasts eight pauses, but not nine", () => {
+  test("an inline read tolerates eight thread pauses, but is aborted at the ninth", () => {
     const afterPauses = (pauses: number): string => {
       quickly("SELECT 1");
       const time = vi.spyOn(clock, "monotonicMs");
@@ -243,7 +243,7 @@ describe("a quick reader", () => {
     expect(afterPauses(9)).toBe("wasted");
   });
 
-  test("what is slow by the settings is a reader's, who tells of it", async () => {
+  test("an inline read that exceeds the slow query threshold is left to a reader thread", async () => {
     const before = quick;
     quick = await startQuick(0);
     expect(quickly("SELECT 1")).toBe("wasted");
@@ -252,7 +252,7 @@ describe("a quick reader", () => {
     known = node.committed;
   });
 
-  test("sees each write, through checkpoints and other databases", async () => {
+  test("the inline reader sees every write, across checkpoints and database loads", async () => {
     await node.execute({ sql: ["CREATE TABLE news(x)", "INSERT INTO news VALUES(1)"] });
     expect(quickly("SELECT x FROM news")).toBe(await slowly("SELECT x FROM news"));
     for (let round = 0; round < 3; round++) {
@@ -273,7 +273,7 @@ describe("a quick reader", () => {
   });
 
   test.each([undefined, "cached"])(
-    "a commit evicts only the pages that it has changed: database %s",
+    "a commit evicts only the pages that it changed from the inline reader's cache (named database: %s)",
     async (database) => {
       const options = database === undefined ? {} : { database };
       if (database !== undefined) await node.order({ type: "create", name: database });
@@ -296,7 +296,7 @@ describe("a quick reader", () => {
     },
   );
 
-  test("shows each named database as it is, wherever an earlier read was stopped", async () => {
+  test("the inline reader returns each named database's own data, even after an earlier read was aborted", async () => {
     const named = (database: string, sql: string): string => text(read({ sql: [sql], options: { database } }));
     for (const database of ["a", "b"]) {
       await node.order({ type: "create", name: database });
@@ -323,14 +323,14 @@ describe("a quick reader", () => {
   });
 });
 
-test("a full page cache takes nothing of the memory for all statements", async () => {
+test("the inline reader's page cache does not count against the shared memory budget for statements", async () => {
   const rows = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 10000)";
   await node.execute({ sql: ["CREATE TABLE wide(data)", `${rows} INSERT INTO wide SELECT zeroblob(3500) FROM c`] });
   expect(quickly("SELECT sum(length(data)) FROM wide")).toContain("[[35000000]]");
   expect(sqlMemory.takenBytes).toBe(0);
 });
 
-test("a session moves if its deadline passes while change capture reads the schema", async () => {
+test("an inline session stays replayable on a thread if its deadline passes while change capture reads the schema", async () => {
   await node.execute({ sql: Array.from({ length: 700 }, (_, at) => `CREATE TABLE captured${at}(a)`) });
   quickly("SELECT 1");
   const send = (sql: string) => {

@@ -26,7 +26,7 @@ async function create(name: string, rows = 20): Promise<void> {
   await run(name, table, fill(rows));
 }
 
-test("what happens around a transaction never fails it, and it leaves what the same statements leave in one request", async () => {
+test("a transaction in a named database is unaffected by concurrent writes elsewhere, copies, drops and renames", async () => {
   const statement = fc.oneof(
     fc.integer({ min: 1, max: 60 }).map((rows) => fill(rows)),
     fc.nat(80).map((id) => `DELETE FROM t WHERE id % 80 > ${id}`),
@@ -73,7 +73,7 @@ test("what happens around a transaction never fails it, and it leaves what the s
   expect(await run("own", "PRAGMA integrity_check")).toEqual([["ok"]]);
 });
 
-test("a COMMIT fails if a page that was only read has changed, also in an attached database, and then writes nothing", async () => {
+test("COMMIT fails and writes nothing if a page that the transaction read has changed, even in an attached database", async () => {
   await create("seller");
   await create("ledger");
   for (const changed of ["seller", "ledger"]) {
@@ -92,7 +92,7 @@ test("a COMMIT fails if a page that was only read has changed, also in an attach
   }
 });
 
-test("concurrent transactions on other pages commit, even if the database has grown", async () => {
+test("concurrent transactions on different pages of a named database both commit, even if it has grown meanwhile", async () => {
   await create("spread");
   await run("spread", "CREATE TABLE log(v)");
   const [one, other] = [session("spread"), session("spread")];
@@ -105,7 +105,7 @@ test("concurrent transactions on other pages commit, even if the database has gr
   expect(await run("spread", "SELECT sum(n), (SELECT * FROM pragma_integrity_check) FROM t")).toEqual([[2003, "ok"]]);
 });
 
-test("pages beyond the memory's limit go through files, which disappear", async () => {
+test("a large transaction across named databases commits and leaves no spill files behind", async () => {
   await create("large");
   await create("larger");
   const client = session("large");
@@ -122,7 +122,7 @@ test("pages beyond the memory's limit go through files, which disappear", async 
   expect([await run("large", state), await run("larger", state)]).toEqual([[[21, "ok"]], [[41, "ok"]]]);
 });
 
-test("a stream with temporary tables ends when another database gets its name", async () => {
+test("a session with temporary tables fails once another database takes over its database's name", async () => {
   await node.order({ type: "create", name: "before" }, { type: "create", name: "after" });
   await run("before", "CREATE TABLE t(old)", "INSERT INTO t VALUES(1)");
   await run("after", "CREATE TABLE t(new)", "INSERT INTO t VALUES(2)");
@@ -133,7 +133,7 @@ test("a stream with temporary tables ends when another database gets its name", 
   await client.end();
 });
 
-test("a user who is bound to a database attaches no other", async () => {
+test("a user confined to one database can't ATTACH another inside a transaction", async () => {
   await create("bound");
   await create("secret");
   const client = session("bound", true);
@@ -141,7 +141,7 @@ test("a user who is bound to a database attaches no other", async () => {
   await client.end();
 });
 
-test("changes name their databases, also if the recording begins during the transaction", async () => {
+test("captured changes name their database, even if change capture is enabled in the middle of the transaction", async () => {
   await create("here", 1);
   await create("there", 1);
   const client = session("here");
@@ -159,7 +159,7 @@ test("changes name their databases, also if the recording begins during the tran
   await node.capture(false);
 });
 
-test("a transaction does not commit into an equal database that has got its name", async () => {
+test("a transaction fails to commit if its database was dropped and recreated with identical content", async () => {
   await node.order({ type: "create", name: "pattern" });
   await run("pattern", "CREATE TABLE t(v)");
   await node.order({ type: "create", name: "reused", from: "pattern" });
@@ -171,7 +171,7 @@ test("a transaction does not commit into an equal database that has got its name
   await client.end();
 });
 
-test("the temporary tables of all of a database's sessions count against its bytes_max", async () => {
+test("the temporary tables of all of a database's sessions together count against its bytes_max", async () => {
   await node.order({ type: "create", name: "limited", limits: { bytesMax: 30_000_000 } });
   const blobs = (megabytes: number): string =>
     `CREATE TEMP TABLE z AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${megabytes}) SELECT zeroblob(1000000) FROM n`;

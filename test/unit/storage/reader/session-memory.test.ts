@@ -14,12 +14,12 @@ function admitted(nodeBytes: number): number {
   return count;
 }
 
-test("with plenty of memory, as many transactions as -tx-max allows can have a large schema", () => {
+test("a node with 4 GiB of memory admits as many transactions with a large schema as -tx-max allows", () => {
   expect(admitted(2048 * mib)).toBe(112);
   expect(admitted(4096 * mib)).toBeGreaterThanOrEqual(256);
 });
 
-test("on a small node, a session that follows a large value doesn't keep that value's memory alive", async () => {
+test("on a small node, opening a session does not retain the memory of an earlier query's large value", async () => {
   const node = await SmallNode.startInMemory();
   const all = new SqlMemory(64 * mib, memorySizes(128 * mib));
   const reader = await node.reader({ memory: all.share() });
@@ -32,7 +32,7 @@ test("on a small node, a session that follows a large value doesn't keep that va
   await expect.poll(() => all.takenBytes, { timeout: 5_000 }).toBe(0);
 });
 
-test("on a small node, a streamed result that follows a large value doesn't keep that value's memory alive", async () => {
+test("on a small node, a streamed result does not retain the memory of an earlier query's large value", async () => {
   const node = await SmallNode.startInMemory();
   const all = new SqlMemory(64 * mib, memorySizes(128 * mib));
   const reader = await node.reader({ memory: all.share() });

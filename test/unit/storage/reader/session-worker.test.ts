@@ -34,7 +34,7 @@ async function createTable(name: string, rows: number): Promise<void> {
   );
 }
 
-test("the pages of a transaction become an entry, and the writer goes on with them", async () => {
+test("an interactive transaction's changes are invisible until COMMIT, and then visible to readers and the writer", async () => {
   await createTable("a", 3);
   const client = new Client();
   await client.send("BEGIN", "UPDATE a SET n = random() WHERE id = 1", "CREATE TABLE made(x)");
@@ -47,7 +47,7 @@ test("the pages of a transaction become an entry, and the writer goes on with th
   await client.end();
 });
 
-test("temporary tables last, and hold back no checkpoint between transactions", async () => {
+test("a session's temporary tables persist across transactions without blocking checkpoints", async () => {
   await write("CREATE TABLE seen(x)", "INSERT INTO seen VALUES (1)");
   const client = new Client();
   await client.send("CREATE TEMP TABLE mine AS SELECT x FROM seen");
@@ -92,7 +92,7 @@ async function changeTogether(ids: readonly number[], meanwhile: () => Promise<u
   return committed;
 }
 
-test("transactions that are not replayed can commit if nobody has changed the pages that they have read", async () => {
+test("a transaction that can't be replayed commits only if the pages that it read are unchanged", async () => {
   await createTable("b", 20);
   await createTable("c", 5);
   const grow = (): Promise<string> => write("INSERT INTO c(n, filling) VALUES (1, zeroblob(100000))");
@@ -103,7 +103,7 @@ test("transactions that are not replayed can commit if nobody has changed the pa
   expect(await changeTogether([5, 15], () => write("CREATE TABLE other(x)"))).toEqual([false, false]);
 });
 
-test("nothing of a refused COMMIT is seen later", async () => {
+test("the changes of a transaction whose COMMIT was rejected are invisible to the session's later statements", async () => {
   const client = new Client();
   await client.send("BEGIN CONCURRENT", "SELECT n FROM b WHERE id = 1", "UPDATE b SET n = 1 WHERE id = 1");
   await write("UPDATE b SET n = 2 WHERE id = 1");
@@ -111,7 +111,7 @@ test("nothing of a refused COMMIT is seen later", async () => {
   client.end();
 });
 
-test("a transaction is refused if another database was loaded, and shows that one afterwards", async () => {
+test("COMMIT fails with SQLITE_BUSY_SNAPSHOT after a database load, and the session then sees the new database", async () => {
   const [before, client] = [await node.backup(reader, {}), new Client()];
   if (typeof before === "string") throw new Error(before);
   await client.send("BEGIN CONCURRENT", "UPDATE b SET n = 1 WHERE id = 1");
@@ -123,7 +123,7 @@ test("a transaction is refused if another database was loaded, and shows that on
   expect(await node.load(before)).toBeNull();
 });
 
-test("no sum is wrong after write skew was tried", async () => {
+test("concurrent transactions prevent write skew by failing the second COMMIT with SQLITE_BUSY", async () => {
   await createTable("d", 2);
   const clients = [new Client(), new Client()];
   for (const [at, client] of clients.entries())
@@ -134,7 +134,7 @@ test("no sum is wrong after write skew was tried", async () => {
   for (const client of clients) await client.end();
 });
 
-test("a deferred transaction can write after others if they have changed nothing that it has read", async () => {
+test("a deferred transaction can start writing only if other commits have not changed the data that it read", async () => {
   await createTable("e", 20);
   const [lucky, late] = [new Client(), new Client()];
   await lucky.send("BEGIN", "SELECT n FROM e WHERE id = 2");
@@ -144,13 +144,13 @@ test("a deferred transaction can write after others if they have changed nothing
   expect(lucky.hasLock).toBe(true);
   expect(await lucky.send("COMMIT")).toContain('"step_errors":[null]');
   expect(await late.send("UPDATE e SET n = 8 WHERE id = 2")).toContain("SQLITE_BUSY");
-  // It still sees what it has seen.
+  // The transaction still sees its old snapshot.
   expect(await late.send("SELECT n FROM e WHERE id = 18")).toContain('"value":"100"');
   expect(await late.send("ROLLBACK", "SELECT n FROM e WHERE id = 18")).toContain('"value":"7"');
   for (const client of [lucky, late]) await client.end();
 });
 
-test("a transaction may change more pages than fit into memory, or nothing in the end", async () => {
+test("a transaction can change more pages than fit into memory, and one with no net change appends no log entry", async () => {
   await createTable("f", 4000);
   const client = new Client();
   await client.send("BEGIN IMMEDIATE", "UPDATE f SET n = 1");
@@ -166,7 +166,7 @@ test("a transaction may change more pages than fit into memory, or nothing in th
   for (const one of [client, idle]) await one.end();
 });
 
-test("changed rows are in the entry, as if the writer had changed them", async () => {
+test("an interactive transaction captures the same row changes as a single write request", async () => {
   const changes = [
     "INSERT INTO g(n) VALUES (5), ('text')",
     "SAVEPOINT s",
@@ -197,7 +197,7 @@ test("changed rows are in the entry, as if the writer had changed them", async (
   await node.capture(false);
 });
 
-test("a transaction without the lock has its changed rows if somebody needs them only at its COMMIT", async () => {
+test("a concurrent transaction's row changes are captured even if change capture is enabled just before COMMIT", async () => {
   await write("CREATE TABLE j(x)", "INSERT INTO j VALUES (1), (2)");
   const early = new Client();
   await early.send("BEGIN CONCURRENT", "DELETE FROM j");
@@ -211,7 +211,7 @@ test("a transaction without the lock has its changed rows if somebody needs them
   await node.capture(false);
 });
 
-test("a large transaction without the lock has to be repeated if somebody needs its rows only at its COMMIT", async () => {
+test("a large concurrent transaction fails with SQLITE_BUSY if change capture is enabled just before COMMIT", async () => {
   await write("CREATE TABLE p(x)");
   const insert =
     "INSERT INTO p SELECT zeroblob(1000) FROM json_each('[1,2,3,4,5,6,7,8,9,10]') a, json_each('[1,2,3,4,5,6,7,8,9]') b";
@@ -231,7 +231,7 @@ test("a large transaction without the lock has to be repeated if somebody needs 
   await node.capture(false);
 });
 
-test("a session records changed rows in a later transaction if only that one needs them", async () => {
+test("a session captures row changes in later transactions once change capture is enabled", async () => {
   const insert = "INSERT INTO k(x) VALUES (1), (2)";
   await write("CREATE TABLE k(x)", insert);
   const client = new Client();
@@ -256,7 +256,7 @@ test("a session records changed rows in a later transaction if only that one nee
   await node.capture(false);
 });
 
-test("changed rows have a column that another client has just added", async () => {
+test("a transaction's captured row changes include a column that another client has just added", async () => {
   await write("CREATE TABLE i(x)");
   await node.capture(true);
   const client = new Client();
@@ -273,7 +273,7 @@ test("changed rows have a column that another client has just added", async () =
   await node.capture(false);
 });
 
-test("a transaction after a ROLLBACK in the same request records rows by the newest schema", async () => {
+test("a transaction that follows a ROLLBACK in the same request captures row changes with the newest schema", async () => {
   await write("CREATE TABLE l(x)", "INSERT INTO l VALUES (1)");
   await node.capture(true);
   const client = new Client();
@@ -292,7 +292,7 @@ test("a transaction after a ROLLBACK in the same request records rows by the new
   await node.capture(false);
 });
 
-test("a statement after a transaction sees what others have committed meanwhile", async () => {
+test("a statement after the end of a transaction sees what other clients committed in the meantime", async () => {
   await write("CREATE TABLE m(x)", "INSERT INTO m VALUES (1)");
   for (const [at, end] of ["ROLLBACK", "COMMIT", "INSERT OR ROLLBACK INTO m(rowid) VALUES (1)"].entries()) {
     const client = new Client();
@@ -303,7 +303,7 @@ test("a statement after a transaction sees what others have committed meanwhile"
   }
 });
 
-test("a checkpoint may pass between two transactions of one request", async () => {
+test("a checkpoint can run between two transactions of the same request", async () => {
   await write("CREATE TABLE o(x)", "INSERT INTO o VALUES (1)");
   const client = new Client();
   await client.send("BEGIN", "SELECT * FROM o");
@@ -318,7 +318,7 @@ test("a checkpoint may pass between two transactions of one request", async () =
   await client.end();
 });
 
-test("ordinary writes and transactions at the same time lose and double nothing", async () => {
+test("randomly interleaved writes, transactions and checkpoints neither lose nor duplicate rows", async () => {
   const operation = fc.constantFrom("write", "other write", "begin", "insert", "commit", "rollback", "checkpoint");
   const mode = fc.constantFrom("CONCURRENT", "DEFERRED");
   const steps = fc.array(fc.record({ operation, mode, at: fc.integer({ min: 0, max: 2 }) }), { maxLength: 40 });

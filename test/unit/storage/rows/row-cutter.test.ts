@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { RowCutter } from "../../../../src/core/storage/rows/mod.ts";
 import { changes, streamOf } from "./changes-fixture.ts";
 
-test("pieces have all changes in order, and each the tables that it needs, wherever the stream was cut", () => {
+test("splitting row changes into chunks keeps their order, and each chunk describes the tables that it uses", () => {
   fc.assert(
     fc.property(
       changes,

@@ -89,8 +89,8 @@ function decode(bytes: Uint8Array): { readonly changes: readonly unknown[]; read
   return { changes, fault: decoder.fault };
 }
 
-describe("the decoder", () => {
-  test("returns what the encoder was given", () => {
+describe("the row change decoder", () => {
+  test("row changes round-trip through the encoder and the decoder", () => {
     assert(
       property(changedTables, string(), (tables, sql) => {
         const encoder = new RowEncoder();
@@ -118,7 +118,7 @@ describe("the decoder", () => {
     );
   });
 
-  test("turns whole numbers of REAL columns into reals", () => {
+  test("the row change decoder converts integers in REAL columns to reals", () => {
     const encoder = new RowEncoder();
     encoder.begin();
     const columns = [{ name: "price", isVirtual: false, isReal: true, keyPosition: 0 }];
@@ -135,7 +135,7 @@ describe("the decoder", () => {
     ["0101000001740100000012000006", "there is no old value"],
     ["0102ffffffffffff", "a number is too long"],
     ["01020561", "they end early"],
-  ])("refuses %s", (hex, reason) => {
+  ])("the row change decoder rejects the bytes %s because %s", (hex, reason) => {
     const { fault } = decode(Uint8Array.from(hex.match(/../g) ?? [], (byte) => Number.parseInt(byte, 16)));
     expect(fault).toBe(`row changes can't be read: ${reason}`);
   });

@@ -10,8 +10,8 @@ function hexOf(write: (encoder: RowEncoder) => void): string {
   return Array.from(encoder.bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
-describe("the bytes of row changes", () => {
-  test("have a fixed form", () => {
+describe("the row change encoder", () => {
+  test("encoded row changes have a fixed byte format", () => {
     const column = { isVirtual: false, isReal: false, keyPosition: 0 };
     const written = hexOf((encoder) => {
       encoder.begin();
@@ -55,12 +55,12 @@ describe("the bytes of row changes", () => {
     [1 - 2 ** 53, "fdffffffffffff1f"],
     [2n ** 63n - 1n, "feffffffffffffffff01"],
     [-(2n ** 63n), "ffffffffffffffffff01"],
-  ])("hold the integer %s", (value, hex) => {
+  ])("the row change encoder writes the integer %s as the varint %s", (value, hex) => {
     expect(hexOf((encoder) => encoder.rowId(value))).toBe(hex);
     expect(hexOf((encoder) => encoder.rowId(BigInt(value)))).toBe(hex);
   });
 
-  test("name a value that has stayed the same", () => {
+  test("the row change encoder replaces an unchanged column value with a one-byte marker", () => {
     const encoder = new RowEncoder();
     encoder.integer(500);
     const end = encoder.length;
@@ -71,7 +71,7 @@ describe("the bytes of row changes", () => {
     expect(encoder.shorten(end + 1, 0, end)).toBe(false);
   });
 
-  test("grow with what is written, and can be taken back", () => {
+  test("the row change encoder's buffer grows as needed, and can be truncated and cleared", () => {
     const encoder = new RowEncoder();
     const long = new Uint8Array(20_000).fill(7);
     encoder.null();

@@ -3,12 +3,12 @@ import { logIndex } from "../../../../src/core/base/mod.ts";
 import { FrameHistory } from "../../../../src/core/storage/threads/frame-history.ts";
 import { entryFrames } from "./pool-harness.ts";
 
-describe("the history of notes", () => {
+describe("the history of page locations", () => {
   const base = { index: logIndex(2), file: "db.sqlite", pageSize: 4096, pageCount: 2 };
   const indexes = (history: FrameHistory, since: number): number[] =>
     history.since(logIndex(since)).map(({ index }) => index);
 
-  test("shows what is committed, and no more", () => {
+  test("the history of page locations exposes only committed entries", () => {
     const history = new FrameHistory(base, 2n, [entryFrames(3), entryFrames(5)]);
     expect(indexes(history, 0)).toEqual([]);
     expect([history.newest, history.shape.checksum]).toEqual([2, 2n]);
@@ -21,7 +21,7 @@ describe("the history of notes", () => {
     expect([history.shape.pageCount, history.shape.checksum]).toEqual([6, 6n]);
   });
 
-  test("forgets what a checkpoint has taken in", () => {
+  test("the history of page locations drops checkpointed entries but keeps the database's size and checksum", () => {
     const history = new FrameHistory(base, 2n, [entryFrames(3), entryFrames(5)]);
     history.commit(logIndex(5));
     history.dropThrough({ ...base, index: logIndex(3), pageCount: 3 });

@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { InlineSession } from "../../../../src/core/storage/threads/inline-session.ts";
 
-test("a transaction that ends while it moves to a thread leaves no session there", () => {
+test("a transaction that ends while it moves to a reader thread leaves no session on that thread", () => {
   const [order, left] = [vi.fn(), vi.fn()];
   const now = (work: () => unknown) => work();
   const session: InlineSession = new InlineSession({

@@ -48,10 +48,10 @@ let isInQuorum: boolean;
 let soon: (() => void)[];
 let history: FrameHistory;
 let requests: number;
-/** The program's voice, and who listens. */
+/** `speak` sends a message from the inline worker, and `hear` receives it. */
 let speak: (message: FromEngine) => void;
 let hear: (message: FromEngine) => void;
-/** Said by each sync. */
+/** The message that the worker sends at each sync. */
 let said: FromEngine | null;
 
 const program: InlineWriteWorker = {
@@ -96,7 +96,7 @@ const program: InlineWriteWorker = {
   }),
 };
 
-/** As main asks the engine. */
+/** Sends a message to the engine, as the main thread does. */
 function ask(message: ToEngine): void {
   if (quick.intercept(message)) return;
   told.push(message.type);
@@ -119,7 +119,7 @@ function write(count = 1): void {
   ask({ type: "run-group" } as ToEngine);
 }
 
-/** As the program writes that contains the node. */
+/** Writes as the embedded library does. */
 function writeDirect(count: number): void {
   requests += count;
   const direct: DirectWrite = { sql: "INSERT INTO t VALUES(1)", values: [], bytes: 23 };
@@ -172,7 +172,7 @@ beforeEach(async () => {
     },
     3,
   );
-  // The program is loaded when there is work for it, and what runs statements after that.
+  // The worker is loaded once there are writes for it, and SQLite after that.
   for (let written = 0; written < 4; written++) {
     write();
     await new Promise((resolve) => setImmediate(resolve));
@@ -183,10 +183,10 @@ beforeEach(async () => {
 });
 
 describe("inline writes", () => {
-  test("run once the lease is granted, and are synced after being sent to followers", () => {
+  test("inline writes run once the write lease is granted, and are synced after they are sent to followers", () => {
     write();
     expect(take()).toEqual(["run-group", "request-write-lease"]);
-    // The first answer is out of date.
+    // The first lease is out of date.
     lent();
     expect(take()).toEqual([]);
     lent();
@@ -199,7 +199,7 @@ describe("inline writes", () => {
     expect(take()).toEqual(["sync"]);
   });
 
-  test("end for good once the node is one of several voters", () => {
+  test("inline writes stop permanently once the node is one of several voters", () => {
     lent();
     take();
     isInQuorum = true;
@@ -209,7 +209,7 @@ describe("inline writes", () => {
     expect(new Set(take())).toEqual(new Set(["run-group"]));
   });
 
-  test("are synced at once if there is no other node", () => {
+  test("inline writes are synced immediately on a single node", () => {
     isShared = false;
     lent();
     take();
@@ -219,13 +219,13 @@ describe("inline writes", () => {
     expect(take()).toEqual([]);
   });
 
-  test("run in groups of any size if they are direct", () => {
+  test("the embedded library's direct writes run inline in groups of any size", () => {
     isShared = false;
     lent();
     take();
     writeDirect(64);
     expect(take()).toEqual(["sync", "run direct", "sync"]);
-    // Those of the next group are no reason to hurry.
+    // Requests for the next group don't count as load on the main thread.
     requests += 200;
     writeDirect(512);
     writeDirect(200);
@@ -234,7 +234,7 @@ describe("inline writes", () => {
     expect(take()).toEqual(["sync", "return-write-lease", "left", "run-group"]);
   });
 
-  test("wait for a requested lease if they are direct", () => {
+  test("direct writes wait for a write lease that has already been requested, and then run inline", () => {
     isShared = false;
     writeDirect(512);
     writeDirect(100);
@@ -243,11 +243,11 @@ describe("inline writes", () => {
     expect(take()).toEqual(["begin", "joined at 3", "sync", "run direct", "sync", "sync", "run direct", "sync"]);
   });
 
-  test("that wait go to the engine in order if the lease is refused or overtaken", () => {
+  test("waiting direct writes go to the engine thread in order if the write lease is denied or out of date", () => {
     writeDirect(2);
     writeDirect(3);
     lent(null);
-    // The first one asks again.
+    // The first waiting group requests the lease again.
     expect(take()).toEqual(["run-group of 2", "request-write-lease"]);
     writeDirect(4);
     ask({ type: "plan-checkpoint", upTo: logIndex(4) });
@@ -260,22 +260,25 @@ describe("inline writes", () => {
     expect(take()).toEqual([]);
   });
 
-  test.each([true, false])("that wait are not overtaken by the next group (run here: %s)", (mayRun) => {
-    isShared = false;
-    writeDirect(2);
-    writeDirect(3);
-    said = { type: "executed", syncMs: 0 } as FromEngine;
-    hear = () => {
-      hear = () => undefined;
-      write();
-    };
-    isRun = mayRun;
-    lent();
-    const inOrder = mayRun ? ["run direct", "run direct", "run"] : ["run-group of 2", "run-group of 3", "run-group"];
-    expect(take().filter((what) => what.startsWith("run"))).toEqual(inOrder);
-  });
+  test.each([true, false])(
+    "direct writes that wait for the write lease are not overtaken by the next group (inline: %s)",
+    (mayRun) => {
+      isShared = false;
+      writeDirect(2);
+      writeDirect(3);
+      said = { type: "executed", syncMs: 0 } as FromEngine;
+      hear = () => {
+        hear = () => undefined;
+        write();
+      };
+      isRun = mayRun;
+      lent();
+      const inOrder = mayRun ? ["run direct", "run direct", "run"] : ["run-group of 2", "run-group of 3", "run-group"];
+      expect(take().filter((what) => what.startsWith("run"))).toEqual(inOrder);
+    },
+  );
 
-  test("resume after the engine has started a segment if they are direct", () => {
+  test("direct writes request the write lease again immediately after a full log segment forced its return", () => {
     isShared = false;
     lent();
     writeDirect(512);
@@ -285,7 +288,7 @@ describe("inline writes", () => {
     expect(take()).toEqual(["sync", "sync", "return-write-lease", "left", "run-group of 512", "request-write-lease"]);
   });
 
-  test("return the lease before any other message goes to the engine", () => {
+  test("the main thread returns the write lease before it asks the engine thread to plan a checkpoint", () => {
     lent();
     write();
     ask({ type: "spare", path: "x" });
@@ -297,7 +300,7 @@ describe("inline writes", () => {
     expect(take()).toEqual([]);
   });
 
-  test("go to the engine if they aren't short after all, and it is asked less often from then on", () => {
+  test("a write that can't finish inline goes to the engine thread, and lease requests then back off", () => {
     lent();
     isRun = false;
     take();
@@ -309,7 +312,7 @@ describe("inline writes", () => {
     expect(take()).toContain("request-write-lease");
   });
 
-  test("go to the engine after a crash of SQLite, until there is another instance", async () => {
+  test("inline writes resume with a new SQLite instance after a crash of SQLite", async () => {
     lent();
     [isRun, hasSqlite] = [false, false];
     write();
@@ -327,7 +330,7 @@ describe("inline writes", () => {
     expect(take()).toEqual(["sync", "run"]);
   });
 
-  test("stay away from a slow disk, and from one that is kept busy", () => {
+  test("inline writes are suspended while the disk is slow or busy with heavy work", () => {
     quick.synced(80);
     lent();
     write();
@@ -339,13 +342,13 @@ describe("inline writes", () => {
     for (let written = 0; written < 20; written++) write();
     expect(take()).not.toContain("request-write-lease");
     quick.changeHeavyWork(-1);
-    // That one slow sync is long ago.
+    // Fast syncs outweigh the earlier slow one.
     for (let synced = 0; synced < 50; synced++) quick.synced(0.1);
     write();
     expect(take()).toContain("request-write-lease");
   });
 
-  test("yield the main thread if there are many reads", () => {
+  test("inline writes return the write lease when the main thread is busy with many reads", () => {
     lent();
     for (let written = 0; written < 10; written++) {
       requests += 20;
@@ -359,7 +362,7 @@ describe("inline writes", () => {
     expect(take()).not.toContain("request-write-lease");
   });
 
-  test("entries of the leader are stored here if they are small", () => {
+  test("a follower appends small entries on the main thread, and passes large ones to the engine thread", () => {
     lent();
     take();
     ask(append(100));
@@ -369,7 +372,7 @@ describe("inline writes", () => {
     expect(take()).toEqual(["sync", "return-write-lease", "left", "append-entries"]);
   });
 
-  test("the lease is returned only once if the report of a slow sync ends it", () => {
+  test("the write lease is returned only once when a slow sync ends inline writing", () => {
     lent();
     write();
     said = { type: "executed", syncMs: 80 } as FromEngine;
@@ -383,7 +386,7 @@ describe("inline writes", () => {
     expect(take()).toEqual(["sync", "sync", "return-write-lease", "left", "plan-checkpoint"]);
   });
 
-  test("a failed write to the log is fatal", () => {
+  test("a failed inline append to the log throws, and blocks all later messages to the engine thread", () => {
     lent();
     breaks = true;
     take();
@@ -394,7 +397,7 @@ describe("inline writes", () => {
     expect(take()).toEqual([]);
   });
 
-  test("wait for a checkpoint if the log has too many page versions to index", () => {
+  test("inline writes pause until the next checkpoint if the log has too many page versions to index", () => {
     lent(null);
     const [pgnos, segments, positions] = [new Uint32Array(50_000), new Uint32Array(50_000), new Float64Array(50_000)];
     const shape = { pageSize: 4096, pageCount: 50_000, checksum: 1n, leaderTimeMs: 0, image: null };
@@ -407,7 +410,7 @@ describe("inline writes", () => {
     expect(take()).toEqual(["run-group", "request-write-lease"]);
   });
 
-  test("a refused lease is requested again later", () => {
+  test("a denied write lease is requested again at the next write", () => {
     lent(null);
     expect(take()).toEqual([]);
     write();

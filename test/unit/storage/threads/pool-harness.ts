@@ -1,4 +1,4 @@
-/** A reader pool over pretended threads, a clock that only moves when told, and a record of all it says. */
+/** A reader pool with fake threads, a manually advanced clock, and a record of all its events. */
 import { logIndex, type RequestId, requestId } from "../../../../src/core/base/mod.ts";
 import type { WorkerEvents } from "../../../../src/core/ports/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
@@ -41,16 +41,16 @@ export function entryFrames(index: number, pages = 0): EntryFrames {
   };
 }
 
-/** One pretended thread: it begins requests as the real one does, and answers when told. */
+/** A fake reader thread. It begins requests as a real one does, and responds when the test says so. */
 export class ThreadDouble {
   readonly received: ToReader[] = [];
-  /** Indexes of the notes that it has been told of, at its start or later. */
+  /** Indexes of the entries whose frames it has received, at its start or later. */
   readonly frames: number[];
   terminated = false;
   isReady = false;
-  /** Runs functions of users as the real one does. Null: the pool knows of none. */
+  /** Runs user-defined functions as a real thread does. Null if the pool has none. */
   readonly calls: ReportedCalls | null;
-  /** Checks that its running statement has passed. Unless a test says otherwise, a thread that doesn't answer is working. */
+  /** Number of progress checks that its running statement has passed. By default, a silent thread counts as working. */
   readonly progress: Int32Array;
   readonly #cells: Int32Array;
   readonly #events: WorkerEvents;
@@ -80,12 +80,12 @@ export class ThreadDouble {
     this.say({ type: "ready" });
   }
 
-  /** IDs of the batch that it has. */
+  /** Request IDs of its current batch. */
   get batch(): readonly RequestId[] {
     return this.#batch.map(({ id }) => id);
   }
 
-  /** Begins the next request of its batch; false: main has taken it back. */
+  /** Begins a request of its batch. Returns false if the main thread has reclaimed it. */
   begin(id: RequestId): boolean {
     const request = this.#batch.find((one) => one.id === id);
     return request !== undefined && beginCancelToken(this.#cells, request.cancelToken);
@@ -96,7 +96,7 @@ export class ThreadDouble {
     return request === undefined || isStopped(this.#cells, request.cancelToken);
   }
 
-  /** Answers some of its batch. */
+  /** Sends results for part of its batch. */
   answer(results: readonly UnpackedResult[], done: boolean): void {
     const packer = new ResultPacker();
     for (const result of results) packer.add(result.id, result);
@@ -115,7 +115,7 @@ export class ThreadDouble {
     this.answer([result], rest.length === 0);
   }
 
-  /** Runs its whole batch as the real one does, in no time; what it had begun it ends. */
+  /** Runs its whole batch instantly, and finishes the requests that it had already begun. */
   work(): void {
     const results = this.#batch.map(({ id, cancelToken }): UnpackedResult => {
       if (!beginCancelToken(this.#cells, cancelToken) && isStopped(this.#cells, cancelToken))
@@ -131,7 +131,7 @@ export class ThreadDouble {
   }
 }
 
-/** One read and what became of it. */
+/** One read, with a record of its results. */
 export class ReadDouble implements ReadJob {
   readonly id: RequestId;
   cancelToken: CancelToken;
@@ -235,14 +235,14 @@ export class PoolWorld {
     if (!startsLate) this.pool.start();
   }
 
-  /** The thread that was started as the nth, from 0. */
+  /** Returns the nth thread that was started, counting from 0. */
   thread(place: number): ThreadDouble {
     const thread = this.threads[place];
     if (thread === undefined) throw new Error(`no thread ${place}, there are ${this.threads.length}`);
     return thread;
   }
 
-  /** Lets time pass, with all timers that fall into it. */
+  /** Advances the clock, and runs the timers that become due. */
   pass(timeMs: number): void {
     const untilMs = this.nowMs + timeMs;
     for (;;) {

@@ -6,7 +6,7 @@ import { memorySizes } from "../../../../src/core/storage/work/mod.ts";
 import { watchCollections } from "../../../support/collected.ts";
 import { PoolWorld, type ReadDouble } from "./pool-harness.ts";
 
-/** A pool whose standing readers are ready. */
+/** Returns a pool whose initial threads are ready. */
 function poolOf(readersMin = 1, readersMax = 4): PoolWorld {
   const world = new PoolWorld(readersMin, readersMax);
   for (const thread of world.threads) thread.ready();
@@ -15,7 +15,7 @@ function poolOf(readersMin = 1, readersMax = 4): PoolWorld {
 
 const bytes = (length: number): Uint8Array<ArrayBuffer> => new Uint8Array(length);
 
-test("threads that start late begin with the first read", () => {
+test("a lazily started reader pool starts its first thread at the first read", () => {
   const world = new PoolWorld(1, 4, true);
   expect(world.threads.length).toBe(0);
   const read = world.add();
@@ -26,7 +26,7 @@ test("threads that start late begin with the first read", () => {
   expect(read.told).toEqual(["json"]);
 });
 
-test("a session's snapshot stays pinned until the thread has ended it, which may take a while", () => {
+test("a session's snapshot stays pinned until its reader thread confirms that the session has ended", () => {
   const world = poolOf();
   const steps: string[] = [];
   const events = { stepped: ({ type }: SessionStep) => steps.push(type), broken: () => steps.push("broken") };
@@ -42,7 +42,7 @@ test("a session's snapshot stays pinned until the thread has ended it, which may
 test.each<SessionStep>([
   { type: "done", reply: { type: "json", body: new Uint8Array(0), failure: null }, isOpen: false, isResting: true },
   { type: "snapshot" },
-])("a session pins no snapshot between two transactions: $type", (step) => {
+])("a session pins no snapshot between two transactions (after step $type)", (step) => {
   const world = poolOf();
   const session = world.pool.openSession({ stepped: () => undefined, broken: () => undefined });
   world.thread(0).say({ type: "session", id: 1, step });
@@ -53,7 +53,7 @@ test.each<SessionStep>([
   expect([world.pins.size, world.pool.snapshotAgeMs]).toEqual([1, 3]);
 });
 
-test("a transaction ends when more pages pile up behind its snapshot than the node can index", () => {
+test("a transaction is aborted when more pages have changed since its snapshot than the node can index", () => {
   const world = poolOf();
   const broken: string[] = [];
   const open = (name: string) => world.pool.openSession({ stepped: () => undefined, broken: () => broken.push(name) });
@@ -69,7 +69,7 @@ test("a transaction ends when more pages pile up behind its snapshot than the no
   expect(broken).toEqual(["old"]);
 });
 
-test("the age of the oldest snapshot is that of a transaction or a long read", () => {
+test("the reader pool reports the age of the oldest open transaction's snapshot", () => {
   const world = poolOf(2);
   expect(world.pool.snapshotAgeMs).toBe(0);
   const events = { stepped: () => undefined, broken: () => undefined };
@@ -83,7 +83,7 @@ test("the age of the oldest snapshot is that of a transaction or a long read", (
   expect(world.pool.snapshotAgeMs).toBe(5);
 });
 
-test("a thread that waits for a core neither starts another nor loses its read, unless that lasts a second", () => {
+test("the reader pool waits a second before it treats a CPU-starved thread as stuck and starts another", () => {
   const world = poolOf();
   world.thread(0).progress[0] = 3;
   const read = world.add();
@@ -97,19 +97,22 @@ test("a thread that waits for a core neither starts another nor loses its read, 
   expect(world.threads.length).toBe(2);
 });
 
-test.each([false, true])("large results make the main thread collect garbage if memory is short: %s", (isShort) => {
-  const collect = watchCollections().mockImplementation(() => undefined);
-  const world = Object.assign(poolOf(), { mayBeFull: isShort });
-  for (let count = 0; count < 10; count++) {
-    const { id } = world.add();
-    world.pool.dispatch();
-    world.thread(0).answer([{ type: "json", id, body: bytes(200_000), failure: null, statements: 1 }], true);
-  }
-  expect(collect).toHaveBeenCalledTimes(isShort ? 2 : 0);
-});
+test.each([false, true])(
+  "large results trigger garbage collection on the main thread only if memory is low (low: %s)",
+  (isShort) => {
+    const collect = watchCollections().mockImplementation(() => undefined);
+    const world = Object.assign(poolOf(), { mayBeFull: isShort });
+    for (let count = 0; count < 10; count++) {
+      const { id } = world.add();
+      world.pool.dispatch();
+      world.thread(0).answer([{ type: "json", id, body: bytes(200_000), failure: null, statements: 1 }], true);
+    }
+    expect(collect).toHaveBeenCalledTimes(isShort ? 2 : 0);
+  },
+);
 
-describe("batches", () => {
-  test("what was gathered goes out together, over all readers that are free", () => {
+describe("batching in the reader pool", () => {
+  test("the reader pool spreads waiting reads evenly over its idle threads", () => {
     const world = poolOf(2);
     const reads = Array.from({ length: 6 }, () => world.add());
     expect(world.thread(0).received).toEqual([]);
@@ -120,7 +123,7 @@ describe("batches", () => {
     expect(reads.map(({ told }) => told)).toEqual(reads.map(() => ["json"]));
   });
 
-  test("what comes meanwhile waits for the next reader that is free; no message holds more than its bound", () => {
+  test("a batch for a reader thread holds at most 64 reads, and the rest wait for the next idle thread", () => {
     const world = poolOf();
     for (let count = 0; count < 70; count++) world.add();
     world.pool.dispatch();
@@ -131,7 +134,7 @@ describe("batches", () => {
     expect(world.thread(0).batch).toHaveLength(7);
   });
 
-  test("readers hear of each commit once, in order, before the reads that may see it", () => {
+  test("reader threads receive each commit once and in order, before the reads that depend on it", () => {
     const world = poolOf();
     world.commit(1);
     world.commit(2);
@@ -145,7 +148,7 @@ describe("batches", () => {
     expect(world.thread(0).frames).toEqual([1, 2, 3]);
   });
 
-  test("a reader hears of what it has missed before a checkpoint makes that history", () => {
+  test("idle reader threads receive the commits that they missed before a checkpoint discards them", () => {
     const world = poolOf(2);
     world.commit(1);
     world.commit(2);
@@ -160,7 +163,7 @@ describe("batches", () => {
     expect(world.events.at(-1)).toBe("released 1 2");
   });
 
-  test("a snapshot is pinned from the dispatch until the last of its reads is through", () => {
+  test("a snapshot stays pinned from the dispatch of a read until its streamed result ends", () => {
     const world = poolOf();
     world.commit(1);
     const read = world.add();
@@ -175,8 +178,8 @@ describe("batches", () => {
   });
 });
 
-describe("streams", () => {
-  /** A long answer that has begun with so many bytes. */
+describe("streamed results in the reader pool", () => {
+  /** Starts a streamed result whose first chunk has this size. */
   function streaming(firstBytes: number) {
     const world = poolOf();
     const read = world.add();
@@ -188,7 +191,7 @@ describe("streams", () => {
     return { world, read, thread, credits };
   }
 
-  test("big chunks come one by one", () => {
+  test("a streamed result gets credit for only one chunk at a time while its chunks are large", () => {
     const { world, read, thread, credits } = streaming(2 << 20);
     expect(credits()).toBe(1);
     thread.say({ type: "chunk", id: read.id, bytes: bytes(2 << 20), state: "more" });
@@ -200,12 +203,12 @@ describe("streams", () => {
     expect(credits()).toBe(6);
   });
 
-  test("the less memory a node has, the smaller the chunks that count as big", () => {
+  test("a streamed chunk counts as large if it exceeds a window derived from the node's memory", () => {
     const windowBytes = 4 * memorySizes(1e9).streamChunkBytes;
     expect([windowBytes, windowBytes + 1].map((chunkBytes) => streaming(chunkBytes).credits())).toEqual([4, 1]);
   });
 
-  test("chunks come against credit, and end", () => {
+  test("a streamed result starts with credit for four chunks, and delivers its chunks in order until it ends", () => {
     const { world, read, thread, credits } = streaming(3);
     expect(credits()).toBe(4);
     world.pool.credit(read.id);
@@ -215,7 +218,7 @@ describe("streams", () => {
     expect(read.told).toEqual(["stream", "chunk 5", "chunk 6", "end"]);
   });
 
-  test("credit waits for the event loop's next turn, so that a fast client can't starve other work", () => {
+  test("stream credit is deferred to the next event loop tick, so that a fast client can't starve other work", () => {
     const { world, read, credits } = streaming(3);
     const deferred: (() => void)[] = [];
     world.soon = (run) => void deferred.push(run);
@@ -225,14 +228,14 @@ describe("streams", () => {
     expect(credits()).toBe(5);
   });
 
-  test("empty chunks reach the client, which returns their credit", () => {
+  test("an empty chunk of a streamed result is still passed to the client, which returns its credit", () => {
     const { read, thread } = streaming(0);
     thread.say({ type: "chunk", id: read.id, bytes: bytes(0), state: "more" });
     thread.say({ type: "chunk", id: read.id, bytes: bytes(0), state: "done" });
     expect(read.told).toEqual(["stream", "chunk 0", "end"]);
   });
 
-  test("one that nobody reads on is cancelled and breaks", () => {
+  test("stopping a streamed backup cancels it in the reader thread and unpins its snapshot", () => {
     const world = poolOf();
     const read = world.addBackup();
     world.pool.dispatch();
@@ -249,8 +252,8 @@ describe("streams", () => {
   });
 });
 
-describe("stuck readers", () => {
-  test("lose what they have not begun to the others", () => {
+describe("stuck reader threads", () => {
+  test("reads queued behind a stuck query move to another reader thread", () => {
     const world = poolOf(2);
     const reads = Array.from({ length: 4 }, () => world.add());
     world.pool.dispatch();
@@ -264,7 +267,7 @@ describe("stuck readers", () => {
     expect(reads.filter(({ told }) => told.length === 0).map(({ id }) => id)).toEqual([stuck]);
   });
 
-  test("yield to fresh reads, and what has yielded runs where a reader is left for them", () => {
+  test("a long read is preempted for new reads, and restarts once another reader thread is available", () => {
     const world = poolOf(1, 3);
     const long = world.add();
     world.pool.dispatch();
@@ -279,7 +282,7 @@ describe("stuck readers", () => {
     expect(world.thread(0).batch).toEqual([fresh.id]);
     world.thread(0).work();
     expect(fresh.told).toEqual(["json"]);
-    // One reader alone is kept free; with a second one the long read goes on.
+    // The only reader is kept free for new reads. The long read restarts once there is a second one.
     expect(world.thread(0).batch).toEqual([]);
     world.pass(60);
     world.thread(1).ready();
@@ -288,7 +291,7 @@ describe("stuck readers", () => {
     expect(long.told).toEqual(["json"]);
   });
 
-  test("one that answers at the last moment is not answered twice, whatever it answers", () => {
+  test("a read that finishes just as it is preempted does not get two responses", () => {
     for (const kind of ["json", "stream"] as const) {
       const world = poolOf(1, 3);
       const long = world.add();
@@ -306,7 +309,7 @@ describe("stuck readers", () => {
     }
   });
 
-  test("bring another one, up to the bound; it goes when it has been idle for long", () => {
+  test("a stuck read starts an extra reader thread up to the limit, which is stopped after a long idle time", () => {
     const world = poolOf(1, 2);
     const runaway = world.add();
     world.pool.dispatch();
@@ -322,7 +325,7 @@ describe("stuck readers", () => {
     expect(world.threads).toHaveLength(3);
   });
 
-  test("an idle pool sets no timers", () => {
+  test("an idle reader pool sets no timers", () => {
     const world = poolOf();
     world.add();
     world.pool.dispatch();
@@ -332,7 +335,7 @@ describe("stuck readers", () => {
   });
 });
 
-describe("one database holds up no other", () => {
+describe("fairness between databases in the reader pool", () => {
   const events = { stepped: () => undefined, broken: () => undefined };
   const resume = { type: "resume", error: null } as const;
 
@@ -352,12 +355,12 @@ describe("one database holds up no other", () => {
     }
   }
 
-  test("with many long reads: they get half of the threads, and others go first", () => {
+  test("one database's long reads get at most half of the reader threads, and other databases' reads go first", () => {
     const world = poolOf(1, 8);
     const endless = Array.from({ length: 100 }, () => world.add("a"));
     run(world, endless, 100);
     const early = world.add("b");
-    // It takes a while itself, but does not yield to them.
+    // This read takes a while too, but is not preempted for the endless ones.
     run(world, [...endless, early], 250);
     run(world, endless, 10);
     expect([early.told, early.lane]).toEqual([["json"], "fresh"]);
@@ -371,7 +374,7 @@ describe("one database holds up no other", () => {
     expect(endless.map(({ told }) => told)).toEqual(endless.map(() => ["stopped"]));
   });
 
-  test("with a long read in the thread of a transaction: the read moves", () => {
+  test("a long read moves to another thread when another database's transaction needs its reader thread", () => {
     const world = poolOf();
     const session = world.pool.openSession(events, "b");
     const long = world.add("a");
@@ -382,7 +385,7 @@ describe("one database holds up no other", () => {
     expect(world.threads.map(({ batch }) => batch)).toEqual([[], [long.id]]);
   });
 
-  test("with a long statement of a transaction: new ones of others begin in another thread, which stays", () => {
+  test("new transactions avoid a reader thread that is busy with another database's long statement", () => {
     const world = poolOf();
     world.pool.openSession(events, "a")?.order(resume, true);
     world.pass(60);
@@ -396,8 +399,8 @@ describe("one database holds up no other", () => {
   });
 });
 
-describe("functions of users", () => {
-  test("a thread in which one doesn't return is replaced, and its reads start again without it", () => {
+describe("user-defined functions in reader threads", () => {
+  test("a reader thread stuck in a user-defined function is replaced, and its reads restart with that function disabled", () => {
     const world = poolOf();
     const [done, stopped, begun] = [world.add(), world.add(), world.add()];
     let broken = "";
@@ -426,7 +429,7 @@ describe("functions of users", () => {
     expect([done, stopped, begun].map(({ told }) => told)).toEqual([["json"], ["stopped"], ["json"]]);
   });
 
-  test("many short calls are watched and keep their thread", () => {
+  test("many short calls of a user-defined function don't trip the reader thread's watchdog", () => {
     const world = poolOf();
     const read = world.add();
     world.pool.dispatch();
@@ -435,12 +438,12 @@ describe("functions of users", () => {
     world.thread(0).work();
     world.pass(40_000);
     expect([read.told, world.thread(0).terminated, world.hasTimers]).toEqual([["json"], false, false]);
-    // The watch has ended, and begins with the next call.
+    // The watchdog has stopped, and restarts with the next call.
     world.thread(0).calls?.run(7, () => world.pass(2000));
     expect(world.thread(0).terminated).toBe(true);
   });
 
-  test("no reader runs them after one has ended by itself", () => {
+  test("user-defined functions are disabled in all reader threads after one thread exits unexpectedly", () => {
     const world = poolOf(2);
     world.thread(0).die("a promise of a function was rejected");
     expect(world.events).toContain("log: reader thread ended: a promise of a function was rejected");
@@ -455,8 +458,8 @@ describe("functions of users", () => {
   });
 });
 
-describe("stop and death", () => {
-  test("a read that waits is taken out; one that runs hears of it and gets its end", () => {
+describe("cancellation and thread failures in the reader pool", () => {
+  test("canceling a read removes it from the queue if it is waiting, and interrupts it if it is running", () => {
     const world = poolOf();
     const running = world.add();
     world.pool.dispatch();
@@ -470,7 +473,7 @@ describe("stop and death", () => {
     expect(running.told).toEqual(["stopped"]);
   });
 
-  test("a reader that dies is replaced; what it ran fails, what it had not begun runs elsewhere", () => {
+  test("a crashed reader thread is replaced, its running reads fail, and its queued reads run elsewhere", () => {
     const world = poolOf();
     const reads = [world.add(), world.add(), world.add()];
     world.pool.dispatch();
@@ -488,7 +491,7 @@ describe("stop and death", () => {
     expect(third.told).toEqual(["json"]);
   });
 
-  test("one that can't even start is the node's end, and so is what it calls final", () => {
+  test("the node fails if a reader thread repeatedly can't start or reports a fatal error", () => {
     const world = new PoolWorld();
     for (const start of [0, 1]) world.thread(start).die("no such file");
     expect(world.events.at(-1)).toBe("failed: reader thread ended: no such file");
@@ -498,7 +501,7 @@ describe("stop and death", () => {
   });
 });
 
-describe("any schedule", () => {
+describe("the reader pool under random schedules", () => {
   type Step =
     | { readonly type: "add" | "dispatch" | "backup" }
     | { readonly type: "begin" | "work" | "hang" | "die" | "stop"; readonly pick: number }
@@ -521,7 +524,7 @@ describe("any schedule", () => {
     },
   );
 
-  test("every read gets one answer, at a snapshot that stays pinned", () => {
+  test("under any schedule, the reader pool gives every read exactly one result and leaves no snapshot pinned", () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
         const world = poolOf(2, 5);
@@ -577,10 +580,10 @@ describe("any schedule", () => {
   });
 });
 
-describe("pages of a snapshot", () => {
+describe("reading snapshot pages through the reader pool", () => {
   const list = { pgnos: Uint32Array.of(1, 2) };
 
-  test("are read by a reader that is ready", () => {
+  test("snapshot pages can be read only once a reader thread is ready", () => {
     const world = new PoolWorld();
     expect(world.pool.readPages(1, logIndex(0), list)).toBe(false);
     world.thread(0).ready();
@@ -589,7 +592,7 @@ describe("pages of a snapshot", () => {
     expect(world.events.at(-1)).toBe("pages for 2: 8192");
   });
 
-  test("never come if the reader's thread ends, which is said", () => {
+  test("a pending read of snapshot pages is reported as failed if its reader thread dies", () => {
     const world = poolOf();
     world.pool.readPages(1, logIndex(0), list);
     world.pool.readPages(2, logIndex(0), list);

@@ -14,7 +14,7 @@ const entry = (index: number, change: SettingsChange): SettingsEntry => ({
   body: encodeSettings(firstSettings, change),
 });
 
-test("the newest committed entry counts, and watchers hear of each change", () => {
+test("cluster settings take effect when their entry commits, and watchers are notified of each change", () => {
   const history = new SettingsHistory([entry(3, { capture: true }), entry(7, { capture: false })], logIndex(5));
   expect([history.current.capture, history.isSettled]).toEqual([{ since: 3 }, false]);
   const seen: unknown[] = [];
@@ -30,7 +30,7 @@ test("the newest committed entry counts, and watchers hear of each change", () =
   expect([seen.length, history.current]).toEqual([2, firstSettings]);
 });
 
-test("an entry that leaves the log never counts", () => {
+test("a settings entry that is truncated from the log never takes effect", () => {
   const history = new SettingsHistory([], logIndex(5));
   history.logged([entry(6, { capture: true }), entry(8, { capture: false })]);
   expect(history.isUsed).toBe(true);
@@ -39,7 +39,7 @@ test("an entry that leaves the log never counts", () => {
   expect(history.current.capture).toEqual({ since: 6 });
 });
 
-test("nodes must know settings entries until the log has none any more", () => {
+test("cluster settings count as in use until a checkpoint covers the entry that resets them", () => {
   const history = new SettingsHistory([], logIndex(5));
   expect(history.isUsed).toBe(false);
   history.logged([entry(6, { capture: true })]);

@@ -17,7 +17,7 @@ const baseAt = (index: number): BaseShape => ({
 });
 const work: InlineRequest = { endpoint: "query", format: "json", body: new Uint8Array(2), options: plainOptions };
 
-/** Short reads over a reader that ends each read as it is told to, after so long. */
+/** Short reads over a fake reader. `end` sets the outcome of each read, and `tookMs` its duration. */
 class World implements InlineReadWorker {
   declare readonly sessions: InlineReadWorker["sessions"];
   readonly told: string[] = [];
@@ -28,7 +28,7 @@ class World implements InlineReadWorker {
   nowMs = 0;
   tookMs = 0;
   hasSessions = false;
-  /** What each read takes from the disk. Null: the system does not tell. */
+  /** Bytes that each read loads from disk. Null if the system does not report them. */
   diskBytes: number | null = 0;
   readonly reads: ShortReads;
 
@@ -62,7 +62,10 @@ class World implements InlineReadWorker {
     return world;
   }
 
-  /** Adds the reads of one turn. Returns how many of them need no reader thread. `beforeEnd` gets how many have ended by then. */
+  /**
+   * Adds one tick's reads. Returns how many ran inline. `beforeEnd` gets the number that finished before the tick's
+   * end.
+   */
   turn(count = 1, beforeEnd?: (ended: number) => void): number {
     const answers: unknown[] = [];
     for (let added = 0; added < count; added++) this.reads.add(work, (answer) => answers.push(answer));
@@ -103,8 +106,8 @@ class World implements InlineReadWorker {
   }
 }
 
-describe("short reads", () => {
-  test("show what a reader thread would, through commits and checkpoints", async () => {
+describe("scheduling of inline reads", () => {
+  test("inline reads run at the latest commit, across commits and checkpoints", async () => {
     const world = await World.loaded();
     world.commit(1);
     world.commit(2);
@@ -123,14 +126,17 @@ describe("short reads", () => {
     ["preemption", 0, 100],
     ["the disk", 4096, 5],
     ["an unknown cause", null, 5],
-  ])("stay inline after delays only if those are not due to the disk: %s", async (_cause, diskBytes, count) => {
-    const world = await World.loaded();
-    Object.assign(world, { diskBytes, tookMs: 5 });
-    for (let turn = 0; turn < 100; turn++) world.turn();
-    expect(world.reads.answeredTotal).toBe(count);
-  });
+  ])(
+    "slow inline reads move to reader threads unless the disk is ruled out as the cause (delayed by %s)",
+    async (_cause, diskBytes, count) => {
+      const world = await World.loaded();
+      Object.assign(world, { diskBytes, tookMs: 5 });
+      for (let turn = 0; turn < 100; turn++) world.turn();
+      expect(world.reads.answeredTotal).toBe(count);
+    },
+  );
 
-  test("stay inline after a very slow first one", async () => {
+  test("reads stay inline even if the first inline read was very slow", async () => {
     const world = await World.loaded();
     Object.assign(world, { end: "wasted", tookMs: 700 });
     world.turn();
@@ -138,7 +144,7 @@ describe("short reads", () => {
     expect(world.turn()).toBe(1);
   });
 
-  test("get a new reader when the caches are dropped, unless a session uses the old one", async () => {
+  test("dropping caches replaces the inline reader, unless a session is using it", async () => {
     const world = await World.loaded();
     world.commit(1);
     world.turn();
@@ -151,7 +157,7 @@ describe("short reads", () => {
     expect(world.events).toEqual(["joined at 0"]);
   });
 
-  test("an urgent one runs after a commit of any size, also where those of clients don't", async () => {
+  test("an urgent internal query runs inline after a commit of any size, even if inline reads are off for clients", async () => {
     const world = new World(true);
     await world.reads.load();
     expect([world.turn(20), world.events]).toEqual([0, []]);
@@ -160,7 +166,7 @@ describe("short reads", () => {
     expect([world.turn(), world.reads.query("SELECT", [], 25), world.reads.sessions()]).toEqual([0, null, null]);
   });
 
-  test("the own program's see the newest commit, and need a thread once the reader is broken", async () => {
+  test("embedded queries run inline at the latest commit, and fall back to a thread once the inline reader crashes", async () => {
     const world = new World();
     const query = (): readonly DirectRow[] | null => world.reads.query("SELECT", [], 25);
     expect(query()).toBeNull();
@@ -176,7 +182,7 @@ describe("short reads", () => {
     expect(world.events.at(-1)).toBe("left");
   });
 
-  test("many commits are taken in little by little, or not before a checkpoint", async () => {
+  test("the inline reader catches up with many commits gradually, and waits for a checkpoint after a huge commit", async () => {
     const world = await World.loaded();
     for (const index of [1, 2, 3]) world.commit(index, 900);
     expect([world.turn(5), world.turn()]).toEqual([0, 1]);
@@ -190,14 +196,14 @@ describe("short reads", () => {
     expect(world.told).toEqual(told);
   });
 
-  test("a lone client's read runs at once, and those of many clients at the end of their turn", async () => {
+  test("a single client's inline read runs at once, while those of many clients wait for the end of the event loop tick", async () => {
     const world = await World.loaded();
     const early: number[] = [];
     for (const count of [1, 100, 100, 1, 1]) expect(world.turn(count, (ended) => early.push(ended))).toBe(count);
     expect(early).toEqual([1, 1, 0, 0, 1]);
   });
 
-  test("a turn has 1 ms for them, and the rest needs a reader thread", async () => {
+  test("inline reads get 1 ms per event loop tick, and the remaining reads go to a reader thread", async () => {
     const world = await World.loaded();
     world.tookMs = 0.25;
     expect([world.turn(10), world.turn(10)]).toEqual([4, 4]);
@@ -206,7 +212,7 @@ describe("short reads", () => {
     expect(world.told).toHaveLength(11);
   });
 
-  test("one that has been in vain ends the turn; when much is, none is tried for a while", async () => {
+  test("an aborted inline read ends inline reading for the tick, and much wasted time suspends it for a while", async () => {
     const world = await World.loaded();
     world.end = "wasted";
     world.tookMs = 0.1;
@@ -220,7 +226,7 @@ describe("short reads", () => {
     expect(world.turn()).toBe(1);
   });
 
-  test("a reader that breaks down is not used again, but gets a successor after many reads", async () => {
+  test("a crashed inline reader is closed, and is replaced after many more reads", async () => {
     const world = await World.loaded();
     world.end = new RangeError("a trap");
     expect([world.turn(2), world.turn()]).toEqual([0, 0]);
@@ -236,7 +242,7 @@ describe("short reads", () => {
     expect(world.events.at(-1)).toBe("joined at 0");
   });
 
-  test("a broken invariant fails the node", async () => {
+  test("an assertion failure in an inline read fails the node", async () => {
     const world = await World.loaded();
     world.end = new AssertionError("a page is missing");
     expect(world.turn()).toBe(0);

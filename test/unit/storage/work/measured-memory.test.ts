@@ -25,7 +25,7 @@ function smallNode() {
   return { all, use, put, collect, thread: () => new MeasuredMemory({ clock, files }, all.system) };
 }
 
-test("budgets that each have room are refused once the process has none", () => {
+test("a memory reservation within its budget is still denied when the process is low on memory", () => {
   const { use, thread } = smallNode();
   const options = { processMemory: thread() };
   const [one, other] = [new Budget(50 * mib, options), new Budget(50 * mib, options)];
@@ -39,7 +39,7 @@ test("budgets that each have room are refused once the process has none", () => 
   expect(other.reserve(20 * mib, "greedy")).toBe(true);
 });
 
-test("the last memory goes to databases that hold little", () => {
+test("when memory is nearly exhausted, only databases that hold little memory can reserve more", () => {
   const { use, thread } = smallNode();
   const budget = new Budget(50 * mib, { processMemory: thread(), ordinaryBytes: 2 * mib });
   use(60);
@@ -50,7 +50,7 @@ test("the last memory goes to databases that hold little", () => {
   expect([budget.reserve(2 * mib, "late"), budget.reserve(mib / 2, "modest")]).toEqual([false, true]);
 });
 
-test("garbage is collected before a refusal, but not before each", () => {
+test("garbage is collected before a memory request is denied, but not again for every denial", () => {
   const { use, put, collect, thread } = smallNode();
   const memory = thread();
   use(120);
@@ -61,20 +61,20 @@ test("garbage is collected before a refusal, but not before each", () => {
   expect(memory.allows(mib, mib)).toBe(true);
 });
 
-test("memory that another thread's statement has not filled yet counts for the budgets", () => {
+test("memory granted to another thread's statement counts as used before the process's RSS shows it", () => {
   const { use, thread } = smallNode();
   use(60);
   expect(thread().admit(30 * mib, false)).toBe(true);
   expect(thread().allows(4 * mib, 4 * mib)).toBe(false);
 });
 
-test("a large value leaves half its size free for other threads", () => {
+test("a large allocation is admitted only if half its size remains free for other threads", () => {
   const { use, thread } = smallNode();
   use(78);
   expect([thread().admit(24 * mib, false), thread().admit(20 * mib, false)]).toEqual([false, true]);
 });
 
-test("in a nearly full process, transactions spill, and each database begins only so many", () => {
+test("when process memory is nearly full, transactions spill to disk and each database can open fewer of them", () => {
   const { all, use, thread } = smallNode();
   const sessions = new SessionMemory(all.share(), thread());
   const admitted = (database: string): number => {
@@ -89,7 +89,7 @@ test("in a nearly full process, transactions spill, and each database begins onl
   expect(sessions.changes.reserve(mib, "late")).toBe(false);
 });
 
-test("in a nearly full process, large sessions get half of what small ones may have", async () => {
+test("when process memory is nearly full, large sessions get only half the allowance of small ones", async () => {
   const { all, use, thread } = smallNode();
   const sessions = new SessionMemory(all.share(), thread());
   const { writer } = database(await startSqlite());
@@ -98,7 +98,7 @@ test("in a nearly full process, large sessions get half of what small ones may h
   expect(Array.from({ length: 4 }, keepsLarge)).toEqual([true, true, true, false]);
 });
 
-test("an instance that transactions keep alive grows less, and is replaced only after a large value", () => {
+test("a SQLite instance with open transactions may grow less, and is recycled only after a large allocation", () => {
   const { all, use, thread } = smallNode();
   const instance = new WasmMemory(new ThreadMemory(all.share(), 48 * mib, thread()));
   const memory = new WebAssembly.Memory({ initial: 26 * 16, maximum: 64 * 16 });
@@ -113,7 +113,7 @@ test("an instance that transactions keep alive grows less, and is replaced only 
   expect(instance.isLarge).toBe(true);
 });
 
-test("small allocations may use a part of the margin, and a new instance always gets its stack", () => {
+test("small SQLite allocations may use part of the memory margin, and a new instance always gets its stack", () => {
   const { all, use, thread } = smallNode();
   const instance = new WasmMemory(new ThreadMemory(all.share(), 48 * mib, thread()));
   const memory = new WebAssembly.Memory({ initial: 8 * 16, maximum: 64 * 16 });
@@ -124,7 +124,7 @@ test("small allocations may use a part of the margin, and a new instance always 
   expect(grow(2)).toBe(true);
 });
 
-test("a process with much room is measured rarely, but before it can have filled that room", () => {
+test("a process with plenty of free memory is measured rarely, but always before it could have used it up", () => {
   const { system } = new SqlMemory(8 * mib, memorySizes(4096 * mib), 4096 * mib);
   const files = new FaultyFiles();
   let nowMs = 0;

@@ -31,11 +31,11 @@ const request: fc.Arbitrary<StatementRequest> = fc.record({
   cancelToken: fc.record({ slot: fc.nat(16_383), key: fc.integer({ min: 1, max: 2 ** 30 - 1 }) }),
 });
 
-/** Returns the requests with their bodies as texts, which are compared much faster than bytes. */
+/** Returns the requests with their bodies as strings, which are compared much faster than bytes. */
 const comparable = (requests: readonly StatementRequest[]): unknown =>
   requests.map(({ body, ...others }) => ({ ...others, body: Buffer.from(body).toString("latin1") }));
 
-test("packing preserves requests and their shared options", () => {
+test("packing requests for a worker thread preserves them and deduplicates their options", () => {
   fc.assert(
     fc.property(fc.array(request, { maxLength: 5 }), (requests) => {
       const expected = comparable(requests);
@@ -48,7 +48,7 @@ test("packing preserves requests and their shared options", () => {
   );
 });
 
-test("small bodies are copied, long ones move", () => {
+test("packing requests for a worker thread copies small bodies and transfers large ones", () => {
   const base = {
     id: requestId(1),
     endpoint: "execute",
@@ -68,7 +68,7 @@ test("small bodies are copied, long ones move", () => {
   expect(packed.bytes).toEqual(small);
 });
 
-test("a commit's large arrays are transferred, and its small ones copied", () => {
+test("packing a commit for a worker thread transfers its large arrays and copies its small ones", () => {
   const changes = () =>
     ({
       type: "default",

@@ -3,7 +3,7 @@ import { parseBody } from "../../../../src/core/sql/request/mod.ts";
 import { SlowRequests } from "../../../../src/core/storage/work/mod.ts";
 import { PoolWorld } from "../threads/pool-harness.ts";
 
-test("a line has the duration, the first statement and the number of others", () => {
+test("the slow query log shows the duration, the first statement and the number of suppressed lines", () => {
   const lines: string[] = [];
   let nowMs = 0;
   const clock = { nowMs: () => 0, monotonicMs: () => nowMs };
@@ -18,7 +18,7 @@ test("a line has the duration, the first statement and the number of others", ()
   expect(lines).toEqual(["1.204s: SELECT ?", "1.204s: SELECT ?, first of 3 statements (2 others since the last line)"]);
 });
 
-test("the pool reports slow requests of its threads", () => {
+test("the reader pool forwards slow query reports from its threads", () => {
   const world = new PoolWorld();
   world.thread(0).say({ type: "slow", text: "20ms: SELECT ?" });
   expect(world.events.at(-1)).toBe("slow: 20ms: SELECT ?");

@@ -16,10 +16,10 @@ import { writerParts } from "../writer/group-fixture.ts";
 
 const mib = 1 << 20;
 const clock = { nowMs: () => 0, monotonicMs: () => 0 };
-/** 120 MB, and as much again while it is made. */
+/** Needs 120 MB for its value, and as much again while computing it. */
 const greedy = "SELECT length(hex(zeroblob(60000000)))";
 
-/** The share of a thread that runs SQL. */
+/** Starts a writer with one thread's share of the memory budget. */
 async function startThread(all: SqlMemory) {
   const share = all.share();
   const memory = new ThreadMemory(share, 40 * mib);
@@ -31,7 +31,7 @@ async function startThread(all: SqlMemory) {
   return { share, writer, roomy: new SqliteRecycler(sqlite, load) };
 }
 
-test("threads share what their statements may take; one that is refused it has an error, and goes on", async () => {
+test("threads share one SQL memory budget, and a statement that exceeds it fails until the memory is released", async () => {
   const all = new SqlMemory(256 * mib);
   const collect = watchCollections();
   const one = await startThread(all);
@@ -47,7 +47,7 @@ test("threads share what their statements may take; one that is refused it has a
   expect(refusal(other.writer.connection, greedy)).toEqual({ code: 7, message: outOfMemory });
   expect(rows(other.writer.connection, "SELECT length(hex(zeroblob(1000)))")).toEqual([[2000]]);
 
-  // WASM memory never shrinks: the instance gives way to another, and clients don't notice.
+  // WASM memory never shrinks, so the instance is replaced, which clients don't notice.
   const counters = connection.counters();
   await new Promise<void>((renewed) =>
     one.roomy.check((fresh) => {
@@ -61,19 +61,19 @@ test("threads share what their statements may take; one that is refused it has a
   expect(collect.mock.calls).toEqual([["all"]]);
   expect(rows(other.writer.connection, greedy)).toEqual([[120_000_000]]);
 
-  // A thread that ends leaves nothing behind.
+  // A thread that ends releases its whole share.
   all.end(other.share);
   expect(all.takenBytes).toBe(0);
 });
 
-test("a database that has exhausted the memory leaves headroom for the statements and results of others", async () => {
+test("a database that exhausts the SQL memory budget leaves headroom for other databases' statements and results", async () => {
   const all = new SqlMemory(64 * mib);
   const share = all.share();
   const sqlite = await startSqlite({ memory: new ThreadMemory(share, 20 * mib) });
   const open = (name: string) => sqlite.openWriter(new MemoryStore(), { foreignKeys: false, tenant: () => ({ name }) });
   const [ada, bob] = [open("ada"), open("bob")];
   const blob = (bytes: number): string => `SELECT length(randomblob(${bytes}))`;
-  // Unread answers are counted even past the limit.
+  // Unread results are counted even past the limit.
   const unread = all.heldFor("ada");
   unread.hold(90 * mib);
   expect(refusal(ada, blob(5 * mib))).toEqual({ code: 7, message: outOfMemory });
@@ -89,7 +89,7 @@ test("a database that has exhausted the memory leaves headroom for the statement
   await expect.poll(() => share.taken.every((bytes) => bytes === 0n)).toBe(true);
 });
 
-test("statements that fit their budget still fail if the system would kill the process for them", async () => {
+test("a statement within its memory budget still fails if the process would exceed the system's memory limit", async () => {
   const all = new SqlMemory(512 * mib, memorySizes(512 * mib), 512 * mib);
   const files = new FaultyFiles();
   const use = (mebibytes: number): void =>
@@ -117,7 +117,7 @@ test("statements that fit their budget still fail if the system would kill the p
   expect(rows(other.connection, large)).toEqual([[50_000_000]]);
 });
 
-test("a parameter for which there is no memory fails its statement, and is not bound as NULL", async () => {
+test("a parameter too large for the available memory fails its statement instead of being bound as NULL", async () => {
   const { connection } = (await startThread(new SqlMemory(mib))).writer;
   rows(connection, "CREATE TABLE t(a)");
   for (const value of ["x".repeat(30 * mib), new Uint8Array(30 * mib)])
@@ -126,7 +126,7 @@ test("a parameter for which there is no memory fails its statement, and is not b
   expect(rows(connection, "SELECT a FROM t")).toEqual([["short"]]);
 });
 
-test("on a small node an instance gives way that is larger than ordinary statements need", async () => {
+test("on a small node, a SQLite instance that has outgrown the needs of ordinary statements is replaced", async () => {
   const all = new SqlMemory(4 * mib, memorySizes(128 * mib));
   const { writer, roomy } = await startThread(all);
   rows(writer.connection, "SELECT hex(zeroblob(1000))");
@@ -137,7 +137,7 @@ test("on a small node an instance gives way that is larger than ordinary stateme
   expect(fresh.isLarge).toBe(false);
 });
 
-test("an instance that gives way is free as soon as garbage is collected for it", async () => {
+test("a replaced SQLite instance is freed by the garbage collection that its replacement triggers", async () => {
   const { collect } = garbage;
   const all = new SqlMemory(256 * mib);
   let isFree = false;
@@ -156,14 +156,14 @@ test("an instance that gives way is free as soon as garbage is collected for it"
     return [new WeakRef(sqlite), new SqliteRecycler(sqlite, load)];
   };
   const [old, recycler] = await start();
-  // A target stays until the end of the task that made its reference.
+  // A WeakRef keeps its target alive until the end of the task that created it.
   await new Promise((resolve) => setTimeout(resolve));
   recycler.check(() => undefined);
   await expect.poll(() => share.own[0]).toBe(0n);
   expect(isFree).toBe(true);
 });
 
-test("an instance that crashes before it can give way is replaced once", async () => {
+test("a SQLite instance that crashes while it is being recycled is replaced only once", async () => {
   const memory = new ThreadMemory(new SqlMemory(256 * mib).share(), 40 * mib);
   const [sqlite, late, next] = [await startSqlite({ memory }), await startSqlite(), await startSqlite()];
   rows(sqlite.openWriter(new MemoryStore(), { foreignKeys: false }), greedy);
@@ -181,7 +181,7 @@ test("an instance that crashes before it can give way is replaced once", async (
   expect(isTaken).toBe(false);
 });
 
-test("small nodes have small caches, and those with 2 GiB and more the same ones", () => {
+test("small nodes get small caches, and cache sizes stop growing at 2 GiB of memory", () => {
   const { writerCacheBytes, readerCacheBytes, transactionBytes, temporaryBytes } = memorySizes(128 * mib);
   expect([writerCacheBytes, readerCacheBytes, transactionBytes, temporaryBytes]).toEqual([
     4 * mib,
@@ -197,7 +197,7 @@ test("small nodes have small caches, and those with 2 GiB and more the same ones
   });
 });
 
-test("temporary tables of a small node don't have SQLite's own caches", async () => {
+test("on a small node, SQLite's caches for temporary tables stay within the node's memory limits", async () => {
   const { writerCacheBytes, softHeapBytes } = memorySizes(128 * mib);
   let wasmBytes = 0;
   const memory = {

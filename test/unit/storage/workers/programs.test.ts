@@ -36,7 +36,7 @@ async function opened(bytes: Uint8Array | string, sql: string): Promise<string> 
   return text;
 }
 
-/** A database file that these statements make. */
+/** Returns the database file that these statements create. */
 async function imageOf(statements: readonly string[]): Promise<Uint8Array> {
   const store = new MemoryStore();
   const writer = (await sqlite()).openWriter(store, { foreignKeys: false });
@@ -45,12 +45,12 @@ async function imageOf(statements: readonly string[]): Promise<Uint8Array> {
   return store.image();
 }
 
-describe("the engine", () => {
+describe("the engine thread", () => {
   beforeEach(async () => {
     node = await SmallNode.start();
   });
 
-  test("keeps what it has answered through a clean stop and through a crash", async () => {
+  test("acknowledged writes survive a clean stop and a crash of the engine thread", async () => {
     await node.execute({ sql: ["CREATE TABLE t(x)", "INSERT INTO t VALUES(1)"] }, { sql: ["INSERT INTO t VALUES(2)"] });
     await node.restart();
     await node.execute({ sql: ["INSERT INTO t VALUES(3)"] });
@@ -59,7 +59,7 @@ describe("the engine", () => {
     expect(rowsOf(await ask(reader, "SELECT x FROM t"))).toEqual([[1], [2], [3]]);
   });
 
-  test("checkpoints, recycles its log, and goes on", async () => {
+  test("data stays readable across repeated checkpoints and log recycling, and a restart finds no pages in the log", async () => {
     const reader = await node.reader();
     await node.execute({ sql: ["CREATE TABLE t(id INTEGER PRIMARY KEY, x BLOB)"] });
     for (let round = 0; round < 6; round++) {
@@ -77,26 +77,29 @@ describe("the engine", () => {
     expect(rowsOf(await ask(await node.reader(), "SELECT count(*) FROM t"))).toEqual([[120]]);
   });
 
-  test.each([1024, 4096, 16_384])("a loaded file with pages of %i bytes becomes the database", async (pageSize) => {
-    await node.execute({ sql: ["CREATE TABLE old(x)"] });
-    const reader = await node.reader();
-    expect(await node.load(makeImage(await sqlite(), pageSize))).toBeNull();
-    const [answer] = await node.execute({ sql: ["INSERT INTO t(name) VALUES('one more')"] });
-    expect(answer && resultText(answer)).toBe('{"results":[{"last_insert_id":301,"rows_affected":1}]}');
-    expect(rowsOf(await ask(reader, "SELECT count(*) FROM t"))).toEqual([[301]]);
-    expect(await ask(reader, "SELECT * FROM old")).toContain("no such table: old");
-    await node.restart();
-    const again = await node.reader();
-    expect(rowsOf(await ask(again, "SELECT count(*) FROM t"))).toEqual([[301]]);
-    await node.checkpoint([again]);
-    expect(rowsOf(await ask(again, "SELECT count(*) FROM docs WHERE docs MATCH 'name'"))).toEqual([[300]]);
-    expect(rowsOf(await ask(again, "PRAGMA integrity_check"))).toEqual([["ok"]]);
-    await node.restart();
-    expect(readdirSync(node.folder).filter((name) => name.startsWith("image-"))).toEqual([]);
-    expect(rowsOf(await ask(await node.reader(), "SELECT name FROM t WHERE id = 301"))).toEqual([["one more"]]);
-  });
+  test.each([1024, 4096, 16_384])(
+    "a loaded database file with %i-byte pages replaces the database and survives restarts",
+    async (pageSize) => {
+      await node.execute({ sql: ["CREATE TABLE old(x)"] });
+      const reader = await node.reader();
+      expect(await node.load(makeImage(await sqlite(), pageSize))).toBeNull();
+      const [answer] = await node.execute({ sql: ["INSERT INTO t(name) VALUES('one more')"] });
+      expect(answer && resultText(answer)).toBe('{"results":[{"last_insert_id":301,"rows_affected":1}]}');
+      expect(rowsOf(await ask(reader, "SELECT count(*) FROM t"))).toEqual([[301]]);
+      expect(await ask(reader, "SELECT * FROM old")).toContain("no such table: old");
+      await node.restart();
+      const again = await node.reader();
+      expect(rowsOf(await ask(again, "SELECT count(*) FROM t"))).toEqual([[301]]);
+      await node.checkpoint([again]);
+      expect(rowsOf(await ask(again, "SELECT count(*) FROM docs WHERE docs MATCH 'name'"))).toEqual([[300]]);
+      expect(rowsOf(await ask(again, "PRAGMA integrity_check"))).toEqual([["ok"]]);
+      await node.restart();
+      expect(readdirSync(node.folder).filter((name) => name.startsWith("image-"))).toEqual([]);
+      expect(rowsOf(await ask(await node.reader(), "SELECT name FROM t WHERE id = 301"))).toEqual([["one more"]]);
+    },
+  );
 
-  test("a broken file is refused with the reason, and nothing changes", async () => {
+  test("loading a corrupt database file fails with a reason and leaves the database unchanged", async () => {
     await node.execute({ sql: ["CREATE TABLE old(x)"] });
     const image = makeImage(await sqlite()).fill(0, 4096, 20_000);
     expect(await node.load(image)).toMatch(/./);
@@ -105,7 +108,7 @@ describe("the engine", () => {
     ]);
   });
 
-  test("what a process that ended left behind goes at the start", async () => {
+  test("startup deletes the upload, vacuum and image files that an earlier process left behind", async () => {
     await node.stop();
     for (const name of ["image-3.sqlite", "upload-7.tmp", "vacuum-9.tmp", "other.tmp"]) {
       writeFileSync(join(node.folder, name), "");
@@ -116,7 +119,7 @@ describe("the engine", () => {
     expect(gone.sort()).toEqual(["image-3.sqlite", "upload-7.tmp", "vacuum-9.tmp"]);
   });
 
-  test("a folder that is no data folder is refused with a reason", async () => {
+  test("the engine thread fails to start if the data directory has a corrupt checkpoint file", async () => {
     await node.stop();
     writeFileSync(join(node.folder, "checkpoint"), "nonsense".repeat(1000));
     const engine = new WorkerDouble("engine", {
@@ -134,25 +137,25 @@ describe("the engine", () => {
   });
 });
 
-describe("a reader", () => {
+describe("a reader thread", () => {
   beforeEach(async () => {
     node = await SmallNode.startInMemory();
   });
 
-  test("forgets the schema when a database is loaded whose schema has the same version", async () => {
+  test("a reader thread reloads the schema after a database load, even if the schema version is the same", async () => {
     const image = (...columns: string[]): Promise<Uint8Array> =>
       imageOf(columns.map((column) => `CREATE TABLE ${column}`));
     expect(await node.load(await image("a(x INT)", "b(y INT)"))).toBe(null);
     const reader = await node.reader();
     await node.execute({ sql: ["INSERT INTO a VALUES(1)", "INSERT INTO b VALUES(2)"] });
     expect(rowsOf(await ask(reader, "SELECT x, y FROM a, b"))).toEqual([[1, 2]]);
-    // The tables lie on each other's pages.
+    // The two tables have swapped their root pages.
     expect(await node.load(await image("b(y INT)", "a(x INT)"))).toBe(null);
     await node.execute({ sql: ["INSERT INTO a VALUES(1)", "INSERT INTO b VALUES(2)"] });
     expect(rowsOf(await ask(reader, "SELECT x, y FROM a, b"))).toEqual([[1, 2]]);
   });
 
-  test("sees exactly the snapshot it is told", async () => {
+  test("a reader thread reads exactly the requested snapshot", async () => {
     const reader = await node.reader();
     await node.execute({ sql: ["CREATE TABLE t(x)", "INSERT INTO t VALUES(1)"] });
     const first = node.committed;
@@ -162,7 +165,7 @@ describe("a reader", () => {
     expect(rowsOf(await ask(reader, "SELECT max(x) FROM t"))).toEqual([[2]]);
   });
 
-  test("answers a batch in one message, each in its own way", async () => {
+  test("a reader thread returns a separate result or error for each request of a batch, in order", async () => {
     await node.execute({ sql: ["CREATE TABLE t(x)"] });
     const reader = await node.reader();
     const stopped = node.request(query("SELECT 1"));
@@ -193,7 +196,7 @@ describe("a reader", () => {
     ]);
   });
 
-  test("lets finished answers go while a long read runs, and stops that one", async () => {
+  test("a reader thread sends finished results while a long query is running, and that query can be canceled", async () => {
     const reader = await node.reader();
     const short = node.request(query("SELECT 1 AS x"));
     const long = node.request(
@@ -215,7 +218,7 @@ describe("a reader", () => {
     expect(results.map(resultText)).toEqual(["stopped"]);
   });
 
-  test("a long result comes in chunks on credit, while other reads are served", async () => {
+  test("a reader thread streams a large result with flow control while it serves other reads", async () => {
     await node.execute({ sql: ["CREATE TABLE t(id INTEGER PRIMARY KEY, x)"] });
     const fill =
       "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 20000) INSERT INTO t SELECT i, hex(zeroblob(20)) FROM c";
@@ -234,7 +237,7 @@ describe("a reader", () => {
     expect(results[0].values.length).toBe(20_000);
   });
 
-  test("a stream that nobody takes ends when told, or when its request is stopped", async () => {
+  test("a streamed result ends when its stream is canceled or its request is stopped", async () => {
     const reader = await node.reader();
     const endless = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) SELECT i FROM c";
     const first = node.request(query(endless));
@@ -250,7 +253,7 @@ describe("a reader", () => {
     expect(await reader.next("broken")).toMatchObject({ id: second.id });
   });
 
-  test("too many long results at once are refused, one at a time", async () => {
+  test("a reader thread streams at most 32 large results at once, and rejects further ones", async () => {
     const reader = await node.reader();
     const endless = query("WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) SELECT i, i, i, i FROM c");
     const requests = Array.from({ length: 34 }, () => node.request(endless));
@@ -266,7 +269,7 @@ describe("a reader", () => {
     expect(rowsOf(await ask(reader, "SELECT 1"))).toEqual([[1]]);
   });
 
-  test("says what it let go of", async () => {
+  test("a checkpoint completes once the reader thread confirms that it has released the old page versions", async () => {
     const reader = await node.reader();
     await node.execute({ sql: ["CREATE TABLE t(x)"] });
     await ask(reader, "SELECT 1");
@@ -285,7 +288,7 @@ describe("backups", () => {
   test.each([
     ["binary", 2],
     ["delete", 1],
-  ] as const)("fmt=%s is the database, header bytes %i", async (format, version) => {
+  ] as const)("a backup with fmt=%s is a valid database with file format version %i", async (format, version) => {
     const reader = await node.reader();
     const bytes = await node.backup(reader, { format });
     if (typeof bytes === "string") throw new Error(bytes);
@@ -295,7 +298,7 @@ describe("backups", () => {
     expect(await opened(bytes, "SELECT count(*) || ' ' || (SELECT count(*) FROM rowless) FROM t")).toBe("1500 2");
   });
 
-  test("a pinned snapshot, whatever is written and checkpointed meanwhile", async () => {
+  test("a backup stays consistent with its snapshot despite concurrent writes and checkpoints", async () => {
     const reader = await node.reader();
     const { id, cancelToken: cell } = node.request({ sql: [] });
     const order = { format: "delete" as const, vacuum: false, tables: [] };
@@ -307,7 +310,7 @@ describe("backups", () => {
     expect(await opened(await node.rest(reader, id, first.body), "SELECT count(*) FROM t")).toBe("1500");
   });
 
-  test("vacuumed: smaller, sound, and nothing of it is left", async () => {
+  test("a vacuumed backup is smaller, passes the integrity check and leaves no temporary file", async () => {
     const reader = await node.reader();
     const plain = await node.backup(reader, { format: "delete" });
     const vacuumed = await node.backup(reader, { vacuum: true });
@@ -319,7 +322,7 @@ describe("backups", () => {
     expect(node.files.list(node.folder).filter((name) => name.startsWith("vacuum"))).toEqual([]);
   });
 
-  test("vacuumed where the disk has no room for the copy: refused, and the reader goes on", async () => {
+  test("a vacuumed backup fails cleanly on a full disk, and the reader thread keeps working", async () => {
     const reader = await node.reader();
     if (node.files instanceof FaultyFiles) node.files.roomBytes = 1;
     expect(await node.backup(reader, { vacuum: true })).toBe("database or disk is full");
@@ -327,7 +330,7 @@ describe("backups", () => {
     expect(rowsOf(await ask(reader, "SELECT 1"))).toEqual([[1]]);
   });
 
-  test("as SQL, whole or some tables", async () => {
+  test("a SQL dump of a selected table contains its rows and ends with COMMIT", async () => {
     const reader = await node.reader();
     const dump = await node.backup(reader, { format: "sql", tables: ["rowless"] });
     const text = typeof dump === "string" ? dump : new TextDecoder().decode(dump);
@@ -336,7 +339,7 @@ describe("backups", () => {
     expect(rowsOf(await ask(reader, "SELECT 1"))).toEqual([[1]]);
   });
 
-  test("stopped before it begins, and while it vacuums", async () => {
+  test("a backup can be canceled before it starts and while it vacuums, and leaves no temporary file", async () => {
     const reader = await node.reader();
     const { id, cancelToken: cell } = node.request({ sql: [] });
     const order = { format: "binary" as const, vacuum: true, tables: [] };
@@ -358,7 +361,7 @@ describe("backups", () => {
   });
 });
 
-test("a backup of a database in which nothing was ever written is one empty page", async () => {
+test("the backup of a database that was never written is one valid empty page", async () => {
   node = await SmallNode.startInMemory();
   const reader = await node.reader();
   const bytes = await node.backup(reader, {});
@@ -367,7 +370,7 @@ test("a backup of a database in which nothing was ever written is one empty page
   expect(await opened(bytes, "PRAGMA integrity_check")).toBe("ok");
 });
 
-test("a message that no program knows is a broken invariant: the thread ends, and says so once", async () => {
+test("an unknown message stops the engine thread, which reports the assertion failure once", async () => {
   node = await SmallNode.startInMemory();
   const stray = { type: "unheard-of", id: requestId(1), at: logIndex(1) };
   node.engine.post(stray as never);

@@ -10,7 +10,7 @@ import { SmallNode } from "./small-node.ts";
 
 const passing = ["want-spare", "logged"];
 
-/** Sends a message to the engine and waits for its answer. */
+/** Sends a message to the engine and waits for its reply. */
 async function tell<Type extends FromEngine["type"]>(
   node: SmallNode,
   message: ToEngine,
@@ -58,7 +58,7 @@ async function entriesFrom(node: SmallNode, from: number): Promise<EntryBatch | 
   return (await tell(node, message, "entries")).entries;
 }
 
-test("what changed nothing makes an entry where others might lead, and else none", async () => {
+test("a write that changes nothing appends a log entry in a cluster, but not on a single node", async () => {
   const node = await SmallNode.startInMemory();
   await node.execute({ sql: ["CREATE TABLE t(x)"] });
   const run = async (...sql: string[]) => {
@@ -72,7 +72,7 @@ test("what changed nothing makes an entry where others might lead, and else none
   expect(await run("INSERT INTO t VALUES(1)")).toBe(5);
 });
 
-test("entries go from engine to engine, before they are synced or read back; the follower takes over", async () => {
+test("entries replicate between engine threads, and an old leader's extra entries are replaced after a failover", async () => {
   const leader = await SmallNode.startInMemory();
   const follower = await emptyNode();
   await leader.execute({ sql: ["CREATE TABLE t(x)"] });
@@ -92,7 +92,7 @@ test("entries go from engine to engine, before they are synced or read back; the
   await append(follower, more);
   expect(await ask(follower, "SELECT x FROM t")).toContain("[[1]]");
 
-  // The old leader goes on alone; the follower leads, and what the old one has more is cut off.
+  // The old leader writes alone. The follower becomes leader, and the old leader's extra entry is truncated.
   await leader.execute({ sql: ["INSERT INTO t VALUES(2)"] });
   await follower.execute({ sql: ["INSERT INTO t VALUES(3)"] });
   const newer = await entriesFrom(follower, 5);
@@ -106,7 +106,7 @@ test("entries go from engine to engine, before they are synced or read back; the
   expect([...recovered.log.entryBytes].length).toBe(5);
 });
 
-test("settings go the way of any entry, and clients notice nothing of a change", async () => {
+test("a settings entry replicates, survives a restart, and does not affect last_insert_id", async () => {
   const leader = await SmallNode.startInMemory();
   const follower = await emptyNode();
   await leader.execute({ sql: ["CREATE TABLE t(x)", "INSERT INTO t VALUES(1)"] });
@@ -121,7 +121,7 @@ test("settings go the way of any entry, and clients notice nothing of a change",
   for (const node of [leader, follower]) expect((await node.restart()).log.settings).toEqual([settings]);
 });
 
-test("entries that come one behind the other are synced together; whatever else comes waits for their sync", async () => {
+test("a follower syncs consecutive appends together, and handles other messages only after that sync", async () => {
   const leader = await SmallNode.startInMemory();
   const follower = await emptyNode();
   const batches: EntryBatch[] = [];
@@ -135,7 +135,7 @@ test("entries that come one behind the other are synced together; whatever else 
     follower.engine.post({ type: "append-entries", ticket, truncateFrom: null, from: first, bytes, images: [] });
   const [first, second, third] = batches;
   if (first === undefined || second === undefined || third === undefined) throw new Error("three batches");
-  // Main has posted two by the time that the engine takes the first.
+  // The main thread has posted two appends by the time the engine receives the first.
   countAppend(follower.appendsPosted);
   countAppend(follower.appendsPosted);
   post(first, 1);
@@ -158,7 +158,7 @@ test("entries that come one behind the other are synced together; whatever else 
   ]);
 });
 
-test("what can't be appended is refused, and the log stays", async () => {
+test("the engine thread rejects entries that don't continue its log, and leaves the log unchanged", async () => {
   const leader = await SmallNode.startInMemory();
   const follower = await emptyNode();
   await leader.execute({ sql: ["CREATE TABLE t(x)"] });
@@ -176,7 +176,7 @@ test("what can't be appended is refused, and the log stays", async () => {
   expect([refused.lastIndex, refused.reason]).toEqual([0, "entry 2 does not follow entry 0"]);
 });
 
-test("a full disk holds up what the leader sends, in order, and nothing else, until there is room", async () => {
+test("a follower with a full disk queues the leader's entries, and appends them in order once space is freed", async () => {
   const leader = await SmallNode.startInMemory();
   const follower = await emptyNode();
   if (!(follower.files instanceof FaultyFiles)) throw new Error("files in memory");
@@ -200,7 +200,7 @@ test("a full disk holds up what the leader sends, in order, and nothing else, un
   expect((await follower.engine.next("appended", ...passing)).lastIndex).toBe(batch.sizes.length);
   expect((await follower.engine.next("hard-state-saved", ...passing)).ticket).toBe(7);
   await follower.engine.next("disk-free", ...passing);
-  // One that is told to stop meanwhile has promised nothing of what it leaves.
+  // The engine can stop while entries wait for space, because it has not acknowledged them.
   follower.files.roomBytes = 0;
   await leader.execute({ sql: ["INSERT INTO t VALUES(randomblob(900000))"] });
   const more = await entriesFrom(leader, batch.sizes.length + 1);
@@ -209,7 +209,7 @@ test("a full disk holds up what the leader sends, in order, and nothing else, un
   await follower.stop();
 });
 
-test("a term for which a disk has no room, though its file is whole, waits for it", async () => {
+test("saving the term waits and succeeds on retry if overwriting the hard state file fails with ENOSPC", async () => {
   const node = await emptyNode();
   const { files } = node;
   if (!(files instanceof FaultyFiles)) throw new Error("files in memory");
@@ -230,7 +230,7 @@ test("a term for which a disk has no room, though its file is whole, waits for i
 });
 
 test.each([false, true])(
-  "a snapshot takes the place of the log; the follower has an older one: %s",
+  "a follower installs a snapshot by fetching only the pages that it lacks (has an older copy: %s)",
   async (hasOlder) => {
     const leader = await SmallNode.startInMemory();
     const follower = await emptyNode();
@@ -290,7 +290,7 @@ test.each([false, true])(
   },
 );
 
-test("an image entry's file goes ahead of it", async () => {
+test("a follower fetches a loaded database file from the leader before it appends the entry that refers to it", async () => {
   const leader = await SmallNode.startInMemory();
   const follower = await emptyNode();
   expect(await leader.load(makeImage(await sqlite(), 1024))).toBe(null);
@@ -329,7 +329,7 @@ test("an image entry's file goes ahead of it", async () => {
   expect((await leader.background.next("image-chunk")).bytes).toBe(null);
 });
 
-test("a transfer that breaks off goes on: damaged chunks are refused, a wrong sum ends it", async () => {
+test("a snapshot transfer rejects corrupt chunks, keeps its partial file for resuming, and fails on a wrong checksum", async () => {
   const node = await SmallNode.startInMemory();
   const { background } = node;
   background.post({ type: "fetch-begin", id: 1, shape: { pageSize: 512, pageCount: 1, checksum: 1n } });

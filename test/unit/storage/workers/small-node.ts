@@ -54,7 +54,7 @@ export class SmallNode {
   frames: EntryFrames[] = [];
   /** Row changes of the last group. */
   rows: readonly EntryRows[] = [];
-  /** Up to where each reader has been told. */
+  /** The last index whose frames each reader has received. */
   readonly #known = new WeakMap<Reader, LogIndex>();
   #requests = 0;
   #ticket = 0;
@@ -69,7 +69,7 @@ export class SmallNode {
     this.background = new WorkerDouble("background", { folder, cells: this.cells, wasm, ...bounds }, files);
   }
 
-  /** Starts with a new temporary folder on disk. */
+  /** Starts with a new temporary directory on disk. */
   static async start(): Promise<SmallNode> {
     const node = new SmallNode(mkdtempSync(join(tmpdir(), "quolite-node-")), realFiles);
     await node.recover();
@@ -129,7 +129,7 @@ export class SmallNode {
     return this.crash();
   }
 
-  /** Starts another engine in the same folder and abandons the current one. */
+  /** Starts another engine in the same directory and abandons the current one. */
   crash(): Promise<Recovered> {
     this.engine = this.#startEngine();
     return this.recover();
@@ -191,7 +191,7 @@ export class SmallNode {
     return [...unpackResults((await this.#executed()).results)];
   }
 
-  /** Records row changes from now on, or no more. */
+  /** Turns change capture on or off. */
   async capture(isOn: boolean): Promise<void> {
     const change = { capture: isOn };
     this.engine.post({ type: "append-settings", ticket: ++this.#ticket, term: firstTerm, change });
@@ -259,7 +259,7 @@ export class SmallNode {
     return this.frames.filter(({ index }) => index > known);
   }
 
-  /** Sends an order to an open transaction, which sees the newest snapshot from now on. */
+  /** Sends a command to an open transaction, which sees the newest snapshot from now on. */
   async orderSession(reader: Reader, id: number, order: SessionOrder, at: LogIndex): Promise<SessionStep> {
     reader.post({ type: "session", frames: this.#news(reader), at, id, order });
     return (await reader.next("session")).step;

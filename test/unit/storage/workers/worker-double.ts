@@ -5,7 +5,7 @@ import { clock, files as realFiles } from "../../../../src/runtime/shared/mod.ts
 import { wasm } from "../../sql/sqlite/sqlite-fixture.ts";
 
 let dice = 1;
-/** Constant instead of random bytes. */
+/** A deterministic source of random bytes. */
 export const entropy: Entropy = {
   fill: (into) => {
     for (let at = 0; at < into.length; at++) {

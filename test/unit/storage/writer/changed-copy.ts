@@ -4,7 +4,7 @@ import { type ChangedTable, type RowChange, RowDecoder, type RowValue } from "..
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
-/** They would change rows by themselves. */
+/** Triggers are skipped, because they would change rows a second time. */
 const trigger = /^(?:CREATE|DROP)\s+TRIGGER\b/i;
 
 /** A database without triggers and foreign keys that changes only by what was recorded elsewhere. */
@@ -80,7 +80,7 @@ export class ChangedCopy {
   }
 }
 
-/** Returns the row IDs and values of all tables, without SQLite's own and inner ones. */
+/** Returns the row IDs and values of all tables, except SQLite's internal tables and shadow tables. */
 export function rowsOf(connection: SqlConnection): readonly string[] {
   const texts = (sql: string): string[] => {
     const found: string[] = [];

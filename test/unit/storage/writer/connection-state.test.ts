@@ -37,7 +37,7 @@ const settings: readonly (readonly [pragma: string, changed: number, normal: num
 ];
 
 const reset: readonly Case[] = settings.map(([pragma, changed, normal]) => ({
-  name: `PRAGMA ${pragma} is reset`,
+  name: `PRAGMA ${pragma} is reset after each request`,
   asks: [request(`PRAGMA ${pragma}=${changed}`), request(`PRAGMA ${pragma}`)],
   answers: ["", values(pragma, normal)],
 }));
@@ -45,42 +45,42 @@ const reset: readonly Case[] = settings.map(([pragma, changed, normal]) => ({
 const cases: readonly Case[] = [
   ...reset,
   {
-    name: "PRAGMA case_sensitive_like is reset",
+    name: "PRAGMA case_sensitive_like is reset after each request",
     asks: [request("PRAGMA case_sensitive_like=1"), request("SELECT 'a' LIKE 'A' AS x")],
     answers: [nothing, values("x", 1)],
   },
   {
-    name: "PRAGMA defer_foreign_keys is reset",
+    name: "PRAGMA defer_foreign_keys is reset after each request",
     asks: [request("PRAGMA defer_foreign_keys=1"), request("PRAGMA defer_foreign_keys")],
     answers: [nothing, values("defer_foreign_keys", 0)],
   },
   {
-    name: "an open transaction is rolled back and reported",
+    name: "a transaction that a request leaves open is rolled back",
     asks: [{ sql: ["BEGIN", "INSERT INTO t VALUES(9)"] }, request("SELECT count(*) AS n FROM t WHERE x = 9")],
     answers: ["", values("n", 0)],
   },
   {
-    name: "an open savepoint likewise",
+    name: "a savepoint that a request leaves open is rolled back",
     asks: [{ sql: ["SAVEPOINT a", "INSERT INTO t VALUES(9)"] }, request("SELECT count(*) AS n FROM t WHERE x = 9")],
     answers: ["", values("n", 0)],
   },
   {
-    name: "a request can't end the group's transaction",
+    name: "a request can't roll back the transaction that its write group shares",
     asks: [{ sql: ["INSERT INTO t VALUES(5)"] }, { sql: ["ROLLBACK"] }, request("SELECT count(*) AS n FROM t")],
     answers: ["", error("cannot rollback - no transaction is active"), values("n", 2)],
   },
   {
-    name: "nor commit it",
+    name: "a request can't commit the transaction that its write group shares",
     asks: [{ sql: ["COMMIT"] }, { sql: ["INSERT INTO t VALUES(5)"] }],
     answers: [error("cannot commit - no transaction is active"), ""],
   },
   {
-    name: "user_version is the database's: kept",
+    name: "PRAGMA user_version persists across requests",
     asks: [{ sql: ["PRAGMA user_version=7"] }, request("PRAGMA user_version")],
     answers: ["", values("user_version", 7)],
   },
   {
-    name: "last_insert_rowid() and changes() are kept, as rqlite's clients see them",
+    name: "last_insert_rowid() and changes() persist across requests, as in rqlite",
     asks: [{ sql: ["INSERT INTO t VALUES(5),(6)"] }, request("SELECT last_insert_rowid() AS x"), { sql: ["SELECT 1"] }],
     answers: [
       '{"results":[{"last_insert_id":3,"rows_affected":2}]}',
@@ -89,7 +89,7 @@ const cases: readonly Case[] = [
     ],
   },
   {
-    name: "they survive a neighbour's rollback of everything",
+    name: "last_insert_rowid() survives another request's INSERT OR ROLLBACK",
     asks: [
       { sql: ["INSERT INTO t VALUES(5),(6)"] },
       { sql: ["INSERT OR ROLLBACK INTO u VALUES(1)"] },
@@ -104,7 +104,7 @@ const cases: readonly Case[] = [
     ],
   },
   {
-    name: "bound values are not",
+    name: "bound parameters don't carry over to the next request",
     asks: [
       { sql: [["INSERT INTO t VALUES(?)", 77]] },
       { sql: ["INSERT INTO t VALUES(?)"] },
@@ -113,7 +113,7 @@ const cases: readonly Case[] = [
     answers: ["", "", values("x", 78)],
   },
   {
-    name: "a deferred foreign key that fails is its own request's fault",
+    name: "a deferred foreign key violation does not fail the neighboring requests",
     before: ["CREATE TABLE p(id INTEGER PRIMARY KEY)", "CREATE TABLE c(p REFERENCES p DEFERRABLE INITIALLY DEFERRED)"],
     asks: [
       { sql: ["INSERT INTO t VALUES(5)"] },
@@ -135,15 +135,16 @@ const cases: readonly Case[] = [
     ] as const
   ).map(
     (sql): Case => ({
-      name: `refused: ${sql}`,
+      name: `the writer rejects ${sql}`,
       asks: [{ sql: [sql] }, request("SELECT count(*) AS n FROM sqlite_schema")],
       answers: ["refused", values("n", 3)],
     }),
   ),
 ];
 
-describe.each(["one group", "a group each"])("what a connection remembers, in %s", (how) => {
-  test.each(cases)("$name", async ({ before, asks, answers }) => {
+describe.each(["one group", "a group each"])("connection state between requests, in %s", (how) => {
+  // `$name` would cut the titles off at 40 characters.
+  test.each(cases.map((one) => [one.name, one] as const))("%s", async (_, { before, asks, answers }) => {
     const engine = new GroupEngine(await sqlite());
     engine.run({ sql: ["CREATE TABLE t(x)", "CREATE TABLE u(x UNIQUE)", ...(before ?? [])] });
     engine.run({ sql: ["INSERT INTO u VALUES(1)", "INSERT INTO t VALUES(1)"] });
@@ -157,7 +158,7 @@ describe.each(["one group", "a group each"])("what a connection remembers, in %s
   });
 });
 
-test("a transaction that is left open is reported at the top", async () => {
+test("a transaction left open and a disallowed PRAGMA are reported as top-level errors of the response", async () => {
   const engine = new GroupEngine(await sqlite());
   expect(engine.run({ sql: ["BEGIN"] })[0]).toMatch(/^\{"results":\[\],"error":"/);
   expect(engine.run({ sql: ["PRAGMA wal_checkpoint"] })[0]).toBe(topLevel(disallowedPragma));

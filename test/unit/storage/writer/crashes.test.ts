@@ -17,7 +17,7 @@ const crashed = expect.stringMatching(
   /^{"results":\[\],"error":"an extension crashed: .*; nothing of this request was written"}$/,
 );
 
-describe("SQLite crashes in a group", () => {
+describe("SQLite crashes during a write group", () => {
   let engine: GroupEngine;
 
   beforeEach(async () => {
@@ -29,14 +29,14 @@ describe("SQLite crashes in a group", () => {
 
   const values = (): string => engine.rows("SELECT group_concat(x) FROM t");
 
-  test("only the request that ran gets an error, and the others are written once", () => {
+  test("a SQLite crash fails only the request that caused it, and the rest of its group is written once", () => {
     const results = engine.run(insert("1"), insert("2"), insert("crash_sqlite()"), insert("3"), insert("4"));
     expect(results).toEqual([written(1), written(2), crashed, written(3), written(4)]);
     expect(values()).toContain('"1,2,3,4"');
     expect(engine.storage.entries).toBe(2);
   });
 
-  test("twice, also in requests that run alone", () => {
+  test("a write group survives two SQLite crashes, including one in a request that runs on its own", () => {
     const alone = { sql: ["INSERT INTO t VALUES(5)", "VACUUM", "SELECT crash_sqlite()"] };
     expect(engine.run(insert("1"), alone, insert("crash_sqlite()"), insert("2"))).toEqual([
       written(1),
@@ -47,13 +47,13 @@ describe("SQLite crashes in a group", () => {
     expect(values()).toContain('"1,2"');
   });
 
-  test("a comparison that crashes can't damage an index", () => {
+  test("a collation that crashes SQLite fails its insert and leaves the index usable", () => {
     engine.run(insert("'crash'"));
     expect(engine.run(insert("'crash'"), insert("'else'"))).toEqual([crashed, written(2)]);
     expect(values()).toContain('"crash,else"');
   });
 
-  test("of queued writes only the one that crashes is missing", () => {
+  test("a SQLite crash in a batch of queued writes fails only the write that caused it", () => {
     const bodies = ["1", "crash_sqlite()", "2"].map((value) => [`INSERT INTO t VALUES(${value})`]);
     const body = joinBatch(bodies.map((one) => new TextEncoder().encode(JSON.stringify(one))));
     const [result] = engine.runRequests([{ ...engine.request(insert("0")), format: "batch", body }]);

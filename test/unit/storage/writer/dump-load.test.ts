@@ -9,7 +9,7 @@ const withoutTransaction = dump.replace("BEGIN TRANSACTION;", "").replace("COMMI
 const tableRow = (name: string, sql: string): string =>
   `INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table','${name}','${name}',0,'${sql}');`;
 
-/** A database with one table, before and after a load. */
+/** Loads SQL into a database with one table. Returns the response, the table names and the integrity check. */
 async function load(
   sql: string,
 ): Promise<{ readonly answer: string; readonly tables: string; readonly check: string }> {
@@ -22,22 +22,46 @@ async function load(
   return { answer, tables, check };
 }
 
-describe("a load that would leave a broken database changes nothing", () => {
+describe("loading a SQL dump that would corrupt the database", () => {
   test.each([
-    ["no inner tables", tableRow("f", "CREATE VIRTUAL TABLE f USING fts5(a)"), "virtual table f: "],
-    ["another name", tableRow("f", "CREATE VIRTUAL TABLE g USING dbstat"), "malformed database schema (f)"],
-    ["a schema's name", tableRow("f", "CREATE VIRTUAL TABLE main.f USING dbstat"), "malformed database schema (f)"],
-    ["two statements", tableRow("f", "CREATE VIRTUAL TABLE f USING dbstat; SELECT 1"), "malformed database schema (f)"],
-    ["a name in use", tableRow("old", "CREATE VIRTUAL TABLE old USING dbstat"), "table old already exists"],
-    ["the same table twice", tableRow("f", "CREATE VIRTUAL TABLE f USING dbstat").repeat(2), "table f already exists"],
-    ["a wrong index", withoutTransaction.replace("666f78", "666f79"), "virtual table own 'text: "],
     [
-      "another error before the end",
+      "an FTS5 table that lacks its shadow tables",
+      tableRow("f", "CREATE VIRTUAL TABLE f USING fts5(a)"),
+      "virtual table f: ",
+    ],
+    [
+      "a schema row whose SQL names another table",
+      tableRow("f", "CREATE VIRTUAL TABLE g USING dbstat"),
+      "malformed database schema (f)",
+    ],
+    [
+      "a schema-qualified virtual table name",
+      tableRow("f", "CREATE VIRTUAL TABLE main.f USING dbstat"),
+      "malformed database schema (f)",
+    ],
+    [
+      "two statements in one schema row",
+      tableRow("f", "CREATE VIRTUAL TABLE f USING dbstat; SELECT 1"),
+      "malformed database schema (f)",
+    ],
+    [
+      "a virtual table whose name is taken",
+      tableRow("old", "CREATE VIRTUAL TABLE old USING dbstat"),
+      "table old already exists",
+    ],
+    [
+      "the same virtual table twice",
+      tableRow("f", "CREATE VIRTUAL TABLE f USING dbstat").repeat(2),
+      "table f already exists",
+    ],
+    ["an inconsistent full-text index", withoutTransaction.replace("666f78", "666f79"), "virtual table own 'text: "],
+    [
+      "a syntax error among the shadow tables",
       withoutTransaction.replace(/CREATE TABLE IF NOT EXISTS 'words_idx'[\s\S]*/, "x"),
       "near",
     ],
-    ["an abandoned dump", dump.replace("COMMIT;", "ROLLBACK; -- due to errors"), "nothing was loaded: the dump ends"],
-  ])("%s", async (_name, sql, error) => {
+    ["a final ROLLBACK", dump.replace("COMMIT;", "ROLLBACK; -- due to errors"), "nothing was loaded: the dump ends"],
+  ])("loading a SQL dump with %s fails and changes nothing", async (_name, sql, error) => {
     const { answer, tables, check } = await load(sql);
     expect(answer).toContain(`{"results":[{"error":"`);
     expect(answer).toContain(error);
@@ -54,7 +78,7 @@ test.each([
   "INSERT INTO sqlite_schema SELECT * FROM sqlite_schema",
   "UPDATE sqlite_schema SET sql = 'x'",
   "DELETE FROM sqlite_schema",
-])("no other change of the schema table: %s", async (sql) => {
+])("a SQL dump can't modify sqlite_schema except to add a virtual table: %s", async (sql) => {
   const { answer, tables, check } = await load(`PRAGMA writable_schema=ON; ${sql}; PRAGMA writable_schema=OFF`);
   expect(answer).toContain("table sqlite_master may not be modified");
   expect(tables).toContain('[["old"]]');
@@ -64,13 +88,13 @@ test.each([
 test.each([
   ["a tokenizer", dump.replace("porter unicode61", "own")],
   ["a module", dump.replace("USING fts5(name", "USING fts4(name")],
-])("%s that this build lacks spoils only its own table", async (_name, sql) => {
+])("a SQL dump still loads if one of its virtual tables needs %s that this build lacks", async (_name, sql) => {
   const { answer, tables } = await load(sql);
   expect(answer).not.toContain("error");
   expect(tables).toContain("words,words_data");
 });
 
-test("nothing of a load lasts: the next request can't write to the schema or to inner tables", async () => {
+test("after a SQL dump is loaded, later requests can't write to sqlite_schema or to shadow tables", async () => {
   const engine = new GroupEngine(await sqlite());
   expect(engine.run({ endpoint: "load", sql: dump })[0]).not.toContain("error");
   const answers = engine.run(
@@ -89,17 +113,17 @@ const fixture = (name: string): string =>
 
 test.each([
   [
-    "a dump with a trigger on a user's log_content",
+    "a dump with a trigger on an FTS5 external content table",
     fixture("own-content.sql"),
     "INSERT INTO log_content(t) VALUES('a')",
   ],
   ["Rails' structure.sql", fixture("rails-structure.sql"), "INSERT INTO places VALUES(1, 2, 3)"],
   [
-    "a schema that creates inner tables without IF NOT EXISTS",
+    "a schema that creates shadow tables without IF NOT EXISTS",
     fixture("rails-structure.sql").replaceAll("IF NOT EXISTS ", ""),
     "INSERT INTO fts_notes(title) VALUES('a')",
   ],
-])("%s loads, and can be written", async (_name, sql, write) => {
+])("%s loads successfully, and its tables accept writes", async (_name, sql, write) => {
   const engine = new GroupEngine(await sqlite());
   expect(engine.run({ endpoint: "load", sql })[0]).not.toContain("error");
   engine.writer.close();
@@ -108,7 +132,7 @@ test.each([
   engine.close();
 });
 
-describe("an export by D1, with -fk", () => {
+describe("loading a Cloudflare D1 export with foreign keys on", () => {
   const exported = `PRAGMA defer_foreign_keys=TRUE;
 CREATE TABLE child(id INTEGER PRIMARY KEY AUTOINCREMENT, p NOT NULL REFERENCES parent(id) ON DELETE CASCADE);
 INSERT INTO "child" VALUES(1,1);
@@ -118,7 +142,7 @@ DELETE FROM sqlite_sequence;
 CREATE TRIGGER t AFTER UPDATE ON parent BEGIN SELECT 1; DELETE FROM child; END;
 `;
 
-  test("loads though children come first, and foreign keys apply afterwards", async () => {
+  test("a D1 export loads although child rows precede their parents, and foreign keys are enforced afterwards", async () => {
     const engine = new GroupEngine(await sqlite(), true);
     expect(engine.run({ endpoint: "load", sql: exported })[0]).not.toContain("error");
     expect(engine.run({ sql: ["INSERT INTO child VALUES(2, 2)"] })[0]).toContain("FOREIGN KEY constraint failed");
@@ -128,7 +152,7 @@ CREATE TRIGGER t AFTER UPDATE ON parent BEGIN SELECT 1; DELETE FROM child; END;
     engine.close();
   });
 
-  test("leaves nothing if a parent is missing", async () => {
+  test("a D1 export with a foreign key violation is rolled back completely", async () => {
     const engine = new GroupEngine(await sqlite(), true);
     const [answer] = engine.run({ endpoint: "load", sql: exported.replace("VALUES(1,1)", "VALUES(1,2)") });
     expect(answer).toContain("FOREIGN KEY constraint failed: nothing was loaded");

@@ -64,7 +64,7 @@ export function sqlite(): Promise<Sqlite> {
 /** A request as tests write it. */
 export interface Ask {
   readonly endpoint?: "execute" | "request" | "query" | "load";
-  /** Statements, or one text that is sent as text. */
+  /** Statements, or one SQL string that is sent as plain text. */
   readonly sql: readonly (string | readonly unknown[])[] | string;
   readonly options?: Partial<StatementOptions>;
   readonly token?: bigint | null;
@@ -92,7 +92,7 @@ export class GroupEngine {
     return this.writer.connection;
   }
 
-  /** Ready to be run; `cell` stays the request's. */
+  /** Returns a request that is ready to run, with its own cancel token. */
   request({ endpoint = "execute", sql, options, token = null }: Ask): StatementRequest {
     const number = ++this.#requests;
     const cell: CancelToken = { slot: number % 1000, key: number };

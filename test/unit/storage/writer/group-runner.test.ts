@@ -16,8 +16,8 @@ const ids = (engine: GroupEngine): string => {
 };
 const endless = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c)";
 
-describe("entries", () => {
-  test("one for a group, however many requests; none where nothing changed", async () => {
+describe("log entries of a write group", () => {
+  test("a write group produces one log entry, or none if it changes nothing", async () => {
     const engine = await freshEngine();
     const before = engine.storage.entries;
     engine.run({ sql: [insert(1)] }, { sql: [insert(2)] }, { sql: [insert(3)] });
@@ -26,7 +26,7 @@ describe("entries", () => {
     expect(engine.storage.entries).toBe(before + 1);
   });
 
-  test("a request alone has its own, for all its commits", async () => {
+  test("a SQL load inside a write group gets one log entry of its own for all its statements", async () => {
     const engine = await freshEngine();
     const before = engine.storage.entries;
     engine.run({ sql: [insert(1)] }, { endpoint: "load", sql: `${insert(2)};${insert(3)}` }, { sql: [insert(4)] });
@@ -34,7 +34,7 @@ describe("entries", () => {
     expect(ids(engine)).toBe("1,2,3,4");
   });
 
-  test("raft_index is the entry's that holds the request, or the last one's", async () => {
+  test("raft_index is the index of the request's log entry, or of the last entry if the request wrote nothing", async () => {
     const engine = await freshEngine();
     const at = engine.storage.lastIndex;
     const options = { raftIndex: true };
@@ -56,8 +56,8 @@ describe("entries", () => {
   });
 });
 
-describe("requests that don't parse or run out of time", () => {
-  test("a bad body is a 400 of its own", async () => {
+describe("malformed requests and timeouts in a write group", () => {
+  test("a malformed request body gets a 400 without affecting the rest of its write group", async () => {
     const engine = await freshEngine();
     const bad = { ...engine.request({ sql: [] }), body: new TextEncoder().encode("[1") };
     const results = engine.runRequests([
@@ -73,7 +73,7 @@ describe("requests that don't parse or run out of time", () => {
     ["writing in a transaction", `INSERT INTO t(id) ${endless} SELECT count(*) FROM c`, true],
     ["reading", `${endless} SELECT count(*) FROM c`, false],
   ])(
-    "a request of a batch that never ends is given up while %s; all others are written",
+    "an endless queued write times out while %s, and the rest of its batch is written",
     async (_, sql, transaction) => {
       let timeMs = 0;
       const time = { nowMs: () => timeMs, monotonicMs: () => (timeMs += 50) };
@@ -99,7 +99,7 @@ describe("requests that don't parse or run out of time", () => {
     },
   );
 
-  test("requests that never end don't get the time of all of them; who is behind them is written", async () => {
+  test("many endless queued writes get shrinking timeouts, and the write behind them still succeeds", async () => {
     let timeMs = 0;
     const time = { nowMs: () => timeMs, monotonicMs: () => (timeMs += 50) };
     const engine = new GroupEngine(await sqlite(), false, 4096, time);
@@ -112,7 +112,7 @@ describe("requests that don't parse or run out of time", () => {
     expect(timeMs).toBeLessThan(100_000);
   });
 
-  test("db_timeout that is over before the first statement", async () => {
+  test("a request whose db_timeout expires before its first statement fails without affecting its write group", async () => {
     const engine = await freshEngine();
     const options = { dbTimeoutMs: 1e-6 };
     expect(engine.run({ sql: [insert(1)] }, { sql: [insert(2)], options }, { sql: [insert(3)] })).toEqual([
@@ -123,7 +123,7 @@ describe("requests that don't parse or run out of time", () => {
     expect(ids(engine)).toBe("1,3");
   });
 
-  test("db_timeout that passes in a statement leaves the others alone", async () => {
+  test("a db_timeout that expires during a statement does not affect the other requests of the write group", async () => {
     const engine = await freshEngine();
     const slow = {
       sql: [insert(2), `INSERT INTO t ${endless} SELECT i + 10, 1 FROM c`, insert(4)],
@@ -135,8 +135,8 @@ describe("requests that don't parse or run out of time", () => {
   });
 });
 
-describe("requests that nobody waits for", () => {
-  test("before the group, one is not run", async () => {
+describe("canceled requests in a write group", () => {
+  test("a request canceled before its write group starts is not run", async () => {
     const engine = await freshEngine();
     const requests = [1, 2, 3].map((id) => engine.request({ sql: [insert(id)] }));
     if (requests[1] !== undefined) engine.stop(requests[1]);
@@ -147,7 +147,7 @@ describe("requests that nobody waits for", () => {
   test.each([
     ["reading", `SELECT * FROM (${endless} SELECT i FROM c) LIMIT -1 OFFSET 1000000000`],
     ["writing", `INSERT INTO t ${endless} SELECT i + 10, zeroblob(100) FROM c`],
-  ])("in the middle of %s: nothing of it stays, its neighbours' do", async (_what, sql) => {
+  ])("a request canceled while %s is rolled back, and the rest of its write group commits", async (_what, sql) => {
     const engine = await freshEngine();
     const first = engine.request({ sql: [insert(1)] });
     const stuck = engine.request({ endpoint: "request", sql: [insert(2), sql] });
@@ -163,7 +163,7 @@ describe("requests that nobody waits for", () => {
     expect(ids(engine)).toBe("1,3");
   });
 
-  test("whenever the stop comes, a setting that it made does not stay", async () => {
+  test("a PRAGMA set by a canceled request does not leak to the next request, whenever the cancellation arrives", async () => {
     for (let times = 1; times < 10; times++) {
       const engine = await freshEngine();
       const setter = engine.request({ sql: ["PRAGMA case_sensitive_like=1", "SELECT 1"] });
@@ -175,7 +175,7 @@ describe("requests that nobody waits for", () => {
     }
   });
 
-  test("alone, after a commit of its own: that goes too", async () => {
+  test("a canceled SQL load is rolled back, including the statements that it had already committed", async () => {
     const engine = await freshEngine();
     const stuck = engine.request({
       endpoint: "load",
@@ -189,7 +189,7 @@ describe("requests that nobody waits for", () => {
   });
 });
 
-test("a setting counts in a group, too, though only the last statement of its text runs", async () => {
+test("a PRAGMA inside a multi-statement string takes effect in a write group just as it does alone", async () => {
   const [grouped, single] = [await freshEngine(), await freshEngine()];
   const setting = "PRAGMA foreign_keys = 1; INSERT INTO child VALUES(99)";
   for (const engine of [grouped, single]) engine.run({ sql: ["CREATE TABLE child(t REFERENCES t(id))"] });
@@ -198,8 +198,8 @@ test("a setting counts in a group, too, though only the last statement of its te
   expect(grouped.rows("SELECT count(*) FROM child")).toContain("[[0]]");
 });
 
-describe("when there is no room, or worse", () => {
-  test("a group for which the log has no room: nothing changed, and all who ran are told", async () => {
+describe("storage failures and rollbacks in a write group", () => {
+  test("if the log has no space for a write group, all its requests fail and nothing changes", async () => {
     const engine = await freshEngine();
     engine.run({ sql: [insert(1)] });
     engine.storage.refusal = "no room on the disk";
@@ -213,13 +213,13 @@ describe("when there is no room, or worse", () => {
     expect(ids(engine)).toBe("1,4");
   });
 
-  test("a store that breaks is not SQL's business", async () => {
+  test("a storage failure during a write group is thrown instead of being reported as a SQL error", async () => {
     const engine = await freshEngine();
     engine.storage.failure = new Error("the disk is on fire");
     expect(() => engine.run({ sql: [insert(1)] })).toThrow("the disk is on fire");
   });
 
-  test("a transaction that spills before its commit and is undone leaves no page behind", async () => {
+  test("rolling back a write group whose pages had spilled from SQLite's cache leaves the database consistent", async () => {
     const engine = await freshEngine();
     engine.connection.run("PRAGMA cache_size=10");
     const entries = engine.storage.entries;
@@ -236,7 +236,7 @@ describe("when there is no room, or worse", () => {
   });
 });
 
-test("a request that can't be judged among others costs its neighbours at most one more run", async () => {
+test("repeated INSERT OR ROLLBACK failures in a write group don't lose the other requests' writes", async () => {
   const engine = await freshEngine();
   engine.run({ sql: ["INSERT INTO u VALUES(1)"] });
   const bad = { sql: ["INSERT OR ROLLBACK INTO u VALUES(1)"] };
@@ -248,7 +248,7 @@ test("a request that can't be judged among others costs its neighbours at most o
   expect(ids(engine).split(",").length).toBe(48);
 });
 
-test("once a group has long results, its other requests are postponed without running", async () => {
+test("once a write group has produced large results, its remaining requests are postponed without running", async () => {
   const engine = await freshEngine();
   const answers = engine.run({ sql: [`${insert(1)} RETURNING hex(zeroblob(1100000))`] }, { sql: [insert(2)] });
   expect([answers[1], ids(engine)]).toEqual(["not-read-only", "1"]);

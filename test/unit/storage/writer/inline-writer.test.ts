@@ -47,7 +47,7 @@ const run = (...asks: Ask[]): boolean =>
     limitMs,
   );
 
-/** The answers so far. */
+/** Returns the responses so far. */
 const answers = (): string[] =>
   said.flatMap((message) => (message.type === "executed" ? [...unpackResults(message.results)].map(resultText) : []));
 
@@ -105,7 +105,7 @@ test.each(["engine", "inline writer"])(
 );
 
 describe("the inline writer", () => {
-  test("takes turns with the engine in appending to the log", async () => {
+  test("the inline writer and the engine thread append to the same log and share the change counters", async () => {
     await node.execute(insert("a"));
     await during(() => {
       expect(run(insert("b"), insert("c"))).toBe(true);
@@ -124,7 +124,7 @@ describe("the inline writer", () => {
     expect(await rows()).toContain("[[3,5,3]]");
   });
 
-  test("continues with a new SQLite instance after a crash", async () => {
+  test("the inline writer continues with a new SQLite instance after a crash", async () => {
     let isBroken = true;
     const fill: Entropy["fill"] = (into) => {
       if (isBroken) throw new RangeError("a trap");
@@ -138,12 +138,12 @@ describe("the inline writer", () => {
     await during(() => expect([run(random), inline.hasSqlite, run(insert("a"))]).toEqual([false, false, false]));
     isBroken = false;
     await inline.loadSqlite();
-    // The same text might break this one, too.
+    // The statement that caused the crash is still declined, because it might crash the new instance too.
     await during(() => expect([run(random), run(insert("a"))]).toEqual([false, true]));
     expect(await rows()).toContain("[[1,1,1]]");
   });
 
-  test("reports a constraint violation and continues", async () => {
+  test("the inline writer reports a constraint violation and continues with the next request", async () => {
     await node.execute(insert("here"));
     const message = "UNIQUE constraint failed: t.name";
     // The embedded library sends `INSERT … RETURNING` in this form.
@@ -186,7 +186,7 @@ describe("the inline writer", () => {
     expect(children && resultText(children)).toContain("[[1]]");
   });
 
-  test("a group of direct writes either gets its results or has no effect", async () => {
+  test("a group of direct writes either returns a result for each write or is declined without any effect", async () => {
     const insertDirect = (name: string) => write("INSERT INTO t(name) VALUES(:name)", { name });
     await node.execute(insert("a"));
     await during(() => {
@@ -212,32 +212,35 @@ describe("the inline writer", () => {
     expect(after && resultText(after)).toBe('{"results":[{"last_insert_id":1,"rows_affected":1}]}');
   });
 
-  test.each([false, true])("a constraint violation fails only one write (capture %s)", async (isCapturing) => {
-    await node.execute(insert("a"));
-    const error = { code: 2067, message: "UNIQUE constraint failed: t.name" };
-    await during(() => {
-      const writes = [
-        write("INSERT INTO t(name) VALUES('b')"),
-        write("INSERT INTO t(name) VALUES('c'), ('a')"),
-        write("INSERT OR FAIL INTO t(name) VALUES('d'), ('a'), ('e')"),
-        write("INSERT INTO t(name) VALUES('f')"),
-      ];
-      expect(inline.runDirect(7, term(1), writes, limitMs)).toBe(true);
-      expect(effects()).toEqual([
-        { type: "done", changes: 1, lastInsertRowid: 2n },
-        { type: "constraint", error },
-        { type: "constraint", error },
-        { type: "done", changes: 1, lastInsertRowid: 4n },
-      ]);
-      const alone = write("INSERT INTO t(name) VALUES('a')");
-      expect(inline.runDirect(8, term(1), [alone], limitMs)).toBe(true);
-      expect(effects()?.[0]).toEqual({ type: "constraint", error });
-    }, isCapturing);
-    const [names] = await node.execute({ endpoint: "request", sql: ["SELECT group_concat(name) FROM t"] });
-    expect(names && resultText(names)).toContain('[["a,b,d,f"]]');
-  });
+  test.each([false, true])(
+    "a constraint violation fails only one direct write of a group (change capture: %s)",
+    async (isCapturing) => {
+      await node.execute(insert("a"));
+      const error = { code: 2067, message: "UNIQUE constraint failed: t.name" };
+      await during(() => {
+        const writes = [
+          write("INSERT INTO t(name) VALUES('b')"),
+          write("INSERT INTO t(name) VALUES('c'), ('a')"),
+          write("INSERT OR FAIL INTO t(name) VALUES('d'), ('a'), ('e')"),
+          write("INSERT INTO t(name) VALUES('f')"),
+        ];
+        expect(inline.runDirect(7, term(1), writes, limitMs)).toBe(true);
+        expect(effects()).toEqual([
+          { type: "done", changes: 1, lastInsertRowid: 2n },
+          { type: "constraint", error },
+          { type: "constraint", error },
+          { type: "done", changes: 1, lastInsertRowid: 4n },
+        ]);
+        const alone = write("INSERT INTO t(name) VALUES('a')");
+        expect(inline.runDirect(8, term(1), [alone], limitMs)).toBe(true);
+        expect(effects()?.[0]).toEqual({ type: "constraint", error });
+      }, isCapturing);
+      const [names] = await node.execute({ endpoint: "request", sql: ["SELECT group_concat(name) FROM t"] });
+      expect(names && resultText(names)).toContain('[["a,b,d,f"]]');
+    },
+  );
 
-  test("hands the change counters to the engine even if no data has changed", async () => {
+  test("the inline writer passes the change counters to the engine thread even if no data has changed", async () => {
     await node.execute(insert("a"), insert("b"), { sql: ["CREATE TABLE past(changes)"] });
     await during(() => expect(run({ sql: ["UPDATE t SET n = 2 WHERE name = 'nobody'"] })).toBe(true));
     await node.execute({ sql: ["INSERT INTO past VALUES(changes())"] });
@@ -245,7 +248,7 @@ describe("the inline writer", () => {
     expect(past && resultText(past)).toContain("[[0]]");
   });
 
-  test("rejects writes to the shadow tables of a virtual table", async () => {
+  test("the inline writer declines writes to the shadow tables of a virtual table", async () => {
     await node.execute({ sql: ["CREATE TABLE page_data(a)"] });
     const write: Ask = { sql: ["INSERT INTO page_data VALUES(1)"] };
     await during(() => expect(run(write)).toBe(true));
@@ -258,7 +261,7 @@ describe("the inline writer", () => {
     });
   });
 
-  test("records the changes of rows if the lease says so", async () => {
+  test("the inline writer records row changes when change capture is on", async () => {
     await node.execute(insert("a"), { sql: ["CREATE TABLE w(k PRIMARY KEY, v) WITHOUT ROWID"] });
     await during(() => {
       expect(run({ sql: ["UPDATE t SET n = 2"] }, { sql: ["INSERT INTO w VALUES('x', 1.5)"] })).toBe(true);
@@ -282,7 +285,7 @@ describe("the inline writer", () => {
     ]);
   });
 
-  test("its writes survive a crash", async () => {
+  test("inline writes survive a crash", async () => {
     await during(() => expect(run(insert("a"), insert("b"))).toBe(true));
     const { cut } = await node.crash();
     expect(cut).toBeNull();
@@ -290,14 +293,14 @@ describe("the inline writer", () => {
   });
 
   test.each<[string, Ask]>([
-    ["a table is made", { sql: ["CREATE TABLE u(a)"] }],
-    ["it says something wrong", { sql: ["INSERT INTO nowhere VALUES(1)"] }],
-    ["another table is read", { sql: ["INSERT INTO t(name) SELECT 'x' FROM t"] }],
-    ["a trigger fires", { sql: ["INSERT INTO watched VALUES(1)"] }],
-    ["it has its own time limit", { ...insert("x"), options: { dbTimeoutMs: 1_000 } }],
-    ["it holds more than one statement that fits", { sql: ["INSERT INTO t(name) VALUES('y')", "DROP TABLE t"] }],
-    ["a value is long", { sql: [["INSERT INTO t(name) VALUES(?)", "x".repeat(100_000)]] }],
-  ])("rejects the whole group without any effect if %s", async (_, ask) => {
+    ["creates a table", { sql: ["CREATE TABLE u(a)"] }],
+    ["names a missing table", { sql: ["INSERT INTO nowhere VALUES(1)"] }],
+    ["uses INSERT … SELECT", { sql: ["INSERT INTO t(name) SELECT 'x' FROM t"] }],
+    ["fires a trigger", { sql: ["INSERT INTO watched VALUES(1)"] }],
+    ["has its own timeout", { ...insert("x"), options: { dbTimeoutMs: 1_000 } }],
+    ["follows an INSERT with DROP TABLE", { sql: ["INSERT INTO t(name) VALUES('y')", "DROP TABLE t"] }],
+    ["has a large parameter", { sql: [["INSERT INTO t(name) VALUES(?)", "x".repeat(100_000)]] }],
+  ])("the inline writer declines a whole group without any effect if a request %s", async (_, ask) => {
     await node.execute(insert("here"), { sql: ["CREATE TABLE watched(a)"] });
     await node.execute({ sql: ["CREATE TRIGGER r AFTER INSERT ON watched BEGIN DELETE FROM t; END"] });
     await during(() => {
@@ -310,7 +313,7 @@ describe("the inline writer", () => {
     expect(await rows()).toContain("[[3,3,3]]");
   });
 
-  test("rejects a write that takes too long", async () => {
+  test("the inline writer declines a write that takes too long", async () => {
     await node.execute({
       sql: [
         "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 5000) INSERT INTO t(name) SELECT n FROM c",
@@ -326,7 +329,7 @@ describe("the inline writer", () => {
     expect(await rows()).toContain("[[5002,5002,5002]]");
   });
 
-  test("rejects a write whose preparation involves many other tables", async () => {
+  test("the inline writer declines a write whose foreign key actions make it slow to prepare", async () => {
     const child = (number: number): string =>
       `CREATE TABLE child${number}(t REFERENCES t(id) ON DELETE CASCADE ON UPDATE SET NULL)`;
     await node.execute({ sql: Array.from({ length: 50 }, (_, at) => child(at)) });
@@ -338,7 +341,7 @@ describe("the inline writer", () => {
     });
   });
 
-  test("rejects a write that changes many pages", async () => {
+  test("the inline writer declines a write that changes many pages", async () => {
     const long = "x".repeat(3_500);
     for (let row = 0; row < 40; row++)
       await node.execute({ sql: [["INSERT INTO t(name) VALUES(?)", `${row}${long}`]] });
@@ -349,7 +352,7 @@ describe("the inline writer", () => {
     }
   });
 
-  test("takes direct writes that change a page each", async () => {
+  test("the inline writer accepts a large group of direct writes that change one page each", async () => {
     node.remove();
     await start(2 << 20);
     const long = "x".repeat(3_500);
@@ -368,7 +371,7 @@ describe("the inline writer", () => {
     expect(await rows()).toContain("[[40,80,40]]");
   });
 
-  test("rejects a write that needs a new segment", async () => {
+  test("the inline writer declines a write that needs a new log segment", async () => {
     let count = 0;
     await during(() => {
       while (run(insert(`${count}`))) count++;
@@ -379,7 +382,7 @@ describe("the inline writer", () => {
     expect(await rows()).toContain(`[[${count + 2},`);
   });
 
-  test("loses no row when interleaved with the engine, checkpoints and crashes", async () => {
+  test("no row is lost when inline writes interleave with the engine thread, checkpoints and crashes", async () => {
     const step = fc.constantFrom("engine", "inline", "inline", "checkpoint", "crash");
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
@@ -410,7 +413,7 @@ describe("the inline writer", () => {
     );
   });
 
-  test("appends the leader's entries, and rejects those that don't continue the log", async () => {
+  test("the inline writer appends the leader's entries, and declines those that don't continue the log", async () => {
     const other = await SmallNode.startInMemory();
     await other.execute({ sql: ["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT UNIQUE, n INT DEFAULT 1)"] });
     other.engine.post({ type: "share-entries", isOn: true });
@@ -430,7 +433,7 @@ describe("the inline writer", () => {
     expect(await rows()).toContain("[[1,1,1]]");
   });
 
-  test("rejects entries that are small on the wire but large in the log", async () => {
+  test("the inline writer declines entries that are small on the wire but large in the log", async () => {
     const other = await SmallNode.startInMemory(8 << 20);
     const many = `WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 5000)
       INSERT INTO t(name) SELECT printf('%040d', i) FROM c`;

@@ -23,7 +23,7 @@ const insert = (token: bigint | null, x: number | string, more: Partial<Ask> = {
 });
 const written = (id: number): string => `json {"results":[{"last_insert_id":${id},"rows_affected":1}]}`;
 
-describe("a group's entries keep", () => {
+describe("replies stored in a write group's log entries", () => {
   let engine: GroupEngine;
 
   beforeEach(async () => {
@@ -35,7 +35,7 @@ describe("a group's entries keep", () => {
   const run = (...asks: Ask[]): readonly string[] =>
     told(engine.runGroup(asks.map((ask) => engine.request(ask))).answers);
 
-  test("only the replies to requests with tokens", () => {
+  test("a log entry stores replies only for requests with an idempotency token", () => {
     const index = engine.storage.lastIndex + 1;
     expect(run(insert(5n, 1), insert(null, 2), insert(2n ** 64n - 1n, 3))).toEqual([
       `${index}: 5 ${written(1)}`,
@@ -45,7 +45,7 @@ describe("a group's entries keep", () => {
     expect(engine.storage.answers.at(-1)).toEqual(new Uint8Array(0));
   });
 
-  test("their own replies if the group has several entries", () => {
+  test("when a write group spans several log entries, each entry stores the replies to its own requests", () => {
     const index = engine.storage.lastIndex + 1;
     const vacuum = { token: 2n, sql: ["INSERT INTO t VALUES(7)", "VACUUM"] };
     expect(run(insert(1n, 1), vacuum, insert(3n, 8), insert(4n, 9))).toEqual([
@@ -56,7 +56,7 @@ describe("a group's entries keep", () => {
     ]);
   });
 
-  test("which requests of a batch have failed, though not with every message", () => {
+  test("the stored reply for a batch of queued writes lists every failed write, even if the messages don't all fit", () => {
     const bodies = Array.from({ length: 64 }, (_, nth) => [
       `INSERT INTO no_table_with_a_name_of_its_own_${nth} VALUES(1)`,
     ]);
@@ -72,9 +72,9 @@ describe("a group's entries keep", () => {
     expect(places.sort((one, other) => one - other)).toEqual(bodies.map((_, nth) => nth + 1));
   });
 
-  test("none of those that changed nothing", () => {
+  test("a log entry stores no reply for a request that changed nothing", () => {
     run(insert(null, 1));
-    // Alone there is no entry at all.
+    // On its own, a request that changes nothing produces no entry at all.
     expect(run(insert(1n, 1))).toEqual([]);
     const index = engine.storage.lastIndex + 1;
     const failing = { token: 2n, sql: ["INSERT INTO t VALUES(5)", "INSERT INTO t VALUES(1)"] };
@@ -87,7 +87,7 @@ describe("a group's entries keep", () => {
     expect(run(unsound)).toEqual([]);
   });
 
-  test("those that failed only in part", () => {
+  test("a log entry stores the reply to a request that failed only in part", () => {
     const index = engine.storage.lastIndex + 1;
     const sql = ["INSERT INTO t VALUES(5)", "INSERT INTO t VALUES(5)"];
     expect(run({ token: 1n, sql })).toEqual([
@@ -100,7 +100,7 @@ describe("a group's entries keep", () => {
     expect(engine.rows("SELECT count(*) FROM t")).toContain("[[2]]");
   });
 
-  test("those of loads with nothing but statements that only dumps may use", () => {
+  test("a log entry stores the reply to a SQL load even if it has only dump-specific statements", () => {
     const index = engine.storage.lastIndex + 1;
     const sql = "INSERT INTO t VALUES(Inf)";
     expect(run({ token: 1n, endpoint: "load", sql })).toEqual([
@@ -109,7 +109,7 @@ describe("a group's entries keep", () => {
     ]);
   });
 
-  test("replies without their index, and only the existence of long ones", () => {
+  test("stored replies omit raft_index, and a long reply is stored without its body", () => {
     const index = engine.storage.lastIndex + 1;
     const long = `INSERT INTO big VALUES(hex(zeroblob(600))) RETURNING x`;
     expect(run(insert(1n, 1, { options: { raftIndex: true } }), { token: 2n, sql: [long] })).toEqual([
@@ -119,7 +119,7 @@ describe("a group's entries keep", () => {
   });
 });
 
-describe("stored replies are reported", () => {
+describe("the engine thread's reports of stored replies", () => {
   let node: SmallNode;
   beforeEach(async () => {
     node = await SmallNode.startInMemory();
@@ -133,7 +133,7 @@ describe("stored replies are reported", () => {
   }
   const next = <Type extends FromEngine["type"]>(type: Type) => node.engine.next(type, "want-spare");
 
-  test("once: before the sync in a cluster, and otherwise after it", async () => {
+  test("the engine thread reports stored replies once: before the sync in a cluster, and after it on a single node", async () => {
     const executed = await run("executed", insert(1n, 1), insert(2n, 2));
     expect(told(executed.answers)).toEqual([`3: 1 ${written(1)}`, `3: 2 ${written(2)}`]);
     node.engine.post({ type: "share-entries", isOn: true });
@@ -144,9 +144,9 @@ describe("stored replies are reported", () => {
     await next("executed");
   });
 
-  test("on followers and after a restart, also for a transaction in several parts", async () => {
+  test("stored replies are available on followers and after a restart, even for a multi-part transaction", async () => {
     node.engine.post({ type: "share-entries", isOn: true });
-    // Bigger than a segment: parts, of which the last keeps it.
+    // This transaction is larger than a segment, so it is split into parts. The last part stores the reply.
     const big =
       "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 200) INSERT INTO t SELECT zeroblob(4000) FROM c";
     const first = await run("logged", insert(1n, 1));
@@ -170,7 +170,7 @@ describe("stored replies are reported", () => {
     expect(told((await follower.restart()).answers)).toEqual(expected);
   });
 
-  test("only for entries after the checkpoint", async () => {
+  test("recovery reports stored replies only for log entries after the checkpoint", async () => {
     await run("executed", insert(1n, 1));
     node.committed = logIndex(3);
     await node.checkpoint([]);

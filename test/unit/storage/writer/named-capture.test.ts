@@ -21,7 +21,7 @@ function recording(foreignKeys = false): DatabasesEngine {
   return engine;
 }
 
-/** Returns the changes since the last call, in pieces of about this size. */
+/** Returns the changes since the last call, in chunks of about this size. */
 function piecesOf({ storage }: GroupEngine, bytesMax: number): Uint8Array[] {
   const pieces: Uint8Array[] = [];
   for (const section of storage.sections.splice(0)) {
@@ -32,7 +32,7 @@ function piecesOf({ storage }: GroupEngine, bytesMax: number): Uint8Array[] {
   return pieces;
 }
 
-test("the changes of each database make the same rows elsewhere, however requests are grouped and undone", () => {
+test("replaying each named database's captured changes reproduces its rows, however requests are grouped or undone", () => {
   const transfer = fc.record({
     sql: fc
       .constantFrom("COMMIT", "ROLLBACK")
@@ -62,7 +62,7 @@ test("the changes of each database make the same rows elsewhere, however request
   );
 });
 
-test("orders are recorded once and in their place, also in a group that runs again", () => {
+test("creating, renaming and dropping databases is captured once and in order, even if the write group is rerun", () => {
   const engine = recording();
   engine.in("a", "CREATE TABLE t(id INTEGER PRIMARY KEY)");
   engine.storage.sections.length = 0;

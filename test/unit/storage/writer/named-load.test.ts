@@ -16,7 +16,7 @@ async function values(database: string | null, sql: string): Promise<unknown> {
   return JSON.parse(result === undefined ? "" : resultText(result)).results[0].values;
 }
 
-test("a load shows nothing before its last piece, and a sweep frees only loads that were given up", async () => {
+test("a load into a named database is invisible until its last chunk, and sweeps free only abandoned loads", async () => {
   await node.order({ type: "create", name: "source" }, { type: "create", name: "target" });
   await node.execute({ sql: ["CREATE TABLE t(v)", fill(100)], options: { database: "source" } });
   const bytes = await node.backup(reader, { database: "source", format: "delete" });

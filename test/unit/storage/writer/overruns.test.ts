@@ -24,7 +24,7 @@ async function start(tickMs = 0.2): Promise<DatabasesEngine> {
   return engine;
 }
 
-test("an aborted write is undone as a whole, and the others of its group are written once", async () => {
+test("a write aborted by its database's timeout is rolled back, and the rest of its group is written once", async () => {
   const engine = await start();
   const insert = ask("good", "INSERT INTO t VALUES(1)");
   expect(engine.run(insert, ask("slow", "INSERT INTO t VALUES(1)", stuck), insert)).toEqual([
@@ -35,7 +35,7 @@ test("an aborted write is undone as a whole, and the others of its group are wri
   expect(["good", "slow"].map((name) => engine.values(name, "SELECT count(*) FROM t"))).toEqual([[[2]], [[0]]]);
 });
 
-test("a database that has had its time in a group gets its further requests back, and is charged", async () => {
+test("a database that has used up its time in a write group is charged for it, and its other requests are postponed", async () => {
   const engine = await start();
   const long = `INSERT INTO t VALUES(1) -- ${"x".repeat(70_000)}`;
   const asks = [ask("slow", stuck), ask("slow", stuck), ask("slow", long), ask("good", "INSERT INTO t VALUES(1)")];
@@ -48,7 +48,7 @@ test("a database that has had its time in a group gets its further requests back
   expect(engine.values("slow", "SELECT count(*) FROM t")).toEqual([[0]]);
 });
 
-test("queued writes behind an aborted one are left to the next batch", async () => {
+test("queued writes behind a timed-out write are deferred to the next batch", async () => {
   const engine = await start();
   const writes = ["INSERT INTO t VALUES(1)", stuck, stuck, "INSERT INTO t VALUES(2)"];
   const body = joinBatch(writes.map((sql) => new TextEncoder().encode(JSON.stringify([sql]))));
@@ -60,7 +60,7 @@ test("queued writes behind an aborted one are left to the next batch", async () 
   expect(engine.values("slow", "SELECT a FROM t")).toEqual([[1]]);
 });
 
-test("the time for rolling back an interrupted statement is not given to the next ones of its pipeline", async () => {
+test("later statements of a pipeline can't use the grace period for rolling back an interrupted statement", async () => {
   const engine = await start();
   const endless = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) INSERT INTO t SELECT max(i) FROM c";
   const requests = [endless, stuckQueries.preparing].map((sql) => ({ type: "execute", stmt: { sql } }));
@@ -87,7 +87,7 @@ async function startBeforeMerge(): Promise<DatabasesEngine> {
 const timedOut = expect.stringContaining("timeout");
 
 test.each([false, true])(
-  "the time limit holds for FTS5's work at the commit (transaction: %s)",
+  "a database's timeout also covers an FTS5 merge at commit (transaction: %s)",
   async (transaction) => {
     const engine = await startBeforeMerge();
     const insert = { ...ask("slow", "INSERT INTO f VALUES('word')"), options: { database: "slow", transaction } };
@@ -97,7 +97,7 @@ test.each([false, true])(
   },
 );
 
-test("requests that were undone with their commit do not each take the database's time in the same group", async () => {
+test("after a commit times out, the database's other requests in the write group are postponed instead of rerun", async () => {
   const engine = await startBeforeMerge();
   const requests = [1, 2, 3].map(() => engine.request(ask("slow", "INSERT INTO f VALUES('word')")));
   const results = unpackResults(engine.runGroup(requests).results);

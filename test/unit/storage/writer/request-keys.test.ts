@@ -20,8 +20,8 @@ async function start() {
   return { engine, time, count };
 }
 
-describe("a key", () => {
-  test("is stored in the entry of its write, and belongs to one user", async () => {
+describe("idempotency keys", () => {
+  test("an idempotency key is stored in the same log entry as its write, and is scoped to one user", async () => {
     const { engine, count } = await start();
     const { entries } = engine.storage;
     const ask = keyed("bc", [insert], null, "a");
@@ -37,7 +37,7 @@ describe("a key", () => {
     ["failed", "INSERT INTO t(x) VALUES(1)"],
     ["rolled back its group", "INSERT OR ROLLBACK INTO t(x) VALUES(1)"],
     ["could not be prepared", "INSERT INTO later VALUES(1)"],
-  ])("keeps a late copy of a write that %s from succeeding", async (_, sql) => {
+  ])("an idempotency key makes the retry of a write that %s return the original result", async (_, sql) => {
     const { engine, count } = await start();
     const [, first] = engine.run(keyed("before", ["INSERT INTO t(x) VALUES(1)"]), keyed("k", [sql]));
     engine.run({ sql: ["UPDATE t SET x = 2", "CREATE TABLE later(x)"] });
@@ -45,7 +45,7 @@ describe("a key", () => {
     expect([count(), count("t WHERE x = 2"), count("later")]).toEqual([1, 1, 0]);
   });
 
-  test("vanishes with a cancelled write", async () => {
+  test("the idempotency key of a canceled write is not stored", async () => {
     const { engine, count } = await start();
     const request = engine.request(keyed("k", [insert, insert, insert, insert]));
     const end = engine.stopWhenAsked(request, 3);
@@ -55,7 +55,7 @@ describe("a key", () => {
     expect(count()).toBe(1);
   });
 
-  test("leaves the counters alone", async () => {
+  test("storing an idempotency key does not affect last_insert_rowid(), changes() or total_changes()", async () => {
     const counters = { endpoint: "request", sql: ["SELECT last_insert_rowid(), changes(), total_changes()"] } as const;
     const sql = ["INSERT INTO t(id) VALUES(5), (6), (7)"];
     expect((await start()).engine.run(keyed("k", sql), counters)).toEqual(
@@ -63,14 +63,14 @@ describe("a key", () => {
     );
   });
 
-  test("needs one row for all its sequence numbers", async () => {
+  test("an idempotency key uses one row for all its sequence numbers, and an outdated number gets 409", async () => {
     const { engine, count } = await start();
     const answers = engine.run(...[0, 7, 7, 0].map((seq) => keyed("k", [insert], seq)));
     expect(answers.slice(2)).toEqual([answers[1], expect.stringMatching(/^409 /)]);
     expect([count(), count("sqlite_requests")]).toEqual([2, 1]);
   });
 
-  test("keeps a long answer only if it compresses well", async () => {
+  test("an idempotency key stores a long response only if it compresses well", async () => {
     const { engine, count } = await start();
     const batch = keyed("batch", Array(300).fill("INSERT INTO t DEFAULT VALUES"));
     const random = keyed("random", [`${insert}, randomblob(5000)`]);
@@ -80,7 +80,7 @@ describe("a key", () => {
   });
 });
 
-describe("expiry", () => {
+describe("expiry of idempotency keys", () => {
   async function withOldKeys() {
     const { engine, time, count } = await start();
     let keys = 0;
@@ -92,7 +92,7 @@ describe("expiry", () => {
     return { engine, time, add, left };
   }
 
-  test("comes after a day, and after an hour for keys with a sequence number", async () => {
+  test("idempotency keys expire after a day, or after an hour if they have a sequence number", async () => {
     const { time, left } = await withOldKeys();
     const seen = [0.9, 1.1, 23.9, 24.1].map((hours) => {
       time.passedMs = hours * hourMs;
@@ -101,17 +101,20 @@ describe("expiry", () => {
     expect(seen).toEqual([8, 5, 5, 0]);
   });
 
-  test.each(["a jump of the clock", "an election"])("waits ten minutes after %s", async (event) => {
-    const { engine, time, left } = await withOldKeys();
-    time.passedMs = 20 * minuteMs;
-    if (event === "an election") [engine.term, time.passedMs] = [term(2), 48 * hourMs];
-    else time.offsetMs += 48 * hourMs;
-    expect(left()).toBe(8);
-    time.passedMs += 11 * minuteMs;
-    expect(left()).toBe(0);
-  });
+  test.each(["a jump of the clock", "an election"])(
+    "the expiry of idempotency keys pauses for ten minutes after %s",
+    async (event) => {
+      const { engine, time, left } = await withOldKeys();
+      time.passedMs = 20 * minuteMs;
+      if (event === "an election") [engine.term, time.passedMs] = [term(2), 48 * hourMs];
+      else time.offsetMs += 48 * hourMs;
+      expect(left()).toBe(8);
+      time.passedMs += 11 * minuteMs;
+      expect(left()).toBe(0);
+    },
+  );
 
-  test("runs no foreign key action of a user, which would have no time limit", async () => {
+  test("a keyed write fails with 501 if expiring old keys would run a user's foreign key action", async () => {
     const { engine, time, add } = await withOldKeys();
     engine.run({ sql: ["CREATE TABLE child(key REFERENCES sqlite_requests ON DELETE CASCADE)"] });
     time.passedMs = 48 * hourMs;

@@ -34,7 +34,7 @@ class Capture {
     return new Capture(new GroupEngine(instance, foreignKeys), new GroupEngine(instance));
   }
 
-  /** Runs the requests as one group, applies their changes, and compares all rows. Returns the answers. */
+  /** Runs the requests as one group, applies their changes, and compares all rows. Returns the responses. */
   run(...asks: readonly Ask[]): string[] {
     const answers = this.engine.run(...asks);
     for (const section of this.engine.storage.sections.splice(0)) this.#changes.apply(section);
@@ -43,13 +43,13 @@ class Capture {
   }
 }
 
-describe("recorded changes make the same rows elsewhere", () => {
+describe("replaying captured changes", () => {
   test.each([
-    ["ordinary statements", ["INSERT INTO t VALUES(1, 'a', 1), (2, 'b', 2)", "UPDATE t SET n = 9 WHERE id = 2"]],
-    ["a changed key", ["INSERT INTO t VALUES(1, 'a', 1), (2, 'b', 2)", "UPDATE t SET id = id + 10"]],
-    ["a DELETE of everything", ["INSERT INTO t VALUES(1, 'a', 1), (2, 'b', 2)", "DELETE FROM t"]],
+    ["an INSERT and an UPDATE", ["INSERT INTO t VALUES(1, 'a', 1), (2, 'b', 2)", "UPDATE t SET n = 9 WHERE id = 2"]],
+    ["an update of the primary key", ["INSERT INTO t VALUES(1, 'a', 1), (2, 'b', 2)", "UPDATE t SET id = id + 10"]],
+    ["a DELETE without WHERE", ["INSERT INTO t VALUES(1, 'a', 1), (2, 'b', 2)", "DELETE FROM t"]],
     [
-      "a table without row IDs",
+      "writes to a WITHOUT ROWID table",
       [
         "CREATE TABLE w(a, b, v, PRIMARY KEY(b, a)) WITHOUT ROWID",
         "INSERT INTO w VALUES(1, 2, 3), (1, 3, 4)",
@@ -59,7 +59,7 @@ describe("recorded changes make the same rows elsewhere", () => {
       ],
     ],
     [
-      "generated columns",
+      "writes to a table with generated columns",
       [
         "CREATE TABLE g(a, b AS (a * 2), c AS (a * 3) STORED, d)",
         "INSERT INTO g(a, d) VALUES(1, 'x')",
@@ -67,7 +67,7 @@ describe("recorded changes make the same rows elsewhere", () => {
       ],
     ],
     [
-      "a column added with a default",
+      "adding a column with a default",
       [
         "CREATE TABLE r(a)",
         "INSERT INTO r VALUES(1)",
@@ -84,7 +84,7 @@ describe("recorded changes make the same rows elsewhere", () => {
       ],
     ],
     [
-      "renamed and dropped tables",
+      "renaming and dropping tables",
       [
         "CREATE TABLE x(a, b)",
         "INSERT INTO x VALUES(1, 2)",
@@ -98,7 +98,7 @@ describe("recorded changes make the same rows elsewhere", () => {
       ],
     ],
     [
-      "VACUUM, which numbers rows anew",
+      "a VACUUM that renumbers row IDs",
       [
         "INSERT INTO log VALUES('a'), ('b'), ('c')",
         "DELETE FROM log WHERE what = 'b'",
@@ -107,7 +107,7 @@ describe("recorded changes make the same rows elsewhere", () => {
       ],
     ],
     [
-      "full-text search",
+      "creating, filling and dropping an FTS5 table",
       [
         "CREATE VIRTUAL TABLE f USING fts5(a)",
         "INSERT INTO f VALUES('some words')",
@@ -116,13 +116,13 @@ describe("recorded changes make the same rows elsewhere", () => {
       ],
     ],
     [
-      "long and odd values",
+      "writing large and unusual values",
       [
         "INSERT INTO log VALUES(9007199254740993), (-9223372036854775808), (1e300), (zeroblob(5000)), ('é' || char(0) || 'x')",
         "UPDATE log SET what = NULL",
       ],
     ],
-  ] as const)("%s", async (_, statements) => {
+  ] as const)("replaying captured changes reproduces the rows after %s", async (_, statements) => {
     const capture = await Capture.begin();
     capture.run({ sql: schema });
     for (const sql of statements) expect(capture.run({ sql: [sql] }).join()).not.toContain("error");
@@ -132,13 +132,13 @@ describe("recorded changes make the same rows elsewhere", () => {
   });
 });
 
-test("a loaded dump makes the same rows elsewhere, full-text search and all", async () => {
+test("replaying the captured changes of a loaded SQL dump with full-text tables reproduces its rows", async () => {
   const dump = readFileSync(join(import.meta.dirname, "../../../fixtures/sqlite3-dumps/3.53.4.sql"), "utf8");
   const capture = await Capture.begin();
   expect(capture.run({ endpoint: "load", sql: dump }).join()).not.toContain("error");
 });
 
-test("only tables that an extension names are its inner ones", async () => {
+test("change capture marks only the shadow tables that an extension declares as internal", async () => {
   const module = await compileExtension(new Uint8Array(readFileSync("test/fixtures/extensions/keep.wasm")));
   const loadExtensions = (services: LoaderServices) => new ExtensionHost(services, [{ name: "keep.wasm", module }]);
   const engine = new GroupEngine(await loadSqlite(wasm, { clock, entropy, loadExtensions }));
@@ -154,7 +154,7 @@ test("only tables that an extension names are its inner ones", async () => {
   expect(found).toEqual(["insert k_values true", "update k_values true", "insert k_notes false"]);
 });
 
-test("the content table of a user is no inner one, whatever its name", async () => {
+test("change capture does not mark an FTS5 external content table as internal, even with a shadow table's name", async () => {
   const engine = new GroupEngine(await sqlite());
   engines.push(engine);
   engine.storage.pendingRows.capture(true);
@@ -165,7 +165,7 @@ test("the content table of a user is no inner one, whatever its name", async () 
   expect(change).toMatchObject({ type: "insert", table: { name: "s_content", isInternal: false } });
 });
 
-test("SQL's counters are those without a capture", async () => {
+test("change capture does not affect changes(), total_changes() or last_insert_rowid()", async () => {
   const { engine } = await Capture.begin();
   const plain = new GroupEngine(await sqlite());
   engines.push(plain);
@@ -190,7 +190,7 @@ test("SQL's counters are those without a capture", async () => {
   }
 });
 
-test("clients can't use the table that reports savepoints", async () => {
+test("clients can't access the internal table sqlite_savepoints", async () => {
   const { engine } = await Capture.begin();
   for (const sql of [
     "SELECT * FROM sqlite_savepoints",
@@ -201,7 +201,7 @@ test("clients can't use the table that reports savepoints", async () => {
 });
 
 test.each([false, true])(
-  "random requests are answered as without a capture, and make the same rows elsewhere (foreign keys: %s)",
+  "change capture does not alter the results of random requests, and replay reproduces their rows (foreign keys: %s)",
   async (foreignKeys) => {
     const instance = await sqlite();
     await fc.assert(
