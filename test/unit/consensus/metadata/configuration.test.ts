@@ -31,7 +31,7 @@ function first(): Configuration {
   return built.value;
 }
 
-test("members are sorted, each there once, with a name", () => {
+test("a cluster configuration sorts its members, and rejects duplicate and empty IDs", () => {
   const member = (id: string) => ({ id: nodeId(id), address: "", voter: true });
   expect(configuration([member("b"), member("a")])).toEqual({
     ok: true,
@@ -41,7 +41,7 @@ test("members are sorted, each there once, with a name", () => {
   expect(configuration([member("")])).toEqual({ ok: false, error: "a member has an empty id" });
 });
 
-test("any chain of changes keeps members sorted and single, keeps a voter, and moves one vote at a time", () => {
+test("any sequence of membership changes keeps members sorted and unique, keeps a voter, and changes one voter at a time", () => {
   fc.assert(
     fc.property(fc.array(changeArbitrary, { maxLength: 20 }), (changes) => {
       let before = first();
@@ -64,7 +64,7 @@ test("any chain of changes keeps members sorted and single, keeps a voter, and m
 });
 
 // Thesis §4.1, Figure 4.3: majorities overlap if one server changes at a time.
-test("a majority before and a majority after a change always share a server", () => {
+test("the majorities before and after a membership change always overlap", () => {
   fc.assert(
     fc.property(fc.array(changeArbitrary, { maxLength: 12 }), (changes) => {
       let before = first();
@@ -80,7 +80,7 @@ test("a majority before and a majority after a change always share a server", ()
   );
 });
 
-test("what changes nothing gives the same object", () => {
+test("a membership change that is a no-op returns the same configuration object", () => {
   const before = first();
   const same = changed(before, { type: "put", member: { id: nodeId("a"), address: "x:1", voter: true } });
   expect(same.ok && same.value === before).toBe(true);
@@ -88,13 +88,13 @@ test("what changes nothing gives the same object", () => {
   expect(unknown.ok && unknown.value === before).toBe(true);
 });
 
-test("a lone voter may have non-voters about", () => {
+test("a node still counts as the only voter after a non-voter is added", () => {
   const added = changed(first(), { type: "put", member: { id: nodeId("b"), address: "", voter: false } });
   expect(added.ok && isOnlyVoter(added.value, nodeId("a"))).toBe(true);
   expect(added.ok && isOnlyVoter(added.value, nodeId("b"))).toBe(false);
 });
 
-test("the history is a stack that a cut unwinds and a checkpoint shortens from below", () => {
+test("the configuration history returns the configuration at each index across appends, truncations and compactions", () => {
   type Step = { readonly type: "append" | "cut" | "drop"; readonly by: number };
   const step: fc.Arbitrary<Step> = fc.record({
     type: fc.constantFrom("append", "cut", "drop"),

@@ -54,7 +54,7 @@ function play(steps: readonly Step[], check: (log: LogMetadata, model: Model) =>
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, one) => total + one, 0);
 
-test("the outline tells the term of every entry, through appends, cuts and checkpoints", () => {
+test("log metadata returns the term of every entry across appends, truncations and compactions", () => {
   fc.assert(
     fc.property(fc.array(stepArbitrary, { maxLength: 30 }), (steps) => {
       play(steps, (log, { base, terms }) => {
@@ -68,7 +68,7 @@ test("the outline tells the term of every entry, through appends, cuts and check
   );
 });
 
-test("the last entry up to an index whose term isn't above another", () => {
+test("log metadata finds the last entry up to a given index whose term is at most a given term", () => {
   fc.assert(
     fc.property(fc.array(stepArbitrary, { maxLength: 20 }), fc.nat(40), fc.nat(30), (steps, index, of) => {
       play(steps, (log, { base, terms }) => {
@@ -83,7 +83,7 @@ test("the last entry up to an index whose term isn't above another", () => {
   );
 });
 
-test("a slice is a whole range within its bounds, with at least one entry", () => {
+test("a slice of the log respects its entry and byte limits, but always has at least one entry", () => {
   const bounds = fc.record({ entries: fc.integer({ min: 1, max: 7 }), bytes: fc.integer({ min: 1, max: 40 }) });
   fc.assert(
     fc.property(fc.array(stepArbitrary, { maxLength: 20 }), bounds, (steps, { entries, bytes }) => {
@@ -107,7 +107,7 @@ test("a slice is a whole range within its bounds, with at least one entry", () =
   );
 });
 
-test("what is missing of a range that agrees up to some point", () => {
+test("log metadata finds the first received entry that is missing from the log or conflicts with it", () => {
   const cases = fc.record({
     terms: fc.array(fc.nat(2), { minLength: 1, maxLength: 12 }),
     at: fc.nat(12),
@@ -131,7 +131,7 @@ test("what is missing of a range that agrees up to some point", () => {
   );
 });
 
-test("a part of a range is the range of that part", () => {
+test("the suffix of an entry range keeps the terms and sizes of its entries", () => {
   fc.assert(
     fc.property(fc.array(fc.nat(2), { maxLength: 12 }), fc.nat(12), (rises, skipped) => {
       let of = 1;
@@ -144,7 +144,7 @@ test("a part of a range is the range of that part", () => {
   );
 });
 
-test("a range that breaks a guarantee is told by its fault", () => {
+test("validation rejects an entry range with inconsistent indexes, sizes, terms or configurations", () => {
   const good = rangeOfTerms(3, [1, 1, 2]);
   const held = (index: number) => ({ index: logIndex(index), configuration: { members: [] } });
   const run = (first: number, of: number) => ({ first: logIndex(first), term: term(of) });
@@ -168,7 +168,7 @@ test("a range that breaks a guarantee is told by its fault", () => {
   for (const range of bad) expect(rangeError(range)).not.toBeNull();
 });
 
-test("a term never falls from one entry to the next", () => {
+test("the term history rejects an entry with a lower term than its predecessor", () => {
   const history = new TermHistory({ index: logIndex(4), term: term(3) });
   expect(() => history.append([{ first: logIndex(5), term: term(2) }], 1)).toThrow(/I4/);
 });

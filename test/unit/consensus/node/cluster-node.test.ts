@@ -16,8 +16,8 @@ const firstTicket = 2;
 
 const typesOf = (effects: readonly { type: string }[]): string[] => effects.map(({ type }) => type);
 
-describe("start", () => {
-  test("a lone voter votes for itself, saves that, appends its no-op and leads once that is committed", () => {
+describe("node startup", () => {
+  test("a single voter saves its own vote, becomes leader, and commits a no-op at startup", () => {
     const world = new NodeWorld();
     expect(world.engine[0]).toMatchObject({ type: "save-hard-state", term: 1, votedFor: self });
     expect(world.leads).toBe(false);
@@ -27,21 +27,21 @@ describe("start", () => {
     expect(world.all("tell-role").at(-1)).toMatchObject({ role: "leader", term: 1, leader: self, ticking: false });
   });
 
-  test("what is in the log is committed with the new term's no-op", () => {
+  test("a restarted single node commits its existing log entries together with the new term's no-op", () => {
     const world = new NodeWorld({ lastIndex: 7, checkpointIndex: 3 });
     world.settle();
     expect(world.all("commit").at(-1)).toEqual({ type: "commit", through: 8 });
     expect(world.all("append-noop")).toMatchObject([{ term: 2 }]);
   });
 
-  test("a checkpoint that had begun is news, and what it was to hold is committed", () => {
+  test("a node that restarts during a checkpoint treats the checkpoint's target as committed, and can redo it", () => {
     const world = new NodeWorld({ members: ["n2"], lastIndex: 7, checkpointIndex: 3, commitIndex: 5 });
     expect(world.node.commitIndex).toBe(5);
     world.give({ type: "checkpoint", request: null });
     expect(world.all("plan-checkpoint")).toEqual([{ type: "plan-checkpoint", upTo: 5 }]);
   });
 
-  test("a node that is not in its configuration never leads, and says so", () => {
+  test("a node outside its own configuration never becomes leader, and serves only reads of level none", () => {
     const world = new NodeWorld({ members: ["n2"] });
     for (let tick = 0; tick < 200; tick++) world.give({ type: "tick" });
     const request = world.write();
@@ -55,15 +55,15 @@ describe("start", () => {
   });
 });
 
-describe("writes", () => {
-  test("what one turn brings is one group", () => {
+describe("writes on a single leader", () => {
+  test("writes that arrive in the same event loop tick form one group", () => {
     const world = leader();
     const requests = [world.write(), world.write(), world.write()];
     expect(world.engine).toEqual([]);
     expect(world.endTurn()).toMatchObject([{ type: "run-group", requests }]);
   });
 
-  test("two groups are in flight; the next closes when the writer is free", () => {
+  test("at most two write groups are in flight, and waiting writes form the next group when one finishes", () => {
     const world = leader();
     world.write();
     world.endTurn();
@@ -78,7 +78,7 @@ describe("writes", () => {
     expect(world.all("run-group").at(-1)?.requests).toEqual(waiting);
   });
 
-  test("results leave after the commit, in order", () => {
+  test("a write group's results are released only after its entry commits", () => {
     const world = leader();
     world.write();
     world.endTurn();
@@ -89,14 +89,14 @@ describe("writes", () => {
     ]);
   });
 
-  test("a group that changed nothing is released as it is, after what it was judged on", () => {
+  test("on a single node, a write group that changed nothing is released without a new commit", () => {
     const world = leader();
     world.write();
     world.endTurn();
     expect(world.stepEngine(false)).toEqual([{ type: "release", ticket: firstTicket }]);
   });
 
-  test("groups have a bound in requests and in bytes; a big request is a group by itself", () => {
+  test("write groups are limited in requests and bytes, and an oversized request forms its own group", () => {
     const world = leader({ groupRequestsMax: 3 });
     const small = [world.write(), world.write(), world.write(), world.write()];
     const big = world.write(4000);
@@ -109,7 +109,7 @@ describe("writes", () => {
     expect(groups).toEqual([small.slice(0, 3), small.slice(3), [big], [after]]);
   });
 
-  test("a full queue refuses, by number and by bytes, and takes more once there is room", () => {
+  test("the write queue rejects requests beyond its count or byte limit, and accepts them again once it drains", () => {
     const world = leader({ queueRequestsMax: 3, queueBytesMax: 1000 });
     world.write();
     world.write(900);
@@ -123,7 +123,7 @@ describe("writes", () => {
     expect(world.all("refuse")).toHaveLength(2);
   });
 
-  test("who waits too long for the writer is refused, oldest first", () => {
+  test("a write that waits too long in the queue is rejected with a timeout, while newer writes still run", () => {
     const world = leader();
     world.write();
     world.endTurn();
@@ -139,7 +139,7 @@ describe("writes", () => {
     expect(world.all("run-group").at(-1)?.requests).toEqual([late]);
   });
 
-  test("a client that leaves takes its waiting request along, not one that runs", () => {
+  test("a client's disconnect cancels its queued write, but not a write that is already running", () => {
     const world = leader();
     const first = world.write();
     const second = world.write();
@@ -151,7 +151,7 @@ describe("writes", () => {
     expect(world.all("run-group")).toMatchObject([{ requests: [second] }]);
   });
 
-  test("an image waits for its turn like a group and is refused with its reason", () => {
+  test("a database load runs like a write group, and a storage rejection is passed on with its reason", () => {
     const world = leader();
     const request = world.newRequest();
     expect(world.give({ type: "install", request })).toMatchObject([{ type: "install", request, ticket: firstTicket }]);
@@ -163,7 +163,7 @@ describe("writes", () => {
     expect(typesOf(world.stepEngine())).toEqual(["commit", "release"]);
   });
 
-  test("settings are changed in the term that they are meant for, and in no other", () => {
+  test("a settings change is accepted only in the term for which it was requested", () => {
     const world = leader();
     const { term: now } = world.node.raftStatus.hardState;
     const late = world.newRequest();
@@ -176,14 +176,17 @@ describe("writes", () => {
   });
 });
 
-describe("reads on a lone leader", () => {
-  test.each(["none", "weak", "auto", "linearizable"] as const)("%s runs at once", (level) => {
-    const world = leader();
-    const request = world.read(level, 1);
-    expect(world.all("run-read")).toEqual([{ type: "run-read", request, strongIndex: 0 }]);
-  });
+describe("reads on a single leader", () => {
+  test.each(["none", "weak", "auto", "linearizable"] as const)(
+    "a read of level %s runs immediately on a single-node leader",
+    (level) => {
+      const world = leader();
+      const request = world.read(level, 1);
+      expect(world.all("run-read")).toEqual([{ type: "run-read", request, strongIndex: 0 }]);
+    },
+  );
 
-  test("strong reads share an entry that was appended after they came", () => {
+  test("concurrent strong reads share one no-op entry that was appended after they arrived", () => {
     const world = leader();
     const first = [world.read("strong"), world.read("strong")];
     world.endTurn();
@@ -197,8 +200,8 @@ describe("reads on a lone leader", () => {
   });
 });
 
-describe("the cluster of one", () => {
-  test("can't lose its only voter, nor hand over to anybody", () => {
+describe("a single-node cluster", () => {
+  test("a single-node cluster refuses to remove its only voter or to transfer leadership", () => {
     const world = leader();
     const removal = world.newRequest();
     world.give({ type: "change", request: removal, change: { type: "remove", id: self } });
@@ -232,7 +235,7 @@ describe("checkpoints", () => {
     return world;
   }
 
-  test("go through plan, copy, note; then readers drop and the log is recycled", () => {
+  test("a checkpoint is planned, copied and recorded, and the log is recycled once readers release it", () => {
     const world = written(2);
     world.give({ type: "reader-joined", reader: 1, through: logIndex(0) });
     world.give({ type: "checkpoint", request: null });
@@ -248,7 +251,7 @@ describe("checkpoints", () => {
     ]);
   });
 
-  test("are due by entries, and at once by bytes", () => {
+  test("a checkpoint starts at the periodic check after enough entries, or immediately after enough log bytes", () => {
     const world = written(6);
     world.give({ type: "checkpoint-due" });
     expect(world.all("plan-checkpoint")).toEqual([]);
@@ -261,7 +264,7 @@ describe("checkpoints", () => {
     expect(heavy.all("plan-checkpoint")).toHaveLength(1);
   });
 
-  test("stop at what is still read, and go on when that ends", () => {
+  test("a checkpoint stops at a pinned snapshot, and continues when the snapshot is unpinned", () => {
     const world = written(1);
     world.give({ type: "pinned", pin: 1, at: logIndex(2) });
     world.write();
@@ -274,7 +277,7 @@ describe("checkpoints", () => {
     expect(world.all("plan-checkpoint").at(-1)).toEqual({ type: "plan-checkpoint", upTo: 3 });
   });
 
-  test("tell those who asked: taken, nothing new, busy, failed", () => {
+  test("a checkpoint request reports whether the checkpoint was taken, unnecessary or blocked by a reader", () => {
     const world = written(1);
     const [first, second, third, fourth, fifth] = Array.from({ length: 5 }, () => world.newRequest());
     if (!first || !second || !third || !fourth || !fifth) throw new Error("five requests");
@@ -303,7 +306,7 @@ describe("checkpoints", () => {
     ]);
   });
 
-  test("no-ops are nothing to check in", () => {
+  test("a checkpoint request reports nothing new if the log has gained only no-ops", () => {
     const world = written(1);
     world.give({ type: "checkpoint", request: null });
     world.settle();
@@ -318,8 +321,8 @@ describe("checkpoints", () => {
   });
 });
 
-describe("the end", () => {
-  test("what waits is finished, what comes is refused, then a last checkpoint, then close", () => {
+describe("node shutdown", () => {
+  test("shutdown finishes queued writes, rejects new ones, takes a final checkpoint and then closes the log", () => {
     const world = leader();
     world.write();
     world.endTurn();
@@ -337,7 +340,7 @@ describe("the end", () => {
     expect(world.closed).toBe(true);
   });
 
-  test("the last checkpoint waits for those who read, and not for ever", () => {
+  test("the final checkpoint at shutdown waits for readers, but only until a timeout", () => {
     const readingWorld = () => {
       const world = leader();
       world.give({ type: "pinned", pin: 1, at: logIndex(1) });
@@ -359,7 +362,7 @@ describe("the end", () => {
     expect(held.closed).toBe(true);
   });
 
-  test("who comes when the log is closed is turned away", () => {
+  test("a node that has shut down rejects writes, reads, checkpoints and leadership transfers", () => {
     const world = leader();
     const held = world.newRequest();
     world.give({ type: "stop" });
@@ -376,7 +379,7 @@ describe("the end", () => {
     ]);
   });
 
-  test("without news there is no last checkpoint", () => {
+  test("shutdown skips the final checkpoint if nothing has changed", () => {
     const world = leader();
     expect(world.give({ type: "stop" })).toEqual([{ type: "close" }]);
   });

@@ -13,7 +13,7 @@ const own = (ticket: number | null, flight: number): EngineJob => ({
   configuration: null,
 });
 
-test("jobs are reported in the order in which they were given", () => {
+test("the engine thread's jobs complete in the order in which they were submitted", () => {
   const jobs = new EngineJobs();
   expect([jobs.newTicket(), jobs.newTicket()]).toEqual([1, 2]);
   jobs.add(own(1, 1));
@@ -25,7 +25,7 @@ test("jobs are reported in the order in which they were given", () => {
   expect(jobs.length).toBe(0);
 });
 
-test("a report of anything else is the end of the node", () => {
+test("an out-of-order or unexpected job report from the engine thread throws", () => {
   const jobs = new EngineJobs();
   jobs.add(own(1, 1));
   jobs.add(own(2, 2));

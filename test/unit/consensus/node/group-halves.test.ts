@@ -11,7 +11,7 @@ function loneNode(): NodeWorld {
 const write = (world: NodeWorld, count: number): unknown => Array.from({ length: count }, () => world.write(1));
 const sizesOf = (world: NodeWorld): number[] => world.all("run-group").map(({ requests }) => requests.length);
 
-test("64 clients form two halves, of which one is on its way while the other is read", () => {
+test("writes from 64 clients settle into two alternating groups of 32", () => {
   const world = loneNode();
   write(world, 64);
   world.endTurn();
@@ -24,7 +24,7 @@ test("64 clients form two halves, of which one is on its way while the other is 
   expect(sizesOf(world).slice(2)).toEqual(Array(8).fill(32));
 });
 
-test("late requests wait for their half while a group runs, and no longer", () => {
+test("a late write waits for more writes only until the running group finishes", () => {
   const world = loneNode();
   write(world, 8);
   world.endTurn();
@@ -35,7 +35,7 @@ test("late requests wait for their half while a group runs, and no longer", () =
   expect(sizesOf(world)).toEqual([8, 1]);
 });
 
-test("a lone client after many others waits only for the end of the turn", () => {
+test("a single write after a burst starts at the end of the event loop tick, without further delay", () => {
   const world = loneNode();
   write(world, 64);
   world.endTurn();
@@ -44,7 +44,7 @@ test("a lone client after many others waits only for the end of the turn", () =>
   expect(world.endTurn()).toMatchObject([{ type: "run-group" }]);
 });
 
-test("direct writes of one turn stay one group", () => {
+test("the embedded library's direct writes from one event loop tick stay in one group", () => {
   const world = loneNode();
   for (let count = 0; count < 64; count++)
     world.give({ type: "write", request: world.newRequest(), bodyBytes: 1, isDirect: true, nowMs: 0 });

@@ -39,8 +39,8 @@ const dropped = (ticket: number) => [
   { type: "refuse", request: ticket, reason: "no-leader" },
 ];
 
-describe("under its own leadership", () => {
-  test("a group is released when its last entry is committed, one without entries with what it was judged on", () => {
+describe("in-flight writes on a stable leader", () => {
+  test("a write group is released when its last entry commits, and a group without entries when the preceding log does", () => {
     flown(1, 2);
     flown(2, 0);
     expect(settle(5)).toEqual([]);
@@ -51,7 +51,7 @@ describe("under its own leadership", () => {
     expect(flights.length).toBe(0);
   });
 
-  test("strong reads run when their no-op is committed", () => {
+  test("strong reads run when their no-op entry commits", () => {
     flights.add("noop", 1, [requestId(7)]);
     expect([flights.hasStrongNoop, flights.groupsRunning]).toEqual([true, 0]);
     flights.logged(1, logIndex(5), term(2));
@@ -61,7 +61,7 @@ describe("under its own leadership", () => {
     expect(settle(5)).toEqual([{ type: "run-read", request: 7, strongIndex: 5 }]);
   });
 
-  test("what has not been executed is not released, whatever is committed", () => {
+  test("a write group is not released before the engine thread finishes it, even if its entry is committed", () => {
     flights.add("group", 1, [requestId(1)]);
     flights.logged(1, logIndex(5), term(2));
     log.push(2);
@@ -70,8 +70,8 @@ describe("under its own leadership", () => {
   });
 });
 
-describe("when leadership is gone", () => {
-  test("reads go elsewhere; writes wait for the next leader's log", () => {
+describe("in-flight writes after leadership is lost", () => {
+  test("on losing leadership, a node rejects strong reads but lets in-flight writes wait for the next leader's log", () => {
     flown(1, 1);
     flights.add("noop", 2, [requestId(2)]);
     flights.orphan(effects);
@@ -82,7 +82,7 @@ describe("when leadership is gone", () => {
     expect(settle(5)).toEqual([{ type: "release", ticket: 1 }]);
   });
 
-  test("other entries in its place, committed, mean that it has never been", () => {
+  test("an in-flight write is rejected once a new leader commits different entries at its indexes", () => {
     flown(1, 2);
     flown(2, 0);
     flights.orphan(effects);
@@ -93,7 +93,7 @@ describe("when leadership is gone", () => {
     expect(settle(6)).toEqual(dropped(2));
   });
 
-  test("entries that were cut off here and have come back are what they were", () => {
+  test("an in-flight write succeeds if its entries were truncated but later restored and committed", () => {
     flown(1, 2);
     flights.orphan(effects);
     log.splice(4, 2, 3);
@@ -101,14 +101,14 @@ describe("when leadership is gone", () => {
     expect(settle(6)).toEqual([{ type: "release", ticket: 1 }]);
   });
 
-  test("of several entries only the first ones may be there: nobody can say yes or no to that", () => {
+  test("a write group's outcome is unknown if only its first entries survive a leader change", () => {
     flown(1, 2);
     flights.orphan(effects);
     log.splice(5, 1, 3);
     expect(settle(6)).toEqual([lost(1)]);
   });
 
-  test("what was committed first may be gone from the log when the rest is decided", () => {
+  test("a partly committed write group's outcome is unknown even if its committed entries are already compacted", () => {
     flown(1, 2);
     flights.orphan(effects);
     expect(settle(5)).toEqual([]);
@@ -117,7 +117,7 @@ describe("when leadership is gone", () => {
     expect(settle(6)).toEqual([lost(1)]);
   });
 
-  test("what no other node has seen is refused when it is gone from the disk, and not before", () => {
+  test("a deposed leader rejects an unreplicated write only after it is truncated from disk", () => {
     flown(1, 1);
     flights.add("group", 2, [requestId(2)]);
     flights.orphan(effects);
@@ -132,7 +132,7 @@ describe("when leadership is gone", () => {
     expect([flights.hasOrphans, flights.groupsRunning]).toEqual([false, 0]);
   });
 
-  test("patience ends", () => {
+  test("a deposed leader reports an in-flight write's outcome as unknown after a timeout", () => {
     flown(1, 1);
     flights.orphan(effects);
     flown(2, 1);
@@ -143,7 +143,7 @@ describe("when leadership is gone", () => {
     expect([flights.hasOrphans, flights.length]).toEqual([false, 1]);
   });
 
-  test("whoever was given up is forgotten: nothing that the engine says of it matters", () => {
+  test("late engine reports are ignored for writes whose outcome was already reported as unknown", () => {
     flights.add("install", 1, [requestId(1)]);
     flights.add("group", 2, [requestId(2)]);
     flights.orphan(effects);
@@ -157,14 +157,14 @@ describe("when leadership is gone", () => {
   });
 });
 
-test("an image that could not become the database goes back to who sent it", () => {
+test("a database load that storage rejects is reported to its client with the reason", () => {
   flights.add("install", 1, [requestId(1)]);
   flights.refused(1, "no room", effects);
   expect(effects).toEqual([{ type: "refuse-install", request: 1, reason: "no room" }]);
   expect([flights.length, flights.groupsRunning]).toEqual([0, 0]);
 });
 
-test("at the end nobody waits", () => {
+test("shutdown reports in-flight writes as having an unknown outcome, and rejects waiting strong reads", () => {
   flown(1, 1);
   flights.add("noop", 2, [requestId(2)]);
   flights.abandon(effects);

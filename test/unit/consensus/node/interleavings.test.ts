@@ -41,7 +41,7 @@ const move: fc.Arbitrary<Move> = fc.oneof(
   },
 );
 
-/** A world that checks every effect against the invariants. */
+/** A node harness that checks every effect against the invariants. */
 class WatchedWorld {
   readonly world = new NodeWorld({ checkpointEntries: 3, logBytesMax: 1500 });
   /** Requests without a result. */
@@ -225,8 +225,8 @@ class WatchedWorld {
   }
 }
 
-describe("any interleaving", () => {
-  test("keeps the order, ends every request once, and passes nothing by that is read", () => {
+describe("random event interleavings on a single node", () => {
+  test("under any event order, a single node completes each request once, keeps writes in order and respects pins", () => {
     fc.assert(
       fc.property(fc.array(move, { maxLength: 120 }), (moves) => {
         const watched = new WatchedWorld();

@@ -7,8 +7,8 @@ function hear(contact: LeaderContact, nowMs: number, newest: number, readable: n
   contact.messageReceived(nowMs, logIndex(newest), logIndex(readable));
 }
 
-describe("freshness", () => {
-  test("off is never stale, negative always; who never heard the leader is", () => {
+describe("read freshness", () => {
+  test("freshness 0 is never stale, a negative one always is, and a positive one requires contact with the leader", () => {
     const contact = new LeaderContact();
     expect(contact.lastMs).toBeNull();
     expect([0, -1, 1000].map((freshnessMs) => contact.isStale(50, freshnessMs, false))).toEqual([false, true, true]);
@@ -17,13 +17,13 @@ describe("freshness", () => {
     expect([0, -1, 1000].map((freshnessMs) => contact.isStale(150, freshnessMs, false))).toEqual([false, true, false]);
   });
 
-  test("counts from the leader's last word", () => {
+  test("read freshness is measured from the leader's last message", () => {
     const contact = new LeaderContact();
     hear(contact, 100, 5, 5);
     expect([contact.isStale(1100, 1000, false), contact.isStale(1101, 1000, false)]).toEqual([false, true]);
   });
 
-  test("strictly: what was told of and can't be read yet ages from when it was told of", () => {
+  test("strict read freshness is measured from the arrival of the oldest entry that is not yet readable", () => {
     const contact = new LeaderContact();
     hear(contact, 100, 7, 5);
     hear(contact, 900, 8, 5);
@@ -36,7 +36,7 @@ describe("freshness", () => {
     expect(contact.isStale(1901, 1000, true)).toBe(false);
   });
 
-  test("of very many only the first ones are kept, and the oldest is what counts", () => {
+  test("strict read freshness still uses the oldest unreadable entry when hundreds are pending", () => {
     const contact = new LeaderContact();
     for (let index = 1; index <= 200; index++) hear(contact, index, index, 0);
     expect(contact.isStale(201, 199, true)).toBe(true);

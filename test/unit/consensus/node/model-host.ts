@@ -45,7 +45,7 @@ export class ModelHost {
   isStopping = false;
   /** True once the node has completed its shutdown. */
   isClosed = false;
-  /** True if an event has arrived in this turn of the event loop. */
+  /** True if an event has arrived in this tick of the event loop. */
   #isTurnDue = false;
 
   constructor(options: NodeOptions, configuration: Configuration, world: HostWorld) {

@@ -49,7 +49,7 @@ export interface StorageWorld {
 }
 
 const prefix = "r:";
-/** Of entries that change no page. */
+/** Prefix of settings entries, which change no page. */
 const settingsPrefix = "s:";
 
 /** Returns the requests whose effects are in the entry. */
@@ -81,7 +81,7 @@ export class ModelStorage {
   #checkpointIndex = logIndex(0);
   #readableFrom = logIndex(0);
   #record = { index: logIndex(0), target: logIndex(0) };
-  /** Index after which the log began again. */
+  /** Index of the last restored snapshot, after which the log restarts. */
   #restored = logIndex(0);
   #planned = logIndex(0);
   #order: LogIndex | null = null;
@@ -239,7 +239,7 @@ export class ModelStorage {
     const entries: RequestId[][] = Array.from({ length: dice.below(4) }, () => []);
     let at = 0;
     for (const request of requests) {
-      // In the order in which they came.
+      // Requests keep their arrival order.
       if (entries.length > 0) at += dice.below(entries.length - at);
       if (dice.chance(4, 5)) entries[at]?.push(request);
     }

@@ -79,8 +79,8 @@ function write(): RequestId {
   return request;
 }
 
-describe("what comes from a leader", () => {
-  test("is answered and readable when it is on the disk", () => {
+describe("a follower receiving entries", () => {
+  test("a follower acknowledges entries and makes them readable only once they are on disk", () => {
     expect(typesOf(appended(1, [0, 0], 2, 2))).toEqual(["save-hard-state", "tell-role", "store"]);
     expect(typesOf(world.stepEngine())).toEqual([]);
     expect(typesOf(world.stepEngine())).toEqual(["send", "commit"]);
@@ -88,7 +88,7 @@ describe("what comes from a leader", () => {
     expect([world.node.commitIndex, world.node.leaderContactMs]).toEqual([2, 0]);
   });
 
-  test("a cut makes what was on its way void, and nothing is read that another leader takes away", () => {
+  test("a follower replaces conflicting entries without ever making the old ones readable", () => {
     appended(1, [0, 0], 3, 1);
     world.settle();
     expect(world.node.commitIndex).toBe(1);
@@ -99,7 +99,7 @@ describe("what comes from a leader", () => {
     expect([world.node.lastIndex, world.node.commitIndex]).toEqual([2, 2]);
   });
 
-  test("a read at an index waits for it, unless its client leaves", () => {
+  test("a follower's read at a log index waits until that index commits, unless its client disconnects", () => {
     const [early, late, gone] = [world.newRequest(), world.newRequest(), world.newRequest()];
     for (const [request, index] of [[early, 1] as const, [late, 2] as const, [gone, 1] as const])
       world.give({ type: "read-at", request, index: logIndex(index) });
@@ -111,13 +111,13 @@ describe("what comes from a leader", () => {
   });
 });
 
-describe("when another takes over", () => {
+describe("a deposed leader", () => {
   beforeEach(() => {
     lead();
     world.effects.length = 0;
   });
 
-  test("a write that the new leader has is released", () => {
+  test("a deposed leader acknowledges a write once the new leader commits it", () => {
     write();
     world.stepEngine();
     appended(2, [2, 1], 1, 3);
@@ -125,7 +125,7 @@ describe("when another takes over", () => {
     expect(typesOf(world.effects.filter(({ type }) => type === "release" || type === "refuse"))).toEqual(["release"]);
   });
 
-  test("a write in whose place it has something else is refused once that is committed", () => {
+  test("a deposed leader rejects a write once the new leader commits a different entry at its index", () => {
     const request = write();
     world.stepEngine();
     appended(2, [1, 1], 1, 1);
@@ -136,7 +136,7 @@ describe("when another takes over", () => {
     expect(typesOf(world.effects)).toContain("drop");
   });
 
-  test("a write that one new leader takes away and the next one brings back is released", () => {
+  test("a deposed leader acknowledges a write that one successor truncated and the next one restored", () => {
     write();
     world.stepEngine();
     appended(2, [1, 1], 1, 1);
@@ -154,7 +154,7 @@ describe("when another takes over", () => {
     expect(world.all("refuse")).toEqual([]);
   });
 
-  test("a write of which nobody has heard is refused once it is off the disk", () => {
+  test("a deposed leader rejects a write that it never replicated once the write is truncated from its disk", () => {
     const [running, waiting] = [write(), world.write()];
     appended(2, [1, 1], 0, 1);
     expect(world.all("refuse")).toEqual([{ type: "refuse", request: waiting, reason: "no-leader" }]);
@@ -164,7 +164,7 @@ describe("when another takes over", () => {
     expect(world.all("refuse").at(-1)).toEqual({ type: "refuse", request: running, reason: "no-leader" });
   });
 
-  test("a write whose fate stays open is lost when patience ends; an image out after that concerns nobody", () => {
+  test("a deposed leader reports a database load's outcome as unknown after a timeout, and ignores its late failure", () => {
     const install = world.newRequest();
     world.give({ type: "install", request: install });
     appended(2, [1, 1], 0, 1);
@@ -176,7 +176,7 @@ describe("when another takes over", () => {
     expect(world.all("refuse-install")).toEqual([]);
   });
 
-  test("a read that was left is not answered again", () => {
+  test("a canceled linearizable read is not rejected a second time when leadership is lost", () => {
     const request = world.read("linearizable");
     world.give({ type: "gone", request });
     appended(2, [1, 1], 0, 1);
@@ -184,7 +184,7 @@ describe("when another takes over", () => {
     expect(world.all("decline")).toEqual([]);
   });
 
-  test("a handover that waits for the engine is declined", () => {
+  test("a leadership transfer that is waiting for running writes fails when leadership is lost", () => {
     write();
     const request = world.newRequest();
     world.give({ type: "transfer", request, target: n2 });
@@ -198,10 +198,10 @@ describe("when another takes over", () => {
   });
 });
 
-describe("a leader", () => {
+describe("the leader of a three-node cluster", () => {
   beforeEach(() => lead());
 
-  test("can't know what was acknowledged before it until its first entry is committed: then weak reads are its own", () => {
+  test("a new leader serves weak reads immediately only after the first entry of its term commits", () => {
     const early = world.read("weak");
     expect(world.all("run-read")).toEqual([]);
     matched(1);
@@ -211,7 +211,7 @@ describe("a leader", () => {
     expect(world.all("run-read").at(-1)).toMatchObject({ request: early });
   });
 
-  test("lets the engine finish its groups before it hands over, and gives it no more", () => {
+  test("a leader finishes its running write groups before it transfers leadership, and starts no new ones", () => {
     matched(1);
     write();
     const request = world.newRequest();
@@ -228,7 +228,7 @@ describe("a leader", () => {
     expect(world.all("completed")).toEqual([{ type: "completed", request }]);
   });
 
-  test("that leads only others, having removed itself, still has its ticks", () => {
+  test("a leader that has removed itself from the configuration keeps its Raft timer running", () => {
     matched(1);
     for (const id of [n3, self]) {
       world.give({ type: "change", request: world.newRequest(), change: { type: "remove", id } });
@@ -239,7 +239,7 @@ describe("a leader", () => {
     expect(world.all("tell-role").at(-1)).toMatchObject({ role: "leader", ticking: true });
   });
 
-  test("that closes tells those whose change is still open", () => {
+  test("a leader that shuts down reports an uncommitted membership change as undecided", () => {
     const request = world.newRequest();
     matched(1);
     world.give({ type: "change", request, change: { type: "remove", id: n3 } });
@@ -257,7 +257,7 @@ const vote = {
   leadershipTransfer: true,
 } as const;
 
-describe("a small group", () => {
+describe("group commit delay", () => {
   beforeEach(() => {
     world = new NodeWorld({ members: [self, n2, n3], groupRequestsMax: 100, queueRequestsMax: 100 });
     lead();
@@ -274,7 +274,7 @@ describe("a small group", () => {
     world.endTurn();
   };
 
-  test("waits for the one under way, and for those whom that one brings back", () => {
+  test("a small write group waits for the group in flight, and then for that group's clients to write again", () => {
     writeTogether(4);
     writeTogether(1);
     expect(groups()).toEqual([4]);
@@ -289,7 +289,7 @@ describe("a small group", () => {
     expect(world.node.isDelayingGroup).toBe(false);
   });
 
-  test("waits no longer than a moment for nobody, and the next ones not at all", () => {
+  test("a small write group waits only briefly for clients that don't return, and the next group does not wait", () => {
     writeTogether(4);
     commit();
     writeTogether(1);
@@ -302,7 +302,7 @@ describe("a small group", () => {
     expect(groups()).toEqual([4, 1, 1]);
   });
 
-  test("doesn't wait where a commit takes long, however many are under way", () => {
+  test("small write groups are not delayed when commits are slow", () => {
     writeTogether(1);
     world.nowMs += 20;
     commit();
@@ -317,7 +317,7 @@ describe("a small group", () => {
     expect(groups()).toEqual([1, 2, 1, 2, 1, 2, 1, 2, 1]);
   });
 
-  test("doesn't wait for one of an earlier leadership", () => {
+  test("a small write group does not wait for a group from an earlier term", () => {
     writeTogether(1);
     world.stepEngine();
     appended(2, [1, 1], 1, 1);
@@ -327,7 +327,7 @@ describe("a small group", () => {
     expect(groups()).toEqual([1, 1]);
   });
 
-  test("is none any more with many in it", () => {
+  test("a large write group starts without waiting for the group in flight", () => {
     writeTogether(1);
     writeTogether(64);
     expect(groups()).toEqual([1, 64]);

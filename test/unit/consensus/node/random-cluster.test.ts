@@ -13,7 +13,9 @@ function run(seed: number): ReturnType<RandomNodes["run"]> {
   }
 }
 
-test("no seed breaks a promise, and every cluster goes on after the faults", { timeout: 600_000 }, () => {
+test("simulated cluster nodes keep their guarantees under random faults, and make progress once the faults end", {
+  timeout: 600_000,
+}, () => {
   const total: Record<string, number> = {};
   for (let seed = 1; seed <= seeds; seed++) {
     for (const [event, count] of Object.entries(run(seed).counts)) total[event] = (total[event] ?? 0) + count;
@@ -22,6 +24,6 @@ test("no seed breaks a promise, and every cluster goes on after the faults", { t
   for (const [event, count] of Object.entries(total)) expect(count, `${event} in ${seeds} seeds`).toBeGreaterThan(0);
 });
 
-test("a seed always gives the same run", () => {
+test("the cluster node simulation is deterministic for a given seed", () => {
   for (const seed of [3, 14, 15]) expect(run(seed)).toEqual(run(seed));
 });

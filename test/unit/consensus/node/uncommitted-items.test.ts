@@ -5,7 +5,7 @@ import { UncommittedItems } from "../../../../src/core/consensus/node/mod.ts";
 
 const items = (...indexes: readonly number[]) => indexes.map((index) => ({ index: logIndex(index) }));
 
-test("what is committed can be read, once, in order", () => {
+test("the buffer of uncommitted items returns each item once, in order, when its index commits", () => {
   const ahead = new UncommittedItems<{ index: LogIndex }>();
   ahead.logged(null, items(1, 3));
   ahead.logged(4, items(4));
@@ -15,7 +15,7 @@ test("what is committed can be read, once, in order", () => {
   expect(ahead.take(logIndex(9))).toEqual(items(4));
 });
 
-test("from the decision on, what is behind a cut is void, until the engine has reported the cut itself", () => {
+test("uncommitted items beyond a truncation point are ignored until the engine thread confirms the truncation", () => {
   const ahead = new UncommittedItems<{ index: LogIndex }>();
   ahead.logged(1, items(5, 6));
   ahead.cut(3, logIndex(6));
@@ -30,7 +30,7 @@ test("from the decision on, what is behind a cut is void, until the engine has r
   expect(ahead.take(logIndex(9))).toEqual(items(5, 6, 7));
 });
 
-test("two cuts at once: each holds until it is reported", () => {
+test("each of two pending log truncations discards uncommitted items until it is confirmed", () => {
   const ahead = new UncommittedItems<{ index: LogIndex }>();
   ahead.cut(2, logIndex(6));
   ahead.cut(4, logIndex(4));
@@ -46,7 +46,7 @@ const job = fc.oneof(
   fc.record({ type: fc.constant("cut" as const), back: fc.nat(5) }),
 );
 
-test("whatever the engine's delay, what can be read in the end is the log", () => {
+test("the buffer of uncommitted items ends up matching the log, however late the engine thread's reports arrive", () => {
   fc.assert(
     fc.property(fc.array(job, { maxLength: 30 }), fc.array(fc.nat(3), { maxLength: 60 }), (jobs, delays) => {
       const ahead = new UncommittedItems<{ index: LogIndex; job: number }>();

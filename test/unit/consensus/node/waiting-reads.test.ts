@@ -5,7 +5,7 @@ import { PendingRaftRequests } from "../../../../src/core/consensus/node/pending
 
 const [first, second, third] = [requestId(1), requestId(2), requestId(3)];
 
-test("a read runs when its index can be read, in the order of coming", () => {
+test("waiting reads are released in arrival order once their log index is readable", () => {
   const reads = new WaitingReads();
   reads.add(first, logIndex(7));
   reads.add(second, logIndex(5));
@@ -18,7 +18,7 @@ test("a read runs when its index can be read, in the order of coming", () => {
   expect(reads.takeReadable(logIndex(9))).toEqual([]);
 });
 
-test("all can be taken, who then wait no longer", () => {
+test("draining the waiting reads returns all of them and leaves the queue empty", () => {
   const reads = new WaitingReads();
   reads.add(first, logIndex(7));
   reads.add(second, logIndex(5));
@@ -26,7 +26,7 @@ test("all can be taken, who then wait no longer", () => {
   expect([reads.length, reads.takeAll()]).toEqual([0, []]);
 });
 
-test("Raft's answer is for whoever still waits, once", () => {
+test("a pending Raft request is resolved at most once, and not at all after it is canceled", () => {
   const asked = new PendingRaftRequests();
   asked.add(first, "read");
   asked.add(second, "index");
@@ -39,7 +39,7 @@ test("Raft's answer is for whoever still waits, once", () => {
   expect(asked.reads).toBe(0);
 });
 
-test("reads can all leave; operations wait to the end", () => {
+test("canceling all pending Raft reads leaves other operations pending", () => {
   const asked = new PendingRaftRequests();
   asked.add(first, "operation");
   asked.add(second, "read");

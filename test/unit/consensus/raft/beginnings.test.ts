@@ -28,7 +28,7 @@ describe("bootstrap", () => {
     return built.value;
   };
 
-  test("writes entry (1, 1), the configuration, and leads at once when it is alone", () => {
+  test("bootstrap writes the configuration as entry 1 of term 1, and a single voter then becomes leader", () => {
     const raft = empty();
     const outputs = raft.step({ type: "bootstrap", request: requestId(1), configuration: members(s1) });
     expect(outputs).toMatchObject([
@@ -46,7 +46,7 @@ describe("bootstrap", () => {
     expect(raft.step({ type: "hard-state-saved", ticket: 2 as never })[0]).toMatchObject({ role: "leader", term: 2 });
   });
 
-  test("only on an empty node, once, with a voter", () => {
+  test("bootstrap is rejected without a voter, a second time, or on a node that is already a member", () => {
     const raft = empty();
     const nobody = configuration([{ id: s1, address: "", voter: false }]);
     if (!nobody.ok) throw new Error(nobody.error);
@@ -62,7 +62,7 @@ describe("bootstrap", () => {
 });
 
 describe("forced configuration", () => {
-  test("takes the whole log for committed, with the configuration at its end", () => {
+  test("forcing a configuration treats the whole log as committed, and requires at least one voter", () => {
     const built = configuration([{ id: s1, address: "new:1", voter: true }]);
     if (!built.ok) throw new Error(built.error);
     const { runs, bytes } = rangeOfTerms(4, [2, 2, 5]);
@@ -81,7 +81,7 @@ describe("forced configuration", () => {
   });
 });
 
-test("a node is started once, and takes nothing before", () => {
+test("Raft throws on input before it is started, and on invalid options", () => {
   const raft = new Raft({ ...defaultRaftOptions, id: s1 });
   expect(() => raft.step({ type: "tick" })).toThrow(AssertionError);
   expect(() => new Raft({ ...defaultRaftOptions, id: s1, heartbeatTicks: 0 })).toThrow(AssertionError);

@@ -22,15 +22,15 @@ function expectContinued(cluster: RecoveringCluster, from: Remains, positions: r
   for (const { raft } of nodes) expect(raft?.commitIndex).toBe(ends[0]);
 }
 
-describe("the newest survivor leads first, in every order of starts and with crashes in between", () => {
+describe("the first election after a quorum recovery, in any start order and with crashes", () => {
   test.each<[string, readonly Remains[], number]>([
-    ["one survivor", [newest, empty, empty], 100],
-    ["two ages and an empty node", [newest, older, empty], 12],
-    ["two terms and an empty node", [newest, oldest, empty], 12],
-    ["three ages", [newest, older, oldest], 4],
-    ["two ages among four", [newest, older, empty, empty], 6],
-    ["two ages among five", [newest, oldest, empty, empty, empty], 4],
-  ])("%s", (_name, remains, pauseTimeouts) => {
+    ["one survivor and two empty nodes", [newest, empty, empty], 100],
+    ["two logs of different lengths and an empty node", [newest, older, empty], 12],
+    ["two logs of different terms and an empty node", [newest, oldest, empty], 12],
+    ["three different logs", [newest, older, oldest], 4],
+    ["two different logs and two empty nodes", [newest, older, empty, empty], 6],
+    ["two different logs and three empty nodes", [newest, oldest, empty, empty, empty], 4],
+  ])("quorum recovery elects the node with the newest log, given %s", (_name, remains, pauseTimeouts) => {
     for (const [seed, order] of ordersOf([...remains.keys()]).entries()) {
       const cluster = new RecoveringCluster(seed, remains);
       const dice = new Prng(seed);
@@ -54,7 +54,7 @@ function started(remains: readonly Remains[], positions: readonly number[], time
   return cluster;
 }
 
-test("empty nodes form a cluster once all of them have started", () => {
+test("in a quorum recovery, empty nodes form a cluster only once all of them have started", () => {
   const cluster = started([empty, empty, empty], [0, 1], 100);
   expect(cluster.leaders.size).toBe(0);
   cluster.start(2);
@@ -62,7 +62,7 @@ test("empty nodes form a cluster once all of them have started", () => {
   expectContinued(cluster, empty, [0, 1, 2]);
 });
 
-test("empty voters don't replace the data of a read replica, and an empty replica doesn't block them", () => {
+test("in a quorum recovery, empty voters don't overwrite a read replica's data, and an empty replica doesn't block them", () => {
   expect(started([empty, empty, { ...newest, isReplica: true }], [0, 1, 2], 100).leaders.size).toBe(0);
   expectContinued(started([empty, empty, { ...empty, isReplica: true }], [0, 1, 2], 15), empty, [0, 1, 2]);
 });
@@ -70,14 +70,17 @@ test("empty voters don't replace the data of a read replica, and an empty replic
 test.each<[string, Remains, number]>([
   ["another survivor", older, 10],
   ["an empty node", empty, 30],
-])("a survivor and %s go on without a node that never starts", (_name, second, grace) => {
-  const cluster = started([newest, second, empty], [0, 1], grace - 1);
-  expect(cluster.leaders.size).toBe(0);
-  cluster.pass(15);
-  expectContinued(cluster, newest, [0, 1]);
-});
+])(
+  "in a quorum recovery, a survivor and %s elect a leader after a grace period for the missing node",
+  (_name, second, grace) => {
+    const cluster = started([newest, second, empty], [0, 1], grace - 1);
+    expect(cluster.leaders.size).toBe(0);
+    cluster.pass(15);
+    expectContinued(cluster, newest, [0, 1]);
+  },
+);
 
-test("empty nodes that have waited long don't cut short a survivor's grace period", () => {
+test("in a quorum recovery, empty nodes that started long ago don't shorten the grace period for other survivors", () => {
   const cluster = started([newest, older, empty, empty, empty], [2, 3, 4], 40);
   cluster.start(1);
   cluster.pass(6);
@@ -86,7 +89,7 @@ test("empty nodes that have waited long don't cut short a survivor's grace perio
   expectContinued(cluster, newest, [0, 1, 2, 3, 4]);
 });
 
-test("a survivor that has been heard is waited for, however long it is down", () => {
+test("a quorum recovery waits indefinitely for a survivor with the newest log that made contact and then crashed", () => {
   const cluster = started([newest, older, empty], [0, 2], 8);
   cluster.nodes[0]?.crash(() => 0);
   cluster.start(1);
@@ -96,11 +99,11 @@ test("a survivor that has been heard is waited for, however long it is down", ()
 
 test.each<[string, Remains, Remains]>([
   ["has more entries", newest, older],
-  ["has entries of the very next term", { index: 100, term: 4 }, older],
+  ["has entries of the next term", { index: 100, term: 4 }, older],
   ["has entries of a later term", { index: 100, term: 9 }, oldest],
-  ["has entries of an earlier recovery, with higher terms", { index: 100, term: 2 ** 40 }, older],
+  ["has higher terms from an earlier recovery", { index: 100, term: 2 ** 40 }, older],
   ["has uncommitted entries of an earlier term", { index: 120, term: 2 }, newest],
-])("a late survivor that %s is contradicted by the leader, and neither log changes", (_name, late, early) => {
+])("a node that joins a quorum recovery late and %s is excluded, and keeps its log", (_name, late, early) => {
   const cluster = started([late, early, empty], [1, 2], 45);
   cluster.start(0);
   cluster.pass(15);
@@ -109,7 +112,7 @@ test.each<[string, Remains, Remains]>([
   expectContinued(cluster, early, [1, 2]);
 });
 
-test("a late survivor with the higher terms of an earlier recovery is not elected by nodes that have gone on", () => {
+test("a recovered cluster does not elect a late node that has higher terms from an earlier recovery", () => {
   const cluster = started([{ index: 100, term: 2 ** 40 }, older, empty], [1, 2], 45);
   cluster.nodes[1]?.crash(() => 0);
   cluster.start(0);

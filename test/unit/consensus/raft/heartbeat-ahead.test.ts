@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import { OneServer, s2, s3 } from "./one-server.ts";
 
-test("entries may be on their way for longer than an election timeout: heartbeats overtake them", () => {
+test("heartbeats overtake a slow transfer of entries, so that the follower starts no election", () => {
   const leader = new OneServer().begin().appendOwn(1 << 20);
   const follower = new OneServer({ log: [1], term: 1 });
   for (let ticks = 0; ticks < 100; ticks++) {
@@ -22,7 +22,7 @@ test("entries may be on their way for longer than an election timeout: heartbeat
   expect([leader.raft.role, leader.all("send-ahead")]).toEqual(["leader", []]);
 });
 
-test("they refer to no entry if the follower's last one is no longer in the leader's log", () => {
+test("a heartbeat sent ahead of entries refers to index 0 if the follower's last entry is compacted on the leader", () => {
   const leader = new OneServer().begin().appendOwn().persist().match(s3, 2);
   leader.step({ type: "compacted", index: logIndex(2) });
   leader.forget().tick(3);

@@ -10,9 +10,9 @@ const question = (lastLogIndex: number, lastLogTerm: number, leadershipTransfer 
     leadershipTransfer,
   }) as const;
 
-describe("Figure 2, Rules for Servers, all", () => {
+describe("Figure 2, rules for all servers", () => {
   test.each(["follower", "candidate", "leader"] as const)(
-    "a %s that hears of a higher term becomes a follower in it",
+    "a %s that sees a higher term becomes a follower in that term",
     (role) => {
       const server = new OneServer({ term: 1 });
       if (role !== "follower") server.timeOut();
@@ -26,7 +26,7 @@ describe("Figure 2, Rules for Servers, all", () => {
     },
   );
 
-  test("a question of an older term is answered with the newer, and changes nothing", () => {
+  test("a Raft request with a stale term is rejected with the current term, and changes no state", () => {
     const server = new OneServer({ term: 5 });
     server.append(s2, 4, [0, 0], [4]).receive(s3, 4, question(9, 4));
     expect(server.sent("append-entries-response")[0]).toMatchObject({ success: false, term: 5 });
@@ -35,7 +35,7 @@ describe("Figure 2, Rules for Servers, all", () => {
     expect(server.all("save-hard-state")).toEqual([]);
   });
 
-  test("an answer of an older term is void", () => {
+  test("a candidate ignores votes from an earlier term", () => {
     const server = new OneServer({ term: 1, voters: [s1, s2, s3, s4, s5] });
     server.timeOut();
     server.preGrant(s2).preGrant(s3).save();
@@ -47,19 +47,22 @@ describe("Figure 2, Rules for Servers, all", () => {
 });
 
 describe("Figure 2, RequestVote", () => {
-  test("1. reply false if term < currentTerm", () => {
+  test("a server denies its vote to a candidate with a stale term (rule 1)", () => {
     const server = new OneServer({ term: 3 }).receive(s2, 2, question(0, 0));
     expect(server.sent("request-vote-response")).toMatchObject([{ to: s2, term: 3, voteGranted: false }]);
   });
 
   test.each([
-    ["nobody yet", null, true],
+    ["unset", null, true],
     ["the same candidate", s2, true],
-    ["another", s3, false],
-  ] as const)("2. votedFor is %s", (_who, votedFor, granted) => {
-    const server = new OneServer({ term: 2, votedFor }).receive(s2, 2, question(0, 0)).save();
-    expect(server.sent("request-vote-response")).toMatchObject([{ voteGranted: granted }]);
-  });
+    ["another candidate", s3, false],
+  ] as const)(
+    "a server votes for at most one candidate per term (rule 2): votedFor is %s",
+    (_who, votedFor, granted) => {
+      const server = new OneServer({ term: 2, votedFor }).receive(s2, 2, question(0, 0)).save();
+      expect(server.sent("request-vote-response")).toMatchObject([{ voteGranted: granted }]);
+    },
+  );
 
   // §5.4.1: "the voter denies its vote if its own log is more up-to-date than that of the candidate".
   test.each([
@@ -70,12 +73,15 @@ describe("Figure 2, RequestVote", () => {
     { own: [1, 2], last: [2, 1], granted: false },
     { own: [1, 2], last: [9, 1], granted: false },
     { own: [], last: [0, 0], granted: true },
-  ] as const)("2. the log is at least as up-to-date: %o", ({ own, last, granted }) => {
-    const server = new OneServer({ log: own, term: 3 }).receive(s2, 3, question(last[0], last[1])).save();
-    expect(server.sent("request-vote-response")).toMatchObject([{ voteGranted: granted }]);
-  });
+  ] as const)(
+    "a server votes only for a candidate whose log is at least as up-to-date (rule 2): %o",
+    ({ own, last, granted }) => {
+      const server = new OneServer({ log: own, term: 3 }).receive(s2, 3, question(last[0], last[1])).save();
+      expect(server.sent("request-vote-response")).toMatchObject([{ voteGranted: granted }]);
+    },
+  );
 
-  test("the answer leaves only once the vote is on disk", () => {
+  test("a server sends its vote only after the vote is on disk", () => {
     const server = new OneServer({ term: 1 }).receive(s2, 2, question(0, 0));
     expect(server.sent("request-vote-response")).toEqual([]);
     expect(server.all("save-hard-state")).toMatchObject([
@@ -83,7 +89,7 @@ describe("Figure 2, RequestVote", () => {
     ]);
   });
 
-  test("what is said between the save and its report waits too", () => {
+  test("a server holds back its responses while its term and vote are being saved", () => {
     const server = new OneServer({ term: 1 }).receive(s2, 2, question(0, 0));
     server.append(s2, 2, [0, 0], []);
     expect(server.sent("append-entries-response")).toEqual([]);
@@ -92,8 +98,8 @@ describe("Figure 2, RequestVote", () => {
   });
 });
 
-describe("Figure 2, Rules for Servers, followers", () => {
-  test("a follower that hears nothing stands; the timeout is random, from one to two times the least (§5.2)", () => {
+describe("Figure 2, rules for followers", () => {
+  test("a follower starts an election after a random timeout of one to two times the minimum (§5.2)", () => {
     const waits = new Set<number>();
     for (let entropy = 0; entropy < 100; entropy++) {
       waits.add(new OneServer({ entropy, term: 1 }).tick(3).append(s2, 1, [0, 0], []).timeOut());
@@ -101,13 +107,13 @@ describe("Figure 2, Rules for Servers, followers", () => {
     expect([...waits].sort((left, right) => left - right)).toEqual([10, 11, 12, 13, 14, 15, 16, 17, 18, 19]);
   });
 
-  test("its leader's voice starts the timer anew", () => {
+  test("a heartbeat from the leader resets a follower's election timer", () => {
     const server = new OneServer({ term: 1 });
     for (let round = 0; round < 20; round++) server.append(s2, 1, [0, 0], []).tick(9);
     expect(server.raft.role).toBe("follower");
   });
 
-  test("a vote that it gives starts the timer anew, one that it denies doesn't", () => {
+  test("granting a vote resets the election timer, but denying one does not", () => {
     const giving = new OneServer({ term: 1 });
     for (let round = 0; round < 20; round++) giving.receive(s2, 2 + round, question(0, 0)).tick(9);
     expect(giving.raft.role).toBe("follower");
@@ -116,14 +122,14 @@ describe("Figure 2, Rules for Servers, followers", () => {
     expect(denying.all("became").map(({ role }) => role)).toContain("pre-candidate");
   });
 
-  test("a server without a vote never stands", () => {
+  test("a non-voter never starts an election", () => {
     const server = new OneServer({ voters: [s2, s3], nonVoters: [s1] });
     expect(server.timeOut()).toBe(1000);
   });
 });
 
-describe("Figure 2, Rules for Servers, candidates", () => {
-  test("starts an election: a higher term, a vote for itself on disk, then questions to all other voters", () => {
+describe("Figure 2, rules for candidates", () => {
+  test("a candidate increments its term and saves its own vote before it requests votes from the other voters", () => {
     const server = new OneServer({ term: 4, log: [1, 4], voters: [s1, s2, s3], nonVoters: [s4] });
     server.timeOut();
     server.preGrant(s2);
@@ -134,7 +140,7 @@ describe("Figure 2, Rules for Servers, candidates", () => {
     expect(save?.thenSend[0]).toMatchObject({ type: "request-vote", term: 5, lastLogIndex: 2, lastLogTerm: 4 });
   });
 
-  test("its own vote counts only once it is on disk", () => {
+  test("a candidate's own vote counts only once it is on disk", () => {
     const server = new OneServer({ voters: [s1, s2] });
     server.timeOut();
     server.preGrant(s2).grant(s2);
@@ -150,7 +156,7 @@ describe("Figure 2, Rules for Servers, candidates", () => {
     { voters: [s1, s2, s3, s4, s5], grants: [s2], elected: false },
     { voters: [s1, s2, s3, s4, s5], grants: [s2, s2], elected: false },
     { voters: [s1, s2, s3, s4, s5], grants: [s2, s3], elected: true },
-  ])("leads with the votes of a majority: %o", ({ voters, grants, elected }) => {
+  ])("a candidate becomes leader only with votes from a majority: %o", ({ voters, grants, elected }) => {
     const server = new OneServer({ voters });
     server.timeOut();
     for (const voter of voters) if (voter !== s1 && server.raft.role === "pre-candidate") server.preGrant(voter);
@@ -159,14 +165,14 @@ describe("Figure 2, Rules for Servers, candidates", () => {
     expect(server.raft.role === "leader").toBe(elected);
   });
 
-  test("votes of servers without a vote don't count", () => {
+  test("a candidate does not count votes from non-voters", () => {
     const server = new OneServer({ voters: [s1, s2, s3], nonVoters: [s4, s5] });
     server.timeOut();
     server.preGrant(s2).save().grant(s4).grant(s5);
     expect(server.raft.role).toBe("candidate");
   });
 
-  test("an AppendEntries of its own term makes it a follower", () => {
+  test("a candidate becomes a follower on an AppendEntries of its own term", () => {
     const server = new OneServer({ term: 1 });
     server.timeOut();
     server.preGrant(s2).save().append(s3, 2, [0, 0], []);
@@ -174,7 +180,7 @@ describe("Figure 2, Rules for Servers, candidates", () => {
     expect(server.raft.leader).toBe(s3);
   });
 
-  test("a majority that denies ends it; without an answer it begins anew after its timeout", () => {
+  test("a candidate steps down if a majority denies its request, and retries after a timeout if no server responds", () => {
     const denied = new OneServer({ term: 1 });
     denied.timeOut();
     denied.preGrant(s2).save();
@@ -187,7 +193,7 @@ describe("Figure 2, Rules for Servers, candidates", () => {
     expect(unheard.sent("pre-vote").length).toBeGreaterThan(0);
   });
 
-  test("two candidates that split the votes: the first by name soon stands again, the other after its timeout", () => {
+  test("after a split vote, the candidate with the lower ID retries early while the other waits for its timeout", () => {
     const s0 = nodeId("s0");
     const candidateAgainst = (rival: NodeId): OneServer => {
       const server = new OneServer({ voters: [s0, s1, s2], term: 1 });
@@ -198,14 +204,14 @@ describe("Figure 2, Rules for Servers, candidates", () => {
     expect(candidateAgainst(s0).tick(9).raft.role).toBe("candidate");
   });
 
-  test("a lone voter leads as soon as its vote is on disk, without waiting for anything", () => {
+  test("a single voter becomes leader as soon as its vote is on disk", () => {
     const server = new OneServer({ voters: [s1], nonVoters: [s2] }).save();
     expect(server.raft.role).toBe("leader");
   });
 });
 
 describe("thesis §9.6, pre-vote", () => {
-  test("asks at its present term and changes nothing, here or there", () => {
+  test("a pre-vote is sent in the current term, and changes neither server's term or vote", () => {
     const asking = new OneServer({ term: 3, log: [2] });
     asking.timeOut();
     expect(asking.sent("pre-vote")).toMatchObject([
@@ -218,13 +224,13 @@ describe("thesis §9.6, pre-vote", () => {
     expect([asking, asked].flatMap((server) => server.all("save-hard-state"))).toEqual([]);
   });
 
-  test("a server with more in its log says no", () => {
+  test("a server denies a pre-vote to a candidate with a less up-to-date log", () => {
     const server = new OneServer({ term: 3, log: [2, 3] });
     server.receive(s2, 3, { type: "pre-vote", lastLogIndex: logIndex(5), lastLogTerm: term(2) });
     expect(server.sent("pre-vote-response")).toMatchObject([{ voteGranted: false }]);
   });
 
-  test("an answer for another term than the one it would stand in is void", () => {
+  test("a pre-candidate ignores a pre-vote response for a different proposed term", () => {
     const server = new OneServer({ term: 3 });
     server.timeOut();
     server.receive(s2, 3, { type: "pre-vote-response", proposedTerm: term(3), voteGranted: true });
@@ -232,8 +238,8 @@ describe("thesis §9.6, pre-vote", () => {
   });
 });
 
-describe("thesis §4.2.3, a leader that is heard is protected", () => {
-  test("no answer and no new term within the least election timeout, also from the leader itself", () => {
+describe("thesis §4.2.3, disruptive servers", () => {
+  test("a leader, and a follower that heard from it within the minimum election timeout, ignore vote requests", () => {
     const follower = new OneServer({ term: 1 })
       .append(s2, 1, [0, 0], [])
       .tick(9)
@@ -246,12 +252,12 @@ describe("thesis §4.2.3, a leader that is heard is protected", () => {
     }
   });
 
-  test("after that time it votes as ever", () => {
+  test("a follower grants votes again once its leader has been silent for the minimum election timeout", () => {
     const server = new OneServer({ term: 1 }).append(s2, 1, [0, 0], []).tick(10).receive(s3, 7, question(9, 9)).save();
     expect(server.sent("request-vote-response")).toMatchObject([{ voteGranted: true }]);
   });
 
-  test("an election that the leader asked for goes through", () => {
+  test("a leader grants its vote and steps down for an election that is part of a leadership transfer", () => {
     const server = new OneServer({ term: 1 })
       .lead()
       .forget()
@@ -263,7 +269,7 @@ describe("thesis §4.2.3, a leader that is heard is protected", () => {
 });
 
 describe("thesis §6.2, check-quorum", () => {
-  test("steps down when no majority answers for the lease, and not while one does", () => {
+  test("a leader steps down only when no majority has responded within its lease", () => {
     const server = new OneServer({ voters: [s1, s2, s3, s4, s5] }).lead([s2, s3]);
     for (let round = 0; round < 10; round++) server.tick(5).match(s2, 0).match(s3, 0);
     expect(server.raft.role).toBe("leader");
@@ -274,13 +280,13 @@ describe("thesis §6.2, check-quorum", () => {
 });
 
 describe("thesis §3.10, TimeoutNow", () => {
-  test("stands at once, without asking first", () => {
+  test("TimeoutNow makes a follower start an election immediately, without a pre-vote", () => {
     const server = new OneServer({ term: 1 }).append(s2, 1, [0, 0], []).receive(s2, 1, { type: "timeout-now" }).save();
     expect(server.raft.role).toBe("candidate");
     expect(server.sent("request-vote")).toMatchObject([{ leadershipTransfer: true }, { leadershipTransfer: true }]);
   });
 
-  test("one of an older term, or to a server without a vote, does nothing", () => {
+  test("TimeoutNow is ignored if its term is stale or the receiver is a non-voter", () => {
     const old = new OneServer({ term: 3 }).receive(s2, 2, { type: "timeout-now" });
     const none = new OneServer({ term: 3, voters: [s2], nonVoters: [s1] }).receive(s2, 3, { type: "timeout-now" });
     expect([old.raft.role, none.raft.role]).toEqual(["follower", "follower"]);

@@ -15,7 +15,7 @@ const membersOf = (server: OneServer) =>
   server.raft.status.latest.configuration.members.map(({ id, voter }) => (voter ? id : `${id}*`));
 
 describe("thesis §4.1, one server at a time", () => {
-  test("a configuration is in force from the moment it is in the log, and reported once it is committed", () => {
+  test("a membership change takes effect when it is appended, and completes when it commits", () => {
     const server = new OneServer().begin();
     change(server, 1, put(s4, false));
     expect(membersOf(server)).toEqual([s1, s2, s3]);
@@ -26,7 +26,7 @@ describe("thesis §4.1, one server at a time", () => {
     expect(server.all("completed")).toEqual([{ type: "completed", request: 1 }]);
   });
 
-  test("the new majority commits it: three of four, not two", () => {
+  test("adding a fourth voter commits only with the new majority of three", () => {
     const server = new OneServer({ voters: [s1, s2, s3], nonVoters: [s4] }).begin();
     server.match(s4, 1);
     change(server, 1, put(s4));
@@ -36,7 +36,7 @@ describe("thesis §4.1, one server at a time", () => {
     expect(server.all("completed")).toHaveLength(1);
   });
 
-  test("a smaller configuration may hold a majority at once", () => {
+  test("removing one of two voters commits as soon as the entry is on the leader's disk", () => {
     const server = new OneServer({ voters: [s1, s2] }).begin([s2]);
     change(server, 1, remove(s2));
     server.appendConfiguration();
@@ -45,7 +45,7 @@ describe("thesis §4.1, one server at a time", () => {
     expect(server.all("completed")).toHaveLength(1);
   });
 
-  test("a cut brings the configuration before back", () => {
+  test("truncating an uncommitted membership change restores the previous configuration", () => {
     const server = new OneServer().begin();
     change(server, 1, remove(s3));
     server.appendConfiguration();
@@ -55,7 +55,7 @@ describe("thesis §4.1, one server at a time", () => {
     expect(server.all("configured").at(-1)?.latest.index).toBe(0);
   });
 
-  test("a leader that removes itself steps down at once if the others are no majority that answers", () => {
+  test("a leader that removes itself steps down at the next tick if no majority of the remaining voters responds", () => {
     const server = new OneServer({ options: { heartbeatTicks: 5, commitTicks: 5 } }).begin();
     for (let ticks = 0; ticks < 12; ticks++) server.tick(1).match(s2, 1);
     change(server, 1, remove(s1));
@@ -65,7 +65,7 @@ describe("thesis §4.1, one server at a time", () => {
     expect(server.tick(1).raft.role).toBe("follower");
   });
 
-  test("a follower goes by the newest in its log, committed or not", () => {
+  test("a follower uses the newest configuration in its log, even if it is uncommitted", () => {
     const server = new OneServer({ term: 1 });
     const built = configuration([{ id: s2, address: "", voter: true }]);
     if (!built.ok) throw new Error(built.error);
@@ -81,7 +81,7 @@ describe("thesis §4.1, one server at a time", () => {
     expect(membersOf(server)).toEqual([s2]);
   });
 
-  test("refusals: one change at a time, not before the term's no-op is committed, never the last voter", () => {
+  test("a membership change is rejected on a follower, before the no-op commits, during another, or if no voter remains", () => {
     const server = new OneServer();
     change(server, 1, remove(s3));
     server.lead();
@@ -104,7 +104,7 @@ describe("thesis §4.1, one server at a time", () => {
     expect(server.all("completed").map(({ request }) => request)).toEqual([3, 5]);
   });
 
-  test("what changes nothing is done at once; another address is a change like any other", () => {
+  test("a no-op membership change completes immediately, while an address change appends an entry", () => {
     const server = new OneServer().begin();
     change(server, 1, put(s2));
     change(server, 2, remove(nodeId("nobody")));
@@ -113,7 +113,7 @@ describe("thesis §4.1, one server at a time", () => {
     expect(server.all("append-own")).toHaveLength(1);
   });
 
-  test("a transfer under way keeps changes out", () => {
+  test("a membership change is rejected during a leadership transfer", () => {
     const server = new OneServer().begin();
     server.step({ type: "transfer", request: requestId(1), target: s2 });
     change(server, 2, remove(s3));
@@ -121,8 +121,8 @@ describe("thesis §4.1, one server at a time", () => {
   });
 });
 
-describe("thesis §4.2.1, catching up", () => {
-  test("a new voter gets entries without being a member, and its vote once a round was short enough", () => {
+describe("thesis §4.2.1, catching up new servers", () => {
+  test("a new voter is added only after a catch-up round that is shorter than an election timeout", () => {
     const server = new OneServer({ log: [1, 1, 1] }).lead().persist().match(s2, 4).match(s3, 4).forget();
     change(server, 1, put(s4));
     expect(server.all("configured")).toMatchObject([{ joining: { id: s4 } }]);
@@ -142,7 +142,7 @@ describe("thesis §4.2.1, catching up", () => {
     ).toEqual([s1, s2, s3, s4]);
   });
 
-  test("a voter that never gets there in time is refused, and forgotten", () => {
+  test("a new voter that does not catch up within the round limit is rejected and no longer replicated to", () => {
     const server = new OneServer({ options: { catchUpRoundsMax: 2 } }).begin();
     change(server, 1, put(s4));
     server.match(s4, 0);
@@ -160,7 +160,7 @@ describe("thesis §4.2.1, catching up", () => {
     expect(server.raft.status.peers.map(({ id }) => id)).toEqual([s2, s3]);
   });
 
-  test("one that is silent is given up; a member that only lacked a vote stays", () => {
+  test("promoting an unresponsive non-voter fails, and it remains a non-voting member", () => {
     const server = new OneServer({ nonVoters: [s4], options: { catchUpSilenceTicks: 30 } }).begin();
     server.match(s4, 1);
     for (let at = 0; at < 11; at++) server.tick(1).match(s2, 1);
@@ -171,7 +171,7 @@ describe("thesis §4.2.1, catching up", () => {
     expect(server.raft.status.peers).toHaveLength(3);
   });
 
-  test("leadership lost meanwhile: nothing of it was in the log, so the refusal is definite", () => {
+  test("adding a voter fails definitively if leadership is lost while it catches up", () => {
     const server = new OneServer().begin();
     change(server, 1, put(s4));
     server.append(s2, 5, [1, 1], []);
@@ -181,7 +181,7 @@ describe("thesis §4.2.1, catching up", () => {
 });
 
 describe("thesis §4.2.2, removing the leader", () => {
-  test("it doesn't count itself, and steps down once the entry is committed", () => {
+  test("a leader that removes itself does not count toward the majority, and steps down once the removal commits", () => {
     const server = new OneServer().begin();
     change(server, 1, remove(s1));
     server.appendConfiguration().persist().match(s2, 2);
@@ -193,7 +193,7 @@ describe("thesis §4.2.2, removing the leader", () => {
     expect(server.forget().timeOut()).toBe(1000);
   });
 
-  test("while its removal isn't committed it still stands for election, without its own vote", () => {
+  test("a server whose own removal is uncommitted can still be elected by the remaining voters", () => {
     const server = new OneServer({ voters: [s1, s2] }).begin([s2]);
     change(server, 1, remove(s1));
     server.appendConfiguration().persist().tick(11);
@@ -211,7 +211,7 @@ describe("thesis §3.10, leadership transfer", () => {
   const transfer = (server: OneServer, target: typeof s1 | null) =>
     server.step({ type: "transfer", request: requestId(9), target });
 
-  test("TimeoutNow goes out once the target has everything; the best is whoever has most", () => {
+  test("a leadership transfer picks the most up-to-date voter, and sends TimeoutNow once it has caught up", () => {
     const server = new OneServer().begin().appendOwn().appendOwn().match(s3, 2).match(s2, 1).forget();
     transfer(server, null);
     expect(server.sent("timeout-now")).toEqual([]);
@@ -220,7 +220,7 @@ describe("thesis §3.10, leadership transfer", () => {
     expect(server.sent("timeout-now")).toMatchObject([{ to: s3 }]);
   });
 
-  test("it is over when the target leads, or after its time", () => {
+  test("a leadership transfer completes when the target is leader, or times out and reopens writes", () => {
     const won = new OneServer().begin();
     transfer(won, s2);
     won.receive(s2, 2, {
@@ -239,7 +239,7 @@ describe("thesis §3.10, leadership transfer", () => {
     expect(lost.all("admit").map(({ writes }) => writes)).toEqual(["transferring", "open"]);
   });
 
-  test("TimeoutNow is repeated until something comes of it", () => {
+  test("a leader resends TimeoutNow while a leadership transfer is pending", () => {
     const server = new OneServer().begin();
     transfer(server, s2);
     server.tick(6);

@@ -19,7 +19,7 @@ describe("Raft §7, snapshots", () => {
       round: 0,
     });
 
-  test("who lacks what is gone is offered an image; who has the base goes on from it", () => {
+  test("the leader offers a snapshot to a follower that needs compacted entries, and then resumes replication", () => {
     const server = refuse(compacted(), 5, 2);
     expect(server.sent("install-snapshot")).toMatchObject([
       { to: s3, snapshot: { index: 5, term: 2, configuration: { index: 0 } } },
@@ -29,13 +29,13 @@ describe("Raft §7, snapshots", () => {
     expect(server.raft.status.peers[1]).toMatchObject({ state: "replicate", matchIndex: 5, nextIndex: 6 });
   });
 
-  test("nobody is offered one that hasn't answered: an image is pinned for the living", () => {
+  test("the leader offers no snapshot to a follower that has not responded", () => {
     const server = compacted().tick(3);
     expect(server.sent("install-snapshot")).toEqual([]);
     expect(server.sent("append-entries").filter(({ to }) => to === s3)[0]).toMatchObject({ prevLogIndex: 5 });
   });
 
-  test("heartbeats go on meanwhile, the offer is repeated, and a failure begins anew", () => {
+  test("during a snapshot transfer the leader sends heartbeats, repeats its offer, and probes again after a failure", () => {
     const server = refuse(compacted({ options: { snapshotRetryTicks: 4 } }), 5, 2).forget();
     for (let at = 0; at < 4; at++) server.tick(1).match(s2, 5);
     expect(server.sent("append-entries").filter(({ to }) => to === s3).length).toBeGreaterThan(0);
@@ -55,7 +55,7 @@ describe("Raft §7, snapshots", () => {
       inTerm,
     }) as const;
 
-  test("a follower fetches once, restores as one output, and answers when that is on disk", () => {
+  test("a follower fetches an offered snapshot once, and acknowledges it only when it is on disk", () => {
     const server = new OneServer({ log: [1, 1] });
     const { inTerm: _, ...message } = offer(7, 3, 3);
     server.receive(s2, 3, message).receive(s2, 3, message).save();
@@ -69,7 +69,7 @@ describe("Raft §7, snapshots", () => {
     expect(server.all("store")).toMatchObject([{ entries: { first: 8 } }]);
   });
 
-  test("one that is covered by the log is answered at once (Figure 13, 6), and commits what it covers", () => {
+  test("a follower whose log already covers an offered snapshot commits up to it without fetching it (Figure 13)", () => {
     const server = new OneServer({ log: [1, 1, 1], term: 2 });
     const { inTerm: _, ...message } = offer(2, 1, 2);
     server.receive(s2, 2, message);
@@ -78,7 +78,7 @@ describe("Raft §7, snapshots", () => {
     expect(server.sent("install-snapshot-response")).toMatchObject([{ matchIndex: 2 }]);
   });
 
-  test("an image that came too late is thrown away; one that is missed is fetched at the next offer", () => {
+  test("a follower retries a failed snapshot fetch at the next offer, and discards a snapshot it no longer needs", () => {
     const server = new OneServer({ log: [1], term: 2 });
     const { inTerm: _, ...message } = offer(3, 2, 2);
     server.receive(s2, 2, message);

@@ -4,7 +4,7 @@ import { logIndex, nodeId, requestId } from "../../../../src/core/base/mod.ts";
 import { checkRaftOptions, defaultRaftOptions } from "../../../../src/core/consensus/raft/interface.ts";
 import { Progress, ReadQueue, Window } from "../../../../src/core/consensus/raft/progress.ts";
 
-test("the window is a queue of what isn't answered, and its bytes their sum", () => {
+test("the replication window tracks the count and bytes of unacknowledged messages", () => {
   const step = fc.oneof(fc.record({ add: fc.integer({ min: 0, max: 50 }) }), fc.record({ free: fc.nat(5) }));
   fc.assert(
     fc.property(fc.array(step, { maxLength: 300 }), fc.integer({ min: 1, max: 8 }), (steps, messagesMax) => {
@@ -30,7 +30,7 @@ test("the window is a queue of what isn't answered, and its bytes their sum", ()
   );
 });
 
-test("matchIndex only rises and stays below nextIndex, whatever the answers", () => {
+test("a follower's matchIndex never decreases and stays below nextIndex, for any sequence of responses", () => {
   const answer = fc.record({ match: fc.nat(20), next: fc.constantFrom("probe", "replicate", "none") });
   fc.assert(
     fc.property(fc.array(answer, { maxLength: 30 }), (answers) => {
@@ -48,7 +48,7 @@ test("matchIndex only rises and stays below nextIndex, whatever the answers", ()
   );
 });
 
-test("reads: one round at a time, each serves those that came before it, the bound holds", () => {
+test("the ReadIndex queue is bounded, and each round serves the reads that arrived before it", () => {
   const queue = new ReadQueue(3);
   expect([1, 2, 3, 4].map((number) => queue.add(requestId(number)))).toEqual([true, true, true, false]);
   queue.beginRound(logIndex(7), 0);
@@ -70,6 +70,6 @@ test.each([
   [{ leaderLeaseTicks: 21 }, "leaderLeaseTicks must not be above electionTimeoutTicks"],
   [{ candidateTimeoutTicks: 19 }, "candidateTimeoutTicks must not be below electionTimeoutTicks"],
   [{ windowBytesMax: 1 }, "messageBytesMax must not be above windowBytesMax"],
-])("options that don't go together: %o", (wrong, error) => {
+])("invalid Raft options are rejected: %o", (wrong, error) => {
   expect(checkRaftOptions({ ...defaultRaftOptions, id: nodeId("n"), ...wrong })).toEqual({ ok: false, error });
 });

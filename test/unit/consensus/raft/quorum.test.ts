@@ -13,11 +13,11 @@ test.each([
   [5, 3],
   [6, 4],
   [7, 4],
-])("more than half of %i are %i", (count, majority) => {
+])("the majority of %i voters is %i", (count, majority) => {
   expect(majorityOf(count)).toBe(majority);
 });
 
-test("any two majorities share a server", () => {
+test("the quorum size is the smallest for which any two quorums overlap", () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 9 }), (count) => {
       expect(majorityOf(count) * 2).toBeGreaterThan(count);
@@ -26,13 +26,13 @@ test("any two majorities share a server", () => {
   );
 });
 
-test("nobody has no majority", () => {
+test("an empty set of voters never has a majority", () => {
   expect(hasMajority([], () => true)).toBe(false);
   expect(heldByMajority([])).toBe(0);
   expect(tally([], new Map())).toBe("lost");
 });
 
-test("the index held by a majority is the highest that more than half have", () => {
+test("the quorum index is the highest log index that more than half of the voters have", () => {
   fc.assert(
     fc.property(fc.array(fc.nat(20), { minLength: 1, maxLength: 9 }), (held) => {
       const index = heldByMajority(held.map(logIndex));
@@ -43,7 +43,7 @@ test("the index held by a majority is the highest that more than half have", () 
   );
 });
 
-test("an election is won by more than half, lost when that can't be any more, and open until then", () => {
+test("an election is won with a majority, lost once a majority is impossible, and undecided until then", () => {
   const answer = fc.constantFrom(true, false, null);
   fc.assert(
     fc.property(fc.array(answer, { minLength: 1, maxLength: 9 }), (answers) => {

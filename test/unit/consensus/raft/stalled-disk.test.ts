@@ -24,18 +24,18 @@ function stall(server: OneServer, respond: (ticks: number) => unknown): number |
   return null;
 }
 
-test("a leader hands over when its followers have stored what its own disk stalls on", () => {
+test("a leader with a stalled disk hands over leadership once its followers have stored the pending entry", () => {
   const server = leaderOf(s2, s3).appendOwn();
   expect(stall(server, () => server.match(s2, 2).match(s3, 2))).toBe(diskStallTicks);
   expect(server.sent("timeout-now")).toHaveLength(1);
 });
 
-test("it waits twice as long if the followers have had nothing to store", () => {
+test("a leader with a stalled disk waits twice as long to step down if its followers had nothing to store", () => {
   const server = leaderOf(s2, s3);
   expect(stall(server, () => server.match(s2, 1).match(s3, 1))).toBe(2 * diskStallTicks);
 });
 
-test("the wait begins only when slow followers have finished their own syncs", () => {
+test("a leader's disk stall timeout starts only after slow followers have finished their own syncs", () => {
   const server = leaderOf(s2, s3).appendOwn();
   const respond = (ticks: number): void => {
     for (const id of [s2, s3])
@@ -45,18 +45,18 @@ test("the wait begins only when slow followers have finished their own syncs", (
   expect(stall(server, respond)).toBe(99 + diskStallTicks);
 });
 
-test("three healthy voters of five are enough", () => {
+test("a leader with a stalled disk hands over to a healthy follower if three of five voters are healthy", () => {
   const server = leaderOf(s2, s3, s4, s5).appendOwn();
   expect(stall(server, () => syncing(server.match(s2, 2).match(s3, 2).match(s4, 2), s5))).toBe(diskStallTicks);
   expect(server.sent("timeout-now")[0]?.to).not.toBe(s5);
 });
 
 test.each<[string, readonly NodeId[], (server: OneServer) => unknown]>([
-  ["it is alone", [], () => undefined],
-  ["it has one follower", [s2], (server) => server.match(s2, 2)],
+  ["it is the only voter", [], () => undefined],
+  ["it has only one follower", [s2], (server) => server.match(s2, 2)],
   ["one of two followers is down", [s2, s3], (server) => server.match(s2, 2)],
   ["the disk of one of two followers stalls too", [s2, s3], (server) => syncing(server.match(s2, 2), s3)],
-])("a leader stays if %s", (_, followers, respond) => {
+])("a leader with a stalled disk does not step down if %s", (_, followers, respond) => {
   const server = leaderOf(...followers).appendOwn();
   expect(stall(server, () => respond(server))).toBeNull();
 });
