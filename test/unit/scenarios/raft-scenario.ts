@@ -41,7 +41,7 @@ const settleRoundsMax = 100;
  *
  * `cluster n1 n2 n3* n4-`  creates servers: a star has no vote, a dash is in no configuration. `options name=value …`
  * comes first
- * `n3/1`  is n3 with its data folder number 1, counted from 0. Without a number any folder matches
+ * `n3/1`  is n3 with its data directory number 1, counted from 0. Without a number any directory matches
  * `tick n1 [count]`, `timeout n1`  lets time pass for one node, or until it reacts to its leader's silence
  * `disk n1`, `work n1`, `sync n1`  its engine does and reports everything; does one thing; syncs and reports
  * `hold n1`, `release n1`  stops its disk during `settle`, or lets it go on

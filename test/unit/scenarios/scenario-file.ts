@@ -23,15 +23,22 @@ export function playScenario(text: string, run: RunCommand): string {
 /** If set, the files are rewritten, and the diff shows the changes. */
 const rewrite = process.env.UPDATE_SCENARIOS === "1";
 
+/** Returns the file's name, followed by the sentence in its first line: "raft-lone: a single voter becomes …". */
+function titleOf(name: string, text: string): string {
+  const sentence = /^# (.+)\.\r?\n/.exec(text)?.[1];
+  if (sentence === undefined) throw new Error(`${name} must begin with a comment that is one complete sentence`);
+  return `${basename(name, ".txt")}: ${sentence.charAt(0).toLowerCase()}${sentence.slice(1)}`;
+}
+
 /**
- * Returns the scenarios of a folder whose names begin with `prefix`. `expected` returns the text that the played one
+ * Returns the scenarios of a directory whose names begin with `prefix`. `expected` returns the text that the played one
  * must equal.
  */
 export function scenariosIn(
   folder: string,
   prefix: string,
 ): readonly {
-  readonly name: string;
+  readonly title: string;
   readonly text: string;
   readonly expected: (played: string) => string;
 }[] {
@@ -43,6 +50,7 @@ export function scenariosIn(
       writeFileSync(path, played);
       return played;
     };
-    return { name: basename(name, ".txt"), text: readFileSync(path, "utf8"), expected };
+    const text = readFileSync(path, "utf8");
+    return { title: titleOf(name, text), text, expected };
   });
 }
