@@ -46,23 +46,23 @@ function expectSame(source: TestDatabase, ...queries: readonly string[]): void {
   expect(dump(copy)).toBe(text);
 }
 
-describe("the text", () => {
-  test("an empty database", () => {
+describe("the text of an SQL dump", () => {
+  test("the SQL dump of an empty database is an empty transaction", () => {
     expect(dump(database())).toBe("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCOMMIT;\n");
   });
 
-  test("a database whose only table with AUTOINCREMENT was dropped", () => {
+  test("an SQL dump can be loaded after the only AUTOINCREMENT table was dropped", () => {
     expectSame(database("CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT)", "DROP TABLE t"));
   });
 
-  test("a table", () => {
+  test("an SQL dump has a CREATE TABLE and an INSERT for a table with one row", () => {
     const source = database("CREATE TABLE foo (name text)", "INSERT INTO foo VALUES('x')");
     expect(dump(source)).toBe(
       `PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE foo (name text);\nINSERT INTO "foo" VALUES('x');\nCOMMIT;\n`,
     );
   });
 
-  test("values as quote() writes them", () => {
+  test("an SQL dump writes values as quote() does, and text with a NUL as a cast BLOB", () => {
     const source = database(
       "CREATE TABLE v(a)",
       `INSERT INTO v VALUES(1),(-9223372036854775808),(9223372036854775807),(1.0),(0.1+0.2),(1e21),(-0.0),(9e999),
@@ -78,7 +78,7 @@ describe("the text", () => {
     expect(values.at(-1)).toBe("CAST(X'610062' AS TEXT)");
   });
 
-  test("tables by name, then the rest in order of creation", () => {
+  test("an SQL dump lists tables by name and then other objects in creation order, and can be limited to some tables", () => {
     const source = database(
       "CREATE TABLE b(x)",
       "CREATE INDEX zi ON b(x)",
@@ -100,7 +100,7 @@ describe("the text", () => {
     expect(dump(source, [`b'; DROP TABLE a; --`, `"b"`])).not.toContain("CREATE TABLE");
   });
 
-  test("in chunks of any size it is the same", () => {
+  test("an SQL dump is identical for every chunk size", () => {
     const source = database(
       "CREATE TABLE t(a, b)",
       "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i < 500) INSERT INTO t SELECT i, hex(i) FROM n",
@@ -111,7 +111,7 @@ describe("the text", () => {
     for (const bytesMax of [1, 100, 5000]) expect(dump(source, [], bytesMax)).toBe(whole);
   });
 
-  test("one snapshot, whatever is written meanwhile; closed before its end", () => {
+  test("an SQL dump reads one snapshot despite concurrent writes, and ends its transaction when closed early", () => {
     const source = database("CREATE TABLE t(a)", "INSERT INTO t VALUES(1),(2),(3)");
     const work = new SqlDump(source.reader, []);
     expect(work.next(1).type).toBe("chunk");
@@ -125,7 +125,7 @@ describe("the text", () => {
     expect(source.reader.inTransaction).toBe(false);
   });
 
-  test("an interrupt breaks it", () => {
+  test("an interrupt aborts an SQL dump with an error", () => {
     const source = database(
       "CREATE TABLE t(a)",
       "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i < 5000) INSERT INTO t SELECT i FROM n",
@@ -136,8 +136,8 @@ describe("the text", () => {
   });
 });
 
-describe("loading it again gives the same database", () => {
-  test("carriage returns, with any marks around them", () => {
+describe("loading an SQL dump reproduces the database", () => {
+  test("an SQL dump preserves carriage returns, even next to quotes and backslashes", () => {
     const source = database(
       "CREATE TABLE letter(body)",
       String.raw`INSERT INTO letter VALUES(char(13,10)||'it''s'||char(13)||char(39)),('\r'||char(13,10)||'\r0\'),(char(13))`,
@@ -146,7 +146,7 @@ describe("loading it again gives the same database", () => {
     expectSame(source, "SELECT hex(body) FROM letter");
   });
 
-  test("names, generated columns, STRICT, WITHOUT ROWID", () => {
+  test("an SQL dump preserves quoted names, generated columns, and STRICT and WITHOUT ROWID tables", () => {
     expectSame(
       database(
         `CREATE TABLE "a ""b" ("c ""d" text, [e f] int, 'g' AS ("e f" * 2), h AS ("e f" + 1) STORED)`,
@@ -167,7 +167,7 @@ describe("loading it again gives the same database", () => {
     );
   });
 
-  test("AUTOINCREMENT, wherever its table stands by name, and statistics", () => {
+  test("an SQL dump preserves AUTOINCREMENT sequences and ANALYZE statistics", () => {
     expectSame(
       database(
         "CREATE TABLE users(id INTEGER PRIMARY KEY AUTOINCREMENT, v)",
@@ -185,7 +185,7 @@ describe("loading it again gives the same database", () => {
     expect(text).toContain('\nANALYZE "sqlite_master";;\n');
   });
 
-  test("full-text search", () => {
+  test("an SQL dump preserves FTS5 tables with their options and external content", () => {
     const source = database(
       "CREATE TABLE doc(id INTEGER PRIMARY KEY, title, body)",
       "INSERT INTO doc VALUES(1, 'one', 'red fish'), (5, 'two', 'blue fish')",
@@ -207,7 +207,7 @@ describe("loading it again gives the same database", () => {
     );
   });
 
-  test("an index without content is made anew, empty, and said to be so", () => {
+  test("an SQL dump recreates a contentless FTS5 table empty, and notes this in a comment", () => {
     const source = database(
       "CREATE VIRTUAL TABLE less USING fts5(a, content='')",
       "INSERT INTO less(rowid, a) VALUES(1, 'x')",
@@ -217,7 +217,7 @@ describe("loading it again gives the same database", () => {
     expect(loaded(text).query(["SELECT rowid FROM less WHERE less MATCH 'x'"])).not.toContain("values");
   });
 
-  test("R-Trees", () => {
+  test("an SQL dump preserves R-Tree tables", () => {
     expectSame(
       database(
         "CREATE VIRTUAL TABLE box USING rtree(id, x0, x1, y0, y1, +label TEXT)",
@@ -231,14 +231,14 @@ describe("loading it again gives the same database", () => {
   });
 });
 
-test("a text that is not UTF-8 keeps its bytes", () => {
+test("an SQL dump preserves the bytes of text that is not valid UTF-8", () => {
   expectSame(
     database("CREATE TABLE t(a)", "INSERT INTO t VALUES(CAST(x'4dfc6c6c6572' AS TEXT))"),
     "SELECT typeof(a), hex(a) FROM t",
   );
 });
 
-test("a user's table that is named like an inner one is in the dump, and so are triggers on inner tables", () => {
+test("an SQL dump includes a user table that is named like a shadow table, and triggers on shadow tables", () => {
   const source = database(
     "CREATE TABLE s_content(id INTEGER PRIMARY KEY, body)",
     "CREATE VIRTUAL TABLE s USING fts5(body, content=s_content, content_rowid=id)",
@@ -249,7 +249,7 @@ test("a user's table that is named like an inner one is in the dump, and so are 
   expectSame(source, "SELECT * FROM s_content", "SELECT rowid FROM s('word')");
 });
 
-test("a schema that can't be read breaks the dump, and nothing else", () => {
+test("an SQL dump of a malformed schema ends with an error instead of throwing", () => {
   const source = database("CREATE TABLE t(a)");
   source.writer.runOnSchema("UPDATE sqlite_schema SET sql = 'CREATE TABLE t(('; PRAGMA schema_version=9");
   source.store.publish();

@@ -62,7 +62,7 @@ export class TestDatabase {
     this.reads = new StatementRunner(this.reader, this.clock);
   }
 
-  /** Sets the limit of the next request. It is reached after `questions` checks. */
+  /** Sets the limit of the next request. The limit is reached after `questions` checks. */
   arm(due: StopReason, questions = 0): void {
     this.#due = due;
     this.#questions = questions;

@@ -23,13 +23,13 @@ function answer(database: TestDatabase, { path, body }: GoldenCase): string {
   return path.startsWith("/db/execute") ? database.execute(body, options) : database.request(body, options);
 }
 
-// Other rooms test what is decided before statements are parsed.
+// The HTTP layer rejects an empty `q` before the executor runs, so its own tests cover that case.
 const here = ({ path }: GoldenCase): boolean => !path.endsWith("?q=");
 
 test.each([
-  ["in order", goldenCases.filter(here)],
+  ["main sequence", goldenCases.filter(here)],
   ["stale counters", staleCounterCases],
-])("the contract's golden cases, %s", (_name, cases) => {
+])("the executor returns rqlite's responses for the golden cases (%s)", (_name, cases) => {
   const database = new TestDatabase(sqlite);
   onTestFinished(() => database.close());
   for (const golden of cases) {

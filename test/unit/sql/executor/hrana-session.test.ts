@@ -22,7 +22,7 @@ function open(): TestDatabase {
   return database;
 }
 
-/** An open transaction with the engine at its side. */
+/** Drives a session, and plays the engine's part in its commits and lock requests. */
 class Client {
   readonly #pages: MemoryTransaction;
   readonly #session: HranaSession<Uint8Array<ArrayBuffer>>;
@@ -63,7 +63,7 @@ class Client {
     const batons = restingBaton === null ? open : { ...open, restingBaton };
     const request = { endpoint, format, body, options: plainOptions, commitsOnce, ...batons };
     let step: SessionStep = this.#session.begin(request, this.hasLock, unlimited);
-    // It loses the lock with its transaction, and gets it again.
+    // The session releases the lock when a transaction ends, and acquires it again for the next one.
     while (step.type === "commit" || step.type === "snapshot" || (step.type === "lock" && this.hasLock)) {
       if (step.type === "commit" && step.body !== null) this.#pages.publish();
       step = this.#session.resume(null);
@@ -100,7 +100,7 @@ test("a transaction sees its own changes, and others see them after the COMMIT",
   expect(rows(database)).toContain(data);
 });
 
-test("a COMMIT writes the values that the client has sent", () => {
+test("a session's COMMIT stores the exact text and BLOB parameters that the client sent", () => {
   const database = open();
   const client = new Client(database);
   const blob = Uint8Array.from({ length: 1000 }, (_, at) => at);
@@ -117,7 +117,7 @@ test("a COMMIT writes the values that the client has sent", () => {
   expect(seen).toBe(`${Buffer.from("\ufeffé\0😀").toString("hex")}${Buffer.from(blob).toString("hex")}`.toUpperCase());
 });
 
-test("what was rolled back stays so", () => {
+test("a session's COMMIT doesn't include the writes of an earlier transaction that was rolled back", () => {
   const database = open();
   const client = new Client(database);
   client.send([
@@ -131,13 +131,13 @@ test("what was rolled back stays so", () => {
   expect(database.query(["SELECT id, name FROM foo"])).toContain('"values":[[1,"b"]]');
 });
 
-test("a write needs the lock", () => {
+test("a session reads without the write lock, and requests it for its first write", () => {
   const client = new Client(open(), false);
   expect(client.send(["BEGIN", "SELECT 1"])).toContain("next");
   expect(client.send(["DELETE FROM foo"])).toBe("lock");
 });
 
-test("the wait for the lock is as long as the client wants", () => {
+test("a session waits for the write lock as long as PRAGMA busy_timeout says", () => {
   const client = new Client(open(), false);
   client.restingBaton = "rest";
   client.send(["CREATE TEMP TABLE t(x)", "PRAGMA busy_timeout=50"]);
@@ -145,7 +145,7 @@ test("the wait for the lock is as long as the client wants", () => {
   expect(client.waitMsMax).toBe(50);
 });
 
-test("rqlite's statements run on a transaction, with the rules of that API", () => {
+test("rqlite-style requests inside a transaction follow rqlite's rules for parameters and results", () => {
   const database = open();
   const client = new Client(database);
   client.send(["BEGIN"]);
@@ -169,7 +169,7 @@ test("rqlite's statements run on a transaction, with the rules of that API", () 
   expect(database.query(["SELECT * FROM foo"])).toBe(seen);
 });
 
-test("rqlite's statements can't end a transaction, and a wrong body changes nothing", () => {
+test("an rqlite-style request can't COMMIT an open transaction, and an invalid body leaves it open", () => {
   const client = new Client(open());
   client.send(["BEGIN"]);
   const error = (answer: string): unknown => JSON.parse(answer).results[0].error;
@@ -184,21 +184,21 @@ test("rqlite's statements can't end a transaction, and a wrong body changes noth
   expect(client.isOpen).toBe(false);
 });
 
-test("statements after the COMMIT need a request of their own", () => {
+test("a session that may commit only once rejects writes and BEGIN after the COMMIT in the same request", () => {
   const client = new Client(open());
   client.commitsOnce = true;
   const text = client.send(["BEGIN", "DELETE FROM foo", "COMMIT", "DELETE FROM foo", "BEGIN", "SELECT 1"]);
   expect(text.match(/TRANSACTION_UNSUPPORTED/g)).toHaveLength(2);
 });
 
-test("temporary tables live as long as the transaction", () => {
+test("a session can create and read a temporary table within a transaction, and then commit", () => {
   const client = new Client(open());
   client.send(["BEGIN", "CREATE TEMP TABLE t AS SELECT 5 AS five"]);
   expect(client.send(["INSERT INTO foo(name) SELECT five FROM t", "SELECT name FROM foo"])).toContain('"value":"5"');
   expect(client.send(["COMMIT"])).toContain('"step_errors":[null]');
 });
 
-test("what only changes temporary tables needs no lock", () => {
+test("a session that changes only temporary tables doesn't need the write lock", () => {
   const client = new Client(open(), false);
   client.restingBaton = "rest";
   const sql = [
@@ -211,7 +211,7 @@ test("what only changes temporary tables needs no lock", () => {
   expect(client.send(["INSERT INTO foo(id) SELECT x FROM v"])).toBe("lock");
 });
 
-test("a stream with temporary objects answers as a lone connection does", () => {
+test("a Hrana stream with temporary objects returns the same results as a dedicated SQLite connection", () => {
   const statement = fc.constantFrom(
     "CREATE TEMP TABLE t(x, y DEFAULT 5)",
     "CREATE TEMP TABLE foo AS SELECT 7 AS id, 'seven' AS name",
@@ -275,7 +275,7 @@ test("a stream with temporary objects answers as a lone connection does", () => 
   );
 });
 
-test("a COMMIT with a broken foreign key fails, and the transaction stays open", () => {
+test("a COMMIT that violates a deferred foreign key fails, and the transaction stays open", () => {
   const database = open();
   const client = new Client(database);
   client.send(["BEGIN", "INSERT INTO bar VALUES (7)"]);
@@ -286,14 +286,14 @@ test("a COMMIT with a broken foreign key fails, and the transaction stays open",
   expect(database.query(["SELECT foo FROM bar"])).toContain("[[7]]");
 });
 
-test("a transaction that begins after a COMMIT has another baton", () => {
+test("a transaction that begins after a COMMIT in the same request gets a new baton", () => {
   const client = new Client(open());
   expect(client.send(["BEGIN", "DELETE FROM foo", "ROLLBACK", "BEGIN"])).toContain('"baton":"next"');
   expect(client.send(["COMMIT", "BEGIN"])).toContain('"baton":"another"');
   expect(client.send(["SELECT 1"])).toContain('"baton":"next"');
 });
 
-test("the RELEASE of the outermost savepoint commits", () => {
+test("releasing the outermost savepoint commits a session's transaction", () => {
   const database = open();
   const client = new Client(database);
   client.send(["SAVEPOINT a", "INSERT INTO foo(id) VALUES (1)", "SAVEPOINT b", "RELEASE b"]);
@@ -303,14 +303,14 @@ test("the RELEASE of the outermost savepoint commits", () => {
   expect(database.query(["SELECT id FROM foo"])).toContain("[[1]]");
 });
 
-test("BEGIN CONCURRENT needs no lock, and BEGIN IMMEDIATE needs it at once", () => {
+test("BEGIN CONCURRENT doesn't need the write lock, while BEGIN IMMEDIATE requests it immediately", () => {
   const client = new Client(open(), false);
   expect(client.send(["BEGIN CONCURRENT", "DELETE FROM foo"])).toContain("next");
   expect(client.send(["ROLLBACK"])).toContain('"step_errors":[null]');
   expect(new Client(open(), false).send(["BEGIN /* now */ IMMEDIATE"])).toBe("lock");
 });
 
-test("a session answers as a lone connection does", () => {
+test("a transaction spread over several requests returns the same results as in a single request", () => {
   const statement = fc.constantFrom(
     "SAVEPOINT a",
     "RELEASE a",
@@ -354,7 +354,7 @@ test("a session answers as a lone connection does", () => {
   );
 });
 
-test("a COMMIT leaves the rows that the client has seen", () => {
+test("a COMMIT stores exactly the rows that the client saw, including random values and timestamps", () => {
   const schema = [
     "CREATE TABLE parent (id INTEGER PRIMARY KEY, x)",
     "CREATE TABLE child (parent REFERENCES parent ON DELETE CASCADE ON UPDATE SET NULL, x DEFAULT (random()))",
@@ -417,7 +417,7 @@ test("a COMMIT leaves the rows that the client has seen", () => {
   expect(committed).toBeGreaterThan(25);
 });
 
-test("a write after a COMMIT is not committed if its rows are too big for the response", () => {
+test("a write that follows a COMMIT is rolled back if its RETURNING rows are too large for the response", () => {
   const database = open();
   const client = new Client(database);
   client.send(["BEGIN"]);
@@ -426,7 +426,7 @@ test("a write after a COMMIT is not committed if its rows are too big for the re
   expect(rows(database)).not.toContain("values");
 });
 
-test("a text that is refused for its second statement changes no setting", () => {
+test("a PRAGMA in SQL that is rejected for having two statements doesn't change the stream's settings", () => {
   const client = new Client(open());
   for (const sql of ["SELECT 1; PRAGMA foreign_keys=0", "PRAGMA foreign_keys=0; SELECT 1"])
     expect(client.send([sql])).toMatch(/SQL_MANY_STATEMENTS.*"baton":"0.0.0.0"/);

@@ -68,7 +68,7 @@ const one = (database: TestDatabase, sql: string, args: readonly object[] = [], 
   return result?.type === "ok" ? result.response.result : (result?.error ?? {});
 };
 
-test("values of all types go in and out", () => {
+test("Hrana values of every type survive a round trip through a SELECT", () => {
   const database = open();
   const args = [
     integer("9223372036854775807"),
@@ -98,7 +98,7 @@ test("values of all types go in and out", () => {
   });
 });
 
-test("results have declared types and both counts", () => {
+test("a Hrana result includes declared column types, the affected row count and the last insert rowid", () => {
   const database = open();
   const unread = { replication_index: null, rows_read: 0, query_duration_ms: 0 };
   const inserted = { affected_row_count: 1, last_insert_rowid: "1", rows_written: 1, ...unread };
@@ -127,7 +127,7 @@ test("results have declared types and both counts", () => {
   });
 });
 
-test("a result has the number of rows that were read", () => {
+test("a Hrana result reports the number of rows read", () => {
   const database = open();
   const rowsRead = (sql: string): unknown => Reflect.get(one(database, sql), "rows_read");
   one(database, "INSERT INTO foo(name) VALUES ('a'), ('b'), ('c'), ('d')");
@@ -138,7 +138,7 @@ test("a result has the number of rows that were read", () => {
   expect(rowsRead("SELECT 1 FROM foo LIMIT 2")).toBe(2);
 });
 
-test("a result has the rows written and the duration", () => {
+test("a Hrana result reports the rows written, including by triggers, and the query duration", () => {
   const database = open();
   database.execute([
     "CREATE TABLE log (id)",
@@ -150,7 +150,7 @@ test("a result has the rows written and the duration", () => {
   expect(one(database, "SELECT * FROM foo")).toMatchObject({ rows_written: 0 });
 });
 
-test("a syntax error has its place, on every way to a statement", () => {
+test("a Hrana syntax error includes its offset in sequence, describe and batch requests", () => {
   const database = open();
   const error = { code: "SQL_INPUT_ERROR", message: 'SQL input error: near "SELEKT": syntax error (at offset 9)' };
   const sql = "SELECT 1;SELEKT 2";
@@ -183,12 +183,12 @@ test.each([
   ["SELECT 1; SELECT 3", "SQL_MANY_STATEMENTS", "one statement"],
   ["SELECT ?, ?", "ARGS_INVALID", "got 1 instead of 2 values"],
   ["SELECT 1", "ARGS_INVALID", "got 1 instead of 0 values"],
-])("%s: %s", (sql, code, message) => {
+])("the Hrana statement '%s' fails with the code %s", (sql, code, message) => {
   const args = sql.startsWith("SELECT") && code === "ARGS_INVALID" ? [integer("1")] : [];
   expect(one(open(), sql, args)).toMatchObject({ code, message: expect.stringContaining(message) });
 });
 
-test("values find parameters by name or number", () => {
+test("Hrana arguments bind to parameters by name or position, and mismatches are rejected", () => {
   const database = open();
   const named = (names: Readonly<Record<string, string>>): object => ({
     named_args: Object.entries(names).map(([name, value]) => ({ name, value: text(value) })),
@@ -222,7 +222,7 @@ function transaction(begin: string, ...statements: readonly string[]): { readonl
 const count = (database: TestDatabase): unknown => one(database, "SELECT count(*) FROM foo");
 const rows = (number: number): object => ({ rows: [[integer(String(number))]] });
 
-test("a transaction happens whole or not at all", () => {
+test("a transaction in a Hrana batch is committed completely or not at all", () => {
   const database = open();
   const send = (...statements: readonly string[]): { step_errors: readonly ({ code: string } | null)[] } =>
     JSON.parse(run(database, { requests: [{ type: "batch", batch: transaction("BEGIN", ...statements) }] })).results[0]
@@ -251,7 +251,7 @@ test("a transaction happens whole or not at all", () => {
   expect(one(database, "SELECT count(*) FROM bar")).toMatchObject(rows(0));
 });
 
-test("a transaction that only reads can't write, and none stays open", () => {
+test("a READONLY transaction in a Hrana batch can't write, and a sessionless request can't leave one open", () => {
   const database = open();
   const batch = transaction("BEGIN TRANSACTION READONLY", "SELECT 1", "INSERT INTO foo VALUES (1, 1, 1)");
   expect(run(database, { requests: [{ type: "batch", batch }] })).toContain("SQLITE_READONLY");
@@ -267,7 +267,7 @@ test("a transaction that only reads can't write, and none stays open", () => {
   expect(count(database)).toMatchObject(rows(0));
 });
 
-test("a sequence runs up to its first error", () => {
+test("a Hrana sequence stops at its first error, and keeps the earlier writes", () => {
   const database = open();
   const send = (sql: string): unknown => resultsOf(run(database, { requests: [{ type: "sequence", sql }] }))[0];
   const insert = (id: number): string => `INSERT INTO foo VALUES (${id}, ${id}, 1);`;
@@ -280,7 +280,7 @@ test("a sequence runs up to its first error", () => {
   expect(one(database, "INSERT INTO bar VALUES (78)")).toMatchObject({ code: "SQLITE_CONSTRAINT" });
 });
 
-test("the baton carries counters and stored texts", () => {
+test("a Hrana baton carries the change counters and stored SQL to the next request", () => {
   const database = open();
   const first = JSON.parse(
     run(database, {
@@ -303,7 +303,7 @@ test("the baton carries counters and stored texts", () => {
   expect(() => bodyOf({ baton: "x", requests: [] })).toThrow("unknown baton");
 });
 
-test("a stream keeps settings and counters as a lone connection does", () => {
+test("a Hrana stream keeps PRAGMA settings and change counters like a dedicated SQLite connection", () => {
   const settings = Object.entries(pragmaRules).flatMap(([name, { kind }]) => (kind === "setting" ? [name] : []));
   const statement = fc.oneof(
     fc.constantFrom(
@@ -345,7 +345,7 @@ test("a stream keeps settings and counters as a lone connection does", () => {
   );
 });
 
-test("describe tells parameters and columns", () => {
+test("a Hrana describe request returns a statement's parameters and columns", () => {
   const describe = (sql: string): unknown =>
     resultsOf(run(open(), { requests: [{ type: "describe", sql }] }))[0]?.response.result;
   expect(describe("SELECT id, :a FROM foo WHERE name = ?")).toEqual({
@@ -360,7 +360,7 @@ test("describe tells parameters and columns", () => {
   expect(describe("DELETE FROM foo")).toMatchObject({ cols: [], is_readonly: false });
 });
 
-test("describe changes no setting", () => {
+test("describing a PRAGMA through Hrana doesn't change the setting", () => {
   const database = open();
   const off = ["recursive_triggers", "foreign_keys"].map((name) => ({ type: "describe", sql: `PRAGMA ${name}=OFF` }));
   const on = execute("PRAGMA recursive_triggers=ON");
@@ -369,7 +369,7 @@ test("describe changes no setting", () => {
   expect([triggers?.response.result, keys?.response.result]).toMatchObject([rows(1), rows(1)]);
 });
 
-test("a cursor has a line for each row, and may leave in parts", () => {
+test("a Hrana cursor streams one line per row, and returns a baton for the next request", () => {
   const database = open();
   const numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50) SELECT i FROM n";
   const steps = [
@@ -400,7 +400,7 @@ test("a cursor has a line for each row, and may leave in parts", () => {
   ).toContain('"6"');
 });
 
-test("a row that is too big for the memory ends its step, and not the cursor", () => {
+test("a row that exceeds the memory limit fails its step, and the Hrana cursor continues with the next", () => {
   const database = open();
   const runner = new StatementRunner(database.reader, database.clock, 5_000);
   const steps = [
@@ -416,7 +416,7 @@ test("a row that is too big for the memory ends its step, and not the cursor", (
   expect(seen).toEqual([undefined, "step_begin", "row", "RESPONSE_TOO_LARGE", ...second, "replication_index"]);
 });
 
-test("a single statement or batch has a response of its own", () => {
+test("a Hrana 1 execute or batch request gets a plain result or error instead of a pipeline response", () => {
   const database = open();
   const send = (body: object): object => JSON.parse(run(database, body, "single"));
   expect(send({ stmt: { sql: "INSERT INTO foo VALUES (1, 'a', 1)" } })).toMatchObject({
@@ -429,7 +429,7 @@ test("a single statement or batch has a response of its own", () => {
   expect(send({ batch: { steps } })).toMatchObject({ result: { step_errors: [null, { code: "SQL_INPUT_ERROR" }] } });
 });
 
-test("a user who may only read gets an error for a write", () => {
+test("a read-only user's write in a Hrana pipeline fails with SQLITE_AUTH, while the reads succeed", () => {
   const database = open();
   const body = bodyOf({ requests: [execute("INSERT INTO foo VALUES (1, 1, 1)"), execute("SELECT 5")] });
   const answer = database.read("query", body);
@@ -454,18 +454,18 @@ test.each([
   ],
   ['{"requests":[{"type":"execute","stmt":{"sql":"","args":[{"type":"blob","base64":"?"}]}}]}', "a blob is not base64"],
   ['{"requests":[{"type":"execute","stmt":{"sql":"","args":[{"type":"float","value":1e999}]}}]}', "a finite number"],
-])("%s is refused", (body, error) => {
+])("the Hrana pipeline body %s is rejected with: %s", (body, error) => {
   expect(parseBody("pipeline", encoder.encode(body))).toMatchObject({
     ok: false,
     error: expect.stringContaining(error),
   });
 });
 
-test("a request of the first version without a statement names what is missing", () => {
+test("a Hrana 1 request with an empty object is rejected with 'stmt or batch is missing'", () => {
   expect(parseBody("single", encoder.encode("{}"))).toMatchObject({ ok: false, error: "stmt or batch is missing" });
 });
 
-test("requests have the same results in a group as alone", () => {
+test("Hrana batches return the same results in a group commit as when run alone", () => {
   const statement = fc.constantFrom(
     "BEGIN",
     "BEGIN TRANSACTION READONLY",
@@ -505,7 +505,7 @@ test("requests have the same results in a group as alone", () => {
   );
 });
 
-test("no body breaks the parser", () => {
+test("the Hrana parser never throws on arbitrary JSON", () => {
   const type = fc.constantFrom(
     "execute",
     "batch",
@@ -552,7 +552,7 @@ test("no body breaks the parser", () => {
   );
 });
 
-test("a client that has gone stops its requests", () => {
+test("a Hrana write is cancelled when its client has disconnected", () => {
   const database = open();
   database.arm("stopped");
   expect(database.run("request", bodyOf({ requests: [execute("DELETE FROM foo")] }), plainOptions, "alone")).toEqual({

@@ -6,7 +6,7 @@ import { cannotCollect, watchCollections } from "../../../support/collected.ts";
 import { startSqlite, TestDatabase } from "./database.ts";
 
 const sqlite = await startSqlite();
-/** More than stay parsed. */
+/** More statements than the parser keeps in memory. */
 const count = 70_000;
 const texts = (): readonly string[] => Array.from({ length: count }, (_, at) => `INSERT INTO t VALUES(${at % 500})`);
 const bodies = {
@@ -31,7 +31,7 @@ function usedBytes(): number {
 }
 
 test.skipIf(cannotCollect).each(["json", "pipeline"] as const)(
-  "the statements of a long body in %s keep no memory, and their answer is not copied",
+  "running a long %s body retains no memory per statement, and doesn't copy the response",
   async (format) => {
     const database = new TestDatabase(sqlite);
     database.execute(["CREATE TABLE t(a)"]);
@@ -64,7 +64,7 @@ test.skipIf(cannotCollect).each(["json", "pipeline"] as const)(
   },
 );
 
-test.skipIf(cannotCollect)("the errors of a libSQL batch keep no memory once it is answered", async () => {
+test.skipIf(cannotCollect)("the errors of a libSQL batch retain no memory after the response", async () => {
   const database = new TestDatabase(sqlite);
   const run = (steps: number): void => {
     const batch = { steps: Array(steps).fill({ stmt: { sql: "x" } }) };

@@ -12,7 +12,7 @@ afterAll(() => database.close());
 
 const refused = '{"error":"attempt to change database via query operation"}';
 
-describe("reads refuse to write", () => {
+describe("writes in a query request", () => {
   test.each([
     "INSERT INTO t VALUES(2, 'b')",
     "UPDATE t SET v = 1",
@@ -22,7 +22,7 @@ describe("reads refuse to write", () => {
     "DROP TABLE t",
     "PRAGMA user_version=4",
     "ANALYZE",
-  ])("%s", (sql) => {
+  ])("a query request rejects the write %s", (sql) => {
     expect(database.query([sql])).toBe(`{"results":[${refused}]}`);
     expect(database.query([sql], { associative: true })).toBe(`{"results":[${refused.replace("{", '{"rows":[],')}]}`);
   });
@@ -32,11 +32,11 @@ describe("reads refuse to write", () => {
     "DROP TABLE IF EXISTS nosuch",
     "PRAGMA foreign_keys=ON",
     "INSERT INTO t VALUES(2, 'b'); -- nothing left to run",
-  ])("%s does nothing", (sql) => {
+  ])("a query request returns an empty result for the no-op %s", (sql) => {
     expect(database.query([sql])).toBe('{"results":[{}]}');
   });
 
-  test("EXPLAIN of a write, and errors that stop nothing", () => {
+  test("a query request allows EXPLAIN of a write, and continues after a failing statement", () => {
     expect(database.query(["EXPLAIN INSERT INTO t VALUES(2, 'b')"])).toContain('"columns":["addr","opcode"');
     expect(database.query(["nonsense", "DELETE FROM t", "SELECT id FROM t"])).toContain(`${refused},{"columns":["id"]`);
     expect(database.query(["nonsense", "DELETE FROM t", "SELECT id FROM t"], { transaction: true })).toContain(
@@ -45,13 +45,13 @@ describe("reads refuse to write", () => {
   });
 });
 
-describe("which requests are reads", () => {
+describe("classifying /db/request bodies as read-only", () => {
   test.each<[statements: readonly string[], isRead: boolean]>([
     [["SELECT 1", "", "-- nothing", "PRAGMA user_version", "BEGIN", "COMMIT"], true],
     [["EXPLAIN INSERT INTO t VALUES(3, 'c')"], true],
     [["EXPLAIN QUERY PLAN DELETE FROM t"], true],
     [["SELECT 1; DELETE FROM t"], true],
-    [["PRAGMA query_only=0", "DELETE FROM t"], true], // refused as it is
+    [["PRAGMA query_only=0", "DELETE FROM t"], true], // rejected without reaching the writer
     [["SELECT 1", "DELETE FROM t"], false],
     [["DELETE FROM t; SELECT 1"], false],
     [["SELECT * FROM nosuch"], false],
@@ -62,13 +62,13 @@ describe("which requests are reads", () => {
     [["PRAGMA journal_mode"], true],
     [["CREATE TEMP TABLE x(y)"], false],
     [["INSERT INTO t VALUES(3, 'c') RETURNING id"], false],
-  ])("%j: %s", (statements, isRead) => {
+  ])("/db/request treats %j as read-only: %s", (statements, isRead) => {
     const run = database.startRead("request", bodyOf(statements));
     if (run !== "not-read-only") run.close();
     expect(run !== "not-read-only").toBe(isRead);
   });
 
-  test("their failures are reads' failures", () => {
+  test("a read-only /db/request reports errors in the same format as a query", () => {
     expect(database.request(["SELECT abs(-9223372036854775808)"], { associative: true })).toBe(
       '{"results":[{"rows":[],"error":"integer overflow"}]}',
     );
@@ -76,7 +76,7 @@ describe("which requests are reads", () => {
   });
 });
 
-test("a statement that is run again tells the names and types that there are by then", () => {
+test("a cached query reports the current column names and types after a schema change", () => {
   const own = new TestDatabase(sqlite);
   const ask = (options = {}): string => own.query(["SELECT * FROM u"], options);
   own.execute(["CREATE TABLE u(a INTEGER)", "INSERT INTO u VALUES(1)"]);

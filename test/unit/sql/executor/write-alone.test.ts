@@ -8,8 +8,8 @@ const sqlite = await startSqlite();
 const database = (foreignKeys = false, ...statements: readonly string[]): TestDatabase =>
   openTableT(sqlite, foreignKeys, statements);
 
-describe("transactions in the SQL, alone", () => {
-  test("whole pairs work, in one text and in several", () => {
+describe("explicit transactions in a request that runs outside a group commit", () => {
+  test("BEGIN and SAVEPOINT blocks work within one SQL string and across the statements of a request", () => {
     const made = database();
     expect(made.execute(["BEGIN; INSERT INTO t VALUES(1, 1); COMMIT"])).toBe(entries(inserted(1)));
     expect(made.execute(["BEGIN", "INSERT INTO t VALUES(2, 2)", "ROLLBACK"])).toContain(inserted(2));
@@ -19,7 +19,7 @@ describe("transactions in the SQL, alone", () => {
     expect(rows(made)).toBe('"1,3"');
   });
 
-  test("a request with ?transaction that has committed by itself counts as a change, although it fails", () => {
+  test("a failed ?transaction request counts as a change if its own SQL has already committed", () => {
     const made = database();
     const mayHaveChanged = (...statements: readonly string[]): boolean => {
       made.execute(statements, { transaction: true });
@@ -31,7 +31,7 @@ describe("transactions in the SQL, alone", () => {
     expect(rows(made)).toBe('"1,2"');
   });
 
-  test("one left open is rolled back and reported", () => {
+  test("a transaction left open at the end of a request is rolled back and reported as an error", () => {
     const made = database();
     const message =
       "transaction left open at the end of the request: rolled back (POST /db/transaction begins one that stays open)";
@@ -43,7 +43,7 @@ describe("transactions in the SQL, alone", () => {
     expect(made.reader.inTransaction).toBe(false);
   });
 
-  test("a text that fails takes its own transaction with it", () => {
+  test("an error in a multi-statement string rolls back only a transaction begun in that string", () => {
     const made = database();
     expect(
       made.execute(["BEGIN; INSERT INTO t VALUES(1, 1); INSERT INTO t VALUES(1, 1)", "INSERT INTO t VALUES(2, 2)"]),
@@ -54,7 +54,7 @@ describe("transactions in the SQL, alone", () => {
     expect(rows(made)).toBe('"2,3"');
   });
 
-  test("with transaction", () => {
+  test("BEGIN, COMMIT or ROLLBACK inside a ?transaction request causes a transaction error", () => {
     const made = database();
     const options = { transaction: true };
     expect(made.execute(["BEGIN"], options)).toBe(
@@ -71,7 +71,7 @@ describe("transactions in the SQL, alone", () => {
     expect(rows(made)).toBe('"1,2,4"');
   });
 
-  test("settings last as long as the request", () => {
+  test("a connection PRAGMA lasts only until the end of its request", () => {
     const made = database(false, "CREATE TABLE p(id INTEGER PRIMARY KEY)", "CREATE TABLE c(p REFERENCES p)");
     expect(made.execute(["PRAGMA foreign_keys=1", "INSERT INTO c VALUES(1)"])).toContain(
       "FOREIGN KEY constraint failed",
@@ -85,19 +85,22 @@ describe("transactions in the SQL, alone", () => {
   });
 });
 
-describe("a change whose rows can't be told", () => {
+describe("a write whose RETURNING rows can't be encoded as JSON", () => {
   const late = ["INSERT INTO d VALUES(1, 9e999) RETURNING x", "INSERT INTO t VALUES(1, 1)"];
   const makeD = "CREATE TABLE d(id INTEGER PRIMARY KEY, x DATETIME)";
 
-  test.each(["execute", "request"] as const)("is not made, and those beside it are (%s)", (endpoint) => {
-    const made = database(false, makeD);
-    expect(made.write(endpoint, late)).toMatch(/"error":"json.*"rows_affected":1/);
-    expect(rows(made, "SELECT count(*) FROM d")).toBe("0");
-    expect(rows(made)).toBe('"1"');
-    expect(made.writer.inTransaction).toBe(false);
-  });
+  test.each(["execute", "request"] as const)(
+    "/db/%s undoes a write whose RETURNING rows can't be encoded, and keeps the other writes",
+    (endpoint) => {
+      const made = database(false, makeD);
+      expect(made.write(endpoint, late)).toMatch(/"error":"json.*"rows_affected":1/);
+      expect(rows(made, "SELECT count(*) FROM d")).toBe("0");
+      expect(rows(made)).toBe('"1"');
+      expect(made.writer.inTransaction).toBe(false);
+    },
+  );
 
-  test("is not judged in a group", () => {
+  test("a write whose RETURNING rows can't be encoded is moved out of the group commit", () => {
     const made = database(false, makeD);
     expect(made.inGroup("execute", late)).toBe("alone, touched");
     expect(
@@ -105,14 +108,14 @@ describe("a change whose rows can't be told", () => {
     ).toContain("UNIQUE constraint failed");
   });
 
-  test("a transaction in the SQL goes on around it", () => {
+  test("an explicit transaction continues after a write whose RETURNING rows can't be encoded", () => {
     const made = database(false, makeD);
     made.execute(["BEGIN", "INSERT INTO t VALUES(1, 1)", ...late.slice(0, 1), "INSERT INTO t VALUES(2, 2)", "COMMIT"]);
     expect(rows(made)).toBe('"1,2"');
     expect(rows(made, "SELECT count(*) FROM d")).toBe("0");
   });
 
-  test("deferred foreign keys fail as they would at the statement's own end", () => {
+  test("a RETURNING write that violates a deferred foreign key fails, and the next statement still runs", () => {
     const made = database(
       true,
       "CREATE TABLE p(id INTEGER PRIMARY KEY)",
@@ -127,8 +130,8 @@ describe("a change whose rows can't be told", () => {
   });
 });
 
-describe("load", () => {
-  test("one text, one entry", () => {
+describe("loading SQL", () => {
+  test("an SQL load returns a single result for the whole script", () => {
     const made = database();
     expect(made.write("load", "")).toBe('{"results":[]}');
     expect(made.write("load", "INSERT INTO t VALUES(1, 1);\nINSERT INTO t VALUES(2, 2);\n")).toBe(entries(inserted(2)));
@@ -138,7 +141,7 @@ describe("load", () => {
     expect(made.write("load", "PRAGMA query_only=0")).toBe(failed(disallowedPragma));
   });
 
-  test("an error rolls the dump's own transaction back", () => {
+  test("an SQL load rolls back the dump's transaction if a statement fails or the COMMIT is missing", () => {
     const made = database();
     expect(
       made.write(
@@ -152,7 +155,7 @@ describe("load", () => {
     expect(rows(made)).toBe('"1"');
   });
 
-  test("many statements in little time", () => {
+  test("an SQL load inserts 20,000 rows in one transaction", () => {
     const made = database();
     const lines = Array.from({ length: 20_000 }, (_, i) => `INSERT INTO t VALUES(${i}, 'v${i}');`);
     expect(made.write("load", `BEGIN;\n${lines.join("\n")}\nCOMMIT;\n`)).toContain('"last_insert_id":19999');
@@ -160,12 +163,12 @@ describe("load", () => {
   });
 });
 
-describe("limits", () => {
+describe("timeouts and cancellation", () => {
   const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) SELECT count(*) FROM n";
   const fill = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) INSERT INTO t SELECT i, i FROM n";
   const limited = { dbTimeoutMs: 1000 };
 
-  test("over before the first statement", () => {
+  test("a request whose db_timeout expires before the first statement fails with 'context deadline exceeded'", () => {
     const made = database();
     const error = failed("context deadline exceeded");
     made.arm("timeout");
@@ -176,7 +179,7 @@ describe("limits", () => {
     expect(made.query(["SELECT 1"], limited)).toBe(error);
   });
 
-  test("a write that takes too long: it and those after it", () => {
+  test("a write that exceeds db_timeout fails along with all later statements of its request", () => {
     const made = database();
     made.arm("timeout", 4);
     expect(made.execute(["INSERT INTO t VALUES(-1, -1)", fill, "INSERT INTO t VALUES(-2, -2)"], limited)).toBe(
@@ -195,7 +198,7 @@ describe("limits", () => {
     expect(rows(made)).toBe('"-1"');
   });
 
-  test("a read that takes too long", () => {
+  test("a read that exceeds db_timeout fails with 'query timeout', as do all later statements", () => {
     const made = database();
     made.arm("timeout", 5);
     expect(made.query(["SELECT 1", endless, "SELECT 2"], limited)).toContain(
@@ -210,7 +213,7 @@ describe("limits", () => {
     expect(made.read("query", rowsWithoutEnd, limited, 1000)).toMatch(/broken: query timeout$/);
   });
 
-  test("nobody waits", () => {
+  test("a cancelled request stops running, and leaves no changes or open transaction", () => {
     const made = database();
     made.arm("stopped");
     expect(made.execute(["INSERT INTO t VALUES(1, 1)"])).toBe("stopped");

@@ -8,7 +8,7 @@ const sqlite = await startSqlite();
 const database = (foreignKeys = false, ...statements: readonly string[]): TestDatabase =>
   openTableT(sqlite, foreignKeys, statements);
 
-describe.each(["alone", "group"] as const)("%s", (surroundings) => {
+describe.each(["alone", "group"] as const)("the write runner (transaction scope: %s)", (surroundings) => {
   const send = (
     made: TestDatabase,
     endpoint: "execute" | "request" | "query",
@@ -16,7 +16,7 @@ describe.each(["alone", "group"] as const)("%s", (surroundings) => {
     options = {},
   ): string => (surroundings === "alone" ? made.write(endpoint, body, options) : made.inGroup(endpoint, body, options));
 
-  test("errors don't stop the rest, and failed statements leave nothing", () => {
+  test("a failed statement in a write request leaves no changes, and the later statements still run", () => {
     const made = database();
     expect(
       send(made, "execute", [
@@ -30,7 +30,7 @@ describe.each(["alone", "group"] as const)("%s", (surroundings) => {
     expect(rows(made)).toBe('"1,3"');
   });
 
-  test("PRAGMA incremental_vacuum gives back as many pages as it says", () => {
+  test("PRAGMA incremental_vacuum(N) frees exactly N pages", () => {
     const made = database();
     made.write("execute", ["PRAGMA auto_vacuum=INCREMENTAL", "VACUUM"]);
     const fill = "WITH RECURSIVE r(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM r WHERE i < 30)";
@@ -42,7 +42,7 @@ describe.each(["alone", "group"] as const)("%s", (surroundings) => {
     expect(rows(made, "PRAGMA freelist_count").replaceAll('"', "")).toBe(String(free - 20));
   });
 
-  test("OR FAIL keeps what came before the failure", () => {
+  test("INSERT OR FAIL keeps the rows inserted before the failure", () => {
     const made = database();
     expect(send(made, "execute", ["INSERT INTO t VALUES(1, 1)", "INSERT OR FAIL INTO t VALUES(2, 2), (1, 3)"])).toBe(
       entries(inserted(1), duplicate),
@@ -50,7 +50,7 @@ describe.each(["alone", "group"] as const)("%s", (surroundings) => {
     expect(rows(made)).toBe('"1,2"');
   });
 
-  test("a text's statements run one after the other, up to the first error", () => {
+  test("the statements of one SQL string run in order until the first error", () => {
     const made = database();
     expect(send(made, "execute", ["INSERT INTO t VALUES(1, 1); INSERT INTO t VALUES(2, 2)"])).toBe(
       entries(inserted(2)),
@@ -64,18 +64,18 @@ describe.each(["alone", "group"] as const)("%s", (surroundings) => {
 
   test.each([
     ["a trailing comment", "INSERT INTO t VALUES(1, 1); -- note", "{}"],
-    ["a further semicolon", "INSERT INTO t VALUES(1, 1);;", "{}"],
+    ["an extra semicolon", "INSERT INTO t VALUES(1, 1);;", "{}"],
     ["a trailing newline", "INSERT INTO t VALUES(1, 1);\n", inserted(1)],
-    ["blanks of every kind", "INSERT INTO t VALUES(1, 1); \t\r\n\f\v", inserted(1)],
+    ["trailing whitespace of every kind", "INSERT INTO t VALUES(1, 1); \t\r\n\f\v", inserted(1)],
     ["a comment before the semicolon", "INSERT INTO t VALUES(1, 1) /* note */;", inserted(1)],
     ["a comment without a semicolon", "INSERT INTO t VALUES(1, 1) -- note", inserted(1)],
-    ["comments first", "-- note\n/* note */ INSERT INTO t VALUES(1, 1)", inserted(1)],
-  ])("%s", (_name, sql, entry) => {
+    ["leading comments", "-- note\n/* note */ INSERT INTO t VALUES(1, 1)", inserted(1)],
+  ])("an INSERT with %s returns the expected result entry", (_name, sql, entry) => {
     expect(send(database(), "execute", [sql])).toBe(entries(entry));
     expect(send(database(), "execute", ["-- nothing", "", " ; "])).toBe(entries("{}", "{}"));
   });
 
-  test("counters are stale where nothing was counted", () => {
+  test("a statement that changes no rows reports the previous last_insert_id and rows_affected, as in rqlite", () => {
     const made = database();
     expect(
       send(made, "execute", [
@@ -104,7 +104,7 @@ describe.each(["alone", "group"] as const)("%s", (surroundings) => {
     );
   });
 
-  test("RETURNING gives rows, however it is written", () => {
+  test("a write with RETURNING returns its rows regardless of case, line breaks or a WITH clause", () => {
     const made = database();
     expect(
       send(made, "execute", [
@@ -130,7 +130,7 @@ describe.each(["alone", "group"] as const)("%s", (surroundings) => {
     expect(rows(made)).toBe('"1,2,5,6"');
   });
 
-  test("with transaction: all or nothing", () => {
+  test("a write request with ?transaction applies all of its statements or none", () => {
     const made = database();
     const options = { transaction: true };
     expect(send(made, "execute", ["INSERT INTO t VALUES(1, 1)", "INSERT INTO t VALUES(2, 2)"], options)).toBe(
@@ -152,7 +152,7 @@ describe.each(["alone", "group"] as const)("%s", (surroundings) => {
     expect(send(made, "execute", ["INSERT INTO t VALUES(6, 6)"], options)).toBe(entries(inserted(6)));
   });
 
-  test("requests: reads see the writes before them; errors in preparing end a transaction too", () => {
+  test("reads in /db/request see the earlier writes, and a syntax error rolls back a ?transaction request", () => {
     const made = database();
     const body = [
       "SELECT count(*) FROM t",
@@ -169,7 +169,7 @@ describe.each(["alone", "group"] as const)("%s", (surroundings) => {
     expect(rows(made)).toBe("null");
   });
 
-  test("requests: the kind goes by the first statement of a text", () => {
+  test("/db/request treats a multi-statement string as a read or write according to its first statement", () => {
     const made = database();
     expect(
       send(made, "request", ["SELECT 1; INSERT INTO t VALUES(1, 1)", "INSERT INTO t VALUES(2, 2); SELECT 1"]),
@@ -180,7 +180,7 @@ describe.each(["alone", "group"] as const)("%s", (surroundings) => {
     );
   });
 
-  test("queries through the writer: writes are refused", () => {
+  test("a query request that runs on the writer connection rejects writes", () => {
     const made = database(false, "INSERT INTO t VALUES(1, 1)");
     const refused = '{"error":"attempt to change database via query operation"}';
     expect(
@@ -194,26 +194,26 @@ describe.each(["alone", "group"] as const)("%s", (surroundings) => {
     expect(rows(made)).toBe('"1"');
   });
 
-  test("a value that JSON can't represent fails its own statement only", () => {
+  test("a value that JSON can't represent fails only its own statement", () => {
     const made = database();
     expect(send(made, "request", ["SELECT 9e999", "INSERT INTO t VALUES(1, 1)"])).toMatch(/\+Inf"\},\{.*affected/);
     expect(rows(made)).toBe('"1"');
   });
 
-  test("a disallowed PRAGMA fails the request", () => {
+  test("a disallowed PRAGMA fails the whole request before any statement runs", () => {
     const made = database();
     expect(send(made, "execute", ["INSERT INTO t VALUES(1, 1)", "PRAGMA query_only=0"])).toBe(failed(disallowedPragma));
     expect(rows(made)).toBe("null");
   });
 
-  test("SQL that may not be", () => {
+  test("a write request rejects ATTACH and temporary tables", () => {
     const made = database();
     expect(send(made, "execute", ["ATTACH 'x' AS y"])).toMatch(/^\{"results":\[\{"error":"ATTACH/);
     expect(send(made, "execute", ["CREATE TEMP TABLE x(y)"])).toMatch(/^\{"results":\[\{"error":"temporary/);
   });
 });
 
-describe("what can't be judged in a group", () => {
+describe("requests that can't join a group commit", () => {
   test.each([
     "BEGIN",
     "COMMIT",
@@ -225,7 +225,7 @@ describe("what can't be judged in a group", () => {
     "PRAGMA defer_foreign_keys=1",
     "SELECT 1; COMMIT",
     "BEGIN; INSERT INTO t VALUES(1, 1); COMMIT",
-  ])("%s", (sql) => {
+  ])("a request that contains '%s' is moved out of the group commit", (sql) => {
     const made = database();
     expect(made.inGroup("execute", [sql])).toBe("alone");
     expect(made.inGroup("request", [sql])).toBe("alone");
@@ -237,25 +237,28 @@ describe("what can't be judged in a group", () => {
     expect(rows(made)).toBe("null");
   });
 
-  test("db_timeout and loads", () => {
+  test("requests with db_timeout and SQL loads are moved out of the group commit", () => {
     const made = database();
     expect(made.inGroup("execute", ["SELECT 1"], { dbTimeoutMs: 1 })).toBe("alone");
     expect(made.inGroup("load", ["SELECT 1"])).toBe("alone");
   });
 
-  test.each([{}, { transaction: true }])("a rollback of everything, %j", (options) => {
-    const made = database(
-      false,
-      "CREATE TRIGGER r BEFORE DELETE ON t BEGIN SELECT RAISE(ROLLBACK, 'no'); END",
-      "INSERT INTO t VALUES(1, 1)",
-    );
-    expect(made.inGroup("execute", ["INSERT OR ROLLBACK INTO t VALUES(1, 2)"], options)).toBe("alone, touched");
-    expect(made.inGroup("execute", ["INSERT INTO t VALUES(2, 2)", "DELETE FROM t"], options)).toBe("alone, touched");
-    expect(
-      made.execute(["INSERT INTO t VALUES(2, 2)", "DELETE FROM t", "INSERT INTO t VALUES(3, 3)"], options),
-    ).toContain('{"error":"no"}');
-    expect(rows(made)).toBe(options.transaction ? '"1"' : '"1,2,3"');
-  });
+  test.each([{}, { transaction: true }])(
+    "a request that triggers a full ROLLBACK is moved out of the group commit (options: %j)",
+    (options) => {
+      const made = database(
+        false,
+        "CREATE TRIGGER r BEFORE DELETE ON t BEGIN SELECT RAISE(ROLLBACK, 'no'); END",
+        "INSERT INTO t VALUES(1, 1)",
+      );
+      expect(made.inGroup("execute", ["INSERT OR ROLLBACK INTO t VALUES(1, 2)"], options)).toBe("alone, touched");
+      expect(made.inGroup("execute", ["INSERT INTO t VALUES(2, 2)", "DELETE FROM t"], options)).toBe("alone, touched");
+      expect(
+        made.execute(["INSERT INTO t VALUES(2, 2)", "DELETE FROM t", "INSERT INTO t VALUES(3, 3)"], options),
+      ).toContain('{"error":"no"}');
+      expect(rows(made)).toBe(options.transaction ? '"1"' : '"1,2,3"');
+    },
+  );
 
   describe("deferred foreign keys", () => {
     const schema = [
@@ -264,7 +267,7 @@ describe("what can't be judged in a group", () => {
     ];
     const violation = "FOREIGN KEY constraint failed";
 
-    test("outstanding at the end of a statement", () => {
+    test("a statement that violates a deferred foreign key is moved out of the group commit, and fails", () => {
       const made = database(true, ...schema);
       for (const sql of [
         "INSERT INTO c VALUES(1)",
@@ -280,7 +283,7 @@ describe("what can't be judged in a group", () => {
       expect(rows(made, "SELECT count(*) FROM c")).toBe("1");
     });
 
-    test("outstanding at the end of a transaction, and not within", () => {
+    test("a ?transaction request checks deferred foreign keys only at its end", () => {
       const made = database(true, ...schema);
       const options = { transaction: true };
       expect(made.inGroup("execute", ["INSERT INTO c VALUES(1)"], options)).toBe("alone, touched");
@@ -293,13 +296,13 @@ describe("what can't be judged in a group", () => {
       expect(made.writer.inTransaction).toBe(false);
     });
 
-    test("without foreign keys nobody asks", () => {
+    test("with foreign keys off, a write that would violate a deferred key stays in the group commit", () => {
       const made = database(false, ...schema);
       expect(made.inGroup("execute", ["INSERT INTO c VALUES(1)"])).toContain("rows_affected");
     });
   });
 });
 
-test("a PRAGMA that takes effect before its syntax error does not share a group", () => {
+test("a PRAGMA that takes effect despite a syntax error is moved out of the group commit", () => {
   expect(database().inGroup("execute", ["PRAGMA ignore_check_constraints=1 x"])).toBe("alone");
 });

@@ -17,7 +17,7 @@ function moduleOf(code: string): string {
 }
 let modules = 0;
 
-/** Returns a thread for modules whose time limit is over when `endTime` is called. */
+/** Returns a thread for modules whose import timeout expires when `endTime` is called. */
 function start() {
   const stopping = new AbortController();
   const limits = new Map<number, () => void>();
@@ -30,29 +30,32 @@ function start() {
   return { thread, stopping, endTime: () => limits.get(importMsMax)?.() };
 }
 
-test.each(["the limit", "a stop"])("an endless loop in a module ends at %s", async (end) => {
-  const { thread, stopping, endTime } = start();
-  const good = "export const register = (db) => db.function('two', { deterministic: true }, (a, b) => 2);";
-  const signature = { name: "two", parameters: 2, isDeterministic: true, kind: "function" };
-  expect(await thread.functionsOf(moduleOf(good))).toEqual([signature]);
-  expect(await thread.functionsOf(moduleOf("export const other = 1;"))).toBeNull();
+test.each(["the import timeout", "a node shutdown"])(
+  "an endless loop while loading a JavaScript extension is terminated by %s",
+  async (end) => {
+    const { thread, stopping, endTime } = start();
+    const good = "export const register = (db) => db.function('two', { deterministic: true }, (a, b) => 2);";
+    const signature = { name: "two", parameters: 2, isDeterministic: true, kind: "function" };
+    expect(await thread.functionsOf(moduleOf(good))).toEqual([signature]);
+    expect(await thread.functionsOf(moduleOf("export const other = 1;"))).toBeNull();
 
-  const name = `quolite-loop-${end}`;
-  const channel = new BroadcastChannel(name);
-  const hasBegun = new Promise((resolve) => channel.addEventListener("message", resolve, { once: true }));
-  const loop = `export function register() { new BroadcastChannel("${name}").postMessage(1); for (;;); }`;
-  const found = thread.functionsOf(moduleOf(loop));
-  const ended = expect(found).rejects.toThrow(
-    end === "a stop" ? "the node stops" : "the module has not been loaded after 30 seconds",
-  );
-  await hasBegun;
-  channel.close();
-  if (end === "a stop") stopping.abort(new Error("the node stops"));
-  else endTime();
-  await ended;
-});
+    const name = `quolite-loop-${end}`;
+    const channel = new BroadcastChannel(name);
+    const hasBegun = new Promise((resolve) => channel.addEventListener("message", resolve, { once: true }));
+    const loop = `export function register() { new BroadcastChannel("${name}").postMessage(1); for (;;); }`;
+    const found = thread.functionsOf(moduleOf(loop));
+    const ended = expect(found).rejects.toThrow(
+      end === "a node shutdown" ? "the node stops" : "the module has not been loaded after 30 seconds",
+    );
+    await hasBegun;
+    channel.close();
+    if (end === "a node shutdown") stopping.abort(new Error("the node stops"));
+    else endTime();
+    await ended;
+  },
+);
 
-test("a module that ends its thread is refused", async () => {
+test("a JavaScript extension that calls process.exit while loading is rejected", async () => {
   const { thread } = start();
   await expect(thread.functionsOf(moduleOf("process.exit(0);"))).rejects.toThrow("the module's thread has ended");
 });

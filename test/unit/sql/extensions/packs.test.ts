@@ -8,20 +8,23 @@ const { writer } = database(await startSqlite({ functions }));
 const answer = (expression: string, ...values: readonly Value[]): Value | undefined =>
   rows(writer, `SELECT ${expression}`, ...values)[0]?.[0];
 
-test("no function replaces one of SQLite's", async () => {
+test("no function in the extension packs overrides a built-in SQLite function", async () => {
   const own = rows(database(await startSqlite()).writer, "SELECT name FROM pragma_function_list").flat();
   expect(functions.filter(({ name }) => own.includes(name)).map(({ name }) => name)).toEqual([]);
 });
 
 describe("encodings", () => {
-  test.each(["base32", "base64", "base85", "hex", "url"])("%s gives back all bytes", (encoding) => {
-    fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
-        expect(answer("decode(encode(?1, ?2), ?2)", bytes, encoding)).toEqual(bytes);
-      }),
-    );
-  });
-  test("are those of others", () => {
+  test.each(["base32", "base64", "base85", "hex", "url"])(
+    "any bytes survive a round trip through encode() and decode() with %s",
+    (encoding) => {
+      fc.assert(
+        fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
+          expect(answer("decode(encode(?1, ?2), ?2)", bytes, encoding)).toEqual(bytes);
+        }),
+      );
+    },
+  );
+  test("encode() produces standard base64, hex, base32 and base85", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         expect(answer("encode(?, 'base64')", bytes)).toBe(Buffer.from(bytes).toString("base64"));
@@ -44,15 +47,15 @@ describe("encodings", () => {
     ["hex", "abc"],
     ["hex", "xy"],
     ["url", "%2"],
-  ])("%s doesn't read %s", (encoding, text) => {
+  ])("decode() returns NULL for the invalid %s input %s", (encoding, text) => {
     expect(answer("decode(?, ?)", text, encoding)).toBeNull();
   });
-  test("have names", () => {
+  test("encode() rejects an unknown encoding name", () => {
     expect(refusal(writer, "SELECT encode('a', 'base16')").message).toBe("encode: unknown encoding: base16");
   });
 });
 
-describe("texts", () => {
+describe("text functions", () => {
   test.each<readonly [string, Value]>([
     ["text_substring('hello', -1, 3)", "h"],
     ["text_substring('😀é😀', 2)", "é😀"],
@@ -78,7 +81,7 @@ describe("texts", () => {
     ["text_size(12.5)", 4],
     ["text_upper(NULL)", null],
     ["typeof(text_contains('ab', 'b'))", "integer"],
-  ])("%s", (expression, expected) => expect(answer(expression)).toEqual(expected));
+  ])("the text function call %s returns %j", (expression, expected) => expect(answer(expression)).toEqual(expected));
 
   test.each([
     ["repeat('ab', 5000000)", "repeat: texts have a limit of 8 MiB"],
@@ -88,7 +91,7 @@ describe("texts", () => {
     ["left('a', 'b')", "left: the length must be an integer"],
     ["split_part('a', 'b', 0)", "split_part: parts begin with 1, or with -1 from the end"],
     ["left('a')", "wrong number of arguments to function left()"],
-  ])("%s fails", (expression, message) => {
+  ])("the text function call %s fails with: %s", (expression, message) => {
     expect(refusal(writer, `SELECT ${expression}`).message).toBe(message);
   });
 });
@@ -101,25 +104,27 @@ describe("regular expressions", () => {
     ["regexp_capture('ab', 'a', 1)", null],
     ["regexp_like(repeat('a', 100000) || 'b', '(a+)+$')", 0],
     ["NULL REGEXP 'a'", null],
-  ])("%s", (expression, expected) => expect(answer(expression)).toEqual(expected));
+  ])("the regular expression call %s returns %j", (expression, expected) =>
+    expect(answer(expression)).toEqual(expected),
+  );
 
   test.each([
     ["'a' REGEXP '('", "regexp: error parsing regexp: missing closing ): `(`"],
     ["'a' REGEXP repeat('a', 9000)", "regexp: patterns have a limit of 8192 characters"],
     ["repeat('a', 1000000) REGEXP repeat('a', 1000)", "regexp: the text is too long for this pattern"],
-  ])("%s fails", (expression, message) => {
+  ])("the regular expression match %s fails with: %s", (expression, message) => {
     expect(refusal(writer, `SELECT ${expression}`).message).toBe(message);
   });
 });
 
 describe("statistics", () => {
   const numbers = "(SELECT value AS x, key AS i FROM json_each('[2,4,4,4,5,5,7,9,null,\"a\"]'))";
-  test("skip what is no number", () => {
+  test("the statistical aggregates skip NULLs and non-numeric values", () => {
     expect(answer(`stddev_pop(x) FROM ${numbers}`)).toBe(2);
     expect(answer(`var_samp(x) FROM ${numbers}`)).toBeCloseTo(32 / 7);
     for (const few of ["x IS NULL", "x = 2"]) expect(answer(`stddev(x) FROM ${numbers} WHERE ${few}`)).toBeNull();
   });
-  test("work in windows", () => {
+  test("stddev_pop works as a window function over a sliding frame", () => {
     const frame = "OVER (ORDER BY i ROWS 1 PRECEDING)";
     const found = rows(writer, `SELECT stddev_pop(x) ${frame} FROM ${numbers}`).flat();
     expect(found.map((value) => (value === null ? null : Number(Number(value).toFixed(9))))).toEqual([
@@ -130,17 +135,17 @@ describe("statistics", () => {
 });
 
 describe("UUIDs", () => {
-  test("have a version and a variant", () => {
+  test("uuid4() and uuid7() return UUIDs with the correct version and variant bits", () => {
     expect(answer("uuid4()")).toMatch(/^[\da-f]{8}-[\da-f]{4}-4[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$/);
     expect(answer("uuid7(1700000000)")).toMatch(/^018bcfe5-6800-7[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$/);
     expect(answer("uuid7_timestamp_ms(uuid7()) = CAST(unixepoch('subsec') * 1000 AS INT)")).toBe(1);
     expect(answer("count(DISTINCT uuid4()) FROM json_each('[1,2,3]')")).toBe(3);
   });
   test.each(["uuid7(-1)", "uuid7(1.5)", "uuid7_timestamp_ms(uuid4())", "uuid_str('hello')", "uuid_blob(zeroblob(15))"])(
-    "%s is NULL",
+    "the UUID function call %s returns NULL",
     (expression) => expect(answer(expression)).toBeNull(),
   );
-  test("are written in several ways", () => {
+  test("uuid_blob() accepts UUIDs as URNs, in upper case, without hyphens and in braces", () => {
     const uuid = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11";
     for (const text of [`urn:uuid:${uuid}`, uuid.toUpperCase(), uuid.replaceAll("-", ""), `{${uuid}}`])
       expect(answer("uuid_str(uuid_blob(?))", text)).toBe(uuid);
@@ -150,7 +155,7 @@ describe("UUIDs", () => {
 describe("long arguments", () => {
   const letters = (count: number, letter = "a"): string => `printf('%.*c', ${count}, '${letter}')`;
 
-  test("searches for a long text find what the runtime's own search finds", () => {
+  test("the text search functions agree with JavaScript's string methods for long, repetitive needles", () => {
     const piece = fc.constantFrom("a".repeat(9), "aaaaaaaab", "ab");
     const joined = (minLength: number, maxLength: number) =>
       fc.array(piece, { minLength, maxLength }).map((pieces) => pieces.join(""));
@@ -166,7 +171,7 @@ describe("long arguments", () => {
     );
   });
 
-  test("a search that fails at each place only in its middle takes no quadratic time", () => {
+  test("the text search functions avoid quadratic time when the needle mismatches only in its middle", () => {
     const other = `${letters(500_000)} || 'b' || ${letters(500_000)}`;
     for (const name of ["text_index", "text_last_index", "text_count"])
       expect(answer(`${name}(${letters(2_000_000)}, ${other})`)).toBe(0);
@@ -179,7 +184,7 @@ describe("long arguments", () => {
       `regexp_substr(${letters(9000)} || 'b', '(x?){500}ab')`,
       "ab",
     ],
-  ])("%s is interrupted within the call", (slow, shorter, result) => {
+  ])("the slow function call %s can be interrupted while it runs", (slow, shorter, result) => {
     let checks = 0;
     writer.setInterrupt(() => checks++ > 30);
     expect(refusal(writer, `SELECT ${slow}`).code).toBe(9);

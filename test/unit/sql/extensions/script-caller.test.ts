@@ -50,7 +50,7 @@ async function open(callMsMax?: number): Promise<SqlConnection> {
   return database(sqlite).writer;
 }
 
-test("functions in another thread get and return values of all kinds and sizes", async () => {
+test("JavaScript functions in a worker thread receive and return SQL values of every type and size", async () => {
   const writer = await open();
   const values = "7 -2.5 9007199254740993 -9223372036854775808 'é' '' x'0102' x'' NULL zeroblob(200000)".split(" ");
   for (const value of values) {
@@ -66,7 +66,7 @@ test("functions in another thread get and return values of all kinds and sizes",
   expect(threads).toHaveLength(1);
 });
 
-test("an endless loop ends with its thread, and the next call gets another one", async () => {
+test("an endless JavaScript function is stopped by terminating its thread, and the next call gets a new thread", async () => {
   const writer = await open(100);
   expect(refusal(writer, "SELECT loop()").message).toBe("loop: it was stopped after 0.1 seconds");
   expect(threads).toHaveLength(2);

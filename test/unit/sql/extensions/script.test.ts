@@ -16,7 +16,7 @@ import { database, prepare, refusal, rows, startSqlite, stepAll, type Value } fr
 const home = mkdtempSync(join(tmpdir(), "quolite-scripts-"));
 afterAll(() => rmSync(home, { recursive: true }));
 
-/** Imports modules here, since a thread of its own for each test takes long. */
+/** Imports modules in this thread, because starting a worker for each test is slow. */
 const workers: Workers = {
   start: (_role, _data, { message }) => ({
     post: (url) => void describeModule(String(url)).then(message),
@@ -39,7 +39,7 @@ async function start(name: string, code: string) {
   return startSqlite({ functions: await addedFunctions({ packs: [], files: found.value }, "here") });
 }
 
-test("functions get and return all values of SQL", async () => {
+test("JavaScript SQL functions receive and return every SQL type, and invalid results become errors", async () => {
   writeFileSync(join(home, "kinds.mjs"), "export const kind = (value) => value?.constructor?.name ?? 'none';");
   const code = `import { kind } from "./kinds.mjs";
     export async function register(db) {
@@ -71,13 +71,13 @@ test("functions get and return all values of SQL", async () => {
   expect(failure("same()")).toContain("wrong number of arguments");
   expect(refusal(writer, "CREATE INDEX i ON t(kind(a))").message).toContain("non-deterministic");
 
-  // Short statements get an error, also for the name of a function that SQLite has. The engine then runs them.
+  // The fast path rejects user-defined functions, even if they override a built-in one. The engine then runs the statement.
   const short = sqlite.openReader(new MemorySnapshots(store), { foreignKeys: false, isShort: true });
   expect(stepAll(prepare(short, "SELECT lower(a) FROM t"))).toMatchObject({ code: 23 });
   expect(answer("lower('A')")).toBe("own A");
 });
 
-test("aggregates have a state for each group, and work in windows", async () => {
+test("JavaScript aggregates keep separate state for each group, and work as window functions", async () => {
   const { writer } = database(
     await start(
       "aggregates.mjs",
@@ -107,7 +107,7 @@ test("aggregates have a state for each group, and work in windows", async () => 
   expect(rows(writer, "SELECT count_all(a, b) FROM t")).toEqual([[8]]);
 });
 
-test("a group without rows leaves no state behind, since SQLite never ends it", async () => {
+test("a JavaScript aggregate keeps no state for an empty window frame, which SQLite never finalizes", async () => {
   writeFileSync(
     join(home, "sum.mjs"),
     "export const register = (db) => db.aggregate('sum_of', { start: 0, step: (a, b) => a + b });",
@@ -138,7 +138,7 @@ test.each([
   ["export const register = () => { throw new Error('no'); };", "failed to load extension from file: bad4.mjs: no"],
   ["export const register = (", /^failed to load extension from file: bad5.mjs: ./],
   ["import './missing.mjs';", /^failed to load extension from file: bad6.mjs: .*missing.mjs/],
-])("%s is refused", async (code, message) => {
+])("the invalid JavaScript extension %j is rejected with a reason", async (code, message) => {
   const found = await read(`bad${cases++}.mjs`, code);
   expect(found.ok ? "" : found.error).toMatch(message);
 });
@@ -153,12 +153,12 @@ test.each([
   ["one.mts", typed],
   ["one.cjs", common],
   ["object.cjs", "module.exports = { register: (db) => db.function('one', () => 1) };"],
-])("%s is a module, too", async (name, code) => {
+])("the file %s is loaded as a JavaScript extension", async (name, code) => {
   const { writer } = database(await start(name, code), "CREATE TABLE t(a)");
   expect(rows(writer, "SELECT one()")).toEqual([[1]]);
 });
 
-test("a folder may also have what its modules import, and other files", async () => {
+test("an extension directory may contain helper modules, node_modules and unrelated files", async () => {
   const folder = join(home, "folder");
   mkdirSync(join(folder, "node_modules/two"), { recursive: true });
   const contents = {
@@ -182,7 +182,7 @@ test("a folder may also have what its modules import, and other files", async ()
   expect(rows(writer, "SELECT three()")).toEqual([[3]]);
 });
 
-test("archives have no JavaScript", async () => {
+test("a zip archive of extensions is rejected if it contains JavaScript", async () => {
   const found = await read("a.zip", zipSync({ "a.js": new Uint8Array(4) }));
   expect(found).toEqual({
     ok: false,

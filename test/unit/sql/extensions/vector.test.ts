@@ -11,7 +11,7 @@ const answer = (expression: string, ...values: readonly Value[]): Value | undefi
 
 const bytesOf = (numbers: readonly number[]): Uint8Array => new Uint8Array(Float32Array.from(numbers).buffer);
 
-test("distances.wat is compiled", async () => {
+test("the committed vector WASM module matches the compiled distances.wat", async () => {
   expect(readFileSync(vectorWasmPath, "utf8")).toBe(await vectorWasm());
 });
 
@@ -25,7 +25,7 @@ describe("vectors", () => {
     ["vec_distance_cosine('[1, 0]', '[0, 0]')", null],
     ["vec_length(vec_f32(vec_f32('[1, 2, 3]')))", 3],
     ["vec_to_json(x'0000803f')", "[1.000000]"],
-  ])("%s", (expression, expected) => expect(answer(expression)).toEqual(expected));
+  ])("the vector function call %s returns %j", (expression, expected) => expect(answer(expression)).toEqual(expected));
   test.each([
     ["vec_f32('[1,')", "vec_f32: a vector is a BLOB or a JSON array of numbers"],
     ["vec_f32(x'00')", "vec_f32: a vector has 4 bytes for each number, and this BLOB has 1"],
@@ -36,11 +36,11 @@ describe("vectors", () => {
       "vec_distance_cosine(zeroblob(262148), zeroblob(262148))",
       "vec_distance_cosine: vectors have a limit of 65536 numbers",
     ],
-  ])("%s fails", (expression, message) => {
+  ])("the vector function call %s fails with: %s", (expression, message) => {
     expect(refusal(writer, `SELECT ${expression}`).message).toBe(message);
   });
 
-  test("have the distances of their definitions", () => {
+  test("vec_distance_L2 and vec_distance_cosine match their mathematical definitions", () => {
     const number = fc.float({ min: -1000, max: 1000, noNaN: true });
     const pair = fc.integer({ min: 1, max: 40 }).chain((length) => {
       const vector = fc.array(number, { minLength: length, maxLength: length });
@@ -59,7 +59,7 @@ describe("vectors", () => {
     );
   });
 
-  test("are read anew in each row, unless they are constants", () => {
+  test("a vector distance rereads its column argument for each row while the other argument is constant", () => {
     const table = 'FROM json_each(\'["[1]", "[2]", null, "[4]"]\')';
     expect(rows(writer, `SELECT vec_distance_L2(value, ?) ${table}`, "[1]").flat()).toEqual([0, 1, null, 3]);
     expect(rows(writer, `SELECT vec_distance_L2(?, value) ${table}`, "[3]").flat()).toEqual([2, 1, null, 1]);

@@ -15,61 +15,85 @@ function row(...statement: readonly unknown[]): string {
   return /"values":\[(.*)\]\}\]/.exec(text)?.[1] ?? /"error":"(.*)"\}\]/.exec(text)?.[1] ?? text;
 }
 
-describe("binding", () => {
+describe("parameter binding", () => {
   test.each<[name: string, statement: readonly unknown[], shown: string]>([
-    ["positions", ["SELECT ?, ?, ?", 1, "x", null], '[1,"x",null]'],
+    ["assigns values to ? by position", ["SELECT ?, ?, ?", 1, "x", null], '[1,"x",null]'],
     [
-      "values of each kind",
+      "keeps the storage class of each value",
       ["SELECT typeof(?), typeof(?), typeof(?), ?", 1, 1.5, [65], true],
       '["integer","real","blob",1]',
     ],
-    ["a number's literal", ["SELECT ?, ?", 9007199254740991, -1], "[9007199254740991,-1]"],
-    ["numbered", ["SELECT ?2, ?1", 1, 2], "[2,1]"],
-    ["named placeholders by position", ["SELECT :a, @b, $c", 1, 2, 3], "[1,2,3]"],
-    ["by name, each prefix", ["SELECT :v, @v, $v, :w", { v: 1, w: 2, x: 3, y: 4 }], "[1,1,1,2]"],
-    ["mixed", ["SELECT :v, ?", { v: 1 }, 2], "[1,2]"],
+    ["keeps large and negative integers exact", ["SELECT ?, ?", 9007199254740991, -1], "[9007199254740991,-1]"],
+    ["assigns values to ?N by number", ["SELECT ?2, ?1", 1, 2], "[2,1]"],
+    ["assigns positional values to named placeholders", ["SELECT :a, @b, $c", 1, 2, 3], "[1,2,3]"],
     [
-      "an object for positions",
+      "matches a name with any of the prefixes :, @ and $",
+      ["SELECT :v, @v, $v, :w", { v: 1, w: 2, x: 3, y: 4 }],
+      "[1,1,1,2]",
+    ],
+    ["accepts named and positional values together", ["SELECT :v, ?", { v: 1 }, 2], "[1,2]"],
+    [
+      "rejects a named value for a positional placeholder",
       ["SELECT ?", { a: 1 }],
       String.raw`no parameter has the name \"a\", and parameter 1 has no value`,
     ],
     [
-      "a name that no value has",
+      "rejects a name that differs in case",
       ["SELECT :v", { V: 1 }],
       String.raw`no parameter has the name \"V\", and :v has no value`,
     ],
     [
-      "one of several",
+      "rejects a misspelled name among other parameters",
       ["SELECT ?, :name", 1, { nme: 2 }],
       String.raw`no parameter has the name \"nme\", and :name has no value`,
     ],
-    ["a value that is merely missing", ["SELECT :v, :w", { v: 1 }, { v: 2 }], "[2,null]"],
-    ["the empty name is a position", ["SELECT ?, :v", { "": 7, v: 8 }], "[7,8]"],
-    ["more than needed", ["SELECT ?", 1, 2, 3], "[1]"],
-    ["too few", ["SELECT ?, ?", 1], "not enough args to execute query: want 2 got 1"],
-    ["none", ["SELECT ?"], "not enough args to execute query: want 1 got 0"],
-    ["gaps count", ["SELECT ?3", 1, 2], "not enough args to execute query: want 3 got 2"],
-    ["a bad name", ["SELECT 1", { ":id": 1 }], String.raw`name \":id\" does not begin with a letter`],
+    ["uses NULL for a missing name if no value is left unmatched", ["SELECT :v, :w", { v: 1 }, { v: 2 }], "[2,null]"],
+    ["treats a value with an empty name as positional", ["SELECT ?, :v", { "": 7, v: 8 }], "[7,8]"],
+    ["ignores surplus values", ["SELECT ?", 1, 2, 3], "[1]"],
+    ["rejects too few values", ["SELECT ?, ?", 1], "not enough args to execute query: want 2 got 1"],
     [
-      "a bad name comes before a syntax error",
+      "rejects a query with a placeholder and no values",
+      ["SELECT ?"],
+      "not enough args to execute query: want 1 got 0",
+    ],
+    ["counts the gaps before ?N as parameters", ["SELECT ?3", 1, 2], "not enough args to execute query: want 3 got 2"],
+    [
+      "rejects a name that doesn't begin with a letter",
+      ["SELECT 1", { ":id": 1 }],
+      String.raw`name \":id\" does not begin with a letter`,
+    ],
+    [
+      "reports an invalid name before a syntax error",
       ["SELEC", { _id: 1 }],
       String.raw`name \"_id\" does not begin with a letter`,
     ],
-    ["statements in turn", ["SELECT ?; SELECT ?, ?", 1, 2, 3], "[2,3]"],
-    ["too few for the last", ["SELECT ?; SELECT ?, ?", 1, 2], "not enough args to execute query: want 2 got 1"],
-    ["too few for one before", ["SELECT ?, ?; SELECT 1", 1], "not enough args to execute query: want 2 got 1"],
-    ["names outside the slice", ["SELECT :v; SELECT :v", { v: 1, w: 2 }], "[1]"],
-    ["names outside win", ["SELECT ?, ?; SELECT ?, :v", 0, { v: 1 }, 2, 3, { v: 9 }], "[2,9]"],
-  ])("%s", (_name, statement, shown) => {
+    ["distributes values over the statements of a script in order", ["SELECT ?; SELECT ?, ?", 1, 2, 3], "[2,3]"],
+    [
+      "rejects too few values for the last statement of a script",
+      ["SELECT ?; SELECT ?, ?", 1, 2],
+      "not enough args to execute query: want 2 got 1",
+    ],
+    [
+      "rejects too few values for an earlier statement of a script",
+      ["SELECT ?, ?; SELECT 1", 1],
+      "not enough args to execute query: want 2 got 1",
+    ],
+    ["shares named values among the statements of a script", ["SELECT :v; SELECT :v", { v: 1, w: 2 }], "[1]"],
+    [
+      "prefers the later of two values with the same name in a script",
+      ["SELECT ?, ?; SELECT ?, :v", 0, { v: 1 }, 2, 3, { v: 9 }],
+      "[2,9]",
+    ],
+  ])("parameter binding %s", (_name, statement, shown) => {
     expect(row(...statement)).toBe(shown);
   });
 
-  test("nothing bound before is seen again", () => {
+  test("a cached statement doesn't reuse the parameter values of its previous run", () => {
     expect(row("SELECT :a AS x, ? AS y", 1, 2)).toBe("[1,2]");
     expect(row("SELECT :a AS x, ? AS y", { a: 1 }, { a: 3 })).toBe("[3,null]");
   });
 
-  test("long values and many", () => {
+  test("a statement binds very long strings and 2,000 parameters", () => {
     const long = "é".repeat(100_000);
     expect(row("SELECT length(?), ? = ?", long, long, long)).toBe("[100000,1]");
     const escaped = '"é"\n'.repeat(50_000);
@@ -81,11 +105,11 @@ describe("binding", () => {
   });
 });
 
-describe("writes", () => {
+describe("parameter binding in writes", () => {
   const insert = "INSERT INTO t VALUES(?, ?, :v)";
   const last = (): string => row("SELECT a, b, c FROM t ORDER BY rowid DESC LIMIT 1");
 
-  test("without a list nothing is counted", () => {
+  test("a write without a parameter list runs with all parameters NULL", () => {
     expect(database.execute([insert])).toContain("rows_affected");
     expect(last()).toBe("[null,null,null]");
     expect(database.execute([[insert]])).toContain("rows_affected");
@@ -93,19 +117,19 @@ describe("writes", () => {
     expect(database.request([insert])).toContain("rows_affected");
   });
 
-  test("but it is with db_timeout, for RETURNING and for reads", () => {
+  test("a statement without a parameter list fails if it has db_timeout, has RETURNING or is a read", () => {
     const error = "not enough args to execute query: want 3 got 0";
     expect(database.execute([insert], { dbTimeoutMs: 1000 })).toContain(error);
     expect(database.execute([`${insert} RETURNING a`])).toContain(error);
     expect(database.request(["SELECT ?", insert])).toContain("want 1 got 0");
   });
 
-  test("too short a list: the whole list's length is told", () => {
+  test("the 'not enough args' error of a multi-statement write reports the length of the whole parameter list", () => {
     expect(database.execute([[`${insert}; INSERT INTO t VALUES(?, ?, ?)`, 1, 2, 3, 4]])).toContain("want 3 got 4");
     expect(last()).toBe("[1,2,3]");
   });
 
-  test("each statement of a text takes its own", () => {
+  test("each statement of a multi-statement write consumes its own positional parameters", () => {
     expect(database.execute([[`${insert}; INSERT INTO t VALUES(?, :w, ?)`, 1, 2, 3, 4, 5, 6, { w: "w" }]])).toContain(
       "affected",
     );

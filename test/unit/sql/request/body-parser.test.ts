@@ -26,7 +26,7 @@ function show(parameter: Parameter): unknown {
   return name === null ? shown : { name, value: shown };
 }
 
-/** Returns a text in little-endian UTF-16. */
+/** Encodes a string as little-endian UTF-16. */
 const utf16 = (text: string): Uint8Array =>
   new Uint8Array(Uint16Array.from({ length: text.length }, (_, at) => text.charCodeAt(at)).buffer);
 
@@ -41,7 +41,7 @@ function parse(body: string | Uint8Array): readonly Shown[] | { fault: string } 
 const bytes = (...parts: (string | number)[]): Uint8Array =>
   Uint8Array.from(parts.flatMap((part) => (typeof part === "number" ? [part] : [...encoder.encode(part)])));
 
-describe("the grammar", () => {
+describe("the request body parser", () => {
   test.each<[body: string, shown: readonly Shown[]]>([
     ['["A"]', ["A"]],
     ['[""]', [""]],
@@ -56,7 +56,7 @@ describe("the grammar", () => {
     [String.raw`["a\ud800b\udc00\ud800\ud800c"]`, ["a\ufffdb\ufffd\ufffd\ufffdc"]],
     [String.raw`["\ud800\u0041"]`, ["\ufffdA"]],
     [String.raw`["A\u0000B"]`, ["A"]],
-  ])("%s", (body, shown) => {
+  ])("the request body %s is parsed as the statements %j", (body, shown) => {
     expect(parse(body)).toEqual(shown);
   });
 
@@ -135,7 +135,7 @@ describe("the grammar", () => {
     ['[["A",[1,]]]', "invalid JSON body"],
     ['[["A",[[1,]]]]', "invalid JSON body"],
     ['[["A",[{"a":1,}]]]', "invalid JSON body"],
-  ])("%s: %s", (body, fault) => {
+  ])("the request body '%s' is rejected with: %s", (body, fault) => {
     expect(parse(body)).toEqual({ fault });
   });
 
@@ -147,11 +147,14 @@ describe("the grammar", () => {
     [utf16('["a"]'), "the text is UTF-16LE, not UTF-8"],
     [utf16('\ufeff["a"]'), "the text is UTF-16LE, not UTF-8"],
     [utf16('["a"]').reverse(), "the text is UTF-16BE, not UTF-8"],
-  ])("a body that is not UTF-8 (%#)", (body, fault) => {
-    expect(parse(body)).toEqual({ fault: expect.stringContaining(fault) });
-  });
+  ])(
+    "a request body that is not UTF-8 is rejected with an error that locates or names the problem (case %#)",
+    (body, fault) => {
+      expect(parse(body)).toEqual({ fault: expect.stringContaining(fault) });
+    },
+  );
 
-  test("SQL text may be UTF-8 or little-endian UTF-16, wherever it lies in memory", () => {
+  test("an SQL text body may be UTF-8 or UTF-16LE, and invalid bytes are located at any buffer alignment", () => {
     const sqlOf = (text: Uint8Array): string => {
       const parsed = parseBody("text", text);
       return parsed.ok ? new TextDecoder().decode([...parsed.value.statements][0]?.sql) : parsed.error;
@@ -172,18 +175,18 @@ describe("the grammar", () => {
     expect(sqlOf(utf16("SELECT \ud800 1"))).toBe("the text is UTF-16, but damaged");
   });
 
-  test("depth is bounded and costs no stack", () => {
+  test("the request body parser rejects deeply nested arrays without overflowing the stack", () => {
     const nested = (depth: number): string => `[["A",${"[".repeat(depth)}${"]".repeat(depth)}]]`;
     expect(parse(nested(5000))).toEqual({ fault: "unsupported type []interface {}" });
     expect(parse(nested(1_000_000))).toEqual({ fault: "invalid JSON body" });
   });
 
-  test("a text is one statement, whatever it is", () => {
+  test("a text body is one SQL string up to its first NUL, even if it looks like JSON", () => {
     const parsed = parseBody("text", bytes('["A"]é', 0, "rest"));
     expect(parsed.ok && [...parsed.value.statements].map(({ sql }) => [...sql])).toEqual([[...bytes('["A"]é')]]);
   });
 
-  test("only an empty text is no statement", () => {
+  test("a text body counts as empty only if it has no bytes, and not if it begins with a NUL", () => {
     const sqlOf = (text: Uint8Array) => {
       const parsed = parseBody("text", text);
       return parsed.ok ? [...parsed.value.statements][0]?.sql.length : null;
@@ -229,12 +232,12 @@ describe("parameters", () => {
     ["[]", { blob: [] }],
     ["[0, 1,255]", { blob: [0, 1, 255] }],
     ["[-0]", { blob: [0] }],
-  ])("%s", (json, shown) => {
+  ])("the JSON parameter %s is bound as %j", (json, shown) => {
     expect(parse(`[["A",${json}]]`)).toEqual([["A", shown]]);
     expect(parse(`[["A",{"n":${json}}]]`)).toEqual([["A", { name: "n", value: shown }]]);
   });
 
-  test("objects, mixed with positions", () => {
+  test("a statement's parameter list may mix positional values with objects of named values", () => {
     expect(parse('[["A",{},1,{"a":2,"":3,"b":4},5]]')).toEqual([
       [
         "A",
@@ -248,7 +251,7 @@ describe("parameters", () => {
     expect(parse('[["A",{}]]')).toEqual(["A"]);
   });
 
-  test("the last of a name counts, also for what is wrong with it", () => {
+  test("the last value of a duplicate parameter name wins, whether it is valid or not", () => {
     expect(parse('[["A",{"a":{},"b":1,"a":2}]]')).toEqual([
       ["A", { name: "a", value: { int: "2" } }, { name: "b", value: { int: "1" } }],
     ]);
@@ -262,13 +265,13 @@ describe("parameters", () => {
     ["_id", 'name "_id" does not begin with a letter'],
     ["1", 'name "1" does not begin with a letter'],
     ['"\\\n\u0001', 'name "\\"\\\\\\n\\x01" does not begin with a letter'],
-  ])("name %s", (name, fault) => {
+  ])("the parameter name %j is accepted only if it begins with a letter", (name, fault) => {
     const parsed = parseBody("json", encoder.encode(JSON.stringify([["A", { [name]: 1 }]])));
     expect(parsed.ok && [...parsed.value.statements][0]?.nameError).toBe(fault);
   });
 });
 
-describe("against JSON.parse", () => {
+describe("the request body parser compared with JSON.parse", () => {
   const text = fc.string({ unit: anyCharacter }).map((value) => value.replaceAll("\0", ""));
   const scalar = fc.oneof(
     text,
@@ -298,7 +301,7 @@ describe("against JSON.parse", () => {
     return value;
   }
 
-  test("any body", () => {
+  test("the request body parser returns the statements and parameters of any generated JSON body", () => {
     fc.assert(
       fc.property(fc.array(statement, { minLength: 1 }), fc.constantFrom(undefined, 1), (statements, indent) => {
         fc.pre(!isHexLiteral(JSON.stringify(statements)) && !JSON.stringify(statements).includes("'"));
@@ -319,7 +322,7 @@ describe("against JSON.parse", () => {
     );
   });
 
-  test("what is not JSON is never taken for it, and what is never for something else", () => {
+  test("the request body parser agrees with JSON.parse on whether a mutated body is valid JSON", () => {
     const start = encoder.encode('[["INSERT é",1,-2.5e3,"x\\u00e9\\n",[1,2],{"a":[1],"b":null}],"B",["C",true]]');
     const edit = fc.record({
       at: fc.nat(start.length - 1),
@@ -371,7 +374,7 @@ describe("disallowed PRAGMAs", () => {
     'PRAGMA "main".query_only=1',
     "PRAGMA [main] . query_only=1",
     'PRAGMA"query_only"=x',
-  ])("%s", (sql) => {
+  ])("the request body parser flags %j as a disallowed PRAGMA", (sql) => {
     const parsed = parseBody("json", encoder.encode(JSON.stringify(["SELECT 1", sql])));
     expect(parsed.ok && parsed.value.disallowedPragma).toBe(true);
   });
@@ -387,7 +390,7 @@ describe("disallowed PRAGMAs", () => {
     "-- PRAGMA query_only=1",
     "/* PRAGMA query_only=1",
     "",
-  ])("allowed: %s", (sql) => {
+  ])("the request body parser doesn't flag %j as a disallowed PRAGMA", (sql) => {
     const parsed = parseBody("json", encoder.encode(JSON.stringify([sql])));
     expect(parsed.ok && parsed.value.disallowedPragma).toBe(false);
   });

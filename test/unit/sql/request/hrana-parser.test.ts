@@ -42,7 +42,7 @@ const withValue = (value: string): string => withStatement(`"sql":"","args":[${v
 const withCondition = (condition: string): string =>
   withRequest(`{"type":"batch","batch":{"steps":[{"stmt":{"sql":""}},{"condition":${condition},"stmt":{"sql":""}}]}}`);
 
-/** Returns JSON in which the dice choose blanks, escapes, the order of members and unknown members. */
+/** Returns JSON with random whitespace, escapes, member order and unknown members. */
 function spelt(json: unknown, roll: () => number): string {
   const blank = ["", "", " ", "\r\n\t"][roll() % 4];
   if (Array.isArray(json)) return `${blank}[${json.map((item) => spelt(item, roll)).join(",")}${blank}]`;
@@ -60,7 +60,7 @@ function spelt(json: unknown, roll: () => number): string {
   return `${blank}{${members.join(",")}}${blank}`;
 }
 
-test("every spelling of a body gives the statements that were sent", () => {
+test("the Hrana parser returns the same statements regardless of whitespace, escapes and member order", () => {
   const text = fc.string({ unit: anyCharacter });
   const sql = text.map((any) => any.replaceAll("\0", ""));
   const value = fc.oneof(
@@ -88,7 +88,7 @@ test("every spelling of a body gives the statements that were sent", () => {
   );
 });
 
-test("a body is JSON exactly if `JSON.parse` takes it, whatever else is wrong with it", () => {
+test("the Hrana parser reports invalid JSON exactly when JSON.parse throws", () => {
   const start = encoder.encode(
     withStatement(String.raw`"sql":"é\n","x":[{},null,false],"args":[{"type":"float","value":-2.5e3}]`),
   );
@@ -105,7 +105,7 @@ test("a body is JSON exactly if `JSON.parse` takes it, whatever else is wrong wi
   );
 });
 
-test("a long text ends, or is refused, at the same byte as for `JSON.parse`", () => {
+test("the Hrana parser agrees with JSON.parse on long strings with a quote, escape or control character", () => {
   const run = fc.integer({ min: 60, max: 75 }).map((length) => "x!#[]~\u007f".repeat(11).slice(0, length));
   const other = fc.constantFrom('"', "\\", "\\n", "\u001f", "\0", "é", " ");
   fc.assert(
@@ -119,7 +119,7 @@ test("a long text ends, or is refused, at the same byte as for `JSON.parse`", ()
   );
 });
 
-test("decimals are rounded as `Number` rounds them", () => {
+test("the Hrana parser rounds decimals as Number() does", () => {
   fc.assert(
     fc.property(fc.stringMatching(/^-?(0|[1-9]\d{0,8})\.\d{1,9}$/), (decimal) => {
       const parsed = parse(withValue(`{"type":"float","value":${decimal}}`));
@@ -129,7 +129,7 @@ test("decimals are rounded as `Number` rounds them", () => {
   );
 });
 
-test("a blob is base64 exactly if `atob` takes it", () => {
+test("the Hrana parser accepts a base64 BLOB exactly when atob does", () => {
   fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom(..."AQgw9+/== \n-") }), (base64) => {
       const parsed = parse(withValue(JSON.stringify({ type: "blob", base64 })));
@@ -174,22 +174,22 @@ test.each([
   [withCondition('{"type":"not"}'), "a condition must be an object"],
   [withCondition('{"type":"or"}'), "conds must be a list"],
   [withCondition('{"type":true}'), "unknown type of condition: true"],
-])("%s: %s", (body, error) => {
+])("the Hrana parser rejects %s with: %s", (body, error) => {
   expect(parse(body)).toBe(error);
 });
 
-test("a condition may have 100 levels", () => {
+test("a Hrana batch condition may be nested at most 100 levels deep", () => {
   const levels = (count: number): string =>
     withCondition(`${'{"type":"not","cond":'.repeat(count - 1)}{"type":"ok","step":0}${"}".repeat(count - 1)}`);
   expect(parse(levels(100))).toHaveLength(2);
   expect(parse(levels(101))).toBe("a condition has more than 100 levels");
 });
 
-test("members that a request's type does not have may be invalid", () => {
+test("the Hrana parser ignores invalid members that don't belong to the request's type", () => {
   expect(parse('{"stmt":1,"requests":[{"stmt":{},"batch":{"steps":[1]},"sql":[],"type":"close"}]}')).toEqual([]);
 });
 
-test("texts and values are views of the body, even with escapes", () => {
+test("the Hrana parser returns SQL and values as views into the body, even if they contain escapes", () => {
   const body = encoder.encode(withValue(String.raw`{"type":"text","value":"a\nb"},{"type":"blob","base64":"\/w"}`));
   const parsed = parseHrana("pipeline", body, null);
   const [statement] = parsed.ok ? parsed.value.statements : [];
@@ -197,12 +197,12 @@ test("texts and values are views of the body, even with escapes", () => {
   expect(views.map((view) => view instanceof Uint8Array && view.buffer === body.buffer)).toEqual([true, true, true]);
 });
 
-test("a pipeline has two million requests at most", () => {
+test("a Hrana pipeline with more than two million requests is rejected", () => {
   const body = `{"requests":[${'{"type":"get_autocommit"},'.repeat(2_000_000)}{"type":"close"}]}`;
   expect(parse(body)).toBe("a pipeline may have 2000000 requests at most: send the rest in another one");
 });
 
-test("a forged baton can't carry more texts than a stream may store", () => {
+test("a forged baton with more stored SQL strings than a stream may hold is rejected", () => {
   const texts = new Map(Array.from({ length: 151 }, (_, id) => [id, "SELECT 1"]));
   expect(parse(JSON.stringify({ baton: encodeBaton({ ...newStream, texts }), requests: [] }))).toBe("unknown baton");
 });

@@ -46,7 +46,7 @@ function parsed(format: BodyFormat, body: Uint8Array, sharers = 1): ParsedBody {
   return outcome.value;
 }
 
-test("statements that are read again from the bytes are those that would have been kept", () => {
+test("statements that are parsed lazily from a request body equal those that are parsed eagerly", () => {
   const value = fc.oneof(fc.string(), fc.integer(), fc.array(fc.nat(255)), fc.dictionary(fc.string(), fc.boolean()));
   const text = fc.oneof(fc.string({ unit: anyCharacter }), fc.constant("PRAGMA query_only=1"));
   const statement = fc.oneof(text, fc.tuple(text, value, value));
@@ -68,31 +68,31 @@ test("statements that are read again from the bytes are those that would have be
   );
 });
 
-test("a long body keeps no statements, and its last fault still refuses all of it", () => {
+test("a long request body is parsed lazily, but an error in its last statement still rejects all of it", () => {
   const statements = many(50_000, "SELECT 1");
   expect(Array.isArray(parsed("json", encode(statements)).statements)).toBe(false);
   expect(parseBody("json", encode([...statements, 1]))).toEqual({ ok: false, error: "invalid request" });
 });
 
-test("a body keeps no statements once its beginning promises too many", () => {
+test("the body parser switches to lazy parsing when the beginning of a body predicts too many statements", () => {
   const [short, long] = [many(2_000, ""), "x".repeat(1_000_000)];
   const isKept = (statements: readonly string[]) => Array.isArray(parsed("json", encode(statements)).statements);
   expect([isKept([long, ...short]), isKept([...short, long])]).toEqual([true, false]);
 });
 
-test("the smallest node takes any number of a libSQL client's steps, and keeps none of them", () => {
+test("a Hrana batch of 80,000 steps is parsed lazily within the smallest memory budget", () => {
   const steps = many(80_000, { stmt: { sql: "SELECT 1" } });
   const { statements, hrana } = parsed("cursor", encode({ batch: { steps } }));
   const [batch] = hrana?.requests ?? [];
   expect([statements.length, batch?.type === "batch" && Array.isArray(batch.steps)]).toEqual([80_000, false]);
 });
 
-test("a pipeline does not keep a copy of the stored texts for each of many batches", () => {
+test("a Hrana pipeline of 20,000 batches is parsed lazily instead of being kept in memory", () => {
   const batch = { type: "batch", batch: { steps: many(2, { stmt: { sql: "" } }) } };
   expect(Array.isArray(parsed("pipeline", encode({ requests: many(20_000, batch) })).hrana?.requests)).toBe(false);
 });
 
-test("a libSQL client's body that is read again gives the same requests, or the same error", () => {
+test("lazy parsing of a Hrana body gives the same requests or the same error as eager parsing", () => {
   const stmt = fc.oneof(
     fc.record({ sql: fc.string(), args: fc.array(fc.record({ type: fc.constant("text"), value: fc.string() })) }),
     fc.record({ sql_id: fc.constant(1) }),
@@ -110,7 +110,7 @@ test("a libSQL client's body that is read again gives the same requests, or the 
   const body = fc.record({ requests: fc.array(request, { maxLength: 3 }), batch });
   const damage = fc.tuple(fc.nat(), fc.constantFrom("", "", "", "", ",", "]", "}", "[", '"', "1"));
   const form = fc.constantFrom("pipeline", "cursor");
-  /** Returns the outcome with arrays for all that can be iterated. */
+  /** Serializes the outcome, with every iterable expanded to an array. */
   const plain = (outcome: object): string =>
     JSON.stringify(outcome, (_, value) => {
       if (typeof value === "bigint") return String(value);
@@ -123,7 +123,7 @@ test("a libSQL client's body that is read again gives the same requests, or the 
       const damaged = `${text.slice(0, at)}${added}${text.slice(at)}`;
       const bytes = new TextEncoder().encode(damaged);
       const whole = plain(parseHrana(format, bytes, null));
-      // The first keeps nothing, the second only short lists.
+      // With the first budget the parser keeps no lists in memory, and with the second only short ones.
       for (const sharers of [Number.POSITIVE_INFINITY, 1_000]) {
         const long = parseHrana(format, bytes, null, {}, sharers);
         for (let times = 0; times < 2; times++) expect(plain(long)).toBe(whole);
@@ -133,7 +133,7 @@ test("a libSQL client's body that is read again gives the same requests, or the 
   );
 });
 
-test("values that need more memory than a node has for them are a 503", () => {
+test("a request whose parameters exceed the parser's memory budget is rejected with 503", () => {
   const names = Object.fromEntries(Array.from({ length: 50_000 }, (_, at) => [`a${at}`, 1]));
   const condition = { type: "and", conds: many(50_000, { type: "is_autocommit" }) };
   const bodies = [
@@ -147,12 +147,12 @@ test("values that need more memory than a node has for them are a 503", () => {
     expect(outcome.ok || refusedBody(outcome.error)).toMatchObject({ status: 503 });
     expect(parseBody(format, body, { parseBytesMax: 2 ** 26 }).ok).toBe(true);
   }
-  // The smallest node takes as many parameters as SQLite does, and texts of any content.
+  // The smallest node takes as many parameters as SQLite does, and strings of any content.
   expect(parseBody("json", encode([["SELECT ?", ...many(32_766, 1)]])).ok).toBe(true);
   expect(parseBody("single", encode({ stmt: { sql: `SELECT '${'\\",[{'.repeat(100_000)}'` } })).ok).toBe(true);
 });
 
-test("results that find no memory undo their request, and give the memory back", () => {
+test("a write whose results exceed the memory budget is undone with 503, and releases the memory", () => {
   const database = new TestDatabase(sqlite);
   database.execute(["CREATE TABLE t(x)"]);
   const statements = ["INSERT INTO t VALUES(1)", ...many(20_000, "x".repeat(100))];
@@ -163,7 +163,7 @@ test("results that find no memory undo their request, and give the memory back",
     analyse(database.reader, database.clock, bodyOf(statements), plainOptions, { stopReason: () => null }),
   ).toBeNull();
   expect(takenBytes).toBe(0);
-  // Queued writes have no results, and those of reads leave in chunks.
+  // Queued writes have no results, and the results of reads are streamed in chunks.
   const batch = parsed("batch", joinBatch([encode(statements)]));
   expect(show(database.run("execute", batch, {}, "alone"))).toContain("syntax error");
   const read = database.startRead("query", bodyOf(statements));
@@ -173,26 +173,26 @@ test("results that find no memory undo their request, and give the memory back",
   database.close();
 });
 
-/** Returns a pipeline that stores the texts, and runs them in turn as `count` steps without rows. */
+/** Returns a pipeline that stores the SQL strings, and runs them round-robin as `count` steps without rows. */
 function withStored(texts: readonly string[], count: number): ParsedBody {
   const stores = texts.map((sql, id) => ({ type: "store_sql", sql_id: id, sql }));
   const steps = Array.from({ length: count }, (_, at) => ({ stmt: { sql_id: at % texts.length, want_rows: false } }));
   return parsed("pipeline", encode({ requests: [...stores, { type: "batch", batch: { steps } }] }));
 }
 
-test("the steps that use a stored text share its bytes", () => {
+test("Hrana steps that reference the same stored SQL share its bytes", () => {
   const { statements } = withStored(["SELECT 1", "SELECT 2"], 100);
   expect(new Set(Array.from(statements, ({ sql }) => sql)).size).toBe(2);
 });
 
-test("columns and errors for a libSQL client need memory as rows do", () => {
+test("column names and error messages in a Hrana response count against the memory budget", () => {
   const database = new TestDatabase(sqlite);
   const name = "x".repeat(50_000);
   const [columns, errors] = [withStored([`SELECT 1 AS ${name}`], 100), withStored([`SELECT ${name}`], 100)];
   for (const body of [columns, errors])
     expect(show(database.run("request", body, {}, "alone")).slice(0, 21)).toBe("503 not enough memory");
   expect(database.read("query", errors).slice(0, 200)).toContain("RESPONSE_TOO_LARGE");
-  // Columns leave in chunks.
+  // A read streams its column names in chunks.
   expect(JSON.parse(database.read("query", columns, {}, 1024)).results[1].response.result.step_results).toHaveLength(
     100,
   );
@@ -200,7 +200,7 @@ test("columns and errors for a libSQL client need memory as rows do", () => {
   database.close();
 });
 
-test("the short errors of a batch's steps count with their objects", () => {
+test("many short errors in a Hrana batch count against the memory budget with their object overhead", () => {
   const database = new TestDatabase(sqlite);
   // Their messages alone would fit.
   const body = withStored(["x"], 15_000);
@@ -215,8 +215,8 @@ test.each([
     "SELECT zeroblob(1000) FROM json_each('[' || replace(hex(zeroblob(2000)), '0', '0,') || '0]')",
     "done",
   ],
-  ["waits for the lock", "SELECT zeroblob(780000)", "lock"],
-])("a session that %s gives the memory of its response back when it ends", (_, sql, type) => {
+  ["waits for the write lock", "SELECT zeroblob(780000)", "lock"],
+])("a session that %s releases the memory of its response when it is closed", (_, sql, type) => {
   const database = new TestDatabase(sqlite);
   const connection = sqlite.openSession(new MemoryTransaction(database.store), { foreignKeys: true });
   const session = new HranaSession(
@@ -243,7 +243,7 @@ test.each([
   database.close();
 });
 
-test("a write that ends with an exception gives the memory of its response back", () => {
+test("a write that throws an exception releases the memory of its response", () => {
   const database = new TestDatabase(sqlite);
   const stopReason = (): null => {
     if (takenBytes > 0) throw new Error("crashed");
@@ -255,7 +255,7 @@ test("a write that ends with an exception gives the memory of its response back"
   database.close();
 });
 
-test("a deeply nested value in place of a libSQL client's type, number or integer is refused", () => {
+test("the Hrana parser rejects a deeply nested array in place of a type, an sql_id or an integer", () => {
   const stmt = (members: string): string => `{"type":"execute","stmt":{${members}}}`;
   const deep = `${"[".repeat(50_000)}${"]".repeat(50_000)}`;
   for (const request of [
@@ -268,7 +268,7 @@ test("a deeply nested value in place of a libSQL client's type, number or intege
     expect(parseBody("pipeline", new TextEncoder().encode(`{"requests":[${request}]}`)).ok).toBe(false);
 });
 
-test("the garbage of many statements is collected while they run", () => {
+test("running or parsing 17,000 statements triggers a young-generation garbage collection", () => {
   const database = new TestDatabase(sqlite);
   const collect = watchCollections();
   database.write("load", "SELECT 1;".repeat(17_000));
@@ -277,7 +277,7 @@ test("the garbage of many statements is collected while they run", () => {
   database.close();
 });
 
-test("an answer stays JSON if a statement fails beyond the limit for results, or with a message that finds no memory", () => {
+test("a response stays valid JSON when a statement fails after the result limit or with a huge error message", () => {
   const database = new TestDatabase(sqlite);
   const runner = new StatementRunner(database.writer, database.clock, 1_000);
   const body = bodyOf([...many(1_000, "SELECT 1"), "SELECT * FROM missing", "x".repeat(3_000_000)]);

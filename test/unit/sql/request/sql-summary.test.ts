@@ -18,16 +18,16 @@ test.each([
   ["SELECT [never closed, and 'secret'", "SELECT ?"],
   ["SELECT 1 /* never closed, and 'secret'", "SELECT ?"],
   ["", ""],
-])("%s", (sql, summary) => {
+])("the SQL summary of %j hides literals and comments", (sql, summary) => {
   expect(summaryOf(sql)).toBe(summary);
 });
 
-test("a long text is cut, and a value that is cut with it isn't shown", () => {
+test("the SQL summary truncates a long statement without revealing a truncated literal", () => {
   expect(summaryOf(`SELECT ${"column, ".repeat(100)}1`)).toMatch(/^SELECT (?:column, )+c?o?l?u?m?n?,?…$/);
   expect(summaryOf(`INSERT INTO t VALUES ('${"secret ".repeat(10_000)}')`)).toBe("INSERT INTO t VALUES (?…");
 });
 
-test("nothing that stands between quotes is ever shown, nor comments, wherever the text is cut", () => {
+test("the SQL summary never reveals quoted text or comments, wherever the SQL is cut off", () => {
   const hidden = fc.string({ unit: fc.constantFrom("S", "'", '"', "`", "[", "]", "-", "/", "*", "(", "\n", "x", "1") });
   const token = fc.oneof(
     hidden.map((text) => [`'${text.replaceAll("'", "''")}'`, "?"] as const),

@@ -15,22 +15,25 @@ describe("a request that failed as a whole", () => {
     ["stale read", false, 1.5, '{"results":[],"error":"stale read","time":0.0015}'],
     ['a "b"', false, 0.0004, String.raw`{"results":[],"error":"a \"b\"","time":4e-7}`],
     ["x", true, 12.345678, '{\n    "results": [],\n    "error": "x",\n    "time": 0.012345678\n}'],
-  ])("%s, %s, %s", (message, pretty, elapsedMs, body) => {
-    expect(text(errorBody(message, { pretty }, elapsedMs))).toBe(body);
-  });
+  ])(
+    "the error response for %j is serialized with pretty: %s and elapsed ms: %s",
+    (message, pretty, elapsedMs, body) => {
+      expect(text(errorBody(message, { pretty }, elapsedMs))).toBe(body);
+    },
+  );
 });
 
 describe("raft_index", () => {
   test.each<[body: string, pretty: boolean, extended: string]>([
     ['{"results":[{}]}', false, '{"results":[{}],"raft_index":57}'],
     ['{\n    "results": []\n}', true, '{\n    "results": [],\n    "raft_index": 57\n}'],
-  ])("%j", (body, pretty, extended) => {
+  ])("raft_index is appended to the response %j in the same layout", (body, pretty, extended) => {
     expect(text(withRaftIndex(bytes(body), pretty, logIndex(57)))).toBe(extended);
   });
 });
 
 describe("/db/sql", () => {
-  test("each statement's own text, or what SQLite says against it", () => {
+  test("/db/sql returns each statement unchanged or with SQLite's syntax error, and applies no PRAGMA", () => {
     const database = new TestDatabase(sqlite);
     onTestFinished(() => database.close());
     database.execute(["CREATE TABLE foo(v)"]);

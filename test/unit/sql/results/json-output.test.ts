@@ -25,7 +25,7 @@ describe("strings", () => {
     ["<a>&'/", String.raw`"\u003ca\u003e\u0026'/"`],
     ["\u2027\u2028\u2029\u202a", '"\u2027\\u2028\\u2029\u202a"'],
     ["é€😀\ufffd\ufeff", '"é€😀\ufffd\ufeff"'],
-  ])("%j", (text, json) => {
+  ])("the JSON output escapes the string %j as Go does", (text, json) => {
     expect(string(encoder.encode(text))).toBe(json);
   });
 
@@ -37,7 +37,7 @@ describe("strings", () => {
     [[0xc0, 0x80], String.raw`"\ufffd\ufffd"`],
     [[0xf0, 0x9f, 0x98], String.raw`"\ufffd\ufffd\ufffd"`],
     [[0xf4, 0x90, 0x80, 0x80], String.raw`"\ufffd\ufffd\ufffd\ufffd"`],
-  ])("bytes that are not UTF-8: %j", (bytes, json) => {
+  ])("the JSON output replaces each invalid UTF-8 byte in %j with U+FFFD", (bytes, json) => {
     expect(string(Uint8Array.from(bytes))).toBe(json);
   });
 
@@ -48,7 +48,7 @@ describe("strings", () => {
       (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
     );
 
-  test("any text, short or long", () => {
+  test("the JSON output matches JSON.stringify plus Go's escapes for random short and long strings", () => {
     fc.assert(
       fc.property(fc.string({ unit: anyCharacter }), fc.nat(2), (text, exponent) => {
         const repeated = text.repeat(10 ** exponent);
@@ -58,14 +58,14 @@ describe("strings", () => {
     );
   });
 
-  test("long runs of plain bytes, and characters across the pieces it is written in", () => {
+  test("the JSON output preserves multi-byte characters that span its 16 KiB chunk boundaries", () => {
     for (const padding of [0, 1, 2, 3]) {
       const text = `${"x".repeat(16 * 1024 - padding)}😀${"y".repeat(20_000)}"${"€".repeat(9000)}`;
       expect(string(encoder.encode(text))).toBe(reference(text));
     }
   });
 
-  test("any bytes read back as JSON", () => {
+  test("the JSON output turns arbitrary bytes into a valid JSON string", () => {
     fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const parsed: unknown = JSON.parse(string(bytes));
@@ -86,7 +86,7 @@ function isValid(bytes: Uint8Array): boolean {
   }
 }
 
-test("UTF-8 is what TextDecoder takes for it", () => {
+test("the UTF-8 validator accepts the same byte sequences as TextDecoder", () => {
   const continuation = fc.integer({ min: 0x7f, max: 0xc0 });
   const bytes = fc.oneof(
     fc.tuple(fc.integer({ min: 0x80, max: 0xff }), fc.nat(255), continuation, continuation),
@@ -120,11 +120,11 @@ describe("numbers", () => {
     [99999.9999, "99999.9999"],
     [5e-324, "5e-324"],
     [1.7976931348623157e308, "1.7976931348623157e+308"],
-  ])("%s", (value, text) => {
+  ])("the JSON output writes the REAL %s as %s", (value, text) => {
     expect(written((output) => output.real(value))).toBe(text);
   });
 
-  test("doubles are as JavaScript prints them", () => {
+  test("the JSON output formats doubles as JavaScript does, but keeps negative zero", () => {
     const decimal = fc.tuple(fc.maxSafeInteger(), fc.nat(8)).map(([digits, places]) => digits / 10 ** places);
     const short = fc.tuple(fc.integer(), fc.nat(6)).map(([digits, places]) => digits / 10 ** places);
     fc.assert(
@@ -135,7 +135,7 @@ describe("numbers", () => {
     );
   });
 
-  test("integers", () => {
+  test("the JSON output writes any safe integer exactly", () => {
     const power = fc.nat(15).map((exponent) => 10 ** exponent);
     const near = fc
       .tuple(power, fc.integer({ min: -1, max: 1 }), fc.constantFrom(1, -1))
@@ -148,13 +148,13 @@ describe("numbers", () => {
     );
   });
 
-  test("an infinity is a broken invariant", () => {
+  test("the JSON output throws when it is given an infinity", () => {
     expect(() => written((output) => output.real(Number.POSITIVE_INFINITY))).toThrow("finite");
   });
 });
 
 describe("bytes", () => {
-  test("base64 and arrays", () => {
+  test("the JSON output writes a BLOB as base64 or as an array of bytes", () => {
     fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const binary = Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");
@@ -184,7 +184,7 @@ describe("structure", () => {
     } else output.ascii(String(value));
   }
 
-  test("compact and with four-space indent", () => {
+  test("the JSON output lays out nested values like JSON.stringify, compact or indented by four spaces", () => {
     const { value } = fc.letrec((tie) => ({
       value: fc.oneof(
         { depthSize: "small" },
@@ -202,7 +202,7 @@ describe("structure", () => {
   });
 });
 
-test("what a big text takes is borrowed, and all of it given back", () => {
+test("the JSON output reserves shared memory for a large response, and releases all of it afterwards", () => {
   let lentBytes = 0;
   const output = new JsonOutput();
   const memory = {

@@ -12,7 +12,7 @@ const rowOf = (statement: unknown, options: Options): string | undefined =>
   /"values":\[\[(.*)\]\]/.exec(database.query([statement], options))?.[1];
 
 describe("rows_max", () => {
-  test("stops each read, and tells whether rows were left out", () => {
+  test("rows_max truncates each query result, and sets 'more' if rows were omitted", () => {
     const body = [endless, `${endless} LIMIT 2`, `${endless} LIMIT 0`];
     const head = { columns: ["i"], types: ["integer"] };
     const expected = [
@@ -28,7 +28,7 @@ describe("rows_max", () => {
     );
   });
 
-  test("lets a write run to its end", () => {
+  test("rows_max truncates the RETURNING rows of a write, but lets the write complete", () => {
     database.execute(["CREATE TABLE whole(i)"]);
     const insert = [`INSERT INTO whole ${endless} LIMIT 5 RETURNING i`];
     const cut = '{"results":[{"columns":["i"],"types":["integer"],"values":[[1]],"more":true}]}';
@@ -39,13 +39,13 @@ describe("rows_max", () => {
 });
 
 describe("value_max", () => {
-  test("cuts longer values only", () => {
+  test("value_max truncates only the strings and BLOBs that exceed it, and reports their full size", () => {
     expect(rowOf("SELECT 'abc', 'abcd', 'aa€', x'ff0102', x'ff010203', 123456", { valueBytesMax: 3 })).toBe(
       '"abc",{"text":"abc","bytes":4},{"text":"aa","bytes":5},"/wEC",{"blob":"/wEC","bytes":4},123456',
     );
   });
 
-  test("keeps as many whole characters as fit", () => {
+  test("value_max truncates a string at a character boundary", () => {
     const bytesOf = (text: string): number => Buffer.byteLength(text);
     fc.assert(
       fc.property(
@@ -67,7 +67,7 @@ describe("value_max", () => {
 });
 
 describe("exact", () => {
-  test("ignores declared types", () => {
+  test("?exact returns stored values without converting them by declared type", () => {
     database.execute([
       "CREATE TABLE typed(b BOOLEAN, d DATE, s DATETIME, t TEXT, u)",
       "INSERT INTO typed VALUES(7, '2021-01-02', 1700000000, x'41', x'41')",
@@ -88,7 +88,7 @@ describe("exact", () => {
     ["?", [], '{"blob":""}'],
     ["CAST(? AS TEXT)", [...Buffer.from("x'00'")], `"x'00'"`],
     ["?", null, "null"],
-  ])("%s with %j gives %s", (expression, parameter, written) => {
+  ])("with ?exact, SELECT %s with the parameter %j returns %s", (expression, parameter, written) => {
     expect(rowOf([`SELECT ${expression}`, parameter], { exact: true })).toBe(written);
   });
 });

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { formatTimeText, formatUnixTime } from "../../../../src/core/sql/results/time-text.ts";
 
-describe("integers", () => {
+describe("Unix timestamps in date columns", () => {
   test.each<[value: number, text: string]>([
     [0, "1970-01-01T00:00:00Z"],
     [1700000000, "2023-11-14T22:13:20Z"],
@@ -13,16 +13,19 @@ describe("integers", () => {
     [-62167219200, "0000-01-01T00:00:00Z"],
     [253402300799, "9999-12-31T23:59:59Z"],
     [1000000000001, "2001-09-09T01:46:40.001Z"],
-  ])("%s", (value, text) => {
+  ])("the Unix timestamp %s is formatted as %s", (value, text) => {
     expect(formatUnixTime(value)).toBe(text);
   });
 
-  test.each([-62167219201, 253402300800, 1e12, -1e12, 9.3e15, 2 ** 63])("%s has no year to write", (value) => {
-    expect(formatUnixTime(value)).toBeNull();
-  });
+  test.each([-62167219201, 253402300800, 1e12, -1e12, 9.3e15, 2 ** 63])(
+    "the Unix timestamp %s isn't formatted, because its year is outside 0 to 9999",
+    (value) => {
+      expect(formatUnixTime(value)).toBeNull();
+    },
+  );
 });
 
-describe("texts", () => {
+describe("strings in date columns", () => {
   test.each<[text: string, written: string]>([
     ["2021-01-02 03:04:05+02:00", "2021-01-02T03:04:05+02:00"],
     ["2021-01-02T03:04:05-02:30", "2021-01-02T03:04:05-02:30"],
@@ -46,7 +49,7 @@ describe("texts", () => {
     ["2020-02-29", "2020-02-29T00:00:00Z"],
     ["2000-02-29", "2000-02-29T00:00:00Z"],
     ["0000-01-01", "0000-01-01T00:00:00Z"],
-  ])("%s", (text, written) => {
+  ])("the date string %s is normalized to %s", (text, written) => {
     expect(formatTimeText(text)).toBe(written);
   });
 
@@ -79,18 +82,18 @@ describe("texts", () => {
     "2021-01-02 03:04:05+02:61",
     "2021-01-02ZZ",
     "\ufeff2021-01-02",
-  ])("%j is no time", (text) => {
+  ])("the string %j isn't recognized as a timestamp", (text) => {
     expect(formatTimeText(text)).toBeNull();
   });
 
   test.each(["2021-01-02 03:04:05+24:00", "2021-01-02 03:04:05-24:00", "2021-01-02 03:04:05+23:60"])(
-    "%s has no offset to write",
+    "the date string %s isn't formatted, because its UTC offset is 24 hours",
     (text) => {
       expect(formatTimeText(text)).toBeNull();
     },
   );
 
-  test("what an integer gives reads back as itself", () => {
+  test("a formatted Unix timestamp parses back to the same instant", () => {
     fc.assert(
       fc.property(fc.integer({ min: -62167219200, max: 253402300799 }), (seconds) => {
         const written = formatUnixTime(seconds);

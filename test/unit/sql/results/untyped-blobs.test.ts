@@ -29,7 +29,7 @@ function expectedOf(column: readonly Value[], { blobArray }: Options) {
   return { isBlob: isBinary && Buffer.isBuffer(column[0]), values };
 }
 
-test("random untyped columns get the same answer in parts, as a whole, after an error and from RETURNING", () => {
+test("random untyped columns are encoded identically when streamed, buffered, after an error and from RETURNING", () => {
   const dice = new Dice(1, "untyped columns");
   database.execute(["CREATE TABLE t(a, b, c)"]);
   for (let round = 0; round < 200; round++) {
@@ -56,7 +56,7 @@ test("random untyped columns get the same answer in parts, as a whole, after an 
   }
 });
 
-test("a large BLOB of zeros in a binary column does not count with its size as a string", () => {
+test("a large BLOB of zeros counts against the result limit as base64, not as an escaped string", () => {
   const runner = new StatementRunner(database.writer, database.clock, 4_000_000);
   const body = bodyOf(["VALUES(x'ff'), (zeroblob(2000000))"]);
   const answer = runner.runWrite("request", body, plainOptions, "alone", { stopReason: () => null });
@@ -65,7 +65,7 @@ test("a large BLOB of zeros in a binary column does not count with its size as a
 });
 
 test.each(["printf('%.8000000c', 'a')", "zeroblob(8000000)", "unhex(printf('%.16000000c', 'f'))"])(
-  "encoding a BLOB again makes no copy of a large %s, which no budget would count",
+  "re-encoding a column as base64 doesn't copy the large value %s outside the memory budget",
   (large) => {
     const slice = vi.spyOn(Uint8Array.prototype, "slice");
     onTestFinished(() => slice.mockRestore());

@@ -71,21 +71,21 @@ describe("values by storage class and declared type", () => {
     ["clobber", "x'41'", '"A"'],
     ["", "x'41'", '"A"'],
     ["", "x'41ff'", '"Qf8="'],
-  ])("%s %s", (type, literal, json) => {
+  ])("a column of type '%s' returns the value %s as %s", (type, literal, json) => {
     expect(value(type, literal)).toBe(json);
   });
 
-  test("blobs as arrays", () => {
+  test("?blob_array returns BLOBs as arrays of bytes, except in TEXT columns", () => {
     expect(value("blob", "x'00ff'", { blobArray: true })).toBe("[0,255]");
     expect(value("blob", "x''", { blobArray: true })).toBe("[]");
     expect(value("text", "x'41'", { blobArray: true })).toBe('"A"');
   });
 
-  test("U+0000, nested quotes, characters beyond the BMP", () => {
+  test("a query result preserves NUL, quotes, backslashes and characters outside the BMP", () => {
     expect(database.query([["SELECT ? AS x", 'a\u0000b"\\😀']])).toContain('[["a\\u0000b\\"\\\\😀"]]');
   });
 
-  test("an infinity fails its statement, and undoes it", () => {
+  test("an infinite REAL in a result fails its statement, and undoes its write", () => {
     const error = (sign: string) => `{"error":"json: unsupported value: ${sign}Inf"}`;
     expect(database.query(["SELECT 9e999", "SELECT 1"])).toMatch(/^\{"results":\[\{"error":.*\+Inf"\},\{"columns"/);
     expect(database.query(["SELECT -9e999"], { associative: true })).toContain(error("-").slice(1, -1));
@@ -96,7 +96,7 @@ describe("values by storage class and declared type", () => {
   });
 });
 
-describe("types", () => {
+describe("result column types", () => {
   test.each<[sql: string, types: string, values: string]>([
     ["SELECT 1, 1.5, 'x', x'41', NULL", '["integer","real","text","text",""]', '[[1,1.5,"x","A",null]]'],
     ["SELECT NULL UNION ALL SELECT 1", '[""]', "[[null],[1]]"],
@@ -112,7 +112,7 @@ describe("types", () => {
     ["SELECT CAST(n AS TEXT) FROM typed", '["text"]', '[["5"]]'],
     ["SELECT (SELECT d FROM typed) AS s", '["date"]', '[["2021-01-02T00:00:00Z"]]'],
     ["SELECT * FROM typed_view", '["date","varchar(36)"]', '[["2021-01-02T00:00:00Z","5"]]'],
-  ])("%s", (sql, types, values) => {
+  ])("the query %s reports the column types %s", (sql, types, values) => {
     database.execute([
       "CREATE TABLE IF NOT EXISTS typed(d DATE, n VARCHAR(36))",
       "CREATE VIEW IF NOT EXISTS typed_view AS SELECT * FROM typed",
@@ -122,17 +122,17 @@ describe("types", () => {
     expect(entry(sql)).toContain(`"types":${types},"values":${values}}`);
   });
 
-  test("no rows leave them as declared", () => {
+  test("an expression column in an empty result has an empty type", () => {
     expect(entry("SELECT 1 WHERE 0")).toBe('{"columns":["1"],"types":[""]}');
   });
 
-  test("PRAGMA and EXPLAIN are filled from their first row", () => {
+  test("the column types of PRAGMA and EXPLAIN results are inferred from the first row", () => {
     database.execute(["CREATE TABLE IF NOT EXISTS info(id integer)"]);
     expect(entry("PRAGMA table_info(info)")).toContain('"types":["integer","text","text","integer","","integer"]');
     expect(entry("EXPLAIN QUERY PLAN SELECT * FROM info")).toContain('"types":["integer","integer","integer","text"]');
   });
 
-  test("the shape is that of the schema as it is", () => {
+  test("SELECT * returns the current columns after the table is altered or recreated", () => {
     database.execute(["CREATE TABLE grow(a int)", "INSERT INTO grow VALUES(1)"]);
     expect(entry("SELECT * FROM grow")).toBe('{"columns":["a"],"types":["int"],"values":[[1]]}');
     database.execute(["ALTER TABLE grow ADD COLUMN b text"]);
@@ -143,7 +143,7 @@ describe("types", () => {
 });
 
 describe("rows", () => {
-  test("duplicate names are kept in order; in associative rows the last wins", () => {
+  test("a result keeps duplicate column names in order, while in associative rows the last one wins", () => {
     expect(entry("SELECT 1 AS a, 2 AS b, 'x' AS a")).toBe(
       '{"columns":["a","b","a"],"types":["integer","integer","text"],"values":[[1,2,"x"]]}',
     );
@@ -152,7 +152,7 @@ describe("rows", () => {
     );
   });
 
-  test("associative keys are sorted by bytes", () => {
+  test("the keys of associative rows are sorted by their UTF-8 bytes", () => {
     expect(
       entry(`SELECT 1 AS a, 2 AS "9", 3 AS A, 4 AS "10", 5 AS "é", 6 AS "€", 7 AS "😀", 8 AS ""`, {
         associative: true,
@@ -160,11 +160,11 @@ describe("rows", () => {
     ).toContain('"rows":[{"":8,"10":4,"9":2,"A":3,"a":1,"é":5,"€":6,"😀":7}]');
   });
 
-  test("names are escaped too", () => {
+  test("column names are JSON-escaped in results", () => {
     expect(entry(`SELECT 1 AS "a""<b>\n"`)).toContain(String.raw`"columns":["a\"\u003cb\u003e\n"]`);
   });
 
-  test("without columns, without rows", () => {
+  test("a statement without columns returns an empty result, and an associative result has an empty rows array", () => {
     expect(entry("PRAGMA foreign_keys=1")).toBe("{}");
     expect(entry("PRAGMA foreign_keys=1", { associative: true })).toBe('{"rows":[]}');
     expect(entry("-- nothing")).toBe("{}");
@@ -173,7 +173,7 @@ describe("rows", () => {
     expect(entry("PRAGMA foreign_keys")).toContain("[[0]]");
   });
 
-  test("an error drops the rows before it", () => {
+  test("an error in the middle of a query discards its earlier rows, and the next statement still runs", () => {
     const sql = "SELECT abs(x) FROM (SELECT 1 AS x UNION ALL SELECT -9223372036854775808)";
     expect(entry(sql)).toBe('{"error":"integer overflow"}');
     expect(entry(sql, { associative: true })).toBe('{"rows":[],"error":"integer overflow"}');
@@ -182,7 +182,7 @@ describe("rows", () => {
     );
   });
 
-  test("qualified columns, by the table's own name", () => {
+  test("?qualify_columns prefixes column names with the table's name instead of its alias", () => {
     database.execute(["CREATE TABLE IF NOT EXISTS q1(id, v)", "CREATE TABLE IF NOT EXISTS q2(id)"]);
     database.execute(["DELETE FROM q1", "DELETE FROM q2", "INSERT INTO q1 VALUES(1, 2)", "INSERT INTO q2 VALUES(1)"]);
     const sql = "SELECT *, a.v AS w, 1+1 FROM q1 AS a JOIN q2 AS b ON a.id = b.id";
@@ -195,7 +195,7 @@ describe("rows", () => {
     expect(database.request(returning, { qualifyColumns: true })).toContain('"columns":["id"]');
   });
 
-  test("pretty", () => {
+  test("?pretty indents query results by four spaces", () => {
     expect(database.query(["SELECT 1 AS a, x'41' AS b", "-- nothing", "SELECT"], { pretty: true })).toBe(`{
     "results": [
         {
@@ -224,7 +224,7 @@ describe("rows", () => {
     expect(database.query(["SELECT 1 WHERE 0"], { pretty: true, associative: true })).toContain('"rows": []');
   });
 
-  test("timings", () => {
+  test("?timings adds the duration of each successful statement and of the whole request", () => {
     database.clock.stepMs = 0.25;
     expect(database.query(["SELECT 1"], { timings: true })).toBe(
       '{"results":[{"columns":["1"],"types":["integer"],"values":[[1]],"time":0.00025}],"time":0.00075}',
@@ -240,18 +240,21 @@ describe("rows", () => {
   });
 });
 
-describe("in chunks", () => {
+describe("streamed results", () => {
   const sql =
     "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i < 300) SELECT i, hex(i) AS h FROM n";
 
-  test.each([1, 10, 100, 1000, 5000])("of %i bytes the answer is the same", (bytesMax) => {
-    for (const options of [{}, { associative: true }, { pretty: true }, { transaction: true }]) {
-      const body = bodyOf([sql, "SELECT", "", "SELECT 2", sql]);
-      expect(database.read("query", body, options, bytesMax)).toBe(database.read("query", body, options));
-    }
-  });
+  test.each([1, 10, 100, 1000, 5000])(
+    "a query response streamed in chunks of %i bytes equals the buffered response",
+    (bytesMax) => {
+      for (const options of [{}, { associative: true }, { pretty: true }, { transaction: true }]) {
+        const body = bodyOf([sql, "SELECT", "", "SELECT 2", sql]);
+        expect(database.read("query", body, options, bytesMax)).toBe(database.read("query", body, options));
+      }
+    },
+  );
 
-  test("an error in rows that have left breaks it; a later statement's does not", () => {
+  test("an error aborts a streamed response only if rows of the failing statement were already sent", () => {
     const failing = "SELECT abs(x) FROM (SELECT 1 AS x UNION ALL SELECT -9223372036854775808)";
     expect(database.read("query", bodyOf([failing]), {}, 10)).toMatch(/broken: integer overflow$/);
     expect(database.read("query", bodyOf(["SELECT 1", failing]), {}, 60)).toMatch(
@@ -259,7 +262,7 @@ describe("in chunks", () => {
     );
   });
 
-  test("one snapshot in a transaction, nothing left behind when given up", () => {
+  test("a streamed ?transaction query reads one snapshot, and ends its transaction when it is closed early", () => {
     database.execute(["CREATE TABLE IF NOT EXISTS snap(x)", "INSERT INTO snap VALUES(1),(2),(3)"]);
     const run = database.startRead("query", bodyOf(["SELECT x FROM snap", "SELECT count(*) FROM snap"]), {
       transaction: true,
@@ -293,22 +296,25 @@ describe("an untyped column that begins with binary data", () => {
         [1000, "'Shop'", "text"],
         [3000, "x'ff'", "blob"],
         [3000, "'Shop'", "text"],
-      ])("of %i rows that end with %s is %s", (count, last, type) => {
-        const body = bodyOf(["SELECT 1", rows(count, last), "SELECT x'ff' AS b"]);
-        const answer = database.read("query", body, options, 1);
-        const [, result, next] = JSON.parse(answer).results;
-        expect(result.types).toEqual(
-          options.associative ? { b: "blob", i: "integer", v: type } : ["integer", type, "blob"],
-        );
-        expect(result.rows ?? result.values).toHaveLength(count);
-        expect(Object.values(next.types)).toEqual(["blob"]);
-        expect(answer === database.read("query", body, options)).toBe(true);
-      });
+      ])(
+        "an untyped column of %i rows that begins with binary data and ends with %s has the type %s",
+        (count, last, type) => {
+          const body = bodyOf(["SELECT 1", rows(count, last), "SELECT x'ff' AS b"]);
+          const answer = database.read("query", body, options, 1);
+          const [, result, next] = JSON.parse(answer).results;
+          expect(result.types).toEqual(
+            options.associative ? { b: "blob", i: "integer", v: type } : ["integer", type, "blob"],
+          );
+          expect(result.rows ?? result.values).toHaveLength(count);
+          expect(Object.values(next.types)).toEqual(["blob"]);
+          expect(answer === database.read("query", body, options)).toBe(true);
+        },
+      );
     },
   );
 
   test.each<Options>([{}, { pretty: true }, { associative: true }, { blobArray: true, pretty: true }])(
-    "is answered like a declared BLOB in any order of rows, though some values are UTF-8, with %j",
+    "an untyped column of binary and UTF-8 BLOBs is returned like a declared BLOB column, with the options %j",
     (options) => {
       const values = ["x'00ff'", "x'53686f70'", "x''", "x'efbbbf223c0a'"];
       for (const first of values.keys()) {
@@ -321,13 +327,13 @@ describe("an untyped column that begins with binary data", () => {
     },
   );
 
-  test("stays blob in a long answer in which some values are UTF-8", () => {
+  test("an untyped binary column keeps the type blob in a long response in which some values are valid UTF-8", () => {
     const sql = `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 200000) SELECT iif(i % 2, x'ff', x'41') FROM n`;
     const [{ types, values }] = JSON.parse(database.read("query", bodyOf([sql]), {}, 1)).results;
     expect([types, values.length, new Set(values.flat())]).toEqual([["blob"], 200_000, new Set(["/w==", "QQ=="])]);
   });
 
-  test("holds back little of a long answer", () => {
+  test("a streamed response buffers only about 1 MB to determine the type of an untyped binary column", () => {
     const run = database.startRead("query", bodyOf([rows(30_000, "x'ff'")]), {});
     if (run === "not-read-only") throw new Error(run);
     const first = run.next(1);
@@ -335,13 +341,13 @@ describe("an untyped column that begins with binary data", () => {
     expect(first.type === "stream" ? first.body.length : first.type).toBeLessThan(1_100_000);
   });
 
-  test("is blob each time that its statement is repeated", () => {
+  test("an untyped binary column has the type blob on every run of a cached statement", () => {
     const entry = `{"columns":["b"],"types":["blob"],"values":[["/w=="]]}`;
     for (let run = 0; run < 4; run++)
       expect(database.read("query", bodyOf(["SELECT x'ff' AS b"]))).toBe(`{"results":[${entry}]}`);
   });
 
-  test("is blob if its only value is long", () => {
+  test("an untyped column whose only value is a 2 MB binary BLOB has the type blob", () => {
     const answer = database.read("query", bodyOf(["SELECT unhex(printf('%.4000000c', 'f'))"]), {}, 1);
     expect(JSON.parse(answer).results[0].types).toEqual(["blob"]);
   });

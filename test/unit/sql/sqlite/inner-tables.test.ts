@@ -6,25 +6,28 @@ const sqlite = await startSqlite();
 const options = { foreignKeys: false };
 const virtual = "CREATE VIRTUAL TABLE my_docs USING fts5(a); CREATE VIRTUAL TABLE boxes USING rtree(id, x0, x1)";
 
-describe("inner tables", () => {
+describe("shadow tables", () => {
   const fullText = ["data", "idx", "content", "docsize", "config"].map((ending) => `my_docs_${ending}`);
 
-  test.each([...fullText, "boxes_node", "boxes_rowid", "boxes_parent"])("%s can't be changed by clients", (table) => {
-    const { writer } = database(sqlite, `${virtual}; CREATE TABLE t(a)`);
-    rows(writer, `CREATE TRIGGER clear AFTER INSERT ON t BEGIN DELETE FROM ${table}; END`);
-    for (const [sql, verb] of [
-      [`DELETE FROM ${table.toUpperCase()}`, "modified"],
-      [`REPLACE INTO main.${table} SELECT * FROM ${table}`, "modified"],
-      ["INSERT INTO t VALUES(1)", "modified"],
-      [`DROP TABLE ${table}`, "dropped"],
-      [`ALTER TABLE ${table} RENAME TO other`, "altered"],
-    ] as const) {
-      expect(refusal(writer, sql).message, sql).toBe(`table ${table} may not be ${verb}`);
-    }
-    writer.close();
-  });
+  test.each([...fullText, "boxes_node", "boxes_rowid", "boxes_parent"])(
+    "clients can't modify, drop or rename the shadow table %s",
+    (table) => {
+      const { writer } = database(sqlite, `${virtual}; CREATE TABLE t(a)`);
+      rows(writer, `CREATE TRIGGER clear AFTER INSERT ON t BEGIN DELETE FROM ${table}; END`);
+      for (const [sql, verb] of [
+        [`DELETE FROM ${table.toUpperCase()}`, "modified"],
+        [`REPLACE INTO main.${table} SELECT * FROM ${table}`, "modified"],
+        ["INSERT INTO t VALUES(1)", "modified"],
+        [`DROP TABLE ${table}`, "dropped"],
+        [`ALTER TABLE ${table} RENAME TO other`, "altered"],
+      ] as const) {
+        expect(refusal(writer, sql).message, sql).toBe(`table ${table} may not be ${verb}`);
+      }
+      writer.close();
+    },
+  );
 
-  test("are changed by their modules, also as the first thing on a connection", () => {
+  test("FTS5 and R-Tree can write their shadow tables, even in the first statement of a connection", () => {
     const { store, writer } = database(sqlite, virtual);
     writer.close();
     for (const sql of [
@@ -39,7 +42,7 @@ describe("inner tables", () => {
     }
   });
 
-  test("are safe from statements that were cached before", () => {
+  test("a statement cached before a virtual table was created can't modify its shadow table", () => {
     const { writer } = database(sqlite, "CREATE TABLE my_docs_data(block)");
     const statements = ["DELETE FROM my_docs_data", "DROP TABLE my_docs_data", "DROP TABLE IF EXISTS my_docs_data"];
     for (const sql of ["DELETE FROM my_docs_data", ...statements, virtual]) rows(writer, sql);
@@ -47,18 +50,21 @@ describe("inner tables", () => {
     writer.close();
   });
 
-  test.each(["this", "another"])("are safe from a trigger that %s connection adds to a cached statement", (maker) => {
-    const { store, writer } = database(sqlite, `${virtual}; CREATE TABLE t(a)`);
-    rows(writer, "INSERT INTO t VALUES(1)");
-    const other = maker === "this" ? writer : sqlite.openWriter(store, options);
-    rows(other, "CREATE TRIGGER clear AFTER INSERT ON t BEGIN DELETE FROM my_docs_data; END");
-    if (other !== writer) {
-      other.close();
-      expect(writer.refresh()).toBe(true);
-    }
-    expect(refusal(writer, "INSERT INTO t VALUES(1)").message).toBe("table my_docs_data may not be modified");
-    writer.close();
-  });
+  test.each(["this", "another"])(
+    "a cached statement can't modify a shadow table through a trigger that %s connection adds later",
+    (maker) => {
+      const { store, writer } = database(sqlite, `${virtual}; CREATE TABLE t(a)`);
+      rows(writer, "INSERT INTO t VALUES(1)");
+      const other = maker === "this" ? writer : sqlite.openWriter(store, options);
+      rows(other, "CREATE TRIGGER clear AFTER INSERT ON t BEGIN DELETE FROM my_docs_data; END");
+      if (other !== writer) {
+        other.close();
+        expect(writer.refresh()).toBe(true);
+      }
+      expect(refusal(writer, "INSERT INTO t VALUES(1)").message).toBe("table my_docs_data may not be modified");
+      writer.close();
+    },
+  );
 });
 
 test.each([
@@ -67,20 +73,23 @@ test.each([
   ["columnsize=0", "s_docsize", "TABLE s_docsize(id, sz)", "AFTER"],
   ["content=s_content", "s_content", "VIEW s_content AS SELECT 1 AS id, 2 AS c0", "INSTEAD OF"],
   ["detail=full", "s_node", "TABLE s_node(id, nodeno)", "AFTER"],
-])("with %s, %s is the user's", (option, table, definition, time) => {
-  const { store, writer } = database(
-    sqlite,
-    `CREATE VIRTUAL TABLE s USING fts5(c0, ${option}); CREATE ${definition};
+])(
+  "with the FTS5 option %s, %s is a writable user object instead of a shadow table",
+  (option, table, definition, time) => {
+    const { store, writer } = database(
+      sqlite,
+      `CREATE VIRTUAL TABLE s USING fts5(c0, ${option}); CREATE ${definition};
      CREATE TRIGGER ai ${time} INSERT ON ${table} BEGIN INSERT INTO s(rowid, c0) VALUES(new.id, 'word'); END`,
-  );
-  writer.close();
-  const again = sqlite.openWriter(store, options);
-  expect(rows(again, `INSERT INTO ${table}(id) VALUES(7); SELECT rowid FROM s('word')`)).toEqual([[7]]);
-  rows(again, `DROP ${definition.split(" ")[0]} ${table}`);
-  again.close();
-});
+    );
+    writer.close();
+    const again = sqlite.openWriter(store, options);
+    expect(rows(again, `INSERT INTO ${table}(id) VALUES(7); SELECT rowid FROM s('word')`)).toEqual([[7]]);
+    rows(again, `DROP ${definition.split(" ")[0]} ${table}`);
+    again.close();
+  },
+);
 
-test("a trigger on a real inner table works", () => {
+test("a user's trigger on a shadow table fires when FTS5 writes to the table", () => {
   const { store, writer } = database(
     sqlite,
     `${virtual}; CREATE TABLE seen(a);
@@ -92,7 +101,7 @@ test("a trigger on a real inner table works", () => {
   again.close();
 });
 
-test("clients can't reach the schema table, its version or the journal", () => {
+test("clients can't modify sqlite_schema, the schema version or the journal mode", () => {
   const { writer } = database(sqlite, "CREATE TABLE t(a)");
   const version = rows(writer, "PRAGMA schema_version");
   for (const prefix of ["", "EXPLAIN "]) {
@@ -106,7 +115,7 @@ test("clients can't reach the schema table, its version or the journal", () => {
   writer.close();
 });
 
-test("the owner of an inner table is found without trying every virtual table", () => {
+test("the virtual table that owns a shadow table is found without scanning all virtual tables", () => {
   let looks = 0;
   const tables = ["a", "A_b", ...Array.from({ length: 500 }, (_, at) => `f${at}`)].map((name) => ({
     get name() {

@@ -12,20 +12,20 @@ test.each([
   ["LIKE", "%_é", "xyé", 12_500],
   ["GLOB", "*a", "xa", 25_000],
   ["GLOB", "*[ab]", "xb", 10_000],
-])("%s takes a pattern of 50,000 bytes that repeats %s", (operator, piece, text, count) => {
+])("%s handles a 50,000-byte pattern that repeats %s", (operator, piece, text, count) => {
   const match = (value: string) => rows(writer, `SELECT ? ${operator} ?`, value, piece.repeat(count));
   expect(match(text.repeat(count))).toEqual([[1]]);
   expect(match(text.repeat(count - 1))).toEqual([[0]]);
   expect(match(`${text.repeat(count)}z`)).toEqual([[0]]);
 });
 
-test.each(["LIKE", "GLOB"])("%s refuses a longer pattern, as in SQLite", (operator) => {
+test.each(["LIKE", "GLOB"])("%s rejects a pattern over 50,000 bytes, as SQLite does", (operator) => {
   expect(run(writer, `SELECT 'a' ${operator} ?`, "a".repeat(50_001))).toMatchObject({
     message: "LIKE or GLOB pattern too complex",
   });
 });
 
-test("patterns match the same strings as in plain SQLite", async () => {
+test("LIKE and GLOB match the same strings as in plain SQLite", async () => {
   const plain = new (await sqlite3InitModule()).oo1.DB();
   onTestFinished(() => plain.close());
   const joined = (...pieces: string[]) => fc.string({ unit: fc.constantFrom(...pieces), maxLength: 12, size: "max" });
@@ -41,7 +41,7 @@ test("patterns match the same strings as in plain SQLite", async () => {
 test.each([
   ["one wildcard", `%${"a".repeat(49_998)}b`],
   ["many wildcards", `${"%a".repeat(12_000)}${"a".repeat(25_000)}b`],
-])("a slow pattern with %s ends at the limit, and leaves nothing behind", (_, pattern) => {
+])("a slow LIKE pattern with %s can be interrupted, and later matches are still correct", (_, pattern) => {
   const { connection } = database(sqlite).reader();
   let checks = 0;
   connection.setInterrupt(() => ++checks > 300);

@@ -17,7 +17,7 @@ describe("an interrupt", () => {
     ["a write", `${endless} INSERT INTO t SELECT x FROM c`],
     ["a join without end", "SELECT count(*) FROM big a, big b, big c, big d"],
   ] as const) {
-    test(`stops ${name}, and what comes after works`, () => {
+    test(`an interrupt stops ${name}, and the connection remains usable`, () => {
       const { writer } = database(
         sqlite,
         `CREATE TABLE t(a); CREATE TABLE big(a); ${endless} INSERT INTO big SELECT x FROM c LIMIT 1000`,
@@ -35,7 +35,7 @@ describe("an interrupt", () => {
     });
   }
 
-  test("in a write rolls back the whole transaction around it", () => {
+  test("interrupting a write rolls back the enclosing transaction", () => {
     const { writer } = database(sqlite, "CREATE TABLE t(a)");
     rows(writer, "BEGIN; INSERT INTO t VALUES(1)");
     writer.setInterrupt(() => true);
@@ -45,7 +45,7 @@ describe("an interrupt", () => {
     expect(rows(writer, "SELECT count(*) FROM t")).toEqual([[0]]);
   });
 
-  test("is asked for anew: another question takes the place of the last, each connection has its own", () => {
+  test("setInterrupt replaces the previous callback, and affects only its own connection", () => {
     const { writer, reader } = database(sqlite, "CREATE TABLE t(a)");
     const { connection } = reader();
     writer.setInterrupt(() => true);
@@ -60,7 +60,7 @@ describe("an interrupt", () => {
     expect(rows(writer, count)).toEqual([[20_000]]);
   });
 
-  test("whose question throws comes out as thrown", () => {
+  test("an exception from the interrupt callback propagates unchanged, and the connection remains usable", () => {
     const { writer } = database(sqlite, "CREATE TABLE t(a)");
     const failure = new Error("no clock");
     writer.setInterrupt(() => {
@@ -72,7 +72,7 @@ describe("an interrupt", () => {
   });
 });
 
-test("texts and patterns too deep for the stack are refused", () => {
+test("SQL expressions, LIKE patterns and JSON that are nested too deeply fail with an SQL error", () => {
   const { writer } = database(sqlite, "CREATE TABLE t(a)");
   const nested = (open: string, close: string, depth: number) => `SELECT ${open.repeat(depth)}1${close.repeat(depth)}`;
   for (const sql of [
@@ -90,7 +90,7 @@ test("texts and patterns too deep for the stack are refused", () => {
   expect(rows(writer, `SELECT 0${"+1".repeat(900)}`)).toEqual([[900]]);
 });
 
-test("a stack that overflows all the same breaks the instance: nothing is written, every call throws", async () => {
+test("after a stack overflow, the SQLite instance throws on every call and writes nothing", async () => {
   const { writer, store, reader } = database(await startSqlite(), "CREATE TABLE t(a); INSERT INTO t VALUES(1)");
   // Views of views: SQLite limits each of them, but not their expansion.
   for (let at = 0; at < 60; at += 1) {
@@ -119,7 +119,7 @@ describe("triggers that fire triggers", () => {
     return `BEGIN;${parts.join(";")};COMMIT`;
   };
 
-  test("nest as deep as SQLite lets them, and never write over its memory", async () => {
+  test("a chain of 900 triggers runs, and a chain of 1,200 fails without corrupting the database", async () => {
     // The remains of an overflow would affect all connections of an instance.
     const own = await startSqlite();
     const { writer } = database(own, `${chain("few", 900)};${chain("many", 1200)}`);

@@ -4,7 +4,7 @@ import { withSqliteChecks } from "../../../../src/core/sql/wasm/mod.ts";
 import { MemoryTransaction } from "./memory-store.ts";
 import { database, fixedPorts, rows, startSqlite, wasmBytes } from "./sqlite-fixture.ts";
 
-test("a compiled module does as well as its bytes, and instances share nothing", async () => {
+test("loadSqlite accepts a compiled WASM module or its bytes, and the instances are independent", async () => {
   const module = await WebAssembly.compile(withSqliteChecks(wasmBytes));
   const one = await loadSqlite(module, fixedPorts());
   const other = await loadSqlite(wasmBytes, fixedPorts());
@@ -17,13 +17,13 @@ test("a compiled module does as well as its bytes, and instances share nothing",
   expect(rows(second.writer, "SELECT name FROM pragma_table_info('t')")).toEqual([["b"]]);
 });
 
-test("anything else is refused", async () => {
+test("loadSqlite rejects a file name, null and invalid WASM bytes", async () => {
   await expect(loadSqlite("sqlite3.wasm", fixedPorts())).rejects.toThrow("module or its bytes");
   await expect(loadSqlite(null, fixedPorts())).rejects.toThrow("module or its bytes");
   await expect(loadSqlite(new Uint8Array([1, 2, 3]), fixedPorts())).rejects.toThrow();
 });
 
-test("it prints nothing", async () => {
+test("loading and using SQLite prints nothing to the console", async () => {
   const spies = (["log", "warn", "error", "debug", "info"] as const).map((name) => vi.spyOn(console, name));
   const { writer } = database(await startSqlite(), "CREATE TABLE t(a); INSERT INTO t VALUES(1)");
   writer.close();
@@ -33,7 +33,7 @@ test("it prints nothing", async () => {
   }
 });
 
-test("time and dice are the ports'", async () => {
+test("SQLite takes its time and random numbers from the injected clock and entropy source", async () => {
   const one = database(await startSqlite()).writer;
   const other = database(await startSqlite()).writer;
   expect(rows(one, "SELECT strftime('%Y-%m-%d %H:%M:%f', 'now'), CURRENT_TIMESTAMP")).toEqual([
@@ -43,7 +43,7 @@ test("time and dice are the ports'", async () => {
   expect(rows(one, "SELECT random()")).not.toEqual(rows(one, "SELECT random()"));
 });
 
-test("local time is that of the process, in summer and in winter", async () => {
+test("SQLite's localtime modifier follows the time zone of the process, including daylight saving time", async () => {
   const { writer } = database(await startSqlite());
   const zone = process.env.TZ;
   try {
@@ -62,12 +62,12 @@ test("local time is that of the process, in summer and in winter", async () => {
   }
 });
 
-test("double-quoted text is a string where no column has the name, as rqlite's users write it", async () => {
+test("double-quoted text is a string literal if no column has that name, as in rqlite", async () => {
   const { writer } = database(await startSqlite(), `CREATE TABLE t(a DEFAULT "x", CHECK(a <> "bad"))`);
   expect(rows(writer, `INSERT INTO t VALUES("fiona"); SELECT "a", a, "b" FROM t`)).toEqual([["fiona", "fiona", "b"]]);
 });
 
-test("opening a connection takes far less than a millisecond", async () => {
+test("opening 100 reader connections takes less than 500 ms of CPU time", async () => {
   const { reader } = database(await startSqlite(), "CREATE TABLE t(a)");
   for (let at = 0; at < 20; at += 1) reader().connection.close();
   // Processor time: other programs on the machine don't count.

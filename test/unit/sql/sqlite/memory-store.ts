@@ -8,7 +8,7 @@ import type {
 /** A database in memory: the writer's pages, and the last published state for readers. */
 export class MemoryStore implements WritablePageStore {
   readonly pageSize: number;
-  /** Pages by number less one. A page is never changed in place, so a shallow copy is a snapshot. */
+  /** Pages indexed by page number minus one. A page is never changed in place, so a shallow copy is a snapshot. */
   #pages: Uint8Array[] = [];
   #published: readonly Uint8Array[] = [];
   #version = 0;

@@ -21,7 +21,7 @@ function image(pages: number): Uint8Array {
   return bytes;
 }
 
-test("any read is the bytes of the file, with the header's fields as SQLite must see them", () => {
+test("reading any range of the page file returns the stored bytes, with the header fields patched for SQLite", () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 5 }),
@@ -60,7 +60,7 @@ test("any read is the bytes of the file, with the header's fields as SQLite must
   );
 });
 
-test("two numbers that differ in the file differ for a reader, whatever the stamp", () => {
+test("a reader's header keeps the mismatch between the change counter and the version-valid-for number", () => {
   const heap = bareHeap();
   const bytes = image(2);
   bytes[95] = (bytes[95] ?? 0) ^ 1;
@@ -72,7 +72,7 @@ test("two numbers that differ in the file differ for a reader, whatever the stam
   expect(heap.bytes.slice(24, 28)).toEqual(new Uint8Array([0, 0, 0, 1]));
 });
 
-test("an unpinned header says the page size and nothing else, and pins nothing", () => {
+test("a header read without a pinned snapshot contains only the page size", () => {
   for (const [pageSize, high, low] of [
     [512, 2, 0],
     [4096, 16, 0],
@@ -89,7 +89,7 @@ test("an unpinned header says the page size and nothing else, and pins nothing",
   }
 });
 
-test("the lock is the pin: taken once, given back once", () => {
+test("a reader's file pins one snapshot while it is locked, and releases it on unlock or close", () => {
   const snapshots = new MemorySnapshots(new MemoryStore(512, image(1)));
   const reader = new ReaderFile(bareHeap(), snapshots);
   reader.unlock(0);
@@ -106,7 +106,7 @@ test("the lock is the pin: taken once, given back once", () => {
   expect(snapshots.pins).toBe(0);
 });
 
-test("a reader writes nothing; a writer writes whole pages or stops the node", () => {
+test("a reader's file rejects writes, and the writer's file asserts that only whole pages are written", () => {
   const heap = bareHeap();
   const reader = new ReaderFile(heap, new MemorySnapshots(new MemoryStore(512, image(1))));
   expect(reader.write(0, 512, 0)).toBe(ResultCode.ioErrorWrite);

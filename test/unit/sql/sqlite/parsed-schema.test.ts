@@ -9,7 +9,7 @@ test.each([
   "SELECT * FROM t ORDER BY 2",
   "SELECT * FROM t JOIN t AS u USING(b)",
   "SELECT 1 WHERE (1, 2) IN (SELECT * FROM t)",
-])("a reader with an old schema runs %s", (sql) => {
+])("a reader with a stale cached schema runs %s against the new schema", (sql) => {
   const { store, writer, reader } = database(sqlite, "CREATE TABLE t(a)");
   const { connection } = reader();
   rows(connection, "SELECT * FROM t");

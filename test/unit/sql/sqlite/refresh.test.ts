@@ -6,14 +6,14 @@ import { prepare, rows, startSqlite } from "./sqlite-fixture.ts";
 const sqlite = await startSqlite();
 const pageSize = 512;
 
-/** Changes the database past the writer. */
+/** Changes the database through another connection, bypassing the writer. */
 function change(store: MemoryStore, sql: string): void {
   const other = sqlite.openWriter(store, { foreignKeys: false });
   rows(other, sql);
   other.close();
 }
 
-test("after a refresh the writer sees others' pages, however often it has written itself", () => {
+test("after refresh(), the writer sees pages changed by another connection, however often it has written itself", () => {
   const size = fc.integer({ min: 0, max: 1_000 });
   const steps = fc.array(fc.record({ own: fc.integer({ min: 0, max: 33 }), size, othersGrow: fc.boolean() }));
   fc.assert(
@@ -38,8 +38,8 @@ test("after a refresh the writer sees others' pages, however often it has writte
   );
 });
 
-// SQLite counts its writes of page 1, so a number that others had raised by 16 meanwhile would look like its own.
-test("sixteen writes that made the file grow hide no change of others", () => {
+// SQLite increments the change counter whenever it writes page 1, so an external increase of 16 could look like its own writes.
+test("the writer sees another connection's change after exactly 16 of its own writes that grew the file", () => {
   const store = new MemoryStore(pageSize);
   const writer = sqlite.openWriter(store, { foreignKeys: false });
   rows(writer, "CREATE TABLE t(n); INSERT INTO t VALUES(0)");
@@ -51,7 +51,7 @@ test("sixteen writes that made the file grow hide no change of others", () => {
   }
 });
 
-test("prepared statements and counters stay, and follow a new schema", () => {
+test("refresh() keeps the writer's change counters, and its cached statements follow a new schema", () => {
   const store = new MemoryStore(pageSize);
   const writer = sqlite.openWriter(store, { foreignKeys: false });
   rows(writer, "CREATE TABLE t(a); INSERT INTO t VALUES(1), (2)");
@@ -64,7 +64,7 @@ test("prepared statements and counters stay, and follow a new schema", () => {
   expect(rows(writer, "SELECT * FROM t WHERE a = 1")).toEqual([[1, 5]]);
 });
 
-test("a running statement keeps its pages, and the refresh says so", () => {
+test("refresh() returns false while a statement is running, and succeeds after its release", () => {
   const store = new MemoryStore(pageSize);
   const writer = sqlite.openWriter(store, { foreignKeys: false });
   rows(writer, "CREATE TABLE t(a); INSERT INTO t VALUES(1), (2)");
@@ -75,7 +75,7 @@ test("a running statement keeps its pages, and the refresh says so", () => {
   expect(writer.refresh()).toBe(true);
 });
 
-test("virtual tables follow others' changes", () => {
+test("FTS5 and R-Tree tables see another connection's changes after refresh()", () => {
   const store = new MemoryStore(pageSize);
   const writer = sqlite.openWriter(store, { foreignKeys: false });
   rows(writer, "CREATE VIRTUAL TABLE note USING fts5(text); CREATE VIRTUAL TABLE box USING rtree(id, low, high)");

@@ -46,13 +46,13 @@ const plain = [
 ];
 
 describe("PRAGMAs", () => {
-  test("each one of this build has a rule or is known to need none, and no other has a rule", () => {
+  test("every PRAGMA in this SQLite build has a rule or is known to need none, and there are no extra rules", () => {
     const known = rows(writer, "SELECT name FROM pragma_pragma_list ORDER BY name").map(([name]) => name);
     expect([...Object.keys(pragmaRules), ...writing, ...plain].sort()).toEqual([...known, "encoding"].sort());
   });
 
   for (const name of [...named("fixed"), ...named("constant")]) {
-    test(`${name}: setting it does nothing`, () => {
+    test(`setting PRAGMA ${name} has no effect`, () => {
       for (const connection of [writer, reader]) {
         const before = rows(connection, `PRAGMA ${name}`);
         for (const form of [`PRAGMA ${name}=1`, `PRAGMA main.${name.toUpperCase()}(-1)`, `PRAGMA ${name} = 'off'`]) {
@@ -66,7 +66,7 @@ describe("PRAGMAs", () => {
     });
   }
 
-  test("programs see the value in force where SQLite returns one", () => {
+  test("setting a fixed PRAGMA such as journal_mode returns the value in effect, where SQLite returns one", () => {
     for (const connection of [writer, reader]) {
       expect(rows(connection, "PRAGMA journal_mode=WAL")).toEqual([["wal"]]);
       expect(rows(connection, "SELECT 1; PRAGMA main.journal_mode(DELETE)")).toEqual([["wal"]]);
@@ -77,7 +77,7 @@ describe("PRAGMAs", () => {
   });
 
   for (const name of named("reading")) {
-    test(`${name}: may be read, not set`, () => {
+    test(`PRAGMA ${name} can be read but not set`, () => {
       for (const connection of [writer, reader]) {
         rows(connection, `PRAGMA ${name}`);
         rows(connection, `PRAGMA main.${name.toUpperCase()}`);
@@ -102,7 +102,7 @@ describe("PRAGMAs", () => {
   }
 
   for (const name of named("refused")) {
-    test(`${name}: refused`, () => {
+    test(`PRAGMA ${name} is rejected as unsupported`, () => {
       for (const form of [
         `PRAGMA ${name}`,
         `PRAGMA ${name}=1`,
@@ -119,7 +119,7 @@ describe("PRAGMAs", () => {
   }
 
   for (const name of [...plain, ...named("setting"), ...writing]) {
-    test(`${name}: may be read`, () => {
+    test(`PRAGMA ${name} can be read`, () => {
       rows(writer, `PRAGMA ${name}`);
       rows(writer, `PRAGMA main.${name}`);
       rows(reader, `PRAGMA ${name === "incremental_vacuum" || name === "optimize" ? "user_version" : name}`);
@@ -127,7 +127,7 @@ describe("PRAGMAs", () => {
   }
 
   for (const name of writing) {
-    test(`${name}: set under the transaction, and kept`, () => {
+    test(`setting PRAGMA ${name} is allowed on the writer as a transactional write`, () => {
       rows(writer, `PRAGMA ${name}=7`);
       expect(writer.resetState()).toBe(false);
       if (name === "incremental_vacuum") return;
@@ -138,13 +138,13 @@ describe("PRAGMAs", () => {
     });
   }
 
-  test("their table-valued forms are judged too", () => {
+  test("table-valued PRAGMA functions follow the same rules as PRAGMA statements", () => {
     expect(rows(writer, "SELECT * FROM pragma_journal_mode")).toEqual([["truncate"]]);
     expect(rows(writer, "SELECT name FROM pragma_table_info('t')")).toEqual([["a"]]);
     expect(refusal(writer, "SELECT * FROM pragma_wal_checkpoint").message).toMatch(/no such table|not supported/);
   });
 
-  test("an unknown one does nothing, as in SQLite", () => {
+  test("an unknown PRAGMA has no effect, as in SQLite", () => {
     expect(rows(writer, "PRAGMA no_such_thing=1")).toEqual([]);
   });
 });
@@ -159,7 +159,7 @@ describe("databases and files", () => {
     "EXPLAIN ATTACH 'other.db' AS other",
     "-- a comment\nATTACH 'other.db' AS other",
   ]) {
-    test(sql, () => {
+    test(`${JSON.stringify(sql)} is rejected in the default database`, () => {
       for (const connection of [writer, reader]) {
         expect(refusal(connection, sql)).toEqual({
           code: 23,
@@ -169,13 +169,13 @@ describe("databases and files", () => {
     });
   }
 
-  test("DETACH", () => {
+  test("DETACH is rejected in the default database", () => {
     expect(refusal(writer, "DETACH main").message).toBe(
       "DETACH is not supported in the default database: only named databases can attach each other",
     );
   });
 
-  test("VACUUM works, VACUUM INTO doesn't", () => {
+  test("VACUUM works on the writer, but VACUUM INTO is rejected", () => {
     rows(writer, "VACUUM; VACUUM main");
     for (const sql of ["VACUUM INTO 'copy.db'", "VACUUM main INTO '/tmp/copy.db'", "VACUUM INTO 'file:x?vfs=memdb'"]) {
       expect(refusal(writer, sql)).toEqual({
@@ -201,7 +201,8 @@ describe("databases and files", () => {
     "fts3_tokenizer('simple', x'00')",
     "fileio_read('x')",
   ]) {
-    test(call, () => expect(refusal(writer, `SELECT ${call}`).message).toContain("no such function"));
+    test(`the SQL function ${call} isn't available`, () =>
+      expect(refusal(writer, `SELECT ${call}`).message).toContain("no such function"));
   }
 
   for (const table of [
@@ -214,16 +215,17 @@ describe("databases and files", () => {
     "sqlite_memstat",
     "completion('s')",
   ]) {
-    test(`FROM ${table}`, () => expect(refusal(writer, `SELECT * FROM ${table}`).message).toContain("no such table"));
+    test(`the table or table-valued function ${table} isn't available`, () =>
+      expect(refusal(writer, `SELECT * FROM ${table}`).message).toContain("no such table"));
   }
 
   for (const module of ["csv(filename='/etc/passwd')", "zipfile('x.zip')", "sqlite_dbpage", "fts3(a)", "bytecode"]) {
-    test(`USING ${module}`, () => {
+    test(`a virtual table can't be created with the module ${module}`, () => {
       expect(refusal(writer, `CREATE VIRTUAL TABLE x USING ${module}`).message).toContain("no such module");
     });
   }
 
-  test("what rqlite's build has stays", () => {
+  test("R-Tree, fts5vocab and dbstat are available, as in rqlite", () => {
     rows(writer, "CREATE VIRTUAL TABLE r USING rtree(id, x0, x1); INSERT INTO r VALUES(1, 2, 3)");
     expect(rows(writer, "SELECT * FROM r WHERE x0 > 1")).toEqual([[1, 2, 3]]);
     rows(writer, "CREATE VIRTUAL TABLE terms USING fts5vocab(f, 'row'); INSERT INTO f VALUES('one two')");
@@ -240,7 +242,8 @@ describe("the schema", () => {
     "UPDATE f_data SET block = x'00'",
     "DROP TABLE f_data",
   ]) {
-    test(sql, () => expect(refusal(writer, sql).message).toMatch(/may not be (modified|dropped)/));
+    test(`the write to a system or shadow table ${JSON.stringify(sql)} is rejected`, () =>
+      expect(refusal(writer, sql).message).toMatch(/may not be (modified|dropped)/));
   }
 });
 
@@ -257,7 +260,7 @@ describe("temporary objects", () => {
     "EXPLAIN CREATE TEMP TABLE x(a)",
   ];
   for (const sql of forms) {
-    test(sql, () => {
+    test(`the shared writer connection rejects the temporary object in ${JSON.stringify(sql)}`, () => {
       expect(refusal(writer, sql)).toEqual({
         code: 23,
         message:
@@ -269,7 +272,7 @@ describe("temporary objects", () => {
   }
 });
 
-test("a reader writes nothing", () => {
+test("a reader connection rejects every write with SQLITE_READONLY", () => {
   for (const sql of [
     "INSERT INTO t VALUES(1)",
     "UPDATE t SET a = 2",
@@ -288,7 +291,7 @@ test("a reader writes nothing", () => {
   expect(rows(reader, "EXPLAIN INSERT INTO t VALUES(1)").length).toBeGreaterThan(3);
 });
 
-test("what we run ourselves is not judged", () => {
+test("internal SQL bypasses the restrictions on client SQL", () => {
   const { writer: own } = database(sqlite);
   expect(own.run("PRAGMA cache_size=100")).toEqual({ ok: true, value: null });
   expect(rows(own, "PRAGMA cache_size")).toEqual([[100]]);

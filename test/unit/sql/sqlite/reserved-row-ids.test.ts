@@ -30,7 +30,7 @@ const otherSchemas = [
   `${schemas[0]}; CREATE TRIGGER own BEFORE INSERT ON t BEGIN INSERT INTO t(a) VALUES('own'); END`,
 ];
 
-test("without other transactions, a rewritten INSERT does what SQLite does", () => {
+test("an INSERT rewritten to use reserved row IDs behaves as in plain SQLite when no other transaction runs", () => {
   const value = fc.constantFrom(
     "NULL",
     "NULL",
@@ -69,7 +69,7 @@ test("without other transactions, a rewritten INSERT does what SQLite does", () 
   );
 });
 
-test.each(schemas)("an ID is not given twice, even after a rollback: %s", (schema) => {
+test.each(schemas)("a reserved row ID is never reused, even after a rollback: %s", (schema) => {
   const connection = reserving(schema);
   const inserts = ["DEFAULT VALUES", "(a) VALUES(1)", "VALUES(NULL, 1)", "(a, id) VALUES(1, NULL), (2, NULL)"];
   const ids = inserts.flatMap((rest) =>
@@ -82,7 +82,7 @@ test.each(schemas)("an ID is not given twice, even after a rollback: %s", (schem
   connection.close();
 });
 
-test("a text full of parameter signs is rewritten in linear time", () => {
+test("an INSERT with 120,000 parameter prefixes in a string is rewritten for reserved row IDs in linear time", () => {
   const connection = reserving("CREATE TABLE t(a)");
   const beganMs = performance.now();
   rows(connection, `INSERT INTO t VALUES('${"#".repeat(120_000)}')`);

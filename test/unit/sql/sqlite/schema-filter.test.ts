@@ -27,7 +27,7 @@ function shapeOf(connection: SqlConnection, sql: string) {
   return shape;
 }
 
-describe("a database with quolite's own tables answers like one without", () => {
+describe("quolite's internal tables are hidden from schema queries", () => {
   const { plain, marked } = pair();
   const reader = marked.reader().connection;
 
@@ -62,7 +62,7 @@ describe("a database with quolite's own tables answers like one without", () => 
     ["SELECT count(*) FROM pragma_table_list() WHERE name LIKE ?", "sqlite%"],
     ["SELECT l.* FROM sqlite_master m, pragma_table_list(m.name) l ORDER BY 2"],
     ["PRAGMA table_list(sqlite_tokens)"],
-  ])("%s", (sql, ...values) => {
+  ])("internal tables don't change the rows or columns of %s", (sql, ...values) => {
     const expected = rows(plain.writer, sql, ...values);
     for (const connection of [marked.writer, reader, reader]) {
       expect(rows(connection, sql, ...values)).toEqual(expected);
@@ -71,7 +71,7 @@ describe("a database with quolite's own tables answers like one without", () => 
   });
 
   test.each(["table_list", "main.table_list", "TEMP.table_list", "table_list('T')", 'table_list = "it\'s"'])(
-    "PRAGMA %s is SQLite's own without them",
+    "PRAGMA %s hides the internal tables, and otherwise matches SQLite's own output",
     (pragma) => {
       const original = [];
       // EXPLAIN shows the rows that SQLite's own PRAGMA returns.
@@ -93,7 +93,7 @@ describe("a database with quolite's own tables answers like one without", () => 
       "ALTER TABLE t RENAME TO u; ALTER TABLE u ADD b; DROP TABLE docs; ANALYZE; VACUUM",
       "SELECT * FROM tables ORDER BY 1",
     ],
-  ])("%s", (sql, query, ...values) => {
+  ])("internal tables don't change the effect of %s", (sql, query, ...values) => {
     const [expected, found] = Object.values(pair()).map(({ writer }) => {
       rows(writer, sql, ...values);
       const result = [rows(writer, query), rows(writer, "PRAGMA integrity_check")];
@@ -103,24 +103,24 @@ describe("a database with quolite's own tables answers like one without", () => 
     expect(found).toEqual(expected);
   });
 
-  test("a join lists the tables once, not for each row of the other table", () => {
+  test("a join with pragma_table_list scans it once instead of once per outer row", () => {
     const sql = "EXPLAIN QUERY PLAN SELECT * FROM sqlite_schema s JOIN pragma_table_list l USING (name)";
     for (const { writer } of [plain, marked]) expect(rows(writer, sql)[0]?.[3]).toMatch(/^SCAN l /);
   });
 
-  test("they can be read by name, and internal queries see them", () => {
+  test("hidden internal tables can still be read by name, and internal queries see them in the schema", () => {
     expect(rows(reader, "SELECT count(*) FROM sqlite_requests")).toEqual([[0]]);
     const sql = "WHERE name = 'sqlite_tokens'";
     expect(rows(reader, `SELECT count(*) FROM ${wholeSchema} ${sql}`)).toEqual([[1]]);
     expect(reader.firstColumn(`SELECT name FROM sqlite_schema ${sql}`)).toEqual(["sqlite_tokens"]);
   });
 
-  test("the schema table of a missing database is an error", () => {
+  test("selecting from sqlite_master of an unknown database fails with 'no such table'", () => {
     expect(refusal(reader, "SELECT * FROM missing.sqlite_master").message).toContain("no such table");
   });
 });
 
-test("a statement that ran before the tables existed does not show them", () => {
+test("a schema query that was cached before the internal tables were created doesn't reveal them", () => {
   const { writer, store, reader } = database(sqlite, "CREATE TABLE t(a)");
   const { connection } = reader();
   const short = () => sqlite.openReader(reader().snapshots, { foreignKeys: false, isShort: true });
@@ -137,7 +137,7 @@ test("a statement that ran before the tables existed does not show them", () => 
   for (const one of [early, short()]) expect(one.prepare(utf8(sql), 0)).toMatchObject({ error: { code: 23 } });
 });
 
-test("a join on a name does not scan the schema for each row", () => {
+test("a self-join of the filtered sqlite_master on a name doesn't scan the schema for each row", () => {
   const tables = Array.from({ length: 300 }, (_, at) => `CREATE TABLE t${at}(a)`);
   const { writer } = database(sqlite, `BEGIN; ${tables.join(";")}; COMMIT`);
   writer.runOnSchema(ownTables.sqlite_requests);
@@ -154,7 +154,7 @@ test.each([
   ["SELECT encoding, page_size FROM pragma_encoding, pragma_page_size", [["UTF-8", 4096]]],
   ["SELECT name, arg FROM pragma_table_list WHERE arg = 'T'", [["t", "T"]]],
   ["SELECT arg FROM t, pragma_table_list(a)", [["t"], ["T"]]],
-])("%s", (sql, expected) => {
+])("the table-valued PRAGMA query %s returns the expected rows on the writer and on a reader", (sql, expected) => {
   const { writer, reader } = database(sqlite, "CREATE TABLE t(a); INSERT INTO t VALUES('t'), ('gone'), ('T')");
   for (const connection of [writer, reader().connection]) expect(rows(connection, sql)).toEqual(expected);
 });
@@ -162,7 +162,7 @@ test.each([
 test.each([
   "SELECT name FROM sqlite_master WHERE sql NOT LIKE '%USING fts5%' -- Skip virtual tables. sqlite_master lists them",
   "SELECT name FROM (SELECT '2' AS k UNION ALL SELECT '3.0') LEFT JOIN sqlite_master ON rootpage = CAST(k AS TEXT)",
-])("internal tables make no difference to %s", (sql) => {
+])("internal tables don't change the rows of %s", (sql) => {
   const { plain, marked } = pair();
   expect(rows(marked.writer, sql)).toEqual(rows(plain.writer, sql));
 });

@@ -63,50 +63,53 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ type: fc.constant("truncate" as const), size: offset }),
 );
 
-test.each([0, 1, 3, 100])("it is a file: compared with plain bytes, %i chunks in memory", (chunks) => {
-  const bounds = {
-    scratchBytesMax: 10 * 1024 * 1024,
-    scratchMemoryBytesMax: chunks * chunkBytes,
-    openScratchDisk: () => new DiskDouble(),
-  };
-  fc.assert(
-    fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
-      const heap = bareHeap();
-      const budget = new ScratchBudget(bounds);
-      const file = new ScratchFile(heap, budget);
-      let model = new Uint8Array(0);
-      for (const one of steps) {
-        if (one.type === "write") {
-          heap.bytes.fill(one.fill, 0, one.length);
-          expect(file.write(0, one.length, one.offset)).toBe(ResultCode.ok);
-          if (one.length > 0 || one.offset > model.length) {
-            const grown = new Uint8Array(Math.max(model.length, one.offset + one.length));
-            grown.set(model);
-            model = grown;
+test.each([0, 1, 3, 100])(
+  "a scratch file with at most %i chunks in memory behaves like a byte array under random operations",
+  (chunks) => {
+    const bounds = {
+      scratchBytesMax: 10 * 1024 * 1024,
+      scratchMemoryBytesMax: chunks * chunkBytes,
+      openScratchDisk: () => new DiskDouble(),
+    };
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
+        const heap = bareHeap();
+        const budget = new ScratchBudget(bounds);
+        const file = new ScratchFile(heap, budget);
+        let model = new Uint8Array(0);
+        for (const one of steps) {
+          if (one.type === "write") {
+            heap.bytes.fill(one.fill, 0, one.length);
+            expect(file.write(0, one.length, one.offset)).toBe(ResultCode.ok);
+            if (one.length > 0 || one.offset > model.length) {
+              const grown = new Uint8Array(Math.max(model.length, one.offset + one.length));
+              grown.set(model);
+              model = grown;
+            }
+            model.fill(one.fill, one.offset, one.offset + one.length);
+          } else if (one.type === "truncate") {
+            expect(file.truncate(one.size)).toBe(ResultCode.ok);
+            model = model.slice(0, one.size);
+          } else {
+            heap.bytes.fill(0xee, 0, one.length);
+            const whole = one.length === 0 || one.offset + one.length <= model.length;
+            expect(file.read(0, one.length, one.offset)).toBe(whole ? ResultCode.ok : ResultCode.ioErrorShortRead);
+            const expected = new Uint8Array(one.length);
+            expected.set(model.subarray(one.offset, one.offset + one.length));
+            expect(Buffer.compare(heap.bytes.subarray(0, one.length), expected)).toBe(0);
           }
-          model.fill(one.fill, one.offset, one.offset + one.length);
-        } else if (one.type === "truncate") {
-          expect(file.truncate(one.size)).toBe(ResultCode.ok);
-          model = model.slice(0, one.size);
-        } else {
-          heap.bytes.fill(0xee, 0, one.length);
-          const whole = one.length === 0 || one.offset + one.length <= model.length;
-          expect(file.read(0, one.length, one.offset)).toBe(whole ? ResultCode.ok : ResultCode.ioErrorShortRead);
-          const expected = new Uint8Array(one.length);
-          expected.set(model.subarray(one.offset, one.offset + one.length));
-          expect(Buffer.compare(heap.bytes.subarray(0, one.length), expected)).toBe(0);
+          expect(file.sizeBytes()).toBe(model.length);
         }
-        expect(file.sizeBytes()).toBe(model.length);
-      }
-      file.close();
-      expect(budget.space.heldBy(null)).toBe(0);
-      expect(DiskDouble.open).toBe(0);
-    }),
-    { numRuns: 100 },
-  );
-});
+        file.close();
+        expect(budget.space.heldBy(null)).toBe(0);
+        expect(DiskDouble.open).toBe(0);
+      }),
+      { numRuns: 100 },
+    );
+  },
+);
 
-test("the budget is one for all files, and comes back", () => {
+test("all scratch files share one budget, which truncating or closing a file releases", () => {
   const heap = bareHeap();
   const budget = budgetOf(3 * chunkBytes);
   const one = new ScratchFile(heap, budget);
@@ -121,7 +124,7 @@ test("the budget is one for all files, and comes back", () => {
   expect(budget.space.heldBy(null)).toBe(0);
 });
 
-test("a journal that had to begin on the disk comes back to memory", () => {
+test("a journal that spilled to disk returns to memory after it is truncated", () => {
   const heap = bareHeap();
   const openScratchDisk = () => new DiskDouble();
   const budget = new ScratchBudget({
@@ -140,7 +143,7 @@ test("a journal that had to begin on the disk comes back to memory", () => {
   expect(DiskDouble.open).toBe(0);
 });
 
-test("a disk without room for another file is full", () => {
+test("writing a scratch file returns SQLITE_FULL if no file can be opened on disk", () => {
   const budget = new ScratchBudget({
     scratchBytesMax: 10 * chunkBytes,
     scratchMemoryBytesMax: 0,
@@ -154,7 +157,7 @@ describe("SQLite's own temporary files", () => {
     `WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c LIMIT ${count}) SELECT x, hex(zeroblob(100)) AS y FROM c`;
   const small = { foreignKeys: false, cacheBytes: 256 * 1024 };
 
-  test("sorts, materialised queries and VACUUM spill into them within the bound, and leave nothing", async () => {
+  test("sorts, DISTINCT and VACUUM spill to temporary files repeatedly without leaking the scratch budget", async () => {
     const sqlite = await startSqlite({ scratchBytesMax: 24 * 1024 * 1024 });
     const { writer } = database(sqlite, `CREATE TABLE t AS ${series(10_000)}`, small);
     for (let time = 0; time < 4; time += 1) {
@@ -165,7 +168,7 @@ describe("SQLite's own temporary files", () => {
     expect(rows(writer, "PRAGMA integrity_check")).toEqual([["ok"]]);
   });
 
-  test("an instance that is abandoned in the middle of its work leaves none open", async () => {
+  test("abandoning an SQLite instance in mid-transaction closes its temporary files", async () => {
     const sqlite = await startSqlite({ openScratchDisk: () => new DiskDouble() });
     const { writer } = database(sqlite, `CREATE TABLE t AS ${series(60_000)}`, small);
     rows(writer, "BEGIN; UPDATE t SET y = hex(y)");
@@ -174,7 +177,7 @@ describe("SQLite's own temporary files", () => {
     expect(DiskDouble.open).toBe(0);
   });
 
-  test("beyond the bound it is SQLITE_FULL, and the next statement works", async () => {
+  test("a statement that exceeds the scratch budget fails with SQLITE_FULL, and the next statement works", async () => {
     const sqlite = await startSqlite({ scratchBytesMax: 1024 * 1024 });
     const { writer } = database(sqlite, `CREATE TABLE t AS ${series(40_000)}`, small);
     for (let time = 0; time < 2; time += 1) {
@@ -189,7 +192,7 @@ describe("SQLite's own temporary files", () => {
   });
 });
 
-test("a database that has filled the temporary space leaves room for its neighbour", () => {
+test("a database that has exhausted its temporary space doesn't prevent another database from using some", () => {
   const [heap, budget] = [bareHeap(), budgetOf(8 * chunkBytes)];
   const write = (name: string, chunks: number): number => {
     heap.running = { tenant: { name } } as Caller;

@@ -19,7 +19,7 @@ function shape(connection: SqlConnection, sql: string): (string | null)[] {
   return columns;
 }
 
-test("a statement kept from before a change of schema has the columns of the schema it runs on", () => {
+test("a cached statement reports the columns of the current schema after each schema change", () => {
   const { store, writer, reader } = database(sqlite, "CREATE TABLE t(a INTEGER)");
   const { connection } = reader();
   const all = "SELECT * FROM t";
@@ -42,7 +42,7 @@ test("a statement kept from before a change of schema has the columns of the sch
   }
 });
 
-test("a table that has come or gone is seen at once by a reader that knew better", () => {
+test("a reader with a cached schema immediately sees a table that was created or dropped", () => {
   const { store, writer, reader } = database(sqlite);
   const { connection } = reader();
   expect(connection.prepare(new TextEncoder().encode("SELECT * FROM t"), 0).ok).toBe(false);

@@ -11,7 +11,7 @@ describe("a short read is one SELECT from one table at most", () => {
     "SELECT 'from a, b' FROM t WHERE name = 'it''s, where'",
     "SELECT id FROM t WHERE id = :id AND name = $name",
     "SELECT a FROM t INDEXED BY i WHERE b IS NULL",
-  ])("%s", (sql) => expect(isShort(sql)).toBe(true));
+  ])("the fast path accepts %j as a short read", (sql) => expect(isShort(sql)).toBe(true));
 
   test.each([
     "",
@@ -29,7 +29,7 @@ describe("a short read is one SELECT from one table at most", () => {
     "SELECT 1 UNION VALUES(2)",
     "WITH a AS (VALUES(1)) SELECT * FROM a",
     `SELECT ${"1,".repeat(600)} 1`,
-    // Texts that SQLite interprets in an unexpected way.
+    // SQL that SQLite tokenizes in an unexpected way.
     "SELECT ?1FROM t, t u",
     "SELECT $a(') FROM t, t u, t v WHERE '')",
     "SELECT :a(') FROM t, t u, t v WHERE '')",
@@ -38,7 +38,7 @@ describe("a short read is one SELECT from one table at most", () => {
     "SELECT ' FROM t, t u",
     "SELECT 1 FROM t\u00a0where, t u",
     "SELECT * FROM t \ufeffJOIN t u",
-  ])("not %s", (sql) => expect(isShort(sql)).toBe(false));
+  ])("the fast path doesn't accept %j as a short read", (sql) => expect(isShort(sql)).toBe(false));
 });
 
 describe("a short write changes one table and reads no other", () => {
@@ -51,7 +51,7 @@ describe("a short write changes one table and reads no other", () => {
     "REPLACE INTO t VALUES(1)",
     "UPDATE t SET n = n + 1 WHERE id IN (1, 2)",
     "DELETE FROM t WHERE id = :id",
-  ])("%s", (sql) => expect(isShort(sql)).toBe(true));
+  ])("the fast path accepts %j as a short write", (sql) => expect(isShort(sql)).toBe(true));
 
   test.each([
     "",
@@ -69,5 +69,5 @@ describe("a short write changes one table and reads no other", () => {
     "INSERT INTO t VALUES(1) -- ' \n SELECT",
     "INSERT INTO t VALUES($a('))",
     `INSERT INTO t VALUES(${"1,".repeat(600)} 1)`,
-  ])("not %s", (sql) => expect(isShort(sql)).toBe(false));
+  ])("the fast path doesn't accept %j as a short write", (sql) => expect(isShort(sql)).toBe(false));
 });

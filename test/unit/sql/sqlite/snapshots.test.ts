@@ -9,7 +9,7 @@ beforeAll(async () => {
   sqlite = await startSqlite();
 });
 
-test("a reader pins for as long as SQLite holds its lock, and sees one snapshot", () => {
+test("a reader pins one snapshot for as long as SQLite holds its read lock", () => {
   const { store, writer, reader } = database(sqlite, "CREATE TABLE t(a); INSERT INTO t VALUES(1), (2), (3)");
   const { connection, snapshots } = reader();
   expect(snapshots.pins).toBe(0);
@@ -38,7 +38,7 @@ test("a reader pins for as long as SQLite holds its lock, and sees one snapshot"
   expect(snapshots.pins).toBe(0);
 });
 
-test("the page cache is kept exactly while the stamp stays", () => {
+test("a reader keeps its page cache until a new snapshot is published", () => {
   const { store, writer, reader } = database(
     sqlite,
     "CREATE TABLE t(a); WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c LIMIT 5000) INSERT INTO t SELECT x FROM c",
@@ -58,7 +58,7 @@ test("the page cache is kept exactly while the stamp stays", () => {
 
 describe("page sizes", () => {
   for (const pageSize of [512, 1024, 4096, 8192, 65536]) {
-    test(`${pageSize}`, () => {
+    test(`a database with ${pageSize}-byte pages can be written, read, vacuumed and reopened`, () => {
       const { store, writer, reader } = database(
         sqlite,
         `CREATE TABLE t(a INTEGER PRIMARY KEY, b);
@@ -81,7 +81,7 @@ describe("page sizes", () => {
   }
 });
 
-test("the writer's store need not know the page size of a database that is there", () => {
+test("the writer keeps the page size of an existing database", () => {
   const { store } = database(sqlite, "CREATE TABLE t(a); INSERT INTO t VALUES('x')", { foreignKeys: false }, 1024);
   const writer = sqlite.openWriter(new MemoryStore(1024, store.image()), { foreignKeys: false });
   expect(rows(writer, "PRAGMA page_size; SELECT a FROM t")).toEqual([["x"]]);
@@ -89,7 +89,7 @@ test("the writer's store need not know the page size of a database that is there
   expect(rows(writer, "PRAGMA page_size")).toEqual([[1024]]);
 });
 
-test("a database that was in WAL mode opens, and is written back in rollback mode", () => {
+test("a database file in WAL mode can be opened, and is written back in rollback journal mode", () => {
   const { store } = database(sqlite, "CREATE TABLE t(a); INSERT INTO t VALUES('x')");
   const image = store.image();
   image[18] = 2;
@@ -104,7 +104,7 @@ test("a database that was in WAL mode opens, and is written back in rollback mod
   expect([...other.image().subarray(18, 20)]).toEqual([1, 1]);
 });
 
-test("a header whose page count is stale (counters differ) isn't trusted by a reader either", () => {
+test("a reader ignores the header's page count if the version-valid-for number marks it as stale", () => {
   const { store } = database(sqlite, "CREATE TABLE t(a); INSERT INTO t VALUES('x')");
   const image = store.image();
   image[31] = 1; // in-header page count
@@ -114,7 +114,7 @@ test("a header whose page count is stale (counters differ) isn't trusted by a re
   expect(rows(reader, "PRAGMA page_count")).toEqual([[2]]);
 });
 
-test("an empty database can be read", () => {
+test("a reader can query an empty database, and sees the first table once it is created", () => {
   const { store, writer, reader } = database(sqlite);
   const { connection } = reader();
   expect(store.pageCount).toBe(0);
@@ -124,7 +124,7 @@ test("an empty database can be read", () => {
   expect(rows(connection, "SELECT count(*) FROM sqlite_schema")).toEqual([[1]]);
 });
 
-test("what isn't a database is SQLite's own error", () => {
+test("a file that isn't a database fails with SQLite's error 'file is not a database'", () => {
   const junk = new Uint8Array(8192).fill(0x41);
   const reader = sqlite.openReader(new MemorySnapshots(new MemoryStore(4096, junk)), { foreignKeys: false });
   expect(refusal(reader, "SELECT * FROM sqlite_schema")).toEqual({ code: 26, message: "file is not a database" });
@@ -133,10 +133,10 @@ test("what isn't a database is SQLite's own error", () => {
   );
 });
 
-describe("what a store throws", () => {
+describe("an exception from the page store", () => {
   const failure = new FileError("EIO", "read failed");
 
-  test("comes out of opening, preparing and stepping as it was thrown", () => {
+  test("a page store exception propagates unchanged from opening the writer or stepping a statement", () => {
     const { store } = database(sqlite, "CREATE TABLE t(a); INSERT INTO t VALUES(1)");
     const failing = new FailingStore(store);
     failing.failure = failure;
@@ -153,7 +153,7 @@ describe("what a store throws", () => {
     expect(rows(writer, "SELECT a FROM t")).toEqual([[1], [3]]);
   });
 
-  test("comes out of a reader's pin and of its reads", () => {
+  test("an exception while pinning, reading or releasing a snapshot propagates, and the reader recovers", () => {
     const { store } = database(sqlite, "CREATE TABLE t(a); INSERT INTO t VALUES(1)");
     let fails: "pin" | "readPage" | "release" | null = "pin";
     const snapshots = new (class extends MemorySnapshots {
@@ -185,7 +185,7 @@ describe("what a store throws", () => {
   });
 });
 
-test("many readers of many snapshots in one instance, each with its own", () => {
+test("30 readers in one SQLite instance each keep their own snapshot", () => {
   const { store, writer, reader } = database(sqlite, "CREATE TABLE t(a)");
   const open = Array.from({ length: 30 }, (_, at) => {
     rows(writer, `INSERT INTO t VALUES(${at})`);

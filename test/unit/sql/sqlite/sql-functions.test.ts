@@ -24,7 +24,7 @@ const sqlite = await startSqlite({
   ],
 });
 
-test("functions get and return values of all types", () => {
+test("user-defined SQL functions receive values of every type, and their exceptions become SQL errors", () => {
   const { writer } = database(sqlite);
   expect(rows(writer, "SELECT types(7, 2.5, 'é', x'00ff', NULL)")).toEqual([["1 7 1,2 2.5 3,3 0 2,4 0 2,5 0 0"]]);
   expect(rows(writer, "SELECT typeof(size('')), size(zeroblob(20000000))")).toEqual([["integer", 20_000_000]]);
@@ -32,7 +32,7 @@ test("functions get and return values of all types", () => {
   writer.close();
 });
 
-test("an index takes deterministic functions only", () => {
+test("an index may use a user-defined function only if it is deterministic", () => {
   const { writer, reader } = database(
     sqlite,
     "CREATE TABLE t(a); CREATE INDEX i ON t(size(a)); INSERT INTO t VALUES ('abc')",
@@ -42,7 +42,7 @@ test("an index takes deterministic functions only", () => {
   writer.close();
 });
 
-test("a schema that needs a function in its old form fails the statements, not the opening", async () => {
+test("a database opens even if a function in its schema is no longer deterministic, and only statements fail", async () => {
   const { store, writer } = database(sqlite, "CREATE TABLE t(a, b AS (size(a)))");
   writer.close();
   const changed = await startSqlite({ functions: [scalar("size", () => 1, false)] });
@@ -53,7 +53,7 @@ test("a schema that needs a function in its old form fails the statements, not t
   reopened.close();
 });
 
-test("short connections leave them to others, also in generated columns", () => {
+test("fast-path connections reject user-defined functions, even in generated columns", () => {
   const { store, writer } = database(sqlite, "CREATE TABLE t(a, b AS (size(a))); INSERT INTO t(a) VALUES ('abc')");
   const short = sqlite.openReader(new MemorySnapshots(store), { foreignKeys: false, isShort: true });
   expect(stepAll(prepare(short, "SELECT a FROM t"))).toEqual([["abc"]]);
@@ -63,12 +63,12 @@ test("short connections leave them to others, also in generated columns", () => 
   writer.close();
 });
 
-test("a long function can be stopped", () => {
+test("a long-running user-defined function can be interrupted", () => {
   const { writer } = database(sqlite);
   let questions = 0;
   writer.setInterrupt(() => ++questions > 5);
   expect(refusal(writer, "SELECT endless()").code).toBe(9);
-  // Long arguments count, too: SQLite itself asks only after thousands of steps.
+  // Long arguments count, too: SQLite itself checks for an interrupt only after thousands of steps.
   questions = 5;
   expect(refusal(writer, "SELECT size(zeroblob(100000))").code).toBe(9);
   writer.setInterrupt(null);

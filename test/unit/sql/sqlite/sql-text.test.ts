@@ -8,7 +8,7 @@ beforeAll(async () => {
   writer = database(await startSqlite(), "CREATE TABLE t(a)").writer;
 });
 
-/** Returns the end of each statement in a text, as SQLite splits it. -1 means that no statement follows. */
+/** Returns the end of each statement in a script, as SQLite splits it. -1 means that no statement follows. */
 function tails(sql: string): number[] {
   const bytes = utf8(sql);
   const found: number[] = [];
@@ -22,7 +22,7 @@ function tails(sql: string): number[] {
   }
 }
 
-test("a text of several statements is cut where SQLite cuts it", () => {
+test("prepare() returns the end offset of each statement in a script, skipping comments and empty statements", () => {
   for (let time = 0; time < 2; time += 1) {
     expect(tails("SELECT 1")).toEqual([8, -1]);
     expect(tails("SELECT 1;")).toEqual([9, -1]);
@@ -37,7 +37,7 @@ test("a text of several statements is cut where SQLite cuts it", () => {
   }
 });
 
-test("errors are SQLite's own words", () => {
+test("SQL errors have SQLite's own code, message and offset", () => {
   expect(refusal(writer, "SLECT 1")).toEqual({ code: 1, message: 'near "SLECT": syntax error', offset: 0 });
   expect(refusal(writer, `${"SELECT 1; ".repeat(10_000)}SLECT 1`)).toMatchObject({ offset: 100_000 });
   expect(refusal(writer, "SELECT")).toEqual({ code: 1, message: "incomplete input" });
@@ -55,7 +55,7 @@ test("errors are SQLite's own words", () => {
   });
 });
 
-test("a dump of any length goes through statement by statement", () => {
+test("a dump of 12,000 statements, one of them 300 kB long, runs statement by statement", () => {
   const count = 12_000;
   const lines = Array.from({ length: count }, (_, at) => `INSERT INTO d VALUES(${at}, 'it''s ; no. ${at}'); -- ;`);
   const long = `INSERT INTO d VALUES(-1, '${"x;".repeat(150_000)}')`;
@@ -66,7 +66,7 @@ test("a dump of any length goes through statement by statement", () => {
   ]);
 });
 
-test("an error far into a long text, or over a long stretch of it, is the same as in a short one", () => {
+test("an error deep inside a long script or statement has the same message as in a short one", () => {
   const filler = `SELECT '${"y".repeat(100_000)}';`;
   expect(refusal(writer, `${filler.repeat(7)} SLECT 1; ${filler}`).message).toBe('near "SLECT": syntax error');
   expect(refusal(writer, `${filler} SELECT * FROM nowhere; ${filler.repeat(7)}`).message).toBe(
@@ -80,7 +80,7 @@ test("an error far into a long text, or over a long stretch of it, is the same a
   );
 });
 
-test("statements cut anywhere by the window are the statements of the whole text", () => {
+test("a script yields the same statements wherever the parser's window boundary falls", () => {
   const statement = fc.oneof(
     fc.constantFrom("SELECT 1", "SELECT 'a;b'", "SELECT /* ; */ 2", "SELECT 3 -- ;\n", "SELECT x'00ff'"),
     fc.integer({ min: 0, max: 40_000 }).map((length) => `SELECT length('${"q".repeat(length)}')`),
@@ -103,7 +103,7 @@ test("statements cut anywhere by the window are the statements of the whole text
   );
 });
 
-test("a long statement takes three times its length in SQLite: the text, and two copies of its string", async () => {
+test("a 34 MB statement needs less than 3.5 times its length in SQLite's memory", async () => {
   let reservedBytes = 0;
   const reserve = (bytes: number): boolean => {
     reservedBytes += bytes;

@@ -17,7 +17,7 @@ export const wasmBytes = new Uint8Array(
   readFileSync(join(import.meta.dirname, "../../../../node_modules/@sqlite.org/sqlite-wasm/dist/sqlite3.wasm")),
 );
 
-/** The same, compiled once. So all instances share what the runtime has optimized. */
+/** SQLite's WASM, compiled once so that all instances share the runtime's optimized code. */
 export const wasm: WebAssembly.Module = await WebAssembly.compile(withSqliteChecks(wasmBytes));
 
 /** 2024-02-03 04:05:06.789 UTC. Random bytes are constant too. */
@@ -48,7 +48,7 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 export const utf8 = (text: string): Uint8Array => encoder.encode(text);
 
-/** Prepares the first statement of a text. Fails the test if this is impossible. */
+/** Prepares the first statement of an SQL string. Fails the test if this is impossible. */
 export function prepare(connection: SqlConnection, sql: string): SqlStatement {
   const prepared = connection.prepare(utf8(sql), 0);
   if (!prepared.ok) throw new Error(`${prepared.error.message} (${prepared.error.code}): ${sql}`);
@@ -94,7 +94,7 @@ export function stepAll(statement: SqlStatement): Value[][] | SqlError {
   }
 }
 
-/** Runs all statements of a text like a client's SQL. Returns the last one's rows, or the first error. */
+/** Runs all statements of a script like a client's SQL. Returns the last one's rows, or the first error. */
 export function run(connection: SqlConnection, sql: string, ...values: readonly Value[]): Value[][] | SqlError {
   const bytes = utf8(sql);
   let last: Value[][] = [];

@@ -29,7 +29,7 @@ const settings = Object.entries(pragmaRules)
   .filter(([, rule]) => rule.kind === "setting")
   .map(([name]) => name);
 
-describe("resetState puts back what SQL set", () => {
+describe("resetState restores connection PRAGMAs", () => {
   for (const foreignKeys of [false, true]) {
     describe(`with foreign keys ${foreignKeys ? "on" : "off"} by default`, () => {
       let writer: SqlConnection;
@@ -40,7 +40,7 @@ describe("resetState puts back what SQL set", () => {
         reader = made.reader().connection;
       });
       for (const name of settings) {
-        test(name, () => {
+        test(`resetState restores PRAGMA ${name} to its default`, () => {
           for (const connection of [writer, reader]) {
             const see = (): Value[][] => rows(connection, probes[name] ?? `PRAGMA ${name}`);
             const before = see();
@@ -66,7 +66,7 @@ describe("resetState puts back what SQL set", () => {
   }
 });
 
-test("auto_vacuum lasts as long as the request: for its own VACUUM, not for the next one's", () => {
+test("a pending PRAGMA auto_vacuum applies to a VACUUM in the same request, but not in the next one", () => {
   const { writer } = database(sqlite, "CREATE TABLE t(a)");
   rows(writer, "PRAGMA auto_vacuum=FULL");
   writer.resetState();
@@ -80,7 +80,7 @@ test("auto_vacuum lasts as long as the request: for its own VACUUM, not for the 
   expect(rows(writer, "PRAGMA auto_vacuum; PRAGMA incremental_vacuum; PRAGMA integrity_check")).toEqual([["ok"]]);
 });
 
-test("auto_vacuum on an empty database is a write: it makes the database", () => {
+test("PRAGMA auto_vacuum on an empty database writes the first page, so that the setting persists", () => {
   const { writer, store } = database(sqlite);
   rows(writer, "PRAGMA auto_vacuum=FULL");
   writer.resetState();
@@ -89,7 +89,7 @@ test("auto_vacuum on an empty database is a write: it makes the database", () =>
   expect(rows(writer, "PRAGMA auto_vacuum")).toEqual([[1]]);
 });
 
-test("an open transaction is rolled back, savepoints too", () => {
+test("resetState rolls back an open transaction, including its savepoints", () => {
   const { writer } = database(sqlite, "CREATE TABLE t(a)");
   for (const begin of ["BEGIN", "SAVEPOINT s", "BEGIN EXCLUSIVE; SAVEPOINT a; SAVEPOINT b"]) {
     rows(writer, `${begin}; INSERT INTO t VALUES(1)`);
@@ -101,7 +101,7 @@ test("an open transaction is rolled back, savepoints too", () => {
   expect(writer.resetState()).toBe(false);
 });
 
-test("nothing is in temp, and nothing attached", () => {
+test("a rejected CREATE TEMP TABLE or ATTACH leaves no temporary object or attached database", () => {
   const { writer } = database(sqlite, "CREATE TABLE t(a)");
   refusal(writer, "CREATE TEMP TABLE x(a)");
   refusal(writer, "ATTACH '' AS x");
@@ -109,7 +109,7 @@ test("nothing is in temp, and nothing attached", () => {
   expect(rows(writer, "SELECT count(*) FROM sqlite_temp_schema")).toEqual([[0]]);
 });
 
-test("recursive triggers are off, trusted schema and double-quoted strings on, foreign keys as told", () => {
+test("a new writer connection has the expected PRAGMA defaults and the requested foreign_keys setting", () => {
   const { writer } = database(sqlite, "CREATE TABLE t(a)", { foreignKeys: true });
   const read = ["recursive_triggers", "trusted_schema", "foreign_keys", "synchronous", "temp_store"];
   expect(read.map((name) => rows(writer, `PRAGMA ${name}`)[0]?.[0])).toEqual([0, 1, 1, 0, 1]);
@@ -117,8 +117,8 @@ test("recursive triggers are off, trusted schema and double-quoted strings on, f
   expect(rows(writer, "PRAGMA locking_mode")).toEqual([["exclusive"]]);
 });
 
-describe("counters", () => {
-  test("are SQLite's, and stay over what doesn't count", () => {
+describe("change counters", () => {
+  test("last_insert_rowid and changes follow SQLite, and survive statements that change no rows", () => {
     const { writer } = database(sqlite, "CREATE TABLE t(a INTEGER PRIMARY KEY, b UNIQUE)");
     expect(writer.counters()).toEqual({ lastInsertRowid: 0n, changes: 0 });
     const countersOf = (sql: string) => {
@@ -139,7 +139,7 @@ describe("counters", () => {
     expect(countersOf("INSERT INTO t VALUES(9223372036854775807, 0)")).toEqual([2n ** 63n - 1n, 1]);
   });
 
-  test("restored ones hold, also in SQL, until a statement counts again", () => {
+  test("restored values of last_insert_rowid() and changes() are visible in SQL until the next write", () => {
     const { writer } = database(sqlite, "CREATE TABLE t(a INTEGER PRIMARY KEY); INSERT INTO t VALUES(1)");
     const seen = () => rows(writer, "SELECT last_insert_rowid(), changes()");
     writer.restoreCounters({ lastInsertRowid: 77n, changes: 5 });
@@ -167,7 +167,7 @@ describe("counters", () => {
   });
 });
 
-test("deferred foreign keys are reported while a COMMIT would fail", () => {
+test("hasDeferredViolations is true exactly while a deferred foreign key would fail the COMMIT", () => {
   const { writer } = database(
     sqlite,
     "CREATE TABLE p(a PRIMARY KEY); CREATE TABLE c(a REFERENCES p DEFERRABLE INITIALLY DEFERRED)",

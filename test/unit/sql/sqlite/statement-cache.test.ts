@@ -8,7 +8,7 @@ beforeAll(async () => {
   writer = database(await startSqlite(), "CREATE TABLE t(a)").writer;
 });
 
-test("a text prepared again is the same statement; used twice at once it is two", () => {
+test("the statement cache reuses a released statement, and prepares a second one while the first is in use", () => {
   const one = prepare(writer, "SELECT 1 AS one");
   const two = prepare(writer, "SELECT 1 AS one");
   expect(two).not.toBe(one);
@@ -21,7 +21,7 @@ test("a text prepared again is the same statement; used twice at once it is two"
   one.release();
 });
 
-test("each statement of a longer text is found again, by what follows it", () => {
+test("the statement cache finds a later statement of a script by the remaining SQL", () => {
   const bytes = utf8("SELECT 1; SELECT 2;");
   const second = writer.prepare(bytes, 9);
   if (!second.ok || second.value.statement === null) throw new Error("not prepared");
@@ -31,7 +31,7 @@ test("each statement of a longer text is found again, by what follows it", () =>
   second.value.statement.release();
 });
 
-test("a PRAGMA is prepared each time, since that is when it acts", () => {
+test("a PRAGMA is never served from the statement cache, because it takes effect when it is prepared", () => {
   for (let time = 0; time < 2; time += 1) {
     rows(writer, "PRAGMA recursive_triggers=1");
     expect(rows(writer, "PRAGMA recursive_triggers")).toEqual([[1]]);
@@ -41,13 +41,13 @@ test("a PRAGMA is prepared each time, since that is when it acts", () => {
   writer.resetState();
 });
 
-test("more texts than the cache holds go through", () => {
+test("queries stay correct when there are more distinct statements than the cache holds", () => {
   for (let round = 0; round < 2; round += 1) {
     for (let at = 0; at < 600; at += 1) expect(rows(writer, `SELECT ${at}`)).toEqual([[at]]);
   }
 });
 
-test("the bounds hold: by number and by bytes, the longest unused goes first", () => {
+test("the statement cache evicts the least recently used entry at its limits on count and bytes", () => {
   const cache = new StatementCache<{ text: Uint8Array }>();
   const statement = (text: string) => ({ text: utf8(text) });
   const statements = Array.from({ length: 256 }, (_, at) => statement(`number ${at}`));
@@ -65,7 +65,7 @@ test("the bounds hold: by number and by bytes, the longest unused goes first", (
   expect(cache.take(big[127]?.text ?? utf8(""), 0)).toBe(big[127]);
 });
 
-test("texts that never repeat stop passing through the cache, and one that repeats still gets in", () => {
+test("the statement cache stops admitting SQL that never repeats, but still admits a repeated statement", () => {
   const cache = new StatementCache<{ readonly text: Uint8Array }>();
   const isAdded = (sql: string): boolean => {
     const statement = { text: utf8(sql) };

@@ -70,9 +70,9 @@ const table: readonly [string, string][] = [
   ["EXPLAIN VACUUM", "x"],
 ];
 
-describe("what is known of a statement before it runs", () => {
+describe("the properties of a prepared statement", () => {
   for (const [sql, letters] of table) {
-    test(sql.trim(), () => {
+    test(`preparing ${JSON.stringify(sql.trim())} determines whether it reads, writes or controls the connection`, () => {
       // Twice: once new, once from the cache.
       for (let time = 0; time < 2; time += 1) {
         const statement = prepare(writer, sql);
@@ -90,7 +90,7 @@ describe("what is known of a statement before it runs", () => {
     });
   }
 
-  test("also when the first use of a virtual table prepares writes of its own", async () => {
+  test("a SELECT counts as read-only even if its virtual table prepares internal writes on first use", async () => {
     const { store } = database(await startSqlite(), "CREATE VIRTUAL TABLE r USING rtree(id, x0, x1)");
     const sqlite = await startSqlite();
     const fresh = sqlite.openWriter(store, { foreignKeys: false });
@@ -99,7 +99,7 @@ describe("what is known of a statement before it runs", () => {
   });
 });
 
-test("the keyword is found behind all that SQLite skips", () => {
+test("statementKind finds the first keyword after whitespace and comments", () => {
   const kind = (sql: string, from = 0) => statementKind(utf8(sql), from);
   expect(kind("INSERT")).toBe("change");
   expect(kind("\t\r\n\f insert into")).toBe("change");

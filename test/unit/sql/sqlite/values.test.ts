@@ -21,7 +21,7 @@ const value: fc.Arbitrary<Value> = fc.oneof(
   fc.uint8Array({ maxLength: 100 }),
 );
 
-test("what is bound comes back, value for value", () => {
+test("a bound parameter of any type is returned unchanged by SELECT", () => {
   const statement = prepare(writer, "SELECT ?, ?, ?");
   fc.assert(
     fc.property(fc.tuple(value, value, value), (values) => {
@@ -35,7 +35,7 @@ test("what is bound comes back, value for value", () => {
   statement.release();
 });
 
-test("64-bit integers are exact, also at the edges of doubles", () => {
+test("64-bit integers are bound and read exactly, even beyond the precision of doubles", () => {
   const edges = [0n, 1n, -1n, 2n ** 31n, -(2n ** 31n), 2n ** 53n, 2n ** 53n + 1n, 2n ** 63n - 1n, -(2n ** 63n)];
   for (const edge of edges) {
     const statement = prepare(writer, "SELECT ?, typeof(?1), CAST(?1 AS TEXT)");
@@ -48,7 +48,7 @@ test("64-bit integers are exact, also at the edges of doubles", () => {
   }
 });
 
-test("a real without a fraction stays a real", () => {
+test("a whole number bound as a REAL keeps the type real", () => {
   const statement = prepare(writer, "SELECT typeof(?), typeof(?)");
   statement.bindReal(1, 3);
   statement.bindInteger(2, 3);
@@ -58,7 +58,7 @@ test("a real without a fraction stays a real", () => {
   statement.release();
 });
 
-test("empty, long and zero-holding text and blobs", () => {
+test("empty, long and NUL-containing strings and BLOBs are bound and read intact", () => {
   const long = "ä".repeat(300_000);
   const blob = new Uint8Array(5_000_000).fill(7);
   expect(rows(writer, "SELECT ?, typeof(?1), length(CAST(?1 AS BLOB))", "a\0b")).toEqual([["a\0b", "text", 3]]);
@@ -69,7 +69,7 @@ test("empty, long and zero-holding text and blobs", () => {
   expect(rows(writer, "SELECT zeroblob(4)")).toEqual([[new Uint8Array(4)]]);
 });
 
-test("bytes are a view that is right also after memory has grown", () => {
+test("columnBytes returns views of the right length after the WASM memory has grown", () => {
   rows(writer, "DELETE FROM v; INSERT INTO v(a) VALUES(randomblob(1000000)), ('x')");
   const statement = prepare(writer, "SELECT a, hex(a) FROM v ORDER BY id");
   for (let at = 0; at < 3; at += 1) {
@@ -83,7 +83,7 @@ test("bytes are a view that is right also after memory has grown", () => {
   statement.release();
 });
 
-test("what is too long is SQLite's own error, from the step", () => {
+test("an oversized value or an out-of-range parameter index fails the step with SQLite's own error", () => {
   expect(rows(writer, "SELECT length(zeroblob(268435456))")).toEqual([[268_435_456]]);
   const { length } = rows(writer, "SELECT 1");
   expect(length).toBe(1);
@@ -105,7 +105,7 @@ test("what is too long is SQLite's own error, from the step", () => {
   statement.release();
 });
 
-test("parameters are counted and named", () => {
+test("a prepared statement reports the count and names of its parameters", () => {
   const statement = prepare(writer, "SELECT ?, :a, @b, $c, ?7, :a");
   expect(statement.parameterCount).toBe(7);
   expect(Array.from({ length: 7 }, (_, at) => statement.parameterName(at + 1))).toEqual([
@@ -121,7 +121,7 @@ test("parameters are counted and named", () => {
   statement.release();
 });
 
-test("bindings don't outlive a release", () => {
+test("releasing a statement clears its bound parameters", () => {
   const statement = prepare(writer, "SELECT ?");
   statement.bindText(1, utf8("secret"));
   statement.step();
@@ -129,7 +129,7 @@ test("bindings don't outlive a release", () => {
   expect(rows(writer, "SELECT ?")).toEqual([[null]]);
 });
 
-test("columns tell name, declared type and table", () => {
+test("a prepared statement reports each column's name, declared type and table", () => {
   rows(writer, "CREATE TABLE typed(a VARCHAR(36), b TEXT, c); CREATE VIEW seen AS SELECT a AS x, b FROM typed");
   const info = (sql: string) => {
     const statement = prepare(writer, sql);

@@ -20,14 +20,14 @@ function grownInFullProcess(keptPages: number, sessions: number[]) {
 
 const pagesInFullProcess = (keptPages: number, sessions: number[]) => grownInFullProcess(keptPages, sessions).pages;
 
-test("an instance that the full process has kept from growing is replaced", () => {
+test("a WASM instance that memory pressure stopped at its usual size is marked for replacement", () => {
   expect([8, 100].map((keptPages) => grownInFullProcess(keptPages, []).isLarge)).toEqual([true, false]);
 });
 
-test("on a small node that is nearly full, many small allocations can't take an instance past its usual size", () => {
+test("on a small node under memory pressure, small allocations can't grow a WASM instance past its usual size", () => {
   expect(pagesInFullProcess(8, [])).toBe(8);
 });
 
-test("open transactions, which have a budget of their own, and larger nodes are not held to that size", () => {
+test("under memory pressure, a WASM instance can still grow if it has open transactions or the node is large", () => {
   expect([pagesInFullProcess(8, [1]), pagesInFullProcess(Number.POSITIVE_INFINITY, [])]).toEqual([20, 20]);
 });

@@ -7,23 +7,26 @@ import { database, refusal, rows, run, startSqlite } from "./sqlite-fixture.ts";
 const interrupted = { code: 9, message: "interrupted" };
 const fill = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 3000)";
 
-/** Returns a limit that passes after so many checks. */
+/** Returns an interrupt callback that fires after this number of checks. */
 const after = (checks: number) => () => checks-- <= 0;
 
 const sharedSqlite = (): Promise<Sqlite> => startSqlite({ graceMs: 0, survivesAborts: true });
 
-test.each(Object.entries(stuckQueries))("%s ends at the limit, and another connection goes on", async (_, sql) => {
-  const { reader } = database(await sharedSqlite(), "CREATE TABLE t(a); INSERT INTO t VALUES(1)");
-  const [stuck, neighbour] = [reader().connection, reader().connection];
-  rows(neighbour, "BEGIN; SELECT a FROM t");
-  stuck.setInterrupt(after(300));
-  expect(refusal(stuck, sql)).toEqual(interrupted);
-  expect(stuck.isAborted).toBe(true);
-  expect(rows(neighbour, "SELECT a FROM t")).toEqual([[1]]);
-  expect(neighbour.inTransaction).toBe(true);
-});
+test.each(Object.entries(stuckQueries))(
+  "the watchdog aborts a query stuck in %s, and another connection's transaction continues",
+  async (_, sql) => {
+    const { reader } = database(await sharedSqlite(), "CREATE TABLE t(a); INSERT INTO t VALUES(1)");
+    const [stuck, neighbour] = [reader().connection, reader().connection];
+    rows(neighbour, "BEGIN; SELECT a FROM t");
+    stuck.setInterrupt(after(300));
+    expect(refusal(stuck, sql)).toEqual(interrupted);
+    expect(stuck.isAborted).toBe(true);
+    expect(rows(neighbour, "SELECT a FROM t")).toEqual([[1]]);
+    expect(neighbour.inTransaction).toBe(true);
+  },
+);
 
-test("an aborted connection fails all further statements, and can be reset and closed", async () => {
+test("a connection aborted by the watchdog fails all further statements, and can be reset and closed", async () => {
   const { connection } = database(await sharedSqlite(), "CREATE TABLE t(a)").reader();
   rows(connection, "BEGIN; SELECT 1");
   connection.setInterrupt(after(0));
@@ -36,7 +39,7 @@ test("an aborted connection fails all further statements, and can be reset and c
   connection.close();
 });
 
-test("an abort at any place leaves the open transaction of another connection intact", async () => {
+test("a watchdog abort at any point leaves the open transaction of another connection intact", async () => {
   const sqlite = await sharedSqlite();
   const texts = `CREATE TABLE t AS ${fill} SELECT i, printf('%.*c', 20000 + i, 'x') AS a FROM c LIMIT 200`;
   const { reader } = database(sqlite, texts);
@@ -60,7 +63,7 @@ test("an abort at any place leaves the open transaction of another connection in
   expect(sqlite.compileOptions).not.toContain("ENABLE_MEMORY_MANAGEMENT");
 });
 
-test("the temporary files of an aborted connection are closed", async () => {
+test("the watchdog closes the temporary files of an aborted connection", async () => {
   let open = 0;
   const disk: ScratchDisk = { readAt: () => 0, writeAt: () => true, truncate: () => {}, close: () => open-- };
   const openScratchDisk = () => (++open > 0 ? disk : null);
@@ -83,14 +86,14 @@ test("the temporary files of an aborted connection are closed", async () => {
   expect([connection.isAborted, opened, open]).toEqual([true, 1, 0]);
 });
 
-test("by default an abort costs the instance, which writes nothing more", async () => {
+test("by default, a watchdog abort disables the whole SQLite instance, so that it writes nothing more", async () => {
   const { writer } = database(await startSqlite({ graceMs: 0 }), "CREATE TABLE t(a)");
   writer.setInterrupt(after(0));
   expect(() => run(writer, `INSERT INTO t ${stuckQueries.instr}`)).toThrow(StatementAborted);
   expect(() => writer.run("INSERT INTO t VALUES(1)")).toThrow(StatementAborted);
 });
 
-test("an error of the limit itself comes out as thrown, and leaves the instance intact", async () => {
+test("an exception from the interrupt callback inside a function propagates, and leaves the instance usable", async () => {
   const { writer } = database(await startSqlite(), "CREATE TABLE t(a)");
   writer.setInterrupt(() => {
     throw new Error("no clock");
@@ -100,7 +103,7 @@ test("an error of the limit itself comes out as thrown, and leaves the instance 
   expect(rows(writer, "SELECT 1")).toEqual([[1]]);
 });
 
-test("an abort comes after the grace period, which is longer while SQLite rolls back", () => {
+test("the watchdog aborts after a grace period, which is longer while SQLite rolls back", () => {
   let nowMs = 0;
   const watchdog = new Watchdog({ nowMs: () => 0, monotonicMs: () => nowMs });
   const check = (atMs: number, isOverdue = true): boolean => {

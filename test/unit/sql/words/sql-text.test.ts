@@ -2,12 +2,12 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { statementEnd, statementRanges, tokens } from "../../../../src/core/sql/words/mod.ts";
 
-test("doubled quotes, parameters and comments are single tokens", () => {
+test("the SQL tokenizer treats doubled quotes, parameters and comments as single tokens", () => {
   const expected = ["'a''b'", '"c""d"', "`e``f`", "[g h]", "?12", ":i", "$j", "/* ' */", "(", "'unclosed; x"];
   expect(expected.join(" ").match(tokens)).toEqual(expected);
 });
 
-test("a statement ends at the same offset in a string as in the engine's reader of UTF-8", () => {
+test("the string-based and the UTF-8 statement splitter find the same end of a statement", () => {
   const parts = ["'", '"', "`", "[", "]", "--", "/*", "*/", "\n", ";", " END", " x", " CASE"];
   const first = fc.constantFrom("SELECT ", "CREATE TRIGGER t BEGIN x", "EXPLAIN CREATE TEMP TRIGGER t BEGIN x");
   fc.assert(
@@ -22,7 +22,7 @@ test("a statement ends at the same offset in a string as in the engine's reader 
   );
 });
 
-test("a string with millions of doubled quotes doesn't exhaust the regular expression engine", () => {
+test("the statement splitter handles millions of doubled quotes without exhausting the regex engine", () => {
   const first = `SELECT '${";''".repeat(4_000_000)}'`;
   expect(statementRanges(`${first};SELECT 1`).map(([, end]) => end)).toEqual([first.length, first.length + 9]);
 });

@@ -63,7 +63,7 @@ const statement = fc
       .map((tokens) => ({ text: tokens.join(""), meaning })),
   );
 
-test("words and SQLite agree on where a statement ends, and on whether it writes", () => {
+test("the keyword scanner agrees with SQLite on where a statement ends and whether it writes", () => {
   const database = new TestDatabase(sqlite);
   database.execute(["CREATE TABLE t(x)"]);
   const connection = sqlite.openSession(new MemoryTransaction(database.store), { foreignKeys: false });
@@ -88,7 +88,7 @@ test("words and SQLite agree on where a statement ends, and on whether it writes
   database.close();
 });
 
-test("any bytes are read to their end", () => {
+test("the keyword scanner always advances to the end of arbitrary bytes", () => {
   const words = statements.flatMap(([pattern]) => pattern.split(" "));
   const text = fc.array(fc.constantFrom(...words, ...pieces, "]", " ")).map((parts) => encoder.encode(parts.join(" ")));
   fc.assert(
@@ -111,4 +111,6 @@ test.each([
   ["PRAGMA main.user_version; SELECT 1", { type: "pragma", name: "user_version", argument: null }],
   ["INSERTED", { type: "other" }],
   [" ; -- only a comment", { type: "nothing" }],
-])("%s", (sql, words) => expect(readStatement(encoder.encode(sql))).toEqual(words));
+])("the keyword scanner classifies %j as %j", (sql, words) =>
+  expect(readStatement(encoder.encode(sql))).toEqual(words),
+);

@@ -21,8 +21,8 @@ test.each([
   ["COMMIT", "commit|"],
   ["END TRANSACTION;INSERT", "commit|INSERT"],
   ["ROLLBACK TRANSACTION", "rollback|"],
-])("%s", (sql, expected) => {
-  // Positions are those of bytes.
+])("readTransactionVerb recognizes the verb, mode and end of %j", (sql, expected) => {
+  // Offsets count bytes, not characters.
   expect(read(sql.replace("é", "e"))).toBe(expected);
   expect(readTransactionVerb(new TextEncoder().encode(sql))).not.toBeNull();
 });
@@ -37,10 +37,10 @@ test.each([
   "COMMIT 1",
   "CREATE TABLE begin(x)",
   "ROLLBACK TRANSACTION TO",
-])("SQLite judges %s", (sql) => {
+])("readTransactionVerb returns null for %j, and leaves it to SQLite", (sql) => {
   expect(read(sql)).toBeNull();
 });
 
-test("a text is read from a position on", () => {
+test("readTransactionVerb starts reading at a given offset in a script", () => {
   expect(read("SELECT 1; COMMIT; SELECT 2", 9)).toBe("commit| SELECT 2");
 });
