@@ -15,7 +15,7 @@ function open(decoded: () => void): MessageDecoder {
   return new MessageDecoder(api, decoded, failed);
 }
 
-test("other clients have their turn between two long messages", async () => {
+test("the protobuf decoder yields to the event loop between two long WebSocket messages", async () => {
   let turns = 0;
   const turnsBefore: number[] = [];
   const others = setInterval(() => turns++, 0);
@@ -26,12 +26,12 @@ test("other clients have their turn between two long messages", async () => {
   expect(turnsBefore[2]).toBeGreaterThan(turnsBefore[0] ?? 0);
 });
 
-test("nothing is decoded for a client that has left", async () => {
+test("the protobuf decoder drops the pending messages of a disconnected client, and releases their memory", async () => {
   let decoded = 0;
   const decoder = open(() => decoded++);
   for (let sent = 0; sent < 3; sent++) decoder.decode(long);
   decoder.end();
-  // Its memory is free again.
+  // The dropped messages have released their memory.
   await expect.poll(() => decoder.decode(new Uint8Array(999_999))).toBe(true);
   expect(decoded).toBe(0);
 });

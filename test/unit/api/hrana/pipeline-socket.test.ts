@@ -6,7 +6,7 @@ import { bytesOf, FakeNode } from "../routes/fake-node.ts";
 
 const empty: Reply = { type: "json", body: bytesOf("{}"), failure: null, statements: 1 };
 
-/** Connects a client without credentials to a node whose requests run until the test answers them. */
+/** Connects a client without credentials to a node whose requests run until the test replies to them. */
 function connected(config: Partial<HttpConfig> = {}) {
   const calls: { caller: Caller; answer(reply: Reply): void }[] = [];
   const node = new FakeNode({ submit: (_, caller) => new Promise((answer) => calls.push({ caller, answer })) }, config);
@@ -35,7 +35,7 @@ function connected(config: Partial<HttpConfig> = {}) {
 
 const requests = (count: number): string[] => Array.from({ length: count }, (_, id) => `${id + 1} \n{}`);
 
-test("a client cancels one request by a message, and all by disconnecting", async () => {
+test("a pipeline WebSocket client cancels one request with a message, and all requests by disconnecting", async () => {
   const { calls, listener, say } = connected();
   await say("1 \n{}\n2 \n{}\n", "9 \n\n1 \n\n");
   expect(calls.map(({ caller }) => caller.isClosed())).toEqual([true, false]);
@@ -43,7 +43,7 @@ test("a client cancels one request by a message, and all by disconnecting", asyn
   expect(calls[1]?.caller.isClosed()).toBe(true);
 });
 
-test("a stopping node finishes the running requests and sends new ones to HTTP", async () => {
+test("a stopping node finishes running pipeline WebSocket requests, and rejects new ones with 421", async () => {
   const { calls, heard, listener, say } = connected();
   await say("70000 \n{}");
   listener.leave();
@@ -53,7 +53,7 @@ test("a stopping node finishes the running requests and sends new ones to HTTP",
   expect(heard).toEqual(["2 421", "70000 200 {}", "closed 4421"]);
 });
 
-test("a request that outlasts its token ends with the close reason of 0.2.0", async () => {
+test("a pipeline WebSocket closes with 'unauthorized', as in 0.2.0, when a request outlives its token", async () => {
   const { revocations } = new FakeNode().config;
   const watch = vi.spyOn(revocations, "watch");
   const { peer, say } = connected({ revocations });
@@ -66,7 +66,7 @@ test("a request that outlasts its token ends with the close reason of 0.2.0", as
   expect(close).toHaveBeenCalledWith(1008, "unauthorized");
 });
 
-test("every request is authorized", async () => {
+test("the pipeline WebSocket checks authorization for every request", async () => {
   let isAllowed = true;
   const { calls, heard, say } = connected({ authorizer: () => (isAllowed ? "allow" : "deny") });
   await say("1 \n{}");
@@ -75,7 +75,7 @@ test("every request is authorized", async () => {
   expect([calls.length, heard]).toEqual([1, [expect.stringMatching(/^2 401/)]]);
 });
 
-test("requests beyond the memory for responses are sent to HTTP, and the memory comes back", async () => {
+test("the pipeline WebSocket returns 421 for requests beyond the response memory budget, and recovers afterwards", async () => {
   const { calls, heard, say } = connected({ bodiesBytesMax: 2 * 1024 * 1024 });
   for (let round = 0; round < 2; round++) {
     heard.length = 0;
@@ -86,7 +86,7 @@ test("requests beyond the memory for responses are sent to HTTP, and the memory 
   }
 });
 
-test("a client that doesn't read gets no further part of a response, and runs no further request", async () => {
+test("the pipeline WebSocket pauses a response and rejects new requests while the client isn't reading", async () => {
   const { calls, heard, peer, say } = connected();
   await say("1 \n{}");
   peer.unsentBytes = 2 * 1024 * 1024;
@@ -100,13 +100,13 @@ test("a client that doesn't read gets no further part of a response, and runs no
 });
 
 test.for([
-  ["no first line", ["{}"], 1007],
+  ["a request without a header line", ["{}"], 1007],
   ["a parameter other than db", ["1 ?db=a&level=none\n{}"], 1007],
   ["text after a request", ["1 \n{}\nrest"], 1007],
-  ["an ID in use", ["1 \n{}", "1 \n{}"], 1008],
-  ["a long message", [`1 \n${" ".repeat(40_000)}`], 1008],
-  ["too many requests", requests(129), 1008],
-] as const)("the connection is closed for %s", async ([, messages, code]) => {
+  ["a request ID that is in use", ["1 \n{}", "1 \n{}"], 1008],
+  ["an oversized message", [`1 \n${" ".repeat(40_000)}`], 1008],
+  ["too many concurrent requests", requests(129), 1008],
+] as const)("the pipeline WebSocket is closed when the client sends %s", async ([, messages, code]) => {
   const { heard, say } = connected();
   await say(...messages);
   expect(heard).toContain(`closed ${code}`);

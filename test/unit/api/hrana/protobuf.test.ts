@@ -76,7 +76,7 @@ const spoken = fc.record({
 });
 
 describe("requests in protobuf", () => {
-  test("are the same as in JSON, also if another library has written them", () => {
+  test("a protobuf request decodes to the equivalent JSON, even if another protobuf library encoded it", () => {
     const cases = [
       [pipelineRequest, "PipelineReqBody", pipeline],
       [clientMessage, "ClientMsg", spoken],
@@ -93,7 +93,7 @@ describe("requests in protobuf", () => {
     }
   });
 
-  test("have zeros for what is missing, and may have fields that nobody knows", () => {
+  test("the protobuf decoder fills in defaults for missing fields, and ignores unknown fields", () => {
     const stored = Uint8Array.from([0x12, 2, 0x32, 0, 0x12, 2, 0x2a, 0, 0xf8, 1, 1, 0xfd, 1, 1, 2, 3, 4]);
     expect(jsonOf(pipelineRequest, stored)).toEqual({
       requests: [{ type: "store_sql", sql_id: 0, sql: "" }, { type: "describe" }],
@@ -101,7 +101,7 @@ describe("requests in protobuf", () => {
     expect(jsonOf(clientMessage, Uint8Array.from([0x0a, 0]))).toEqual({ type: "hello" });
   });
 
-  test("are decoded in pieces if they are long", async () => {
+  test("a long protobuf request is decoded incrementally, with the same result and the same size limit", async () => {
     const [one] = fc.sample(steps, { seed: 7, numRuns: 1 });
     const stmt = { sql: "é", args: [{ type: "integer", value: "7" }, { type: "null" }], named_args: [] };
     const long = { ...stmt, args: Array.from({ length: 50_000 }, (_, at) => ({ type: "integer", value: `${at}` })) };
@@ -122,15 +122,15 @@ describe("requests in protobuf", () => {
   });
 
   test.each([
-    ["a length beyond the end", [0x0a, 5, 0x61], "not a protobuf message"],
-    ["an endless number", Array.from({ length: 12 }, () => 0xff), "not a protobuf message"],
-    ["a group", [0x0b, 0x0c], "not a protobuf message"],
-    ["a text that is not UTF-8", [0x0a, 1, 0xff], "a string is not valid UTF-8"],
-  ])("are refused with %s", (_, bytes, fault) => {
+    ["a field length beyond the end of the message", [0x0a, 5, 0x61], "not a protobuf message"],
+    ["an unterminated varint", Array.from({ length: 12 }, () => 0xff), "not a protobuf message"],
+    ["a group field", [0x0b, 0x0c], "not a protobuf message"],
+    ["a string that is not UTF-8", [0x0a, 1, 0xff], "a string is not valid UTF-8"],
+  ])("the protobuf decoder rejects a request with %s", (_, bytes, fault) => {
     expect(jsonOf(pipelineRequest, Uint8Array.from(bytes))).toEqual(expect.stringContaining(fault));
   });
 
-  test("are refused if they have too many levels, or become too big", () => {
+  test("the protobuf decoder rejects a request that is nested too deeply or expands beyond the size limit", () => {
     let nested: object = { type: "is_autocommit" };
     for (let level = 0; level < 300; level++) nested = { type: "not", cond: nested };
     const deep = jsonToProtobuf(cursorRequest, { batch: { steps: [{ condition: nested }] } });
@@ -141,7 +141,7 @@ describe("requests in protobuf", () => {
 });
 
 describe("responses in protobuf", () => {
-  test("are read by another library", () => {
+  test("another protobuf library can decode the node's pipeline responses", () => {
     const statement = {
       cols: [{ name: "a", decltype: null }],
       rows: [
@@ -195,7 +195,7 @@ describe("responses in protobuf", () => {
     });
   });
 
-  test("have a number that is no number for one that JSON can't express", () => {
+  test("a protobuf response encodes a float that is null in JSON as NaN", () => {
     const entries = [
       { type: "row", row: [{ type: "float", value: null }] },
       { type: "step_end", affected_row_count: 0, last_insert_rowid: null },
@@ -214,7 +214,7 @@ describe("responses in protobuf", () => {
   });
 });
 
-test("a long response that is encoded in pieces has the same bytes", async () => {
+test("a long protobuf response has the same bytes when it is encoded incrementally", async () => {
   const text = { type: "text", value: "é".repeat(100_000) };
   const result = { cols: [{ name: "a" }], rows: [[text, text], [{ type: "null" }]], affected_row_count: 1 };
   const errors = Array.from({ length: 9_000 }, (_, at) => (at % 2 ? null : { message: `error ${at}`, code: "X" }));

@@ -27,7 +27,7 @@ function upload(length: number | null): Upload {
   };
 }
 
-test("slow clients share the memory for bodies, and a refused body releases its part", async () => {
+test("concurrent uploads share the memory budget for request bodies, and a rejected body releases its share", async () => {
   const memory = new BodyMemoryLimit(300_000, timers, 0);
   const first = upload(200_000);
   const reading = readBody(first.request, 1_000_000, memory);
@@ -42,7 +42,7 @@ test("slow clients share the memory for bodies, and a refused body releases its 
   expect(memory.reserve(300_000)).toBe(true);
 });
 
-test("small bodies are not counted, and too large ones keep no memory", async () => {
+test("small and oversized request bodies leave no memory reserved", async () => {
   const memory = new BodyMemoryLimit(65_536, timers, 0);
   const small = upload(1_000);
   small.send(1_000);
@@ -54,7 +54,7 @@ test("small bodies are not counted, and too large ones keep no memory", async ()
   expect(memory.reserve(65_536)).toBe(true);
 });
 
-test("a client that stops sending gets a timeout, a slow one does not", async () => {
+test("reading a request body times out if the client stops sending, but not if it is only slow", async () => {
   let look = (): void => undefined;
   const looked: Timers = {
     ...timers,
@@ -82,7 +82,7 @@ test("a client that stops sending gets a timeout, a slow one does not", async ()
   expect(await whole).toMatchObject({ ok: true });
 });
 
-test("a body's memory counts until its request is answered", async () => {
+test("a request body's memory stays reserved until its handler has finished", async () => {
   const memory = new BodyMemoryLimit(300_000, timers, 0);
   const { request, send, end } = upload(200_000);
   let answer = (): void => undefined;
@@ -104,7 +104,7 @@ test("a body's memory counts until its request is answered", async () => {
   expect(memory.reserve(300_000)).toBe(true);
 });
 
-test("a body arrives whole, whatever length was expected", async () => {
+test("a chunked request body is read completely, whatever its expected length", async () => {
   const parts = fc.array(fc.uint8Array({ maxLength: 20 }), { maxLength: 10 });
   await fc.assert(
     fc.asyncProperty(parts, fc.option(fc.nat(120)), async (chunks, expected) => {
@@ -127,7 +127,7 @@ test.each([
   [hugeBodyBytes, 1],
   [2 * hugeBodyBytes + 1, 1],
 ])(
-  "a body of %i bytes and unknown length fills its own buffer, and drops the caches %i times",
+  "a request body of %i bytes without a length gets an exactly sized buffer, and drops the caches %i times",
   async (bytes, drops) => {
     let dropped = 0;
     const drop = (): void => void dropped++;

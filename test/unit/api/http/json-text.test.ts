@@ -21,22 +21,22 @@ const value = fc.letrec<{ value: PlainValue }>((tie) => ({
 const reference = (text: string): string =>
   text.replace(/[<>&\u2028\u2029]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
 
-describe("any value", () => {
-  test("survives a round trip", () => {
+describe("the JSON writer", () => {
+  test("any value survives a round trip through the JSON writer and JSON.parse", () => {
     fc.assert(
       fc.property(value, fc.boolean(), (any, pretty) => {
         expect(JSON.parse(writeJson(any, pretty))).toEqual(any);
       }),
     );
   });
-  test("is one line without <, > and & if compact", () => {
+  test("compact JSON is a single line with <, > and & escaped", () => {
     fc.assert(
       fc.property(value, (any) => {
         expect(writeJson(any, false)).not.toMatch(/[<>&\u2028\u2029\n\r]/);
       }),
     );
   });
-  test("differs from pretty text only in white space", () => {
+  test("the JSON writer matches JSON.stringify plus Go's escapes, both compact and pretty-printed", () => {
     const withoutObjects = fc.array(fc.oneof(fc.string({ unit: anyCharacter }), fc.integer(), fc.array(fc.integer())));
     fc.assert(
       fc.property(withoutObjects, (any) => {
@@ -45,7 +45,7 @@ describe("any value", () => {
       }),
     );
   });
-  test("has members sorted by the bytes of their names", () => {
+  test("compareByBytes orders JSON member names by their UTF-8 bytes", () => {
     const encoder = new TextEncoder();
     const compare = (left: Uint8Array, right: Uint8Array): number => {
       for (let i = 0; i < left.length && i < right.length; i++) {
@@ -67,14 +67,14 @@ describe("any value", () => {
 
 test.each<[string, PlainValue, string]>([
   [
-    "escapes",
+    "control and HTML characters",
     '"\\\n\r\t\b\f\u0000\u001f\u007f<>&\u2028\u2029é😀',
     '"\\"\\\\\\n\\r\\t\\b\\f\\u0000\\u001f\u007f\\u003c\\u003e\\u0026\\u2028\\u2029é😀"',
   ],
-  ["half a pair", "a\ud800b\udc00", '"a\\ufffdb\\ufffd"'],
-  ["sorted members", { b: 1, a: 2, 10: 3, 9: 4 }, '{"10":3,"9":4,"a":2,"b":1}'],
+  ["unpaired surrogates", "a\ud800b\udc00", '"a\\ufffdb\\ufffd"'],
+  ["an object with sorted keys", { b: 1, a: 2, 10: 3, 9: 4 }, '{"10":3,"9":4,"a":2,"b":1}'],
   [
-    "a Map's members in their order",
+    "a Map in insertion order",
     new Map<string, PlainValue>([
       ["b", 1],
       ["a", []],
@@ -82,25 +82,25 @@ test.each<[string, PlainValue, string]>([
     '{"b":1,"a":[]}',
   ],
   ["numbers", [1, -0, 1e21, 1e20, 1e-7, 0.000001, 1.5], "[1,-0,1e+21,100000000000000000000,1e-7,0.000001,1.5]"],
-  ["64 bits", [9223372036854775807n, -9223372036854775808n], "[9223372036854775807,-9223372036854775808]"],
-  ["nothing", {}, "{}"],
-])("%s", (_name, any, text) => {
+  ["64-bit integers", [9223372036854775807n, -9223372036854775808n], "[9223372036854775807,-9223372036854775808]"],
+  ["an empty object", {}, "{}"],
+])("the JSON writer encodes %s as Go does", (_name, any, text) => {
   expect(writeJson(any, false)).toBe(text);
 });
 
-test("pretty has four spaces, and empty brackets on one line", () => {
+test("pretty-printed JSON is indented by four spaces, and keeps empty arrays and objects on one line", () => {
   expect(writeJson({ a: [], b: {}, c: [1, { d: null }] }, true)).toBe(
     '{\n    "a": [],\n    "b": {},\n    "c": [\n        1,\n        {\n            "d": null\n        }\n    ]\n}',
   );
 });
 
-test("infinities and NaN throw", () => {
+test("the JSON writer throws a RangeError for NaN and infinities", () => {
   for (const number of [Number.NaN, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY]) {
     expect(() => writeJson([number], false)).toThrow(RangeError);
   }
 });
 
-test("a single string", () => {
+test("writeString quotes a string and escapes < for HTML", () => {
   expect(writeString("a<b")).toBe('"a\\u003cb"');
 });
 
@@ -110,6 +110,9 @@ test.each([
   ["stale read", null, false, '{"results":[],"error":"stale read"}'],
   ["x", 1.5, false, '{"results":[],"error":"x","time":0.0015}'],
   [null, 1500, true, '{\n    "results": [],\n    "time": 1.5\n}'],
-])("an envelope without results: %j, %j, %j", (error, elapsedMs, pretty, text) => {
-  expect(emptyEnvelope(error, elapsedMs, pretty)).toBe(text);
-});
+])(
+  "a response without results is serialized for the error %j, %j elapsed ms and pretty %j",
+  (error, elapsedMs, pretty, text) => {
+    expect(emptyEnvelope(error, elapsedMs, pretty)).toBe(text);
+  },
+);

@@ -15,7 +15,7 @@ function fault(query: string): string | null {
   return parameters.ok ? null : parameters.error;
 }
 
-describe("parsing, by Go's rules", () => {
+describe("query string parsing", () => {
   test.each([
     ["", {}],
     ["a", { a: "" }],
@@ -33,7 +33,7 @@ describe("parsing, by Go's rules", () => {
     ["a=%EF%BB%BFx", { a: "\ufeffx" }],
     ["Pretty=1", { Pretty: "1" }],
     ["__proto__=1", { ["__proto__"]: "1" }],
-  ])("%s", (query, expected) => {
+  ])("the query string '%s' is parsed as in Go", (query, expected) => {
     const result = parseQueryString(query);
     expect(result.ok && Object.fromEntries(result.value.values)).toEqual(expected);
   });
@@ -48,11 +48,11 @@ describe("parsing, by Go's rules", () => {
     ["%4=1", 'invalid URL escape "%4"'],
     ["a=%zz&b=%yy", 'invalid URL escape "%zz"'],
     ["a=1&a=%q0rest", 'invalid URL escape "%q0"'],
-  ])("%s is malformed", (query, message) => {
+  ])("the malformed query string '%s' is rejected with Go's error message", (query, message) => {
     expect(fault(query)).toBe(message);
   });
 
-  test("decodes encoded parameters, the first of each name", () => {
+  test("the query string parser decodes percent-encoded parameters, and keeps the first value of each name", () => {
     const text = fc.string({ unit: anyCharacter, maxLength: 8 });
     fc.assert(
       fc.property(fc.array(fc.tuple(text, text), { maxLength: 6 }), fc.boolean(), (pairs, form) => {
@@ -66,7 +66,7 @@ describe("parsing, by Go's rules", () => {
     );
   });
 
-  test("accepts any text or names its fault", () => {
+  test("the query string parser rejects exactly the strings with a semicolon or an invalid escape", () => {
     fc.assert(
       fc.property(fc.stringMatching(/^[a-c=&;%+0-9A-F]{0,24}$/), (query) => {
         const result = parseQueryString(query);
@@ -80,14 +80,14 @@ describe("parsing, by Go's rules", () => {
     );
   });
 
-  test("keeps the bytes of q if they are not UTF-8", () => {
+  test("the URL parameter q keeps its raw bytes even if they are not UTF-8", () => {
     expect([...(parsed("q=%ff%00+%41").q ?? [])]).toEqual([0xff, 0, 0x20, 0x41]);
     expect(parsed("q=a&q=b").q).toEqual(new TextEncoder().encode("a"));
     expect(parsed("Q=a").q).toBeNull();
   });
 });
 
-describe("validation, in the order of rqlite", () => {
+describe("URL parameter validation, in the same order as rqlite", () => {
   test.each([
     ["freshness_strict&timeout=x", "freshness_strict requires freshness"],
     ["timeout=x&freshness=x&db_timeout=x&linearizable_timeout=x", "timeout is not a valid duration"],
@@ -101,12 +101,12 @@ describe("validation, in the order of rqlite", () => {
     ["q=&level=x", "query parameter not set"],
     ["level=sharp", "level must be none, weak, linearizable, strong or auto"],
     ["freshness_strict&freshness=x", "freshness is not a valid duration"],
-  ])("%s", (query, message) => {
+  ])("the query string '%s' fails validation with: %s", (query, message) => {
     expect(fault(query)).toBe(message);
   });
 
   test.each(["", "5", "0.0", "1d", "1 s", "1S", "+", "s", "9223372036854775808ns", "1h1", "0x1s"])(
-    "%j is no duration",
+    "the URL parameter timeout rejects %j as an invalid duration",
     (text) => {
       expect(fault(`timeout=${encodeURIComponent(text)}`)).toBe("timeout is not a valid duration");
     },
@@ -121,12 +121,12 @@ describe("validation, in the order of rqlite", () => {
     ["1us", 0.001],
     ["1%C2%B5s", 0.001],
     ["1%CE%BCs", 0.001],
-  ])("%s is %d ms", (text, ms) => {
+  ])("timeout=%s is parsed as %d ms", (text, ms) => {
     expect(parsed(`timeout=${text}`).timeoutMs).toBeCloseTo(ms, 9);
   });
 
   test.each(["", "1.5", "0x10", "1_0", "abc", " 1", "9223372036854775808", "-9223372036854775809", "--1"])(
-    "%j is no integer",
+    "the URL parameter retries rejects %j as an invalid integer",
     (text) => {
       expect(fault(`retries=${encodeURIComponent(text)}`)).toBe("retries is not a valid integer");
     },
@@ -139,13 +139,13 @@ describe("validation, in the order of rqlite", () => {
     ["0000000000000000000000007", 7],
     ["9223372036854775807", 2 ** 63],
     ["-9223372036854775808", -(2 ** 63)],
-  ])("%s is the integer %d", (text, value) => {
+  ])("retries=%s is parsed as the integer %d", (text, value) => {
     expect(parsed(`retries=${text}`).retries).toBe(value);
   });
 });
 
-describe("meaning", () => {
-  test("has defaults", () => {
+describe("URL parameter values", () => {
+  test("an empty query string gives every URL parameter its default", () => {
     const { requestOptions, ...rest } = parsed("");
     expect(rest).toEqual({
       baton: null,
@@ -198,7 +198,7 @@ describe("meaning", () => {
     expect(requestOptions.load).toEqual({ ...shared, options, linearizableTimeoutMs: 1000 });
   });
 
-  test("a flag is on whatever its value", () => {
+  test("a boolean URL parameter is on whenever it is present, whatever its value", () => {
     for (const value of ["", "=", "=false", "=0", "=no"]) {
       const { pretty, timings, redirect, compress, vacuum } = parsed(
         ["pretty", "timings", "redirect", "compress", "vacuum"].map((name) => name + value).join("&"),
@@ -209,14 +209,14 @@ describe("meaning", () => {
   });
 
   test.each(["rows_max=0", "rows_max", "value_max=-1", "value_max=1k", "rows_max=50000001"])(
-    "%s is refused",
+    "the URL parameter %s is rejected as out of range",
     (query) => {
       const error = `${query.split("=")[0]} must be a number from 1 to 50000000`;
       expect(parseParameters(query)).toEqual({ ok: false, error });
     },
   );
 
-  test("each endpoint has its own options", () => {
+  test("each SQL endpoint receives only the URL options that apply to it", () => {
     const { requestOptions } = parsed(
       "transaction&associative&blob_array&qualify_columns&pretty&timings&raft_index&db_timeout=2s" +
         "&exact&rows_max=7&value_max=8" +
@@ -265,10 +265,10 @@ describe("meaning", () => {
   test.each([
     ["linearizable_timeout=0", 1000],
     ["linearizable_timeout=-1s", -1000],
-  ])("%s", (query, linearizableTimeoutMs) => {
+  ])("the URL parameter %s gives queries a linearizable read timeout of %d ms", (query, linearizableTimeoutMs) => {
     expect(parsed(query).requestOptions.query.linearizableTimeoutMs).toBe(linearizableTimeoutMs);
   });
-  test("a negative SQL time limit is none", () => {
+  test("a negative db_timeout disables the SQL timeout", () => {
     expect(parsed("db_timeout=-1s").requestOptions.query.options.dbTimeoutMs).toBe(0);
   });
   test.each([
@@ -278,7 +278,7 @@ describe("meaning", () => {
     ["linearizable", "linearizable"],
     ["weak", "weak"],
     ["", "weak"],
-  ])("level=%s is %s", (text, level) => {
+  ])("level=%s selects the read consistency level %s", (text, level) => {
     expect(parsed(`level=${text}`).requestOptions.query.level).toBe(level);
   });
   test.each([
@@ -288,7 +288,7 @@ describe("meaning", () => {
     ["binary", "binary"],
     ["", "binary"],
     ["other", "binary"],
-  ])("fmt=%s is %s", (text, format) => {
+  ])("fmt=%s selects the backup format %s", (text, format) => {
     expect(parsed(`fmt=${text}`).format).toBe(format);
   });
   test.each([
@@ -296,7 +296,7 @@ describe("meaning", () => {
     ["tables=a", ["a"]],
     ["tables=+a+,,%20b,", ["a", "b"]],
     ["tables=,", []],
-  ])("%s", (query, tables) => {
+  ])("the URL parameter %s is parsed as the table list %j", (query, tables) => {
     expect(parsed(query).tables).toEqual(tables);
   });
   test.each([
@@ -304,13 +304,13 @@ describe("meaning", () => {
     ["ver=1", false],
     ["ver", false],
     ["ver=02", false],
-  ])("%s", (query, nodesAsArray) => {
+  ])("the URL parameter %s makes /nodes return an array: %s", (query, nodesAsArray) => {
     expect(parsed(query).nodesAsArray).toBe(nodesAsArray);
   });
-  test("unknown names are listed", () => {
+  test("the URL parameter parser collects the names that it doesn't recognize", () => {
     expect(parsed("pretty&tranaction&noparse&_=17").unknownNames).toEqual(["tranaction", "_"]);
   });
-  test("is frozen: requests share it", () => {
+  test("parsed URL parameters are frozen, because requests share them", () => {
     const parameters = parsed("tables=a");
     expect(Object.isFrozen(parameters)).toBe(true);
     expect(Object.isFrozen(parameters.tables)).toBe(true);

@@ -8,7 +8,7 @@ const text = "text/plain; charset=utf-8";
 
 const answering = (reply: Reply): FakeNode => new FakeNode({ submit: async () => reply, analyse: async () => reply });
 
-/** Endpoint, path, and content type of the answer. */
+/** Endpoint, path, and content type of the response. */
 const endpoints = [
   ["execute", "/db/execute", json],
   ["query", "/db/query", json],
@@ -16,9 +16,9 @@ const endpoints = [
   ["load", "/db/load", text],
 ] as const;
 
-describe("the service gets the body unchanged", () => {
+describe("request bodies of the SQL endpoints", () => {
   const bodies = ["", "[]", '["SELECT 1"] junk', "\ufeff[]", "SELECT '\u0000é😀'"];
-  test.each(endpoints)("%s", async (endpoint, path, type) => {
+  test.each(endpoints)("/db/%s passes the request body to the service unchanged", async (endpoint, path, type) => {
     for (const body of bodies) {
       const node = new FakeNode();
       const response = await node.post(path, body);
@@ -30,7 +30,7 @@ describe("the service gets the body unchanged", () => {
       expect(await response.text()).toBe('{"results":[]}');
     }
   });
-  test("also if it is chunked", async () => {
+  test("/db/execute passes a chunked request body to the service unchanged", async () => {
     const node = new FakeNode();
     const every = Uint8Array.from({ length: 256 }, (_, i) => i);
     await node.post("/db/execute", streamOf(every.subarray(0, 100), new Uint8Array(0), every.subarray(100)));
@@ -50,13 +50,13 @@ describe("format of the body", () => {
     ["/db/request", "text/plain", "json"],
     ["/db/load", "application/json", "text"],
     ["/db/sql", "text/plain", "json"],
-  ])("%s of %s", async (path, type, format) => {
+  ])("%s with Content-Type %s reads the body as %s", async (path, type, format) => {
     const node = new FakeNode();
     await node.post(path, "SELECT 1", { "Content-Type": type });
     expect(node.asked).toMatchObject({ format });
   });
 
-  test("JSON sent as text gets an error that names the header", async () => {
+  test("a JSON body sent as text/plain gets a 400 that names the correct Content-Type", async () => {
     const node = new FakeNode();
     for (const path of ["/db/execute", "/db/query"]) {
       const response = await node.post(path, '\n ["SELECT 1"]', { "Content-Type": "text/plain;charset=UTF-8" });
@@ -68,18 +68,18 @@ describe("format of the body", () => {
 });
 
 describe("GET", () => {
-  test("runs q as one text", async () => {
+  test("GET /db/query passes the raw bytes of q to the service as SQL text", async () => {
     const node = new FakeNode();
     await node.get("/db/query?q=SELECT+%ff%20");
     expect(node.asked).toMatchObject({ endpoint: "query", format: "text" });
     expect(node.asked).toMatchObject({ body: Uint8Array.from([...bytesOf("SELECT "), 0xff, 0x20]) });
   });
-  test("without q is one empty statement", async () => {
+  test("GET /db/query without q submits an empty statement", async () => {
     const node = new FakeNode();
     expect((await node.get("/db/query")).status).toBe(200);
     expect(node.asked).toMatchObject({ endpoint: "query", format: "text", body: new Uint8Array(0) });
   });
-  test("passes a new buffer each time: the service may transfer it", async () => {
+  test("GET /db/query passes a new buffer for each request, because the service may transfer it", async () => {
     const buffers: ArrayBuffer[] = [];
     const node = new FakeNode({
       submit: async ({ body }) => {
@@ -91,7 +91,7 @@ describe("GET", () => {
     await node.get("/db/query?q=SELECT");
     expect(buffers.map((buffer) => buffer.byteLength)).toEqual([6, 6]);
   });
-  test("on /db/sql needs q", async () => {
+  test("GET /db/sql returns 400 without q, and otherwise passes q to the service", async () => {
     const node = new FakeNode();
     const response = await node.get("/db/sql");
     expect(response.status).toBe(400);
@@ -103,7 +103,7 @@ describe("GET", () => {
 });
 
 describe("replies of the service", () => {
-  test("a stream is passed on", async () => {
+  test("/db/query forwards a streamed reply together with its served-by header", async () => {
     const node = answering({
       type: "stream",
       body: streamOf('{"results":', "[]}"),
@@ -115,7 +115,7 @@ describe("replies of the service", () => {
     expect(await response.text()).toBe('{"results":[]}');
     expect(response.headers.get("x-rqlite-served-by")).toBe("r:4002");
   });
-  test("a client that leaves cancels the stream", async () => {
+  test("a client that disconnects from /db/query cancels the result stream", async () => {
     let cancelled = false;
     const body = new ReadableStream<Uint8Array>({
       pull: (controller) => controller.enqueue(bytesOf("x")),
@@ -129,7 +129,7 @@ describe("replies of the service", () => {
     await response.body?.cancel();
     expect(cancelled).toBe(true);
   });
-  test("without an address there is no header", async () => {
+  test("a response has no served-by header if the service reports no address", async () => {
     const response = await answering({
       type: "json",
       body: bytesOf("{}"),
@@ -139,19 +139,25 @@ describe("replies of the service", () => {
     expect(response.headers.has("x-rqlite-served-by")).toBe(false);
   });
 
-  test.each(endpoints)("%s: a failure of the whole request is 200 with an error", async (_endpoint, path, type) => {
-    const response = await answering({ type: "error", code: "FAILED", message: "stale <read>" }).post(path, "x");
-    expect(response.status).toBe(200);
-    expect(response.headers.get("content-type")).toBe(type);
-    expect(response.headers.has("x-rqlite-served-by")).toBe(false);
-    expect(await response.text()).toBe('{"results":[],"error":"stale \\u003cread\\u003e"}');
-  });
-  test.each(endpoints)("%s: not open yet is 200 with an error", async (_endpoint, path) => {
-    const response = await answering({ type: "not-open" }).post(path, "x");
-    expect(response.status).toBe(200);
-    expect(await response.text()).toBe('{"results":[],"error":"store not open"}');
-  });
-  test("an error has a time with timings, and an indent with pretty", async () => {
+  test.each(endpoints)(
+    "/db/%s returns 200 with a top-level error when the whole request fails",
+    async (_endpoint, path, type) => {
+      const response = await answering({ type: "error", code: "FAILED", message: "stale <read>" }).post(path, "x");
+      expect(response.status).toBe(200);
+      expect(response.headers.get("content-type")).toBe(type);
+      expect(response.headers.has("x-rqlite-served-by")).toBe(false);
+      expect(await response.text()).toBe('{"results":[],"error":"stale \\u003cread\\u003e"}');
+    },
+  );
+  test.each(endpoints)(
+    "/db/%s returns 200 with the error 'store not open' before the store is open",
+    async (_endpoint, path) => {
+      const response = await answering({ type: "not-open" }).post(path, "x");
+      expect(response.status).toBe(200);
+      expect(await response.text()).toBe('{"results":[],"error":"store not open"}');
+    },
+  );
+  test("an error response includes the elapsed time with ?timings, and is indented with ?pretty", async () => {
     const node: FakeNode = new FakeNode({
       submit: async () => {
         node.monotonicMs += 250;
@@ -166,38 +172,41 @@ describe("replies of the service", () => {
 
   const refusals: readonly [string, Refusal, number, string][] = [
     [
-      "a bad body",
+      "an invalid body",
       { type: "text", status: 400, code: "INVALID_REQUEST", message: "no statements" },
       400,
       "no statements\n",
     ],
     [
-      "no rights there",
+      "a request that the leader doesn't authorize",
       { type: "text", status: 401, code: "UNAUTHORIZED", message: "remote query not authorized" },
       401,
       "remote query not authorized\n",
     ],
     [
-      "infinity",
+      "a result that contains an infinity",
       { type: "text", status: 500, code: "FAILED", message: "json: +Inf", servedBy: "here:4001" },
       500,
       "json: +Inf\n",
     ],
-    ["no leader", { type: "no-leader" }, 503, "leader not found\n"],
-    ["redirect to nobody", { type: "redirect", leaderUrl: null }, 500, "leader not found\n"],
+    ["a cluster without a leader", { type: "no-leader" }, 503, "leader not found\n"],
+    ["a redirect without a known leader", { type: "redirect", leaderUrl: null }, 500, "leader not found\n"],
   ];
-  describe.each(endpoints)("%s", (_endpoint, path) => {
-    test.each(refusals)("%s", async (_name, refusal, status, body) => {
-      const node = answering(refusal);
-      const response = await node.post(path, "x");
-      expect(response.status).toBe(status);
-      expect(response.headers.get("content-type")).toBe(text);
-      expect(response.headers.get("x-content-type-options")).toBe("nosniff");
-      expect(await response.text()).toBe(body);
-      const servedBy = refusal.type === "text" ? (refusal.servedBy ?? null) : null;
-      expect(response.headers.get("x-rqlite-served-by")).toBe(servedBy);
-      expect(node.metrics.http.leader_not_found).toBe(refusal.type === "no-leader" ? 1 : 0);
-    });
+  describe.each(endpoints)("/db/%s", (_endpoint, path) => {
+    test.each(refusals)(
+      "an SQL endpoint returns a plain-text error with the matching status for %s",
+      async (_name, refusal, status, body) => {
+        const node = answering(refusal);
+        const response = await node.post(path, "x");
+        expect(response.status).toBe(status);
+        expect(response.headers.get("content-type")).toBe(text);
+        expect(response.headers.get("x-content-type-options")).toBe("nosniff");
+        expect(await response.text()).toBe(body);
+        const servedBy = refusal.type === "text" ? (refusal.servedBy ?? null) : null;
+        expect(response.headers.get("x-rqlite-served-by")).toBe(servedBy);
+        expect(node.metrics.http.leader_not_found).toBe(refusal.type === "no-leader" ? 1 : 0);
+      },
+    );
   });
 });
 
@@ -208,7 +217,7 @@ describe("redirect", () => {
     ["/db%2Fexecute%20%E2%82%AC?redirect", "http://lead:4001/db/execute%20%E2%82%AC?redirect"],
     ["/db/execute%0d%0aX:y?redirect", "http://lead:4001/db/execute%0D%0AX:y?redirect"],
     ["/db/execute%ff?redirect", "http://lead:4001/db/execute%EF%BF%BD?redirect"],
-  ])("%s", async (path, location) => {
+  ])("a follower redirects POST %s to %s", async (path, location) => {
     const response = await answering({ type: "redirect", leaderUrl: "http://lead:4001" }).post(path);
     expect(response.status).toBe(301);
     expect(response.headers.get("location")).toBe(location);
@@ -216,7 +225,7 @@ describe("redirect", () => {
   });
 });
 
-describe("bodies that can't be read", () => {
+describe("unreadable request bodies", () => {
   const broken = (): ReadableStream<Uint8Array> =>
     new ReadableStream<Uint8Array>({
       start(controller) {
@@ -226,24 +235,27 @@ describe("bodies that can't be read", () => {
         controller.error(new Error("gone"));
       },
     });
-  test.each([...endpoints.map(([, path]) => path), "/db/sql"])("%s", async (path) => {
-    const small = new FakeNode({}, { bodyBytesMax: 16 });
-    const large = "x".repeat(17);
-    for (const body of [large, streamOf("x", large.slice(1))]) {
-      const response = await small.post(path, body, typeof body === "string" ? { "Content-Length": "17" } : {});
-      expect(response.status).toBe(400);
-      expect(await response.text()).toBe("request body is larger than 16 bytes\n");
-    }
-    expect((await small.post(path, "x".repeat(16))).status).toBe(200);
-    const left = await small.post(path, broken());
-    expect(left.status).toBe(400);
-    expect(await left.text()).toBe("unexpected EOF\n");
-    expect(small.calls).toHaveLength(1);
-  });
+  test.each([...endpoints.map(([, path]) => path), "/db/sql"])(
+    "%s returns 400 for an oversized or truncated request body",
+    async (path) => {
+      const small = new FakeNode({}, { bodyBytesMax: 16 });
+      const large = "x".repeat(17);
+      for (const body of [large, streamOf("x", large.slice(1))]) {
+        const response = await small.post(path, body, typeof body === "string" ? { "Content-Length": "17" } : {});
+        expect(response.status).toBe(400);
+        expect(await response.text()).toBe("request body is larger than 16 bytes\n");
+      }
+      expect((await small.post(path, "x".repeat(16))).status).toBe(200);
+      const left = await small.post(path, broken());
+      expect(left.status).toBe(400);
+      expect(await left.text()).toBe("unexpected EOF\n");
+      expect(small.calls).toHaveLength(1);
+    },
+  );
 });
 
 describe("queued writes", () => {
-  test("are acknowledged with their exact number", async () => {
+  test("a queued write is acknowledged with its exact 64-bit sequence number", async () => {
     const node = new FakeNode();
     const response = await node.post("/db/execute?queue&wait&timeout=2s", '["DELETE FROM t"]');
     expect(await response.text()).toBe('{"results":[],"sequence_number":1152921504606846976}');
@@ -265,7 +277,7 @@ describe("queued writes", () => {
     ],
     [{ type: "no-leader" }, 503, "leader not found\n"],
     [{ type: "not-open" }, 503, "leader not found\n"],
-  ] as const)("%o", async (reply, status, text) => {
+  ] as const)("a queued write with the service reply %o returns status %i", async (reply, status, text) => {
     const response = await new FakeNode({ enqueue: async () => reply }).post("/db/execute?queue");
     expect([response.status, await response.text()]).toEqual([status, text]);
   });

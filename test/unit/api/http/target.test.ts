@@ -15,7 +15,7 @@ test.each([
   ["/?", "/", "/"],
   ["/%zz", "", "/%zz"],
   ["/%ff", "/\ufffd", "/\ufffd"],
-])("%s", (raw, path, route) => {
+])("the request target %s is decoded to the path '%s' and routed to %s", (raw, path, route) => {
   const target = read(raw);
   expect(target.path).toBe(path);
   expect(target.route).toBe(route);
@@ -26,15 +26,15 @@ test.each([
   ["/a?", ""],
   ["/a?b=%20?c", "b=%20?c"],
   ["/a?b#c", "b"],
-])("the query string of %s stays as it is", (raw, rawQuery) => {
+])("the raw query string of %s is preserved as %j", (raw, rawQuery) => {
   expect(read(raw).rawQuery).toBe(rawQuery);
 });
 
-test("a bad escape in the path is a 400 too", () => {
+test("an invalid percent-escape in the URL path is reported as a parameter error", () => {
   expect(read("/%zz").parameters).toEqual({ ok: false, error: 'invalid URL escape "%zz"' });
 });
 
-test("short URLs are cached, and a flood of others neither grows nor empties the cache", () => {
+test("the URL cache keeps a frequently used short URL during a flood of others, and skips long URLs", () => {
   const targets = new Targets();
   const often = targets.read("http://h/db/query?q=1");
   expect(targets.read("http://h/db/query?q=1")).toBe(often);
@@ -46,7 +46,7 @@ test("short URLs are cached, and a flood of others neither grows nor empties the
   expect(targets.read(long)).not.toBe(targets.read(long));
 });
 
-test("a thousand names are parsed once, and leave other URLs in the cache", () => {
+test("URLs that differ only in the database name are parsed once, and don't evict other cached URLs", () => {
   let parses = 0;
   const targets = new Targets(() => parses++);
   const plain = targets.read("http://h/db/query?q=1");
@@ -74,7 +74,7 @@ test.each([
   ["/dev/A/v2/pipeline", "refused"],
   ["/dev/a/b/v2/pipeline", "refused"],
   ["/dev/a/v2/pipeline?db=b", "refused"],
-])("%s names the database %s", (path, name) => {
+])("the database selected by the URL %s is: %s", (path, name) => {
   const { parameters } = new Targets().read(`http://h${path}`);
   expect(parameters.ok ? parameters.value.database : "refused").toBe(name);
 });

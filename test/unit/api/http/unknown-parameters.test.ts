@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { FakeNode } from "../routes/fake-node.ts";
 
-test("a misspelt parameter is ignored, and logged once", async () => {
+test("a misspelled URL parameter is ignored, and logged once with a suggestion", async () => {
   const node = new FakeNode();
   for (let sent = 0; sent < 3; sent++) await node.post(`/db/execute?tranaction&x=${sent}`);
   expect(node.calls).toHaveLength(3);
@@ -11,7 +11,7 @@ test("a misspelt parameter is ignored, and logged once", async () => {
   ]);
 });
 
-test("clients can't fill the log", async () => {
+test("the node logs at most 100 warnings about unknown URL parameters", async () => {
   const node = new FakeNode();
   for (let sent = 0; sent < 300; sent++) await node.get(`/status?p${sent}`);
   await node.get(`/status?${"p".repeat(1000)}`);

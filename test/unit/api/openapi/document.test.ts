@@ -13,7 +13,7 @@ const json = await (await new FakeNode().app.request("/openapi.json")).text();
 const operations = operationsOf(json);
 const sorted = (names: Iterable<string>): readonly string[] => [...new Set(names)].sort();
 
-test("describes exactly the paths and methods of the route table, with their permissions", () => {
+test("the OpenAPI document lists exactly the paths, methods and permissions of the route table", () => {
   const table = routeTable({} as Api);
   const described = operations.map(({ method, path, security }) => {
     const own = path.replace(/\{\w+\}$/, "*");
@@ -29,7 +29,7 @@ test("describes exactly the paths and methods of the route table, with their per
   expect(sorted(operations.map(({ operationId }) => operationId))).toHaveLength(operations.length);
 });
 
-test("describes exactly the URL parameters that the code reads", () => {
+test("the OpenAPI document lists exactly the URL parameters that the code reads", () => {
   const inQuery = operations.flatMap(({ parameters }) => parameters.filter((parameter) => parameter.in === "query"));
   const described = sorted(inQuery.map(({ name }) => name));
   expect(sorted([...described, ...withoutEffect])).toEqual(sorted(knownNames));
@@ -40,7 +40,7 @@ test("describes exactly the URL parameters that the code reads", () => {
   expect(sorted([...source.join().matchAll(reads)].map(([, name = ""]) => name))).toEqual(described);
 });
 
-test("declares the parameter of each path, and no parameter twice", () => {
+test("the OpenAPI document declares every path parameter, and no parameter twice", () => {
   for (const { path, parameters } of operations) {
     const inPath = parameters.filter((parameter) => parameter.in === "path").map(({ name }) => `{${name}}`);
     expect(inPath, path).toEqual(path.match(/\{.*\}/g) ?? []);
@@ -48,27 +48,27 @@ test("declares the parameter of each path, and no parameter twice", () => {
   }
 });
 
-test("has examples that fit their schemas", () => {
+test("the examples in the OpenAPI document match their schemas", () => {
   const contents = operations.flatMap(({ requestBody, responses }) => [requestBody, ...Object.values(responses)]);
   const examples = contents.flatMap((part) => Object.values(part?.content ?? {})).filter((media) => "example" in media);
   expect(examples.length).toBeGreaterThan(15);
   for (const { schema, example } of examples) checkValue(schema, example);
 });
 
-test("needs no permission, and names the node's version", async () => {
+test("/openapi.json needs no permission, and reports the node's version", async () => {
   const response = await new FakeNode({}, { authorizer: () => "deny" }).app.request("/openapi.json");
   expect(response.headers.get("Content-Type")).toBe("application/json; charset=utf-8");
   expect(await response.json()).toMatchObject({ openapi: "3.1.0", info: { version: "10.3.0" } });
 });
 
-test("has a server URL that is relative where another app may have mounted the API", async () => {
+test("the OpenAPI server URL is relative when the API may be mounted in another app", async () => {
   const { app } = new FakeNode();
   const atOwnPort = await app.request("/openapi.json", {}, { isClosed: () => false });
   expect(await atOwnPort.json()).toMatchObject({ servers: [{ url: "/" }] });
   expect(await (await app.request("/openapi.json")).json()).toMatchObject({ servers: [{ url: "." }] });
 });
 
-test("is loaded only by a dynamic import", () => {
+test("no source file imports the OpenAPI module statically", () => {
   const importers = globSync("src/**/*.ts").filter((path) => /from "[^"]*\/openapi\//.test(readFileSync(path, "utf8")));
   expect(importers).toEqual([]);
 });
@@ -79,12 +79,15 @@ test.for([
   [200, "application/json", '{"results":[{"surprise":1}]}', /surprise/],
   [200, "application/json", '{"results":[{"rows_affected":1.5}]}', /rows_affected/],
   [200, "application/json", "{}", /results/],
-] as const)("the check of responses refuses %s %s %s", ([status, type, body, message]) => {
-  const execute = operations.find(({ operationId }) => operationId === "execute");
-  expect(() => execute && checkResponse(execute, status, type, body)).toThrow(message);
-});
+] as const)(
+  "the OpenAPI response validator rejects status %s with %s and the body %s",
+  ([status, type, body, message]) => {
+    const execute = operations.find(({ operationId }) => operationId === "execute");
+    expect(() => execute && checkResponse(execute, status, type, body)).toThrow(message);
+  },
+);
 
-test("keeps the schema names of 0.2.0, which are the type names of generated clients", () => {
+test("the OpenAPI document keeps the schema names of 0.2.0, which generated clients use as type names", () => {
   const released = `Statements Statement Parameter NamedParameters Value TaggedValue Result Results Analysis Import
     Table Tables RowChange Event HranaMessage HranaError Limits Database Databases DatabaseName
     NewDatabase DatabaseChange NewToken Token Tokens Erasure Reaping Status Login NodeId Nodes Node

@@ -36,7 +36,7 @@ function choiceIn({ argument }: Call): unknown {
   return { database, isConfined };
 }
 
-/** An import keeps its file on a disk first. */
+/** Provides a temporary file, because an import first saves its upload to disk. */
 function nodeWith(authorizer: Authorizer | null): FakeNode {
   let kept = new Uint8Array(0);
   const file = {
@@ -55,7 +55,7 @@ function nodeWith(authorizer: Authorizer | null): FakeNode {
 }
 
 describe.each(requests.filter(({ isInDatabase }) => isInDatabase))("$method $path", ({ method, path }) => {
-  test("runs in the user's database, and in no other", async () => {
+  test("a request from a user who is bound to a database runs there, and gets 401 for any other database", async () => {
     for (const more of ["", "&db=acme", "&queue"]) {
       const node = nodeWith(bound);
       await statusOf(node, method, path, more);
@@ -66,7 +66,7 @@ describe.each(requests.filter(({ isInDatabase }) => isInDatabase))("$method $pat
     expect([await statusOf(node, method, path, "&db=zeta"), node.calls]).toEqual([401, []]);
   });
 
-  test("passes a name on for other users", async () => {
+  test("a request from an unrestricted user runs in the database named by db=", async () => {
     const node = nodeWith(null);
     await statusOf(node, method, path, "&db=zeta");
     expect(node.calls).not.toEqual([]);
@@ -74,15 +74,18 @@ describe.each(requests.filter(({ isInDatabase }) => isInDatabase))("$method $pat
   });
 });
 
-test.each(requests.filter(({ isInDatabase }) => !isInDatabase))("$method $path is out of reach", async (route) => {
-  const node = nodeWith(bound);
-  const status = await statusOf(node, route.method, route.path, "&db=acme");
-  // The session tells the console whether it may follow changes for free.
-  expect(node.calls.filter(({ name }) => name !== "isRecordingChanges")).toEqual([]);
-  if (!route.isOpen) expect(status).toBe(401);
-});
+test.each(requests.filter(({ isInDatabase }) => !isInDatabase))(
+  "$method $path gives a user who is bound to one database no access to the node's services",
+  async (route) => {
+    const node = nodeWith(bound);
+    const status = await statusOf(node, route.method, route.path, "&db=acme");
+    // /console/session only reports whether the node already records changes.
+    expect(node.calls.filter(({ name }) => name !== "isRecordingChanges")).toEqual([]);
+    if (!route.isOpen) expect(status).toBe(401);
+  },
+);
 
-test("/boot replaces everything, so it takes no name", async () => {
+test("/boot rejects the parameter db, because it replaces all databases", async () => {
   const node = nodeWith(null);
   expect([await statusOf(node, "POST", "/boot", "&db=acme"), node.calls]).toEqual([400, []]);
 });

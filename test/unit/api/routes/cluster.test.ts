@@ -41,7 +41,7 @@ async function expectText(response: Response, status: number, body: string): Pro
   expect(await response.text()).toBe(body);
 }
 
-describe("nodes", () => {
+describe("/nodes", () => {
   const listing = (...nodes: readonly NodeReport[]): FakeNode =>
     new FakeNode({ nodes: async () => ({ type: "nodes", nodes }) });
   test.each([
@@ -51,19 +51,19 @@ describe("nodes", () => {
     ["/nodes", [alive, dead], `{"n0":${deadText},"n1":${aliveText}}`],
     ["/nodes?ver=2", [alive, dead], `{"nodes":[${deadText},${aliveText}]}`],
     ["/nodes?ver=3", [alive], `{"n1":${aliveText}}`],
-  ])("%s", async (path, nodes, body) => {
+  ])("GET %s lists the cluster members in rqlite's JSON format (case %#)", async (path, nodes, body) => {
     const response = await listing(...nodes).get(path);
     expect(response.status).toBe(200);
     expect(response.headers.get("content-type")).toBe(json);
     expect(await response.text()).toBe(body);
   });
-  test("are sorted by the bytes of their IDs", async () => {
+  test("/nodes sorts the members by the UTF-8 bytes of their IDs", async () => {
     const ids = ["é", "b", "B", "10", "9", "😀", "\uffee"];
     const nodes = ids.map((id) => ({ ...alive, id }));
     const shown = [...(await (await listing(...nodes).get("/nodes")).text()).matchAll(/"id":"([^"]*)"/g)];
     expect(shown.map(([, id]) => id)).toEqual(["10", "9", "B", "b", "é", "\uffee", "😀"]);
   });
-  test("an empty version is unknown, and empty names are left out", async () => {
+  test("/nodes reports an empty version as unknown, and omits an empty ID or address", async () => {
     const bare: NodeReport = {
       ...alive,
       id: "",
@@ -74,12 +74,12 @@ describe("nodes", () => {
       '{"nodes":[{"api_addr":"http://a","version":"unknown","voter":true,"reachable":true,"leader":true,"time":0,"time_s":"0s"}]}',
     );
   });
-  test("pass their parameters on", async () => {
+  test("/nodes passes nonvoters, timeout and retries to the service", async () => {
     const node = new FakeNode();
     await node.get("/nodes?nonvoters&timeout=2s&retries=3");
     expect(node.asked).toEqual({ nonvoters: true, timeoutMs: 2000, retries: 3 });
   });
-  test("errors", async () => {
+  test("/nodes returns 503 while the store isn't open, and 500 when the service fails", async () => {
     await expectText(await refuse({ type: "not-open" }).get("/nodes"), 503, "store nodes: store not open\n");
     await expectText(
       await refuse({ type: "text", status: 500, code: "FAILED", message: "leader: x" }).get("/nodes"),
@@ -89,8 +89,8 @@ describe("nodes", () => {
   });
 });
 
-describe("leader", () => {
-  test("is shown", async () => {
+describe("/leader", () => {
+  test("GET /leader returns the leader as JSON", async () => {
     const node = new FakeNode({ leader: async () => ({ type: "leader", node: alive }) });
     const response = await node.get("/leader?timeout=1s&retries=2");
     expect(node.asked).toEqual({ timeoutMs: 1000, retries: 2 });
@@ -98,7 +98,7 @@ describe("leader", () => {
     expect(await response.text()).toBe(aliveText);
     expect(await (await node.get("/leader?pretty")).text()).toMatch(/^\{\n {4}"id": "n1",\n/);
   });
-  test("is missing", async () => {
+  test("GET /leader returns 503 when there is no leader", async () => {
     const node = refuse({ type: "no-leader" });
     await expectText(await node.get("/leader"), 503, "leader not found\n");
     expect(node.metrics.http.leader_not_found).toBe(1);
@@ -107,15 +107,20 @@ describe("leader", () => {
 
   const typed = { "Content-Type": "application/json" };
   test.each<[string, string, Record<string, string>, string | null]>([
-    ["an ID", '{"id":"n2"}', typed, "n2"],
-    ["no ID", "{}", typed, null],
-    ["null as ID", '{"id":null}', typed, null],
-    ["an empty ID", '{"id":""}', typed, null],
-    ["null", "null", typed, null],
-    ["other members", '{"x":1,"id":"n2"}', typed, "n2"],
-    ["another type", '{"id":"n2"}', { "Content-Type": "application/json; charset=utf-8" }, null],
-    ["no JSON of another type", "junk", { "Content-Type": "text/plain" }, null],
-  ])("steps down for %s", async (_name, body, headers, target) => {
+    ["a target ID", '{"id":"n2"}', typed, "n2"],
+    ["no target ID", "{}", typed, null],
+    ["a null target ID", '{"id":null}', typed, null],
+    ["an empty target ID", '{"id":""}', typed, null],
+    ["the body null", "null", typed, null],
+    ["unknown JSON members", '{"x":1,"id":"n2"}', typed, "n2"],
+    [
+      "a JSON body that is ignored for its Content-Type",
+      '{"id":"n2"}',
+      { "Content-Type": "application/json; charset=utf-8" },
+      null,
+    ],
+    ["a plain-text body", "junk", { "Content-Type": "text/plain" }, null],
+  ])("POST /leader with %s makes the leader step down", async (_name, body, headers, target) => {
     const node = new FakeNode();
     const response = await node.post("/leader?wait&redirect&timeout=1s", body, {
       ...headers,
@@ -127,19 +132,22 @@ describe("leader", () => {
     expect(response.headers.get("x-rqlite-served-by")).toBe("here:4001");
     expect(await response.text()).toBe("");
   });
-  test.each(["junk", '{"id":1}', "[]", "1", '{"id":"n1"', '"n1"'])("%s is no target", async (body) => {
-    const node = new FakeNode();
-    const response = await node.post("/leader", body, { ...typed, "Content-Length": String(body.length) });
-    expect(response.status).toBe(400);
-    expect(await response.text()).toMatch(/^invalid JSON: .+\n$/);
-    expect(node.calls).toEqual([]);
-  });
-  test("a body without a length is not read", async () => {
+  test.each(["junk", '{"id":1}', "[]", "1", '{"id":"n1"', '"n1"'])(
+    "POST /leader rejects the body %s as invalid JSON",
+    async (body) => {
+      const node = new FakeNode();
+      const response = await node.post("/leader", body, { ...typed, "Content-Length": String(body.length) });
+      expect(response.status).toBe(400);
+      expect(await response.text()).toMatch(/^invalid JSON: .+\n$/);
+      expect(node.calls).toEqual([]);
+    },
+  );
+  test("POST /leader ignores a body without Content-Length, and steps down without a target", async () => {
     const node = new FakeNode();
     expect((await node.post("/leader", "", typed)).status).toBe(200);
     expect(node.asked).toMatchObject({ target: null, wait: false });
   });
-  test("stepping down fails", async () => {
+  test("POST /leader returns 500, 503 or 401 with the reason when the stepdown fails", async () => {
     const unknown: Refusal = { type: "text", status: 500, code: "FAILED", message: "cannot find peer" };
     await expectText(await refuse(unknown).post("/leader"), 500, "stepdown: cannot find peer\n");
     await expectText(await refuse({ type: "not-open" }).post("/leader"), 503, "stepdown: store not open\n");
@@ -154,7 +162,7 @@ describe("leader", () => {
   });
 });
 
-describe("readyz", () => {
+describe("/readyz", () => {
   test.each<[string, Readiness, number, readonly string[]]>([
     ["", { type: "ready" }, 200, ["node ok", "leader ok", "store ok", "db ok"]],
     ["?sync", { type: "ready" }, 200, ["node ok", "leader ok", "store ok", "sync ok", "db ok"]],
@@ -180,7 +188,7 @@ describe("readyz", () => {
       503,
       ["node ok", "leader ok", "store ok", "sync timeout waiting for commit index"],
     ],
-  ])("%s %j", async (query, readiness, status, lines) => {
+  ])("/readyz%s with the readiness %j returns %i and lists its checks", async (query, readiness, status, lines) => {
     const node = new FakeNode({ readiness: async () => readiness });
     const response = await node.get(`/readyz${query}`);
     expect(node.asked).toEqual({ sync: query === "?sync", timeoutMs: 30_000, retries: 0 });
@@ -188,7 +196,7 @@ describe("readyz", () => {
     expect(response.headers.get("content-type")).toBe(text);
     expect(await response.text()).toBe(lines.map((line) => `[+]${line}`).join("\n"));
   });
-  test("noleader checks only this node", async () => {
+  test("/readyz?noleader checks only the local node", async () => {
     const node = new FakeNode();
     const response = await node.get("/readyz?noleader&sync");
     expect(response.status).toBe(200);
@@ -197,14 +205,14 @@ describe("readyz", () => {
   });
 });
 
-describe("remove", () => {
+describe("/remove", () => {
   const remove = (node: FakeNode, body: string): Promise<Response> =>
     node.send("DELETE", "/remove?retries=1", { body });
   test.each([
     ['{"id":"n2"}', "n2"],
     [' { "id" : null } ', ""],
     ['{"id":""}', ""],
-  ])("%s", async (body, id) => {
+  ])("DELETE /remove with the body %s asks the service to remove the node %j", async (body, id) => {
     const node = new FakeNode();
     const response = await remove(node, body);
     expect(node.asked).toEqual({ id, timeoutMs: 30_000, redirect: false });
@@ -213,7 +221,7 @@ describe("remove", () => {
     expect(await response.text()).toBe("");
   });
   test.each(["", "junk", "{}", "null", "[]", '"n2"', '{"id":1}', '{"ID":"n2"}', '{"id":"n2","x":1}', '{"id":{}}'])(
-    "%s is empty 400",
+    "DELETE /remove with the invalid body '%s' returns an empty 400",
     async (body) => {
       const node = new FakeNode();
       const response = await remove(node, body);
@@ -223,10 +231,10 @@ describe("remove", () => {
       expect(node.calls).toEqual([]);
     },
   );
-  test("without a body is empty 400", async () => {
+  test("DELETE /remove without a body returns 400", async () => {
     expect((await new FakeNode().send("DELETE", "/remove")).status).toBe(400);
   });
-  test("fails", async () => {
+  test("DELETE /remove maps service failures to 500 or 503, and a redirect to 301", async () => {
     const body = '{"id":"n2"}';
     await expectText(await remove(refuse({ type: "not-open" }), body), 500, "store not open\n");
     await expectText(await remove(refuse({ type: "no-leader" }), body), 503, "leader not found\n");
@@ -242,8 +250,8 @@ describe("remove", () => {
   });
 });
 
-describe("snapshot and reap", () => {
-  test("taken, or nothing new", async () => {
+describe("/snapshot and /reap", () => {
+  test("POST /snapshot returns 200 after taking a snapshot, and 204 if there is nothing new", async () => {
     const node = new FakeNode();
     expect((await node.post("/snapshot?trailing_logs=7")).status).toBe(200);
     const idle = new FakeNode({ snapshot: async () => ({ type: "nothing-new" }) });
@@ -251,17 +259,20 @@ describe("snapshot and reap", () => {
     expect(response.status).toBe(204);
     expect(await response.text()).toBe("");
   });
-  test("reap ignores pretty", async () => {
+  test("POST /reap returns its counts as compact JSON even with ?pretty", async () => {
     const response = await new FakeNode().post("/reap?pretty");
     expect(response.headers.get("content-type")).toBe(json);
     expect(await response.text()).toBe('{"snapshots_reaped":3,"wals_checkpointed":2}\n');
   });
-  test.each(["/snapshot", "/reap"])("%s fails", async (path) => {
-    await expectText(await refuse({ type: "not-open" }).post(path), 503, "store not open\n");
-    await expectText(
-      await refuse({ type: "text", status: 500, code: "FAILED", message: "busy" }).post(path),
-      500,
-      "busy\n",
-    );
-  });
+  test.each(["/snapshot", "/reap"])(
+    "POST %s returns 503 while the store isn't open, and 500 when the service fails",
+    async (path) => {
+      await expectText(await refuse({ type: "not-open" }).post(path), 503, "store not open\n");
+      await expectText(
+        await refuse({ type: "text", status: 500, code: "FAILED", message: "busy" }).post(path),
+        500,
+        "busy\n",
+      );
+    },
+  );
 });

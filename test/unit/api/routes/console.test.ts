@@ -8,7 +8,7 @@ const get = (path: string, headers: Record<string, string>, node = new FakeNode(
   node.send("GET", path, { headers });
 
 describe("the console's files", () => {
-  test("come compressed only to clients that accept it", async () => {
+  test("console files are gzip-compressed only for clients that accept gzip", async () => {
     const plain = await get(script, { "accept-encoding": "br, gzip;q=0" });
     const packed = await get(script, { "accept-encoding": "deflate, gzip;q=0.5" });
     expect([plain, packed].map(({ headers }) => headers.get("content-encoding"))).toEqual([null, "gzip"]);
@@ -17,14 +17,14 @@ describe("the console's files", () => {
     expect(gunzipSync(await packed.arrayBuffer()).toString()).toBe(await plain.text());
   });
 
-  test("are not sent again to a browser that has them, but the page's policy is", async () => {
+  test("the console page returns 304 for a matching ETag, and still sends its Content-Security-Policy", async () => {
     const etag = (await get("/console/", {})).headers.get("etag") ?? "";
     const again = await get("/console/", { "if-none-match": etag });
     expect([again.status, await again.text(), again.headers.has("content-security-policy")]).toEqual([304, "", true]);
     expect((await get(script, { "if-none-match": etag })).status).toBe(200);
   });
 
-  test("let the page connect to members only", async () => {
+  test("the console's Content-Security-Policy allows connections only to cluster members", async () => {
     const memberUrls = () => ["https://db-2.example.com:4001", "http://[::1]:4003", "http://a; script-src *"];
     const policyOf = async (node: FakeNode) =>
       (await get("/console/", {}, node)).headers.get("content-security-policy");
@@ -38,7 +38,7 @@ describe("the console's files", () => {
     );
   });
 
-  test("reach a browser before its login", async () => {
+  test("a browser can load the console's page and script before logging in", async () => {
     const node = new FakeNode({}, { authorizer: listAuthorizer });
     const asked = [
       get("/console/", { accept: "text/html,*/*" }, node),
@@ -48,7 +48,7 @@ describe("the console's files", () => {
     expect((await Promise.all(asked)).map(({ status }) => status)).toEqual([200, 200, 401]);
   });
 
-  test("have under 300 kB, and under 100 kB for the first table", async () => {
+  test("the console's files total under 300 kB, of which the initial load needs under 100 kB", async () => {
     const files = [...((await consoleFiles()) ?? [])].map(([path, { base64 }]) => ({
       path,
       bytes: Buffer.from(base64, "base64"),

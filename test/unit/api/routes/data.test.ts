@@ -14,7 +14,7 @@ const broken = (...chunks: readonly string[]): ReadableStream<Uint8Array> => {
   });
 };
 
-describe("backup", () => {
+describe("/db/backup", () => {
   test.each([
     ["", { format: "binary", vacuum: false, tables: [], noleader: false }, "application/octet-stream"],
     ["?fmt=SQL&tables=a,b", { format: "sql", vacuum: false, tables: ["a", "b"], noleader: false }, "application/sql"],
@@ -24,17 +24,20 @@ describe("backup", () => {
       "application/octet-stream",
     ],
     ["?vacuum&fmt=x", { format: "binary", vacuum: true, tables: [], noleader: false }, "application/octet-stream"],
-  ])("%s", async (query, call, type) => {
-    const node = new FakeNode();
-    const response = await node.get(`/db/backup${query}`);
-    expect(node.asked).toEqual({ ...call, timeoutMs: 30_000, redirect: false });
-    expect(response.status).toBe(200);
-    expect(response.headers.get("content-type")).toBe(type);
-    expect(response.headers.has("content-disposition")).toBe(false);
-    expect(response.headers.get("x-rqlite-served-by")).toBe("here:4001");
-    expect(await response.text()).toBe("SQLite format 3");
-  });
-  test("is compressed as a stream, and without a Content-Encoding", async () => {
+  ])(
+    "GET /db/backup%s passes its options to the service, and streams the backup with the right Content-Type",
+    async (query, call, type) => {
+      const node = new FakeNode();
+      const response = await node.get(`/db/backup${query}`);
+      expect(node.asked).toEqual({ ...call, timeoutMs: 30_000, redirect: false });
+      expect(response.status).toBe(200);
+      expect(response.headers.get("content-type")).toBe(type);
+      expect(response.headers.has("content-disposition")).toBe(false);
+      expect(response.headers.get("x-rqlite-served-by")).toBe("here:4001");
+      expect(await response.text()).toBe("SQLite format 3");
+    },
+  );
+  test("/db/backup?compress streams a gzip file without a Content-Encoding header", async () => {
     const response = await new FakeNode().get("/db/backup?compress");
     expect(response.headers.has("content-encoding")).toBe(false);
     expect(response.headers.get("content-type")).toBe("application/octet-stream");
@@ -43,7 +46,7 @@ describe("backup", () => {
     const { readable, writable } = new DecompressionStream("gzip");
     expect(await textOf(response.body.pipeThrough({ readable, writable }))).toBe("SQLite format 3");
   });
-  test.each(["", "?compress"])("a client that goes away stops it (%s)", async (query) => {
+  test.each(["", "?compress"])("a client that disconnects from /db/backup%s cancels the backup", async (query) => {
     let cancelled: () => void = () => undefined;
     const cancellation = new Promise<void>((resolve) => {
       cancelled = resolve;
@@ -64,34 +67,37 @@ describe("backup", () => {
     await cancellation;
     expect(pulled).toBeLessThan(20);
   });
-  test.each(["fmt=sql&vacuum", "vacuum&fmt=DELETE"])("%s makes no sense", async (query) => {
-    const node = new FakeNode();
-    const response = await node.get(`/db/backup?${query}`);
-    expect(response.status).toBe(400);
-    expect(await response.text()).toBe("invalid backup format\n");
-    expect(node.calls).toEqual([]);
-  });
+  test.each(["fmt=sql&vacuum", "vacuum&fmt=DELETE"])(
+    "/db/backup?%s is rejected as an invalid backup format",
+    async (query) => {
+      const node = new FakeNode();
+      const response = await node.get(`/db/backup?${query}`);
+      expect(response.status).toBe(400);
+      expect(await response.text()).toBe("invalid backup format\n");
+      expect(node.calls).toEqual([]);
+    },
+  );
   test.each<[Refusal, number, string]>([
     [{ type: "not-open" }, 500, "store not open\n"],
     [{ type: "no-leader" }, 503, "leader not found\n"],
     [{ type: "text", status: 500, code: "FAILED", message: "disk" }, 500, "disk\n"],
     [{ type: "redirect", leaderUrl: null }, 500, "leader not found\n"],
-  ])("refused: %j", async (refusal, status, text) => {
+  ])("/db/backup maps the service error %j to status %i", async (refusal, status, text) => {
     const response = await new FakeNode({ backup: async () => refusal }).get("/db/backup");
     expect(response.status).toBe(status);
     expect(await response.text()).toBe(text);
   });
 });
 
-describe("load decides by content", () => {
+describe("/db/load", () => {
   test.each<[string, string, "loadFile" | "submit"]>([
-    ["a file", file, "loadFile"],
-    ["fourteen bytes", "SQLite format ", "loadFile"],
-    ["thirteen bytes", "SQLite format", "submit"],
-    ["other case", "sqlite format 3", "submit"],
-    ["SQL", "SELECT 1", "submit"],
-    ["nothing", "", "submit"],
-  ])("%s", async (_name, body, method) => {
+    ["a complete SQLite file", file, "loadFile"],
+    ["a 14-byte prefix of the SQLite header", "SQLite format ", "loadFile"],
+    ["a 13-byte prefix of the SQLite header", "SQLite format", "submit"],
+    ["a lowercase SQLite header", "sqlite format 3", "submit"],
+    ["a SELECT statement", "SELECT 1", "submit"],
+    ["an empty body", "", "submit"],
+  ])("/db/load detects from the content whether %s is a database file or SQL", async (_name, body, method) => {
     const taken: string[] = [];
     const node = new FakeNode({
       loadFile: async (_call, stream) => {
@@ -112,7 +118,7 @@ describe("load decides by content", () => {
       expect(await response.text()).toBe('{"results":[]}');
     }
   });
-  test("streams files larger than the limit for bodies", async () => {
+  test("/db/load streams a database file that is larger than the request body limit", async () => {
     let length = 0;
     const node = new FakeNode(
       {
@@ -126,7 +132,7 @@ describe("load decides by content", () => {
     expect((await node.post("/db/load", file)).status).toBe(200);
     expect(length).toBe(file.length);
   });
-  test("returns the time that loading took", async () => {
+  test("/db/load?timings returns the time that loading took", async () => {
     const node: FakeNode = new FakeNode({
       loadFile: async () => {
         node.monotonicMs += 2000;
@@ -140,13 +146,13 @@ describe("load decides by content", () => {
     [{ type: "not-open" }, 500, "store not open\n"],
     [{ type: "text", status: 500, code: "FAILED", message: "bad file" }, 500, "bad file\n"],
     [{ type: "redirect", leaderUrl: null }, 500, "leader not found\n"],
-  ])("a file refused: %j", async (refusal, status, text) => {
+  ])("/db/load of a database file maps the service error %j to status %i", async (refusal, status, text) => {
     const node = new FakeNode({ loadFile: async () => refusal });
     const response = await node.post("/db/load", file);
     expect(response.status).toBe(status);
     expect(await response.text()).toBe(text);
   });
-  test("the service gets an error if the client aborts", async () => {
+  test("/db/load passes a stream error to the service when the client aborts the upload", async () => {
     const heard: unknown[] = [];
     const node = new FakeNode({
       loadFile: async (_call, stream) => {
@@ -159,8 +165,8 @@ describe("load decides by content", () => {
   });
 });
 
-describe("boot", () => {
-  test("streams the file", async () => {
+describe("/boot", () => {
+  test("/boot streams the database file to the service, and returns its warning in a header", async () => {
     let taken = "";
     const node = new FakeNode(
       {
@@ -184,14 +190,14 @@ describe("boot", () => {
     ["", 400, "invalid SQLite data: only 0 bytes\n"],
     [`SQLite format 3\0${"p".repeat(15)}`, 400, "invalid SQLite data: only 31 bytes\n"],
     ["x".repeat(32), 400, "invalid SQLite data\n"],
-  ])("%j", async (body, status, text) => {
+  ])("/boot rejects the body %j as invalid SQLite data", async (body, status, text) => {
     const node = new FakeNode();
     const response = await node.post("/boot", body);
     expect(response.status).toBe(status);
     expect(await response.text()).toBe(text);
     expect(node.calls).toEqual([]);
   });
-  test("a client that aborts early gets a 503", async () => {
+  test("/boot returns 503 when the client aborts before the file header is complete", async () => {
     const response = await new FakeNode().post("/boot", broken("SQLite"));
     expect(response.status).toBe(503);
     expect(await response.text()).toBe("unexpected EOF\n");
@@ -200,7 +206,7 @@ describe("boot", () => {
     [{ type: "no-leader" }, "not leader\n"],
     [{ type: "not-open" }, "store not open\n"],
     [{ type: "text", status: 503, code: "UNAVAILABLE", message: "not single-node" }, "not single-node\n"],
-  ])("refused: %j", async (refusal, text) => {
+  ])("/boot maps the service error %j to status 503", async (refusal, text) => {
     const response = await new FakeNode({ boot: async () => refusal }).post("/boot", file);
     expect(response.status).toBe(503);
     expect(await response.text()).toBe(text);

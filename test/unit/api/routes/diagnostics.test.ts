@@ -5,7 +5,7 @@ import { FakeNode } from "./fake-node.ts";
 
 const json = "application/json; charset=utf-8";
 
-describe("status", () => {
+describe("/status", () => {
   const report: PlainObject = {
     store: {
       open: {},
@@ -34,7 +34,7 @@ describe("status", () => {
     return response.text();
   };
 
-  test("has objects with sorted members, and structs in their own order", async () => {
+  test("/status sorts the keys of plain objects, and keeps the field order of rqlite's structs", async () => {
     expect(await get("/status")).toBe(
       '{"extensions":{"names":[]},"node":{"uptime":"1m2.5s"},"nothing":null,"store":{"dir":"/a\\u0026b",' +
         '"fsm_index":9007199254740993,"leader":{"node_id":"n1","addr":"r:1"},"nodes":[{"id":"n1","addr":"r:1"}],"open":{}}}',
@@ -61,10 +61,10 @@ describe("status", () => {
     ["Store", "{}"],
     ["toString", "{}"],
     ["__proto__", "{}"],
-  ])("key=%s", async (key, text) => {
+  ])("/status?key=%s returns %s", async (key, text) => {
     expect(await get(`/status?pretty&key=${key}`)).toBe(text);
   });
-  test("fails", async () => {
+  test("/status returns 500 with the reason when the service fails", async () => {
     const failing = new FakeNode({
       status: async () => ({ type: "text", status: 500, code: "FAILED", message: "store stats: x" }),
     });
@@ -74,8 +74,8 @@ describe("status", () => {
   });
 });
 
-describe("debug/vars", () => {
-  test("has every counter from the start, in the format of expvar", async () => {
+describe("/debug/vars", () => {
+  test("/debug/vars lists every counter from startup, in Go's expvar format", async () => {
     const response = await new FakeNode().get("/debug/vars");
     expect(response.headers.get("content-type")).toBe(json);
     const body = await response.text();
@@ -105,13 +105,13 @@ describe("debug/vars", () => {
     ["queue", '{\n"queue": {"num_flush": 0, "num_timeout": 0, "objects_rx": 0, "objects_tx": 0}\n}\n'],
     ["unknown", "{\n\n}\n"],
     ["queue.num_flush", "{\n\n}\n"],
-  ])("key=%s", async (key, body) => {
+  ])("/debug/vars?key=%s returns only the top-level variable with that name, if there is one", async (key, body) => {
     expect(await (await new FakeNode().get(`/debug/vars?key=${key}`)).text()).toBe(body);
   });
 });
 
 describe("console", () => {
-  test("has a page and its style", async () => {
+  test("/console/ serves the HTML page and its stylesheet with the right content types", async () => {
     const page = await new FakeNode().get("/console/");
     expect(page.headers.get("content-type")).toBe("text/html; charset=utf-8");
     expect(page.headers.has("last-modified")).toBe(false);
@@ -122,13 +122,13 @@ describe("console", () => {
     expect([head.status, head.headers.get("content-type")]).toEqual([200, "text/html; charset=utf-8"]);
   });
   test.each(["/console/nothing", "/consoleX", "/console/static/css", "/console/../etc/passwd%00"])(
-    "%s isn't there",
+    "the unknown console path %s returns 404",
     async (path) => {
       const response = await new FakeNode().get(path);
       expect(response.status).toBe(404);
     },
   );
-  test("reports missing files like Go's file server", async () => {
+  test("a missing console file gets the same 404 body as from Go's file server", async () => {
     const response = await new FakeNode().get("/consoleX");
     expect(response.headers.get("content-type")).toBe("text/plain; charset=utf-8");
     expect(await response.text()).toBe("404 page not found\n");
@@ -141,7 +141,7 @@ describe("console", () => {
     ["DELETE", "/console", 301, "/console/", "", null],
     ["GET", "/console/index.html", 301, "./", "", null],
     ["GET", "/console/index.html?a=b", 301, "./?a=b", "", null],
-  ])("%s %s leads on", async (method, path, status, location, body, type) => {
+  ])("%s %s redirects with status %i to %s", async (method, path, status, location, body, type) => {
     const response = await new FakeNode().send(method, path);
     expect(response.status).toBe(status);
     expect(response.headers.get("location")).toBe(location);
@@ -150,7 +150,7 @@ describe("console", () => {
   });
 });
 
-test("licenses", async () => {
+test("/licenses returns the license texts as plain text", async () => {
   const response = await new FakeNode().get("/licenses");
   expect(response.headers.get("content-type")).toBe("text/plain; charset=utf-8");
   const body = await response.text();
@@ -168,7 +168,7 @@ test.each([
   ["/profile?seconds=x", 400, /^seconds must/],
   ["/goroutine", 404, /^Unknown profile\n$/],
   ["heap", 404, /^Unknown profile\n$/],
-])("/debug/pprof%s", async (path, status, text) => {
+])("GET /debug/pprof%s returns status %i with the expected body", async (path, status, text) => {
   const response = await new FakeNode().get(`/debug/pprof${path}`);
   expect(response.status).toBe(status);
   expect(await response.text()).toMatch(text);

@@ -4,7 +4,7 @@ import { FakeNode } from "./fake-node.ts";
 const ndjson = { Accept: "application/x-ndjson" };
 
 describe("/db/changes", () => {
-  test("passes on the client's wishes", async () => {
+  test("/db/changes passes the client's filters, format and Last-Event-ID to the service", async () => {
     const node = new FakeNode();
     const path = "/db/changes?since=12&tables=a,b&row_ids_only&exact";
     const response = await node.send("GET", path, { headers: { ...ndjson, "Last-Event-ID": "13-3fa94c1e" } });
@@ -23,14 +23,17 @@ describe("/db/changes", () => {
     ]);
   });
 
-  test.each(["", "-1", "x", "1e3", "1234567890123456"])("refuses since=%s", async (since) => {
-    const response = await new FakeNode().get(`/db/changes?since=${since}`);
-    expect([response.status, await response.text()]).toEqual([400, "since is not the index of a log entry\n"]);
-  });
+  test.each(["", "-1", "x", "1e3", "1234567890123456"])(
+    "/db/changes rejects since=%s as an invalid log index",
+    async (since) => {
+      const response = await new FakeNode().get(`/db/changes?since=${since}`);
+      expect([response.status, await response.text()]).toEqual([400, "since is not the index of a log entry\n"]);
+    },
+  );
 });
 
-describe.each(["/db/changes", "/db/watch?q=SELECT+1"])("a temporary refusal of %s", (path) => {
-  test("is no error for browsers, which would never come back", async () => {
+describe.each(["/db/changes", "/db/watch?q=SELECT+1"])("%s while the node is temporarily unavailable", (path) => {
+  test("an unavailable event stream returns 200 with a retry hint to EventSource clients, and 503 to others", async () => {
     const refusal = async () => ({ type: "not-open" }) as const;
     const node = new FakeNode({ changes: refusal, watch: refusal });
     const response = await node.get(path);

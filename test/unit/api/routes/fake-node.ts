@@ -123,7 +123,7 @@ export class FakeNode {
   async send(method: string, path: string, init: RequestInit = {}): Promise<Response> {
     const streaming = init.body instanceof ReadableStream ? ({ duplex: "half" } as const) : {};
     const headers = new Headers(init.headers);
-    // `Request` takes every text for text/plain.
+    // `Request` labels every string body as text/plain.
     if (typeof init.body === "string" && /^[[{]/.test(init.body) && !headers.has("content-type"))
       headers.set("content-type", "application/json");
     const request = new Request(`http://here:4001${path}`, { method, ...init, headers, ...streaming });

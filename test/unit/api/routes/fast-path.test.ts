@@ -36,8 +36,8 @@ const requests = [
 ] as const;
 
 const replies: Readonly<Record<string, () => Reply | Promise<Reply>>> = {
-  "results at once": () => ({ type: "json", body: bytesOf("{}"), failure: null, statements: 2 }),
-  "results later": async () => ({ type: "json", body: bytesOf("{}"), failure: null, statements: 2 }),
+  "results synchronously": () => ({ type: "json", body: bytesOf("{}"), failure: null, statements: 2 }),
+  "results asynchronously": async () => ({ type: "json", body: bytesOf("{}"), failure: null, statements: 2 }),
   "a top-level error": () => ({
     type: "json",
     body: bytesOf('{"error":"x"}'),
@@ -46,16 +46,22 @@ const replies: Readonly<Record<string, () => Reply | Promise<Reply>>> = {
   }),
   "a stream": () => ({ type: "stream", body: streamOf("a", "b"), failure: null, statements: 1 }),
   "an error": () => ({ type: "error", code: "FAILED", message: "stale read" }),
-  "a refusal": () => ({ type: "text", status: 500, code: "FAILED", message: "json: +Inf", servedBy: "here:4001" }),
+  "a plain-text error": () => ({
+    type: "text",
+    status: 500,
+    code: "FAILED",
+    message: "json: +Inf",
+    servedBy: "here:4001",
+  }),
   "a redirect": () => ({ type: "redirect", leaderUrl: "http://lead:4001" }),
   "no leader": () => ({ type: "no-leader" }),
-  "an error thrown": () => {
+  "an exception": () => {
     throw new Error("broken");
   },
-  "an error thrown later": () => Promise.reject(new Error("broken")),
+  "a rejected promise": () => Promise.reject(new Error("broken")),
 };
 
-/** Everything that a request leaves behind. */
+/** Returns a request's response and all of its side effects. */
 async function outcomeOf(
   { calls, failures, logged, metrics, registry }: FakeNode,
   response: Response,
@@ -97,11 +103,14 @@ async function compare(
 }
 
 describe("the fast path and Hono produce the same response, counters and log records", () => {
-  test.each(Object.entries(replies))("%s", (_name, submit) => compare(submit, null));
+  test.each(Object.entries(replies))(
+    "the HTTP fast path and Hono behave identically when the service yields %s",
+    (_name, submit) => compare(submit, null),
+  );
   test.each(["allow", "deny", "busy", "broken", "expired", { database: "b" }] as const)(
-    "to callers whose permissions say %j",
+    "the HTTP fast path and Hono behave identically when the authorizer returns %j",
     async (decision) => {
-      const submit = replies["results at once"] ?? (() => ({ type: "no-leader" }));
+      const submit = replies["results synchronously"] ?? (() => ({ type: "no-leader" }));
       await compare(submit, decision);
       await compare(submit, Promise.resolve(decision));
     },
@@ -110,7 +119,9 @@ describe("the fast path and Hono produce the same response, counters and log rec
     { Origin: "http://foreign.example" },
     { Origin: "http://member:4001", "X-Quolite-Console": "1" },
     { "X-Quolite-Console": "1" },
-  ])("to a web page with %j", (headers) => compare(() => ({ type: "no-leader" }), "deny", headers));
+  ])("the HTTP fast path and Hono behave identically for a browser request with the headers %j", (headers) =>
+    compare(() => ({ type: "no-leader" }), "deny", headers),
+  );
 });
 
 test.each([
@@ -123,13 +134,13 @@ test.each([
   ["POST", "/status"],
   ["HEAD", "/readyz"],
   ["GET", "/constructor"],
-])("%s %s needs Hono, and nothing has happened before", (method, path) => {
+])("the HTTP fast path leaves %s %s to Hono without side effects", (method, path) => {
   const node = new FakeNode();
   expect(node.app.fastPath(new Request(`http://here:4001${path}`, { method }), connection)).toBeNull();
   expect([node.calls, node.metrics]).toEqual([[], new FakeNode().metrics]);
 });
 
-test("the fast path leaves every other route of the table to Hono, which applies the same rules", async () => {
+test("routes outside the HTTP fast path get the same origin check, parameter validation and logging", async () => {
   for (const { method, path } of routes.filter(({ isFast }) => !isFast)) {
     const node = new FakeNode();
     expect(node.app.fastPath(new Request(`http://here:4001${path}`, { method }), connection)).toBeNull();

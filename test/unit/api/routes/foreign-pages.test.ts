@@ -7,7 +7,7 @@ const loopback = { names: ["127.0.0.1", "db.example.org"], port: 4001, hasTls: f
 const members = { memberUrls: () => ["http://localhost:4003", "https://N3.example.org:443"] };
 const nodeWith = (config: Partial<HttpConfig> = {}): FakeNode => new FakeNode(members, { loopback, ...config });
 const evil = "https://evil.example";
-/** The least that a page can make each browser send to a name that it has rebound. */
+/** The minimal headers that each browser sends in a request to a DNS-rebound host name. */
 const direct = { host: "evil.example:4001", connection: "keep-alive", "accept-encoding": "gzip, deflate" };
 const chromium = { ...direct, "user-agent": "Mozilla/5.0 (X11; Linux x86_64)" };
 const firefox = { ...direct, "user-agent": "", "accept-language": "" };
@@ -24,39 +24,63 @@ async function passes(given: Headers, config: Partial<HttpConfig> = {}): Promise
 }
 
 test.each<[string, Headers, boolean]>([
-  ["no browser", {}, true],
-  ["the node's own page", { origin: "http://localhost:4001", "sec-fetch-site": "same-origin" }, true],
-  ["the same, in plain HTTP", { host: "10.0.0.7:4001", origin: "http://10.0.0.7:4001" }, true],
-  ["the same, behind a proxy", { origin: "http://db.example", "x-forwarded-host": "db.example" }, true],
-  ["a typed address", { "sec-fetch-site": "none" }, true],
-  ["another member's page", { origin: "http://127.0.0.1:4003", "sec-fetch-site": "cross-site" }, true],
-  ["the same, at the usual port", { origin: "https://n3.example.org" }, true],
-  ["a foreign page", { origin: evil, "sec-fetch-site": "cross-site" }, false],
-  ["the same, in plain HTTP", { origin: evil }, false],
-  ["the same, without an origin", { "sec-fetch-site": "cross-site" }, false],
-  ["another port of this machine", { origin: "http://localhost:3000", "sec-fetch-site": "same-site" }, false],
-  ["a sandboxed frame or a file", { origin: "null" }, false],
-  ["a name that begins like the node's", { origin: "http://localhost:4001.evil.example" }, false],
-  ["a rebound name", { host: "evil.example:4001", origin: "http://evil.example:4001" }, false],
-  ["the same, in a GET of Chromium", chromium, false],
-  ["the same, of Firefox", firefox, false],
-  ["the same, for a range", { ...firefox, "accept-encoding": "identity", range: "bytes=0-" }, false],
-  ["the same, with the headers of a proxy", { ...chromium, "x-forwarded-for": "10.0.0.1" }, false],
-  ["the same, through a forward proxy", { ...chromium, connection: "close" }, false],
-  ["the same, through a forwarded port", { ...chromium, host: "evil.example" }, false],
-  ["a name that begins like a local one", { ...chromium, host: "localhost.evil.example:4001" }, false],
-  ["curl or a health check with any name", { host: "shop.example:4001" }, true],
-  ["Python's requests", { ...direct, "user-agent": "python-requests/2.32" }, true],
-  ["Node's fetch", { ...direct, "accept-language": "*", "sec-fetch-mode": "cors" }, true],
-  ["a browser behind a proxy", { ...chromium, host: "shop.example", "x-forwarded-for": "10.0.0.1" }, true],
-  ["the same, if the proxy adds no header", { ...chromium, host: "shop.example", connection: "close" }, true],
-  ["the advertised name", { ...chromium, host: "DB.example.org:4001" }, true],
+  ["admits a request without browser headers", {}, true],
+  ["admits the node's own page", { origin: "http://localhost:4001", "sec-fetch-site": "same-origin" }, true],
+  [
+    "admits the node's own page without Sec-Fetch-Site",
+    { host: "10.0.0.7:4001", origin: "http://10.0.0.7:4001" },
+    true,
+  ],
+  [
+    "admits the node's own page behind a proxy",
+    { origin: "http://db.example", "x-forwarded-host": "db.example" },
+    true,
+  ],
+  ["admits a URL typed into the address bar", { "sec-fetch-site": "none" }, true],
+  ["admits another cluster member's page", { origin: "http://127.0.0.1:4003", "sec-fetch-site": "cross-site" }, true],
+  ["admits another cluster member's page at the default port", { origin: "https://n3.example.org" }, true],
+  ["rejects a foreign page", { origin: evil, "sec-fetch-site": "cross-site" }, false],
+  ["rejects a foreign page without Sec-Fetch-Site", { origin: evil }, false],
+  ["rejects a cross-site request without an Origin header", { "sec-fetch-site": "cross-site" }, false],
+  [
+    "rejects a page from another port of the same host",
+    { origin: "http://localhost:3000", "sec-fetch-site": "same-site" },
+    false,
+  ],
+  ["rejects the null origin of a sandboxed frame or a file", { origin: "null" }, false],
+  ["rejects an origin that only begins like the node's", { origin: "http://localhost:4001.evil.example" }, false],
+  ["rejects a DNS-rebound host name", { host: "evil.example:4001", origin: "http://evil.example:4001" }, false],
+  ["rejects a DNS-rebound host name with the headers of a Chromium GET", chromium, false],
+  ["rejects a DNS-rebound host name with the headers of a Firefox GET", firefox, false],
+  [
+    "rejects a DNS-rebound host name in a range request",
+    { ...firefox, "accept-encoding": "identity", range: "bytes=0-" },
+    false,
+  ],
+  ["rejects a DNS-rebound host name with X-Forwarded-For", { ...chromium, "x-forwarded-for": "10.0.0.1" }, false],
+  ["rejects a DNS-rebound host name through a forward proxy", { ...chromium, connection: "close" }, false],
+  ["rejects a DNS-rebound host name through a forwarded port", { ...chromium, host: "evil.example" }, false],
+  ["rejects a host name that only begins with localhost", { ...chromium, host: "localhost.evil.example:4001" }, false],
+  ["admits curl or a health check with any host name", { host: "shop.example:4001" }, true],
+  ["admits Python's requests library with any host name", { ...direct, "user-agent": "python-requests/2.32" }, true],
+  ["admits Node's fetch with any host name", { ...direct, "accept-language": "*", "sec-fetch-mode": "cors" }, true],
+  [
+    "admits a browser behind a reverse proxy",
+    { ...chromium, host: "shop.example", "x-forwarded-for": "10.0.0.1" },
+    true,
+  ],
+  [
+    "admits a browser behind a reverse proxy that adds no header",
+    { ...chromium, host: "shop.example", connection: "close" },
+    true,
+  ],
+  ["admits the node's advertised host name", { ...chromium, host: "DB.example.org:4001" }, true],
   ...["[::1]:4001", "127.0.0.1", "app.localhost:80", "host.docker.internal:4001", "laptop:4001", "myhost.lan:4001"].map(
-    (host): [string, Headers, boolean] => [host, { ...chromium, host }, true],
+    (host): [string, Headers, boolean] => [`admits the local host name ${host}`, { ...chromium, host }, true],
   ),
-])("%s", async (_, headers, expected) => expect(await passes(headers)).toBe(expected));
+])("the cross-origin check %s", async (_, headers, expected) => expect(await passes(headers)).toBe(expected));
 
-test("-http-allow-origin admits the page that it names", async () => {
+test("-http-allow-origin admits requests from the configured origin only", async () => {
   const foreign = { origin: evil, "sec-fetch-site": "cross-site" };
   expect(await passes(foreign, { allowOrigin: evil })).toBe(true);
   expect(await passes({ referer: `${evil}/a`, "sec-fetch-site": "cross-site" }, { allowOrigin: evil })).toBe(true);
@@ -64,28 +88,28 @@ test("-http-allow-origin admits the page that it names", async () => {
   expect(await passes({ ...foreign, host: "evil.example:4001" }, { allowOrigin: "*" })).toBe(true);
 });
 
-test("host names count only on loopback, without users and without TLS", async () => {
+test("the DNS rebinding check applies only to a node on loopback without users and without TLS", async () => {
   const headers = { ...chromium, host: "db.example:4001" };
   expect(await passes(headers, { loopback: null })).toBe(true);
   expect(await passes(headers, { loopback: { ...loopback, hasTls: true } })).toBe(true);
   expect(await passes(headers, { authorizer: listAuthorizer })).toBe(true);
   expect(await passes({ origin: evil }, { authorizer: listAuthorizer, loopback: null })).toBe(false);
-  // The server of the user's program has its own names.
+  // An app that mounts the API has its own host names, so only the origin is checked.
   expect((await nodeWith().app.request("/status", { headers })).status).toBe(200);
   expect((await nodeWith().app.request("/status", { headers: { origin: evil } })).status).toBe(403);
 });
 
-test("a Request without Host may have its own URL as its origin", async () => {
+test("a request without a Host header passes the origin check only if its Origin matches its URL", async () => {
   const statusOf = async (origin: string): Promise<number> =>
     (await nodeWith().app.fetch(new Request("https://app.example/status", { headers: { origin } }))).status;
   expect([await statusOf("https://app.example"), await statusOf("https://app.example:8443")]).toEqual([200, 403]);
 });
 
-describe("every route", () => {
+describe("the origin check on every route", () => {
   const routes = new Set(
     nodeWith().app.routes.map(({ method, path }) => `${method === "ALL" ? "GET" : method} ${path}`),
   );
-  test.each([...routes])("%s", async (route) => {
+  test.each([...routes])("%s returns 403 for a request from a foreign origin", async (route) => {
     const [method = "", path = ""] = route.split(" ");
     const node = nodeWith();
     const response = await node.send(method, path.replace("*", "x"), { headers: { origin: evil } });
@@ -97,7 +121,7 @@ describe("every route", () => {
   });
 });
 
-test("a link on a foreign page opens the console, and nothing else", async () => {
+test("a cross-site link can open the console page, but no API endpoint", async () => {
   const statusOf = async (path: string, dest = "document"): Promise<number> =>
     (await nodeWith().send("GET", path, { headers: { "sec-fetch-site": "cross-site", "sec-fetch-dest": dest } }))
       .status;
@@ -107,7 +131,7 @@ test("a link on a foreign page opens the console, and nothing else", async () =>
 });
 
 test.each([evil, "*"])(
-  "a page that -http-allow-origin=%s admits may do all that the client does",
+  "with -http-allow-origin=%s, CORS allows all methods and headers that the client library uses",
   async (allowOrigin) => {
     const node = nodeWith({ allowOrigin });
     const sent = ["authorization", "content-type", "idempotency-key", "idempotency-seq", "last-event-id"];
@@ -124,9 +148,12 @@ test.each([evil, "*"])(
   },
 );
 
-test.each(["OPTIONS", "POST"])("another member's page may read the answer to %s", async (method) => {
-  const origin = "http://localhost:4003";
-  const { headers } = await nodeWith().send(method, "/db/query", { headers: { origin }, body: "[]" });
-  expect(headers.get("access-control-allow-origin")).toBe(origin);
-  expect(headers.get("access-control-allow-headers")).toMatch(/Content-Type.*X-Quolite-Console/);
-});
+test.each(["OPTIONS", "POST"])(
+  "the response to %s has CORS headers for the console of another cluster member",
+  async (method) => {
+    const origin = "http://localhost:4003";
+    const { headers } = await nodeWith().send(method, "/db/query", { headers: { origin }, body: "[]" });
+    expect(headers.get("access-control-allow-origin")).toBe(origin);
+    expect(headers.get("access-control-allow-headers")).toMatch(/Content-Type.*X-Quolite-Console/);
+  },
+);

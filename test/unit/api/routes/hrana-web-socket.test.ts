@@ -36,7 +36,7 @@ class Client {
   readonly node: FakeNode;
   closedWith: number | null = null;
   closeReason: string | null = null;
-  /** Size of the responses that it has not taken. */
+  /** Size of the responses that the client has not read yet. */
   unsentBytes = 0;
   readonly listener: WebSocketListener;
   #requests = 0;
@@ -102,7 +102,7 @@ class Client {
   }
 }
 
-test("a stream keeps its state, and each answer has its request's number", async () => {
+test("a Hrana WebSocket stream keeps its baton between requests, and each response carries its request ID", async () => {
   const client = new Client([ok("0.1.1"), ok("0.2.1", '{"type":"error","error":{"code":"X"}}')]).say({ type: "hello" });
   expect(await client.ask(open, execute("a"), execute("b"), close).hears(5)).toEqual([
     { type: "hello_ok" },
@@ -122,14 +122,17 @@ test.each([
   ["hrana1", { type: "store_sql", sql_id: 1, sql: "a" }],
   ["hrana2", { type: "get_autocommit", stream_id: 7 }],
   ["hrana3", { type: "x", stream_id: 7 }],
-])("a request that %o does not have ends the connection: %o", async (subprotocol, request) => {
-  const client = new Client([], {}, subprotocol).say({ type: "hello" }).ask(open);
-  await client.hears(2);
-  expect(client.ask(request).closedWith).toBe(1008);
-  expect(client.bodies).toEqual([]);
-});
+])(
+  "a Hrana WebSocket with the subprotocol %o is closed on the unsupported request %o",
+  async (subprotocol, request) => {
+    const client = new Client([], {}, subprotocol).say({ type: "hello" }).ask(open);
+    await client.hears(2);
+    expect(client.ask(request).closedWith).toBe(1008);
+    expect(client.bodies).toEqual([]);
+  },
+);
 
-test("a second hello needs version 2", async () => {
+test("a second hello closes a Hrana 1 WebSocket, but is allowed in Hrana 2", async () => {
   for (const [subprotocol, code] of [
     ["hrana1", 1008],
     ["hrana2", null],
@@ -137,7 +140,7 @@ test("a second hello needs version 2", async () => {
     expect(new Client([], {}, subprotocol).say({ type: "hello" }).say({ type: "hello" }).closedWith).toBe(code);
 });
 
-test("stored texts are the connection's, and are looked up when their user arrives", async () => {
+test("stored SQL on a Hrana WebSocket belongs to the connection, and is resolved when a request arrives", async () => {
   const byNumber = { sql_id: 3 };
   const steps = [{ stmt: byNumber }, { stmt: { sql: "b" } }];
   const client = new Client()
@@ -160,7 +163,7 @@ test("stored texts are the connection's, and are looked up when their user arriv
   expect((await client.hears(8)).at(-1)).toMatchObject({ error: { code: "SQL_STORE_TOO_LARGE" } });
 });
 
-test("after a lost transaction nothing runs until the client has ended it, too", async () => {
+test("after a transaction times out, its Hrana WebSocket stream fails all statements until the client ends it", async () => {
   const client = new Client([ok(transaction), refused("TRANSACTION_TIMEOUT")]).say({ type: "hello" });
   client.ask(open, execute("BEGIN"), execute("a"), execute("b"), execute("COMMIT"), execute("c"));
   const codes = (await client.hears(7)).map(({ error }) => (error as Json | undefined)?.code);
@@ -169,7 +172,7 @@ test("after a lost transaction nothing runs until the client has ended it, too",
   expect(client.bodies).toMatchObject([{ baton: null }, { baton: transaction }, { baton: null }]);
 });
 
-test("a transaction is lost with a response for which there is no memory", async () => {
+test("a transaction on a Hrana WebSocket is aborted when a response exceeds the memory budget", async () => {
   const long: Reply = { type: "stream", body: streamOf("x".repeat(200_000)), failure: null, statements: 1 };
   const client = new Client([ok(transaction), long], { bodiesBytesMax: 100_000 }).say({ type: "hello" });
   client.ask(open, execute("BEGIN"), execute("a"), execute("b"), execute("ROLLBACK"), execute("c"));
@@ -179,7 +182,7 @@ test("a transaction is lost with a response for which there is no memory", async
   expect(client.bodies).toMatchObject([{ baton: null }, { baton: transaction }, { baton: null }]);
 });
 
-test("a lost transaction can be rolled back", async () => {
+test("ROLLBACK succeeds on a Hrana WebSocket stream whose transaction was already aborted", async () => {
   const client = new Client([ok(transaction), refused("TRANSACTION_TIMEOUT"), ok(transaction), refused("SQLITE_BUSY")]);
   client.say({ type: "hello" });
   client.ask(open, execute("BEGIN"), execute("a"), execute("ROLLBACK"), execute("BEGIN"), execute("rollback;"));
@@ -190,16 +193,19 @@ test("a lost transaction can be rolled back", async () => {
   expect(client.bodies.at(-1)).toMatchObject({ baton: null });
 });
 
-test.each(["disconnect", "close the stream"])("clients that %s roll back", async (how) => {
-  const client = new Client([ok(transaction)]).say({ type: "hello" }).ask(open, execute("BEGIN"));
-  await client.hears(3);
-  if (how === "disconnect") client.disconnect();
-  else client.ask(close);
-  await expect.poll(() => client.bodies.length).toBe(2);
-  expect(client.bodies[1]).toEqual({ baton: transaction, requests: [{ type: "close" }] });
-});
+test.each(["disconnect", "close the stream"])(
+  "an open transaction is rolled back when Hrana WebSocket clients %s",
+  async (how) => {
+    const client = new Client([ok(transaction)]).say({ type: "hello" }).ask(open, execute("BEGIN"));
+    await client.hears(3);
+    if (how === "disconnect") client.disconnect();
+    else client.ask(close);
+    await expect.poll(() => client.bodies.length).toBe(2);
+    expect(client.bodies[1]).toEqual({ baton: transaction, requests: [{ type: "close" }] });
+  },
+);
 
-test("a cursor gives its entries in parts", async () => {
+test("fetch_cursor on a Hrana WebSocket returns at most max_count entries at a time", async () => {
   const lines = ['{"baton":"0.1.1"}\n{"type":"step_begin"}\n{"ty', 'pe":"row"}\n{"type":"replication_index"}\n'];
   const client = new Client([{ type: "stream", body: streamOf(...lines), failure: null, statements: 1 }]);
   const fetch = { type: "fetch_cursor", cursor_id: 1, max_count: 1 };
@@ -217,7 +223,7 @@ test("a cursor gives its entries in parts", async () => {
   expect(client.bodies).toMatchObject([{ baton: null, batch: { steps: [] } }, { baton: "0.1.1" }]);
 });
 
-test("a new cursor takes the place of the one that its stream has", async () => {
+test("opening a cursor on a Hrana WebSocket stream cancels the stream's previous cursor", async () => {
   let isCancelled = false;
   const endless = new ReadableStream<Uint8Array>({
     start: (controller) => controller.enqueue(bytesOf('{"baton":"0.1.1"}\n')),
@@ -238,7 +244,7 @@ test("a new cursor takes the place of the one that its stream has", async () => 
   expect(client.closedWith).toBe(1008);
 });
 
-test("the token of hello counts for every request, and may be renewed", async () => {
+test("the token in a Hrana hello authorizes every request, and a second hello replaces it", async () => {
   const authorizer: HttpConfig["authorizer"] = (caller, permissions) =>
     listAuthorizer({ ...caller, authorization: caller.authorization?.replace("Bearer ", "") ?? null }, permissions);
   const stranger = new Client([], { authorizer }).say({ type: "hello" }).ask(open, execute("a"));
@@ -255,7 +261,7 @@ test("the token of hello counts for every request, and may be renewed", async ()
   expect(client.node.calls[1]?.argument).toMatchObject({ endpoint: "request" });
 });
 
-test("a client whose token can't be checked yet is told to try again", async () => {
+test("a Hrana WebSocket is closed with 1013 (try again later) while the keys to verify its token are missing", async () => {
   const client = new Client([], { authorizer: () => "keyless" }).say({ type: "hello", jwt: "a.b.c" });
   await expect.poll(() => client.closedWith).toBe(1013);
   expect(client.received).toMatchObject([
@@ -268,15 +274,15 @@ test.each([
   ["[]", 1007],
   ['{"type":"request","request_id":0,"request":{"type":"open_stream"}}', 1008],
   ['{"type":"nonsense"}', 1008],
-])("the first message %s ends the connection", (message, code) => {
+])("a Hrana WebSocket is closed when its first message is %s", (message, code) => {
   expect(new Client().say(message).closedWith).toBe(code);
 });
 
-test("a message of an unknown type gets the close reason of 0.2.0", () => {
+test("a Hrana message of an unknown type closes the WebSocket with the same reason as in 0.2.0", () => {
   expect(new Client().say({ type: "nonsense" }).closeReason).toBe("unknown message");
 });
 
-test("binary messages and wrong numbers end the connection", () => {
+test("a JSON Hrana WebSocket is closed on a binary message, or on a duplicate or unknown stream or cursor ID", () => {
   const binary = new Client();
   binary.sendBinary();
   expect(binary.closedWith).toBe(1003);
@@ -285,14 +291,14 @@ test("binary messages and wrong numbers end the connection", () => {
     expect(new Client().say({ type: "hello" }).ask(...requests).closedWith).toBe(1008);
 });
 
-test("an object in place of a request's number or a stored text ends the connection, and not the node", () => {
+test("an object in place of a request ID or stored SQL closes the Hrana WebSocket without crashing the node", () => {
   const object = { toString: 1 };
   const hello = (): Client => new Client().say({ type: "hello" });
   expect(hello().say({ type: "request", request_id: object, request: open }).closedWith).toBe(1008);
   expect(hello().ask({ type: "store_sql", sql_id: 1, sql: object }).closedWith).toBe(1008);
 });
 
-test("a client that takes no responses can't ask for ever", async () => {
+test("a Hrana WebSocket is closed after 32,768 pending requests from a client that reads no responses", async () => {
   const client = new Client([], { bodiesBytesMax: 50_000_000 }).say({ type: "hello" }).ask(open);
   await client.hears(2);
   client.unsentBytes = 2 ** 21;
@@ -304,7 +310,7 @@ test("a client that takes no responses can't ask for ever", async () => {
   client.disconnect();
 });
 
-test("messages may be protobuf", async () => {
+test("a hrana3-protobuf WebSocket exchanges protobuf messages, and is closed on text or malformed ones", async () => {
   const client = new Client([ok("0.1.1")], {}, "hrana3-protobuf");
   const say = (message: Json): Client => client.sendBinary(new Uint8Array(clientMessage.encode(message)));
   say({ hello: {} });
@@ -320,7 +326,7 @@ test("messages may be protobuf", async () => {
   expect(new Client([], {}, "hrana3-protobuf").sendBinary(new Uint8Array([1])).closedWith).toBe(1007);
 });
 
-test("a long protobuf message is decoded in pieces, before those behind it", async () => {
+test("a long protobuf message on a Hrana WebSocket is still processed before the messages that follow it", async () => {
   const client = new Client([], { bodiesBytesMax: 4_000_000 }, "hrana3-protobuf");
   const say = (message: Json): Client => client.sendBinary(new Uint8Array(clientMessage.encode(message)));
   const executeIn = (request_id: number, sql: string): Client =>
@@ -338,7 +344,7 @@ test("a long protobuf message is decoded in pieces, before those behind it", asy
   expect(executeIn(4, "a".repeat(5_000_000)).closedWith).toBe(1008);
 });
 
-test("a node that stops lets requests and transactions end", async () => {
+test("a stopping node closes an idle Hrana WebSocket immediately, and a busy one after its transaction ends", async () => {
   const idle = new Client().say({ type: "hello" });
   await idle.hears(1);
   idle.leave();
@@ -352,7 +358,7 @@ test("a node that stops lets requests and transactions end", async () => {
   expect(busy.received.length).toBe(4);
 });
 
-test("the best subprotocol is chosen, and foreign pages are refused", () => {
+test("the WebSocket handshake selects the newest offered Hrana subprotocol, and rejects foreign origins", () => {
   const choose = (headers: Record<string, string>, config: Partial<HttpConfig> = {}): string | null =>
     new FakeNode({}, config).app.webSockets.subprotocolFor(new Headers({ host: "here:4001", ...headers }));
   const offer = (names: string): Record<string, string> => ({ "sec-websocket-protocol": names });
@@ -368,7 +374,7 @@ test("the best subprotocol is chosen, and foreign pages are refused", () => {
   expect(choose({ origin: "http://elsewhere" }, { allowOrigin: "http://elsewhere" })).toBe("");
 });
 
-test("a write is not called failed if there is no memory for its response", async () => {
+test("a write on a Hrana WebSocket whose response exceeds the memory budget reports ANSWER_TOO_LONG", async () => {
   const long: Reply = { type: "stream", body: streamOf("x".repeat(200_000)), failure: null, statements: 1 };
   const client = new Client([long], { bodiesBytesMax: 100_000 }).say({ type: "hello" });
   client.ask(open, execute("DELETE FROM t RETURNING *"));
@@ -380,14 +386,14 @@ test.each([
   ["/proxy/dev/acme?level=none", "acme"],
   ["/?db=acme", "acme"],
   ["/other/?level=wrong", undefined],
-])("a WebSocket at %s has the database %s", async (path, database) => {
+])("a Hrana WebSocket opened at %s uses the database %s", async (path, database) => {
   const client = new Client([], {}, "hrana3", path).say({ type: "hello" });
   await client.ask(open, execute("a")).hears(3);
   expect((client.node.asked as StatementCall).requestOptions.options.database).toBe(database);
 });
 
 test.each(["/dev/", "/dev/Acme/", "/dev/a/b/", "/dev/acme/?level=wrong"])(
-  "a WebSocket at %s is refused",
+  "a Hrana WebSocket opened at the invalid URL %s gets hello_error and is closed",
   async (path) => {
     const client = new Client([], {}, "hrana3", path).say({ type: "hello" }).ask(open, execute("a"));
     await expect.poll(() => client.closedWith).toBe(1008);
@@ -395,7 +401,7 @@ test.each(["/dev/", "/dev/Acme/", "/dev/a/b/", "/dev/acme/?level=wrong"])(
   },
 );
 
-test("a text that a batch names very often is stored on the stream instead of copied", async () => {
+test("stored SQL that a WebSocket batch references many times is stored on the stream instead of inlined", async () => {
   const sql = "x".repeat(200_000);
   const batch = { steps: Array.from({ length: 2_000 }, () => ({ stmt: { sql_id: 3 } })) };
   const client = new Client([ok("0.1.1"), ok("0.2.2"), ok("0.3.3")]).say({ type: "hello" });
@@ -409,14 +415,14 @@ test("a text that a batch names very often is stored on the stream instead of co
   ]);
 });
 
-test("a stored text replaces its ID wherever the other members stand", async () => {
+test("a Hrana WebSocket replaces a statement's sql_id with the stored SQL, and leaves its arguments unchanged", async () => {
   const client = new Client().say({ type: "hello" }).ask(open, { type: "store_sql", sql_id: 3, sql: 'é"' });
   const stmt = { sql_id: 3, sql: null, args: [{ type: "text", value: "v", sql_id: 3 }] };
   await client.ask({ type: "execute", stream_id: 7, stmt }).hears(4);
   expect(client.bodies).toMatchObject([{ requests: [{ stmt: { ...stmt, sql_id: null, sql: 'é"' } }] }]);
 });
 
-test("closed texts count until the waiting requests that name them have run", async () => {
+test("replaced stored SQL counts against the WebSocket's limit until the queued requests that use it have run", async () => {
   const { promise, resolve } = Promise.withResolvers<Reply>();
   const client = new Client([promise]).say({ type: "hello" }).ask(open, execute("slow"));
   const store = (number: number): Json => ({ type: "store_sql", sql_id: 1, sql: `${number}`.padEnd(250_000) });
@@ -428,7 +434,7 @@ test("closed texts count until the waiting requests that name them have run", as
   expect((await client.ask(store(30)).hears(64)).at(-1)).toMatchObject({ type: "response_ok" });
 });
 
-test("requests of many streams wait for memory for their responses", async () => {
+test("concurrent requests on many Hrana WebSocket streams wait until memory for their responses is available", async () => {
   const { promise, resolve } = Promise.withResolvers<Reply>();
   const client = new Client(Array.from({ length: 200 }, () => promise)).say({ type: "hello" });
   for (let id = 0; id < 200; id++) client.ask({ ...open, stream_id: id }, { ...execute("a"), stream_id: id });
@@ -439,13 +445,13 @@ test("requests of many streams wait for memory for their responses", async () =>
   expect(client.bodies).toHaveLength(200);
 });
 
-test("an incomplete message for which there is no memory ends the connection", () => {
+test("a Hrana WebSocket is closed with 1013 when a partially received message exceeds the memory budget", () => {
   const client = new Client();
   expect([client.listener.receiving?.(4_000_000), client.closedWith]).toEqual([true, null]);
   expect([client.listener.receiving?.(40_000_000), client.closedWith]).toEqual([false, 1013]);
 });
 
-test("a client that has not authenticated can't use up the share of the database in its URL", async () => {
+test("unauthenticated WebSocket clients can't exhaust the memory share of the database in their URL", async () => {
   const tenant = new Client([], {}, "hrana3", "/dev/acme/").say({ type: "hello" });
   await tenant.hears(1);
   const peer = { remoteAddress: "127.0.0.1", subprotocol: "hrana3", unsentBytes: 0, send: () => {}, close: () => {} };

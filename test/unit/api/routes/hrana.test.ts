@@ -10,21 +10,21 @@ test.each([
   ["/v3/cursor", "cursor", "text/plain; charset=utf-8"],
   ["/v1/execute", "single", "application/json"],
   ["/v1/batch", "single", "application/json"],
-])("%s passes its body on", async (path, format, type) => {
+])("the libSQL endpoint %s passes its body to the service in the format %s", async (path, format, type) => {
   const node = new FakeNode();
   const response = await node.post(path, json, { "content-type": "text/plain" });
   expect([response.status, response.headers.get("content-type")]).toEqual([200, type]);
   expect(node.asked).toMatchObject({ endpoint: "request", format, requestOptions: { level: "linearizable" } });
 });
 
-test("a path before that of the protocol means nothing", async () => {
+test("the libSQL endpoints accept any path prefix, but no suffix", async () => {
   const node = new FakeNode();
   for (const path of ["/some/v2/pipeline", "/some/path/v3/pipeline", "/some/path/v3/cursor", "/db/v1/batch"])
     expect([path, (await node.post(path, json)).status]).toEqual([path, 200]);
   expect((await node.post("/some/v2/pipeline/more", json)).status).toBe(404);
 });
 
-test("embedded replicas are refused in their own protocols", async () => {
+test("the sync endpoints of libSQL's embedded replicas are rejected with errors in their own protocols", async () => {
   const node = new FakeNode({}, { authorizer: () => "deny" });
   for (const path of ["/info", "/export/1", "/sync/1/0/5"]) {
     const response = await node.get(path);
@@ -35,12 +35,12 @@ test("embedded replicas are refused in their own protocols", async () => {
   expect(call.headers.get("content-type")).toBe("application/grpc-web+proto");
 });
 
-test("clients may ask for the version without credentials", async () => {
+test("libSQL clients can probe the protocol version without credentials", async () => {
   const node = new FakeNode({}, { authorizer: () => "deny" });
   for (const path of ["/v2", "/v3", "/v3-protobuf"]) expect((await node.get(path)).status).toBe(200);
 });
 
-test("a user needs a permission, and without `execute` may only read", async () => {
+test("/v2/pipeline requires the query permission, and is read-only without the execute permission", async () => {
   const node = new FakeNode({}, { authorizer: listAuthorizer });
   const refused = await node.post("/v2/pipeline", json);
   expect(refused.status).toBe(401);
@@ -62,7 +62,7 @@ test.each([
   [{ type: "error", message: "why", code: "OUTCOME_UNKNOWN" }, 500, "OUTCOME_UNKNOWN"],
   [{ type: "no-leader" }, 503, "UNAVAILABLE"],
   [{ type: "not-open" }, 503, "UNAVAILABLE"],
-] as const)("%o is an error in JSON", async (reply, status, code) => {
+] as const)("/v2/pipeline maps the service reply %o to status %i and a JSON error", async (reply, status, code) => {
   const response = await new FakeNode({ submit: () => reply }).post("/v2/pipeline", json);
   expect(response.status).toBe(status);
   expect(await response.json()).toMatchObject({ code });
@@ -75,29 +75,32 @@ test.each([
   ["TRANSACTION_TIMEOUT", 503],
   ["SQLITE_FULL", 400, "SQLite error: database or disk is full"],
   ["SQLITE_FULL", 500, "no room for the log: the disk is full"],
-])("a statement on a stream of its own fails by %s with %i", async (code, status, message = "") => {
-  const submit = () =>
-    ({
-      type: "json",
-      body: bytesOf(JSON.stringify({ code, message })),
-      failure: { code, message },
-      statements: 0,
-    }) as const;
-  const node = new FakeNode({ submit });
-  expect((await node.post("/v1/execute", json)).status).toBe(status);
-  expect((await node.post("/v2/pipeline", json)).status).toBe(400);
-});
+])(
+  "/v1/execute maps the error code %s to status %i, while /v2/pipeline returns 400",
+  async (code, status, message = "") => {
+    const submit = () =>
+      ({
+        type: "json",
+        body: bytesOf(JSON.stringify({ code, message })),
+        failure: { code, message },
+        statements: 0,
+      }) as const;
+    const node = new FakeNode({ submit });
+    expect((await node.post("/v1/execute", json)).status).toBe(status);
+    expect((await node.post("/v2/pipeline", json)).status).toBe(400);
+  },
+);
 
 test.each([
   ["ada", "AUTH_HTTP_HEADER_INVALID"],
   ["Digest x", "AUTH_HTTP_HEADER_UNSUPPORTED_SCHEME"],
   ["Bearer None", "AUTH_BASIC_REJECTED"],
-])("the credentials %s get the code %s", async (authorization, code) => {
+])("/v2/pipeline rejects the Authorization header '%s' with 401 and the code %s", async (authorization, code) => {
   const response = await new FakeNode({}, { authorizer: () => "deny" }).post("/v2/pipeline", json, { authorization });
   expect([response.status, await response.json()]).toMatchObject([401, { code }]);
 });
 
-test("long results are streamed, and long bodies refused", async () => {
+test("/v3/cursor streams its results, and rejects an oversized request body", async () => {
   const node = new FakeNode(
     { submit: () => ({ type: "stream", body: streamOf("a", "b"), failure: null, statements: 1 }) },
     { bodyBytesMax: 100 },
@@ -107,7 +110,7 @@ test("long results are streamed, and long bodies refused", async () => {
   expect(node.metrics.http.request_stmts_rx).toBe(1);
 });
 
-test("a pipeline in protobuf is that in JSON", async () => {
+test("/v3-protobuf/pipeline translates the request to JSON and the response back to protobuf", async () => {
   const reply = bytesOf('{"base_url":null,"results":[{"type":"ok","response":{"type":"close"}}],"baton":null}');
   const node = new FakeNode({ submit: () => ({ type: "json", body: reply, failure: null, statements: 1 }) });
   const request = messageOf("PipelineReqBody").encode({
@@ -123,7 +126,7 @@ test("a pipeline in protobuf is that in JSON", async () => {
   expect([refused.status, await refused.json()]).toMatchObject([400, { code: "INVALID_REQUEST" }]);
 });
 
-test("long results in protobuf are encoded in pieces", async () => {
+test("/v3-protobuf/pipeline yields to the event loop while it encodes a large result", async () => {
   const rows = Array.from({ length: 5_000 }, (_, at) => [{ type: "integer", value: String(at) }]);
   const result = { cols: [], rows, affected_row_count: 3, last_insert_rowid: null };
   const results = [
@@ -152,7 +155,7 @@ test("long results in protobuf are encoded in pieces", async () => {
   expect(pauses).toBeGreaterThanOrEqual(6);
 });
 
-test("a long response in protobuf needs a cursor", async () => {
+test("a response that is too large for /v3-protobuf/pipeline can be read through /v3-protobuf/cursor", async () => {
   const row = `{"type":"row","row":[{"type":"text","value":"${"x".repeat(10_000)}"}]}\n`;
   const lines = [
     '{"baton":"b","base_url":null}\n',

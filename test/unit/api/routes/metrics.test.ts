@@ -13,7 +13,7 @@ async function counted(node: FakeNode): Promise<Readonly<Record<string, number>>
   return Object.fromEntries([...counts].map(([, route, outcome, count]) => [`${route} ${outcome}`, Number(count)]));
 }
 
-test("requests are timed by route and outcome", async () => {
+test("/metrics records request durations by route and outcome", async () => {
   const replies: Reply[] = [
     { type: "json", body: bytesOf("{}"), failure: null, statements: 1 },
     {
@@ -45,7 +45,7 @@ test("requests are timed by route and outcome", async () => {
   });
 });
 
-test("requests are counted from 0 on, so that an alert sees the first error", async () => {
+test("/metrics exports the request error counter from zero, so that an alert sees the first error", async () => {
   const node = new FakeNode({ status: () => Promise.reject(new Error("broken")) });
   const errors = async (): Promise<string | undefined> =>
     (await (await node.get("/metrics")).text()).match(/^quolite_http_requests_total\{outcome="error"\} (\d+)$/m)?.[1];
@@ -54,7 +54,7 @@ test("requests are counted from 0 on, so that an alert sees the first error", as
   expect(await errors()).toBe("1");
 });
 
-test("requests are timed until the answer begins", async () => {
+test("the request duration histogram measures the time until the response begins", async () => {
   const node: FakeNode = new FakeNode({
     submit: async () => {
       node.monotonicMs += 30;

@@ -83,26 +83,29 @@ beforeEach(() => {
   answered.length = 0;
 });
 
-describe.each(Object.entries(ways))("mounted, %s", (_way, ask) => {
+describe.each(Object.entries(ways))("the API mounted in a Hono app, called %s", (_way, ask) => {
   describe.each(["/route", "/mount", "/acme/sql"])("under %s", (base) => {
-    test.each(requests)("%s %s", async (method, path, status, type, body) => {
-      const isFile = path.startsWith("/boot");
-      const sent =
-        method === "POST"
-          ? { body: isFile ? file : "[]", headers: path.startsWith("/db/") ? asJson : {} }
-          : method === "DELETE"
-            ? { body: '{"id":"n2"}' }
-            : {};
-      const response = await ask(base + path, { method, ...sent });
-      expect(response.status).toBe(status);
-      expect(response.headers.get("content-type")).toBe(type);
-      expect(response.headers.get("x-rqlite-version")).toBe("v10.3.0");
-      const text = await response.text();
-      expect(body === "" ? text : text.slice(0, body.length)).toBe(body);
-      if (status === 301) expect(response.headers.get("location")).toBe("http://lead:4001/boot?x");
-    });
+    test.each(requests)(
+      "the API mounted in a Hono app responds to %s %s with status %i",
+      async (method, path, status, type, body) => {
+        const isFile = path.startsWith("/boot");
+        const sent =
+          method === "POST"
+            ? { body: isFile ? file : "[]", headers: path.startsWith("/db/") ? asJson : {} }
+            : method === "DELETE"
+              ? { body: '{"id":"n2"}' }
+              : {};
+        const response = await ask(base + path, { method, ...sent });
+        expect(response.status).toBe(status);
+        expect(response.headers.get("content-type")).toBe(type);
+        expect(response.headers.get("x-rqlite-version")).toBe("v10.3.0");
+        const text = await response.text();
+        expect(body === "" ? text : text.slice(0, body.length)).toBe(body);
+        if (status === 301) expect(response.headers.get("location")).toBe("http://lead:4001/boot?x");
+      },
+    );
 
-    test("the console is found", async () => {
+    test("the API mounted in a Hono app redirects to the console under its own base path", async () => {
       for (const path of base === "/mount" ? ["/", "/console"] : ["", "/console"]) {
         const response = await ask(base + path);
         const location = new URL(response.headers.get("location") ?? "", `http://h${base}${path}`);
@@ -110,7 +113,7 @@ describe.each(Object.entries(ways))("mounted, %s", (_way, ask) => {
       }
     });
 
-    test("requests are counted by the route's own path", async () => {
+    test("the API mounted in a Hono app labels request metrics without the base path", async () => {
       await ask(`${base}/status`);
       const text = await (await ask(`${base}/metrics`)).text();
       const routes = new Set([...text.matchAll(/duration_seconds_count\{route="([^"]*)"/g)].map(([, route]) => route));
@@ -119,7 +122,7 @@ describe.each(Object.entries(ways))("mounted, %s", (_way, ask) => {
     });
   });
 
-  test("the host's own routes are untouched", async () => {
+  test("mounting the API doesn't affect the host app's own routes", async () => {
     for (const [path, status, text] of [
       ["/own", 200, "the host's"],
       ["/route/own", 200, "the host's, beside the app's"],
@@ -132,14 +135,14 @@ describe.each(Object.entries(ways))("mounted, %s", (_way, ask) => {
     expect((await ask("/own")).headers.has("x-rqlite-version")).toBe(false);
   });
 
-  test("permissions are checked", async () => {
+  test("the API mounted in a Hono app checks permissions", async () => {
     const denied = await ask("/secured/db/execute", { method: "POST", body: "[]", headers: asJson });
     expect([denied.status, denied.headers.get("www-authenticate")]).toEqual([401, 'Basic realm="rqlite"']);
     const headers = { ...asJson, Authorization: "execute" };
     expect((await ask("/secured/db/execute", { method: "POST", body: "[]", headers })).status).toBe(200);
   });
 
-  test("an error of the node is a 500, and reported", async () => {
+  test("the API mounted in a Hono app returns 500 for an internal error, and reports the error", async () => {
     const node = new FakeNode({ status: () => Promise.reject(new Error("broken")) });
     const response = await new Hono().route("/db", node.app).request("/db/status");
     expect([response.status, await response.text()]).toEqual([500, "internal error\n"]);
@@ -147,7 +150,7 @@ describe.each(Object.entries(ways))("mounted, %s", (_way, ask) => {
   });
 });
 
-test("the client's address is that of its connection", async () => {
+test("the API mounted in a Hono app logs the client address of the socket", async () => {
   for (const base of ["/route", "/mount"]) await ways["over a socket"](`${base}/status`);
   expect(answered.map(({ remoteAddress, path }) => [remoteAddress, path])).toEqual([
     ["127.0.0.1", "/status"],

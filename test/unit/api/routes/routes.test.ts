@@ -94,24 +94,27 @@ const leading = {
 };
 
 describe.each(rows)("$path", ({ path, methods, permissions, earlyType, counter, status = 200 }) => {
-  test.each(everyMethod)("%s", async (method) => {
-    const node = new FakeNode(leading);
-    const response = await send(node, method, path, []);
-    expect(response.headers.get("allow")?.split(", ").sort()).toEqual(
-      methods.includes(method) ? undefined : [...methods, "OPTIONS"].sort(),
-    );
-    if (methods.includes(method)) {
-      expect(response.status).toBe(status);
-    } else {
-      expect(response.status).toBe(405);
-      expect(response.headers.get("content-type")).toBe(earlyType);
-      expect(await response.text()).toBe("");
-      expect(node.calls).toEqual([]);
-    }
-    if (method === "HEAD") expect(await response.text()).toBe("");
-  });
+  test.each(everyMethod)(
+    "a route serves %s if it supports that method, and otherwise returns 405 with an Allow header",
+    async (method) => {
+      const node = new FakeNode(leading);
+      const response = await send(node, method, path, []);
+      expect(response.headers.get("allow")?.split(", ").sort()).toEqual(
+        methods.includes(method) ? undefined : [...methods, "OPTIONS"].sort(),
+      );
+      if (methods.includes(method)) {
+        expect(response.status).toBe(status);
+      } else {
+        expect(response.status).toBe(405);
+        expect(response.headers.get("content-type")).toBe(earlyType);
+        expect(await response.text()).toBe("");
+        expect(node.calls).toEqual([]);
+      }
+      if (method === "HEAD") expect(await response.text()).toBe("");
+    },
+  );
 
-  test("checks permissions before the method", async () => {
+  test("a route checks permissions before the HTTP method", async () => {
     const all = new FakeNode(leading, { authorizer: listAuthorizer });
     const method = methods[0] ?? "GET";
     expect((await send(all, method, path, permissions)).status).toBe(status);
@@ -134,7 +137,7 @@ describe.each(rows)("$path", ({ path, methods, permissions, earlyType, counter, 
     }
   });
 
-  test("is counted once, even if it is refused", async () => {
+  test("a route increments only its own request counter, once, even if the request is rejected", async () => {
     for (const [authorizer, method] of [
       [null, methods[0] ?? "GET"],
       [null, "PUT"],
@@ -148,7 +151,7 @@ describe.each(rows)("$path", ({ path, methods, permissions, earlyType, counter, 
     }
   });
 
-  test("answers OPTIONS to everyone, without a body", async () => {
+  test("a route responds to OPTIONS with an empty 200 without checking credentials", async () => {
     const node = new FakeNode(leading, { authorizer: listAuthorizer });
     const response = await node.send("OPTIONS", `${path}${path.includes("?") ? "&" : "?"}timeout=bad;`);
     expect(response.status).toBe(200);
@@ -157,7 +160,7 @@ describe.each(rows)("$path", ({ path, methods, permissions, earlyType, counter, 
     expect(node.metrics.http.auth_fail + node.metrics.http.auth_ok).toBe(0);
   });
 
-  test("checks the query string before anything else", async () => {
+  test("a route validates the query string before permissions and the HTTP method", async () => {
     const node = new FakeNode(leading, { authorizer: listAuthorizer });
     const response = await send(node, "PUT", `${path}${path.includes("?") ? "&" : "?"}timeout=5`, []);
     expect(response.status).toBe(400);
@@ -166,8 +169,8 @@ describe.each(rows)("$path", ({ path, methods, permissions, earlyType, counter, 
   });
 });
 
-describe("no such path", () => {
-  test.each(nowhere)("%s", async (path) => {
+describe("unknown paths", () => {
+  test.each(nowhere)("the unknown path %s returns an empty 404 for every method", async (path) => {
     for (const method of everyMethod) {
       const node = new FakeNode({}, { authorizer: listAuthorizer });
       const response = await send(node, method, path, []);
@@ -176,7 +179,7 @@ describe("no such path", () => {
       expect(await response.text()).toBe("");
     }
   });
-  test("but its query string is checked", async () => {
+  test("an unknown path with an invalid query string returns 400 instead of 404", async () => {
     const response = await new FakeNode().get("/nowhere?retries=x");
     expect(response.status).toBe(400);
     expect(await response.text()).toBe("retries is not a valid integer\n");
@@ -191,7 +194,7 @@ describe("headers of every response", () => {
       [...response.headers].filter(([name]) => /^(?:x-rqlite-version|access-control-.*|www-authenticate)$/.test(name)),
     );
 
-  test.each(paths)("%s", async (path) => {
+  test.each(paths)("every response for %s has the version and CORS headers", async (path) => {
     for (const method of ["GET", "OPTIONS", "PUT"]) {
       expect(standing(await new FakeNode().send(method, path))).toEqual({
         "x-rqlite-version": "v10.3.0",
@@ -209,24 +212,24 @@ describe("headers of every response", () => {
       });
     }
   });
-  test("an empty version is unknown, and an empty origin is left out", async () => {
+  test("an empty version is sent as 'unknown', and an empty allowed origin sends no CORS origin header", async () => {
     const response = await new FakeNode({}, { versionHeader: "", allowOrigin: "" }).get("/nowhere");
     expect(response.headers.get("x-rqlite-version")).toBe("unknown");
     expect(response.headers.get("access-control-allow-origin")).toBeNull();
   });
 });
 
-describe("a handler that fails", () => {
+describe("a failing request handler", () => {
   test.each([
-    ["an Error", () => Promise.reject(new Error("boom"))],
-    ["something else", () => Promise.reject("boom")],
+    ["rejects with an Error", () => Promise.reject(new Error("boom"))],
+    ["rejects with a string", () => Promise.reject("boom")],
     [
-      "at once",
+      "throws synchronously",
       () => {
         throw new Error("boom");
       },
     ],
-  ])("with %s gives 500, and the host hears of it", async (_name, submit) => {
+  ])("a request handler that %s causes a 500, and the error is reported", async (_name, submit) => {
     const node = new FakeNode({ submit });
     const response = await node.post("/db/execute", '["x"]');
     expect(response.status).toBe(500);
@@ -236,7 +239,7 @@ describe("a handler that fails", () => {
   });
 });
 
-test("does not wait for the body if the answer does not depend on it", async () => {
+test("a rejected request gets its 4xx response without waiting for the request body", async () => {
   const endless = () => new ReadableStream<Uint8Array>({ pull: () => new Promise(() => undefined) });
   const node = new FakeNode({}, { authorizer: listAuthorizer });
   for (const [path, status] of [

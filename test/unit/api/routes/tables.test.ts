@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { database, rows, startSqlite } from "../../sql/sqlite/sqlite-fixture.ts";
 import { FakeNode } from "./fake-node.ts";
 
-test("/db/tables lists a user's table that is named like an inner one, and counts its bytes apart", async () => {
+test("/db/tables lists a user table that is named like an FTS5 shadow table, and counts its bytes separately", async () => {
   const { writer } = database(
     await startSqlite(),
     `CREATE TABLE search_content(id INTEGER PRIMARY KEY, body);
@@ -28,7 +28,7 @@ test("/db/tables lists a user's table that is named like an inner one, and count
   writer.close();
 });
 
-test("/db/tables asks for another try if its read has failed as a whole, as when the leader dies", async () => {
+test("/db/tables returns 503 when its whole read fails, as when the leader dies", async () => {
   const node = new FakeNode({ submit: async () => ({ type: "error", code: "FAILED", message: "the leader is gone" }) });
   const response = await node.get("/db/tables");
   expect([response.status, await response.text()]).toEqual([503, "the leader is gone\n"]);

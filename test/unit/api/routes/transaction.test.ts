@@ -9,7 +9,7 @@ const failure = (code: string) => {
   return { type: "json", body, failure: failureOfBody(body), statements: 0 } as const;
 };
 
-test("a token stands for the batons of a transaction", async () => {
+test("/db/transaction returns a transaction ID, which later requests with seq turn into Hrana batons", async () => {
   const begun = bytesOf(`{"baton":"1.${id}.1.7","results":[{"type":"ok"}]}`);
   const node = new FakeNode({ submit: () => ({ type: "json", body: begun, failure: null, statements: 1 }) });
   const response = await node.post("/db/transaction?mode=IMMEDIATE", "");
@@ -31,7 +31,7 @@ test.each([
   [`/db/execute?${tx}&seq=1&queue`, "queue can't"],
   [`/db/query?${tx}&seq=1&level=none`, "level can't"],
   [`/db/request?${tx}&seq=1&transaction`, "transaction can't"],
-])("%s is refused", async (path, message) => {
+])("the invalid transaction request %s is rejected with 400", async (path, message) => {
   const node = new FakeNode();
   const response = await node.post(path, '["x"]', { "content-type": "application/json" });
   expect([response.status, await response.text()]).toEqual([400, expect.stringContaining(message)]);
@@ -46,7 +46,7 @@ test.each([
   ["SQLITE_AUTH", 401, "why"],
   ["TRANSACTION_BUSY", 503, "why"],
   ["OUTCOME_UNKNOWN", 500, "why"],
-] as const)("%s is status %i", async (code, status, message) => {
+] as const)("the transaction error %s maps to HTTP status %i", async (code, status, message) => {
   const node = new FakeNode({ submit: () => failure(code) });
   for (const path of ["execute", "transaction/commit"]) {
     const response = await node.post(`/db/${path}?${tx}&seq=1`, '["x"]');
@@ -54,13 +54,13 @@ test.each([
   }
 });
 
-test("a COMMIT whose answer was lost has succeeded", async () => {
+test("ANSWER_LOST counts as success for a transaction's commit, but as 409 for a statement", async () => {
   const node = new FakeNode({ submit: () => failure("ANSWER_LOST") });
   expect((await node.post(`/db/transaction/commit?${tx}&seq=2`, "")).status).toBe(200);
   expect((await node.post(`/db/execute?${tx}&seq=3`, '["x"]')).status).toBe(409);
 });
 
-test("who may only read can begin a transaction that only reads, and end it", async () => {
+test("a user with only the query permission can begin and end a read-only transaction, but no other", async () => {
   const node = new FakeNode({ submit: () => failure("SQLITE_BUSY") }, { authorizer: listAuthorizer });
   const user = { authorization: "query" };
   expect((await node.post("/db/transaction", "", user)).status).toBe(401);

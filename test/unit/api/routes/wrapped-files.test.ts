@@ -8,7 +8,7 @@ const tar = (mark: string): Uint8Array<ArrayBuffer> => startingWith("my.db".padE
 const form =
   '--------d74496d66958873e\r\nContent-Disposition: form-data; name="f"; filename="my.db"\r\n\r\nSQLite format 3';
 
-describe.each(["/boot", "/db/load"])("%s names what it can't unpack", (route) => {
+describe.each(["/boot", "/db/load"])("%s with an unsupported file format", (route) => {
   test.each([
     ["a zip archive", startingWith("PK\x03\x04")],
     ["a 7z archive", startingWith("7z\xbc\xaf\x27\x1c")],
@@ -19,7 +19,7 @@ describe.each(["/boot", "/db/load"])("%s names what it can't unpack", (route) =>
     ["a tar archive", tar("ustar\0")],
     ["a tar archive", new Uint8Array(gzipSync(tar("ustar  ")))],
     ["a form", startingWith(form)],
-  ])("%s", async (name, body) => {
+  ])("an uploaded database that is %s is rejected with a 400 that names the format", async (name, body) => {
     const node = new FakeNode();
     const response = await node.post(route, body);
     expect([response.status, await response.text()]).toEqual([400, expect.stringContaining(` is ${name}`)]);
