@@ -11,8 +11,8 @@ import { literal, parseExact, quoted } from "../../../src/core/tabular/writing/m
 const database = new DatabaseSync(":memory:");
 const hostile = fc.string({ unit: fc.constantFrom(..."a'\"`[]%_\\;- \n\0é😀") });
 
-describe("SQLite reads back", () => {
-  test("any text", () => {
+describe("the console's SQL quoting", () => {
+  test("SQLite reads back any string that the console quotes as a literal", () => {
     fc.assert(
       fc.property(hostile, (text) => {
         expect(database.prepare(`SELECT hex(${literal(text)}) AS a`).get()?.a).toBe(
@@ -22,7 +22,7 @@ describe("SQLite reads back", () => {
     );
   });
 
-  test("any name, and a search for it", () => {
+  test("SQLite accepts any column name that the console quotes, and the console's search filter matches it", () => {
     const words = fc.constantFrom("order", "Group", "current_date", "left", "key", "1a");
     fc.assert(
       fc.property(fc.oneof(hostile, words), (text) => {
@@ -36,7 +36,7 @@ describe("SQLite reads back", () => {
   });
 });
 
-test("values keep their storage class", () => {
+test("the console converts result values to SQL literals of the same storage class", () => {
   const values = parseExact<never[]>('[1,1.0,1e+21,-0.5,"1.0]",{"real":"-Infinity"},{"blob":"AP8="}]');
   expect(values.map(literal)).toEqual(["1", "1.0", "1e+21", "-0.5", "'1.0]'", "-9e999", "x'00ff'"]);
 });
@@ -58,11 +58,11 @@ test.each([
   ["12,5", "TEXT", null, "'12,5'"],
   ["12,5", "", null, "'12,5'"],
   ["2026-01-31", "DATE", null, "'2026-01-31'"],
-])("typing %j into a column of type %j with the value %j means %s", (text, type, old, sql) => {
+])("typing %j into a console cell of type %j with the old value %j produces the literal %s", (text, type, old, sql) => {
   expect(literal(typedValue(text, type, old))).toBe(sql);
 });
 
-test("an undo spares the row that has inherited a rowid", () => {
+test("undo in the console doesn't change a different row that has reused the rowid", () => {
   const plain = { type: "", isRequired: false, defaultSql: null, isKey: false, isGenerated: false, reference: null };
   const columns = ["who", "paid"].map((name) => ({ ...plain, name }));
   const undo = reverseOf(
@@ -75,7 +75,7 @@ test("an undo spares the row that has inherited a rowid", () => {
   expect(database.prepare(undo ?? "").run().changes).toBe(1);
 });
 
-describe("a script", () => {
+describe("SQL scripts in the console", () => {
   const statements = [
     'SELECT \';\', "a;""", [b;], `c;` /* ; */ FROM t',
     "CREATE TEMP TRIGGER a AFTER INSERT ON t BEGIN SELECT CASE 1 WHEN 1 THEN 2 END; DELETE FROM u; END",
@@ -84,7 +84,7 @@ describe("a script", () => {
     "WITH a(b) AS (SELECT 1), replace AS (SELECT 2) DELETE FROM t -- ;\nWHERE 1",
   ];
 
-  test("is split where SQLite splits it", () => {
+  test("the console splits a script at statement boundaries, ignoring semicolons in quotes, comments and triggers", () => {
     fc.assert(
       fc.property(
         fc.array(fc.constantFrom(...statements)),
@@ -96,7 +96,7 @@ describe("a script", () => {
     );
   });
 
-  test("has a statement at each place", () => {
+  test("the console finds the statement at each cursor position of a script", () => {
     const script = "SELECT 1; -- one\n\nSELECT 2;\n";
     expect([0, 9, 16, 17, 28].map((place) => statementAt(script, place)?.sql.at(-1))).toEqual([
       "1",
@@ -115,7 +115,7 @@ describe("a script", () => {
     ["ALTER TABLE t DROP COLUMN c", "drop column c"],
     ["ALTER TABLE t ADD c", ""],
     ["INSERT INTO t SELECT 'DELETE'", ""],
-  ])("%j writes, and loses %j", (sql, loss) => {
+  ])("the console classifies %j as a write with the data loss warning %j", (sql, loss) => {
     const found = splitStatements(sql).map((statement) => [
       isRead(statement),
       Object.values(lossOf(statement) ?? {}).join(" "),
@@ -124,14 +124,14 @@ describe("a script", () => {
   });
 });
 
-describe("a chart", () => {
-  test("has round ticks around zero and all values", () => {
+describe("charts in the console", () => {
+  test("a console chart has round axis ticks that include zero and all values", () => {
     expect(ticksFor([-3, 17])).toEqual([-5, 0, 5, 10, 15, 20]);
     expect(ticksFor([0.3])).toEqual([0, 0.1, 0.2, 0.3]);
     expect(ticksFor([0])).toEqual([0, 1]);
   });
 
-  test("has an axis for ordered times only", () => {
+  test("a console chart uses a time axis only for dates in ascending order", () => {
     expect(placesOf([["1970-01"], ["1970-01-02 00:01"]])).toEqual([0, 86_460_000]);
     expect(placesOf([["2026-02"], ["2026-01"], ["2026-03"]])).toBe(null);
     expect(placesOf([["Japan"], ["India"]])).toBe(null);

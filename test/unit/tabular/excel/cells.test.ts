@@ -5,7 +5,7 @@ import { builtInFormats, type Format, formatOf } from "../../../../src/core/tabu
 const format = (code: string | number): Format =>
   typeof code === "string" ? formatOf(code) : (builtInFormats.get(code) ?? []);
 
-/** Returns a text as it is, and a number with its type. A warning adds an exclamation mark. */
+/** Returns a string as it is, and a number with its type. A warning adds an exclamation mark. */
 const shown = (cell: Cell): string =>
   cell === "" ? "" : `${cell.type === "TEXT" ? "" : `${cell.type} `}${cell.text}${cell.loss === undefined ? "" : "!"}`;
 
@@ -51,7 +51,7 @@ test.each<[string, string | number, string]>([
   ["7", '00" kg"', "INTEGER 7"],
   ["7", "[<100]0;yyyy-mm-dd", "INTEGER 7"],
   ["46027", "[<100]0;yyyy-mm-dd", "2026-01-05"],
-])("%s in the format %s is %s", (content, code, expected) => {
+])("the Excel number %s in the format %s is read as %s", (content, code, expected) => {
   expect(shown(numberCell(content, format(code), 1900))).toBe(expected);
 });
 
@@ -59,7 +59,7 @@ test.each([
   ...[14, 15, 22, 27, 31, 36, 50, 58, 71, 81],
   ...["DD.MM.YYYY", "mmm", "yyyymmdd", "d/m/yy;@", '[=0]"";d.m.yy', "[Blue][$-F800]dddd\\,\\ mmmm\\ dd\\,\\ yyyy"],
   ...['yyyy"年"m"月"d"日"', "[$-411]ggge\\.m\\.d", "aaa", '"No. 0;"d', "yyyy-mm-dd\\Thh:mm:ss.000\\Z", "_(* d-mmm_)"],
-])("the format %s is one of dates", (code) => {
+])("the Excel number format %s is recognized as a date format", (code) => {
   expect(shown(numberCell("46027", format(code), 1900))).toBe("2026-01-05");
 });
 
@@ -67,7 +67,7 @@ test.each([
   ...[0, 1, 9, 11, 37, 44, 48, 49, 59, 70],
   ...["General", "Standard", "@", ";;;", '0" days"', "0\\h", "[Red]0.00", "#,##0 [$DM-407]", "0.00E+00", "# ?/?"],
   ...['General" m"', "0_d", "[Magenta]General", '"yes";"yes";"no"', "000,000", "00%", "0.0 m/s"],
-])("the format %s is one of numbers", (code) => {
+])("the Excel number format %s is recognized as a numeric format", (code) => {
   expect(shown(numberCell("46027", format(code), 1900))).toBe("INTEGER 46027");
 });
 
@@ -77,7 +77,7 @@ test.each([
   ["44565", 14, "2026-01-05"],
   ["0.5", 21, "12:00:00"],
   ["-1.5", 46, "-36:00:00"],
-])("counted from 1904, %s in the format %s is %s", (content, code, expected) => {
+])("with the 1904 date system, the Excel number %s in the format %s is read as %s", (content, code, expected) => {
   expect(shown(numberCell(content, format(code), 1904))).toBe(expected);
 });
 
@@ -93,6 +93,6 @@ test.each([
   ["-P1DT13H30M", 46, "-37:30:00"],
   ["2026-02-30", 14, "2026-02-30"],
   ["soon", 14, "soon"],
-])("the ISO cell %s in the format %s is %s", (content, code, expected) => {
+])("the Excel ISO 8601 cell %s in the format %s is read as %s", (content, code, expected) => {
   expect(shown(isoCell(content, format(code), 1900))).toBe(expected);
 });

@@ -12,7 +12,7 @@ import {
 } from "../../../../src/core/tabular/reading/mod.ts";
 import { distinctNames } from "../../../../src/core/tabular/writing/mod.ts";
 
-/** Returns the columns and the values that a file gets, and the remarks about it. */
+/** Returns the columns and the values that a file gets, and the warnings about it. */
 function imported(text: string, choices: Choices = {}): readonly string[] {
   const plan = { ...readingOf(Buffer.from(text), choices), table: "t" };
   const values = [...rowsOf(plan)].flatMap((rows) => rows?.values ?? []);
@@ -22,7 +22,7 @@ function imported(text: string, choices: Choices = {}): readonly string[] {
 const usual = ["id INTEGER PRIMARY KEY, name TEXT, price REAL", "(1,'Tea, green',1234.5),(2,'Cup',7)"];
 
 describe("a CSV file", () => {
-  test("gives back whatever was written into it, with the numbers of its lines, in whatever pieces it comes", () => {
+  test("the CSV reader returns the written fields and their line numbers, regardless of chunk boundaries", () => {
     const field = fc.string({ unit: fc.constantFrom(...'a ,;\t|"\r\nü') });
     const records = fc.array(fc.array(field, { minLength: 2 }), { minLength: 1 });
     fc.assert(
@@ -52,7 +52,7 @@ describe("a CSV file", () => {
     );
   });
 
-  test("of any content is read, or refused with a sentence", () => {
+  test("arbitrary CSV input is either read or rejected with a readable error message", () => {
     fc.assert(
       fc.property(fc.string({ unit: fc.constantFrom(...'a1.,;\t" \n\0') }), (text) => {
         try {
@@ -67,29 +67,32 @@ describe("a CSV file", () => {
   test.each([
     ["commas", 'id,name,price\n1,"Tea, green",1234.5\n2,Cup,7\n'],
     ["semicolons and decimal commas", "id;name;price\r\n1;Tea, green;1.234,5\r\n2;Cup;7"],
-    ["tabs and groups of digits", "id\tname\tprice\n1\tTea, green\t1,234.5\n2\tCup\t7\n"],
-    ["Excel's hint", "\ufeffsep=|\nid|name|price\n1|Tea, green|1234.5\n2|Cup|7\n\x1a"],
+    ["tabs and thousands separators", "id\tname\tprice\n1\tTea, green\t1,234.5\n2\tCup\t7\n"],
+    ["Excel's sep= line", "\ufeffsep=|\nid|name|price\n1|Tea, green|1234.5\n2|Cup|7\n\x1a"],
     ["spaces after separators", 'id, name, price\n1, "Tea, green", 1234.5\n2, Cup, 7\n'],
     [
-      "empty lines, an empty column and a second head",
+      "empty lines, an empty column and a repeated header",
       ";id;name;price;\n\n;1;Tea, green;1234.5;\n;;;;\n;id;name;price;\n;2;Cup;7;\n",
     ],
-  ])("with %s is read", (_, text) => {
+  ])("a CSV file with %s is imported with the expected columns and values", (_, text) => {
     expect(imported(text).slice(0, 2)).toEqual(usual);
   });
 
-  test("loses its title and its sum, and says so", () => {
+  test("a CSV import omits a title line and a total line, and reports them in a warning", () => {
     const text = "Prices;;\nid;name;price\n1;Tea, green;1234.5\n2;Cup;7\nTotal;;1241.5\n";
     expect(imported(text)).toEqual([...usual, "Left out: Prices · Total 1241.5 (2 lines, the first at line 1)"]);
   });
 
-  test.each(["Summe", "Gesamt", "Gesamtergebnis"])("loses a last line %s with an amount of money", (word) => {
-    const text = `a;b\nx;1.234,50 €\ny;0,50 €\n${word};1.235,00 €\n`;
-    expect(imported(text).slice(1, 3)).toEqual([
-      "('x','1.234,50 €'),('y','0,50 €')",
-      `Left out: ${word} 1.235,00 € (1 line, at line 4)`,
-    ]);
-  });
+  test.each(["Summe", "Gesamt", "Gesamtergebnis"])(
+    "a CSV import omits a last line with the German total %s and a currency amount",
+    (word) => {
+      const text = `a;b\nx;1.234,50 €\ny;0,50 €\n${word};1.235,00 €\n`;
+      expect(imported(text).slice(1, 3)).toEqual([
+        "('x','1.234,50 €'),('y','0,50 €')",
+        `Left out: ${word} 1.235,00 € (1 line, at line 4)`,
+      ]);
+    },
+  );
 
   test.each([
     ["a;b\nx;1.234,50 €\ny;-2\u00a0€", "('x',1234.50),('y',-2)"],
@@ -98,7 +101,7 @@ describe("a CSV file", () => {
     ["a,b\nx,Rs.500\ny,$.5\nz,CHF 1'234.50-", "('x',500),('y',.5),('z',-1234.50)"],
     ["a;b\nx;12,00 S\ny;5,00 H\nz;1,5 S", "('x',-12.00),('y',5.00),('z','1,5 S')"],
     ["a,b\nx,5%\ny,1$2", "('x','5%'),('y','1$2')"],
-  ])("like %j stores money as numbers in a column of numbers", (text, stored) => {
+  ])("importing the CSV file %j into a REAL column converts its currency amounts to numbers", (text, stored) => {
     expect(imported(text, { types: [undefined, "REAL"] })[1]).toBe(stored);
   });
 
@@ -117,7 +120,7 @@ describe("a CSV file", () => {
     ["9223372036854775808\n1", "TEXT", "('9223372036854775808'),('1')"],
     ["1,5\n2,25", "REAL", "(1.5),(2.25)"],
     ["NA\nx'00'", "TEXT", "('NA'),('x''00''')"],
-  ])("with the values %j has a column of %s", (values, type, stored) => {
+  ])("a CSV column with the values %j is imported as %s", (values, type, stored) => {
     expect(imported(`a\n${values}\n`)).toEqual([`id INTEGER PRIMARY KEY, a ${type}`, stored]);
   });
 
@@ -148,11 +151,11 @@ describe("a CSV file", () => {
     ['a,b\nx,"1,23,456.78"\n', /^b .* grouping marks were removed/],
     ['a\tb\n"Big\t5\nPipe 3"\t6\nOther\t7\n', /^a .* A stray quote may have joined rows. \(1 value, at line 2\)$/],
     ["a,b\n1,2\na,b\n3,4\n", /^Left out: a b \(1 line, at line 3\)$/],
-  ])("like %j gets a remark", (text, remark, choices = {}) => {
+  ])("importing the CSV file %j produces a warning", (text, remark, choices = {}) => {
     expect(imported(text, choices).at(-1)).toMatch(remark);
   });
 
-  test("gets a remark about every column, and about values that come late", () => {
+  test("a CSV import warns about every affected column, even if the value is on the last of 9,002 lines", () => {
     const remarks = imported(`a,b,c,d,e,f,g\n${"1,1,1,1,1,1,1.1\n".repeat(9000)}x,x,x,x,x,x,1.10\n`, {
       types: ["INTEGER"],
     });
@@ -163,34 +166,39 @@ describe("a CSV file", () => {
 
   const notes = (line: string): string => `${line}\n`.repeat(600);
   test.each<[string, string, string, number, Choices?]>([
-    ["labels", "Account:;DE00\nBalance:;1.200,00\n\na;b;c\n05.01.2026;x;-9,00\n", "a b c", 1],
-    ["padded labels above texts", "Account:;DE00;\nPeriod:;May;\n;;\na;b;c\nx;y;z\n", "a b c", 1],
-    ["a summary above", "What,,Sum\nStart,,1.5\nEnd,,2.5\n\na,b,c,d\n1/13/2026,x,1,2\n", "a b c d", 1],
-    ["a summary below", "a,b\nx,1\ny,2\nz,3\n\nwhat,sum\nall,6\n", "a b", 5],
-    ["many comments", `${notes("# by, the, bank").repeat(30)}a;b\nx;y\n`, "a b", 1],
-    ["much prose", `${notes("Dear customer, hello")}a;b\nx;1\ny;2\n`, "a b", 2],
-    ["a skipped open quote", '"Title\r\nx,y,z\r\na;b\r\n1;2\r\n', "a b", 1, { skip: 2 }],
-    ["one full line above", "Account,DE00,EUR\na,b,c\n2026-01-05,x,1\n", "a b c", 1],
-    ["a line apart", "Account,12345\n\na,b\nx,1\ny,2\n", "a b", 2],
-    ["padded notes above texts", "Bank,X,\nOwner,Ann,\na,b,c\nx,y,z\nu,v,w\n", "a b c", 2],
-    ["colons in its names", "a:,b:\nx,y\nz,5\n", "a: b:", 2],
+    ["label lines above the header", "Account:;DE00\nBalance:;1.200,00\n\na;b;c\n05.01.2026;x;-9,00\n", "a b c", 1],
+    ["padded label lines above text columns", "Account:;DE00;\nPeriod:;May;\n;;\na;b;c\nx;y;z\n", "a b c", 1],
+    ["a summary above the table", "What,,Sum\nStart,,1.5\nEnd,,2.5\n\na,b,c,d\n1/13/2026,x,1,2\n", "a b c d", 1],
+    ["a summary below the table", "a,b\nx,1\ny,2\nz,3\n\nwhat,sum\nall,6\n", "a b", 5],
+    ["many leading comment lines", `${notes("# by, the, bank").repeat(30)}a;b\nx;y\n`, "a b", 1],
+    ["many leading lines of prose", `${notes("Dear customer, hello")}a;b\nx;1\ny;2\n`, "a b", 2],
+    ["an unclosed quote in a skipped line", '"Title\r\nx,y,z\r\na;b\r\n1;2\r\n', "a b", 1, { skip: 2 }],
+    ["one full-width line above the header", "Account,DE00,EUR\na,b,c\n2026-01-05,x,1\n", "a b c", 1],
+    ["a leading line set off by an empty line", "Account,12345\n\na,b\nx,1\ny,2\n", "a b", 2],
+    ["padded notes above text columns", "Bank,X,\nOwner,Ann,\na,b,c\nx,y,z\nu,v,w\n", "a b c", 2],
+    ["colons in its column names", "a:,b:\nx,y\nz,5\n", "a: b:", 2],
     ["comments among rows", "#made,by,us\na,b\n1,2\n#more\n3,4\n", "a b", 2],
-    ["a text among numbers", "a,b\nx,unknown\ny,1\nz,2\n", "a b", 3],
+    ["a string among numbers", "a,b\nx,unknown\ny,1\nz,2\n", "a b", 3],
     ["an empty line among rows", "a,b\nx,y\nv,w\n\nz,u\nq,5\n", "a b", 4],
-    ["sizes as names", "colour,36,38,40\nred,1,2,3\nblue,4,5,6\n", "colour 36 38 40", 2],
-    ["dates as names", "item,2026-01-01,2026-02-01\ntea,1,2\n", "item 2026-01-01 2026-02-01", 1],
-    ["years as names", "2024,2025\n1,2\n", "2024 2025", 1],
-    ["angle brackets", "<TICKER>,<CLOSE>\nAAA,1.5\n", "<TICKER> <CLOSE>", 1],
-    ["commas in one column", "name\nSmith, Ann\nReed, Tom\nHolt, Mia\n", "name", 3],
-    ["payments only", "31.01.2026,Rent,-$5.00\n01.02.2026,Food,-$6.00\n", "column_1 column_2 column_3", 2],
-    ["years in all rows", "Ann,1990\nBob,1985\n", "column_1 column_2", 2],
-    ["labels above payments", "Account:;DE00\n\n31.01.2026;x;1\n01.02.2026;y;2\n", "column_1 column_2 column_3", 2],
-  ])("with %s has the right names and rows", async (_, text, names, rows, choices = {}) => {
+    ["numbers as column names", "colour,36,38,40\nred,1,2,3\nblue,4,5,6\n", "colour 36 38 40", 2],
+    ["dates as column names", "item,2026-01-01,2026-02-01\ntea,1,2\n", "item 2026-01-01 2026-02-01", 1],
+    ["years as column names", "2024,2025\n1,2\n", "2024 2025", 1],
+    ["angle brackets in its column names", "<TICKER>,<CLOSE>\nAAA,1.5\n", "<TICKER> <CLOSE>", 1],
+    ["commas in its only column", "name\nSmith, Ann\nReed, Tom\nHolt, Mia\n", "name", 3],
+    ["payment rows and no header", "31.01.2026,Rent,-$5.00\n01.02.2026,Food,-$6.00\n", "column_1 column_2 column_3", 2],
+    ["years in all rows and no header", "Ann,1990\nBob,1985\n", "column_1 column_2", 2],
+    [
+      "label lines above payment rows and no header",
+      "Account:;DE00\n\n31.01.2026;x;1\n01.02.2026;y;2\n",
+      "column_1 column_2 column_3",
+      2,
+    ],
+  ])("a CSV import finds the header and the rows of a file with %s", async (_, text, names, rows, choices = {}) => {
     const { columns, rowCount } = readingOf(await sourceOf(Buffer.from(text)), choices);
     expect([columns.map(({ name }) => name).join(" "), rowCount]).toEqual([names, rows]);
   });
 
-  test("with a byte order mark is UTF-8 despite a bad byte, whose line is named", () => {
+  test("a CSV file with a byte order mark is read as UTF-8 despite an invalid byte, whose line is reported", () => {
     const { columns, remarks } = readingOf(Buffer.from("\xef\xbb\xbfname\nZo\xc3\xab\nCaf\xe9\n", "latin1"));
     expect([columns[0]?.name, ...remarks]).toEqual([
       "name",
@@ -198,7 +206,7 @@ describe("a CSV file", () => {
     ]);
   });
 
-  test("gets names for missing and double heads", () => {
+  test("a CSV import generates column names for missing and duplicate headers", () => {
     expect(imported("id,ID,,order\n1,2,3,4\n1,2,3,4")[0]).toBe(
       'id INTEGER, ID_2 INTEGER, column_3 INTEGER, "order" INTEGER',
     );
@@ -209,12 +217,12 @@ describe("a CSV file", () => {
     ]);
   });
 
-  test("with an open quote or too many values in a row is refused", () => {
+  test("a CSV file with an unclosed quote or too many values in a row is rejected with the line number", () => {
     expect(() => imported('a,b\n1,"open\n2,3\n')).toThrow("The quote in line 2 is never closed.");
     expect(() => imported("a,b\n1,2\n3,4\n5,6,7\n")).toThrow("Line 4 has 3 values for 2 columns.");
   });
 
-  test("with semicolons in a column of sentences has commas", () => {
+  test("a CSV import detects the comma separator even if a text column contains semicolons", () => {
     expect(readingOf(Buffer.from("a,b\n1,x; y\n2,z\n")).used.separator).toBe(",");
   });
 
@@ -223,7 +231,7 @@ describe("a CSV file", () => {
     ["utf-16le", Buffer.from("\ufeffcafé,1", "utf16le")],
     ["utf-16be", Buffer.from("café,1", "utf16le").swap16()],
     ["windows-1252", Buffer.from("café,1", "latin1")],
-  ])("in %s is recognised", (encoding, bytes) => {
+  ])("a CSV import detects the encoding %s", (encoding, bytes) => {
     const { used, firstRows } = readingOf(bytes);
     expect([used.encoding, firstRows[0]?.fields]).toEqual([encoding, ["café", "1"]]);
   });
@@ -235,12 +243,12 @@ test.each([
   ["\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x01", "neither CSV, NDJSON nor Excel"],
   ["[[1,2]]", "looks like JSON"],
   ["<rows><row>1</row>", "looks like JSON or XML"],
-])("a file that begins with %j is refused", async (start, message) => {
+])("an import rejects an unsupported file that begins with %j", async (start, message) => {
   await expect(sourceOf(Buffer.from(start, "latin1"))).rejects.toThrow(message);
 });
 
 describe("dates", () => {
-  test("in every spelling become those of SQLite", () => {
+  test("an import converts dates in numeric and month-name formats to ISO 8601", () => {
     const days = fc.date({ min: new Date("1900-01-01"), max: new Date("2200-01-01"), noInvalidDate: true });
     fc.assert(
       fc.property(days, (date) => {
@@ -273,18 +281,21 @@ describe("dates", () => {
     ["01.02.2026\n02.03.2026", { dates: "mdy" }, "('2026-01-02'),('2026-02-03')"],
     ["13.02.2024", { dates: "keep" }, "('13.02.2024')"],
     ["13.02.2024\n30.02.2024", {}, "('13.02.2024'),('30.02.2024')"],
-  ])("like %j with %j are converted only if the whole column allows one reading", (values, choices, stored) => {
-    expect(imported(`day\n${values}\n`, choices)[1]).toBe(stored);
-  });
+  ])(
+    "an import converts the dates %j with the options %j only if the whole column is unambiguous",
+    (values, choices, stored) => {
+      expect(imported(`day\n${values}\n`, choices)[1]).toBe(stored);
+    },
+  );
 });
 
-test("a column that proves the order of day and month settles it for the file, unless another contradicts it", () => {
+test("an import applies one column's unambiguous day-month order to the whole file, unless another contradicts it", () => {
   expect(imported("a,b\n01/02/2024,01/13/2024\n")[1]).toBe("('2024-01-02','2024-01-13')");
   expect(imported("a,b,c\n01/02/2024,01/13/2024,13/01/2024\n")[1]).toBe("('01/02/2024','2024-01-13','2024-01-13')");
 });
 
 describe("a JSON array of objects", () => {
-  test("is read like NDJSON, wherever its pieces end", () => {
+  test("a JSON array of objects is imported like NDJSON, regardless of chunk boundaries", () => {
     const rows = Array.from({ length: 4000 }, (_, id) => ({ id, text: '\\"},{'.repeat(id % 7), more: [{ id }] }));
     expect(imported(JSON.stringify(rows, null, 1))).toEqual(
       imported(rows.map((row) => JSON.stringify(row)).join("\n")),
@@ -296,11 +307,13 @@ describe("a JSON array of objects", () => {
     ['[{"a":1},\n2]', "Line 2 has “2” instead of “{”"],
     ['[{"a":1}]\n[{"a":2}]', "Line 2 has “[” instead of the end of the file"],
     ['[\n{"a":}]', "Line 2 is not a JSON object"],
-  ])("like %j is refused", (text, message) => expect(() => imported(text)).toThrow(message));
+  ])("an import rejects the malformed JSON array %j with: %s", (text, message) =>
+    expect(() => imported(text)).toThrow(message),
+  );
 });
 
 describe("an NDJSON file", () => {
-  test("keeps its types and digits, and has a column for each name", () => {
+  test("an NDJSON import keeps JSON types and exact digits, and creates a column for each key", () => {
     expect(imported('{"a":"1","n":9007199254740993}\r\n\r\n{"r":2.0,"a":"","o":{"x":[1.0]},"n":true}')).toEqual([
       "id INTEGER PRIMARY KEY, a TEXT, n INTEGER, r REAL, o TEXT",
       `('1',9007199254740993,NULL,NULL),('',1,2.0,'{"x":[1.0]}')`,
@@ -308,7 +321,7 @@ describe("an NDJSON file", () => {
   });
 
   test.each(['```json\n{"a":1,"b":2}\n{"a":3,"b":4}\n```\n', '// export\r{"a":1,"b":2}\r{"a":3,"b":4}\r'])(
-    "like %j is no CSV file",
+    "an import detects %j as NDJSON despite its non-JSON lines",
     (text) =>
       expect(imported(text)).toEqual([
         "id INTEGER PRIMARY KEY, a INTEGER, b INTEGER",
@@ -324,11 +337,11 @@ describe("an NDJSON file", () => {
     ['{"a":null,"a":1}', "(1)", /^a occurs more than once/, { isLossless: true }],
     ['{"a":"\\ud83c\\udf75"}\n{"a":"\\ud800"}', "('🍵'),('\ud800')", /^a has unpaired .* \(1 value, at line 2\)$/],
     ['{"a":1}\n#{"a":2}', "(1)", /^Left out: #\{"a":2\} \(1 line, at line 2\)$/],
-  ])("like %j gets a warning", (text, values, warning, choices = {}) => {
+  ])("importing the NDJSON file %j produces a warning", (text, values, warning, choices = {}) => {
     expect(imported(text, choices).slice(1)).toEqual([values, expect.stringMatching(warning)]);
   });
 
-  test("keeps nested values, whatever their layout, depth and names", () => {
+  test("a JSON import stores nested values as compact JSON text, at any depth and with duplicate keys", () => {
     const stored = (json: string) => readingOf(Buffer.from(`[ { "a" : ${json} } , { } ]`)).firstRows[0]?.fields;
     const expectText = (json: string, text = json) => {
       expect(stored(json)).toEqual([{ type: "TEXT", text }]);
@@ -342,7 +355,7 @@ describe("an NDJSON file", () => {
     );
   });
 
-  test("with any values has a row for each line, and names a line that is cut off", () => {
+  test("an NDJSON import has one row per line for any values, and reports a truncated line", () => {
     const objects = fc.array(fc.dictionary(fc.string(), fc.jsonValue(), { minKeys: 1 }), { minLength: 1 });
     fc.assert(
       fc.property(objects, (rows) => {
@@ -354,7 +367,7 @@ describe("an NDJSON file", () => {
   });
 });
 
-test("a column with fractions is text if a REAL would change one of its integers", () => {
+test("an import stores a column with fractions as TEXT if REAL would round one of its integers", () => {
   expect(imported("a,b\n9007199254740993,10000000000000000\n1.5,1.5\n").slice(0, 2)).toEqual([
     "id INTEGER PRIMARY KEY, a TEXT, b REAL",
     "('9007199254740993',10000000000000000),('1.5',1.5)",
@@ -368,7 +381,7 @@ test.each<readonly [string, () => string, Choices]>([
   ["zeros in a fraction", () => `{"a":1.${"0".repeat(2_000_000)}1}`, {}],
   ["a long header whose first name recurs", () => `a,${"b".repeat(4_000_000)}\n${"a,1\n".repeat(50_000)}`, {}],
   ["spaces as separators", () => `a b\n${`1${" ".repeat(16_000)}\n`.repeat(200)}`, { separator: " " }],
-])("a file with %s is read in linear time", (_, text, choices) => {
+])("an imported file with %s is read in linear time", (_, text, choices) => {
   expect(readingOf(Buffer.from(text()), choices).rowCount).toBeGreaterThan(0);
 });
 
@@ -380,30 +393,32 @@ test.each([
   ["1 Sept 2026", "dmy", "2026-09-01"],
   ["1 Juli 2026", "dmy", "2026-07-01"],
   ["MARCH 1, 2026", "dmy", "2026-03-01"],
-] as const)("%s in the order %s is the date %s", (text, order, date) => expect(dateIn(text, order)).toBe(date));
+] as const)("an import parses %s in the date order %s as %s", (text, order, date) =>
+  expect(dateIn(text, order)).toBe(date),
+);
 
-test("equal names are numbered in linear time", () => {
+test("duplicate column names get numeric suffixes in linear time", () => {
   expect(distinctNames(["a", "a_3", "A", "a", "a_2"])).toEqual(["a", "a_3", "A_2", "a_4", "a_2_2"]);
   expect(distinctNames(Array(50_000).fill("a")).at(-1)).toBe("a_50000");
 });
 
-test("a file with far too many columns is refused before its later rows are read", () => {
+test("an import rejects a file with too many columns before reading its later rows", () => {
   const text = `${`${"1,".repeat(5000)}1\n`.repeat(40)}"`;
   expect(() => imported(text, { hasHead: false })).toThrow("more than 1999 columns");
 });
 
-test("a lossless file may have skipped lines, or begin with a number", () => {
+test("a lossless import supports skipped lines, and a file without a header that begins with a number", () => {
   expect(imported('Title, "x\n"a";"b"\n1;"x"\n', { isLossless: true, skip: 1 })[1]).toBe("(1,'x')");
   expect(imported('-1.5;"x"\n', { isLossless: true, hasHead: false })[1]).toBe("(-1.5,'x')");
 });
 
-test("decimal commas are not the separator, even if they split more lines evenly than the semicolons do", () => {
+test("a CSV import doesn't mistake decimal commas for the separator of a semicolon-separated file", () => {
   const text = "Balance;1.234,56\n\nDay;Text;Amount\n2026-01-05;a;-5,25\n2026-01-06;b;-12,75\n\nOld balance;252,06\n";
   expect(imported(text)[1]).toBe("('2026-01-05','a',-5.25),('2026-01-06','b',-12.75)");
   expect(imported("n,codes\n1,2;3\n4,5;6\n")[1]).toBe("(1,'2;3'),(4,'5;6')");
 });
 
-test("amounts with CR and DR are text with a warning, and signed numbers on request", () => {
+test("an import keeps amounts with CR or DR as text with a warning, or as signed numbers if REAL is chosen", () => {
   const text = 'what,amount\na,"1,200.50 Dr"\nb,500.25CR\nc,₹3.75 DR.\n';
   expect(imported(text)[2]).toContain("amount is text because of the unit in “1,200.50 Dr”. Choose the type real");
   const [, values, warning] = imported(text, { types: [undefined, "REAL"] });
@@ -412,11 +427,11 @@ test("amounts with CR and DR are text with a warning, and signed numbers on requ
   expect(imported("code\n12CR\n7DR\n")).toHaveLength(2);
 });
 
-test("a column without any number raises no doubt about the decimal mark", () => {
+test("an import doesn't warn about an ambiguous decimal separator in a column without numbers", () => {
   expect(imported("a,b\nx,1.5 kg\n", { types: [undefined, "REAL"] }).join()).not.toContain("two ways");
 });
 
-test("the empty lines of a single column are counted, because they may be values", () => {
+test("a single-column CSV import warns about omitted empty lines, because they may be values", () => {
   expect(imported('t\na\n\n""\nb\n').slice(1)).toEqual([
     "('a'),('b')",
     "Empty lines were left out. (2 lines, the first at line 3)",
@@ -424,14 +439,14 @@ test("the empty lines of a single column are counted, because they may be values
 });
 
 test.each(["Ann,ann@example.com\nBob,bob@example.com\n", "Ann,Berlin\nBob,Paris\nCy,Berlin\n"])(
-  "a header of texts that looks like a row gets a warning: %j",
+  "an import warns that the header of %j looks like a data row",
   (text) => {
     expect(imported(text)[2]).toContain("Line 1 looks like a row, but was read as the names");
     expect(imported(text, { hasHead: true })).toHaveLength(2);
   },
 );
 
-describe("a warning tells of", () => {
+describe("CSV import warnings", () => {
   const unnamed = "Columns without a name and without values were left out.";
   const blank = "Rows with only spaces or empty values were left out.";
   test.each<[string, string, Choices, string, string]>([
@@ -442,28 +457,46 @@ describe("a warning tells of", () => {
       `('a','"say \\"hi\\" now"'),('b','x')`,
       'v has quotes that are escaped with a backslash, as in “"say \\"hi\\" now"”. CSV doubles them, so the outer quotes and the backslashes were kept. (1 value, at line 2)',
     ],
-    ["a row of spaces", "n|v\na|x\n\u3000|\u00a0\nb|y\n", {}, "('a','x'),('b','y')", `${blank} (1 line, at line 3)`],
-    ["rows of NULLs", ",\na,x\n\n,\n", { hasHead: false }, "('a','x')", `${blank} (2 lines, the first at line 1)`],
     [
-      "spaces after commas",
+      "an omitted row of spaces",
+      "n|v\na|x\n\u3000|\u00a0\nb|y\n",
+      {},
+      "('a','x'),('b','y')",
+      `${blank} (1 line, at line 3)`,
+    ],
+    [
+      "omitted rows of NULLs",
+      ",\na,x\n\n,\n",
+      { hasHead: false },
+      "('a','x')",
+      `${blank} (2 lines, the first at line 1)`,
+    ],
+    [
+      "trimmed spaces after commas",
       'n, v\na, x\nb," y "\n',
       {},
       "('a','x'),('b','y')",
       "Spaces around values were removed, because line 1 has one after each separator. (2 values, the first at line 2)",
     ],
     [
-      "an empty column",
+      "an omitted empty column",
       "a,,x\nb,,y\n",
       { hasHead: false },
       "('a','x'),('b','y')",
       `${unnamed} (1 column, at position 2)`,
     ],
-    ["empty last columns", "n,v,\na,x,, \n", {}, "('a','x')", `${unnamed} (2 columns, the first at position 3)`],
-  ])("%s", (_, text, choices, values, warning) => {
+    [
+      "omitted empty trailing columns",
+      "n,v,\na,x,, \n",
+      {},
+      "('a','x')",
+      `${unnamed} (2 columns, the first at position 3)`,
+    ],
+  ])("a CSV import warns about %s", (_, text, choices, values, warning) => {
     expect(imported(text, choices).slice(1)).toEqual([values, warning]);
   });
 
-  test("no backslash in a value whose quotes are doubled, and no blank line", () => {
+  test("a CSV import doesn't warn about blank lines, or backslashes in correctly quoted values", () => {
     expect(imported('n,v\n"C:\\dir\\","{""a"":""x\\""y""}"\n  \nb,c\n')).toHaveLength(2);
   });
 });

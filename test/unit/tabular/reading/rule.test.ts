@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Choices, creationOf, insertOf, readingOf, rowsOf } from "../../../../src/core/tabular/reading/mod.ts";
 
-/** A value as a file has it, and as its writer means it. */
+/** A value as it appears in the file, and the value that its author intended. */
 type Cell = readonly [text: string, meant: string | number | null];
 
 const pad = (number: number): string => String(number).padStart(2, "0");
@@ -73,7 +73,7 @@ function imported(lines: readonly (readonly string[])[], separator: string, choi
 
 const seed = 43;
 
-test("every value is stored as it was written or meant, or a warning names its column, a count and a line", () => {
+test("an import stores every value as written or intended, or warns with its column, a count and a line", () => {
   const tables = fc.tuple(country, between(2, 12)).chain(([where, length]) => {
     const kinds = [
       words,
@@ -113,7 +113,7 @@ test("every value is stored as it was written or meant, or a warning names its c
   );
 });
 
-test("a bank's export arrives as it is meant, whatever stands above and below the table", () => {
+test("a bank statement in CSV is imported correctly, whatever lines precede and follow the table", () => {
   const exports = fc.tuple(country, fc.constantFrom(...signs, ...moneySigns)).chain(([where, form]) => {
     const note = fc.oneof(
       fc.constantFrom(
@@ -158,7 +158,7 @@ test("a bank's export arrives as it is meant, whatever stands above and below th
   );
 });
 
-test("a clean table arrives whole and without a warning", () => {
+test("a clean CSV table is imported completely and without warnings", () => {
   const plain: Country = { marks: ".", date: "Y-M-D", separator: "," };
   const kinds = fc.array(
     fc.constantFrom(words, integers, dates(plain), amounts(plain, "n -n"), groups(2, 999, "", "0")),
@@ -178,7 +178,7 @@ test("a clean table arrives whole and without a warning", () => {
   );
 });
 
-test("a table of spaces, gaps and signs comes back cell by cell, or with a warning", () => {
+test("CSV cells of whitespace, quotes and special characters are imported unchanged or with a warning", () => {
   const cell = fc.string({ unit: fc.constantFrom(...'ab  \t\u00a0\u3000\ufeff\\",#\n'), maxLength: 3 });
   const tables = between(1, 3).chain((width) => {
     const line = fc.array(cell, { minLength: width, maxLength: width });

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { csvLine, csvParts, jsonParts, tabbed, unguarded } from "../../../../src/core/tabular/writing/mod.ts";
 
 describe("an export", () => {
-  test("runs no formulas in a spreadsheet, and keeps numbers", () => {
+  test("a CSV or tab-separated export escapes spreadsheet formulas, but not negative numbers", () => {
     const row = ["=1+1", "+1", "-2", "@a", " =b", "\tc", "x;=1", -2, { integer: "-9007199254740993" }, null, ""];
     expect(csvParts(["=a"], [row]).join("")).toBe(
       `\ufeff'=a\r\n'=1+1,'+1,'-2,'@a,' =b,"'\tc","x;'=1",-2,-9007199254740993,,""\r\n`,
@@ -11,7 +11,7 @@ describe("an export", () => {
     expect(tabbed([["=1", "a\tb"]])).toBe(`'=1\t"a\tb"`);
   });
 
-  test("runs no formulas in a spreadsheet that splits at other signs than commas", () => {
+  test("a CSV export escapes formulas for spreadsheets that split at semicolons, tabs or line breaks", () => {
     const text = fc.string({ unit: fc.constantFrom(...'a=+-@;,\t\r\n "') });
     fc.assert(
       fc.property(fc.array(text, { minLength: 1 }), (row) => {
@@ -20,7 +20,7 @@ describe("an export", () => {
     );
   });
 
-  test("guards text in a way that an import can undo", () => {
+  test("an import can undo the formula escaping of a CSV export", () => {
     const text = fc.string({ unit: fc.constantFrom(..."a=+-@;,\t\r\n \"'") });
     fc.assert(
       fc.property(text, fc.constantFrom(",", ";", "\t", "|"), (value, separator) => {
@@ -32,7 +32,7 @@ describe("an export", () => {
     );
   });
 
-  test("in JSON keeps double columns and all digits", () => {
+  test("a JSON export keeps columns with duplicate names, and all digits of large integers", () => {
     const text = jsonParts(["a", "a", "b"], [[{ integer: "9007199254740993" }, { real: 2 }, { blob: "AP8=" }]]).join(
       "",
     );
