@@ -7,17 +7,20 @@ import { cutDown, fuzz } from "../stress/fuzz/run.ts";
 /** The same few inputs as `npm run fuzz` generates. */
 const sample = { inputs: 300, budgetMs: 20_000 };
 
-describe("hostile input", () => {
+describe("fuzzing", () => {
   const targets = [...parserTargets, dataFolders];
-  test.each(targets.map((target) => [target.name, target] as const))("%s", async (_name, target) => {
-    expect((await fuzz(target, 1, sample)).failure).toBeNull();
-  });
+  test.each(targets.map((target) => [target.name, target] as const))(
+    "fuzzing the target %s with malformed input finds no failure",
+    async (_name, target) => {
+      expect((await fuzz(target, 1, sample)).failure).toBeNull();
+    },
+  );
 
-  test("SQL and database files", async () => {
+  test("fuzzing SQL statements and database files finds no failure", async () => {
     for (const target of await databaseTargets()) expect((await fuzz(target, 1, sample)).failure).toBeNull();
   });
 
-  test("what fails is found, and cut down to what matters", async () => {
+  test("the fuzzer finds a planted bug, and shrinks the input to the bytes that trigger it", async () => {
     const target = {
       name: "fragile",
       make: (dice: { below(limit: number): number }) => Uint8Array.from({ length: 100 }, () => dice.below(256)),

@@ -15,7 +15,7 @@ function hello(from: string): Uint8Array {
   return Buffer.concat([preamble, ...writer.take()]);
 }
 
-/** Starts a node that answers everything with "heard", and a proxy in front of it. */
+/** Starts a server that replies to everything with "heard", and a proxy in front of it. */
 async function world() {
   const heard: Buffer[] = [];
   const target = await freePort();
@@ -59,8 +59,8 @@ const blocked = { ...openRoad, isBlocked: true };
 const soon = { interval: 5 };
 const aWhile = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 60));
 
-describe("the network among real processes", () => {
-  test("bytes pass as they are, in pieces too", async () => {
+describe("the fault-injecting peer proxy", () => {
+  test("the peer proxy forwards bytes unchanged, even when they arrive one at a time", async () => {
     const { dial, bytes } = await world();
     const client = dial();
     const all = Buffer.concat([hello("n1"), Buffer.from("and more")]);
@@ -69,7 +69,7 @@ describe("the network among real processes", () => {
     await expect.poll(() => client.said, soon).toMatch(/^heard/);
   });
 
-  test("who is cut off from a node is told apart by the hello; its bytes wait", async () => {
+  test("the peer proxy identifies a partitioned node by its hello, and holds its bytes until the partition heals", async () => {
     const { proxies, dial, bytes } = await world();
     proxies.setRoad("n1", "n2", blocked);
     const cut = dial();
@@ -83,7 +83,7 @@ describe("the network among real processes", () => {
     await expect.poll(() => cut.said, soon).toBe("heard");
   });
 
-  test("one way: it is heard, and hears no answer", async () => {
+  test("a one-way partition in the peer proxy delivers requests but blocks responses", async () => {
     const { proxies, dial, bytes } = await world();
     proxies.setRoad("n2", "n1", blocked);
     const client = dial();
@@ -95,7 +95,7 @@ describe("the network among real processes", () => {
     await expect.poll(() => client.isClosed, soon).toBe(true);
   });
 
-  test("slow roads, and ones that break", async () => {
+  test("the peer proxy can delay traffic and drop connections", async () => {
     const { proxies, dial } = await world();
     proxies.setRoad("n1", "n2", { ...openRoad, delayMs: 80 });
     const slow = dial();

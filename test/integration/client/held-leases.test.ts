@@ -3,7 +3,7 @@ import { failure } from "../../../src/core/client/failure.ts";
 import { HeldLeases } from "../../../src/core/client/held-leases.ts";
 import { ports } from "../../support/this-runtime.ts";
 
-test("a lock is awaited through an outage, unless its wait is over", async () => {
+test("acquiring a lock retries while the cluster is unavailable, unless its wait time has expired", async () => {
   const acquire = (options: object) => {
     const lease = vi.fn().mockRejectedValueOnce(failure("UNAVAILABLE", "no node can answer")).mockResolvedValue(7);
     return new HeldLeases(ports).acquire({ lease } as never, "a", options);

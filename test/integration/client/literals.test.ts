@@ -22,7 +22,7 @@ const noise = fc.constantFrom(
   `(SELECT 1 AS "?""", 2 AS [@a'], 3 AS \`$a\`) IS (1, 2, 3) AND`,
 );
 
-test("a statement with literals has the rows of that with values", async () => {
+test("a statement with its parameters inlined as literals returns the same rows as with bound parameters", async () => {
   const db = await open({ memory: true });
   onTestFinished(() => db.close());
   const nuls = "\\0\0".repeat(600);

@@ -1,4 +1,4 @@
-/** A remote client meets each answer that a failover can cause. The node is real, and no request leaves the process. */
+/** Tests a remote client against each response that a failover can cause. The node is real, and no request leaves the process. */
 import { expect, onTestFinished, test } from "vitest";
 import type { Transaction } from "../../../src/core/client/mod.ts";
 import { open } from "../../support/this-runtime.ts";
@@ -11,8 +11,8 @@ const ofStatement = (code: string, message: string) => () =>
 const answers = {
   "a new leader": whole("STREAM_EXPIRED", leaderChanged),
   "a deposed leader": whole("SQLITE_BUSY", leaderChanged),
-  "a deposed leader whose stream lives on": ofStatement("SQLITE_BUSY", leaderChanged),
-  "a leader that has lost the node in between": whole(
+  "a deposed leader whose stream stays open": ofStatement("SQLITE_BUSY", leaderChanged),
+  "a leader that has lost the forwarding node": whole(
     "SQLITE_BUSY",
     "transaction rolled back: its client has disconnected",
   ),
@@ -40,7 +40,7 @@ async function failing(answer: () => Response) {
 }
 
 test.for(Object.entries(answers))(
-  "a parallel transaction outlasts %s at any request of any run",
+  "a parallel transaction commits exactly once despite %s, at any request of any attempt",
   async ([, answer]) => {
     const { db, interfere, failAt, total } = await failing(answer);
     for (const failingRun of [1, 2, 3, 4])
@@ -59,9 +59,14 @@ test.for(Object.entries(answers))(
 );
 
 test.for([
-  ["is too large to replay", "SELECT zeroblob(800000)", "done", 2],
-  ["has the word END in a script", "SELECT CASE WHEN 1 THEN n END FROM c; SAVEPOINT a; ROLLBACK TO a", "done", 1],
-  ["has committed a part", "COMMIT; BEGIN", "STREAM_EXPIRED", 1],
+  ["is too large to replay runs its callback again", "SELECT zeroblob(800000)", "done", 2],
+  [
+    "has the keyword END in a script is replayed transparently",
+    "SELECT CASE WHEN 1 THEN n END FROM c; SAVEPOINT a; ROLLBACK TO a",
+    "done",
+    1,
+  ],
+  ["has already committed some writes fails without a retry", "COMMIT; BEGIN", "STREAM_EXPIRED", 1],
 ] as const)("after a failover, a parallel transaction that %s", async ([, sql, expected, expectedRuns]) => {
   const { db, failAt, total } = await failing(answers["a new leader"]);
   let runs = 0;
@@ -77,7 +82,7 @@ test.for([
   expect([outcome, runs, await total()]).toEqual([expected, expectedRuns, 1]);
 });
 
-test("a parallel transaction that every run loses gives up in the end", async () => {
+test("a parallel transaction fails with STREAM_EXPIRED after 20 attempts that are all lost to a failover", async () => {
   const { db, failAt } = await failing(answers["a new leader"]);
   let runs = 0;
   const work = async (tx: Transaction): Promise<void> => {
@@ -89,7 +94,7 @@ test("a parallel transaction that every run loses gives up in the end", async ()
   expect(runs).toBe(20);
 });
 
-test("imports and changes of databases are retried while the leader is missing", async () => {
+test("the client retries imports and database creation while there is no leader", async () => {
   const node = await open({ memory: true });
   let posts = 0;
   const fetch = async (url: string, init: RequestInit): Promise<Response> =>

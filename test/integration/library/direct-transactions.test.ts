@@ -16,7 +16,7 @@ const statement = fc.constantFrom(
 const value = fc.constantFrom(null, 1, 1.5, 2n ** 60n, "", "é\0", Uint8Array.of(0, 255), true);
 
 // A named database has neither direct statements nor inline sessions.
-test("direct statements in a transaction have the same results and effects as requests", async () => {
+test("a transaction's statements have the same results and effects on the direct fast path as through requests", async () => {
   const db = await open({ memory: true });
   onTestFinished(() => db.close());
   await db.databases.create("plain");
@@ -41,7 +41,7 @@ test("direct statements in a transaction have the same results and effects as re
   await fc.assert(property, { numRuns: 100 });
 });
 
-test("a PRAGMA that takes effect before its syntax error is not replayed beside other transactions", async () => {
+test("a PRAGMA that takes effect despite a syntax error doesn't leak into other parallel transactions", async () => {
   const db = await open({ memory: true });
   onTestFinished(() => db.close());
   await db.exec("CREATE TABLE t(v)");
@@ -55,7 +55,7 @@ test("a PRAGMA that takes effect before its syntax error is not replayed beside 
 });
 
 // The main thread would keep the text in its cache, and its WASM memory would never shrink again.
-test("a large statement or value is not run directly", async () => {
+test("a large statement or parameter in a transaction bypasses the direct fast path", async () => {
   const db = await open({ memory: true });
   const runIn = vi.spyOn(DirectRunner.prototype, "runIn");
   onTestFinished(() => {

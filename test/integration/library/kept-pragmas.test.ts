@@ -45,7 +45,7 @@ async function results(db: Database, pool: Pool) {
   return { matches: [...new Set(reads.map((read) => read?.[0]?.n))], rows: [...new Set(rows)] };
 }
 
-describe.each(["embedded", "remote"])("%s", (way) => {
+describe.each(["embedded", "remote"])("connection PRAGMAs of the %s client", (way) => {
   async function opened(): Promise<{ db: Database; other: Database; lines: string[] }> {
     const lines: string[] = [];
     const node = await open({ memory: true, schema, log: (line) => lines.push(line) });
@@ -54,7 +54,7 @@ describe.each(["embedded", "remote"])("%s", (way) => {
     return way === "embedded" ? { db: node, other: remote, lines } : { db: remote, other: node, lines };
   }
 
-  test("a PRAGMA lasts for all later calls of its client, until it is turned off", async () => {
+  test("a connection PRAGMA applies to all later calls of the client that set it, until it is turned off", async () => {
     const { db, other, lines } = await opened();
     const [pool, plain] = [new Pool(db), { matches: [2], rows: [2] }];
     expect(await results(db, pool)).toEqual(plain);
@@ -67,7 +67,7 @@ describe.each(["embedded", "remote"])("%s", (way) => {
     expect(lines.filter((line) => line.includes("PRAGMA"))).toEqual([]);
   });
 
-  test("a live query follows changes with the PRAGMA", async () => {
+  test("a live query keeps the client's case_sensitive_like setting when it reruns after a change", async () => {
     const { db } = await opened();
     await db.execute("PRAGMA case_sensitive_like=ON");
     const live = db.live(like)[Symbol.asyncIterator]();
@@ -77,7 +77,7 @@ describe.each(["embedded", "remote"])("%s", (way) => {
     await live.return?.();
   });
 
-  test("SQLite judges the spelling", async () => {
+  test("the client remembers a PRAGMA in any spelling that SQLite accepts, and ignores an invalid one", async () => {
     const { db } = await opened();
     for (const [sql, expected] of [
       ["PRAGMA main.case_sensitive_like(1)", 1],
@@ -94,14 +94,14 @@ describe.each(["embedded", "remote"])("%s", (way) => {
     expect([await matches(db), await db.query("PRAGMA user_version")]).toEqual([1, [{ user_version: 7 }]]);
   });
 
-  test("a PRAGMA among other statements ends with its call", async () => {
+  test("a PRAGMA in a script or transaction with other statements doesn't outlast that call", async () => {
     const { db } = await opened();
     await db.exec(`PRAGMA case_sensitive_like = ON; ${like}`);
     await db.transaction((tx) => tx.execute("PRAGMA case_sensitive_like = ON"));
     expect(await matches(db)).toBe(2);
   });
 
-  test("legacy_alter_table leaves views as they are", async () => {
+  test("with PRAGMA legacy_alter_table on the client, renaming a table doesn't update its views", async () => {
     const { db } = await opened();
     await db.exec("PRAGMA legacy_alter_table = ON");
     expect(await db.query("SELECT * FROM pragma_legacy_alter_table")).toEqual([{ legacy_alter_table: 1 }]);
@@ -110,7 +110,7 @@ describe.each(["embedded", "remote"])("%s", (way) => {
     await expect(db.query("SELECT * FROM v")).rejects.toThrow("no such table");
   });
 
-  test("a named database inherits the PRAGMAs, and keeps its own to itself", async () => {
+  test("a named database's handle inherits the client's PRAGMAs, and its own don't affect other databases", async () => {
     const { db } = await opened();
     for (const name of ["a", "b"]) await (await db.databases.create(name)).exec(schema);
     const all = (...names: string[]) => Promise.all([db, ...names.map((name) => db.database(name))].map(matches));
@@ -134,14 +134,14 @@ describe.each(["embedded", "remote"])("%s", (way) => {
   });
 });
 
-test("the parameter pragmas takes only these PRAGMAs", async () => {
+test("the URL parameter pragmas rejects an unsupported PRAGMA, and lists the supported ones", async () => {
   const db = await open({ memory: true });
   onTestFinished(() => db.close());
   const response = await db.fetch("/db/watch?q=SELECT+1&pragmas=writable_schema");
   expect([response.status, await response.text()]).toEqual([400, expect.stringContaining("case_sensitive_like")]);
 });
 
-test("a read carries only PRAGMAs that can affect it, so that it keeps the fast path", async () => {
+test("the client omits PRAGMAs that can't affect a read, so that the read stays on the fast path", async () => {
   const node = await open({ memory: true });
   const bodies: string[] = [];
   const fetch = (url: string, init: RequestInit): Promise<Response> => {

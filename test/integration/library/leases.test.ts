@@ -46,7 +46,7 @@ async function post(db: Database, path: string, body: unknown): Promise<string> 
   return `${response.status} ${await response.text()}`;
 }
 
-/** Returns the ID of a lease that nobody renews. */
+/** Returns the ID of a lease that is never renewed. */
 const abandoned = async (db: Database, ttl = "1s"): Promise<number> =>
   JSON.parse((await post(db, "/db/leases", { ttl })).slice(4)).id;
 const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000 });
@@ -61,7 +61,7 @@ async function expectResult(live: AsyncIterable<unknown>, wanted: unknown): Prom
 }
 
 describe.concurrent("leases", () => {
-  test("the recipe for an election replaces a leader, after that one has been told", async () => {
+  test("the documented election recipe picks a new leader only after the old one has seen its lease lost", async () => {
     const db = await node.databases.create("election");
     await db.exec(tableSql);
     const [first, cut] = await remote("election");
@@ -81,7 +81,7 @@ describe.concurrent("leases", () => {
     await led;
   });
 
-  test("the recipe for a registry keeps only the living worker", async () => {
+  test("the documented registry recipe removes a worker whose lease has expired", async () => {
     const db = await node.databases.create("registry");
     await db.exec(`${tableSql}; ${recipes.registrySchema}`);
     const [[living], [dying, cut]] = [await remote("registry"), await remote("registry")];
@@ -92,7 +92,7 @@ describe.concurrent("leases", () => {
     await expectResult(recipes.workers(db), [{ address: "a" }]);
   });
 
-  test("the recipe for a queue gives a dead worker's job to another", async () => {
+  test("the documented queue recipe reassigns the job of a disconnected worker", async () => {
     const db = await node.databases.create("queue");
     await db.exec(`${tableSql}; ${recipes.queueSchema}; INSERT INTO jobs(task) VALUES('one'), ('two')`);
     const [dying, cut] = await remote("queue");
@@ -106,7 +106,7 @@ describe.concurrent("leases", () => {
   });
 
   test.each(["embedded", "remote"])(
-    "a lock excludes others, guards writes, and ends with its database: %s",
+    "a lock of the %s client excludes others, fences writes, and is released when the client closes",
     async (way) => {
       const other = await node.databases.create(way);
       const [db] = way === "remote" ? await remote(way) : [node.database(way)];
@@ -129,7 +129,7 @@ describe.concurrent("leases", () => {
   );
 
   test.each(["deferred", "concurrent", "parallel"] as const)(
-    "a guard holds until the commit of a %s transaction",
+    "a lease guard protects the writes of a %s transaction until its commit",
     async (mode) => {
       const db = await node.databases.create(mode);
       await db.exec("CREATE TABLE t(x)");
@@ -148,7 +148,7 @@ describe.concurrent("leases", () => {
     },
   );
 
-  test("a bad request is explained, and creates nothing", async () => {
+  test("an invalid request to /db/leases gets an explanatory error, and creates no table", async () => {
     const db = await node.databases.create("bad");
     const cases = [
       ["", [], "expected a JSON object"],
@@ -168,7 +168,7 @@ describe.concurrent("leases", () => {
     expect(await db.query("SELECT name FROM sqlite_schema")).toEqual([]);
   });
 
-  test("a lease that can't be deleted is not renewed, holds up no other, and is tried again", async () => {
+  test("an expired lease that can't be deleted is not renewed, blocks no other expiry, and is deleted later", async () => {
     const db = await node.databases.create("stuck");
     await db.exec(`${tableSql}; INSERT INTO quolite_leases VALUES(1, NULL, NULL, 'nonsense');
       CREATE TABLE pins(lease REFERENCES quolite_leases); INSERT INTO pins VALUES(1)`);
@@ -181,7 +181,7 @@ describe.concurrent("leases", () => {
     await expectLeft(db);
   });
 
-  test("a TTL that SQL has raised holds from the renewal that reports it", async () => {
+  test("a lease TTL raised with SQL takes effect at the next renewal", async () => {
     const db = await node.databases.create("raised");
     const id = await abandoned(db, "2s");
     await db.exec("UPDATE quolite_leases SET ttl_ms = 60000");
@@ -191,7 +191,7 @@ describe.concurrent("leases", () => {
     expect(await idsIn(db)).toEqual([id]);
   });
 
-  test("a renewal holds when its database returns to an earlier name", async () => {
+  test("a lease renewal still counts after its database is renamed back to an earlier name", async () => {
     const db = await node.databases.create("here");
     const id = await abandoned(db, "4s");
     await node.databases.rename("here", "away");
@@ -204,7 +204,7 @@ describe.concurrent("leases", () => {
     expect(performance.now() - sentMs).toBeGreaterThanOrEqual(4_000);
   });
 
-  test("leases expire in copies, renamed databases, files and dumps, and IDs grow across a restore", async () => {
+  test("leases expire in copied, renamed and restored databases, and lease IDs keep growing after a restore", async () => {
     const db = await node.databases.create("original");
     const { id } = await db.lease({ ttl: "2s" });
     const copies = [await node.databases.create("copy", { from: "original" }), node.database("renamed")];
@@ -224,7 +224,7 @@ describe.concurrent("leases", () => {
     expect((await node.databases.get("copy"))?.limits).toEqual({});
   });
 
-  test("a change stream has the grant and the expiry, but no renewal or refused grant", async () => {
+  test("the change stream reports a lease's grant and expiry, but not a rejected grant", async () => {
     const db = await node.databases.create("stream");
     const ops: string[] = [];
     let granted: Promise<unknown> | undefined;

@@ -1,4 +1,4 @@
-/** What becomes of leases when a load replaces their database. */
+/** Tests how leases behave when a load replaces their database. */
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Database } from "../../../src/core/client/mod.ts";
 import { open } from "../../support/this-runtime.ts";
@@ -58,18 +58,18 @@ describe.each([
   ["a file, in the default database", false, byFile(false)],
   ["a file, in a named database", true, byFile(false)],
   ["a file of all databases", true, byFile(true)],
-  ["/boot, in the default database", false, byFile(true, "/boot")],
-  ["/boot, in a named database", true, byFile(true, "/boot")],
+  ["through /boot, in the default database", false, byFile(true, "/boot")],
+  ["through /boot, in a named database", true, byFile(true, "/boot")],
   ["a dump, in the default database", false, byDump(["workers", "pins", "quolite_leases"])],
   ["a dump, in a named database", true, byDump(["workers", "pins", "quolite_leases"])],
-  ["a dump that finds the table of leases", true, byDump(["workers", "pins"])],
-])("a rollback by %s", (_, isNamed, prepare) => {
+  ["a dump while the lease table exists", true, byDump(["workers", "pins"])],
+])("restoring %s", (_, isNamed, prepare) => {
   async function site(): Promise<[Database, Database]> {
     const node = await started();
     return [isNamed ? await node.databases.create("acme") : node, node];
   }
 
-  test("revives no lease, and ends none", async () => {
+  test("restoring an older backup revives no released lease, and ends no live lease", async () => {
     const [db, node] = await site();
     const [lasting, replaced, freed] = [await grant(db, "lasting"), await grant(db, "job"), await grant(db, "free")];
     const unnamed = await grant(db, null);
@@ -90,7 +90,7 @@ describe.each([
     expect(await column(db, "PRAGMA integrity_check")).toEqual(["ok"]);
   });
 
-  test("keeps leases and their IDs growing, although the backup has no table for them", async () => {
+  test("restoring a backup without a lease table keeps live leases, and never reuses a lease ID", async () => {
     const [db, node] = await site();
     await db.exec("CREATE TABLE pins(lease)");
     const rollBack = await prepare(db, node);
@@ -104,7 +104,7 @@ describe.each([
     expect(await grant(db, null)).toBe(last + 1);
   });
 
-  test("runs the triggers of an ended lease, unless one fails", async () => {
+  test("restoring a backup runs the delete triggers of ended leases, and ends them even if a trigger fails", async () => {
     const [db, node] = await site();
     for (const [action, pins] of [
       ["INSERT INTO pins VALUES('ended')", ["ended"]],
@@ -125,7 +125,7 @@ describe.each([
   });
 });
 
-test("a lock from another cluster or database can't be renewed, and keeps its name for a TTL, except in a copy", async () => {
+test("a lock loaded from another cluster or database can't be renewed but stays taken, unlike one in a copy", async () => {
   const [source, target] = [await started(), await started()];
   const acme = await source.databases.create("acme");
   const ids = { main: await grant(source, "job"), acme: await grant(acme, "job") };
@@ -142,7 +142,7 @@ test("a lock from another cluster or database can't be renewed, and keeps its na
   expect([await renew(acme, ids.acme), await renew(copy, ids.acme)]).toEqual([200, 200]);
 });
 
-test("a database at its quota keeps its leases", async () => {
+test("loading a file that fills a database's quota keeps the live leases", async () => {
   const db = await (await started()).databases.create("full", { limits: { bytesMax: 40_960 } });
   await db.exec("CREATE TABLE t AS SELECT zeroblob(33000)");
   const file = await backup(db);
@@ -152,7 +152,7 @@ test("a database at its quota keeps its leases", async () => {
   expect(await renew(db, id)).toBe(200);
 });
 
-test("a cascade that takes too long is skipped, and the leases end without it", async () => {
+test("a load skips a cascading delete that takes too long, and still ends the foreign leases", async () => {
   const node = await started();
   const [db, target] = [await node.databases.create("many"), await node.databases.create("target")];
   const id = await grant(db, "job");
@@ -164,7 +164,7 @@ test("a cascade that takes too long is skipped, and the leases end without it", 
   expect(await column(target, `SELECT count(*) FROM quolite_leases WHERE id > ${id} + 1999`)).toEqual([2_000]);
 });
 
-test("a trigger that never returns is skipped, within the tenant's time limit", async () => {
+test("a load skips an endless trigger on the lease table at the tenant's timeout, and keeps live leases", async () => {
   const node = await started();
   const slow = await node.databases.create("slow", { limits: { timeoutMs: 200 } });
   const id = await grant(slow, "job");
@@ -184,7 +184,7 @@ test("a trigger that never returns is skipped, within the tenant's time limit", 
   }
 });
 
-test("the triggers of ended leases can't take a database over its quota", async () => {
+test("triggers on leases that a load ends can't grow a database beyond its quota", async () => {
   const node = await started();
   const source = await node.databases.create("source");
   await grant(source, "job");
@@ -198,7 +198,7 @@ test("the triggers of ended leases can't take a database over its quota", async 
 test.each([
   "CREATE TABLE quolite_leases AS SELECT 1 AS id, 'car' AS name, NULL AS holder, 5 AS ttl_ms",
   "CREATE VIEW quolite_leases AS WITH n(id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n) SELECT id, 1 name, 1 holder, 1 ttl_ms FROM n",
-])("a load leaves a user's own object with the name of the table alone: %s", async (sql) => {
+])("a load doesn't touch a user's own object named quolite_leases: %s", async (sql) => {
   const node = await started();
   const [source, target] = [await node.databases.create("source"), await node.databases.create("target")];
   await source.exec(sql);
@@ -209,7 +209,7 @@ test.each([
   expect(await column(target, "SELECT id FROM quolite_leases LIMIT 1")).toEqual([1]);
 });
 
-test("a lease whose holder has changed since the backup keeps its workers", async () => {
+test("a restore keeps the rows that reference a live lease whose holder has changed since the backup", async () => {
   const db = await started();
   const id = await grant(db, "job");
   await db.exec(`${workersSql}; INSERT INTO workers VALUES(${id})`);
@@ -219,7 +219,7 @@ test("a lease whose holder has changed since the backup keeps its workers", asyn
   expect(await column(db, "SELECT lease, holder FROM workers, quolite_leases")).toEqual([id, "new"]);
 });
 
-test("loading a schema again fails without ending the workers of present leases", async () => {
+test("loading the same schema twice fails without deleting the rows that reference live leases", async () => {
   const db = await started();
   const id = await grant(db, "job");
   await db.exec(`${workersSql}; INSERT INTO workers VALUES(${id})`);

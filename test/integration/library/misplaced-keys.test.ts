@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { open } from "../../support/this-runtime.ts";
 
-test("a key takes effect or is refused, wherever a program puts it", async () => {
+test("an idempotency key works as an option or a header, and a misplaced one is rejected instead of ignored", async () => {
   const db = await open({ memory: true, schema: "CREATE TABLE t(x)" });
   const fetch = (url: string, init: RequestInit) =>
     db.fetch(url, { ...init, headers: [...new Headers(init.headers), ["idempotency-key", "header"]] });

@@ -1,4 +1,4 @@
-/** Overlapping transactions must store, and tell their clients, what some serial run in plain SQLite does. */
+/** Overlapping transactions must store and return the same data as some serial execution in plain SQLite. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -37,7 +37,7 @@ type Queries = { query(sql: string): Promise<readonly object[]> };
 
 const rowsOf = async (db: Queries, sql: string): Promise<unknown[][]> => (await db.query(sql)).map(Object.values);
 
-/** Runs the transactions, interleaved statement by statement. Returns those that have committed. Single statements may go to `plain`. */
+/** Runs the transactions, interleaved statement by statement. Returns the committed ones. Single statements may go to `plain`. */
 async function overlap(
   db: Database,
   plain: Queries,
@@ -88,7 +88,7 @@ describe.each([
   ["the default database", inMemory, inMemory],
   ["a named database", inMemory.database("named"), attaching],
   ["with threads and change capture", onDisk, onDisk],
-])("%s", (place, db, marker) => {
+])("parallel transactions (%s)", (place, db, marker) => {
   let tables = 0;
   async function play(seed: number, kind: "random" | "independent" | "overtaking"): Promise<number> {
     const dice = new Dice(seed, place);
@@ -116,18 +116,20 @@ describe.each([
     return commits / rounds;
   }
 
-  test("random transactions are serializable", { timeout: seeds * 10_000 }, async () => {
+  test("random overlapping transactions are serializable", { timeout: seeds * 10_000 }, async () => {
     let share = 0;
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++) share += (await play(seed, "random")) / seeds;
     expect(share).toBeGreaterThan(0.5);
   });
 
-  test("transactions are serializable with writes that take the newest row", { timeout: seeds * 10_000 }, async () => {
+  test("parallel inserts are serializable with concurrent writes that read the newest row", {
+    timeout: seeds * 10_000,
+  }, async () => {
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++)
       expect(await play(seed, "overtaking")).toBeGreaterThan(0.5);
   });
 
-  test("transfers, increments, audit trails and independent inserts never conflict", async () => {
+  test("parallel transfers, increments, audit trails and independent inserts never conflict", async () => {
     for (const seed of [firstSeed, firstSeed + 1, firstSeed + 2, firstSeed + 3])
       expect(await play(seed, "independent")).toBe(1);
   });
@@ -141,19 +143,35 @@ describe.each([
   const copy = ["UPDATE c SET v = v + 1", "INSERT INTO t(v) VALUES((SELECT v FROM c))"];
 
   test.each([
-    ["both continue the newest row", [pay], [pay]],
-    ["the other continues the newest row", [insert], [pay]],
-    ["the other stores a sum", [insert], [insert, "UPDATE c SET v = (SELECT sum(v) FROM t)"]],
-    ["the other moves a row to its ID", ["REPLACE INTO t(v) VALUES(1)"], [insert, "UPDATE t SET id = 2 WHERE id = 1"]],
-    ["the other numbers the rows", [insert], [insert, "SELECT row_number() OVER (), v FROM t"]],
-    ["the other reads the sequence", [insert], ["SELECT seq FROM sqlite_sequence", insert]],
-    ["it refers to the largest ID", [insert, "UPDATE c SET v = (SELECT max(id) FROM t)"], [insert]],
-    ["both point to their row", [insert, point], [insert, point]],
+    ["both derive their value from the newest row", [pay], [pay]],
+    ["the committed one derives its value from the newest row", [insert], [pay]],
+    ["the committed one stores a sum of the table", [insert], [insert, "UPDATE c SET v = (SELECT sum(v) FROM t)"]],
+    [
+      "the committed one moves a row to the reserved ID",
+      ["REPLACE INTO t(v) VALUES(1)"],
+      [insert, "UPDATE t SET id = 2 WHERE id = 1"],
+    ],
+    ["the committed one numbers the rows", [insert], [insert, "SELECT row_number() OVER (), v FROM t"]],
+    ["the committed one reads sqlite_sequence", [insert], ["SELECT seq FROM sqlite_sequence", insert]],
+    ["its own transaction reads the largest ID", [insert, "UPDATE c SET v = (SELECT max(id) FROM t)"], [insert]],
+    ["both store last_insert_rowid() in a shared row", [insert, point], [insert, point]],
     ["both copy a counter", copy, copy],
-    ["the other counts the earlier rows", [insert], [insert, "INSERT INTO c SELECT count(*) FROM t WHERE id < 3"]],
-    ["the other updates the earlier rows", [insert], [insert, "UPDATE t SET v = 0 WHERE id < last_insert_rowid()"]],
-    ["the other deletes a range", [insert], [insert, "DELETE FROM t WHERE id BETWEEN 1 AND last_insert_rowid() - 1"]],
-  ])("an older ID does not commit after a newer one if %s", async (_, own, other) => {
+    [
+      "the committed one counts the earlier rows",
+      [insert],
+      [insert, "INSERT INTO c SELECT count(*) FROM t WHERE id < 3"],
+    ],
+    [
+      "the committed one updates the earlier rows",
+      [insert],
+      [insert, "UPDATE t SET v = 0 WHERE id < last_insert_rowid()"],
+    ],
+    [
+      "the committed one deletes a range of IDs",
+      [insert],
+      [insert, "DELETE FROM t WHERE id BETWEEN 1 AND last_insert_rowid() - 1"],
+    ],
+  ])("a parallel insert conflicts with a committed insert of a newer row ID if %s", async (_, own, other) => {
     await table();
     const { tx, end } = await begin(db);
     for (const sql of own) await tx.query(sql);
@@ -176,7 +194,7 @@ describe.each([
     return end();
   }
 
-  describe.each(["", "; INSERT INTO t(v) VALUES(5)"])("a trigger keeps the newest value%s", (first) => {
+  describe.each(["", "; INSERT INTO t(v) VALUES(5)"])("a trigger that stores the newest value%s", (first) => {
     const replace = "REPLACE INTO x(rowid, v) VALUES(7, new.v)";
     const update = "INSERT INTO x(rowid, v) SELECT 7, 0 WHERE NOT EXISTS (SELECT 1 FROM x); UPDATE x SET v = new.v";
     test.each([
@@ -189,9 +207,12 @@ describe.each([
       virtual("rtree(id, v, high)", "REPLACE INTO x VALUES(7, new.v, new.v)"),
       virtual("rtree_i32(id, v, high, +more)", "DELETE FROM x; INSERT INTO x VALUES(7, 0, 0, new.v)"),
       virtual("rtree(id, v, high)", "UPDATE c SET v = v + 1; INSERT INTO x SELECT new.id, v, v FROM c"),
-    ])("and conflicts: %s", async (schema) => {
-      expect(await overtaken(schema + first, [draft], [final])).toBe(false);
-    });
+    ])(
+      "parallel inserts that commit out of order conflict if a trigger stores the newest value: %s",
+      async (schema) => {
+        expect(await overtaken(schema + first, [draft], [final])).toBe(false);
+      },
+    );
   });
 
   const mark = (query: string): string => `UPDATE c SET v = (${query})`;
@@ -205,9 +226,12 @@ describe.each([
     ["a statement over 128 KiB", "", `${mark("SELECT max(id) FROM t")} WHERE v <> '${"x".repeat(140_000)}'`],
     ["FTS5", indexed, mark("SELECT rowid FROM x('20') ORDER BY rowid DESC")],
     ["R-Tree", virtual("rtree(id, a, b)", "INSERT INTO x VALUES(new.id, 0, 0)"), mark("SELECT max(id) FROM x")],
-  ])("an older ID does not commit after a write has found the newest one through %s", async (_, schema, other) => {
-    expect(await overtaken(schema, [draft], [final, other])).toBe(false);
-  });
+  ])(
+    "a parallel insert with an older row ID conflicts once a write has read the newest ID through %s",
+    async (_, schema, other) => {
+      expect(await overtaken(schema, [draft], [final, other])).toBe(false);
+    },
+  );
 
   const shops = "CREATE TABLE x(id INTEGER PRIMARY KEY, orders, at); INSERT INTO x VALUES(1, 1, NULL)";
   const touch = (at: string): string => `UPDATE x SET orders = orders + 1, at = ${at} WHERE id = 1`;
@@ -216,12 +240,19 @@ describe.each([
 
   test.each([
     ["last_insert_rowid()", shops, [touch("'invoice ' || last_insert_rowid()")]],
-    ["a text that only begins with a time", `${shops}; ${onInsert(touch("'2026-01-01 10:00 order ' || new.id"))}`, []],
-  ])("an older ID does not overwrite a newer value that comes from %s", async (_, schema, more) => {
-    expect(await overtaken(schema, [draft, ...more], [final, ...more])).toBe(false);
-  });
+    [
+      "a string that only begins with a timestamp",
+      `${shops}; ${onInsert(touch("'2026-01-01 10:00 order ' || new.id"))}`,
+      [],
+    ],
+  ])(
+    "a parallel insert with an older row ID conflicts instead of overwriting a newer value derived from %s",
+    async (_, schema, more) => {
+      expect(await overtaken(schema, [draft, ...more], [final, ...more])).toBe(false);
+    },
+  );
 
-  test("a trigger does not overwrite a newer time with that of an older row", async () => {
+  test("a parallel insert conflicts if its trigger would overwrite a newer timestamp with an older one", async () => {
     const at = (second: number) => `INSERT INTO t(v) VALUES('2026-01-01 10:00:0${second}')`;
     expect(await overtaken(`${shops}; ${onInsert(touch("new.v"))}`, [at(1)], [at(2)])).toBe(false);
   });
@@ -233,9 +264,9 @@ describe.each([
     ["an audit trigger and AUTOINCREMENT", audit("t, v, id INTEGER PRIMARY KEY AUTOINCREMENT"), () => ""],
     ["an audit trigger and implicit IDs", audit("t, v"), () => draft],
     ["an audit trigger for FTS5", virtual("fts5(v)", "INSERT INTO x VALUES(new.v)"), () => ""],
-    ["a timestamp", shops, (n) => touch(`'2026-01-01 10:00:0${n}'`)],
-    ["a label", shops, (n) => touch(`'clerk ${n}'`)],
-    ["a number", shops, (n) => touch(`${1000 + n}`)],
+    ["a timestamp in a shared row", shops, (n) => touch(`'2026-01-01 10:00:0${n}'`)],
+    ["a label in a shared row", shops, (n) => touch(`'clerk ${n}'`)],
+    ["a number in a shared row", shops, (n) => touch(`${1000 + n}`)],
     ["an upsert", shops, (n) => `INSERT INTO x VALUES(1, 1, 'clerk ${n}') ON CONFLICT DO UPDATE SET at = excluded.at`],
     ["the same flag from a trigger", `${shops}; ${onInsert(touch("'open'"))}`, () => ""],
     ["a timestamp from a trigger", `${shops}; ${onInsert(touch("datetime('now', new.v || ' seconds')"))}`, () => ""],
@@ -257,7 +288,7 @@ describe.each([
       () => `INSERT INTO t(v) VALUES${Array(200).fill("(1)")}`,
     ],
     ["a REPLACE of new R-Tree entries", virtual("rtree(id, a, b)", "REPLACE INTO x VALUES(new.id, 0, 0)"), () => ""],
-  ])("inserts with %s commit in any order", async (_, schema, more) => {
+  ])("parallel inserts with %s can commit out of row ID order", async (_, schema, more) => {
     const statements = (n: number): string[] =>
       `INSERT INTO t(v) VALUES(${10 * n}); ${more(n)}`.split("; ").filter(Boolean);
     expect(await overtaken(schema, statements(1), statements(2))).toBe(true);
@@ -266,11 +297,14 @@ describe.each([
   test.each([
     ["after its INSERT", [draft, touch("10")], [final, touch("20")]],
     ["before its INSERT", [touch("10"), draft], [touch("20"), final]],
-  ])("a transaction that copies a value of its new row %s conflicts", async (_, own, other) => {
-    expect(await overtaken(shops, own, other)).toBe(false);
-  });
+  ])(
+    "a parallel transaction conflicts if it copies a value of its new row to a shared row %s",
+    async (_, own, other) => {
+      expect(await overtaken(shops, own, other)).toBe(false);
+    },
+  );
 
-  test("rows that are indexed for full-text search are independent", async () => {
+  test("parallel inserts that a trigger indexes in FTS5 commit in any order", async () => {
     await table(`CREATE VIRTUAL TABLE f USING fts5(v);
       CREATE TRIGGER indexed AFTER INSERT ON t BEGIN INSERT INTO f(rowid, v) VALUES(new.id, new.v); END`);
     const all = [await begin(db), await begin(db)];
@@ -280,14 +314,17 @@ describe.each([
     await db.exec("DROP TABLE f");
   });
 
-  test.each(["parallel", "concurrent"] as const)("%s keeps the rows of a trigger that fails", async (mode) => {
-    await table(`CREATE UNIQUE INDEX one ON t(v);
+  test.each(["parallel", "concurrent"] as const)(
+    "a %s transaction keeps the rows that a trigger inserted before an OR FAIL error",
+    async (mode) => {
+      await table(`CREATE UNIQUE INDEX one ON t(v);
       CREATE TRIGGER twice BEFORE INSERT ON c BEGIN INSERT OR FAIL INTO t(v) VALUES(1), (1); END`);
-    await db.transaction((tx) => expect(tx.execute("INSERT INTO c VALUES(1)")).rejects.toThrow("UNIQUE"), mode);
-    expect(await rowsOf(db, "SELECT v FROM t ORDER BY v")).toEqual([[1], [100]]);
-  });
+      await db.transaction((tx) => expect(tx.execute("INSERT INTO c VALUES(1)")).rejects.toThrow("UNIQUE"), mode);
+      expect(await rowsOf(db, "SELECT v FROM t ORDER BY v")).toEqual([[1], [100]]);
+    },
+  );
 
-  test("a BEFORE INSERT trigger sees -1 or the explicit ID, and its table still has reserved IDs", async () => {
+  test("in a parallel transaction, a BEFORE INSERT trigger sees -1 or the explicit ID, and row IDs stay reserved", async () => {
     await table("CREATE TRIGGER seen INSERT ON t BEGIN INSERT INTO c(rowid, v) VALUES(new.v, new.id); END");
     const { tx, end } = await begin(db);
     await tx.execute("INSERT INTO t(v) VALUES(2)");
@@ -304,7 +341,7 @@ describe.each([
     "INSERT INTO t(id) SELECT 1e15",
     "UPDATE t SET id = 1e15",
     "UPDATE sqlite_sequence SET seq = 1000000 WHERE name = 't'",
-  ])("a rollback leaves no trace of a large ID: %s", async (sql) => {
+  ])("rolling back %s doesn't raise the next row ID", async (sql) => {
     for (const mode of ["parallel", "immediate"] as const) {
       await table();
       const holder = await begin(db);
@@ -318,7 +355,7 @@ describe.each([
   });
 });
 
-describe("a write to another database", () => {
+describe("a parallel insert and a write from another database", () => {
   const [db, reports] = [inMemory.database("events"), inMemory.database("reports")];
   const attach = "ATTACH 'events' AS s";
   beforeAll(() => Promise.all(["events", "reports"].map((name) => inMemory.databases.create(name))));
@@ -328,14 +365,17 @@ describe("a write to another database", () => {
     ["reads an attached sequence", false, [attach, "UPDATE mark SET v = seq FROM s.sqlite_sequence"]],
     ["updates an attached row by its key", true, [attach, "UPDATE s.t SET v = 2 WHERE id = 1"]],
     ["only inserts into an attached table", true, [attach, "INSERT INTO s.other VALUES(1)"]],
-    ["is too long to be examined", true, [`UPDATE mark SET v = '${"x".repeat(140_000)}'`]],
-  ])("that %s lets an older ID commit: %s", async (_, commits, other) => {
-    await reports.exec("CREATE TABLE IF NOT EXISTS mark AS SELECT 0 AS v");
-    await db.exec(`CREATE TABLE IF NOT EXISTS other(v); DROP TABLE IF EXISTS t;
+    ["is too long to be analyzed", true, [`UPDATE mark SET v = '${"x".repeat(140_000)}'`]],
+  ])(
+    "after a write from another database that %s, an insert with an older row ID commits: %s",
+    async (_, commits, other) => {
+      await reports.exec("CREATE TABLE IF NOT EXISTS mark AS SELECT 0 AS v");
+      await db.exec(`CREATE TABLE IF NOT EXISTS other(v); DROP TABLE IF EXISTS t;
       CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, v); INSERT INTO t DEFAULT VALUES`);
-    const { tx, end } = await begin(db);
-    for (const writer of [tx, db]) await writer.execute("INSERT INTO t(v) VALUES(1)");
-    await reports.batch(other);
-    expect(await end()).toBe(commits);
-  });
+      const { tx, end } = await begin(db);
+      for (const writer of [tx, db]) await writer.execute("INSERT INTO t(v) VALUES(1)");
+      await reports.batch(other);
+      expect(await end()).toBe(commits);
+    },
+  );
 });

@@ -26,7 +26,7 @@ execFileSync("tar", ["-czf", "deep.tar.gz", "folder"], inHome);
 
 const damaged = join(home, "damaged");
 
-test("damaged files have a reason, wherever they are damaged", async () => {
+test("an extension file or archive that is corrupted at any offset is read or rejected with a reason", async () => {
   const sources = ["folder/rot13.wasm", "flat.tar.gz"].map((name) => readFileSync(join(home, name)));
   const source = fc.constantFrom(...sources);
   await fc.assert(
@@ -51,7 +51,7 @@ const read = async (...names: readonly string[]) => {
   return found.ok ? found.value.map(({ name }) => name) : found.error;
 };
 
-test("extensions come from files, folders and archives; the later of two with one name wins", async () => {
+test("extensions load from files, directories and archives, and duplicate names are loaded once", async () => {
   for (const path of ["folder", "folder/", "folder/rot13.wasm", "flat.tar.gz"])
     expect(await read(path)).toEqual(["rot13.wasm"]);
   expect(await read("folder", "flat.tar.gz")).toEqual(["rot13.wasm"]);
@@ -67,4 +67,6 @@ test.each([
   ["broken.zip", /^failed to load extensions from zip file: /],
   ["broken.tar.gz", /^failed to load extensions from tar.gz file: /],
   ["deep.tar.gz", /^failed to load extensions from tar.gz file: tar.gz file contains subdirectories$/],
-])("%s is refused", async (name, message) => expect(await read(name)).toMatch(message));
+])("the extension loader rejects %s with an explanation", async (name, message) =>
+  expect(await read(name)).toMatch(message),
+);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { ParserFeed } from "../../../src/runtime/http/parser-feed.ts";
 import type { TcpSocket } from "../../../src/runtime/shared/mod.ts";
 
-test("a WebSocket that ends with a backlog creates no error for each unsent message", async () => {
+test("closing a WebSocket with a backlog fails all unsent messages with one shared error object", async () => {
   const ignore = (): void => undefined;
   const stalled = { write: ignore, destroy: ignore } as unknown as TcpSocket;
   const feed = new ParserFeed({ emit: ignore } as unknown as Server, stalled, ignore);

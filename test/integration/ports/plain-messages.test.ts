@@ -11,7 +11,7 @@ interface Reading {
   readonly bodyBytes: number;
 }
 
-/** Returns the requests that `node:http` finds in a text. */
+/** Returns the requests that `node:http` parses from a string. */
 async function readByLibrary(text: string): Promise<readonly Reading[]> {
   const readings: Reading[] = [];
   const server = createServer((request) => {
@@ -46,7 +46,7 @@ const damaged = fc
   .tuple(heads, fc.nat(), fc.constantFrom("", "\r", "\n", "\r\n", " ", "\t", ":", "\0", "\xe9", "1", "a"), fc.nat(1))
   .map(([head, place, put, cut]) => head.slice(0, place % head.length) + put + head.slice((place % head.length) + cut));
 
-test("a head that counts as plain has the same reading in node:http", async () => {
+test("the fast HTTP parser agrees with node:http on every request head that it accepts", async () => {
   let plainHeads = 0;
   const property = fc.asyncProperty(fc.oneof(heads, damaged), async (text) => {
     const head = readPlainHead(text);
@@ -61,13 +61,13 @@ test("a head that counts as plain has the same reading in node:http", async () =
   expect(plainHeads).toBeGreaterThan(200);
 });
 
-test("a head without its empty line is incomplete", () => {
+test("the fast HTTP parser treats a request head as incomplete until the empty line arrives", () => {
   const head = "GET / HTTP/1.1\r\nHost: a\r\nConnection: TE, Close\r\n\r\n";
   for (let length = 0; length < head.length; length++) expect(readPlainHead(head.slice(0, length))).toBe("incomplete");
   expect(readPlainHead(`${head}GET`)).toMatchObject({ text: head, isLast: true });
 });
 
-test("answers with the same headers keep their own status, length and end", () => {
+test("HTTP responses that share a headers object each get their own status, length and Connection header", () => {
   const headers = { "X-A": "b" };
   const write = (status: number, body: string, isLast: boolean): string =>
     new TextDecoder().decode(encodeResponse({ status, headers, body }, isLast)?.[0]).replace(/Date: .*/, "Date");
@@ -77,11 +77,12 @@ test("answers with the same headers keep their own status, length and end", () =
   expect(write(404, "a", true)).toBe(`HTTP/1.1 404 Not Found${head} close\r\nContent-Length: 1\r\n\r\na`);
 });
 
-test.each([{ Location: "/a\r\nX: b" }, { "A B": "c" }, { X: "€" }])("the headers %j are not written", (headers) =>
-  expect(encodeResponse({ status: 200, headers, body: "" }, false)).toBeNull(),
+test.each([{ Location: "/a\r\nX: b" }, { "A B": "c" }, { X: "€" }])(
+  "the fast HTTP response encoder declines the invalid headers %j",
+  (headers) => expect(encodeResponse({ status: 200, headers, body: "" }, false)).toBeNull(),
 );
 
-test("an answer can't set its own length, and its headers have a byte for each letter", () => {
+test("the fast HTTP response encoder ignores a supplied Content-Length, and writes headers in Latin-1", () => {
   const [head] = encodeResponse({ status: 301, headers: { X: "é", "content-length": "9" }, body: null }, true) ?? [];
   expect(Buffer.from(head ?? []).toString("latin1")).toMatch(
     /^HTTP\/1.1 301 Moved Permanently\r\nX: é\r\nDate: .*\r\nConnection: close\r\nContent-Length: 0\r\n\r\n$/,

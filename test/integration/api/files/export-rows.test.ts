@@ -15,7 +15,7 @@ const mixed = `SELECT '=1+1' AS "@a", -2 AS b, 9007199254740993 AS c, 2.0 AS d, 
 const counted = (value: string): string =>
   `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT ${value} AS v, 'ü]' AS t FROM n`;
 
-test("CSV keeps values, and no text is a formula", async () => {
+test("a CSV export keeps values intact and escapes strings that a spreadsheet would run as formulas", async () => {
   const response = await get("fmt=csv&pretty&associative", mixed);
   expect(response.headers.get("content-type")).toBe("text/csv; charset=utf-8");
   expect(await shown(response)).toBe(
@@ -24,7 +24,7 @@ test("CSV keeps values, and no text is a formula", async () => {
   expect(await shown(await get("fmt=csv&bom", "SELECT 1 AS a WHERE 0"))).toBe("200 \ufeffa\r\n");
 });
 
-test("CSV can have semicolons and decimal commas, and no text is a formula at either separator", async () => {
+test("a CSV export supports semicolons and decimal commas, and escapes formulas after either separator", async () => {
   const sql = "SELECT 1.5 AS a, -2 AS b, '1.5' AS c, 'x;=1' AS d, 'x,=1' AS e";
   expect(await shown(await get("fmt=csv&separator=semicolon&decimal=comma", sql))).toBe(
     `200 a;b;c;d;e\r\n1,5;-2;1.5;"x;'=1";x,'=1\r\n`,
@@ -33,7 +33,7 @@ test("CSV can have semicolons and decimal commas, and no text is a formula at ei
   expect(await shown(await get("fmt=csv&separator=x", sql))).toBe("400 separator must be one of comma, semicolon\n");
 });
 
-test("NDJSON has an object on each line, also for a POST with values", async () => {
+test("an NDJSON export writes one object per row, for GET and for a POST with parameters", async () => {
   expect(await shown(await get("fmt=ndjson", mixed))).toBe(
     `200 {"@a":"=1+1","b":-2,"c":9007199254740993,"d":2.0,"e":null,"f":"","g":"AP8=","b_2":"x,\\"y\\""}\n`,
   );
@@ -44,7 +44,7 @@ test("NDJSON has an object on each line, also for a POST with values", async () 
   ).toBe('200 {"a":1}\n');
 });
 
-test("a long answer comes in pieces, and a late error cuts it off", async () => {
+test("a large CSV export is streamed in chunks, and a late SQL error aborts the response", async () => {
   const pieces: Uint8Array[] = [];
   for await (const piece of (await get("fmt=csv", counted("i"))).body ?? []) pieces.push(piece);
   expect(pieces.length).toBeGreaterThan(1);
@@ -54,13 +54,13 @@ test("a long answer comes in pieces, and a late error cuts it off", async () => 
   await expect((await get("fmt=csv", counted("iif(i = 99999, json('{' || i), i)"))).text()).rejects.toThrow();
 });
 
-test("errors have a status, so that no file holds them as rows", async () => {
+test("a CSV export reports errors with status 400 instead of writing them as rows", async () => {
   expect(await shown(await get("fmt=csv", "SELECT * FROM missing"))).toBe("400 no such table: missing\n");
   const two = await db.fetch("/db/query?fmt=csv", { method: "POST", body: Buffer.from('["SELECT 1", "SELECT 2"]') });
   expect(await shown(two)).toBe("400 CSV and NDJSON hold the rows of one statement\n");
 });
 
-test("the splitter finds all rows in whatever pieces they come", () => {
+test("the result splitter extracts all rows from a JSON response, regardless of chunk boundaries", () => {
   const text = fc.string({ unit: fc.constantFrom(...'[]{}"\\,a') });
   const rows = fc.array(fc.array(fc.oneof(text, fc.integer(), fc.record({ blob: text }, { noNullPrototype: true }))));
   fc.assert(

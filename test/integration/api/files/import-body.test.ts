@@ -18,7 +18,7 @@ async function post(query: string, body: string | Uint8Array): Promise<string> {
 const values = async (sql: string): Promise<unknown[][]> => (await db.query(sql)).map(Object.values);
 const numbered = (count: number): string => Array.from({ length: count }, (_, at) => `${at + 1},name ${at}\n`).join("");
 
-test("a file becomes a table, and the answer tells the guesses", async () => {
+test("importing a gzipped CSV file creates a table, and the response lists the inferred types and warnings", async () => {
   const file = Buffer.from(
     "Code;Price;Day;Note\r\n0123;1.234,5;31.01.2026;5 \x80\r\n456;7;01.02.2026;x'00'\r\n",
     "latin1",
@@ -46,18 +46,18 @@ test("a file becomes a table, and the answer tells the guesses", async () => {
   ]);
 });
 
-test("footer=keep stores a last row that looks like a total", async () => {
+test("an import with footer=keep stores a last row that looks like a total", async () => {
   const file = "company,price\nShell,1\nBP,2\nEni,4\nTotal,7\n";
   expect(await post("table=without_footer", file)).toContain('"rows":3');
   expect(await post("table=with_footer&footer=keep", file)).toContain('"rows":4');
 });
 
-test("the last line of a long file counts for the types", async () => {
+test("an import infers column types from the whole file, including its last line", async () => {
   await post("table=late", `id,name\n${numbered(20_000)}0123,last\n`);
   expect(await values("SELECT count(*), min(id), typeof(max(id)) FROM late")).toEqual([[20_001, "0123", "text"]]);
 });
 
-describe("a large file whose request is built from a guess", () => {
+describe("importing a large file whose types are first guessed from its beginning", () => {
   const start = Array.from({ length: 4000 }, (_, at) => `${at + 1};1,500;01/02/2026;${"x".repeat(120)}\n`).join("");
   async function drafted(table: string, last: string): Promise<string> {
     const draft = vi.spyOn(TableWriter.prototype, "draft");
@@ -73,19 +73,22 @@ describe("a large file whose request is built from a guess", () => {
     ["mark", "4001;2.5;01/02/2026;x", [1500, "01/02/2026"]],
     ["dates", "4001;2,5;31/01/2026;x", [1.5, "2026-02-01"]],
     ["key", "2;2,5;01/02/2026;x", [1.5, "01/02/2026"]],
-  ])("follows what its last line changes: %s", async (name, last, first) => {
-    expect(await drafted(`guessed_${name}`, last)).toMatch(/^200/);
-    expect(await values(`SELECT count(*), min(id), size, day FROM guessed_${name}`)).toEqual([[4001, 1, ...first]]);
-  });
+  ])(
+    "a large import corrects its guessed types and formats as needed when the last line is $1",
+    async (name, last, first) => {
+      expect(await drafted(`guessed_${name}`, last)).toMatch(/^200/);
+      expect(await values(`SELECT count(*), min(id), size, day FROM guessed_${name}`)).toEqual([[4001, 1, ...first]]);
+    },
+  );
 
-  test("names the line that a table refuses, and stores nothing", async () => {
+  test("a large import reports the line that violates a CHECK constraint, and stores no rows", async () => {
     await db.exec("CREATE TABLE guessed(id, size CHECK (size < 9), day, note)");
     expect(await drafted("guessed", "4001;9,5;01/02/2026;x")).toMatch(/^400 Line 4002: CHECK/);
     expect(await values("SELECT count(*) FROM guessed")).toEqual([[0]]);
   });
 });
 
-test("a table that exists gets the columns by name or by order, and its types decide", async () => {
+test("an import into an existing table matches columns by name or position, and uses their declared types", async () => {
   await db.exec("CREATE TABLE people(id INTEGER PRIMARY KEY, first_name TEXT NOT NULL, code TEXT, size REAL)");
   expect(await post("table=PEOPLE", "Size;Code;First Name\n1,5;1,50;\n")).toContain('"created":false,"rows":1');
   await post("table=people&header=false&separator=:", "Ann:B:n/a\n");
@@ -100,7 +103,7 @@ test("a table that exists gets the columns by name or by order, and its types de
   );
 });
 
-test("the warnings follow the types of a table that exists", async () => {
+test("an import into an existing table warns about values that don't fit the declared column types", async () => {
   await db.exec("CREATE TABLE ledger(amount DECIMAL, code INTEGER, day DATE, version TEXT)");
   const { warnings } = await db.import(
     "ledger",
@@ -117,7 +120,7 @@ test("the warnings follow the types of a table that exists", async () => {
   ]);
 });
 
-test("a line that SQLite refuses is named, and no row stays", async () => {
+test("an import reports the line that violates a constraint, and rolls back all rows", async () => {
   await db.exec("CREATE TABLE strict(id INTEGER PRIMARY KEY, name TEXT)");
   const file = `id,name\n0,"two\nlines"\n${numbered(10_000)}17,again\n10001,more\n`;
   expect(await post("table=strict", file)).toBe("400 Line 10004: UNIQUE constraint failed: strict.id");
@@ -125,12 +128,12 @@ test("a line that SQLite refuses is named, and no row stays", async () => {
   expect(await values("SELECT count(*) FROM strict")).toEqual([[0]]);
 });
 
-test("types replace the guesses for some columns", async () => {
+test("the import option types overrides the inferred types of individual columns", async () => {
   await db.import("typed", "a,b,c\n1.50,2,3\n", { types: ["text", undefined, "real"] });
   expect(await values("SELECT a, typeof(b), typeof(c) FROM typed")).toEqual([["1.50", "integer", "real"]]);
 });
 
-test("skip names the header's line, and columns renames columns or leaves them out", async () => {
+test("the import option skip ignores leading lines, and columns renames or omits columns", async () => {
   await db.import("picked", "a,b,c\n\nno,note,sum\n7,x,1.5\n", { skip: 2, columns: ["id", null, "amount"] });
   await db.import("picked", "title\n2.5,y\n", { skip: 1, header: false, columns: ["amount", null] });
   expect(await db.query("SELECT * FROM picked")).toEqual([
@@ -139,14 +142,14 @@ test("skip names the header's line, and columns renames columns or leaves them o
   ]);
 });
 
-describe("a file that is larger than a request may be", async () => {
+describe("importing a file larger than the request body limit", async () => {
   const small = await open({ memory: true, httpBodyMax: 100_000 });
   afterAll(() => small.close());
   const rows = numbered(10_000);
   const tables = async (): Promise<unknown[]> =>
     (await small.query("SELECT name FROM sqlite_schema")).map(({ name }) => name);
 
-  test("gets the types and the encoding that its last line needs, and old waiting tables go", async () => {
+  test("a staged import infers types and encoding from the whole file, and drops stale staging tables", async () => {
     await small.exec("CREATE TABLE _quolite_import_1700000000000_0123abcd (line)");
     const file = Buffer.from(`code,name\n${rows}0123,caf\xe9\n`, "latin1");
     expect(await small.import("big", file)).toMatchObject({ created: true, rows: 10_001 });
@@ -158,7 +161,7 @@ describe("a file that is larger than a request may be", async () => {
     expect(await tables()).toEqual(["big"]);
   });
 
-  test("shows its rows once in the stream of changes, and those of its waiting table never", async () => {
+  test("a staged import appears once in the change stream, without the rows of its staging table", async () => {
     const changes = await small.fetch("/db/changes?row_ids_only");
     await small.import("followed", `id,name\n${numbered(2000)}`);
     await small.exec("CREATE TABLE last(a)");
@@ -171,13 +174,13 @@ describe("a file that is larger than a request may be", async () => {
     expect(text.match(/"table":"\w+"/g)).toEqual(Array(2000).fill('"table":"followed"'));
   });
 
-  test("may be a JSON array on one line, whose objects count as lines", async () => {
+  test("a staged import accepts a one-line JSON array, and reports errors by the number of the object", async () => {
     const json = JSON.stringify(Array.from({ length: 6000 }, (_, at) => ({ id: at + 1, name: `name ${at}` })));
     expect(await small.import("array", json)).toMatchObject({ rows: 6000, warnings: [] });
     await expect(small.import("array", '[{"id":0},{"id":7}]')).rejects.toThrow("Line 2: UNIQUE constraint failed");
   });
 
-  test("leaves nothing behind after a wrong line, and names it", async () => {
+  test("a staged import that violates a constraint reports the line, and leaves no rows or staging tables", async () => {
     await small.exec("CREATE TABLE keyed(id INTEGER PRIMARY KEY, name TEXT)");
     const before = await tables();
     await expect(small.import("keyed", `id,name\n${rows}17,again\n10001,more\n`)).rejects.toThrow(
@@ -187,7 +190,7 @@ describe("a file that is larger than a request may be", async () => {
     expect(await tables()).toEqual(before);
   });
 
-  test("leaves nothing behind if its client goes away while the rows are written", async () => {
+  test("a staged import drops its staging tables when the client aborts it", async () => {
     const before = await tables();
     const leaving = new AbortController();
     const imported = small.import("gone", `id,name\n${numbered(60_000)}`, { signal: leaving.signal });
@@ -198,10 +201,10 @@ describe("a file that is larger than a request may be", async () => {
   });
 });
 
-test("an Excel file is read", async () => {
+test("an import reads the chosen sheet of an Excel file, even with a cell at the last possible address", async () => {
   expect(await post("table=stock&sheet=stock", workbook(500))).toContain('"rows":500');
   expect(await values("SELECT * FROM stock LIMIT 1")).toEqual([[1, "02", 2.5, "2026-01-01"]]);
-  // The far cell takes no memory for all those before it.
+  // A cell at the last address must not allocate memory for the empty cells before it.
   const far = workbook(1, '<row r="1048576"><c r="XFD1048576"><v>1</v></c></row>');
   expect(await post("table=far", far)).toContain('"rows":2');
 });
@@ -225,12 +228,15 @@ test.each<[string, () => string | Uint8Array, string]>([
   ["table=no&sheet=other", () => workbook(1), "This file has no such sheet. Those with cells are: Stock."],
   ["table=no", () => workbook(1, " ".repeat(5_000_000)), "This file needs more than"],
   ["table=no", () => workbook(1, '<row><c><row r="9999999"/></c></row>'), "This file is damaged"],
-])("%s with a bad file or option changes nothing: %#", async (query, file, message) => {
-  expect(await post(query, file())).toContain(`400 ${message}`);
-  expect(await values("SELECT name FROM sqlite_schema WHERE name = 'no'")).toEqual([]);
-});
+])(
+  "/db/import?%s returns 400 for an invalid file or option, and creates no table (case %#)",
+  async (query, file, message) => {
+    expect(await post(query, file())).toContain(`400 ${message}`);
+    expect(await values("SELECT name FROM sqlite_schema WHERE name = 'no'")).toEqual([]);
+  },
+);
 
-test("the library imports texts, bytes and streams, and needs no permission", async () => {
+test("db.import accepts strings, bytes and streams, and unlike /db/import needs no credentials", async () => {
   const folder = mkdtempSync(join(tmpdir(), "quolite-import-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   writeFileSync(join(folder, "users.json"), '[{"username":"writer","password":"p","perms":["execute"]}]');

@@ -40,7 +40,7 @@ const value = fc.oneof(
 );
 
 test.each(["fmt=csv", "fmt=csv&separator=semicolon&bom", "fmt=ndjson"])(
-  "%s&lossless keeps every value",
+  "an export with %s&lossless and a lossless import preserve every value and its type",
   async (format) => {
     await fc.assert(
       fc.asyncProperty(
@@ -60,18 +60,21 @@ test.each(["fmt=csv", "fmt=csv&separator=semicolon&bom", "fmt=ndjson"])(
   },
 );
 
-test.each([true, false])("an ordinary export comes back unchanged (the table exists: %s)", async (exists) => {
-  const columns = "id INTEGER PRIMARY KEY, t TEXT, b BLOB, r REAL";
-  await reset(`CREATE TABLE a(${columns}); ${exists ? `CREATE TABLE b(${columns});` : ""}
+test.each([true, false])(
+  "a default CSV export is imported again with the same values (target table exists: %s)",
+  async (exists) => {
+    const columns = "id INTEGER PRIMARY KEY, t TEXT, b BLOB, r REAL";
+    await reset(`CREATE TABLE a(${columns}); ${exists ? `CREATE TABLE b(${columns});` : ""}
     INSERT INTO a VALUES(1, '+49 30 1', x'00ff', -1.5), (2, '', NULL, NULL), (3, '@ann', x'', 2), (4, char(39) || '=1', NULL, 0),
       (5, 'a;=b', NULL, 1), (6, NULL, NULL, 1)`);
-  expect(await imported("", await exported("fmt=csv"))).toContainEqual(
-    expect.stringMatching(/^t has guards .*4 values/),
-  );
-  expect(await stored("b", ["t", "b", "r"])).toEqual(await stored("a", ["t", "b", "r"]));
-});
+    expect(await imported("", await exported("fmt=csv"))).toContainEqual(
+      expect.stringMatching(/^t has guards .*4 values/),
+    );
+    expect(await stored("b", ["t", "b", "r"])).toEqual(await stored("a", ["t", "b", "r"]));
+  },
+);
 
-test("a column without a type gets BLOBs among its texts", async () => {
+test("a CSV import restores both BLOBs and strings in a column without a declared type", async () => {
   await reset("CREATE TABLE a(x); CREATE TABLE b(x); INSERT INTO a VALUES('tea'), (x'00')");
   expect(await imported("header=true", await exported("fmt=csv"))).toEqual([expect.stringContaining("read as BLOBs")]);
   expect(await stored("b", ["x"])).toEqual(await stored("a", ["x"]));
@@ -81,13 +84,16 @@ test.each([
   ["", 'n,t\n"1",""\n"2","a"\n', [null, "a"]],
   ["", "n,t\n1,'-5'\n2,'a'\n", ["'-5'", "'a'"]],
   ["types=,text", "n,t\n1,'=a\n2,x'00'\n", ["'=a", "x'00'"]],
-])("other files keep their apostrophes and NULLs: %s %j", async (query, file, texts) => {
-  await reset("");
-  await imported(query, file);
-  expect((await db.query("SELECT t FROM b")).map(({ t }) => t)).toEqual(texts);
-});
+])(
+  "an import with the options '%s' keeps the apostrophes and NULLs of the third-party CSV file %j",
+  async (query, file, texts) => {
+    await reset("");
+    await imported(query, file);
+    expect((await db.query("SELECT t FROM b")).map(({ t }) => t)).toEqual(texts);
+  },
+);
 
-test("lossless refuses another file, and parameters that would have no effect", async () => {
+test("a lossless import rejects a file in another format, and options that would have no effect", async () => {
   await reset("");
   expect(await imported("lossless", '"a"\n1\nb\n')).toContain("Line 3 has “b”, but a lossless file has quotes");
   expect(await imported("lossless", '"a"\n1,2\n')).toContain("Line 2 has 2 values for 1 columns");

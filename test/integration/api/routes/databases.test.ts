@@ -17,7 +17,7 @@ const page = async (search: string): Promise<unknown> => {
 };
 const pipeline = { requests: [{ type: "execute", stmt: { sql: "SELECT text FROM notes" } }] };
 
-test("another word for db= is ignored until a named database exists, and is refused then", async () => {
+test("a misspelled db parameter is ignored until a named database exists, and rejected with 400 afterwards", async () => {
   const sql = Buffer.from('["SELECT 1"]');
   const answers = (): Promise<string[]> =>
     Promise.all([
@@ -38,7 +38,7 @@ test("another word for db= is ignored until a named database exists, and is refu
   await db.databases.drop("x");
 });
 
-test("a database is created, copied, renamed, limited and dropped, and the first one stays as it is", async () => {
+test("/databases creates, copies, renames, limits and drops databases without affecting the default one", async () => {
   expect(await ask("GET", "/databases")).toBe('200 {"databases":[],"next":null}');
   expect(await ask("DELETE", "/databases/acme")).toBe("404 no such database: acme");
   expect(await ask("POST", "/databases/acme", { limits: { bytes_max: 1e6 } })).toBe('201 {"name":"acme"}');
@@ -77,7 +77,7 @@ test.each([
   ["POST", "/db/transaction?db=nobody", undefined],
   ["POST", "/dev/nobody/v2/pipeline", pipeline],
   ["POST", "/dev/nobody/v3/cursor", { batch: { steps: [{ stmt: { sql: "SELECT 1" } }] } }],
-])("an unknown name is a 404, and creates nothing: %s %s", async (method, path, body) => {
+])("%s %s returns 404 for an unknown database, and creates nothing", async (method, path, body) => {
   const response = await db.fetch(path, {
     method,
     body: body && Buffer.from(typeof body === "string" ? body : JSON.stringify(body)),
@@ -88,7 +88,7 @@ test.each([
   expect(await db.query("SELECT 1 FROM sqlite_schema WHERE name = 't'")).toEqual([]);
 });
 
-test("tables, imports, checks of SQL and libSQL's path see the named database", async () => {
+test("/db/tables, /db/import, /db/sql and libSQL's /dev/NAME/ path operate on the named database", async () => {
   await (await db.databases.create("shop")).exec("CREATE TABLE notes(text, more); INSERT INTO notes VALUES('shop', 1)");
   expect(await ask("POST", "/db/import?db=shop&table=pets", "name\nRex\n")).toMatch(/^200 .*"created":true/);
   expect(await ask("GET", "/db/tables?db=shop&bytes")).toMatch(/"notes".*"rows":1.*"pets".*"bytes":4096/);
@@ -98,7 +98,7 @@ test("tables, imports, checks of SQL and libSQL's path see the named database", 
   expect(await ask("POST", "/dev/v2/pipeline", pipeline)).toMatch(/^400 .*ends with a slash/);
 });
 
-test("queued writes of many databases go to their own, in order, and past a locked one", async () => {
+test("queued writes reach their own databases in order, and a locked database doesn't block the others", async () => {
   const names = ["q-1", "q-2", "q-3"];
   for (const name of names) await (await db.databases.create(name)).exec("CREATE TABLE notes(text)");
   const { tx } = JSON.parse((await ask("POST", "/db/transaction?db=q-1&mode=immediate")).slice(4));
@@ -107,13 +107,13 @@ test("queued writes of many databases go to their own, in order, and past a lock
       await ask("POST", `/db/execute?queue&db=${name}`, [["INSERT INTO notes VALUES(?)", `${name}.${round}`]]);
   const written = (name: string): Promise<string> => ask("POST", `/db/execute?queue&wait&db=${name}`, []);
   for (const name of ["q-2", "q-3"]) expect(await written(name)).toMatch(/^200 /);
-  // The transaction has not run out of time.
+  // The commit succeeds, so the other databases didn't wait for this transaction to time out.
   expect(await ask("POST", `/db/transaction/commit?db=q-1&tx=${tx}&seq=1`)).toMatch(/^200 /);
   expect(await written("q-1")).toMatch(/^200 /);
   for (const name of names) expect(await notes(name)).toBe(`200 text\r\n${name}.1\r\n${name}.2`);
 });
 
-test("a statement beyond its database's time names the limit", async () => {
+test("a statement that exceeds its database's timeout_ms fails with an error that names the limit", async () => {
   await (await db.databases.create("brief")).exec("CREATE TABLE t(a)");
   await db.databases.setLimits("brief", { timeoutMs: 5 });
   const sql = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
@@ -127,7 +127,7 @@ test("a statement beyond its database's time names the limit", async () => {
   await db.databases.drop("brief");
 });
 
-test("the list comes in pages, and by prefix", async () => {
+test("GET /databases paginates the list and filters it by prefix", async () => {
   for (const name of ["p", "p-a", "p-b", "p_c", "pz", "o"]) await db.databases.create(name);
   expect(await page("prefix=p&limit=2")).toEqual(["p,p-a", "p-a"]);
   expect(await page("prefix=p&limit=3&after=p-a")).toEqual(["p-b,p_c,pz", null]);
@@ -154,7 +154,7 @@ test.each([
   ["GET", "/databases/'", undefined, "1 to 64 characters"],
   ["GET", "/databases?limit=0", undefined, "limit must be"],
   ["GET", "/db/query?q=SELECT+1&db=", undefined, "1 to 64 characters"],
-])("bad input is a 400: %s %s %j", async (method, path, body, text) => {
+])("%s %s with the body %j returns 400 with an explanation", async (method, path, body, text) => {
   expect(await ask(method, path, body)).toMatch(new RegExp(`^400 .*${text}`));
   expect(await db.databases.get("a")).toBeNull();
 });
@@ -166,21 +166,24 @@ test("the leader frees the pages of a dropped database", async () => {
   await expect.poll(free).toBeGreaterThan(4_800);
 });
 
-test("libSQL's clients find all versions of their protocol under the path of a database", async () => {
+test("the version endpoints of libSQL's protocol respond under /dev/NAME/", async () => {
   for (const version of ["v2", "v3", "v3-protobuf"]) expect(await ask("GET", `/dev/any/${version}`)).toBe("200 Hrana");
 });
 
-test.for([20_000, 200_000])("an import of %i rows beyond bytes_max is refused for good", async (rows) => {
-  const small = await db.databases.create(`small${rows}`, { limits: { bytesMax: 100_000 } });
-  const file = `a,b\n${"123456789,abcdefghijklmnopqrstuvwxyz\n".repeat(rows)}`;
-  expect(await ask("POST", `/db/import?db=small${rows}&table=t`, file)).toMatch(/^409 .*bytes_max of database small/);
-  expect(await small.query("SELECT name FROM sqlite_schema")).toEqual([]);
-  const stmt = { sql: "CREATE TABLE t AS SELECT zeroblob(200000)" };
-  expect(await ask("POST", `/dev/small${rows}/v1/execute`, { stmt })).toMatch(/^400 .*SQLITE_FULL/);
-  await db.databases.drop(`small${rows}`);
-});
+test.for([20_000, 200_000])(
+  "an import of %i rows that exceeds the database's bytes_max fails with 409, and creates no table",
+  async (rows) => {
+    const small = await db.databases.create(`small${rows}`, { limits: { bytesMax: 100_000 } });
+    const file = `a,b\n${"123456789,abcdefghijklmnopqrstuvwxyz\n".repeat(rows)}`;
+    expect(await ask("POST", `/db/import?db=small${rows}&table=t`, file)).toMatch(/^409 .*bytes_max of database small/);
+    expect(await small.query("SELECT name FROM sqlite_schema")).toEqual([]);
+    const stmt = { sql: "CREATE TABLE t AS SELECT zeroblob(200000)" };
+    expect(await ask("POST", `/dev/small${rows}/v1/execute`, { stmt })).toMatch(/^400 .*SQLITE_FULL/);
+    await db.databases.drop(`small${rows}`);
+  },
+);
 
-test("a tenant's backup has nothing that was deleted from its template", async () => {
+test("a tenant's backup contains no data that was deleted from the template it was copied from", async () => {
   await db.databases.create("form");
   const rows = "SELECT replace(hex(zeroblob(value)), '00', 'SECRET') AS v FROM json_each('[1, 10, 9000]')";
   const sql = [`CREATE TABLE t AS ${rows}`, "CREATE TABLE u(v UNIQUE)", "DROP TABLE t"];

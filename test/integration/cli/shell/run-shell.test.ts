@@ -26,7 +26,7 @@ interface Start {
   readonly node?: typeof db;
   readonly input?: readonly string[];
   readonly program?: Program;
-  /** A person sits at a window of this size. */
+  /** Makes the shell interactive, in a terminal of this size. */
   readonly size?: ReturnType<Terminal["window"]>;
 }
 
@@ -79,11 +79,11 @@ test.each([
     ["--mode=table", ".width 3 4", "-noheader"],
     "+-----+------+------+\n|   1 | Rex… |  2.0 |\n|  20 | =日… | NULL |\n+-----+------+------+\n",
   ],
-])("arguments run, with %j in front", async (args, text) => {
+])("the shell formats the result of an SQL argument according to the options %j", async (args, text) => {
   expect(await run([...args, pets])).toEqual({ code: 0, out: text, error: "" });
 });
 
-test("the first error ends arguments and --bail, but not a script", async () => {
+test("the shell stops at the first error in arguments or with --bail, but continues in a piped script", async () => {
   const lines = ["INSERT INTO log VALUES(1) RETURNING *", "SELECT no", "INSERT INTO log VALUES(2)"];
   const error = "Error: no such column: no\n";
   expect(await run(lines)).toEqual({ code: 1, out: "1\n", error });
@@ -97,22 +97,22 @@ test("the first error ends arguments and --bail, but not a script", async () => 
   expect(await run(["app.db"])).toMatchObject({ code: 1, error: expect.stringContaining("'.restore app.db'") });
 });
 
-test("a script without options keeps rqlite's CSV", async () => {
+test("the shell prints rqlite's CSV format for a piped script without command-line options", async () => {
   const { out } = await run([], { input: [".mode csv", pets] });
   expect(out).toBe("id,name,x\n1,Rex | it's,2\n20,=日本,NULL\n");
 });
 
-test(".dump without a file prints the database, and .import names a file that is none", async () => {
+test(".dump without a file prints the database, and .import rejects a directory", async () => {
   expect(await printed(".dump")).toMatch(/CREATE TABLE pet.*'=日本'.*COMMIT;/s);
   expect((await run([`.import ${folder} t`])).error).toContain("is a pipe or a directory");
 });
 
-test(".print and .mode quote print as in sqlite3", async () => {
+test("the shell's .print and quote mode produce the same output as sqlite3", async () => {
   expect(await printed(String.raw`.print a  'b\t c' "d\te"`, ".print")).toBe("a b\\t c d\te\n\n");
   expect(await printed("-quote", "SELECT x'00ff', 'x'")).toBe("X'00ff','x'\n");
 });
 
-test("only statements that change rows print a count", async () => {
+test("the shell prints an affected-row count only for statements that change rows", async () => {
   const { error } = await run([
     "CREATE TABLE two(a)",
     "INSERT INTO two VALUES(1), (2)",
@@ -124,14 +124,14 @@ test("only statements that change rows print a count", async () => {
   expect(error).toBe("2 rows affected\n1 row affected\n");
 });
 
-test("the schema is listed by patterns", async () => {
+test(".tables, .indexes and .schema filter the schema by a name pattern", async () => {
   expect(await printed(".tables pe%", ".indexes pet")).toBe("person\npet\nby_name\n");
   expect(await printed(".schema PET")).toBe(
     "CREATE TABLE pet(id INTEGER PRIMARY KEY, name TEXT, x);\nCREATE INDEX by_name ON pet(name);\n",
   );
 });
 
-test(".import tells its guesses or the wrong line, and .once writes one result for spreadsheets", async () => {
+test(".import reports inferred types or the failing line, and .once writes one result to a CSV file", async () => {
   const [file, out] = [join(folder, "My Prices!.csv"), join(folder, "out.csv")];
   writeFileSync(file, "\ufeffid;price\r\n1;1.234\r\n", "utf16le");
   expect(await run([`.import "${file}"`, "SELECT * FROM my_prices"])).toEqual({
@@ -155,7 +155,7 @@ test.each([
   ["--skip 1 --noheader", "a,b\n1,2\n3,4\n"],
   ["--preamble 1", "x,y\na,b\n1,2\n3,4\n"],
   ["--skip 2", "x,y\nx,y\na,b\n1,2\n3,4\n"],
-])(".import %s keeps every row", async (options, text) => {
+])(".import %s skips the leading lines and keeps every data row", async (options, text) => {
   const file = join(folder, "skipped.csv");
   writeFileSync(file, text);
   const lines = ["DROP TABLE IF EXISTS skipped", `.import ${options} '${file}'`, "SELECT * FROM skipped"];
@@ -166,11 +166,11 @@ test.each([
   [".open shop.db", "can't open files. .restore FILE replaces"],
   [".once |less", "starts no program"],
   ['.output "| less"', "starts no program"],
-])("%s of sqlite3 is refused, with the way that works", async (line, advice) => {
+])("the shell rejects sqlite3's command %s with an explanation", async (line, advice) => {
   expect(await run([line])).toEqual({ code: 1, out: "", error: expect.stringContaining(advice) });
 });
 
-test("a person gets results that fit the window, unless they ask for all", async () => {
+test("the interactive shell truncates results to the terminal size, unless .maxrows is off", async () => {
   const sql =
     "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 50) SELECT i, hex(zeroblob(40)) a, 1 b, i * 1e9 c, i * 1e9 d FROM n";
   const size = { columns: 36, rows: 20 };
@@ -184,7 +184,7 @@ test("a person gets results that fit the window, unless they ask for all", async
   expect((await run([], { input: [".maxrows off", sql], size })).out).toContain(`│ 50 │ ${"0".repeat(80)} │`);
 });
 
-test("under the name rqlite there are banner and prompts, and none of all this", async () => {
+test("the shell run as rqlite prints rqlite's banner and prompts, and offers none of quolite's additions", async () => {
   const { code, out } = await run(["SELECT 5"], {
     program: "rqlite",
     input: [".mode box", ".import a b", "SELECT NULL a"],
@@ -204,7 +204,7 @@ test.each([
   "DROP TRIGGER IF EXISTS none; INSERT INTO kept VALUES(1); INSERT INTO kept VALUES(2)",
   "SAVEPOINT a; INSERT INTO kept VALUES(9); ROLLBACK TO a; INSERT INTO kept VALUES(1), (2); SELECT 1; RELEASE a",
   'SAVEPOINT "A"; INSERT INTO kept VALUES(1), (2); RELEASE a',
-])("every statement runs of: %s", async (line) => {
+])("the shell runs every statement of the line %s", async (line) => {
   await db.exec("CREATE TABLE kept(a)");
   const { code } = await run([line]);
   const rows = await db.query("SELECT a FROM kept");
@@ -212,7 +212,7 @@ test.each([
   expect([code, rows]).toEqual([0, [{ a: 1 }, { a: 2 }]]);
 });
 
-test("a typed DELETE without WHERE waits for its semicolon, as in sqlite3", async () => {
+test("the interactive shell waits for the semicolon before it runs a DELETE without WHERE", async () => {
   await db.exec("CREATE TABLE typed(a); INSERT INTO typed VALUES(1), (2), (3)");
   const size = { columns: 80, rows: 24 };
   // The empty line stands for a pause: a line that follows at once counts as pasted.
@@ -222,7 +222,7 @@ test("a typed DELETE without WHERE waits for its semicolon, as in sqlite3", asyn
 
 const person = (...input: string[]) => run([], { size: { columns: 80, rows: 24 }, input });
 
-test("every typed write waits for its semicolon, except under the name rqlite and in a pipe", async () => {
+test("the shell waits for the semicolon of a typed write, except when run as rqlite or from a pipe", async () => {
   const fill =
     "DROP TABLE IF EXISTS o; CREATE TABLE o(year, state); INSERT INTO o VALUES(2024, 'paid'), (2024, 'draft')";
   const states = "SELECT state FROM o";
@@ -237,7 +237,7 @@ test("every typed write waits for its semicolon, except under the name rqlite an
   expect(await printed(states, "DROP TABLE o")).toBe("piped\nrqlite\n");
 });
 
-test(".dump prints the tables that it names, and asks a person before it overwrites a file", async () => {
+test(".dump prints only the requested tables, and asks an interactive user before overwriting a file", async () => {
   const dumped = await printed(".dump PET l%");
   expect([/TABLE pet.*'=日本'/s.test(dumped), dumped.includes("TABLE log"), dumped.includes("VIEW")]).toEqual([
     true,
@@ -258,7 +258,7 @@ test(".dump prints the tables that it names, and asks a person before it overwri
   }
 });
 
-test("commands take a path with a space in quotes", async () => {
+test("the shell's dot commands accept a quoted path that contains spaces", async () => {
   const [dump, backup, output] = ["my dump.sql", "my backup.sqlite", "my output.txt"].map((name) => join(folder, name));
   writeFileSync(join(folder, "my script.sql"), "SELECT 6 * 7;");
   const input = [`.dump "${dump}" pet`, `.backup "${backup}"`, `.restore '${backup}'`, `.output "${output}"`];
@@ -268,7 +268,7 @@ test("commands take a path with a space in quotes", async () => {
   expect((await run(['.dump ""'])).error).toContain("please specify an output file");
 });
 
-test(".dump does not take the rest of an unquoted path for a table", async () => {
+test(".dump rejects an unquoted path with a space instead of reading its second part as a table name", async () => {
   mkdirSync(join(folder, "my files"));
   const { error } = await run([`.dump ${join(folder, "my files", "dump.sql")}`]);
   expect(error).toContain("put a path with spaces in quotes");
@@ -288,7 +288,7 @@ test.each([
   }
 });
 
-test("a file that 0.2.0 saved with quotes in its name is still found", async () => {
+test(".read still finds a file that 0.2.0 saved with quotes in its name", async () => {
   const before = process.cwd();
   process.chdir(folder);
   onTestFinished(() => process.chdir(before));
@@ -296,7 +296,7 @@ test("a file that 0.2.0 saved with quotes in its name is still found", async () 
   expect(await printed(".read 'quoted.sql'")).toBe("42\n");
 });
 
-test(".restore and .boot ask a person first", async () => {
+test(".restore and .boot ask an interactive user for confirmation", async () => {
   const file = join(folder, "before.sqlite");
   await run([`.backup ${file}`, "CREATE TABLE later(a)"]);
   expect((await person(`.restore ${file}`, "no", `.boot ${file}`)).out.match(/cancelled/g)).toHaveLength(2);
@@ -305,7 +305,7 @@ test(".restore and .boot ask a person first", async () => {
   expect(await printed(".tables later")).toBe("");
 });
 
-test("a user with only query can read, and one with only execute can write", async () => {
+test("in the shell, a user with only the query permission can read, and one with only execute can write", async () => {
   const auth = join(folder, "users.json");
   writeFileSync(
     auth,
@@ -323,7 +323,7 @@ test("a user with only query can read, and one with only execute can write", asy
   });
 });
 
-test("an ATTACH holds within a transaction, and the shell says so after one outside", async () => {
+test("ATTACH in the shell lasts for one transaction, and the shell explains this when it is used outside one", async () => {
   await db.databases.create("acme");
   await (await db.databases.create("zeta")).exec("CREATE TABLE notes AS SELECT 'of zeta'");
   const attach = "ATTACH 'zeta' AS zeta";

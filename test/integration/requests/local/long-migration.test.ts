@@ -3,28 +3,31 @@ import { setTimeout } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { open } from "../../../support/this-runtime.ts";
 
-test.for([false, true])("a program that starts does not end another one's migration (named: %s)", async (isNamed) => {
-  const first = await open({ memory: true, txLockMax: "1ms" });
-  onTestFinished(() => first.close());
-  const db = isNamed ? await first.databases.create("named") : first;
-  const schema = "CREATE TABLE IF NOT EXISTS done(name); CREATE INDEX IF NOT EXISTS by_name ON done(name)";
-  await db.exec(schema);
-  const migrateBeside = async (other: string): Promise<void> => {
-    let waiting = Promise.resolve();
-    const migration = db.transaction(async (tx) => {
-      waiting = db.exec(other);
-      // The node looks for waiting writes every 250 ms.
-      await setTimeout(600);
-      await tx.execute("INSERT INTO done VALUES('first')");
-    });
-    await migration.finally(() => waiting);
-  };
-  await migrateBeside(schema);
-  await expect(migrateBeside("DELETE FROM done WHERE 0")).rejects.toMatchObject({ code: "TRANSACTION_TIMEOUT" });
-  expect(await db.query("SELECT * FROM done")).toEqual([{ name: "first" }]);
-});
+test.for([false, true])(
+  "a waiting no-op schema script doesn't time out a long migration, but a write does (named database: %s)",
+  async (isNamed) => {
+    const first = await open({ memory: true, txLockMax: "1ms" });
+    onTestFinished(() => first.close());
+    const db = isNamed ? await first.databases.create("named") : first;
+    const schema = "CREATE TABLE IF NOT EXISTS done(name); CREATE INDEX IF NOT EXISTS by_name ON done(name)";
+    await db.exec(schema);
+    const migrateBeside = async (other: string): Promise<void> => {
+      let waiting = Promise.resolve();
+      const migration = db.transaction(async (tx) => {
+        waiting = db.exec(other);
+        // The node looks for waiting writes every 250 ms.
+        await setTimeout(600);
+        await tx.execute("INSERT INTO done VALUES('first')");
+      });
+      await migration.finally(() => waiting);
+    };
+    await migrateBeside(schema);
+    await expect(migrateBeside("DELETE FROM done WHERE 0")).rejects.toMatchObject({ code: "TRANSACTION_TIMEOUT" });
+    expect(await db.query("SELECT * FROM done")).toEqual([{ name: "first" }]);
+  },
+);
 
-test("a write ends a long transaction although a starting program has used up the database's share of the writer", async () => {
+test("a waiting write times out a long transaction even if no-op schema scripts fill the database's write queue", async () => {
   const first = await open({ memory: true, txLockMax: "1ms" });
   onTestFinished(() => first.close());
   const db = await first.databases.create("named");
@@ -37,24 +40,27 @@ test("a write ends a long transaction although a starting program has used up th
   await expect(migration).rejects.toMatchObject({ code: "TRANSACTION_TIMEOUT" });
 });
 
-test.for([false, true])("a migration keeps the lock from writes while it is active (named: %s)", async (isNamed) => {
-  const first = await open({ memory: true, txLockMax: "1500ms" });
-  onTestFinished(() => first.close());
-  const db = isNamed ? await first.databases.create("named") : first;
-  await db.exec("CREATE TABLE done(name)");
-  let waiting = Promise.resolve();
-  await db.transaction(async (tx) => {
-    await tx.execute("ALTER TABLE done ADD extra");
-    waiting = db.exec("INSERT INTO done(name) VALUES('write')");
-    if (isNamed) await first.exec("CREATE TABLE neighbour(x)");
-    for (let step = 0; step < 20; step++) await tx.query("SELECT 1").then(() => setTimeout(100));
-    await tx.execute("INSERT INTO done(name) VALUES('migration')");
-  });
-  await waiting;
-  expect(await db.query("SELECT name FROM done")).toEqual([{ name: "migration" }, { name: "write" }]);
-});
+test.for([false, true])(
+  "an active migration keeps the write lock beyond -tx-lock-max while writes wait (named database: %s)",
+  async (isNamed) => {
+    const first = await open({ memory: true, txLockMax: "1500ms" });
+    onTestFinished(() => first.close());
+    const db = isNamed ? await first.databases.create("named") : first;
+    await db.exec("CREATE TABLE done(name)");
+    let waiting = Promise.resolve();
+    await db.transaction(async (tx) => {
+      await tx.execute("ALTER TABLE done ADD extra");
+      waiting = db.exec("INSERT INTO done(name) VALUES('write')");
+      if (isNamed) await first.exec("CREATE TABLE neighbour(x)");
+      for (let step = 0; step < 20; step++) await tx.query("SELECT 1").then(() => setTimeout(100));
+      await tx.execute("INSERT INTO done(name) VALUES('migration')");
+    });
+    await waiting;
+    expect(await db.query("SELECT name FROM done")).toEqual([{ name: "migration" }, { name: "write" }]);
+  },
+);
 
-test("an idle migration yields to a write", async () => {
+test("an idle migration times out when a write waits for the lock", async () => {
   const db = await open({ memory: true, txLockMax: "1ms" });
   onTestFinished(() => db.close());
   const migration = db.transaction(async (tx) => {

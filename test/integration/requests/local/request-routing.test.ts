@@ -1,4 +1,4 @@
-/** Tests the way of requests through a whole node in this process. */
+/** Tests the routing of requests through a whole node in this process. */
 import { expect, onTestFinished, test } from "vitest";
 import {
   forSession,
@@ -21,10 +21,10 @@ async function start() {
 const failing = "INSERT INTO t VALUES(1); BEGIN; INSERT INTO t VALUES(2); INSERT INTO missing VALUES(1); COMMIT;";
 const missing = ["SQLite error: no such table: missing"];
 
-test("the text of a value does not make an INSERT a transaction", async () => {
+test("an INSERT isn't routed as a transaction because a value contains the words 'create a temp'", async () => {
   const { db, values } = await start();
   const text = "How to create a temp file";
-  // More than may have a transaction at a time.
+  // More requests than the limit for concurrent transactions.
   const inserts = Array.from({ length: 300 }, (_, at) =>
     new StreamClient(db.fetch).send(
       at % 2 === 0 ? execute("INSERT INTO t VALUES(?)", text) : execute(`INSERT INTO t VALUES('${text}')`),
@@ -35,7 +35,7 @@ test("the text of a value does not make an INSERT a transaction", async () => {
   expect(await values()).toHaveLength(300);
 });
 
-test("a failed script has its own error, and keeps what came before its BEGIN", async () => {
+test("a failing script reports SQLite's error, and keeps the writes before its BEGIN", async () => {
   const { db, client, values } = await start();
   await expect(db.exec(failing)).rejects.toMatchObject({ message: "no such table: missing" });
   expect(await client.send(script(failing), close)).toEqual(missing);
@@ -53,7 +53,7 @@ test("the transaction of a failed script stays open on its stream, as in SQLite"
   expect(await values()).toEqual([1, 2]);
 });
 
-test("writes before the BEGIN of a transaction that stays open are kept", async () => {
+test("writes before a BEGIN in the same pipeline survive a later ROLLBACK", async () => {
   const { client, values } = await start();
   const [first, second] = [execute("INSERT INTO t VALUES(1)"), execute("INSERT INTO t VALUES(2)")];
   expect(await client.send(first, execute("/* x */ BEGIN"), second)).toEqual([]);
@@ -61,7 +61,7 @@ test("writes before the BEGIN of a transaction that stays open are kept", async 
   expect(await values()).toEqual([1]);
 });
 
-test("a request moves to a session if its words don't show that it needs one", async () => {
+test("a pipeline moves to a session when a stored or long body turns out to need a transaction or temp table", async () => {
   const { client, values } = await start();
   const long = execute("INSERT INTO t VALUES(length(?))", "x".repeat(70_000));
   await client.send({ type: "store_sql", sql_id: 1, sql: "BEGIN" });
@@ -76,12 +76,12 @@ test("a request moves to a session if its words don't show that it needs one", a
   expect(await values()).toEqual([70_000, 70_000, 70_000, 3]);
 });
 
-test("a request that some node may send again commits nothing before its BEGIN", () => {
+test("a request that writes before its BEGIN isn't retried, but counts as repeatable if an older node forwards it", () => {
   const body = new TextEncoder().encode(JSON.stringify({ requests: [execute("DELETE FROM t"), execute("BEGIN")] }));
   const own = { ...workOf(""), body };
   const summary = summaryOfWork(own);
   expect([isRetryable(own, summary), mayArriveAgain(own, summary)]).toEqual([false, false]);
-  // A follower of an earlier release repeats it, and ours says that it does not.
+  // A follower of an earlier release retries a forwarded request, whereas a current follower declares that it doesn't.
   const forwarded = { ...own, isForwarded: true };
   expect([mayArriveAgain(forwarded, summary), mayArriveAgain(forSession(forwarded), summary)]).toEqual([true, false]);
   const begin = workOf("BEGIN");

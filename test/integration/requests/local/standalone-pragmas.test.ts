@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { close, execute, StreamClient } from "../../../support/stream-client.ts";
 import { open } from "../../../support/this-runtime.ts";
 
-test("the log names each PRAGMA that can have no effect, once", async () => {
+test("the node logs one warning for each PRAGMA that has no effect because its request ends", async () => {
   const lines: string[] = [];
   const db = await open({ memory: true, log: (line) => lines.push(line) });
   onTestFinished(() => db.close());
@@ -19,7 +19,7 @@ test("the log names each PRAGMA that can have no effect, once", async () => {
   expect(warnings()).toEqual(["foreign_keys", "synchronous", "recursive_triggers"]);
 });
 
-test("a setting that ends at once is accepted with a warning", async () => {
+test("a connection PRAGMA on a stream that closes immediately succeeds, and logs a warning", async () => {
   const lines: string[] = [];
   const db = await open({ memory: true, log: (line) => lines.push(line) });
   onTestFinished(() => db.close());

@@ -5,7 +5,7 @@ import { beginSql, encodeExecution } from "../../../../src/core/client/mod.ts";
 import { open } from "../../../support/this-runtime.ts";
 import { caller, Leader, workOf } from "../../../unit/requests/local/leader-double.ts";
 
-/** Lets the time pass in the steps in which the lock holder looks for waiting writes. */
+/** Advances the clock in steps of the interval at which the lock holder checks for waiting writes. */
 async function pass(leader: Leader, ms: number): Promise<void> {
   await new Promise(setImmediate);
   for (let left = ms; left > 0; left -= 250) leader.pass(250);
@@ -14,7 +14,7 @@ async function pass(leader: Leader, ms: number): Promise<void> {
 
 const waitingWrite = ({ host }: Leader) => host.writeLock.enter(() => undefined);
 
-test("it keeps the lock until a write waits and a second has passed, and then goes on reading", async () => {
+test("a yielding transaction releases the write lock to a waiting write after one second, and can still read", async () => {
   const leader = new Leader();
   const baton = await leader.send(beginSql.yielding);
   const write = waitingWrite(leader);
@@ -26,14 +26,14 @@ test("it keeps the lock until a write waits and a second has passed, and then go
   expect(await leader.send("SELECT 1", baton)).toMatch(/^1\./);
 });
 
-test("it keeps the lock while nobody waits", async () => {
+test("a yielding transaction keeps the write lock while no write is waiting", async () => {
   const leader = new Leader();
   await leader.send(beginSql.yielding);
   await pass(leader, 7_000);
   expect(leader.host.writeLock.isTaken).toBe(true);
 });
 
-test("after its first write, it holds the lock like any other transaction", async () => {
+test("a yielding transaction that has written keeps the write lock until the normal timeout", async () => {
   const leader = new Leader();
   const first = await leader.send(beginSql.yielding);
   const { answer } = leader;
@@ -47,10 +47,10 @@ test("after its first write, it holds the lock like any other transaction", asyn
 });
 
 test.each([
-  ["an immediate transaction", beginSql.immediate, false, 1_000],
-  ["another one if it is idle", beginSql.yielding, false, 5_000],
-  ["another one if it keeps reading, and so may still write,", beginSql.yielding, true, 5_000],
-])("it gives way to %s in time", async (_, begin, keepsReading, ms) => {
+  ["an immediate transaction after one second", beginSql.immediate, false, 1_000],
+  ["another yielding transaction after five idle seconds", beginSql.yielding, false, 5_000],
+  ["another yielding transaction after five seconds, even if it keeps reading", beginSql.yielding, true, 5_000],
+])("a yielding transaction hands the write lock to %s", async (_, begin, keepsReading, ms) => {
   const leader = new Leader();
   let baton = await leader.send(beginSql.yielding);
   let hasBegun = false;
@@ -63,7 +63,7 @@ test.each([
   expect(await leader.send("SELECT 2", baton)).toMatch(/^1\./);
 });
 
-test("it begins without the lock if it can't get that in time", async () => {
+test("a yielding transaction begins without the write lock if it can't acquire it in time", async () => {
   const leader = new Leader({ lockMsMax: 60_000 });
   await leader.send(beginSql.immediate);
   const begun = leader.send(beginSql.yielding);
@@ -71,7 +71,7 @@ test("it begins without the lock if it can't get that in time", async () => {
   expect(await begun).toMatch(/^1\./);
 });
 
-test("a user who may only read takes no lock", async () => {
+test("a yielding transaction of a read-only user doesn't take the write lock", async () => {
   const leader = new Leader();
   await leader.run({ ...workOf(beginSql.yielding), endpoint: "query" }, caller);
   expect([leader.host.metrics.transactions.open, leader.host.writeLock.isTaken]).toEqual([1, false]);
@@ -82,7 +82,7 @@ describe.for([
   ["default", true],
   ["named", false],
   ["named", true],
-] as const)("in the %s database (temporary table: %s)", ([place, hasTemporary]) => {
+] as const)("yielding transactions in the %s database (temporary table: %s)", ([place, hasTemporary]) => {
   async function start(txLockMax: string) {
     const node = await open({ memory: true, txLockMax });
     const db = place === "named" ? await node.databases.create("named") : node;
@@ -99,7 +99,7 @@ describe.for([
     return { db, begin };
   }
 
-  test("transactions that read and then write all commit beside other writes", async () => {
+  test("yielding read-modify-write transactions all commit alongside concurrent writes", async () => {
     const { db, begin } = await start("5s");
     const increment = async (): Promise<void> => {
       const { run, read, finish } = await begin();
@@ -108,13 +108,13 @@ describe.for([
       await finish("commit");
       await other;
     };
-    // The first one starts SQLite, during which a busy machine could make it give way.
+    // The first transaction starts SQLite, which on a busy machine could take long enough for it to yield the lock.
     await begin().then(({ read, finish }) => read().then(() => finish("commit")));
     await Promise.all(Array.from({ length: 20 }, increment));
     expect(await db.query("SELECT n FROM counter")).toEqual([{ n: 2020 }]);
   });
 
-  test("a report keeps its snapshot, and can't overwrite what it has missed", async () => {
+  test("a yielding transaction keeps its snapshot after releasing the lock, and can't overwrite a newer write", async () => {
     const { db, begin } = await start("1ms");
     const { run, read, finish } = await begin();
     expect(await read()).toBe(0);
@@ -125,7 +125,7 @@ describe.for([
     expect(await db.query("SELECT n FROM counter")).toEqual([{ n: 5 }]);
   });
 
-  test("it may still write after it gave way to a write of other data", async () => {
+  test("a yielding transaction can still commit after releasing the lock to a write of another table", async () => {
     const { db, begin } = await start("1ms");
     const { run, read, finish } = await begin();
     const before = await read();

@@ -31,11 +31,11 @@ async function start() {
 const [off, on] = ["PRAGMA foreign_keys=OFF;", "PRAGMA foreign_keys=ON;"];
 
 test.each(["__new_parents", "parents_v2"])(
-  "a table that is rebuilt through %s in separate requests keeps its children, and their foreign key",
+  "rebuilding a table through %s in separate requests keeps the child rows and their foreign key",
   async (copy) => {
     const { send, kids } = await start();
     const [create = "", ...rest] = rebuild(copy);
-    // The first ON is that of another program, which connects meanwhile.
+    // The first ON comes from another program that connects during the rebuild.
     for (const sql of [off, create, on, ...rest]) expect(await send(execute(sql))).toEqual([]);
     expect(await send(execute("INSERT INTO kids VALUES(7)"))).toEqual(["SQLite error: FOREIGN KEY constraint failed"]);
     expect(await kids()).toBe(1);
@@ -45,7 +45,7 @@ test.each(["__new_parents", "parents_v2"])(
   },
 );
 
-test("any other DROP TABLE deletes the children, whatever the tables are called", async () => {
+test("DROP TABLE cascades to child rows unless foreign_keys=OFF is in effect for that database", async () => {
   const plain = await start();
   await plain.send(script(rebuild("__new_parents").join(";")));
   expect(await plain.kids()).toBe(0);
@@ -62,7 +62,7 @@ test("any other DROP TABLE deletes the children, whatever the tables are called"
 
 const refusal = "send PRAGMA foreign_keys=OFF";
 
-test("the OFFs of two users hold for each of them until their own ON, and for nobody else", async () => {
+test("PRAGMA foreign_keys=OFF applies only to the user who sent it, until that user sends ON", async () => {
   const auth = join(temporaryFolder(), "users.json");
   writeFileSync(auth, JSON.stringify(["a", "b", "c"].map((username) => ({ username, password: "x", perms: ["all"] }))));
   const db = await open({ memory: true, auth });
@@ -103,7 +103,7 @@ async function restartedAfter(before: (db: Awaited<ReturnType<typeof open>>) => 
   return db;
 }
 
-test("the OFF outlasts a restart, in its database only, and whatever the copy looks like", async () => {
+test("PRAGMA foreign_keys=OFF survives a restart, and protects a table rebuild only in its own database", async () => {
   const db = await restartedAfter(async (first) => {
     await (await first.databases.create("other")).batch(schema);
     await first.execute(off);
@@ -115,7 +115,7 @@ test("the OFF outlasts a restart, in its database only, and whatever the copy lo
   expect(await db.database("other").query("SELECT * FROM kids")).toEqual([]);
 });
 
-test("after restarts, the OFF still holds for its sender and for nobody else", async () => {
+test("after restarts, PRAGMA foreign_keys=OFF still applies only to the user who sent it", async () => {
   const dir = temporaryFolder();
   const auth = join(temporaryFolder(), "users.json");
   writeFileSync(auth, JSON.stringify(["ann", "bob"].map((username) => ({ username, password: "x", perms: ["all"] }))));
@@ -139,7 +139,7 @@ test("after restarts, the OFF still holds for its sender and for nobody else", a
   expect(await session("ann", again, "DROP TABLE parents")).toBe(1);
 });
 
-test("an ON with the sender's credentials after a restart is not overridden, and loses no rows", async () => {
+test("after foreign_keys=OFF, a restart and ON, a DROP TABLE that would cascade is rejected", async () => {
   const dir = temporaryFolder();
   for (const statements of [[...schema, off], [on]]) {
     const earlier = await open({ dir });
@@ -154,7 +154,7 @@ test("an ON with the sender's credentials after a restart is not overridden, and
   expect(await db.query("SELECT * FROM kids")).toHaveLength(1);
 });
 
-test("an ON after a restart doesn't interrupt a copy that has begun", async () => {
+test("PRAGMA foreign_keys=ON after a restart doesn't make a table rebuild in progress lose child rows", async () => {
   const [create = "", ...rest] = rebuild("copy");
   const db = await restartedAfter(async (first) => {
     for (const sql of [off, create]) await first.execute(sql);
@@ -163,7 +163,7 @@ test("an ON after a restart doesn't interrupt a copy that has begun", async () =
   expect(await db.query("SELECT * FROM kids")).toHaveLength(1);
 });
 
-test("the ON outlasts a restart, too", async () => {
+test("PRAGMA foreign_keys=ON after a finished table rebuild survives a restart", async () => {
   const db = await restartedAfter(async (first) => {
     for (const sql of [off, ...rebuild("copy"), on]) await first.execute(sql);
   });
@@ -171,7 +171,7 @@ test("the ON outlasts a restart, too", async () => {
   expect(await db.query("SELECT * FROM kids")).toEqual([]);
 });
 
-test("a new database does not inherit the OFF of a dropped one with its name, before or after a restart", async () => {
+test("a new database doesn't inherit foreign_keys=OFF from a dropped one of the same name, even after a restart", async () => {
   const expectCascade = async (named: ReturnType<Awaited<ReturnType<typeof open>>["database"]>): Promise<void> => {
     await named.batch([...schema, "DROP TABLE parents"]);
     expect(await named.query("SELECT * FROM kids")).toEqual([]);
@@ -184,7 +184,7 @@ test("a new database does not inherit the OFF of a dropped one with its name, be
   await expectCascade(await db.databases.create("b"));
 });
 
-test("after a restart amid more migrations than the log can name, a DROP that would lose rows is refused", async () => {
+test("after a restart with more open migrations than the log records, a cascading DROP TABLE is rejected", async () => {
   const db = await restartedAfter(async (first) => {
     for (const name of "abcdefgh") await (await first.databases.create(name)).execute(off);
     await first.execute(off);
@@ -197,7 +197,7 @@ test("after a restart amid more migrations than the log can name, a DROP that wo
   expect(await db.query("SELECT * FROM kids")).toHaveLength(1);
 });
 
-test("an ON right after the OFF may be another program's, so a DROP after a CREATE loses no rows", async () => {
+test("a cascading DROP TABLE is rejected after foreign_keys=OFF, ON and CREATE, as the ON may be another client's", async () => {
   const { db, send, kids } = await start();
   for (const sql of [off, on, "CREATE TABLE copy(other)"]) await db.exec(sql);
   for (let times = 0; times < 2; times++)
@@ -207,13 +207,13 @@ test("an ON right after the OFF may be another program's, so a DROP after a CREA
   expect(await kids()).toBe(0);
 });
 
-test("without that CREATE, the ON counts", async () => {
+test("DROP TABLE cascades after foreign_keys=OFF and ON with no CREATE TABLE in between", async () => {
   const { db, kids } = await start();
   for (const sql of [off, on, "DROP TABLE parents"]) await db.execute(sql);
   expect(await kids()).toBe(0);
 });
 
-test("an earlier request turns foreign keys off for a rebuild in a transaction, too", async () => {
+test("PRAGMA foreign_keys=OFF from an earlier request also applies to a table rebuild in a transaction", async () => {
   const { db, kids } = await start();
   // This is how the request arrives over a WebSocket.
   await new StreamClient(db.fetch).send(execute(off));
@@ -222,7 +222,7 @@ test("an earlier request turns foreign keys off for a rebuild in a transaction, 
   expect(await kids()).toBe(1);
 });
 
-test("foreign keys can be turned off inside a transaction, until its end", async () => {
+test("PRAGMA foreign_keys=OFF inside a transaction applies until the transaction ends", async () => {
   const { db, kids } = await start();
   const named = await db.databases.create("named");
   await named.batch(schema);
@@ -243,7 +243,7 @@ test("foreign keys can be turned off inside a transaction, until its end", async
   expect(await kids()).toBe(0);
 });
 
-test("the same holds for rqlite's API with foreign keys", async () => {
+test("a table rebuild through /db/execute with -fk keeps the child rows after PRAGMA foreign_keys=OFF", async () => {
   const db = await open({ memory: true, fk: true });
   onTestFinished(() => db.close());
   await db.batch(schema);

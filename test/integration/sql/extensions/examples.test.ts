@@ -29,13 +29,13 @@ const { functions = [], loadExtensions } = await extensionPorts(
 rmSync(folder, { recursive: true });
 const { writer } = database(await startSqlite({ functions, ...(loadExtensions && { loadExtensions }) }));
 
-test.each(blocks)("docs/extensions.md: %s", (line) => {
+test.each(blocks)("the SQL example in docs/extensions.md runs as documented: %s", (line) => {
   const [sql = "", expected] = line.split("; -- ");
   const [row] = rows(writer, sql);
   expect(row?.map(String)).toEqual(expected === undefined ? undefined : [expected]);
 });
 
-test("docs/extensions.md shows the source of what was compiled", () => {
+test("the C code in docs/extensions.md matches the source of the compiled test extension", () => {
   const [source, allocator = ""] = [...page.matchAll(/```c\n(.*?)```/gs)].map(([, block = ""]) => block);
   expect(source).toBe(readFileSync(fixture("half.c"), "utf8"));
   expect(readFileSync(fixture("allocator.c"), "utf8")).toContain(allocator);
@@ -46,7 +46,7 @@ const hasZig =
 
 if (isFullTier)
   test.runIf(hasZig)(
-    "docs/extensions.md compiles it with zig, if that is installed",
+    "the zig command in docs/extensions.md compiles the example extension",
     async () => {
       const [command = ""] = /python3 -m ziglang cc .*?\n.*?\n/s.exec(page) ?? [];
       const home = mkdtempSync(join(tmpdir(), "quolite-zig-"));
@@ -62,7 +62,7 @@ if (isFullTier)
     120_000,
   );
 
-test("docs/extensions.md names every function", () => {
+test("docs/extensions.md mentions every function of the extension packs", () => {
   const named = functions.filter(({ name }) => !page.includes(name.replace(/^crypto_/, "")));
   expect(named.map(({ name }) => name)).toEqual([]);
 });

@@ -11,7 +11,7 @@ import { resultText } from "../../../unit/storage/writer/group-fixture.ts";
 const mib = 1 << 20;
 const scanSql = "SELECT count(*) FROM t WHERE v LIKE 'y%'";
 
-/** Returns a function that tells how many pages were fetched since its last call. */
+/** Returns a function that reports how many pages were fetched since its last call. */
 function countReads(): () => number {
   const spy = vi.spyOn(SnapshotPages.prototype, "readPage");
   onTestFinished(() => spy.mockRestore());
@@ -54,7 +54,7 @@ test("a repeated scan of 43 MB fetches only the pages that have changed", async 
   }
 });
 
-test("a backup does not enlarge the cache, but the next scan does", async () => {
+test("a backup doesn't enlarge a reader's scan cache, but the next table scan does", async () => {
   const { node, reader, query } = await started(42_000);
   await node.backup(reader, { format: "sql" });
   const reads = countReads();
@@ -64,7 +64,7 @@ test("a backup does not enlarge the cache, but the next scan does", async () => 
   expect(reads()).toBe(0);
 });
 
-test("a warm reader agrees with the writer across writes, checkpoints and older snapshots", async () => {
+test("a reader with a warm cache agrees with the writer across writes, checkpoints and older snapshots", async () => {
   const { node, reader, query } = await started(300);
   const sql = ["SELECT count(*), sum(length(v) * rowid), sum(unicode(v)) FROM t", "PRAGMA integrity_check"];
   const writes = (n: number) => [
@@ -100,13 +100,16 @@ async function warm(memoryMax: number, name?: string) {
 test.each([
   [1024, undefined, false],
   [2048, "tenant", true],
-])("with %i MiB, the pages of the database %s stay cached: %s", async (size, name, isCached) => {
-  const { db, reads } = await warm(size * mib, name);
-  await db.query(scanSql);
-  expect(reads() < 1000).toBe(isCached);
-});
+])(
+  "a scanned table stays in the page cache (node memory: %i MiB, named database: %s, expected: %s)",
+  async (size, name, isCached) => {
+    const { db, reads } = await warm(size * mib, name);
+    await db.query(scanSql);
+    expect(reads() < 1000).toBe(isCached);
+  },
+);
 
-test("a warm cache leaves statements their memory, and gives way to transactions", async () => {
+test("a warm scan cache shrinks for open transactions, and doesn't reduce the memory limit of statements", async () => {
   const { db, reads } = await warm(2048 * mib);
   const build = (size: number) => db.query(`SELECT length(randomblob(${size * mib})) AS n`);
   await db.transaction(async (first) => {

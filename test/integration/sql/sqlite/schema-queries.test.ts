@@ -32,7 +32,7 @@ describe.for([
   ["named", true],
   ["attached", false],
   ["attached", true],
-] as const)("in the %s database (internal table: %s)", ([place, hasInternal]) => {
+] as const)("schema queries in the %s database (internal table: %s)", ([place, hasInternal]) => {
   /** Expects the same rows as from plain SQLite for each query. */
   async function compare(queries: fc.Arbitrary<string>, isOrdered: boolean): Promise<void> {
     const node = await open({ memory: true });
@@ -73,12 +73,13 @@ describe.for([
   // An internal table may rearrange the hash table that `pragma_table_list` walks.
   const list = tableList(!hasInternal);
 
-  test("sqlite_schema has the same rows in the same order", () =>
+  test("scans and joins of sqlite_schema return the same rows in the same order as in plain SQLite", () =>
     compare(fc.oneof(scans(schema), scans(schema), joins(schema, false), scans(temporary)), true));
 
   // For these, SQLite chooses the outer loop by estimates that it makes only for real tables.
-  test("filtered joins of sqlite_schema have the same rows", () => compare(joins(schema, true), false));
+  test("filtered joins of sqlite_schema return the same rows as in plain SQLite", () =>
+    compare(joins(schema, true), false));
 
-  test("pragma_table_list has the same rows", () =>
+  test("queries of pragma_table_list return the same rows as in plain SQLite", () =>
     compare(fc.oneof(scans(list), joins(list, false), joins(list, true)), !hasInternal));
 });

@@ -15,42 +15,47 @@ async function opened() {
   return { db, ask, create };
 }
 
-test.each([1, 2, 200])("damage in page %i fails only the requests that read it", async (pgno) => {
-  const { db, ask, create } = await opened();
-  const file = Buffer.from(await (await db.fetch("/db/backup?vacuum")).arrayBuffer());
-  const [row] = await db.query(
-    "SELECT hex(substr(data, 1, 300)) AS head FROM sqlite_pages WHERE id = (1 << 28) + ?",
-    pgno,
-  );
-  file.writeUInt32BE(0xffff0000, file.indexOf(String(row?.head), 0, "hex"));
-  expect((await db.fetch("/db/load", { method: "POST", body: file })).status).toBe(200);
-  for (const name of ["b", "c"]) await create(name);
-  const { tx } = JSON.parse(await ask("/db/transaction?db=c", ""));
-  await ask(`/db/execute?db=c&tx=${tx}&seq=1`, ["DELETE FROM t WHERE rowid > 1"]);
+test.each([1, 2, 200])(
+  "corruption in page %i of a named database fails only the requests that read that page",
+  async (pgno) => {
+    const { db, ask, create } = await opened();
+    const file = Buffer.from(await (await db.fetch("/db/backup?vacuum")).arrayBuffer());
+    const [row] = await db.query(
+      "SELECT hex(substr(data, 1, 300)) AS head FROM sqlite_pages WHERE id = (1 << 28) + ?",
+      pgno,
+    );
+    file.writeUInt32BE(0xffff0000, file.indexOf(String(row?.head), 0, "hex"));
+    expect((await db.fetch("/db/load", { method: "POST", body: file })).status).toBe(200);
+    for (const name of ["b", "c"]) await create(name);
+    const { tx } = JSON.parse(await ask("/db/transaction?db=c", ""));
+    await ask(`/db/execute?db=c&tx=${tx}&seq=1`, ["DELETE FROM t WHERE rowid > 1"]);
 
-  const sql = "SELECT * FROM t";
-  const steps = (...texts: string[]) => ({ requests: texts.map((text) => ({ type: "execute", stmt: { sql: text } })) });
-  for (const [target, body] of [
-    ["/db/query?db=a", [sql]],
-    ["/db/query?db=a", ["SELECT sum(length(v)) FROM t"]],
-    ["/db/request?db=b", ["ATTACH a AS a", "SELECT sum(length(v)) FROM a.t"]],
-    ["/dev/a/v2/pipeline", steps("BEGIN", sql)],
-    ["/dev/b/v2/pipeline", steps("BEGIN", "ATTACH a AS a", "SELECT * FROM a.t")],
-    ["/db/backup?db=a"],
-    ["/db/backup?db=a&fmt=sql"],
-    ["/db/backup?db=a&vacuum"],
-  ] as const) {
-    expect((await ask(target, body)).slice(-200), target).toContain(`page ${pgno} is damaged`);
-    expect(await ask("/db/query?db=b", ["SELECT count(*) FROM t"])).toContain("[[1000]]");
-  }
-  const live = db.database("a").live("SELECT sum(length(v)) FROM t")[Symbol.asyncIterator]();
-  await expect(live.next()).rejects.toThrow("is damaged");
+    const sql = "SELECT * FROM t";
+    const steps = (...texts: string[]) => ({
+      requests: texts.map((text) => ({ type: "execute", stmt: { sql: text } })),
+    });
+    for (const [target, body] of [
+      ["/db/query?db=a", [sql]],
+      ["/db/query?db=a", ["SELECT sum(length(v)) FROM t"]],
+      ["/db/request?db=b", ["ATTACH a AS a", "SELECT sum(length(v)) FROM a.t"]],
+      ["/dev/a/v2/pipeline", steps("BEGIN", sql)],
+      ["/dev/b/v2/pipeline", steps("BEGIN", "ATTACH a AS a", "SELECT * FROM a.t")],
+      ["/db/backup?db=a"],
+      ["/db/backup?db=a&fmt=sql"],
+      ["/db/backup?db=a&vacuum"],
+    ] as const) {
+      expect((await ask(target, body)).slice(-200), target).toContain(`page ${pgno} is damaged`);
+      expect(await ask("/db/query?db=b", ["SELECT count(*) FROM t"])).toContain("[[1000]]");
+    }
+    const live = db.database("a").live("SELECT sum(length(v)) FROM t")[Symbol.asyncIterator]();
+    await expect(live.next()).rejects.toThrow("is damaged");
 
-  expect(await ask(`/db/transaction/commit?db=c&tx=${tx}&seq=2`, "")).toBe("{}");
-  expect(await db.database("c").query("SELECT count(*) AS n FROM t")).toEqual([{ n: 1 }]);
-});
+    expect(await ask(`/db/transaction/commit?db=c&tx=${tx}&seq=2`, "")).toBe("{}");
+    expect(await db.database("c").query("SELECT count(*) AS n FROM t")).toEqual([{ n: 1 }]);
+  },
+);
 
-test("long answers that a database's clients don't read leave room for those of others", async () => {
+test("unread large responses of one database don't block large responses of other databases", async () => {
   const { db, ask, create } = await opened();
   await create("b");
   const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT zeroblob(300000) FROM n";

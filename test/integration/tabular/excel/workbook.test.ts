@@ -31,13 +31,13 @@ const numberCell = (value: number | string, style = 0): string => `<c s="${style
 const column = (cells: readonly string[], form: Omit<BookForm, "sheets"> = {}): Uint8Array =>
   zipped(partsOf({ ...form, sheets: { Data: rowsXml([textCell("x"), ...cells].map((cell) => [cell])) } }));
 
-test("a long sheet keeps its rows and their numbers", async () => {
+test("the Excel reader returns all 3,000 rows of a sheet with their row numbers", async () => {
   expect((await linesOf(workbook(3000))).slice(1)).toEqual(
     Array.from({ length: 3000 }, (_, at) => ({ number: at + 2, fields: [`0${at + 2}`, `${at + 2}.5`, "2026-01-01"] })),
   );
 });
 
-test("cells come to their addresses, whatever gaps lie between them and whatever their order is", async () => {
+test("the Excel reader places cells by their addresses, despite gaps and out-of-order rows", async () => {
   const rows = `<row r="9"><c r="C9"><v>3</v></c><c r="A9"><v>1</v></c><c><v>2</v></c></row><row><c/><c><v>4</v></c></row>
     <row><c r="B5"><v>5</v></c></row>`;
   expect(await linesOf(zipped(partsOf({ sheets: { Data: rows } })))).toEqual([
@@ -53,7 +53,7 @@ test.each([
   ['<t>東京</t><rPh sb="0" eb="2"><t>トウキョウ</t></rPh>', "東京"],
   ["<t>a_x000D_\r\nb_x005F_x0041_</t>", "a\r\nb_x0041_"],
   ["<t>&#x1F375;<!-- c -->&#127861;</t>", "🍵🍵"],
-])("the inline or shared string %j is %j", async (xml, text) => {
+])("an Excel import decodes the inline or shared string %j as %j", async (xml, text) => {
   const file = column([`<c t="inlineStr"><is>${xml}</is></c>`, '<c t="s"><v>1</v></c>'], { strings: ["", xml] });
   expect((await imported(file)).rows).toEqual([[text], [text]]);
 });
@@ -62,19 +62,19 @@ test.each([
   ["1", "2026-01-05"],
   ["true", "2026-01-05"],
   ["false", "2022-01-04"],
-])("date1904=%s decides the epoch", async (flag, day) => {
+])("an Excel import chooses the date epoch from date1904=%s", async (flag, day) => {
   const settings = `<workbookPr date1904="${flag}"/><extLst><x15:workbookPr/></extLst>`;
   expect((await imported(column([numberCell(44565, 1)], { formats: [14], settings }))).rows).toEqual([[day]]);
 });
 
-test("the warning about a zero-padded number names its format as the cause", async () => {
+test("an Excel import warns that a column is text because its number format pads with zeros", async () => {
   expect(await imported(column([numberCell(1234, 1), numberCell(90210, 1)], { formats: ["00000"] }))).toMatchObject({
     rows: [["01234"], ["90210"]],
     warnings: [expect.stringContaining("x is text because the workbook formats a number as the code “01234”.")],
   });
 });
 
-test("errors and formulas without a result are NULL, and warnings count them", async () => {
+test("an Excel import stores error cells and uncomputed formulas as NULL, and counts them in warnings", async () => {
   const cells = ['<c t="e"><v>#DIV/0!</v></c>', "<c><f>1+1</f><v/></c>", "<c><f>1+1</f><v>2</v></c>", "<c><f/></c>"];
   expect(await imported(column(cells))).toMatchObject({
     rows: [[null], [null], [2], [null]],
@@ -87,7 +87,7 @@ test("errors and formulas without a result are NULL, and warnings count them", a
   expect(await imported(uncomputed)).toMatchObject({ rows: [[0]], warnings: [expect.stringContaining("placeholder")] });
 });
 
-test("a total without a result is left out like any other", async () => {
+test("an Excel import omits a total row even if its formula has no stored result", async () => {
   const rows = [
     [textCell("item"), textCell("price")],
     ...["tea", "cup"].map((item) => [textCell(item), numberCell(2)]),
@@ -101,7 +101,7 @@ test("a total without a result is left out like any other", async () => {
   ]);
 });
 
-test("the first visible sheet is read, unless another one is chosen", async () => {
+test("an Excel import reads the first visible sheet, unless the parameter sheet chooses another", async () => {
   const sheet = (text: string): string => rowsXml([[textCell("x")], [textCell(text)]]);
   const parts = partsOf({ sheets: { Chart: "", A: sheet("a"), B: sheet("b"), Empty: "", C: sheet("c") } });
   const file = zipped({
@@ -119,7 +119,7 @@ test("the first visible sheet is read, unless another one is chosen", async () =
   expect(await imported(file, "sheet=b")).toMatchObject({ rows: [["b"]], warnings: [] });
 });
 
-describe("text cells", () => {
+describe("text cells in an Excel import", () => {
   const texts = (...values: string[]): Uint8Array => column(values.map(textCell));
 
   test.each<[string[], string, unknown[]]>([
@@ -129,11 +129,11 @@ describe("text cells", () => {
     [["1,234.5", "n/a"], "types=real", [1234.5, null]],
     [["1.234,5"], "types=real&decimal=comma", [1234.5]],
     [["1/2/2024"], "dates=mdy", ["2024-01-02"]],
-  ])("%j with the parameters %j become %j", async (values, query, expected) => {
+  ])("an Excel import of the text cells %j with the parameters %j stores %j", async (values, query, expected) => {
     expect((await imported(texts(...values), query)).rows.flat()).toEqual(expected);
   });
 
-  test("that look like numbers or dates get a warning, which a chosen type ends", async () => {
+  test("an Excel import warns about text cells that look like numbers or dates, unless a type is chosen", async () => {
     expect((await imported(texts("1.10", "2"))).warnings).toEqual([
       "x is text because the workbook has “1.10” as text. Choose the type real to compute with it. (2 values, the first at line 2)",
     ]);
@@ -141,7 +141,7 @@ describe("text cells", () => {
     expect((await imported(texts("1.10", "2"), "types=text")).warnings).toEqual([]);
   });
 
-  test("among numbers make the column text with a warning, unless they mean that a value is missing", async () => {
+  test("a text cell among numbers makes an Excel column TEXT with a warning, unless it is a placeholder like n/a", async () => {
     const among = (text: string): Uint8Array => column([numberCell(1), numberCell(2), textCell(text)]);
     expect(await imported(among("many"))).toMatchObject({
       rows: [["1"], ["2"], ["many"]],
@@ -150,19 +150,19 @@ describe("text cells", () => {
     expect((await imported(among("n/a"))).rows).toEqual([[1], [2], [null]]);
   });
 
-  test("and dates may be mixed, and the chosen order converts only the texts", async () => {
+  test("in an Excel column with date cells and date strings, the option dates converts only the strings", async () => {
     const file = column([numberCell(46027, 1), textCell("1/2/2026")], { formats: [14] });
     expect((await imported(file, "dates=dmy")).rows).toEqual([["2026-01-05"], ["2026-02-01"]]);
   });
 });
 
-test("a zero-padded code is text, unless a numeric type is chosen", async () => {
+test("an Excel import stores a zero-padded code as text, unless a numeric type is chosen", async () => {
   const file = column([numberCell(1234, 1), numberCell(54321, 1), numberCell(12345, 1)], { formats: ["00000"] });
   expect((await imported(file)).rows).toEqual([["01234"], ["54321"], ["12345"]]);
   expect((await imported(file, "types=integer")).rows).toEqual([[1234], [54321], [12345]]);
 });
 
-test("a number keeps its value whatever decimal mark is chosen for texts", async () => {
+test("the option decimal doesn't change the value of a numeric Excel cell", async () => {
   expect((await imported(column([numberCell(1.234)]), "decimal=comma")).rows).toEqual([[1.234]]);
 });
 
@@ -170,7 +170,7 @@ type Parts = Record<string, string>;
 const mapped = <T>(parts: Parts, change: (xml: string) => T): Record<string, T> =>
   Object.fromEntries(Object.entries(parts).map(([path, xml]) => [path, change(xml)]));
 
-/** Returns an archive whose sizes follow its files, as programs write it that can't seek. */
+/** Returns an archive with the sizes in data descriptors after each file, as streaming writers produce. */
 function streamed(parts: Parts): Uint8Array {
   const chunks: Uint8Array[] = [];
   const zip = new Zip((_, chunk) => chunks.push(chunk));
@@ -183,7 +183,7 @@ function streamed(parts: Parts): Uint8Array {
   return Buffer.concat(chunks);
 }
 
-/** Returns an archive whose directory has its place and the files' sizes and places in ZIP64 records. */
+/** Returns an archive that stores the central directory's offset and the files' sizes and offsets in ZIP64 records. */
 function zip64(parts: Parts): Uint8Array {
   const plain = Buffer.from(zipped(parts));
   const words = (...values: number[]): Buffer => Buffer.from(Uint32Array.from(values).buffer);
@@ -274,7 +274,7 @@ describe("a random workbook", () => {
     });
   });
 
-  test("arrives with the same values, or with a warning that counts the lost ones", async () => {
+  test("a random Excel workbook is imported with the same values, and warnings count the lost ones", async () => {
     await fc.assert(
       fc.asyncProperty(books, async ({ drawn, values, parts, write }) => {
         const { rows, warnings } = await imported(write(parts));
@@ -290,7 +290,7 @@ describe("a random workbook", () => {
     );
   });
 
-  test("with damaged bytes arrives unchanged, gets a warning, or is refused", async () => {
+  test("an Excel workbook with corrupted bytes is imported unchanged, imported with a warning, or rejected", async () => {
     await fc.assert(
       fc.asyncProperty(books, fc.nat(), fc.nat(255), async ({ values, parts, write }, place, bits) => {
         const whole = write(parts);
@@ -305,7 +305,7 @@ describe("a random workbook", () => {
     );
   });
 
-  test("with damaged XML is imported or refused", async () => {
+  test("an Excel workbook with corrupted XML is either imported or rejected with 400", async () => {
     const junk = fc.constantFrom("", "<", '"', "&#99999999;", "-1", "9e999", "<c>", "<![CDATA[", "\0", "_xD800_", "[");
     await fc.assert(
       fc.asyncProperty(books, fc.nat(4), fc.nat(), junk, async ({ parts }, part, place, text) => {
@@ -325,12 +325,12 @@ test.each([
   ["a missing shared string", '<row><c t="s"><v>7</v></c></row>'],
   ["a cell beyond the last column", '<row><c r="ZZZ9"><v>1</v></c></row>'],
   ["deeply nested elements", `${"<a>".repeat(200)}${"</a>".repeat(200)}`],
-  ["an endless text", `<row>${textCell("a".repeat(1_200_000))}</row>`],
-])("a sheet with %s is refused", async (_, xml) => {
+  ["a string of 1.2 million characters", `<row>${textCell("a".repeat(1_200_000))}</row>`],
+])("an Excel sheet with %s is rejected as damaged", async (_, xml) => {
   expect(await imported(workbook(1, xml))).toMatchObject({ status: 400, warnings: [expect.stringMatching(/damaged/)] });
 });
 
-test("a workbook with wrong checksums is imported with a warning", async () => {
+test("an Excel workbook with wrong ZIP checksums is imported with a warning", async () => {
   const file = Buffer.from(column([numberCell(7)]));
   for (let at = file.indexOf("PK\x01\x02"); at >= 0; at = file.indexOf("PK\x01\x02", at + 4))
     file.writeUInt32LE(0, at + 16);
@@ -355,18 +355,21 @@ describe.each([
   const damage = expect.arrayContaining([expect.stringMatching(/^This file is damaged/)]);
 
   test.each(["xl/worksheets/sheet0.xml", "xl/_rels/workbook.xml.rels", "xl/workbook.xml"])(
-    "is refused as damaged if that is its only sheet or leads to it: %s",
+    "an Excel import fails if the workbook's only sheet is unreachable because %s is damaged",
     async (path) => {
       expect(await imported(damaged(path, { Data: sheet }))).toMatchObject({ status: 400, warnings: damage });
     },
   );
 
-  test.each(["xl/worksheets/sheet0.xml", "xl/styles.xml"])("is called damaged if a sheet is left: %s", async (path) => {
-    expect((await imported(damaged(path, { Data: sheet, More: sheet }))).warnings).toEqual(damage);
-  });
+  test.each(["xl/worksheets/sheet0.xml", "xl/styles.xml"])(
+    "an Excel import reports that %s is damaged even if another sheet is readable",
+    async (path) => {
+      expect((await imported(damaged(path, { Data: sheet, More: sheet }))).warnings).toEqual(damage);
+    },
+  );
 });
 
-test("a chart sheet is no damage, and a workbook without cells is empty", async () => {
+test("an Excel import skips a chart sheet without a warning, and rejects a workbook without cells as empty", async () => {
   const parts = partsOf({ sheets: { Chart: "", Data: rowsXml([[textCell("x")], [numberCell(7)]]) } });
   const relations = parts["xl/_rels/workbook.xml.rels"]?.replace("/worksheet", "/chartsheet") ?? "";
   const file = zipped({ ...parts, "xl/_rels/workbook.xml.rels": relations });
