@@ -76,7 +76,7 @@ class Gate {
   }
 }
 
-describe("credentials", () => {
+describe("the credential store", () => {
   test.each<readonly [string | null, Permission, Decision]>([
     [basic("ada:pw1"), "remove", "allow"],
     [basic("ada:pw1").replace("Basic", "bAsIc"), "remove", "allow"],
@@ -105,12 +105,15 @@ describe("credentials", () => {
     [basic("ada:pw1").slice(0, -1), "query", "deny"],
     [`${basic("ada:pw1")}\u00e9`, "query", "deny"],
     [`Basic ${"A".repeat(1_000_000)}`, "query", "deny"],
-  ])("%.40s for %s: %s", async (authorization, permission, decision) => {
-    const gate = new Gate();
-    expect(await gate.answer(gate.ask(authorization, permission))).toBe(decision);
-  });
+  ])(
+    "the Authorization header $0, checked for the permission $1, gets the decision $2",
+    async (authorization, permission, decision) => {
+      const gate = new Gate();
+      expect(await gate.answer(gate.ask(authorization, permission))).toBe(decision);
+    },
+  );
 
-  test("what everybody may do needs no name, and the rest has to be held by one", async () => {
+  test("permissions of the user * combine with those of the authenticated user", async () => {
     const gate = new Gate([
       { username: "w", password: "w", perms: ["execute"] },
       { username: "*", perms: ["query"] },
@@ -121,7 +124,7 @@ describe("credentials", () => {
     expect(both(null)).toBe("deny");
   });
 
-  test("name their user, unless they are wrong", () => {
+  test("the credential store returns the user name for valid credentials, and null otherwise", () => {
     const { store } = new Gate(file.slice(0, 4));
     const userOf = (authorization: string | null) => store.userOf({ authorization, remoteAddress: "" });
     expect(["Bearer ada:pw1", basic("grüße:ß"), "Bearer ada:x", null].map(userOf)).toEqual([
@@ -132,7 +135,7 @@ describe("credentials", () => {
     ]);
   });
 
-  test("are those of the file as it is now", () => {
+  test("reloading the credentials file invalidates an old password immediately", () => {
     const gate = new Gate(file.slice(0, 1));
     expect(gate.ask(basic("ada:pw1"))).toBe("allow");
     gate.store.replace(gate.users([{ username: "ada", password: "new", perms: ["all"] }]), null);
@@ -140,7 +143,7 @@ describe("credentials", () => {
     expect(gate.ask(basic("ada:new"))).toBe("allow");
   });
 
-  test("by which a node is known to others", () => {
+  test("a node authenticates to its peers as its configured user, whose password must not be hashed", () => {
     const gate = new Gate(file, "grüße");
     expect(gate.store.own).toBe(basic("grüße:ß"));
     gate.store.replace(gate.users([{ username: "grüße", password: "new" }]), null);
@@ -151,8 +154,8 @@ describe("credentials", () => {
   });
 });
 
-describe("a password against a bcrypt hash", () => {
-  test("is checked once, whether it was right or wrong, and whoever asks at the same time waits with the first", async () => {
+describe("bcrypt password checks", () => {
+  test("bcrypt results are cached for right and wrong passwords, and concurrent requests share one check", async () => {
     const gate = new Gate();
     const first = [basic("bea:secret"), basic("bea:secret"), basic("bea:wrong")].map((header) => gate.ask(header));
     await gate.world.run(50);
@@ -164,13 +167,13 @@ describe("a password against a bcrypt hash", () => {
     expect(gate.checks).toBe(2);
   });
 
-  test("takes as long for names that aren't there, and lets none of them in", async () => {
+  test("an unknown user name is denied only after a bcrypt check, so that timing doesn't reveal it", async () => {
     const gate = new Gate();
     expect(await gate.answer(gate.ask(basic("nobody:secret")))).toBe("deny");
     expect(gate.checks).toBe(1);
   });
 
-  test("waits for those before it of the same address, not for those of another", async () => {
+  test("a flood of bcrypt checks from one address is throttled and doesn't delay another address", async () => {
     const gate = new Gate();
     const flood = Array.from({ length: 40 }, (_, n) => gate.ask(basic(`bea:${n}`), "query", "10.0.0.1"));
     const honest = gate.ask(basic("bea:secret"), "query", "10.0.0.2");
@@ -183,7 +186,7 @@ describe("a password against a bcrypt hash", () => {
     expect(ends.filter((end) => end === "busy")).toHaveLength(23);
   });
 
-  test("needs a thread only while there is something to check, and another if one breaks down", async () => {
+  test("the bcrypt worker starts on demand, is replaced after a crash, and stops when idle", async () => {
     const gate = new Gate();
     expect(gate.threads).toBe(0);
     gate.breaks = true;
@@ -198,7 +201,7 @@ describe("a password against a bcrypt hash", () => {
   });
 });
 
-test("a bound user gets a binding, even where everybody is allowed", () => {
+test("a user who is bound to a database stays restricted to it, even for permissions granted to everyone", () => {
   const { store } = new Gate([
     { username: "ada", password: "1", perms: ["execute"], db: "acme" },
     { username: "*", perms: ["query", "ready"] },
@@ -216,6 +219,6 @@ test.each([
   [{ username: "ada", db: "" }, "1 to 64 characters"],
   [{ username: "ada", db: ["acme"] }, "expected a string"],
   [{ username: "*", db: "acme" }, "stands for all users"],
-])("a binding that can't hold is an error of the file: %j", (user, text) => {
+])("a credentials file with the invalid database binding %j is rejected", (user, text) => {
   expect(parseCredentials(JSON.stringify([user]))).toEqual({ ok: false, error: expect.stringContaining(text) });
 });

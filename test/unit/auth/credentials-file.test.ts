@@ -16,17 +16,17 @@ const plain = (name: string, password: string, ...permissions: readonly string[]
 });
 
 describe("a credentials file", () => {
-  test("lists users; names of members don't care for case, unknown ones don't matter", () => {
+  test("keys in the credentials file are case-insensitive, and unknown keys are ignored", () => {
     const text = `[{"username": "ada", "password": "p:w", "perms": ["all"]}, {"UserName": "*", "PERMS": ["ready"], "x": [1]}]`;
     expect(usersOf(text)).toEqual([plain("ada", "p:w", "all"), plain("*", "", "ready")]);
   });
 
-  test("what an entry leaves out is empty, and never what the one before said", () => {
+  test("a user's omitted fields are empty, not inherited from the previous user in the credentials file", () => {
     const text = `[{"username":"ada","password":"a","perms":["all"]},{"username":"bob"},{"username":"*","perms":null}]`;
     expect(usersOf(text)).toEqual([plain("ada", "a", "all"), plain("bob", ""), plain("*", "")]);
   });
 
-  test("of several with one name the last counts", () => {
+  test("the last entry wins when the credentials file lists a user name twice", () => {
     const text = `[{"username":"ada","password":"a","perms":["all"]},{"username":"ada","password":"b"}]`;
     expect(usersOf(text)).toEqual([plain("ada", "b")]);
   });
@@ -36,7 +36,7 @@ describe("a credentials file", () => {
     ["{}", 0],
     [' [ ] {"anything": }', 0],
     ['[{"username":"]\\"["}] behind', 1],
-  ])("%s loads", (text, count) => expect(usersOf(text)).toHaveLength(count));
+  ])("the credentials file %s is accepted", (text, count) => expect(usersOf(text)).toHaveLength(count));
 
   test.each([
     ["", "JSON syntax error in line 1, column 1"],
@@ -52,9 +52,11 @@ describe("a credentials file", () => {
     [`[{"perms":["all",1]}]`, `user 1: "perms.1": expected a string, found a number`],
     [`[{"password":"${hash.slice(1)}"},{"password":"${hash.slice(0, 59)}"}]`, "user 2: a damaged bcrypt hash"],
     [`[{"password":"${hash.replace("10", "16")}"}]`, "user 1: expected a bcrypt cost of at most 15, found 16"],
-  ])("%j doesn't", (text, error) => expect(parseCredentials(text)).toEqual({ ok: false, error }));
+  ])("the malformed credentials file %j is rejected with a specific error", (text, error) =>
+    expect(parseCredentials(text)).toEqual({ ok: false, error }),
+  );
 
-  test("is told about names that mean nothing", () => {
+  test("unknown keys and permissions in the credentials file produce warnings", () => {
     const text = `[{"username":"ada","pasword":"a","perms":["exec","join-read-replica"]},{"Perms":["ALL"]}]`;
     const file = parseCredentials(text);
     expect(file.ok && file.value.warnings).toEqual([
@@ -64,7 +66,7 @@ describe("a credentials file", () => {
     ]);
   });
 
-  test("knows bcrypt hashes", () => {
+  test("the credentials file recognizes bcrypt hashes of the versions 2a, 2b and 2y", () => {
     for (const kind of ["2a", "2b", "2y"]) {
       const text = hash.replace("2b", kind);
       expect(usersOf(JSON.stringify([{ password: text }]))[0]?.secret).toEqual({ type: "bcrypt", text });

@@ -53,30 +53,34 @@ function open(keys: readonly object[] | null, flags: Partial<ForeignConfig> = {}
 const symmetric = rsa.token({}, { alg: "HS256", kid: "h" }).replace(/\.[^.]+$/, "");
 
 test.each([
-  ["RS256", rsa.token(), ada],
-  ["ES256", ec.token({}, { typ: "at+jwt" }), ada],
-  ["EdDSA", ed.token({ aud: ["mail", "db"] }), ada],
-  ["no kid", ec.token({}, { kid: undefined }), ada],
-  ["claims of -auth-jwt-key", ec.token({ db: "acme", a: "rw", gid: 7 }), ada],
-  ["a slightly early nbf", ec.token({ nbf: 60 }), ada],
-  ["a later nbf", ec.token({ nbf: 61 }), "immature"],
-  ["no sub", ec.token({ sub: undefined }), "incomplete"],
-  ["an empty sub", ec.token({ sub: "" }), "incomplete"],
-  ["no exp", ec.token({ exp: undefined }), "incomplete"],
-  ["a text as exp", ec.token({ exp: "9000" }), "incomplete"],
-  ["another iss", ec.token({ iss: "idp/" }), "issuer"],
-  ["no aud", ec.token({ aud: undefined }), "audience"],
-  ["another aud", ec.token({ aud: "db2" }), "audience"],
-  ["cnf", ec.token({ cnf: { jkt: "x" } }), "extension"],
-  ["another typ", ec.token({}, { typ: "logout+jwt" }), "type"],
-  ["crit", ec.token({}, { crit: ["b64"], b64: true }), "extension"],
-  ["no signature", ec.token({}, { alg: "none" }).replace(/[^.]+$/, ""), "algorithm"],
-  ["an algorithm that is not its key's", rsa.token({}, { alg: "RS512" }, "sha512"), "algorithm"],
-  ["a symmetric key", `${symmetric}.${createHmac("sha256", "abc").update(symmetric).digest("base64url")}`, "algorithm"],
-  ["a key for encryption", rsa.token({}, { kid: "x" }), "key"],
-  ["a short RSA key", weak.token(), "signature"],
-  ["its own key in the header", ed.token({}, { kid: "r", jwk: ed.jwk }), "signature"],
-])("a token with %s", async (_, token, expected) => {
+  ["signed with RS256 is accepted", rsa.token(), ada],
+  ["signed with ES256 is accepted", ec.token({}, { typ: "at+jwt" }), ada],
+  ["signed with EdDSA is accepted", ed.token({ aud: ["mail", "db"] }), ada],
+  ["without a kid header is accepted", ec.token({}, { kid: undefined }), ada],
+  ["is accepted, and its claims db, a and gid are ignored", ec.token({ db: "acme", a: "rw", gid: 7 }), ada],
+  ["with nbf 60 s in the future is accepted", ec.token({ nbf: 60 }), ada],
+  ["with nbf 61 s in the future is rejected", ec.token({ nbf: 61 }), "immature"],
+  ["without a sub claim is rejected", ec.token({ sub: undefined }), "incomplete"],
+  ["with an empty sub claim is rejected", ec.token({ sub: "" }), "incomplete"],
+  ["without an exp claim is rejected", ec.token({ exp: undefined }), "incomplete"],
+  ["whose exp claim is a string is rejected", ec.token({ exp: "9000" }), "incomplete"],
+  ["from another issuer is rejected", ec.token({ iss: "idp/" }), "issuer"],
+  ["without an aud claim is rejected", ec.token({ aud: undefined }), "audience"],
+  ["for another audience is rejected", ec.token({ aud: "db2" }), "audience"],
+  ["with a cnf claim is rejected", ec.token({ cnf: { jkt: "x" } }), "extension"],
+  ["with an unexpected typ header is rejected", ec.token({}, { typ: "logout+jwt" }), "type"],
+  ["with a crit header is rejected", ec.token({}, { crit: ["b64"], b64: true }), "extension"],
+  ["with the algorithm none is rejected", ec.token({}, { alg: "none" }).replace(/[^.]+$/, ""), "algorithm"],
+  ["whose algorithm doesn't match its key is rejected", rsa.token({}, { alg: "RS512" }, "sha512"), "algorithm"],
+  [
+    "signed with a symmetric key is rejected",
+    `${symmetric}.${createHmac("sha256", "abc").update(symmetric).digest("base64url")}`,
+    "algorithm",
+  ],
+  ["signed with an encryption key is rejected", rsa.token({}, { kid: "x" }), "key"],
+  ["signed with a 1024-bit RSA key is rejected", weak.token(), "signature"],
+  ["that carries its own key in the header is rejected", ed.token({}, { kid: "r", jwk: ed.jwk }), "signature"],
+])("an identity provider's JWT %s", async (_, token, expected) => {
   const others = [weak.jwk, { ...rsa.jwk, kid: "x", use: "enc" }, { kty: "oct", kid: "h", k: "YWJj" }];
   expect(await open([rsa.jwk, ec.jwk, ed.jwk, ...others]).check(token)).toEqual(expected);
 });
@@ -100,7 +104,7 @@ test.each([
   ["a start in the future", ed.token({ nbf: 8_000 })],
   ["no signature", ed.token().replace(/[^.]+$/, "")],
   ["a wrong signature of a known key", ed.token({}, { kid: "c" })],
-])("a token with %s leaves the fetch to the issuer's next key", async (_, stray) => {
+])("a JWT with %s doesn't use up the rate-limited JWKS fetch that a rotated key needs", async (_, stray) => {
   const { check, pass, issuer } = open([ec.jwk]);
   await pass(0);
   expect(await check(stray)).not.toBe("keyless");
@@ -108,7 +112,7 @@ test.each([
   expect([await check(rsa.token()), issuer.fetches]).toEqual([ada, 2]);
 });
 
-test("unknown keys cause one fetch in 10 s, and are undecided in between", async () => {
+test("JWTs with unknown keys trigger at most one JWKS fetch in 10 s, and can't be verified in between", async () => {
   const { check, pass, issuer } = open([ec.jwk]);
   await pass(0);
   expect(await Promise.all([check(rsa.token()), check(weak.token())])).toEqual(["key", "keyless"]);
@@ -120,14 +124,14 @@ test("unknown keys cause one fetch in 10 s, and are undecided in between", async
   expect([await check(ed.token()), issuer.fetches]).toEqual([ada, 3]);
 });
 
-test("a token without kid finds the issuer's next key", async () => {
+test("a JWT without a kid header is accepted after the issuer rotates its key", async () => {
   const { check, pass, issuer } = open([ec.jwk]);
   await pass(0);
   issuer.keys = [ed.jwk];
   expect(await check(ed.token({}, { kid: undefined }))).toEqual(ada);
 });
 
-test("a removed key is distrusted after five minutes, and its tokens cause no fetch", async () => {
+test("JWTs signed with a key that left the JWKS are rejected after five minutes, and trigger no fetch", async () => {
   const { check, pass, issuer } = open([ec.jwk, ed.jwk]);
   expect(await check(ed.token())).toEqual(ada);
   issuer.keys = [ec.jwk];
@@ -152,7 +156,7 @@ test("an outage of the issuer affects only tokens with unknown keys", async () =
   );
 });
 
-test("a file of keys is reloaded unless it is damaged", async () => {
+test("a JWKS file is reloaded when it changes, unless it is malformed", async () => {
   const { check, pass, files, issuer } = open([ed.jwk], { authJwks: "jwks" });
   files.put("jwks", "{");
   await pass(1_000);
@@ -170,6 +174,6 @@ test.each([
   [{ authJwks: "https://ada:pw@idp.test/keys" }, "without credentials"],
   [{ authJwks: "missing" }, "no such file"],
   [{ authJwks: "jwks" }, "expected a JSON Web Key Set"],
-])("the flags %j are refused", (flags, message) => {
+])("the invalid identity provider flags %j are rejected", (flags, message) => {
   expect(() => open(null, flags)).toThrow(message);
 });

@@ -4,7 +4,7 @@ import { parseClusterKeys } from "../../../src/core/auth/key-derivation.ts";
 
 const key = `qlk_${"ab".repeat(32)}`;
 
-test("the derived secrets stay the same, because other releases depend on them", () => {
+test("the secrets derived from a cluster key never change, because other releases depend on them", () => {
   const bytes = (label: string): Uint8Array =>
     new Uint8Array(hkdfSync("sha256", Buffer.alloc(32, 0xab), "", `quolite ${label}`, 32));
   const hex = (label: string): string => Buffer.from(bytes(label)).toString("hex");
@@ -23,7 +23,7 @@ test.each([
   ["key 1 is malformed", key.replace("qlk", "qla")],
   ["key 2 is malformed", `${key},${key.slice(0, -2)}`],
   ["expected at most 4 keys, found 5", `${key}\n`.repeat(5)],
-])("%s", (message, text) => {
+])('an invalid list of cluster keys is rejected with "%s", without revealing a key', (message, text) => {
   expect(parseClusterKeys(text)).toEqual({ ok: false, error: expect.stringContaining(message) });
   expect(JSON.stringify(parseClusterKeys(text))).not.toContain("abab");
 });

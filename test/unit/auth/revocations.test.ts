@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { Revocations } from "../../../src/core/auth/mod.ts";
 import { Loopback } from "../peers/transport/loopback.ts";
 
-test("checks each watched token five times a second, and nothing else", async () => {
+test("each watched API token is checked for revocation five times a second, and passwords are not", async () => {
   const [world, isRevoked, open, closed] = [new Loopback(), vi.fn(() => false), vi.fn(), vi.fn()];
   const revocations = new Revocations(isRevoked, world.timers);
   const token = `Bearer qlt_${"0".repeat(64)}`;

@@ -29,8 +29,8 @@ function read(files: FewFiles, of: NodeTlsConfig = config): PeerTls {
   return tls.value;
 }
 
-describe("what secures connections between nodes", () => {
-  test("is read from its files", () => {
+describe("node-to-node TLS files", () => {
+  test("the node-to-node TLS settings are read from the certificate, key and CA files", () => {
     expect(read(fullSet())).toEqual({
       cert: `c${pem}`,
       key: "key",
@@ -64,11 +64,11 @@ describe("what secures connections between nodes", () => {
       { ...config, certFile: "", keyFile: "" },
       "failed to create cluster client: failed to create TLS config: open : no such file or directory",
     ],
-  ])("is refused with a reason: %#", (of, error) => {
+  ])("a missing or invalid node-to-node TLS file is rejected with a specific error (case %#)", (of, error) => {
     expect(readNodeTls(fullSet(), of)).toEqual({ ok: false, error });
   });
 
-  test("may be two files in each other's place, which is said", () => {
+  test("swapped TLS certificate and key files are reported as swapped", () => {
     const files = fullSet();
     files.put("k", "-----BEGIN EC PRIVATE KEY-----\nAAAA\n-----END EC PRIVATE KEY-----\n");
     expect(read(files).cert).toBe(`c${pem}`);
@@ -78,7 +78,7 @@ describe("what secures connections between nodes", () => {
   });
 });
 
-describe("a certificate that is renewed", () => {
+describe("certificate renewal", () => {
   function watched(renewed: (tls: PeerTls) => void) {
     const world = new Loopback();
     const files = fullSet();
@@ -87,7 +87,7 @@ describe("a certificate that is renewed", () => {
     return { world, files, said };
   }
 
-  test("is in force soon after", async () => {
+  test("a renewed TLS certificate and key are reloaded within seconds", async () => {
     const heard: PeerTls[] = [];
     const { world, files } = watched((tls) => heard.push(tls));
     await world.run(20_000);
@@ -98,7 +98,7 @@ describe("a certificate that is renewed", () => {
     expect(heard).toEqual([{ ...read(fullSet()), cert: `new ${pem}`, key: "new key" }]);
   });
 
-  test("and doesn't fit its key, or is gone, leaves the last pair in force until there is one that does", async () => {
+  test("the previous TLS certificate stays in use while its replacement is missing or doesn't match the key", async () => {
     const heard: string[] = [];
     const { world, files, said } = watched(({ cert, key }) => {
       if (cert.startsWith("new") !== key.startsWith("new")) throw new Error("key values mismatch");

@@ -49,14 +49,14 @@ const decide = (authorization: string, permission: Permission = "query") =>
 test.each([
   ["its user's", { sub: "ada" }, ["query", "execute", "backup", "remove"]],
   ["its user's", { sub: "bob" }, ["backup"]],
-  ["nobody's", { sub: "eve" }, []],
-  ["those of a reader, if it says so", { a: "ro" }, ["query"]],
-  ["those of a reader, if it says so", { sub: "ada", a: "ro" }, ["query"]],
+  ["no", { sub: "eve" }, []],
+  ["read-only", { a: "ro" }, ["query"]],
+  ["read-only", { sub: "ada", a: "ro" }, ["query"]],
   ["no", { sub: "bob", a: "ro" }, []],
-  ["those of a writer", { a: "rw", exp: nowSeconds, nbf: nowSeconds }, ["query", "execute"]],
-  ["those of a writer", { id: null, a: null, p: null, exp: null }, ["query", "execute"]],
-  ["those of a writer", {}, ["query", "execute"]],
-])("a token has %s permissions: %o", async (_, claims, allowed) => {
+  ["read-write", { a: "rw", exp: nowSeconds, nbf: nowSeconds }, ["query", "execute"]],
+  ["read-write", { id: null, a: null, p: null, exp: null }, ["query", "execute"]],
+  ["read-write", {}, ["query", "execute"]],
+])("a JWT grants %s permissions with the claims %o", async (_, claims, allowed) => {
   const header = issuer.header(claims);
   for (const permission of ["query", "execute", "backup", "remove"] as const)
     expect([permission, await decide(header, permission)]).toEqual([
@@ -65,36 +65,36 @@ test.each([
     ]);
 });
 
-test("a token works only in its time, also if it has worked before", async () => {
+test("a JWT is rejected after its exp time and before its nbf time", async () => {
   expect(await decide(issuer.header({ exp: nowSeconds - 100 }))).toBe("expired");
   expect(await decide(issuer.header({ nbf: nowSeconds + 100 }))).toBe("immature");
 });
 
 test.each([
-  ["another key", new TokenIssuer().header({ sub: "ada" }), "signature"],
+  ["a signature from an unknown key", new TokenIssuer().header({ sub: "ada" }), "signature"],
   [
-    "other claims",
+    "tampered claims",
     issuer.header({ sub: "bob" }).replace(/\..*\./, issuer.header({ sub: "ada" }).match(/\..*\./)?.[0] ?? ""),
     "signature",
   ],
   ["no signature", issuer.header({ sub: "ada" }).replace(/[\w-]+$/, ""), "signature"],
-  ["no signature at all", issuer.header({ sub: "ada" }, { alg: "none" }), "algorithm"],
+  ["the algorithm none", issuer.header({ sub: "ada" }, { alg: "none" }), "algorithm"],
   ["an unknown extension", issuer.header({ sub: "ada" }, { alg: "EdDSA", crit: ["x"] }), "extension"],
   [
     "an extension that only jose knows",
     issuer.header({ sub: "ada" }, { alg: "EdDSA", crit: ["b64"], b64: true }),
     "extension",
   ],
-  ["another name of the algorithm", issuer.header({ sub: "ada" }, { alg: "Ed25519" }), "algorithm"],
-  ["an empty name", issuer.header({ sub: "" }), "invalid"],
+  ["the algorithm name Ed25519 instead of EdDSA", issuer.header({ sub: "ada" }, { alg: "Ed25519" }), "algorithm"],
+  ["an empty subject", issuer.header({ sub: "" }), "invalid"],
   ["an unknown kind of access", issuer.header({ a: "admin" }), "invalid"],
-  ["a time that is none", issuer.header({ exp: "never" }), "invalid"],
-  ["no JSON", "Bearer AAAA.AAAA.AAAA", "invalid"],
-])("a token with %s is refused", async (_, header, cause) => {
+  ["an exp claim that is not a number", issuer.header({ exp: "never" }), "invalid"],
+  ["parts that are not JSON", "Bearer AAAA.AAAA.AAAA", "invalid"],
+])("a JWT with %s is rejected", async (_, header, cause) => {
   expect(await decide(header)).toBe(cause);
 });
 
-test("its user is known by name", async () => {
+test("a JWT resolves to its subject's user name only if it is valid and the user exists", async () => {
   const userOf = (claims: object) => store?.userOf({ authorization: issuer.header(claims), remoteAddress: "" });
   expect([await userOf({ sub: "ada" }), await userOf({ sub: "eve" }), await userOf({ exp: 1 })]).toEqual([
     "ada",
@@ -104,7 +104,7 @@ test("its user is known by name", async () => {
   expect(await userOf({})).toBe("");
 });
 
-test("the file must have the right key, and there must be users", async () => {
+test("JWT authentication requires an Ed25519 public key and the flag -auth", async () => {
   const certificate = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
   expect(await open(certificate)).toMatchObject({ error: expect.stringContaining("key: expected an Ed25519 public") });
   expect(await open(issuer.publicKey, null)).toMatchObject({ error: expect.stringContaining("needs -auth") });
@@ -124,9 +124,12 @@ test.each([
   [{ db: null }, "invalid"],
   [{ db: "" }, "invalid"],
   [{ db: ["acme"] }, "invalid"],
-])("the claim db binds a token, and never frees its user: %o", async (claims, decision) => {
-  expect(await decide(issuer.header(claims))).toEqual(decision);
-});
+])(
+  "the db claim restricts a JWT to one database, and can't override its user's binding: %o",
+  async (claims, decision) => {
+    expect(await decide(issuer.header(claims))).toEqual(decision);
+  },
+);
 
 /** Returns the decision of a node about a token in a request that names `database`. */
 const decideIn = (
@@ -171,13 +174,18 @@ test.each([
   [{ perm: [{ t: ["notes"], a: ["data_read"] }] }, "acme", "unsupported"],
   [{ gid: "group" }, "acme", "unsupported"],
   [{ iat: 1, iss: "us", jti: "x", aud: "any" }, "acme", "rw"],
-])("libSQL's claims %j in a request for %s: %s", async (claims, database, expected) => {
-  const read = await decideIn(opened, issuer.header(claims), "query", database);
-  const access = (await decideIn(opened, issuer.header(claims), "execute", database)) === "deny" ? "ro" : "rw";
-  expect(typeof read === "object" ? `${access} in ${read.database}` : read === "allow" ? access : read).toBe(expected);
-});
+])(
+  'a JWT with the libSQL claims %j, used for the database %s, gets the decision "%s"',
+  async (claims, database, expected) => {
+    const read = await decideIn(opened, issuer.header(claims), "query", database);
+    const access = (await decideIn(opened, issuer.header(claims), "execute", database)) === "deny" ? "ro" : "rw";
+    expect(typeof read === "object" ? `${access} in ${read.database}` : read === "allow" ? access : read).toBe(
+      expected,
+    );
+  },
+);
 
-test("the namespace default is the default database while the cluster has no named ones", async () => {
+test('the JWT namespace "default" means the default database while the cluster has no named databases', async () => {
   const node = await open(undefined, undefined, { usesDatabases: false });
   const header = issuer.header({ id: "default", sub: "ada" });
   expect(await decideIn(node, header, "execute")).toBe("allow");
@@ -185,7 +193,7 @@ test("the namespace default is the default database while the cluster has no nam
   expect(await decideIn(node, header, "query", "acme")).toBe("elsewhere");
 });
 
-test("every Ed25519 key in the file is accepted, and so is libSQL's bare key", async () => {
+test("JWTs are verified against every Ed25519 key in the key file, or against a bare key in libSQL's format", async () => {
   const [next, logged] = [new TokenIssuer(), [] as string[]];
   const other = generateKeyPairSync("x25519").publicKey.export({ type: "spki", format: "pem" });
   const node = await open(`${issuer.publicKey}${other}# next\n${next.publicKey}`, undefined, { logged });

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { Budget, Reservation } from "../../../src/core/base/mod.ts";
 
-test("one database may use the whole budget, and the others then share the headroom", () => {
+test("one database may use the whole memory budget, and the others then share the headroom", () => {
   const budget = new Budget(1000, { headroomBytes: 400 });
   expect([budget.reserve(1000, "greedy"), budget.reserve(1, "greedy")]).toEqual([true, false]);
   expect([budget.reserve(201, "second"), budget.reserve(200, "second")]).toEqual([false, true]);
   expect([budget.reserve(101), budget.reserve(100)]).toEqual([false, true]);
 });
 
-test("a reservation gives back all that it has taken or was charged", () => {
+test("a memory reservation releases all its bytes, including those charged beyond the budget", () => {
   const budget = new Budget(1000);
   const reservation = new Reservation(budget, "a");
   expect([reservation.covers(600), reservation.covers(500), reservation.add(401)]).toEqual([true, true, false]);

@@ -10,6 +10,6 @@ test.each([
   ["$$ $1x ${} ${NAME", " x  NAME"],
   ["5$ and $/ and $", "5$ and $/ and $"],
   ["${NAME:-other}", ""],
-])("expands %j", (text, expanded) => {
+])("environment variables in %j are expanded as Go's os.ExpandEnv does", (text, expanded) => {
   expect(expandEnv(text, env)).toBe(expanded);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { freeBytes } from "../../../src/core/base/mod.ts";
 
-test("only a whole buffer is freed, and no empty one: Node's server gives that to every request without a body", () => {
+test("freeBytes detaches only whole buffers, and never an empty one, which Node shares between requests", () => {
   const arrays = [new Uint8Array(2), new Uint8Array(2).subarray(1), new Uint8Array(0)];
   for (const bytes of arrays) freeBytes(bytes);
   expect(arrays.map(({ buffer }) => buffer.detached)).toEqual([true, false, false]);

@@ -9,6 +9,6 @@ test.each([
   [9999, "10 kB"],
   [83_000_000, "83 MB"],
   [1_500_000_000, "1.5 GB"],
-])("%i bytes are %s", (sizeBytes, words) => {
+])("a size of %i bytes is formatted as %s", (sizeBytes, words) => {
   expect(friendlySize(sizeBytes)).toBe(words);
 });

@@ -11,6 +11,6 @@ test.each([
   ["mysql", null],
   ["sqk", "sql"],
   ["", null],
-])("%j is nearest to %j", (word, found) => {
+])("the spelling suggestion for %j is %j", (word, found) => {
   expect(nearest(word, ["help", "repair", "q", "sql"])).toBe(found);
 });

@@ -15,18 +15,18 @@ test.each([
   ['[{"a": 1}\n', 2, 1],
   ["[] []", 1, 4],
   ['{"a": 1, // comment\n "b": 2}', 1, 10],
-])("%j: line %i, column %i", (text, line, column) => {
+])("the JSON syntax error in %j is reported at line %i, column %i", (text, line, column) => {
   expect(parseJson(text)).toEqual({ ok: false, error: `JSON syntax error in line ${line}, column ${column}` });
 });
 
-test("whatever is JSON is parsed, and a character too much is found where it is", () => {
+test("parseJson accepts any valid JSON, and reports an inserted control character at or before its column", () => {
   fc.assert(
     fc.property(fc.json(), fc.nat(), (text, seed) => {
       expect(parseJson(text)).toEqual({ ok: true, value: JSON.parse(text) });
       const at = seed % (text.length + 1);
       const spoilt = parseJson(`${text.slice(0, at)}\u0001${text.slice(at)}`);
       if (spoilt.ok) throw new Error("it has a control character");
-      // The fault is in the token with the character, so it can't begin behind it.
+      // The error points at the token that contains the character, so it can't be after that character.
       expect(Number(spoilt.error.match(/column (\d+)/)?.[1])).toBeLessThanOrEqual(at + 1);
     }),
   );

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { partitionPoint } from "../../../src/core/base/mod.ts";
 
-test("finds the first of equal values, and the end if all are lower", () => {
+test("partitionPoint returns the first of equal values, or the end if all values are lower", () => {
   const values = [2, 3, 3, 5];
   const firstFrom = (from: number, sought: number): number =>
     partitionPoint(from, values.length, (place) => (values[place] ?? 0) < sought);

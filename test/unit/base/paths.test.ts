@@ -21,11 +21,11 @@ test.each([
   ["/data", false, true],
   ["//server/share", true, true],
   ["data", false, false],
-])("%s is absolute on Windows: %s, and on macOS: %s", (path, onWindows, onMac) => {
+])("the path %s is absolute on Windows: %s, and on macOS: %s", (path, onWindows, onMac) => {
   expect([isAbsolute(path, "windows"), isAbsolute(path, "darwin")]).toEqual([onWindows, onMac]);
 });
 
-test("the parent of a file in a root is the root", () => {
+test("the parent of a file in a root directory is that root, also for Windows drives and shares", () => {
   const paths = ["/a", "/a/b", "C:/a", "C:/a/b", "//server/share/a"];
   expect(paths.map(parentOf)).toEqual(["/", "/a", "C:/", "C:/a", "//server/share"]);
 });
@@ -52,7 +52,7 @@ test.each([
   "a|b",
   "C:/nul/data",
   "dot.\\data",
-])("only Windows refuses a file named %j", (path) => {
+])("only Windows rejects a file named %j", (path) => {
   expect(fileNameError(path, "windows")).toContain("Windows allows no file named");
   expect(fileNameError(path, "darwin")).toBeNull();
 });
@@ -76,7 +76,7 @@ test("the home directory is HOME, or else USERPROFILE", () => {
   expect(homeOf((name) => (name === "HOME" ? "" : name))).toBe("USERPROFILE");
 });
 
-test("the case of a program's name counts, except on Windows", () => {
+test("the executable's name selects the program case-sensitively, except on Windows", () => {
   const paths = ["C:\\bin\\rqlited.exe", "C:\\BIN\\RQLITE.EXE", "/bin/RQLITE"];
   expect(paths.map(programNamed)).toEqual(["rqlited", "rqlite", "quolite"]);
 });

@@ -42,7 +42,7 @@ const bytesOf = async (body: Promise<ReadableStream>) => Buffer.from(await new R
 const plain = randomBytes(150_000);
 const encrypted = await bytesOf(recipients.encrypt(streamOf(plain)));
 
-test("key files may have comments, CRLF and UTF-16, and the order of recipients does not matter", async () => {
+test("age key files may use comments, CRLF and UTF-16, and the order of recipients does not matter", async () => {
   const both = await recipientsOf(`# ops\r\n${key} # Ada\r\n\r\n  ${otherKey}`);
   expect(both.id).toBe((await recipientsOf(`${otherKey}\n${key}\n${key}\n`)).id);
   expect(both.id).not.toBe(recipients.id);
@@ -55,13 +55,13 @@ test.each([
   ["a private key (AGE-SECRET-KEY-…)", secret],
   ["one that is mistyped", key.slice(0, -1)],
   ["a key of SSH", "ssh-ed25519 AAAA"],
-])("a file of recipients with %s is refused without being quoted", async (found, text) => {
+])('an age recipients file is rejected with "found %s", without revealing its content', async (found, text) => {
   const parsed = await Recipients.parse(text);
   expect(parsed).toEqual({ ok: false, error: expect.stringContaining(`found ${found}`) });
   expect(JSON.stringify(parsed)).not.toContain(text);
 });
 
-test("a header that doesn't end is refused after 1 MiB, and the longest label is not", async () => {
+test("decryption rejects an endless age header after 1 MiB, but accepts the longest label", async () => {
   let sentBytes = 0;
   const read = async () => {
     const text = sentBytes === 0 ? "age-encryption.org/v1\n-> quolite 0\n" : `${"A".repeat(64)}\n`.repeat(1000);
@@ -79,7 +79,7 @@ test("a header that doesn't end is refused after 1 MiB, and the longest label is
   expect(plain.equals(await bytesOf(identity.decrypted(labelled, "f")))).toBe(true);
 });
 
-test("a changed or truncated file never decrypts", async () => {
+test("a modified or truncated age file never decrypts", async () => {
   const offsets = fc.oneof(fc.integer({ min: 22, max: 300 }), fc.integer({ min: 22, max: encrypted.length - 1 }));
   await fc.assert(
     fc.asyncProperty(offsets, fc.boolean(), async (at, isCut) => {
@@ -91,17 +91,20 @@ test("a changed or truncated file never decrypts", async () => {
   );
 });
 
-test.each([50, 100_000])("a stream that fails after %i bytes keeps its error in both directions", async (length) => {
-  const failing = () => {
-    const chunks = [{ value: encrypted.subarray(0, length) }];
-    return pulled(
-      async () => chunks.pop() ?? Promise.reject(new Error("connection reset")),
-      async () => {},
-    );
-  };
-  await expect(bytesOf(identity.decrypted(failing(), "f"))).rejects.toThrow("connection reset");
-  await expect(bytesOf(recipients.encrypt(failing()))).rejects.toThrow("connection reset");
-});
+test.each([50, 100_000])(
+  "encryption and decryption propagate the error of a source stream that fails after %i bytes",
+  async (length) => {
+    const failing = () => {
+      const chunks = [{ value: encrypted.subarray(0, length) }];
+      return pulled(
+        async () => chunks.pop() ?? Promise.reject(new Error("connection reset")),
+        async () => {},
+      );
+    };
+    await expect(bytesOf(identity.decrypted(failing(), "f"))).rejects.toThrow("connection reset");
+    await expect(bytesOf(recipients.encrypt(failing()))).rejects.toThrow("connection reset");
+  },
+);
 
 test("encryption reads on demand, and cancels its source", async () => {
   let reads = 0;
@@ -121,7 +124,7 @@ test("encryption reads on demand, and cancels its source", async () => {
   expect(reads).toBeLessThan(5);
 });
 
-test("any beginning of a label can be read without a key", async () => {
+test("any prefix of an encrypted file's label can be read without the key", async () => {
   await fc.assert(
     fc.asyncProperty(fc.uint8Array({ maxLength: 300, size: "max" }), fc.nat(300), async (label, wanted) => {
       const file = await bytesOf(recipients.encrypt(streamOf(plain.subarray(0, 9)), label));
@@ -132,29 +135,32 @@ test("any beginning of a label can be read without a key", async () => {
   );
 });
 
-test.each([0, 3, 16_384, 16_385])("a node without a key learns what a file of %i pages has changed", async (count) => {
-  const { signal } = new AbortController();
-  const replica = new BackupReplica(new MemoryStore(() => 0).place, recipients);
-  const header = {
-    first: txid(2),
-    last: txid(2),
-    pageSize: 512,
-    pageCount: 40_000,
-    timeMs: 7,
-    secondOpinionMs: null,
-    runningMs: 0,
-    entry: null,
-  };
-  const pages = new PageSet();
-  pages.add(Uint32Array.from({ length: count }, (_, at) => 2 * at + 1));
-  await replica.put(0, header, pages, streamOf(plain), signal);
-  expect(await replica.header({ ...header, level: 0 }, signal)).toMatchObject(header);
-  if (count > 16_384) pages.add("all");
-  const learned = await replica.changedPages(header, signal);
-  expect([...(learned?.lists(header, 40_000) ?? [])].join()).toBe([...pages.lists(header, 40_000)].join());
-});
+test.each([0, 3, 16_384, 16_385])(
+  "a node without the key can read the header and changed pages of an encrypted LTX file of %i pages",
+  async (count) => {
+    const { signal } = new AbortController();
+    const replica = new BackupReplica(new MemoryStore(() => 0).place, recipients);
+    const header = {
+      first: txid(2),
+      last: txid(2),
+      pageSize: 512,
+      pageCount: 40_000,
+      timeMs: 7,
+      secondOpinionMs: null,
+      runningMs: 0,
+      entry: null,
+    };
+    const pages = new PageSet();
+    pages.add(Uint32Array.from({ length: count }, (_, at) => 2 * at + 1));
+    await replica.put(0, header, pages, streamOf(plain), signal);
+    expect(await replica.header({ ...header, level: 0 }, signal)).toMatchObject(header);
+    if (count > 16_384) pages.add("all");
+    const learned = await replica.changedPages(header, signal);
+    expect([...(learned?.lists(header, 40_000) ?? [])].join()).toBe([...pages.lists(header, 40_000)].join());
+  },
+);
 
-test("only a mix of post-quantum and classic recipients gets a warning", async () => {
+test("only a mix of post-quantum and classic age recipients gets a warning", async () => {
   const hybrid = await identityToRecipient(await generateHybridIdentity());
   expect((await recipientsOf(`${key}\n${hybrid}`)).warning).toContain("not quantum-safe");
   for (const text of [hybrid, `${key}\n${otherKey}`]) expect((await recipientsOf(text)).warning).toBeNull();

@@ -1,7 +1,7 @@
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import type { CommittedEntry, DatabaseVersion } from "../../../../src/core/service/mod.ts";
 
-/** A database version whose checksum tells its index. */
+/** A database version whose checksum is derived from its index. */
 export const versionAt = (index: number, pageCount = 10): DatabaseVersion => ({
   index: logIndex(index),
   pageSize: 512,

@@ -5,7 +5,7 @@ import { MemoryStore } from "./memory-store.ts";
 import { filesIn, ModelLog, restore } from "./model-log.ts";
 import { checkReplica, copyOf, leaderOf, ship, shippedCluster, time, write } from "./shipping-fixture.ts";
 
-test("each interval with changes makes one file, and an idle one makes none", async () => {
+test("the log shipper uploads one file for each interval with changes, and none for an idle interval", async () => {
   const [store, log] = [new MemoryStore(time.clock.nowMs), new ModelLog()];
   const node = leaderOf(log);
   const { shipper, lines } = ship(store, node);
@@ -29,7 +29,7 @@ test("each interval with changes makes one file, and an idle one makes none", as
   expect(lines).toEqual(["replicating to memory every 1s", "shipping the whole database (1.5 kB) to memory"]);
 });
 
-test("three nodes that all believe to lead make one chain without gaps, whatever the store does", async () => {
+test("three nodes that all act as leader ship one chain of files without gaps, despite object store faults", async () => {
   for (let seed = 1; seed <= 12; seed++) {
     const random = new Prng(seed);
     const chance = (probability: number): boolean => random.word() / 2 ** 32 < probability;
@@ -60,7 +60,7 @@ test("three nodes that all believe to lead make one chain without gaps, whatever
 const pagesIn = (store: MemoryStore, txid: number): number =>
   filesIn(store).find(({ level, last }) => level === 0 && last === txid)?.sizeBytes ?? 0;
 
-test("a new leader goes on with the changed pages alone", async () => {
+test("a new leader continues the backup with only the changed pages", async () => {
   const { store, log, leader, follower, end } = await shippedCluster();
   leader.isLeading = false;
   write(log, [9], 50);
@@ -73,7 +73,7 @@ test("a new leader goes on with the changed pages alone", async () => {
   await end();
 });
 
-test("a node that starts again goes on with what its log still has", async () => {
+test("a restarted node ships only the changed pages if its log still has them, and otherwise the whole database", async () => {
   const { store, log, end } = await shippedCluster();
   await end();
   write(log, [9], 50);
@@ -96,7 +96,7 @@ test("a node that starts again goes on with what its log still has", async () =>
   }
 });
 
-test("a new leader finds what the old one stores while the files are listed", async () => {
+test("a new leader detects files that the old leader uploads while the backup is being listed", async () => {
   const { store, log, leader, follower, end } = await shippedCluster();
   store.next = async (call) => {
     if (call.startsWith("list")) await delay(time.timers, 700);
@@ -111,7 +111,7 @@ test("a new leader finds what the old one stores while the files are listed", as
   await end();
 });
 
-test("an old leader that lags behind the replica ships nothing", async () => {
+test("a deposed leader that is behind the backup ships nothing", async () => {
   const { store, log, leader, follower, end } = await shippedCluster();
   write(log, [9], 50);
   follower.catchUp();
@@ -130,19 +130,22 @@ describe("a copy of a data directory", () => {
     [0, "this cluster is behind the backup, which has entry 2 while the last change here is entry 1"],
     [1, "this cluster has diverged from the backup, whose entry 2 it never had"],
     [5, "this cluster has diverged from the backup, whose entry 2 it never had"],
-  ])("with %i changes of its own uploads nothing, and says why", async (changes, reason) => {
-    const { store, log, end } = await shippedCluster();
-    await end();
-    const before = new Map(store.objects);
-    const { shipper, lines } = ship(store, copyOf(log, 1, changes).node);
-    await time.pass(200_000);
-    expect(shipper.status).toMatchObject({ shipping: false, error: expect.stringContaining(reason) });
-    expect(lines.filter((line) => line.includes(reason))).toHaveLength(1);
-    await shipper.finish(5_000);
-    expect(store.objects).toEqual(before);
-  });
+  ])(
+    "a stale copy of a data directory with %i changes of its own uploads nothing, and logs the reason",
+    async (changes, reason) => {
+      const { store, log, end } = await shippedCluster();
+      await end();
+      const before = new Map(store.objects);
+      const { shipper, lines } = ship(store, copyOf(log, 1, changes).node);
+      await time.pass(200_000);
+      expect(shipper.status).toMatchObject({ shipping: false, error: expect.stringContaining(reason) });
+      expect(lines.filter((line) => line.includes(reason))).toHaveLength(1);
+      await shipper.finish(5_000);
+      expect(store.objects).toEqual(before);
+    },
+  );
 
-  test("stays out after a restart, when its history no longer reaches back to the replica", async () => {
+  test("a diverged node still ships nothing after a restart, when its history no longer reaches back to the backup", async () => {
     const { store, log, end } = await shippedCluster();
     await end();
     const { own, node } = copyOf(log, 1, 5);
@@ -156,7 +159,7 @@ describe("a copy of a data directory", () => {
     await shipper.finish(0);
   });
 
-  test("ships everything anew if its operator wants it, and the earlier states stay", async () => {
+  test("with takeover enabled, a stale node ships a new snapshot, and earlier restore points remain", async () => {
     const { store, log, end } = await shippedCluster();
     await end();
     const { own, node } = copyOf(log, 1, 0);
@@ -180,24 +183,27 @@ describe("a recovered cluster", () => {
   }
 
   test.each([
-    ["has the replica's state", 2, 1, ["one", "two"]],
-    ["is behind the replica", 1, 0, ["one", "two"]],
+    ["has the latest backed-up state", 2, 1, ["one", "two"]],
+    ["lacks the latest changes", 1, 0, ["one", "two"]],
     ["was recovered twice", 1, 3, ["one", "two", "three"]],
-    ["has kept its ID and is behind the replica", 1, 0, ["zero", "one"]],
-  ])("that %s continues it, and the earlier states stay", async (_, index, changes, clusterIds) => {
-    const { store, log, end } = await shippedCluster();
-    await end();
-    const { own, node } = recovered(log, index, changes, clusterIds);
-    const { shipper } = ship(store, node);
-    await time.pass(5_000);
-    expect(shipper.status).toMatchObject({ error: expect.stringContaining("this recovered cluster continues it") });
-    await time.pass(55_000);
-    expect([restore(store, 2), restore(store, 3)]).toEqual([log.states[2], own.newest]);
-    expect(shipper.status).not.toHaveProperty("error");
-    await shipper.finish(0);
-  });
+    ["kept its ID and lacks the latest changes", 1, 0, ["zero", "one"]],
+  ])(
+    "a recovered cluster that %s continues the backup, and earlier restore points remain",
+    async (_, index, changes, clusterIds) => {
+      const { store, log, end } = await shippedCluster();
+      await end();
+      const { own, node } = recovered(log, index, changes, clusterIds);
+      const { shipper } = ship(store, node);
+      await time.pass(5_000);
+      expect(shipper.status).toMatchObject({ error: expect.stringContaining("this recovered cluster continues it") });
+      await time.pass(55_000);
+      expect([restore(store, 2), restore(store, 3)]).toEqual([log.states[2], own.newest]);
+      expect(shipper.status).not.toHaveProperty("error");
+      await shipper.finish(0);
+    },
+  );
 
-  test("continues it although its leader started empty, and so does the next one recovered from that node", async () => {
+  test("a cluster that was recovered twice continues the backup even if its leader started empty", async () => {
     const { store, log, end } = await shippedCluster();
     await end();
     const survivor = recovered(log, 2, 0, ["one", "two"]).node;
@@ -215,7 +221,7 @@ describe("a recovered cluster", () => {
     for (const shipper of shippers) await shipper.finish(0);
   });
 
-  test("leaves it to a predecessor that still runs, however idle, even once that has stopped", async () => {
+  test("a recovered cluster never takes over the backup from a predecessor that was still running after the recovery", async () => {
     const { store, log, end } = await shippedCluster();
     await time.pass(100_000);
     const { node } = recovered(log, 1, 1, ["one", "two"]);
@@ -233,7 +239,7 @@ describe("a recovered cluster", () => {
   test.each([
     ["of an unrelated cluster", ["other", "two"], 0, "it belongs to the cluster one"],
     ["that another copy has written since the recovery", ["zero", "one"], 60_000, "is behind the backup"],
-  ])("leaves alone a replica %s", async (_, clusterIds, agoMs, reason) => {
+  ])("a recovered cluster doesn't write to a backup %s", async (_, clusterIds, agoMs, reason) => {
     const { store, log, end } = await shippedCluster();
     await end();
     const { node } = recovered(log, 1, 0, clusterIds);
@@ -246,8 +252,8 @@ describe("a recovered cluster", () => {
   });
 });
 
-describe("the replica of another cluster", () => {
-  test("is left alone, and the log tells the ways out", async () => {
+describe("the backup of another cluster", () => {
+  test("the log shipper doesn't write to another cluster's backup, and suggests -replicate-takeover", async () => {
     const { store, end } = await shippedCluster();
     await end();
     const before = [...store.objects.keys()];
@@ -266,7 +272,7 @@ describe("the replica of another cluster", () => {
     await shipper.finish(0);
   });
 
-  test("is taken over if its operator wants it, but not while that cluster writes", async () => {
+  test("with takeover enabled, the log shipper takes over another cluster's backup once that cluster stops writing", async () => {
     const { store, log, leader, end } = await shippedCluster();
     const other = log.copy(0);
     write(other, [1], 5);
@@ -290,7 +296,7 @@ describe("the replica of another cluster", () => {
   });
 });
 
-test("a replica that is removed while it is written begins anew", async () => {
+test("the log shipper rebuilds a backup that is deleted while it is shipping", async () => {
   const { store, log, leader, end } = await shippedCluster();
   const change = async (pgno: number, passMs: number): Promise<void> => {
     write(log, [pgno], 50);
@@ -311,7 +317,7 @@ test("a replica that is removed while it is written begins anew", async () => {
   await shipper.finish(0);
 });
 
-describe("the replica of an idle database", () => {
+describe("the backup of an idle database", () => {
   async function idle() {
     const [store, log] = [new MemoryStore(time.clock.nowMs), new ModelLog()];
     const node = leaderOf(log);
@@ -331,7 +337,7 @@ describe("the replica of an idle database", () => {
     ["its snapshot", "ltx/9/", 0],
     ["a file in the middle", "ltx/0/", 1],
     ["its newest file", "ltx/0/", 2],
-  ])("is repaired within half a minute after it loses %s", async (_, level, at) => {
+  ])("the backup of an idle database is repaired within half a minute after it loses %s", async (_, level, at) => {
     const { store, log, shipper, lines } = await idle();
     store.objects.delete(`${level}${store.names(level)[at]}`);
     await time.pass(32_000);
@@ -347,16 +353,19 @@ describe("the replica of an idle database", () => {
     ["ltx/9/", 0],
     ["ltx/0/", 1],
     ["ltx/0/", 2],
-  ])("is repaired after a file is emptied: %s, %i", async (level, at) => {
-    const { store, log, shipper } = await idle();
-    await store.put(`${level}${store.names(level)[at]}`, new Uint8Array(0), {});
-    await time.pass(32_000);
-    expect(shipper.failures).toBe(1);
-    expect(restore(store, 3)).toEqual(log.newest);
-    await shipper.finish(0);
-  });
+  ])(
+    "the backup of an idle database is repaired after a file is emptied (directory %s, file %i)",
+    async (level, at) => {
+      const { store, log, shipper } = await idle();
+      await store.put(`${level}${store.names(level)[at]}`, new Uint8Array(0), {});
+      await time.pass(32_000);
+      expect(shipper.failures).toBe(1);
+      expect(restore(store, 3)).toEqual(log.newest);
+      await shipper.finish(0);
+    },
+  );
 
-  test("has no success while its store is away, which only the leader reports", async () => {
+  test("the age of the last backup success grows during an object store outage, and only the leader reports it", async () => {
     const { store, node, shipper } = await idle();
     store.next = () => "refused";
     await time.pass(60_000);
@@ -370,7 +379,7 @@ describe("the replica of an idle database", () => {
     await shipper.finish(0);
   });
 
-  test("is not repaired once it belongs to another cluster", async () => {
+  test("the log shipper doesn't repair a backup that now belongs to another cluster", async () => {
     const { store, shipper } = await idle();
     store.objects.clear();
     await store.put("quolite-cluster", new TextEncoder().encode("two\n\n"), {});
@@ -381,7 +390,7 @@ describe("the replica of an idle database", () => {
   });
 });
 
-test("a store that ignores conditions is refused", async () => {
+test("the log shipper rejects an object store that ignores conditional writes", async () => {
   const store = new MemoryStore(time.clock.nowMs);
   const put = store.put.bind(store);
   store.put = (key, body, options) => put(key, body, { ...options, ifAbsent: false });
@@ -396,7 +405,7 @@ test("a store that ignores conditions is refused", async () => {
   await shipper.finish(0);
 });
 
-test("a store that ignores conditions for large files only gets a warning, and the replica", async () => {
+test("the log shipper warns but continues if the store ignores conditional writes only for large files", async () => {
   const store = Object.assign(new MemoryStore(time.clock.nowMs), {
     conditionError: async () => "ignored-for-parts" as const,
   });
@@ -411,7 +420,7 @@ test("a store that ignores conditions for large files only gets a warning, and t
   await shipper.finish(0);
 });
 
-test("a store without conditions is refused at once, and seldom asked again", async () => {
+test("the log shipper rejects a store without conditional writes at once, and checks it again after ten minutes", async () => {
   const [fault, reason] = ["unknown", "the store has no conditional writes (If-None-Match)"] as const;
   let checks = 0;
   const conditionError = async () => (checks++ === 0 ? fault : null);
@@ -431,7 +440,7 @@ test("a store without conditions is refused at once, and seldom asked again", as
   await shipper.finish(0);
 });
 
-test("a store that was never there makes the lag grow", async () => {
+test("the backup lag grows after a write if the object store has never been reachable", async () => {
   const [store, log] = [new MemoryStore(time.clock.nowMs), new ModelLog()];
   store.next = () => "refused";
   const node = leaderOf(log);
@@ -445,7 +454,7 @@ test("a store that was never there makes the lag grow", async () => {
   await shipper.finish(0);
 });
 
-test("a store that never answers is in the log after half a minute", async () => {
+test("the log shipper logs an upload that hangs for 30 s, and logs its recovery", async () => {
   const [store, log] = [new MemoryStore(time.clock.nowMs), new ModelLog()];
   const node = leaderOf(log);
   const { shipper, lines } = ship(store, node);
@@ -467,7 +476,7 @@ test("a store that never answers is in the log after half a minute", async () =>
   await shipper.finish(0);
 });
 
-test("a store that is away costs no snapshot and no log line a second; afterwards one file has everything", async () => {
+test("the log shipper holds no snapshot open during a store outage, and then uploads all changes in one file", async () => {
   const { store, log, leader, end } = await shippedCluster();
   store.next = () => "refused";
   for (let minute = 0; minute < 30; minute++) {
@@ -482,7 +491,7 @@ test("a store that is away costs no snapshot and no log line a second; afterward
   await end();
 });
 
-test("a restore never needs many files, and what it doesn't need is removed", async () => {
+test("compaction and retention bound the number of backup files, and the remaining states can be restored", async () => {
   const [store, log] = [new MemoryStore(time.clock.nowMs), new ModelLog()];
   const node = leaderOf(log);
   const [stepMs, hourMs] = [60_000, 3_600_000];

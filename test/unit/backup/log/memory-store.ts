@@ -5,7 +5,7 @@ interface StoredObject {
   readonly modifiedMs: number;
 }
 
-/** The end of one call. "lost": it is carried out, and its answer never arrives. */
+/** The outcome of one call. "lost" means that it takes effect, but its response never arrives. */
 export type CallEnd = "answered" | "lost" | "refused";
 
 /** A store in memory, with faults that the test decides. */
@@ -27,7 +27,7 @@ export class MemoryStore implements ObjectStore {
     return { store: this, layout, name: "memory" };
   }
 
-  /** Names in a folder. */
+  /** Returns the names in a directory. */
   names(folder: string): readonly string[] {
     const keys = [...this.objects.keys()].filter((key) => key.startsWith(folder));
     return keys.map((key) => key.slice(folder.length)).sort();

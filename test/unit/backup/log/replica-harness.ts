@@ -26,7 +26,7 @@ export class ReplicaWorld {
   readonly files = new FaultyFiles();
   readonly place: ReplicaPlace;
 
-  /** `replica`: a folder of the fixtures. */
+  /** `replica`: the name of a fixture directory. */
   constructor(replica: string | null = null) {
     const opened = openStoreUrl("file:///replica", {
       ...sourcesOf(new StoreWorld([])),

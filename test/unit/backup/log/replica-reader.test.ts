@@ -54,21 +54,24 @@ function target(text: string): RestoreTarget {
   return parsed.value;
 }
 
-describe.each(["litestream-frames", "litestream-blocks"])("%s", (replica) => {
+describe.each(["litestream-frames", "litestream-blocks"])("the backup fixture %s", (replica) => {
   const states = [...expectedStates(replica)];
   const last = states.at(-1)?.[0] ?? "";
 
-  test.each([true, false])("restores to each TXID as litestream does; from level 0 alone: %s", async (isCompacted) => {
-    const world = new ReplicaWorld(replica);
-    for (const level of isCompacted ? [1, 2, 9] : []) world.remove(level);
-    for (const [id, { bytes, sha256: sum }] of states) {
-      const restored = await restore(world, target(id));
-      expect([restored.end, restored.bytes.length, sha256(restored.bytes)]).toEqual([id, bytes, sum]);
-    }
-    expect((await restore(world, newest)).end).toBe(last);
-  });
+  test.each([true, false])(
+    "a restore to each TXID matches Litestream's output (from level 0 files only: %s)",
+    async (isCompacted) => {
+      const world = new ReplicaWorld(replica);
+      for (const level of isCompacted ? [1, 2, 9] : []) world.remove(level);
+      for (const [id, { bytes, sha256: sum }] of states) {
+        const restored = await restore(world, target(id));
+        expect([restored.end, restored.bytes.length, sha256(restored.bytes)]).toEqual([id, bytes, sum]);
+      }
+      expect((await restore(world, newest)).end).toBe(last);
+    },
+  );
 
-  test("restores to the newest state before a time", async () => {
+  test("a point-in-time restore returns the newest state before that time", async () => {
     const world = new ReplicaWorld(replica);
     for (const [at, [, { timestamp }]] of states.entries()) {
       const before = await restore(world, target(timestamp));
@@ -81,13 +84,13 @@ describe.each(["litestream-frames", "litestream-blocks"])("%s", (replica) => {
     expect((await restore(world, target("2100-01-01T00:00:00+02:00"))).end).toBe(last);
   });
 
-  test("reads few files", async () => {
+  test("restoring the newest state of a compacted backup reads at most two files", async () => {
     const { names } = await restore(new ReplicaWorld(replica), newest);
     expect(names.length).toBeLessThanOrEqual(2);
   });
 });
 
-test("errors name the way out", async () => {
+test("a restore that lacks files explains why, and names the nearest state that can be restored", async () => {
   const world = new ReplicaWorld("litestream-frames");
   for (const level of [1, 2]) world.remove(level);
   world.remove(9, [ltxName(txid(1), txid(8))]);
@@ -108,7 +111,7 @@ test("errors name the way out", async () => {
   expect((await restore(world, newest)).end).toMatch("this is a replica of Litestream before 0.5");
 });
 
-test("a state from before the oldest snapshot is refused", async () => {
+test("a restore to a state before the oldest snapshot is rejected", async () => {
   const world = new ReplicaWorld("litestream-frames");
   for (const level of [1, 2]) world.remove(level);
   world.remove(0, [ltxName(txid(1), txid(1))]);
@@ -128,7 +131,7 @@ test("a state from before the oldest snapshot is refused", async () => {
   );
 });
 
-test("a damaged file is refused by its name, and restores do without it once it is gone", async () => {
+test("a restore names a corrupt file in its error, and succeeds from other files once that one is removed", async () => {
   const world = new ReplicaWorld("litestream-frames");
   const name = `ltx/9/${ltxName(txid(1), txid(8))}`;
   const file = world.files.open(`/replica/${name}`, "write");
@@ -157,7 +160,7 @@ function put(world: ReplicaWorld, level: number, header: Partial<LtxHeader>, pag
   world.put(`ltx/${level}/${ltxName(whole.first, whole.last)}`, writeLtx(whole, pages));
 }
 
-test("a database may shrink, grow and get another page size", async () => {
+test("a restore follows a database that shrinks, grows and changes its page size", async () => {
   const world = new ReplicaWorld();
   const text = async (): Promise<string> => {
     const { end, bytes } = await restore(world, newest);
@@ -200,7 +203,7 @@ test("a database may shrink, grow and get another page size", async () => {
   expect(await text()).toMatch("lacks 1 of the pages by which the database has grown");
 });
 
-test("files that are compacted during the restore are replaced by those with the same changes", async () => {
+test("a restore switches to the compacted file when its planned files are compacted away", async () => {
   const world = new ReplicaWorld();
   for (const last of [1, 2, 3, 4])
     put(world, 0, { first: txid(last), last: txid(last) }, new Map([[1, page(String(last))]]));
@@ -212,7 +215,7 @@ test("files that are compacted during the restore are replaced by those with the
   expect(restored.names.at(-1)).toBe(`ltx/2/${ltxName(txid(2), txid(4))}`);
 });
 
-test("times and TXIDs are told apart", () => {
+test("a restore target is parsed as a TXID or an RFC 3339 time, and anything else is rejected", () => {
   expect(target("00000000000000ff")).toEqual({ type: "txid", txid: 255 });
   expect(target("2026-12-20T02:35:32.982Z")).toEqual({ type: "time", timeMs: 1_797_734_132_982 });
   expect(target("2026-12-20T04:35:33+02:00")).toEqual({ type: "time", timeMs: 1_797_734_133_000 });
@@ -222,11 +225,11 @@ test("times and TXIDs are told apart", () => {
 });
 
 test.each([
-  ["a bucket that is just as far ahead of the reader", 600_000, 600_000, true],
-  ["a bucket that agrees with the reader", 20_000, 0, false],
-  ["a file server that was a little ahead", 20_000, undefined, true],
-  ["a file server that was far ahead", 600_000, undefined, false],
-])("a restore by time weighs the node's time against that of %s", async (_, aheadMs, clockAheadMs, isNodeTrusted) => {
+  ["trusts the node's timestamps if the bucket's clock is still ahead by the same amount", 600_000, 600_000, true],
+  ["fails if the node's timestamps disagreed with a bucket whose clock is correct", 20_000, 0, false],
+  ["trusts the node's timestamps if a file server's clock was slightly ahead", 20_000, undefined, true],
+  ["fails if a file server's clock was far ahead of the node's", 600_000, undefined, false],
+])("a point-in-time restore %s", async (_, aheadMs, clockAheadMs, isNodeTrusted) => {
   const world = new ReplicaWorld();
   Object.assign(world.place.store, { clockAheadMs });
   for (const nth of [1, 2]) {

@@ -8,7 +8,7 @@ const file = (sizeBytes: number): ReplicaFile => ({
   sizeBytes,
 });
 
-test("the progress tells bytes, share and time left, once in an interval", () => {
+test("a restore reports its bytes, percentage and remaining time once per interval", () => {
   let nowMs = 5000;
   const said: string[] = [];
   const clock = { nowMs: () => 0, monotonicMs: () => nowMs };

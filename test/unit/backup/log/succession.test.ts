@@ -45,23 +45,26 @@ async function stop(shipper: { finish(limitMs: number): Promise<string | null> }
 
 describe("a restored cluster whose predecessor is gone", () => {
   test.each([
-    ["stopped in order", 100],
+    ["shut down cleanly", 100],
     ["was killed a moment ago", 5_000],
     ["was an older release", 16_000],
-  ])("ships its first write within a second if that %s", async (how, settledMsMax) => {
-    const owner = await startOwner();
-    await (how === "stopped in order" ? owner.shipper.finish(5_000) : owner.kill());
-    if (how === "was an older release") owner.store.objects.delete("quolite-presence");
-    const next = startSuccessor(owner.store, owner.log);
-    await time.pass(settledMsMax);
-    expect(await next.settledMs).toBeLessThanOrEqual(settledMsMax);
-    next.change();
-    await time.pass(1_000);
-    expect([restore(owner.store, 2), restore(owner.store, 3)]).toEqual([owner.log.newest, next.own.newest]);
-    expect(await stop(next.shipper)).toBeNull();
-  });
+  ])(
+    "a restored cluster ships its first write within a second if the backup's previous owner %s",
+    async (how, settledMsMax) => {
+      const owner = await startOwner();
+      await (how === "shut down cleanly" ? owner.shipper.finish(5_000) : owner.kill());
+      if (how === "was an older release") owner.store.objects.delete("quolite-presence");
+      const next = startSuccessor(owner.store, owner.log);
+      await time.pass(settledMsMax);
+      expect(await next.settledMs).toBeLessThanOrEqual(settledMsMax);
+      next.change();
+      await time.pass(1_000);
+      expect([restore(owner.store, 2), restore(owner.store, 3)]).toEqual([owner.log.newest, next.own.newest]);
+      expect(await stop(next.shipper)).toBeNull();
+    },
+  );
 
-  test("takes over from Litestream although its last file is dated in the future", async () => {
+  test("a restored cluster takes over a Litestream backup whose last file is dated in the future", async () => {
     const owner = await startOwner();
     await owner.kill();
     for (const [key, object] of owner.store.objects)
@@ -74,7 +77,7 @@ describe("a restored cluster whose predecessor is gone", () => {
     await stop(next.shipper);
   });
 
-  test("still takes over if it restarts while it waits, and then keeps other clusters out", async () => {
+  test("a restored cluster that restarts while waiting still takes over the backup, and locks other clusters out", async () => {
     const owner = await startOwner();
     const first = startSuccessor(owner.store, owner.log);
     await time.pass(3_000);
@@ -91,8 +94,8 @@ describe("a restored cluster whose predecessor is gone", () => {
   });
 });
 
-describe("a restored cluster beside a running owner", () => {
-  test("uploads nothing, reports that, and returns an error when it stops with changes", async () => {
+describe("a restored cluster while the backup's owner is running", () => {
+  test("a restored cluster uploads nothing while the backup's owner runs, and reports unshipped changes on shutdown", async () => {
     const owner = await startOwner();
     const drill = startSuccessor(owner.store, owner.log);
     await time.pass(2_000);
@@ -110,7 +113,7 @@ describe("a restored cluster beside a running owner", () => {
     await stop(owner.shipper);
   });
 
-  test("is refused even while the owner's upload hangs", async () => {
+  test("a restored cluster can't take over the backup while its owner's upload hangs", async () => {
     const owner = await startOwner();
     const upload = Promise.withResolvers<"answered">();
     owner.store.next = (call) => (call.startsWith("put ltx/0/") ? upload.promise : "answered");
@@ -124,7 +127,7 @@ describe("a restored cluster beside a running owner", () => {
     await stop(owner.shipper);
   });
 
-  test("leaves the replica alone during the owner's restart if it has no changes, and stops without an error", async () => {
+  test("a restored cluster without changes doesn't take over the backup while its owner restarts", async () => {
     const owner = await startOwner();
     const drill = startSuccessor(owner.store, owner.log);
     await time.pass(5_000);
@@ -135,7 +138,7 @@ describe("a restored cluster beside a running owner", () => {
     await stop(restarted);
   });
 
-  test("leaves the replica alone when the leader of several voters stops", async () => {
+  test("a restored cluster doesn't take over the backup during a leader change in the owning cluster", async () => {
     const owner = await startOwner();
     owner.node.isOnlyVoter = () => false;
     const drill = startSuccessor(owner.store, owner.log);
@@ -151,9 +154,9 @@ describe("a restored cluster beside a running owner", () => {
   });
 
   test.each([
-    ["stops in order", 1_000],
+    ["shuts down cleanly", 1_000],
     ["is killed", 10_000],
-  ])("ships its changes once the owner %s", async (how, withinMs) => {
+  ])("a restored cluster ships its changes once the backup's owner %s", async (how, withinMs) => {
     const owner = await startOwner();
     const next = startSuccessor(owner.store, owner.log);
     next.change();
@@ -165,19 +168,22 @@ describe("a restored cluster beside a running owner", () => {
     await stop(next.shipper);
   });
 
-  test.each(["stops in order", "is killed"])("ships while it stops if the owner %s just after it", async (how) => {
-    const owner = await startOwner();
-    const next = startSuccessor(owner.store, owner.log);
-    next.change();
-    await time.pass(12_000);
-    const finishing = next.shipper.finish(5_000);
-    await time.pass(1_500);
-    await (how === "is killed" ? owner.kill() : owner.shipper.finish(5_000));
-    await time.pass(9_000);
-    expect([await finishing, restore(owner.store, 3)]).toEqual([null, next.own.newest]);
-  });
+  test.each(["shuts down cleanly", "is killed"])(
+    "a restored cluster that is shutting down still ships its changes if the backup's owner %s just afterwards",
+    async (how) => {
+      const owner = await startOwner();
+      const next = startSuccessor(owner.store, owner.log);
+      next.change();
+      await time.pass(12_000);
+      const finishing = next.shipper.finish(5_000);
+      await time.pass(1_500);
+      await (how === "is killed" ? owner.kill() : owner.shipper.finish(5_000));
+      await time.pass(9_000);
+      expect([await finishing, restore(owner.store, 3)]).toEqual([null, next.own.newest]);
+    },
+  );
 
-  test("names the restore point with the writes that the owner accepted after the restore", async () => {
+  test("a restored cluster logs the restore point that holds the previous owner's later writes", async () => {
     const owner = await startOwner();
     const next = startSuccessor(owner.store, owner.log);
     next.change();
@@ -189,7 +195,7 @@ describe("a restored cluster beside a running owner", () => {
   });
 });
 
-test("a restored cluster that has lost the replica to its own successor never takes it back", async () => {
+test("a restored cluster that has lost the backup to its own successor never takes it back", async () => {
   const owner = await startOwner();
   await stop(owner.shipper);
   const second = startSuccessor(owner.store, owner.log);
@@ -205,7 +211,7 @@ test("a restored cluster that has lost the replica to its own successor never ta
   await stop(second.shipper);
 });
 
-test("a successor goes on after an upload of its predecessor that arrives late", async () => {
+test("a restored cluster continues the backup after a delayed upload from the previous owner arrives", async () => {
   const owner = await startOwner();
   const upload = Promise.withResolvers<"answered">();
   owner.store.next = (call) => (call.startsWith("put ltx/0/") ? upload.promise : "answered");
@@ -224,7 +230,7 @@ test("a successor goes on after an upload of its predecessor that arrives late",
 });
 
 test.each([0, 2_000])(
-  "a restored leader that loses its followers %i ms before it stops still ships",
+  "the leader of a restored cluster still ships its changes if it loses its followers %i ms before shutdown",
   async (earlierMs) => {
     const owner = await startOwner();
     await owner.kill();
@@ -238,7 +244,7 @@ test.each([0, 2_000])(
   },
 );
 
-test("a successor that stops waits as long as an older release needs to answer", async () => {
+test("on shutdown, a restored cluster waits out an older release's claim on the backup, and then ships", async () => {
   const owner = await startOwner();
   owner.store.objects.delete("quolite-presence");
   const next = startSuccessor(owner.store, owner.log);

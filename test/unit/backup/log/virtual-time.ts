@@ -5,7 +5,7 @@ interface Timer {
   readonly run: () => void;
 }
 
-/** Clock and timers that move only when told to. */
+/** Clock and timers that advance only when the test calls `pass`. */
 export class VirtualTime {
   nowMs = Date.UTC(2026, 0, 5);
   #timers: Timer[] = [];
@@ -26,7 +26,7 @@ export class VirtualTime {
     soon: (run) => void setImmediate(run),
   };
 
-  /** Lets time pass, and everything happen that becomes possible meanwhile. */
+  /** Advances the clock, and runs every timer that becomes due. */
   async pass(ms: number): Promise<void> {
     const endMs = this.nowMs + ms;
     await settled();

@@ -83,7 +83,7 @@ const errors = [
 
 describe.each(errors)("a leader whose clock is %s", (direction, errorMs) => {
   test.each<Others>(["the store", "two members"])(
-    "dates restore points by %s, and reports the error",
+    "a leader with a skewed clock dates restore points by the time of %s, and warns about the skew",
     async (others) => {
       const cluster = await new Cluster(others).restart();
       await cluster.run(4);
@@ -100,7 +100,7 @@ describe.each(errors)("a leader whose clock is %s", (direction, errorMs) => {
     },
   );
 
-  test("keeps all restore points before and after a brief jump without any other clock", async () => {
+  test("restore points from before and after a brief clock jump stay correct without a reference clock", async () => {
     const cluster = await new Cluster("none").restart();
     for (const nodeMs of [0, errorMs, 0]) {
       cluster.errorsMs.node = nodeMs;
@@ -114,7 +114,7 @@ describe.each(errors)("a leader whose clock is %s", (direction, errorMs) => {
   });
 
   test.each<Others>(["none", "the store", "two members"])(
-    "deletes and misdates nothing if it starts that way, with other clocks: %s",
+    "a leader that starts with a skewed clock deletes and misdates no restore points (reference clocks: %s)",
     async (others) => {
       const cluster = await new Cluster(others).restart();
       for (const nodeMs of [0, errorMs, 0]) {
@@ -130,7 +130,7 @@ describe.each(errors)("a leader whose clock is %s", (direction, errorMs) => {
     },
   );
 
-  test("keeps the whole retention, and goes on pruning, if the error lasts", async () => {
+  test("backups keep their full retention period and are still pruned while the clock stays skewed", async () => {
     const cluster = await new Cluster("none", 20 * minuteMs).restart();
     await cluster.run(30);
     cluster.errorsMs.node = errorMs;
@@ -143,7 +143,7 @@ describe.each(errors)("a leader whose clock is %s", (direction, errorMs) => {
   });
 });
 
-test("a single node accepts a correction of its clock within 15 minutes", async () => {
+test("point-in-time restores are accurate again about 15 minutes after a single node's clock is corrected", async () => {
   const cluster = new Cluster("none");
   cluster.errorsMs.node = -dayMs;
   await (await cluster.restart()).run(3);
@@ -155,14 +155,14 @@ test("a single node accepts a correction of its clock within 15 minutes", async 
   await cluster.stop();
 });
 
-test("a cluster that runs only briefly each day prunes its snapshots", async () => {
+test("a cluster that runs only briefly each day still prunes its backup snapshots", async () => {
   const cluster = new Cluster("two members", 20 * hourMs);
   for (let day = 0; day < 5; day++) await (await cluster.restart(dayMs)).run(3);
   expect(Math.round(cluster.historyMs / dayMs)).toBe(1);
   await cluster.stop();
 });
 
-test("a single clock that is wrong at every other start deletes nothing", async () => {
+test("a single node whose clock is wrong at every other start deletes no backup files", async () => {
   const cluster = await new Cluster("none").restart();
   await cluster.run(20);
   for (let start = 1; start <= 24; start++) {
@@ -173,7 +173,7 @@ test("a single clock that is wrong at every other start deletes nothing", async 
   await cluster.stop();
 });
 
-test("a difference between a single node and its store is reported, and no restore by time is wrong", async () => {
+test("clock skew between a single node and its object store is logged, and causes no wrong point-in-time restore", async () => {
   const cluster = new Cluster("the store");
   cluster.errorsMs.store = 40_000;
   await (await cluster.restart()).run(6);
@@ -182,7 +182,7 @@ test("a difference between a single node and its store is reported, and no resto
   await cluster.stop();
 });
 
-test("whenever one clock is wrong for a while, no restore by time returns another state and no history is lost", async () => {
+test("temporary skew of any one clock never causes a wrong point-in-time restore or a loss of backup history", async () => {
   const counts = { right: 0, refused: 0, wrong: 0 };
   for (let seed = 1; seed <= 60; seed++) {
     const random = new Prng(seed);

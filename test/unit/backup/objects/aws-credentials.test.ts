@@ -27,7 +27,7 @@ function credentialsIn({ env = {}, files: texts = {}, answers = [] }: Setting) {
   return { world, current: (region = "eu-west-1") => credentials.current(region, never) };
 }
 
-test("keys of the environment", async () => {
+test("AWS credentials are read from environment variables", async () => {
   const env = { AWS_ACCESS_KEY_ID: "AK", AWS_SECRET_ACCESS_KEY: "SK", AWS_SESSION_TOKEN: "T" };
   expect(await credentialsIn({ env }).current()).toMatchObject(temporary);
 });
@@ -36,13 +36,13 @@ test.each([
   ["credentials", "default", "[default]\naws_access_key_id = AK\naws_secret_access_key=SK\n"],
   ["credentials", "p", "[other]\nx = 1\n[p]\naws_access_key_id = AK\naws_secret_access_key=SK\naws_session_token=T"],
   ["config", "p", "[default]\naws_access_key_id = no\n[profile p]\naws_access_key_id = AK\naws_secret_access_key=SK"],
-])("keys of a profile in ~/.aws/%s", async (file, profile, text) => {
+])("AWS credentials are read from a profile in ~/.aws/%s", async (file, profile, text) => {
   const env = profile === "default" ? {} : { AWS_PROFILE: profile };
   const { current } = credentialsIn({ env, files: { [`/h/.aws/${file}`]: text } });
   expect(await current()).toMatchObject({ accessKeyId: "AK", secretAccessKey: "SK" });
 });
 
-test("a profile that cannot be used is named", async () => {
+test("an unsupported or missing AWS profile is rejected with an error that names it", async () => {
   const files = { "/h/.aws/config": "[profile p]\nrole_arn = r\n" };
   await expect(async () => credentialsIn({ env: { AWS_PROFILE: "p" }, files }).current()).rejects.toThrow(
     "the AWS profile p uses role_arn, which is not supported",
@@ -55,7 +55,7 @@ test("a profile that cannot be used is named", async () => {
 test.each([
   ["eu-west-1", "sts.eu-west-1.amazonaws.com"],
   ["cn-north-1", "sts.cn-north-1.amazonaws.com.cn"],
-])("keys for a web identity (EKS) in %s", async (region, host) => {
+])("AWS credentials for a web identity (EKS) in %s come from the regional STS endpoint", async (region, host) => {
   const env = { AWS_WEB_IDENTITY_TOKEN_FILE: "/token", AWS_ROLE_ARN: "arn:r" };
   const xml = "<AccessKeyId>AK</AccessKeyId><SecretAccessKey>SK</SecretAccessKey><SessionToken>T</SessionToken>";
   const { world, current } = credentialsIn({ env, files: { "/token": "web token\n" }, answers: [{ body: xml }] });
@@ -66,14 +66,14 @@ test.each([
   );
 });
 
-test("keys for a container", async () => {
+test("AWS credentials are fetched from the container credentials endpoint", async () => {
   const env = { AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: "/v2/x", AWS_CONTAINER_AUTHORIZATION_TOKEN: "secret" };
   const { world, current } = credentialsIn({ env, answers: [{ body: JSON.stringify({ ...keys, Token: "T" }) }] });
   expect(await current()).toMatchObject(temporary);
   expect(world.asked[0]).toMatchObject({ line: "GET http://containers/v2/x", headers: { authorization: "secret" } });
 });
 
-test("keys for an instance, renewed before they expire", async () => {
+test("AWS credentials of an EC2 instance role are cached, and renewed before they expire", async () => {
   const answer = (Expiration: string): readonly Answer[] => [
     { body: "session" },
     { body: "role\n" },
@@ -93,12 +93,12 @@ test("keys for an instance, renewed before they expire", async () => {
   expect(world.isOver).toBe(true);
 });
 
-test("no credentials at all", async () => {
+test("the AWS credential lookup fails with a clear error when no source has credentials", async () => {
   const { current } = credentialsIn({ env: { AWS_EC2_METADATA_DISABLED: "true" } });
   await expect(current()).rejects.toThrow("no AWS credentials in the configuration, the environment or a profile");
 });
 
-test("a machine without a role is given up soon", async () => {
+test("the AWS credential lookup gives up after three timeouts of the instance metadata service", async () => {
   const { world, current } = credentialsIn({
     answers: Array.from({ length: 3 }, () => ({ fault: "timeout" }) as const),
   });

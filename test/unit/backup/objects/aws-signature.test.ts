@@ -16,7 +16,7 @@ test.each([
     "3c2e98b00d5f5d9201b33d236080586fc10dfadc63165759c2c93c9f091c1ab9",
   ],
   ["POST", "/b/k", { uploads: "" }, "fc11f8a4428d356476ff047f80a38cb9f003859d5c60495243a31320ef0bfe3a"],
-])("signs %s %s", async (method, path, query, signature) => {
+])("the AWS Signature V4 of %s %s matches botocore's", async (method, path, query, signature) => {
   const request = { method, host: "h:9000", path, query, headers: { "x-amz-meta-a": "b  c" }, body: null };
   const keys = { accessKeyId: "AK", secretAccessKey: "SK", sessionToken: "T" };
   const { authorization } = await signAws(request, keys, "us-east-1", Date.UTC(2026, 0, 5, 10, 30));

@@ -6,7 +6,7 @@ import { clock, entropy } from "../../../../src/runtime/shared/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 
 test.each(["EPERM", "ENOTSUP", "EISDIR"])(
-  "a disk that refuses hard links with %s keeps the first object",
+  "a conditional put doesn't overwrite a file on a file system that rejects hard links with %s",
   async (code) => {
     const disk = new FaultyFiles();
     disk.link = () => {

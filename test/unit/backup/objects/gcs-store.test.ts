@@ -21,7 +21,7 @@ const big = (): ReadableStream<Uint8Array> =>
     },
   });
 
-test("the token is that of the machine's account, renewed if the store refuses it", async () => {
+test("the GCS store uses the token of the instance's service account, and renews it after a 401", async () => {
   const { world, store } = storeWith([{ status: 401 }, token, { status: 204 }]);
   await store.remove(["a/b"], never);
   const account = "http://metadata/computeMetadata/v1/instance/service-accounts/default/token";
@@ -35,7 +35,7 @@ test("the token is that of the machine's account, renewed if the store refuses i
   expect(world.asked[1]?.headers.authorization).toBe("Bearer T");
 });
 
-test("an upload goes on after a cut, from the byte that the store names", async () => {
+test("an interrupted GCS upload resumes from the offset that the server reports", async () => {
   const { world, store } = storeWith([
     { headers: { location: "http://gcs/session" } },
     { fault: "reset" },
@@ -54,7 +54,7 @@ test("an upload goes on after a cut, from the byte that the store names", async 
   ]);
 });
 
-test("an object's own time is its metadata", async () => {
+test("the GCS store writes an object's timestamp to its metadata, and reads it back from there", async () => {
   const described = { name: "k", size: "1", updated: "2026-01-05T10:30:00Z" };
   const metadata = { "litestream-timestamp": "2026-01-01T00:00:00.123Z" };
   const { world, store } = storeWith([{}, { body: JSON.stringify({ ...described, metadata }) }]);
@@ -64,7 +64,7 @@ test("an object's own time is its metadata", async () => {
   expect((await store.head("k", never))?.modifiedMs).toBe(timeMs);
 });
 
-test("a key file that is none", () => {
+test("an empty or malformed Google service account key file is rejected", () => {
   expect(parseServiceAccount("{}")).toMatchObject({ ok: false });
   expect(parseServiceAccount("{")).toMatchObject({ ok: false });
 });

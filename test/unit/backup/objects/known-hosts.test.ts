@@ -25,13 +25,13 @@ test.each([
   ["store.example", 2222, ["port"]],
   ["other.example", 22, ["negated"]],
   ["storeXexample", 22, []],
-])("the keys of %s, port %d", async (host, port, keys) => {
+])("the known_hosts lookup returns exactly the keys that match %s, port %d", async (host, port, keys) => {
   const found = await findHostKeys(lines, knownName(host, port));
   expect(found.map(({ key }) => key)).toEqual(keys);
   expect(found.filter(({ isRevoked }) => isRevoked).map(({ key }) => key)).toEqual(keys.filter((key) => key === "old"));
 });
 
-test("finds a key by its host in any file", async () => {
+test("the known_hosts lookup finds a host's key among arbitrary other lines", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(fc.string()), fc.domain(), fc.array(fc.string()), async (before, host, after) => {
       const text = [...before, `${host} ssh-ed25519 AAAA`, ...after].join("\n");

@@ -45,15 +45,15 @@ function bucketWith(keyOf: Spelling, prefixOf: Spelling) {
   return { keys, store, list };
 }
 
-describe.each(["/", "/prod/", "//prod/", "a//b/", "/a///b//"])("under the prefix %s", (prefix) => {
+describe.each(["/", "/prod/", "//prod/", "a//b/", "/a///b//"])("S3 keys under the prefix %s", (prefix) => {
   test.each([
     ["keeps slashes", kept, kept],
     ["drops leading slashes", trimmed, trimmed],
     ["drops leading slashes, except in listings", trimmed, kept],
     ["merges slashes, except in listings", merged, kept],
-    ["does both", cleaned, cleaned],
-    ["does both, except in listings", cleaned, kept],
-  ])("a store that %s lists keys as they were uploaded", async (_, keyOf, prefixOf) => {
+    ["drops leading slashes and merges repeated ones", cleaned, cleaned],
+    ["drops and merges slashes, except in listings", cleaned, kept],
+  ])("an S3 listing returns keys as they were uploaded if the server %s", async (_, keyOf, prefixOf) => {
     const { keys, store, list } = bucketWith(keyOf, prefixOf);
     const names = [`${prefix}1`, `${prefix}2`];
     for (const name of names) await store.put(name, new Uint8Array(1), {}, never);
@@ -63,13 +63,13 @@ describe.each(["/", "/prod/", "//prod/", "a//b/", "/a///b//"])("under the prefix
     expect(keys.size).toBe(0);
   });
 
-  test("a store that keeps slashes doesn't list the objects of a similar prefix", async () => {
+  test("an S3 listing omits the objects under a prefix that differs only in its slashes", async () => {
     const { keys, list } = bucketWith(kept, kept);
     keys.add(`${cleaned(prefix)}1`);
     expect(await list(prefix)).toEqual([]);
   });
 
-  test("only a refusal for the prefix itself is an error", async () => {
+  test("an S3 listing fails with 403 only if the exact prefix is denied, not a variant with other slashes", async () => {
     expect(await bucketWith(kept, (key) => (key === prefix ? key : null)).list(prefix)).toEqual([]);
     await expect(bucketWith(kept, () => null).list(prefix)).rejects.toThrow("status 403");
   });

@@ -41,14 +41,14 @@ test.each([
   [{ bucket: "b.c" }, "https://s3.eu-west-1.amazonaws.com/b.c/k"],
   [{ endpoint: "https://store:9000" }, "https://b.store:9000/k"],
   [{ endpoint: "http://127.0.0.1:9000" }, "http://127.0.0.1:9000/b/k"],
-])("the address of an object with %o", async (options, url) => {
+])("the S3 store with the options %o addresses an object as %s", async (options, url) => {
   const { world, put } = storeWith([{}], options);
   await put();
   expect(world.asked[0]?.line).toBe(`PUT ${url}`);
 });
 
-describe("in trouble", () => {
-  test("repeats what a store or the network is too busy for, more slowly each time", async () => {
+describe("S3 error handling", () => {
+  test("the S3 store retries throttling, timeouts and connection resets with backoff", async () => {
     const slow = { status: 503, body: error("SlowDown") };
     const { world, put } = storeWith([
       slow,
@@ -62,13 +62,13 @@ describe("in trouble", () => {
     expect(world.pausesMs.length).toBe(4);
   });
 
-  test("waits as long as the store asks", async () => {
+  test("the S3 store waits for the seconds in Retry-After before it retries", async () => {
     const { world, put } = storeWith([{ status: 429, headers: { "retry-after": "7" } }, {}]);
     await put();
     expect(world.pausesMs).toEqual([7000]);
   });
 
-  test("waits until the time that the store names, by the store's clock", async () => {
+  test("the S3 store waits until the date in Retry-After, measured by the server's clock", async () => {
     const headers = { "retry-after": "Mon, 05 Jan 2026 12:00:09 GMT", date: "Mon, 05 Jan 2026 12:00:00 GMT" };
     const undated = { "retry-after": "Mon, 05 Jan 2026 10:30:05 GMT" };
     const { world, put } = storeWith([{ status: 503, headers }, { status: 503, headers: undated }, {}]);
@@ -76,17 +76,17 @@ describe("in trouble", () => {
     expect(world.pausesMs).toEqual([9000, 5000]);
   });
 
-  test("repeats no request that the store does not implement", async () => {
+  test("the S3 store doesn't retry after 501 Not Implemented", async () => {
     const { put } = storeWith([{ status: 501, body: error("NotImplemented") }]);
     await expect(put()).rejects.toThrow("why (NotImplemented, status 501)");
   });
 
-  test("gives up after some attempts, with the store's words", async () => {
+  test("the S3 store gives up after repeated 503 responses, and reports the server's message", async () => {
     const { put } = storeWith(Array.from({ length: 8 }, () => ({ status: 503, body: error("SlowDown") })));
     await expect(put()).rejects.toThrow("PUT b/k: why (SlowDown, status 503)");
   });
 
-  test("follows a bucket to its region, and stays there", async () => {
+  test("the S3 store follows a redirect to the bucket's region, and keeps using that region", async () => {
     const moved = { status: 301, headers: { "x-amz-bucket-region": "us-west-2" }, body: error("PermanentRedirect") };
     const { world, put } = storeWith([moved, {}, {}]);
     await put();
@@ -97,20 +97,20 @@ describe("in trouble", () => {
     expect(world.asked[1]?.headers.authorization).toContain("/us-west-2/s3/aws4_request");
   });
 
-  test("corrects a clock that is wrong", async () => {
+  test("the S3 store signs with the server's time after RequestTimeTooSkewed", async () => {
     const headers = { date: "Mon, 05 Jan 2026 12:00:00 GMT" };
     const { world, put } = storeWith([{ status: 403, headers, body: error("RequestTimeTooSkewed") }, {}]);
     await put();
     expect(world.asked.map((asked) => asked.headers["x-amz-date"])).toEqual(["20260105T103000Z", "20260105T120000Z"]);
   });
 
-  test("gets new keys if the old ones have expired", async () => {
+  test("the S3 store refreshes its credentials after ExpiredToken", async () => {
     const { world, put } = storeWith([{ status: 400, body: error("ExpiredToken") }, {}]);
     await put();
     expect(world.asked.map((asked) => asked.headers["x-amz-security-token"])).toEqual(["token 0", "token 1"]);
   });
 
-  test("repeats no request that is wrong", async () => {
+  test("the S3 store doesn't retry after 403 AccessDenied", async () => {
     const { world, put } = storeWith([{ status: 403, body: error("AccessDenied") }]);
     await expect(put()).rejects.toThrow("why (AccessDenied, status 403)");
     expect(world.isOver).toBe(true);
@@ -127,13 +127,13 @@ describe("checksums, which buckets with Object Lock demand", () => {
   const sums = ({ asked }: StoreWorld) => asked.map(({ headers }) => headers["x-amz-checksum-sha256"]);
   const unknown = { status: 400, body: "<Error><Message>Unsupported header 'x-amz-checksum-sha256'</Message></Error>" };
 
-  test("go with an object", async () => {
+  test("the S3 store sends a SHA-256 checksum with an object", async () => {
     const { world, put } = storeWith([{}]);
     await put();
     expect(sums(world)).toEqual([sumOf(text("x"))]);
   });
 
-  test("go with each part, and with the list of parts", async () => {
+  test("a multipart S3 upload sends checksums with each part and in the completion request", async () => {
     const { world, put } = storeWith([begun, part, part, {}]);
     await put(big());
     const parts = [2 ** 23, 9_000_000 - 2 ** 23].map((length) => sumOf(new Uint8Array(length)));
@@ -142,26 +142,26 @@ describe("checksums, which buckets with Object Lock demand", () => {
     expect(world.asked[3]?.body.match(/(?<=<ChecksumSHA256>)[^<]+/g)).toEqual(parts);
   });
 
-  test("are left out from then on if a compatible store refuses them", async () => {
+  test("the S3 store stops sending checksums once an S3-compatible server rejects them", async () => {
     const { world, put } = storeWith([unknown, {}, {}], compatible);
     expect([await put(), await put()]).toEqual(["stored", "stored"]);
     expect(sums(world)).toEqual([sumOf(text("x")), undefined, undefined]);
   });
 
-  test("are left out of a new upload if the store refuses them with the first part", async () => {
+  test("a multipart upload restarts without checksums if the server rejects them on the first part", async () => {
     const { world, put } = storeWith([begun, unknown, { status: 204 }, begun, part, part, {}], compatible);
     expect(await put(big())).toBe("stored");
     expect(JSON.stringify(world.asked.slice(3))).not.toMatch(/checksum/i);
   });
 
-  test("are left out of the next upload if the store refuses them at the end", async () => {
+  test("the next multipart upload omits checksums if the server rejects them on completion", async () => {
     const { world, put } = storeWith([begun, part, part, unknown, { status: 204 }, begun, part, part, {}], compatible);
     await expect(put(big())).rejects.toThrow("Unsupported header");
     expect(await put(big())).toBe("stored");
     expect(JSON.stringify(world.asked.slice(5))).not.toMatch(/checksum/i);
   });
 
-  test("stay if the store refuses an object for another reason", async () => {
+  test("the S3 store keeps sending checksums if an object is rejected for another reason", async () => {
     const demanded = { status: 400, body: "<Error><Message>Content-MD5 is required</Message></Error>" };
     const { world, put } = storeWith([{ status: 400, body: error("KeyTooLong") }, demanded, {}], compatible);
     await expect(put()).rejects.toThrow("KeyTooLong");
@@ -171,31 +171,35 @@ describe("checksums, which buckets with Object Lock demand", () => {
 });
 
 test.each<[string, readonly Answer[], string | null]>([
-  ["honours conditions", [{}, begun, part, taken, { status: 204 }], null],
-  ["ignores them for parts, as Ceph 19 does", [taken, begun, part, {}], "ignored-for-parts"],
+  ["accepts a store that honours them", [{}, begun, part, taken, { status: 204 }], null],
   [
-    "does not know them, as Backblaze B2 does",
+    "detects a store that ignores them in multipart uploads, as Ceph 19 does",
+    [taken, begun, part, {}],
+    "ignored-for-parts",
+  ],
+  [
+    "detects a store that doesn't implement them, such as Backblaze B2",
     [{ status: 501, body: error("NotImplemented") }, { status: 501 }],
     "unknown",
   ],
-  ["takes no parts, and so overwrites nothing", [taken, {}], null],
-])("the check of a store that %s", async (_, answers, fault) => {
+  ["accepts a store without multipart uploads", [taken, {}], null],
+])("the probe for conditional writes %s", async (_, answers, fault) => {
   const { world, store } = storeWith(answers, compatible);
   expect(await store.conditionError("k", never)).toBe(fault);
   expect(world.isOver).toBe(true);
 });
 
-describe("an upload in parts", () => {
+describe("a multipart upload", () => {
   const conflict = { status: 409, body: error("ConditionalRequestConflict") };
 
-  test("is given up after a conflict, so that the next attempt begins a new one", async () => {
+  test("a multipart upload is aborted after a conflict with a concurrent upload", async () => {
     const { world, put } = storeWith([begun, part, part, conflict, { status: 404 }, { status: 204 }]);
     await expect(put(big(), true)).rejects.toThrow("another upload of k was in progress");
     expect(world.asked.slice(3).map(({ line }) => line.split(" ")[0])).toEqual(["POST", "HEAD", "DELETE"]);
   });
 
   test.each([conflict, { status: 404, body: error("NoSuchUpload") }])(
-    "claims no object of the same size that another node may have stored, after status $status",
+    "a conditional multipart upload that ends in status $status doesn't claim an existing object of the same size",
     async (end) => {
       const { put } = storeWith([
         begun,
@@ -209,33 +213,33 @@ describe("an upload in parts", () => {
     },
   );
 
-  test("repeats a part that was cut off, and completes the upload", async () => {
+  test("a multipart upload retries an interrupted part, and completes", async () => {
     const { world, put } = storeWith([begun, { fault: "reset" }, part, part, {}]);
     expect(await put(big(), true)).toBe("stored");
     expect(world.asked.at(-1)?.headers["if-none-match"]).toBe("*");
     expect(world.asked.at(-1)?.body).toContain('<PartNumber>2</PartNumber><ETag>"e"</ETag>');
   });
 
-  test("knows its own object if the answer to the completion was lost", async () => {
+  test("a multipart upload succeeds if the completion response was lost but the object exists", async () => {
     const answers = [begun, part, part, { fault: "reset" } as const, { status: 404, body: error("NoSuchUpload") }];
     const { put } = storeWith([...answers, { headers: { "content-length": "9000000" } }]);
     expect(await put(big())).toBe("stored");
   });
 
-  test("repeats a completion that fails with status 200", async () => {
+  test("a multipart upload retries a completion that returns an error with status 200", async () => {
     const { world, put } = storeWith([begun, part, part, { body: error("InternalError") }, {}]);
     expect(await put(big())).toBe("stored");
     expect(world.isOver).toBe(true);
   });
 
-  test("removes the parts after a failure", async () => {
+  test("a failed multipart upload deletes its parts", async () => {
     const { world, put } = storeWith([begun, { status: 403, body: error("AccessDenied") }, { status: 204 }]);
     await expect(put(big())).rejects.toThrow("AccessDenied");
     expect(world.asked.at(-1)?.line).toMatch(/^DELETE .*uploadId=U$/);
   });
 });
 
-test("a download goes on from the last byte, in the same version", async () => {
+test("an interrupted S3 download resumes from the last byte of the same object version", async () => {
   const first = { headers: { etag: '"v1"' }, body: "hello ", isCut: true };
   const { world, store } = storeWith([first, { fault: "unreachable" }, { status: 206, body: "world" }]);
   const body = await store.get("k", null, never);
@@ -243,13 +247,13 @@ test("a download goes on from the last byte, in the same version", async () => {
   expect(world.asked.at(-1)?.headers).toMatchObject({ range: "bytes=6-", "if-match": '"v1"' });
 });
 
-test("a download ends with an error if the object was replaced", async () => {
+test("a resumed S3 download fails if the object was replaced", async () => {
   const first = { headers: { etag: '"v1"' }, body: "hello ", isCut: true };
   const { store } = storeWith([first, { status: 412, body: error("PreconditionFailed") }]);
   await expect(new Response(await store.get("k", null, never)).text()).rejects.toThrow("the object was replaced");
 });
 
-test("a listing of several pages", async () => {
+test("an S3 listing follows continuation tokens, and decodes the keys", async () => {
   const item = (key: string): string =>
     `<Contents><Key>${key}</Key><Size>3</Size><LastModified>2026-01-05T10:30:00.000Z</LastModified></Contents>`;
   const { world, store } = storeWith([
@@ -268,7 +272,7 @@ test("a listing of several pages", async () => {
   expect(world.asked[1]?.line).toContain("continuation-token=N");
 });
 
-describe("a listing", () => {
+describe("an S3 listing", () => {
   const page = (key: string, isTruncated: boolean, token: string): Answer => ({
     body: `<IsTruncated>${isTruncated}</IsTruncated><Contents><Key>${key}</Key></Contents><NextContinuationToken>${token}</NextContinuationToken>`,
   });
@@ -278,23 +282,26 @@ describe("a listing", () => {
     return keys;
   };
 
-  test.each(["", "N"])("ends where the store says so, whatever the token: %j", async (token) => {
-    expect(await keysIn(storeWith([page("a", false, token)]).store)).toEqual(["a"]);
-  });
+  test.each(["", "N"])(
+    "an S3 listing ends when IsTruncated is false, even with the continuation token %j",
+    async (token) => {
+      expect(await keysIn(storeWith([page("a", false, token)]).store)).toEqual(["a"]);
+    },
+  );
 
-  test("goes on behind the last key if there is more, but no token", async () => {
+  test("a truncated S3 listing without a continuation token resumes after its last key", async () => {
     const { world, store } = storeWith([page("a", true, ""), page("b", false, "")]);
     expect(await keysIn(store)).toEqual(["a", "b"]);
     expect(world.asked[1]?.line).toContain("start-after=a");
   });
 
-  test.each(["", "N"])("fails if the store repeats a page: token %j", async (token) => {
+  test.each(["", "N"])("an S3 listing fails if the server repeats a page (continuation token %j)", async (token) => {
     const { store } = storeWith([page("a", true, token), page("a", true, token)]);
     await expect(keysIn(store)).rejects.toThrow("the list of b/ is incomplete");
   });
 });
 
-test("a store that ignores conditions for parts is asked for the key before it would overwrite it", async () => {
+test("a multipart upload checks with HEAD that the key is free if the server ignores conditional writes", async () => {
   const { world, store, put } = storeWith([taken, begun, part, {}, begun, part, part, {}, { status: 204 }], compatible);
   await store.conditionError("k", never);
   expect(await put(big(), true)).toBe("exists");

@@ -18,7 +18,7 @@ function login(
   return sftpLogin({ ...account, ...given }, { os: "linux", files, env });
 }
 
-test("takes the keys in ~/.ssh that have no passphrase, and the agent", async () => {
+test("without a password, an SFTP login uses the unencrypted keys in ~/.ssh and the SSH agent", async () => {
   const files = { "/h/.ssh/id_rsa": plainKey, "/h/.ssh/id_ed25519": encryptedKey };
   expect(await login({}, files, { SSH_AUTH_SOCK: "/agent" })).toMatchObject({ keys: [plainKey], agent: "/agent" });
   expect(await login({ password: "p" }, files)).toMatchObject({ keys: [], agent: null, password: "p" });
@@ -28,7 +28,7 @@ test.each([
   [{}, "no way to log in on h: no password, no key without a passphrase in /h/.ssh, and no agent"],
   [{ keyPath: "/none" }, "open /none: no such file or directory"],
   [{ keyPath: "/enc" }, "the key /enc has a passphrase: add it to an agent"],
-])("refuses %o", async (given, message) => {
+])("an SFTP login with the options %o fails for lack of a usable key", async (given, message) => {
   await expect(login(given, { "/enc": encryptedKey })).rejects.toThrow(message);
 });
 
@@ -39,7 +39,7 @@ test.each([
   ["ssh-ed25519 AA A", null],
   ["SHA256:x y=", null],
   ["SHA256:other", "h has the host key SHA256:x+y (ssh-ed25519), and not that of the URL"],
-])("compares the server's key with %s of the URL", async (hostKey, fault) => {
+])("an SFTP server's host key is verified against the key %s in the URL", async (hostKey, fault) => {
   const { checkHostKey } = await login({ password: "p", hostKey }, {});
   expect(checkHostKey(received)).toBe(fault);
 });
@@ -49,7 +49,7 @@ test.each([
   ["@revoked h ssh-ed25519 AA+A", "the host key SHA256:x+y of h is revoked"],
   ["h ssh-rsa BBBB", /^h has another host key .* its line is: h ssh-ed25519 AA\+A$/],
   ["", /^the host key SHA256:x\+y of h is unknown.* add this line to .*: h ssh-ed25519 AA\+A$/],
-])("compares the server's key with the line %j", async (line, fault) => {
+])("an SFTP server's host key is verified against the known_hosts line %j", async (line, fault) => {
   const { checkHostKey } = await login({ password: "p" }, { "/etc/ssh/ssh_known_hosts": line });
   if (fault === null) expect(checkHostKey(received)).toBeNull();
   else expect(checkHostKey(received)).toMatch(fault);

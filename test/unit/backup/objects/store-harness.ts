@@ -1,4 +1,4 @@
-/** A store's answers, scripted. Nothing leaves the process, and time passes at once. */
+/** Scripted responses of an object store. Nothing leaves the process, and timers fire immediately. */
 
 import type { StorePorts, StoreSources } from "../../../../src/core/backup/objects/mod.ts";
 import {
@@ -23,7 +23,7 @@ export interface Answer {
   readonly body?: string;
   /** The request fails. */
   readonly fault?: HttpClientFault;
-  /** The body breaks off after its text. */
+  /** The body fails with a connection reset after its content. */
   readonly isCut?: boolean;
 }
 
@@ -43,7 +43,7 @@ export class StoreWorld {
       clock: { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs },
       entropy: { fill: (into) => void into.fill(7) },
       timers: {
-        // An answer comes before the limit of its request, which is cancelled then.
+        // A response arrives before its request's timeout fires, which cancels that timer.
         after: (delayMs, run) => {
           const timer = setTimeout(() => {
             this.pausesMs.push(delayMs);
@@ -71,13 +71,13 @@ export class StoreWorld {
     };
   }
 
-  /** True if all answers were given. */
+  /** True once every scripted response has been used. */
   get isOver(): boolean {
     return this.#answers.length === 0;
   }
 }
 
-/** Returns the sources of stores in this world, with an empty disk. */
+/** Returns the dependencies for opening a store, with scripted responses and an empty disk. */
 export function sourcesOf(world: StoreWorld, variables: Readonly<Record<string, string>> = {}): StoreSources {
   const files = new FaultyFiles();
   const env = (name: string): string | undefined => variables[name];

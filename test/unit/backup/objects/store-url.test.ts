@@ -24,7 +24,7 @@ test.each([
   ["gs://b/p", "gs://b/p", ["p/quolite-cluster", "p/ltx/2/N.ltx"]],
   ["sftp://u:p%40ss@h:2222/a//b", "sftp://u@h:2222/a/b", ["quolite-cluster", "ltx/2/N.ltx"]],
   ["file:///var/my%20copies/", "file:///var/my copies", ["quolite-cluster", "ltx/2/N.ltx"]],
-])("the files of %s", (url, name, files) => {
+])("the backup URL %s maps to the expected display name and object keys", (url, name, files) => {
   const place = opened(url);
   expect(place.name).toBe(name);
   expect(ownAndFile(place)).toEqual(files);
@@ -67,7 +67,7 @@ test.each([
   ["b.c.localhost:9000/p", "http://localhost:9000/b.c/p/x", "us-east-1"],
   ["b.minio/p", "https://s3.us-east-1.amazonaws.com/b.minio/p/x", "us-east-1"],
   ["b/p?region=cn-north-1", "https://b.s3.cn-north-1.amazonaws.com.cn/p/x", "cn-north-1"],
-])("s3://%s is at %s", async (rest, url, region) => {
+])("the backup URL s3://%s sends requests to %s", async (rest, url, region) => {
   const world = new StoreWorld([{}]);
   const { store, layout } = opened(`s3://${rest}`, world);
   await store.put(layout.ownKey("x"), new Uint8Array(1), {}, never);
@@ -109,7 +109,7 @@ test.each([
   ["sftp://h/p", "an SSH server's URL must be sftp://USER@HOST/DIR"],
   ["sftp://u:secret#x@h/p", "invalid URL (it must be sftp://USER@HOST/DIR, with special characters as %XX)"],
   ["file:///", "a directory's URL must be file:///DIR with an absolute path"],
-])("refuses %s", (url, error) => {
+])("the invalid backup URL %s is rejected with a specific error", (url, error) => {
   expect(openStoreUrl(url, sourcesOf(new StoreWorld([])))).toEqual({ ok: false, error });
 });
 
@@ -117,14 +117,14 @@ test.each([
   [{}, "L"],
   [{ AWS_ACCESS_KEY_ID: "" }, "L"],
   [{ AWS_ACCESS_KEY_ID: "A" }, "A"],
-])("Litestream's variables fill in what %j lacks", async (variables, id) => {
+])("LITESTREAM_ACCESS_KEY_ID is used only if the environment %j has no AWS access key", async (variables, id) => {
   const world = new StoreWorld([{}]);
   const own = { LITESTREAM_ACCESS_KEY_ID: "L", LITESTREAM_SECRET_ACCESS_KEY: "S" };
   await opened("s3://b/p", world, { ...own, ...variables }).store.head("x", never);
   expect(world.asked[0]?.headers.authorization).toContain(`Credential=${id}/`);
 });
 
-test("no message and no name contains a password, however it is written", () => {
+test("a password in a backup URL never appears in an error message or a display name", () => {
   const secret = "tiger";
   const part = fc.constantFrom("", "/", "?", "#", "@", ":", "%", "%zz", "12", " ", "&", "=");
   fc.assert(
@@ -144,7 +144,7 @@ test.each([
   ["sse-kms-key-id=k", ["aws:kms", "k"]],
   ["storageClass=GLACIER_IR", ["GLACIER_IR"]],
   ["storage-class=STANDARD_IA&sse=AES256", ["AES256", "STANDARD_IA"]],
-])("with ?%s, each request that creates an object asks for %j, and no other does", async (query, values) => {
+])("with ?%s in an S3 URL, only requests that create an object send the header values %j", async (query, values) => {
   const begun = { body: "<UploadId>u</UploadId>" };
   const world = new StoreWorld([{}, begun, {}, {}, {}, {}, begun, {}, { status: 412 }, {}, {}]);
   const { store } = opened(`s3://b/p?${query}`, world);

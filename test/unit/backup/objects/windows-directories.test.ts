@@ -4,7 +4,7 @@ import { parseRestorePlan } from "../../../../src/core/backup/scheduled/mod.ts";
 import { AsyncFiles } from "../../../../src/core/ports/mod.ts";
 import { StoreWorld, sourcesOf } from "./store-harness.ts";
 
-/** The path of the latest call of the disk, which has no files. */
+/** The path in the latest call to the mock file system, which is empty. */
 let asked: unknown;
 const folders = new AsyncFiles(async ({ args: [path] }) => {
   asked = path;
@@ -28,7 +28,7 @@ test.each([
   ["file:///copies", refusal],
   ["file:////server/share/copies", refusal],
   ["file://server/", refusal],
-])("the replica %s on Windows: %s", async (url, expected) => {
+])('on Windows, the backup URL %s yields "%s"', async (url, expected) => {
   const place = openStoreUrl(url, windows);
   expect(place.ok ? await pathOf(place.value.store, "x") : place.error).toBe(expected);
 });
@@ -38,7 +38,7 @@ test.each([
   ["\\\\server\\share", "a.db", "//server/share/a.db"],
   ["C:copies", "a.db", "directory path must be absolute"],
   ["C:/copies", "a:b.db", "Windows allows no file named a:b.db"],
-])("the backup in %s named %s on Windows: %s", async (dir, name, expected) => {
+])('on Windows, the backup directory %s with the file name %s yields "%s"', async (dir, name, expected) => {
   const plan = parseRestorePlan(JSON.stringify({ version: 1, type: "file", sub: { dir, name } }), windows);
   expect(plan.ok ? await pathOf(plan.value.place.store, name) : plan.error).toContain(expected);
 });

@@ -5,7 +5,7 @@ import { MemoryStore } from "../log/memory-store.ts";
 const { signal } = new AbortController();
 const [startMs, dayMs] = [Date.UTC(2026, 0, 5), 86_400_000];
 
-/** Uploads a backup each minute, as a release without the file of the order does. Each pair has the errors of the node and the store. */
+/** Uploads a backup each minute, without recording their order, like an older release. Each pair is the clock skew of the node and of the store. */
 async function uploaded(errorsMs: readonly (readonly [number, number])[]) {
   const time = { nowMs: startMs };
   const store = new MemoryStore(() => time.nowMs);
@@ -29,7 +29,7 @@ test.each([
   expect(await timestampedKeys(place, signal)).toEqual(keys);
 });
 
-test("the recorded order outlasts the time in a wrong name", async () => {
+test("the recorded order of backups still holds after the clock passes a wrong timestamp in a file name", async () => {
   const { time, place, keys } = await uploaded([
     [dayMs, 0],
     [0, 0],
@@ -39,7 +39,7 @@ test("the recorded order outlasts the time in a wrong name", async () => {
   expect(await timestampedKeys(place, signal)).toEqual(keys);
 });
 
-test("no order is recorded while the clocks are right", async () => {
+test("no file with the order of backups is written while the clocks are correct", async () => {
   const { store, place, keys } = await uploaded([
     [0, 0],
     [0, 0],
@@ -56,7 +56,7 @@ test("a backup gets the next free second if a clock has gone back to an older ba
   expect(keys).toEqual(["prod/20260105000100_db.gz", "prod/20260105000101_db.gz"]);
 });
 
-test("a backup from before timestamps were turned on takes no place among those to keep", async () => {
+test("a backup without a timestamp in its name doesn't count among the timestamped backups to keep", async () => {
   const { place, keys } = await uploaded([
     [0, 0],
     [0, 0],

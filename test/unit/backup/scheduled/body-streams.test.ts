@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { observed } from "../../../../src/core/backup/scheduled/body-streams.ts";
 import { cannotCollect, survivors } from "../../../support/collected.ts";
 
-test.skipIf(cannotCollect)("a backup keeps no chunk that it has passed on", async () => {
+test.skipIf(cannotCollect)("a backup stream retains no chunk after passing it on", async () => {
   const chunks: WeakRef<Uint8Array>[] = [];
   const body = new ReadableStream<Uint8Array>({
     pull(controller) {

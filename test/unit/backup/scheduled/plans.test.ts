@@ -36,7 +36,7 @@ test.each([
     { type: "gcs", interval: "5s", sub: { bucket: "b", name: "n", credentials_path: "/none" } },
     "open /none: no such file or directory",
   ],
-])("refuses %j", async (plan, error) => {
+])("the invalid backup configuration %j is rejected", async (plan, error) => {
   expect(await parseBackupPlan(JSON.stringify(plan), sources)).toEqual({ ok: false, error });
 });
 
@@ -46,7 +46,7 @@ test.each([
   [{ type: "s3", sub: { endpoint: "minio:9000", bucket: "b", path: "p" } }, "https://minio:9000/b/p"],
   [{ type: "gcs", sub: { bucket: "b", name: "n" } }, "gs://b/n"],
   [{ TYPE: "file", Sub: { Dir: "/x", NAME: "n" } }, "dir:/x, file:n"],
-])("names the place of %j", (plan, name) => {
+])("the restore configuration %j describes its location as %s", (plan, name) => {
   const parsed = parseRestorePlan(JSON.stringify(plan), sources);
   expect(parsed).toMatchObject({ ok: true, value: { timeoutMs: 30_000, place: { name } } });
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { protocolTexts } from "../../../../src/core/base/mod.ts";
 
-test("the texts that released clients and nodes match on never change", () => {
+test("the error messages that released clients and nodes match on never change", () => {
   expect(protocolTexts).toMatchObject({
     outcomeUnknown: "carried out is unknown",
     answerLost: "its answer is lost",

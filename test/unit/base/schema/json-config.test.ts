@@ -3,7 +3,7 @@ import { count, durationMs, flag, integer, object, parseObject, string } from ".
 
 const shape = { interval: durationMs, ns: durationMs, flag, name: string, count, integer, tls: object };
 
-test("keys are case-insensitive, null is missing, and unknown keys are reported", () => {
+test("in a JSON configuration, keys are case-insensitive, null means missing, and unknown keys are reported", () => {
   const unknown: string[] = [];
   const given = { Interval: "1.5s", NS: 2e9, flag: true, name: null, Other: 1, constructor: 1, empty: null };
   expect(parseObject(shape, given, (key) => unknown.push(key))).toEqual({
@@ -22,4 +22,6 @@ test.each([
   [{ tls: [] }, '"tls": expected an object, found an array'],
   [{ interval: "5" }, 'time: missing unit in duration "5"'],
   [{ interval: true }, "invalid duration"],
-])("%j fails with its first error", (given, error) => expect(parseObject(shape, given)).toEqual({ ok: false, error }));
+])("the JSON configuration %j is rejected with its first error", (given, error) =>
+  expect(parseObject(shape, given)).toEqual({ ok: false, error }),
+);

@@ -5,19 +5,22 @@ import { compress, decompress } from "../../../../src/core/base/streams/gzip.ts"
 const pages = (length: number): Uint8Array<ArrayBuffer> =>
   Uint8Array.from({ length }, (_, i) => (i === 0 ? 0x51 : (i >> 5) % 256));
 
-test.each([1, 1_000, 65_536, 1_100_000])("%s bytes of pages come back as they were", async (length) => {
-  const bytes = pages(length);
-  const small = await compress(bytes);
-  if (length > 1_000) expect(small.length).toBeLessThan(length / 10);
-  expect(equalBytes((await decompress(small)) ?? pages(0), bytes)).toBe(true);
-});
+test.each([1, 1_000, 65_536, 1_100_000])(
+  "a chunk of %s bytes survives compression and decompression",
+  async (length) => {
+    const bytes = pages(length);
+    const small = await compress(bytes);
+    if (length > 1_000) expect(small.length).toBeLessThan(length / 10);
+    expect(equalBytes((await decompress(small)) ?? pages(0), bytes)).toBe(true);
+  },
+);
 
-test("what was never packed passes as it is", async () => {
+test("decompress returns an uncompressed chunk unchanged", async () => {
   const bytes = pages(100);
   expect(await decompress(bytes)).toBe(bytes);
 });
 
-test("what is damaged, cut short or far too big is none", async () => {
+test("decompress returns null for a corrupt, truncated or oversized chunk", async () => {
   const small = await compress(pages(100_000));
   expect(await decompress(small.slice(0, -20))).toBeNull();
   expect(await decompress(small.map((byte, i) => (i === 40 ? byte ^ 255 : byte)))).toBeNull();

@@ -29,7 +29,7 @@ class NoiseSource {
   }
 }
 
-test("survives a round trip", async () => {
+test("a stream survives a gzip round trip", async () => {
   expect(await textOf(gunzip(gzip(streamOf("a", "", "bc"))))).toBe("abc");
   expect(await textOf(gunzip(gzip(streamOf())))).toBe("");
   const chunks = Array.from({ length: 40 }, () => noise);
@@ -38,7 +38,7 @@ test("survives a round trip", async () => {
   expect(back.subarray(-noise.length)).toEqual(noise);
 });
 
-test("reads no more than its reader", async () => {
+test("the gzip stream applies backpressure to its source", async () => {
   const source = new NoiseSource();
   const reader = gzip(source.stream).getReader();
   await reader.read();
@@ -47,7 +47,7 @@ test("reads no more than its reader", async () => {
   await reader.cancel();
 });
 
-test("cancels its source when it is cancelled", async () => {
+test("cancelling the gzip stream cancels its source", async () => {
   for (const reads of [0, 1, 3]) {
     const source = new NoiseSource();
     const reader = gzip(source.stream).getReader();
@@ -60,7 +60,7 @@ test("cancels its source when it is cancelled", async () => {
   }
 });
 
-test("passes on an error of the source", async () => {
+test("the gzip stream propagates an error from its source", async () => {
   for (const chunks of [0, 1, 20]) {
     await expect(textOf(gzip(new NoiseSource(chunks).stream))).rejects.toThrow("disk");
   }

@@ -7,7 +7,7 @@ function reportedBody() {
   return { events, source, ...reported(source.stream, (reason) => events.push(reason)) };
 }
 
-test("a stream that is read to its end is ok, and loses its empty chunks", async () => {
+test("a monitored stream reports success when it is read to the end, and drops empty chunks", async () => {
   const { events, source, body, ended } = reportedBody();
   for (const length of [0, 0, 2, 0]) source.chunk(new Uint8Array(length));
   source.end();
@@ -16,14 +16,14 @@ test("a stream that is read to its end is ok, and loses its empty chunks", async
   expect([await ended, lengths, events]).toEqual(["ok", [2], []]);
 });
 
-test("a failure of the source is reported even if nobody is reading", async () => {
+test("a monitored stream reports a failure of its source even without a reader", async () => {
   const { events, source, body, ended } = reportedBody();
   source.fail("disk error");
   expect([await ended, events]).toEqual(["error", ["disk error"]]);
   await expect(body.getReader().read()).rejects.toThrow("disk error");
 });
 
-test("a stream that is cancelled during a read has failed", async () => {
+test("a monitored stream reports an error when it is cancelled during a read", async () => {
   const { events, body, ended } = reportedBody();
   const reader = body.getReader();
   void reader.read();

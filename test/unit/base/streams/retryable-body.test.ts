@@ -24,7 +24,7 @@ const bytesOf = async (stream: ReadableStream<Uint8Array>) => [
   ...new Uint8Array(await new Response(stream).arrayBuffer()),
 ];
 
-test("a body that was refused untouched goes whole to the next", async () => {
+test("a retryable request body that was cancelled unread can be sent again in full", async () => {
   const { stream, wasCancelled } = source();
   const body = new RetryableBody(stream);
   await body.open().cancel();
@@ -34,7 +34,7 @@ test("a body that was refused untouched goes whole to the next", async () => {
   expect(body.isRead).toBe(true);
 });
 
-test("one that was begun is cancelled for good", async () => {
+test("cancelling a partly read retryable body cancels its source", async () => {
   const { stream, wasCancelled } = source();
   const body = new RetryableBody(stream);
   const reader = body.open().getReader();
@@ -44,7 +44,7 @@ test("one that was begun is cancelled for good", async () => {
   expect(wasCancelled()).toBe(true);
 });
 
-test("one that nobody takes is let go", () => {
+test("cancelling a retryable body that was never opened cancels its source", () => {
   const { stream, wasCancelled } = source();
   new RetryableBody(stream).cancel();
   expect(wasCancelled()).toBe(true);

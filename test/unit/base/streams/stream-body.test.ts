@@ -9,7 +9,7 @@ function body(first: string | null): { body: StreamBody; told: string[] } {
   return { body: new StreamBody(first === null ? null : text(first), events), told };
 }
 
-test("gives the first bytes and every chunk, and credit for each that was taken", async () => {
+test("a streamed body delivers its chunks in order, and grants flow-control credit for each chunk read", async () => {
   const { body: made, told } = body("a");
   made.chunk(text("b"));
   made.chunk(text("c"));
@@ -32,7 +32,7 @@ test("gives the first bytes and every chunk, and credit for each that was taken"
   expect(told).toEqual(["taken", "taken", "taken"]);
 });
 
-test("tells what waits for its client, up to the chunk that is on its way", async () => {
+test("a streamed body accounts for the memory of its buffered chunks, and releases it when it ends", async () => {
   let heldBytes = 0;
   const memory = {
     hold: (bytes: number) => {
@@ -65,20 +65,23 @@ test("tells what waits for its client, up to the chunk that is on its way", asyn
   }
 });
 
-test.each([["a"], [null]])("ends, also before it was read (first: %s)", async (first) => {
-  const { body: made } = body(first);
-  made.chunk(text("b"));
-  made.end();
-  expect(await new Response(made.stream).text()).toBe(`${first ?? ""}b`);
-});
+test.each([["a"], [null]])(
+  "a streamed body that ends before it is read still delivers every chunk (first chunk: %s)",
+  async (first) => {
+    const { body: made } = body(first);
+    made.chunk(text("b"));
+    made.end();
+    expect(await new Response(made.stream).text()).toBe(`${first ?? ""}b`);
+  },
+);
 
-test("ends after its first bytes alone", async () => {
+test("a streamed body can consist of only its first chunk", async () => {
   const { body: made } = body("whole");
   made.end();
   expect(await new Response(made.stream).text()).toBe("whole");
 });
 
-test("tells when nobody reads on, and takes what still comes", async () => {
+test("a streamed body reports its cancellation, and ignores later chunks", async () => {
   const { body: made, told } = body("a");
   await made.stream.cancel();
   expect(told).toEqual(["cancelled"]);
@@ -87,7 +90,7 @@ test("tells when nobody reads on, and takes what still comes", async () => {
   made.fail("too late");
 });
 
-test("breaks off where it can't be finished", async () => {
+test("a streamed body that fails rejects the next read with the reason", async () => {
   const { body: made } = body("a");
   const reader = made.stream.getReader();
   await reader.read();
@@ -95,7 +98,7 @@ test("breaks off where it can't be finished", async () => {
   await expect(reader.read()).rejects.toThrow("reader died");
 });
 
-test("tells for how long its client has left alone what is ready", async () => {
+test("a streamed body reports how long its client has left available chunks unread", async () => {
   const { body: made } = body("a");
   expect(made.idleMs(1000)).toBe(0);
   made.chunk(text("b"));
