@@ -26,7 +26,7 @@ let time: VirtualTime;
 let rows: RecordedChanges;
 let streams: EventStreams;
 let changes: ChangeStreams;
-/** Answer of the leader. */
+/** The leader's reply to a request for change capture. */
 let capture: { since: ReturnType<typeof logIndex> } | string;
 let renewals: number;
 let hasLeader: boolean;
@@ -63,7 +63,7 @@ function start(streamsMax = 100): void {
 
 beforeEach(() => start());
 
-/** Opens a stream. Returns the client, or the message of a refusal. */
+/** Opens a stream. Returns the client, or the error message. */
 async function open(terms: Partial<ChangesCall> = {}): Promise<EventClient<ChangeEvent> | string> {
   const call: ChangesCall = {
     format: "ndjson",
@@ -88,8 +88,8 @@ async function follow(terms?: Partial<ChangesCall>): Promise<EventClient<ChangeE
 
 const since = (index: number): Partial<ChangesCall> => ({ since: logIndex(index) });
 
-describe("a stream of changes", () => {
-  test("tells its place, and then each commit", async () => {
+describe("a change stream", () => {
+  test("a change stream sends its position, and then the row changes of each commit", async () => {
     rows.commit(insert(items, 1, "nut"));
     const client = await follow();
     expect(await client.read()).toEqual([{ type: "position", id: "1-3fa94c1e", index: 1 }]);
@@ -115,7 +115,7 @@ describe("a stream of changes", () => {
     ]);
   });
 
-  test("is text for browsers", async () => {
+  test("a change stream can be formatted as server-sent events", async () => {
     const client = await follow({ format: "sse" });
     await client.read();
     rows.commit(insert(items, 1, "nut"));
@@ -132,7 +132,7 @@ describe("a stream of changes", () => {
     );
   });
 
-  test("begins where the client asks", async () => {
+  test("a change stream resumes from `since`, or from Last-Event-ID if both are given", async () => {
     for (let id = 1; id <= 5; id++) rows.commit(insert(items, id, "x"));
     const indexes = async (terms: Partial<ChangesCall>): Promise<readonly unknown[]> =>
       (await (await follow(terms)).read()).map(({ type, index }) => [type, index]);
@@ -141,7 +141,7 @@ describe("a stream of changes", () => {
     expect(await indexes({ ...since(1), lastEventId: "3-3fa94c1e" })).toEqual([["position", 3], ...last]);
   });
 
-  test("has only the tables that the client wants, and moves its place over the others", async () => {
+  test("a change stream filters by table, and advances its position past the skipped commits", async () => {
     const all = await follow();
     const some = await follow({ tables: ["NOTES", "sqlite_stat1"] });
     await all.read();
@@ -156,7 +156,7 @@ describe("a stream of changes", () => {
     expect(await some.read(16_000)).toEqual([{ type: "position", id: "3-3fa94c1e", index: 3 }]);
   });
 
-  test("shares what was left out with clients that come later, and goes on", async () => {
+  test("a filtered change stream delivers the same commits to a client that connects later", async () => {
     const wishes = { ...since(0), tables: ["notes"] };
     rows.commit(insert(items, 1, "x"));
     const first = await follow(wishes);
@@ -166,7 +166,7 @@ describe("a stream of changes", () => {
     expect(await (await follow(wishes)).read()).toMatchObject([{ type: "position" }, { index: 2 }]);
   });
 
-  test("keeps the types of values if the client wants that", async () => {
+  test("a change stream with `exact` preserves the SQLite types of values", async () => {
     const values = tableOf("v", ["a", "b", "c", "d", "e"]);
     const change = insert(
       values,
@@ -191,7 +191,7 @@ describe("a stream of changes", () => {
     );
   });
 
-  test("has only keys if the client wants no values", async () => {
+  test("a change stream with `rowIdsOnly` sends only row IDs and primary keys", async () => {
     const keyed = tableOf("k", ["more"], { hasRowIds: false });
     const client = await follow({ rowIdsOnly: true });
     await client.read();
@@ -207,7 +207,7 @@ describe("a large commit", () => {
   const many = Array.from({ length: 2_500 }, (_, id) => insert(id < 2_100 ? items : notes, id, "x"));
 
   test.each([1_000_000, 700])(
-    "comes in parts, whose IDs mean the same everywhere (pieces of %i rows)",
+    "a change stream splits a large commit into parts that a client can resume from (stored in chunks of %i rows)",
     async (pieceRows) => {
       rows.pieceRows = pieceRows;
       rows.commit();
@@ -227,7 +227,7 @@ describe("a large commit", () => {
     },
   );
 
-  test("ends with an empty part if the rest is not wanted", async () => {
+  test("a filtered large commit ends with an empty part if none of its remaining rows match", async () => {
     const client = await follow({ tables: ["items"] });
     await client.read();
     rows.commit(...many);
@@ -249,11 +249,11 @@ describe("a large commit", () => {
   });
 });
 
-describe("a client's copy may be wrong", () => {
+describe("change stream resets", () => {
   const resets = async (client: EventClient<ChangeEvent>): Promise<unknown[]> =>
     (await client.read()).map(({ type, index, reason }) => [type, index, reason].filter((part) => part !== undefined));
 
-  test("after a load", async () => {
+  test("a change stream sends a reset after a database is loaded", async () => {
     const client = await follow();
     await client.read();
     rows.load();
@@ -264,7 +264,7 @@ describe("a client's copy may be wrong", () => {
     ]);
   });
 
-  test("if the changes since then are gone", async () => {
+  test("a change stream sends a reset if the requested changes are no longer retained", async () => {
     for (let id = 1; id <= 5; id++) rows.commit(insert(items, id, "x"));
     rows.start = 3;
     const client = await follow(since(1));
@@ -277,7 +277,7 @@ describe("a client's copy may be wrong", () => {
     expect(await resets(client)).toEqual([["commit", 6]]);
   });
 
-  test("if it is of another cluster", async () => {
+  test("a change stream sends a reset if Last-Event-ID is malformed or from another cluster", async () => {
     rows.commit(insert(items, 1, "x"));
     for (const lastEventId of ["1-00000000", "1-9f3ac1d07b22e415", "x"])
       expect(await resets(await follow({ lastEventId }))).toEqual([
@@ -286,7 +286,7 @@ describe("a client's copy may be wrong", () => {
       ]);
   });
 
-  test("if no node has its newest entry, but not if this node is late", async () => {
+  test("a change stream sends a reset for a position ahead of the cluster, but waits if only this node lags", async () => {
     rows.commit(insert(items, 1, "x"));
     hasLeader = false;
     const [early, wrong] = [await follow(since(2)), await follow(since(900))];
@@ -307,8 +307,8 @@ describe("a client's copy may be wrong", () => {
   });
 });
 
-describe("clients", () => {
-  test("with equal wishes share the work", async () => {
+describe("change stream clients", () => {
+  test("change streams with the same options share their reads of the log", async () => {
     const clients = await Promise.all(Array.from({ length: 50 }, () => follow()));
     for (const client of clients) await client.read();
     const { reads } = rows;
@@ -317,7 +317,7 @@ describe("clients", () => {
     expect(rows.reads - reads).toBeLessThan(5);
   });
 
-  test("that read slowly hold one batch, and miss nothing", async () => {
+  test("a slow change stream client buffers only one batch, and misses no commit", async () => {
     const slow = await follow();
     await slow.readOnce();
     for (let id = 1; id <= 500; id++) rows.commit(insert(items, id, "x".repeat(5_000)));
@@ -330,7 +330,7 @@ describe("clients", () => {
     expect(events.map(({ index }) => index)).toEqual(Array.from({ length: 500 }, (_, nth) => nth + 1));
   });
 
-  test("keep the changes recorded until they have left", async () => {
+  test("a change stream renews change capture until its client disconnects", async () => {
     const client = await follow();
     await client.read(600_000);
     expect(renewals).toBe(11);
@@ -340,7 +340,7 @@ describe("clients", () => {
     expect(rows.isFollowed).toBe(false);
   });
 
-  test("release the memory for events when the last one leaves", async () => {
+  test("cached change events are released when the last client disconnects", async () => {
     rows.commit(insert(items, 1, "x"));
     const client = await follow(since(0));
     await client.read();
@@ -350,7 +350,7 @@ describe("clients", () => {
     expect(rows.reads).toBe(2 * reads);
   });
 
-  test("leave time for other work while much is committed that they don't want", async () => {
+  test("a change stream yields to the event loop while it skips large commits that its filter excludes", async () => {
     for (let id = 1; id <= 8; id++) rows.commit(insert(items, id, "x".repeat(500_000)));
     const pauses: number[] = [];
     const { soon } = time;
@@ -362,7 +362,7 @@ describe("clients", () => {
     expect(pauses).toEqual([3, 6]);
   });
 
-  test("lose the stream with their permission, even if something is always sent", async () => {
+  test("a change stream ends when its client loses permission, even while events keep flowing", async () => {
     let isAllowed = true;
     const client = await follow({ isAllowed: async () => isAllowed });
     await client.read();
@@ -376,7 +376,7 @@ describe("clients", () => {
     expect(events.length).toBeLessThan(17);
   });
 
-  test("get what was committed while another's last read was in progress", async () => {
+  test("a new change stream receives a commit made while a disconnected client's read was still pending", async () => {
     const gate = Promise.withResolvers<void>();
     const read = rows.read.bind(rows);
     rows.read = async (place) => {
@@ -394,7 +394,7 @@ describe("clients", () => {
     expect(await second.read()).toMatchObject([{ type: "commit", index: 1 }]);
   });
 
-  test("are not told of a place beyond changes that still wait for them", async () => {
+  test("a change stream never sends a position beyond the changes that it has yet to deliver", async () => {
     const permission = Promise.withResolvers<boolean>();
     const client = await follow({ isAllowed: () => permission.promise });
     await client.read(15_000);
@@ -407,7 +407,7 @@ describe("clients", () => {
     expect((await client.read()).map(({ type }) => type)).toEqual(["commit"]);
   });
 
-  test("are refused with a reason, and browsers come back later", async () => {
+  test("a change stream that can't open reports the reason, as an end event for SSE clients", async () => {
     capture = "node n3 runs an older version";
     expect(await open()).toBe("node n3 runs an older version");
     const browser = await follow({ format: "sse" });
@@ -422,14 +422,14 @@ describe("clients", () => {
     expect(await open()).toBe("the node is stopping");
   });
 
-  test("of one named database take half of the places at most", async () => {
+  test("change streams of one named database take at most half of the stream slots", async () => {
     start(4);
     const answers = [];
     for (const database of ["a", "a", "a", "b"]) answers.push(await open({ database }));
     expect(answers.map((answer) => typeof answer === "string")).toEqual([false, false, true, false]);
   });
 
-  test("are told if the changes can't be read", async () => {
+  test("a change stream ends with the error if the changes can't be read", async () => {
     const client = await follow();
     await client.read();
     rows.fault = new Error("disk I/O error");

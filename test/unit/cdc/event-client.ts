@@ -13,7 +13,7 @@ export class EventClient<Event> {
     this.#time = time;
   }
 
-  /** Takes everything that comes within this time. */
+  /** Returns all events that arrive within this time. */
   async read(ms = 0): Promise<readonly Event[]> {
     if (this.#isReading) await this.#time.pass(ms);
     else {
@@ -26,7 +26,7 @@ export class EventClient<Event> {
 
   #isReading = false;
 
-  /** Takes what comes next, and no more. */
+  /** Reads a single chunk, and returns its events. */
   async readOnce(): Promise<readonly Event[]> {
     const taking = this.#takeOnce();
     await this.#time.pass(0);

@@ -27,7 +27,7 @@ const valuesOf = (result: unknown): unknown[] => JSON.parse(JSON.stringify(resul
 const resultsOf = (events: readonly SentEvent[]): unknown[] => events.flatMap(({ result }) => result ?? []);
 
 describe("a live query", () => {
-  test("is sent at once, and again after each change of its result only", async () => {
+  test("a live query sends its result immediately, and again only when the result changes", async () => {
     const client = await watch(["SELECT * FROM foo"]);
     expect(await client.read()).toMatchObject([{ type: "position" }, { type: "result", query: 0, result: foo() }]);
     await node.commit("INSERT INTO foo VALUES(1, 'fiona')");
@@ -40,7 +40,7 @@ describe("a live query", () => {
     expect(await client.read(1000)).toEqual([]);
   });
 
-  test("sees a commit that came while it ran", async () => {
+  test("a live query picks up a commit made while it was running", async () => {
     const client = await watch(["SELECT * FROM foo"]);
     await client.read();
     // The first run reads its snapshot before, and its result comes after the second commit.
@@ -58,7 +58,7 @@ describe("a live query", () => {
     expect(resultsOf(await client.read(1000)).at(-1)).toEqual(foo([1, "fiona"], [2, "declan"]));
   });
 
-  test("sees tables that are dropped and made again, and a loaded database", async () => {
+  test("a live query reports a dropped table, and recovers when a loaded database has that table", async () => {
     const client = await watch(["SELECT count(*) FROM t"]).catch((error: Error) => error.message);
     expect(client).toBe("no such table: t");
     await node.commit("CREATE TABLE t(a)");
@@ -70,14 +70,14 @@ describe("a live query", () => {
     expect(resultsOf(await other.read(1000))).toEqual([{ columns: ["count(*)"], types: ["integer"], values: [[300]] }]);
   });
 
-  test("sees a setting in the first page", async () => {
+  test("a live query detects a change of PRAGMA user_version", async () => {
     const client = await watch(["PRAGMA user_version"]);
     await client.read();
     await node.commit("PRAGMA user_version = 7");
     expect(resultsOf(await client.read(1000))).toMatchObject([{ values: [[7]] }]);
   });
 
-  test("runs once for all its clients, and no more after they have left", async () => {
+  test("a live query runs once for all its clients, and stops when the last one disconnects", async () => {
     const clients = await Promise.all(Array.from({ length: 20 }, () => watch(["SELECT * FROM foo"])));
     expect(node.runs).toBe(1);
     for (const client of clients) await client.read();
@@ -88,7 +88,7 @@ describe("a live query", () => {
     expect(node.isFollowed).toBe(false);
   });
 
-  test("runs no more often than its interval, and then shows the newest state", async () => {
+  test("a live query runs at most once per interval, and ends up with the newest result", async () => {
     const client = await watch(["SELECT max(id) FROM foo"], { intervalMs: 500 });
     await client.read(1000);
     const { runs } = node;
@@ -100,13 +100,13 @@ describe("a live query", () => {
     expect(resultsOf(await client.read(1000)).at(-1)).toMatchObject({ values: [[50]] });
   });
 
-  test("runs without a commit if that is asked for", async () => {
+  test("a live query with a refresh interval reruns without a commit", async () => {
     const client = await watch(["SELECT random()"], { refreshMs: 10_000 });
     await client.read();
     expect(await client.read(10_500)).toHaveLength(1);
   });
 
-  test("goes on after entries are missing, and after a failed run", async () => {
+  test("a live query recovers after log compaction, and after a failed run", async () => {
     const client = await watch(["SELECT * FROM foo"]);
     await client.read();
     await node.node.execute({ sql: ["INSERT INTO foo VALUES(1, 'fiona')"] });
@@ -119,7 +119,7 @@ describe("a live query", () => {
     expect(resultsOf(await client.read(5000))).toEqual([foo()]);
   });
 
-  test("has the result that a client knows already left out", async () => {
+  test("a resumed live query stream omits the result that Last-Event-ID shows the client already has", async () => {
     const queries = ["SELECT * FROM foo", "SELECT * FROM bar"];
     const [, , last] = await (await watch(queries)).read();
     const again = await watch(queries, { lastEventId: last?.id ?? "" });
@@ -127,8 +127,8 @@ describe("a live query", () => {
   });
 });
 
-describe("a client", () => {
-  test("that reads slowly gets the newest result only", async () => {
+describe("a live query client", () => {
+  test("a slow live query client receives only the newest result", async () => {
     const client = await watch(["SELECT max(id) FROM foo"]);
     await client.read();
     const slow = await watch(["SELECT max(id) FROM foo"]);
@@ -139,7 +139,7 @@ describe("a client", () => {
     expect(resultsOf(await slow.read())).toMatchObject([{ values: [[5]] }]);
   });
 
-  test("hears every 15 seconds that it is still connected", async () => {
+  test("an idle live query stream sends a heartbeat every 15 seconds", async () => {
     const client = await watch(["SELECT * FROM foo"], { format: "sse" });
     await client.read(31_000);
     expect(client.text).toMatch(
@@ -147,7 +147,7 @@ describe("a client", () => {
     );
   });
 
-  test("is told why its stream ends", async () => {
+  test("a live query stream ends with a reason when permission is lost or the node stops", async () => {
     let isAllowed = true;
     const denied = await watch(["SELECT 1"], { isAllowed: async () => isAllowed });
     const stopped = await watch(["SELECT 1"]);
@@ -161,7 +161,7 @@ describe("a client", () => {
     expect(await node.watch(["SELECT 1"])).toBe("the node is stopping");
   });
 
-  test("need not wait for its first result when the node stops", async () => {
+  test("a live query that is still waiting for its first result ends when the node stops", async () => {
     node.failure = "too many requests";
     const watching = watch(["SELECT 1"]);
     await node.time.pass(3_000);
@@ -169,7 +169,7 @@ describe("a client", () => {
     expect(await (await watching).read()).toMatchObject([{ type: "position" }, { type: "end", reason: "stopping" }]);
   });
 
-  test("is refused if there are too many, and browsers come back later", async () => {
+  test("a live query beyond the stream limit is rejected, with a busy event for SSE clients", async () => {
     node = await WatchedNode.start({ streamsMax: 1, resultBytesMax: 1 << 20 });
     await watch(["SELECT 1"]);
     expect(await node.watch(["SELECT 1"])).toBe("too many streams");
@@ -178,7 +178,7 @@ describe("a client", () => {
     expect(browser.text).toBe(`retry: 1000\n\nevent: end\ndata: {"reason":"busy"}\n\n`);
   });
 
-  test("gets differences if it asks for them", async () => {
+  test("a live query with `patch` sends patches that reproduce the current result", async () => {
     await node.commit(
       "WITH n(i) AS (VALUES(1) UNION ALL SELECT i+1 FROM n WHERE i<50) INSERT INTO foo SELECT i, 'a,\"]' FROM n",
     );
@@ -191,7 +191,7 @@ describe("a client", () => {
     expect(values).toEqual(valuesOf(await node.ask("SELECT * FROM foo")));
   });
 
-  test("with rows_max has a result of its own, which is sent whole when `more` changes", async () => {
+  test("a live query with rows_max has its own result, which is sent in full when `more` changes", async () => {
     await node.commit("INSERT INTO foo VALUES(1, 'fiona')");
     const whole = await watch(["SELECT * FROM foo"]);
     const cut = await watch(["SELECT * FROM foo"], { patch: true, options: { ...plainOptions, rowsMax: 1 } });
@@ -234,7 +234,7 @@ const queries = [
   "WITH t AS (SELECT max(total) m FROM orders) SELECT id FROM orders, t WHERE total = m ORDER BY id",
 ];
 
-test.each([1, 2, 3])("no change of any result is missed (seed %i)", async (seed) => {
+test.each([1, 2, 3])("live queries miss no result change under random commits (seed %i)", async (seed) => {
   const dice = new Prng(seed);
   await node.commit(
     "CREATE TABLE customers(id INTEGER PRIMARY KEY, name TEXT)",
@@ -257,7 +257,7 @@ test.each([1, 2, 3])("no change of any result is missed (seed %i)", async (seed)
   expect(node.runs).toBeLessThan(60 * queries.length);
 });
 
-test("results that outgrow the node's memory become errors, and give it back when their client leaves", async () => {
+test("live query results beyond the memory limit become errors, and their memory is freed on disconnect", async () => {
   node = await WatchedNode.start({ streamsMax: 100, resultBytesMax: 1 << 20 });
   await node.commit("CREATE TABLE bar(x)");
   const queries = Array.from({ length: 12 }, (_, nth) => `SELECT ${nth}, hex(zeroblob(x)) FROM bar`);
@@ -272,7 +272,7 @@ test("results that outgrow the node's memory become errors, and give it back whe
   expect(event).toHaveProperty("result");
 });
 
-test("a full process refuses large results, but not small ones", async () => {
+test("under memory pressure, large live query results are rejected but small ones are not", async () => {
   node = await WatchedNode.start({ streamsMax: 100, resultBytesMax: 1 << 20 });
   await node.commit("CREATE TABLE bar(x)");
   node.isProcessFull = true;

@@ -84,11 +84,11 @@ interface Entry {
   readonly changes: readonly Change[] | "load";
 }
 
-/** Row changes in memory, in pieces of some rows. */
+/** Row changes in memory, returned in chunks of `pieceRows` rows. */
 export class RecordedChanges implements RowChanges {
-  /** Rows in one piece. */
+  /** Rows per chunk. */
   pieceRows = 1_000_000;
-  /** Changes after this entry can be had. */
+  /** Changes after this entry are available. */
   start = 0;
   commitIndex = logIndex(0);
   reads = 0;
@@ -124,7 +124,7 @@ export class RecordedChanges implements RowChanges {
     if (entry === undefined) return { type: "end", index: this.commitIndex };
     const place = logIndex(entry.index);
     if (entry.changes === "load") return { type: "loaded", index: place };
-    // A piece may begin before the place.
+    // A chunk may begin before the requested position.
     const firstRow = row - (row % this.pieceRows);
     const changes = entry.changes.slice(firstRow, firstRow + this.pieceRows);
     const end = firstRow + changes.length;

@@ -1,6 +1,6 @@
 import type { Clock, Timers } from "../../../src/core/ports/mod.ts";
 
-/** A clock that only moves when everything else waits. */
+/** A clock that advances only when all other work is idle. */
 export class VirtualTime implements Clock, Timers {
   /** Work in progress for which time waits. */
   working = 0;

@@ -93,7 +93,7 @@ export class WatchedNode implements LiveReads {
     return { index, unsubscribe: () => (this.#follower = null) };
   }
 
-  /** Tells the live queries that entries are missing. */
+  /** Notifies the live queries that the log was compacted. */
   compact(): void {
     const follower = this.#follower;
     this.#follower = null;
@@ -104,7 +104,7 @@ export class WatchedNode implements LiveReads {
     return this.#follower !== null;
   }
 
-  /** Commits each text as one entry. */
+  /** Commits each SQL string as one entry. */
   async commit(...sql: string[]): Promise<void> {
     for (const text of sql) {
       const before = this.node.committed;
@@ -137,7 +137,7 @@ export class WatchedNode implements LiveReads {
     const [answer] = await this.node.read(this.#reader, [request]);
     this.time.working--;
     if (answer?.type !== "watched") return `${answer && resultText(answer)}`;
-    // A query that took long rests for longer. The reader's clock is a real one, and the machine may be busy.
+    // A slow query is rerun less often. The reader's clock is a real one, and the machine may be busy.
     return { ...answer, results: answer.results.map((result) => ({ ...result, tookMs: 0 })) };
   }
 
@@ -147,7 +147,7 @@ export class WatchedNode implements LiveReads {
     return JSON.parse(answer === undefined ? "" : resultText(answer)).results[0];
   }
 
-  /** Watches queries. Returns the client, or the message of a refusal. */
+  /** Watches queries. Returns the client, or the error message. */
   async watch(queries: readonly string[], terms: Partial<WatchCall> = {}): Promise<Client | string> {
     const call: WatchCall = {
       queries,

@@ -21,7 +21,7 @@ const planOf = (value: string) => {
 };
 
 describe("-cdc-config", () => {
-  test("is a file in rqlite's format", () => {
+  test("-cdc-config accepts a file in rqlite's format", () => {
     expect(planOf("cdc.json")).toEqual({
       endpoint: {
         ...{ type: "http", name: "https://hooks.local/cdc", url: "https://hooks.local/cdc", authorization: null },
@@ -37,7 +37,7 @@ describe("-cdc-config", () => {
     });
   });
 
-  test("names the members that it does not know", () => {
+  test("-cdc-config reports unknown keys", () => {
     const ignored: string[] = [];
     const value = `{"endpoint": "stdout", "tabel_filter": "^items$", "tls": {"Server": "a", "key_file": ""}, "service_id": "a"}`;
     expect(parse(value, (member) => ignored.push(member)).ok).toBe(true);
@@ -47,7 +47,7 @@ describe("-cdc-config", () => {
     expect(ignored.sort()).toEqual(["tabel_filter", "tls.server"]);
   });
 
-  test("is an endpoint, whose password stays secret", () => {
+  test("-cdc-config accepts a bare endpoint, and masks its password in the display name", () => {
     expect(planOf("stdout").endpoint).toEqual({ type: "stdout", name: "stdout" });
     expect(planOf("http://bob:a%3Ab%ff@hooks.local:8080/x?y=1").endpoint).toEqual({
       ...{ type: "http", name: "http://bob:xxxxx@hooks.local:8080/x?y=1", url: "http://hooks.local:8080/x?y=1" },
@@ -66,7 +66,7 @@ describe("-cdc-config", () => {
     [`"transmit_retry_policy": 7, "transmit_max_retries": null`, { retries: { isExponential: false } }],
     [`"table_filter": "(?i)^items"`, { tables: /^items/iu }],
     [`"Service_ID": "a", "row_ids_only": true`, { serviceId: "a", rowIdsOnly: true }],
-  ])("may be JSON itself: %s", (members, expected) => {
+  ])("-cdc-config accepts inline JSON with %s", (members, expected) => {
     expect(planOf(` {"endpoint": "STDOUT", ${members}}`)).toMatchObject(expected);
   });
 
@@ -83,7 +83,7 @@ describe("-cdc-config", () => {
       'tls: "cert_file" and "key_file" must be set together',
     ],
     [`{"endpoint": "http://x", "tls": {"ca_cert_file": "no.pem"}}`, "tls: open no.pem: no such file or directory"],
-  ])("is refused with a reason: %s", (value, reason) => {
+  ])("the invalid -cdc-config value %s is rejected with a reason", (value, reason) => {
     const plan = parse(value);
     expect(plan.ok ? "" : plan.error).toEqual(reason);
   });

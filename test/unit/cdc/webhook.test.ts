@@ -19,7 +19,7 @@ interface Received {
 const items = tableOf("items", ["name"]);
 const notes = tableOf("notes", ["text"]);
 
-/** A receiver's behaviour: a status, or no answer at all. */
+/** A receiver's behaviour: a status, or no response at all. */
 type Answer = number | "never";
 
 /** A cluster with one webhook. Nodes are `Webhook`s that share its changes and settings. */
@@ -116,7 +116,7 @@ beforeEach(() => {
 const pass = (ms: number): Promise<void> => cluster.time.pass(ms);
 
 describe("the webhook", () => {
-  test("gets the changes of several commits in rqlite's format", async () => {
+  test("the webhook batches the changes of several commits in rqlite's format", async () => {
     const webhook = cluster.start(`{"endpoint": "http://hooks.local/", "service_id": "eu"}`);
     await pass(0);
     cluster.rows.commit("CREATE TABLE items(id, name)", insert(items, 1, "nut"));
@@ -146,7 +146,7 @@ describe("the webhook", () => {
     expect(cluster.counters).toMatchObject({ batcher_writes: 1, num_events_tx_ok: 2, retries: 0 });
   });
 
-  test("gets full batches at once, and only the tables that are wanted", async () => {
+  test("the webhook sends a full batch immediately, with only the tables that match its filter", async () => {
     cluster.start(`{"endpoint": "stdout", "max_batch_size": 2, "max_batch_delay": "1h", "table_filter": "item"}`);
     for (let id = 1; id <= 10; id++) cluster.rows.commit(insert(id % 2 === 0 ? items : notes, id, "x"));
     await pass(2_000);
@@ -157,7 +157,7 @@ describe("the webhook", () => {
     expect(cluster.settings.webhook?.through).toBe(9);
   });
 
-  test("gets a large commit in several items", async () => {
+  test("the webhook splits a large commit into several payload items", async () => {
     cluster.start();
     cluster.rows.commit(...Array.from({ length: 250 }, (_, id) => insert(items, id, "x".repeat(10_000))));
     await pass(5_000);
@@ -170,7 +170,7 @@ describe("the webhook", () => {
     expect(parts.flatMap(({ events }) => events)).toHaveLength(250);
   });
 
-  test("saves its position when it has moved, and not for its own entries", async () => {
+  test("the webhook saves its position after new changes, but not after its own log entries", async () => {
     cluster.start();
     await pass(5_000);
     expect([cluster.saves, cluster.settings.webhook?.through]).toEqual([1, 0]);
@@ -180,13 +180,13 @@ describe("the webhook", () => {
   });
 });
 
-describe("a receiver that does not confirm", () => {
+describe("webhook delivery failures", () => {
   test.each<[Answer, string]>([
     [500, "the response has the status 500"],
     [204, "the response has the status 204"],
     [302, "the response has the status 302"],
     ["never", "no response in time"],
-  ])("with %s gets the batch again", async (answer, reason) => {
+  ])("the webhook retries a batch until it is acknowledged (receiver's response: %s)", async (answer, reason) => {
     const webhook = cluster.start();
     cluster.answer = () => answer;
     cluster.rows.commit(insert(items, 1, "x"));
@@ -205,7 +205,7 @@ describe("a receiver that does not confirm", () => {
     ]);
   });
 
-  test("is given up after the last retry, with growing pauses between them", async () => {
+  test("the webhook retries with exponential backoff, and drops the batch after the last attempt", async () => {
     cluster.start(
       `{"endpoint": "http://hooks.local/", "transmit_max_retries": 4, "transmit_retry_policy": 1, "transmit_max_backoff": "3s"}`,
     );
@@ -226,8 +226,8 @@ describe("a receiver that does not confirm", () => {
   });
 });
 
-describe("after a change of leader", () => {
-  test("the next one goes on behind the saved position", async () => {
+describe("the webhook across leader changes", () => {
+  test("a new leader resumes webhook delivery after the saved position", async () => {
     cluster.start();
     cluster.rows.commit(insert(items, 1, "x"));
     await pass(2_000);
@@ -247,7 +247,7 @@ describe("after a change of leader", () => {
     expect(last).toEqual([through + 2]);
   });
 
-  test("a leader that stops saves its position, and leaves what is not confirmed to the next", async () => {
+  test("a stopping leader saves its webhook position, and leaves unacknowledged changes to the next leader", async () => {
     const webhook = cluster.start(`{"endpoint": "http://hooks.local/", "high_watermark_interval": "1h"}`);
     cluster.rows.commit(insert(items, 1, "x"));
     await pass(1_000);
@@ -260,7 +260,7 @@ describe("after a change of leader", () => {
     expect(cluster.settings.webhook?.through).toBe(1);
   });
 
-  test("it waits until changes can be recorded, and says why", async () => {
+  test("the webhook waits until change capture can be enabled, and logs why it waits", async () => {
     cluster.settings = { capture: null, webhook: null };
     cluster.start();
     await pass(5_000);
@@ -271,7 +271,7 @@ describe("after a change of leader", () => {
     expect(cluster.indexes).toEqual([[1]]);
   });
 
-  test("it is beginning until changes are recorded, or can't be", async () => {
+  test("the webhook counts as starting only until change capture is enabled or rejected", async () => {
     const begun = cluster.start();
     expect(begun.isBeginning).toBe(false);
     cluster.settings = { capture: null, webhook: null };
@@ -284,7 +284,7 @@ describe("after a change of leader", () => {
     expect(begun.isBeginning).toBe(false);
   });
 
-  test("changes that no node has are counted, and the rest is sent", async () => {
+  test("the webhook reports a gap for changes that no node retains, and sends the rest", async () => {
     cluster.settings = { capture: { since: logIndex(0) }, webhook: { through: logIndex(1), timeMs: 0 } };
     for (let id = 1; id <= 5; id++) cluster.rows.commit(insert(items, id, "x"));
     cluster.rows.start = 3;

@@ -5,7 +5,7 @@ test.each([
   ["write", '"write"'],
   [{ mode: "parallel" }, "a value of type object"],
   [["parallel"], "a value of type object"],
-])("the mode %j is rejected with a list of the valid ones", (mode, found) => {
+])("the transaction mode %j is rejected with a list of the valid ones", (mode, found) => {
   expect(() => checkedMode(mode as never)).toThrow(
     `immediate, deferred, concurrent, parallel, readonly, found ${found}`,
   );

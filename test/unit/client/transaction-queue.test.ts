@@ -4,7 +4,7 @@ import { VirtualTime } from "../cdc/virtual-time.ts";
 
 const limits = { openMax: 4, lockMsMax: 5_000 };
 
-test("transactions begin in order, at most two writers and as many others as the node takes", async () => {
+test("the client starts queued transactions in order, with at most two writers and within the node's limit", async () => {
   const queue = new TransactionQueue(new VirtualTime(), limits);
   const [begun, ends]: [string[], (() => void)[]] = [[], []];
   const begin = (mode: "immediate" | "readonly", name: string) =>
@@ -26,19 +26,22 @@ test("transactions begin in order, at most two writers and as many others as the
   expect(await Promise.all([...writers, ...readers])).toEqual(["a", "b", "c", "d", "e", "f", "g"]);
 });
 
-test.each([1, 2, 3, 4])("no more than %i transactions run at a time if the node takes no more", async (openMax) => {
-  const queue = new TransactionQueue(new VirtualTime(), { ...limits, openMax });
-  let [running, most] = [0, 0];
-  const work = async (): Promise<void> => {
-    most = Math.max(most, ++running);
-    await new Promise(setImmediate);
-    running--;
-  };
-  await Promise.all(Array.from({ length: 12 }, (_, at) => queue.run(at % 2 === 0 ? "immediate" : "readonly", work)));
-  expect(most).toBe(openMax);
-});
+test.each([1, 2, 3, 4])(
+  "the client runs at most %i transactions at a time if that is the node's limit",
+  async (openMax) => {
+    const queue = new TransactionQueue(new VirtualTime(), { ...limits, openMax });
+    let [running, most] = [0, 0];
+    const work = async (): Promise<void> => {
+      most = Math.max(most, ++running);
+      await new Promise(setImmediate);
+      running--;
+    };
+    await Promise.all(Array.from({ length: 12 }, (_, at) => queue.run(at % 2 === 0 ? "immediate" : "readonly", work)));
+    expect(most).toBe(openMax);
+  },
+);
 
-test("a transaction may wait for another that is made inside it", async () => {
+test("nested transactions don't deadlock in the client's transaction queue", async () => {
   const time = new VirtualTime();
   const queue = new TransactionQueue(time, limits);
   const inner = (): Promise<string> => queue.run("immediate", async () => "inner");
@@ -47,7 +50,7 @@ test("a transaction may wait for another that is made inside it", async () => {
   expect(await outer).toEqual(["inner", "inner"]);
 });
 
-test("the queue has an end, and closes", async () => {
+test("the client's transaction queue rejects calls when it is full, and fails waiting ones when it closes", async () => {
   const queue = new TransactionQueue(new VirtualTime(), limits);
   const end = Promise.withResolvers<void>();
   const running = [1, 2].map(() => queue.run("immediate", () => end.promise));
@@ -61,21 +64,24 @@ test("the queue has an end, and closes", async () => {
   await Promise.all(running);
 });
 
-test.each([1, 2, 9])("a burst in %i named databases stays within the node's quota for each", async (count) => {
-  const queue = new TransactionQueue(new VirtualTime(), { ...limits, openMax: 256 });
-  const open: string[] = [];
-  const begin = (name: string, mode: "immediate" | "parallel") =>
-    queue.run(
-      mode,
-      async () => {
-        expect(2 * open.filter((other) => other === name).length).toBeLessThan(256 - open.length);
-        open.push(name);
-        await new Promise(setImmediate);
-        open.splice(open.indexOf(name), 1);
-      },
-      name,
+test.each([1, 2, 9])(
+  "a burst of transactions in %i named databases stays within the node's quota for each",
+  async (count) => {
+    const queue = new TransactionQueue(new VirtualTime(), { ...limits, openMax: 256 });
+    const open: string[] = [];
+    const begin = (name: string, mode: "immediate" | "parallel") =>
+      queue.run(
+        mode,
+        async () => {
+          expect(2 * open.filter((other) => other === name).length).toBeLessThan(256 - open.length);
+          open.push(name);
+          await new Promise(setImmediate);
+          open.splice(open.indexOf(name), 1);
+        },
+        name,
+      );
+    await Promise.all(
+      Array.from({ length: 600 }, (_, at) => begin(`db${at % count}`, at % 7 ? "parallel" : "immediate")),
     );
-  await Promise.all(
-    Array.from({ length: 600 }, (_, at) => begin(`db${at % count}`, at % 7 ? "parallel" : "immediate")),
-  );
-});
+  },
+);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { encodeStatement } from "../../../src/core/client/values.ts";
 
-test("the error for a value that can't be stored says which one it is", () => {
+test("the error for an unsupported parameter value gives the parameter's position or name", () => {
   const insert = (...values: readonly unknown[]) =>
     encodeStatement("INSERT INTO foo VALUES(?, ?)", Object(values), false);
   expect(() => insert(1, undefined)).toThrow(/^value 2 is of type undefined: use null/);

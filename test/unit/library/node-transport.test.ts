@@ -6,7 +6,7 @@ import type { Reply, ServiceCall } from "../../../src/core/service/mod.ts";
 import { emptyResult, errorReply, unknownOutcome } from "../../../src/core/sql/results/mod.ts";
 import { VirtualTime } from "../cdc/virtual-time.ts";
 
-/** A database whose node only notes what it has to do. `committing` is called during a COMMIT. It loses the answer to `lost`, and begins with `refusals`. */
+/** A database whose node only records its requests. `committing` is called during a COMMIT. The node loses the response to `lost`, and first replies with `refusals`. */
 function openNoting(committing: () => void = () => undefined, lost = "", refusals: Reply[] = []) {
   const seen: string[] = [];
   const submit = async ({ body }: ServiceCall): Promise<Reply> => {
@@ -57,7 +57,7 @@ function openNoting(committing: () => void = () => undefined, lost = "", refusal
   };
 }
 
-test("open transactions are rolled back before the node stops, which would wait for them", async () => {
+test("closing an embedded database rolls back open transactions before it stops the node", async () => {
   const { seen, db } = openNoting();
   const transaction = db.transaction(async (tx) => {
     await tx.execute("DELETE FROM foo");
@@ -67,7 +67,7 @@ test("open transactions are rolled back before the node stops, which would wait 
   expect(seen).toEqual(["BEGIN IMMEDIATE TRANSACTION locked", "DELETE FROM foo", "close", "stop"]);
 });
 
-test("a COMMIT under way ends before the database closes", async () => {
+test("closing an embedded database waits for a COMMIT in progress", async () => {
   const closed = Promise.withResolvers<void>();
   const { seen, db } = openNoting(() => closed.resolve(db.close()));
   expect(await db.transaction(async () => "done")).toBe("done");
@@ -75,7 +75,7 @@ test("a COMMIT under way ends before the database closes", async () => {
   expect(seen).toEqual(["BEGIN IMMEDIATE TRANSACTION locked", "COMMIT", "stop"]);
 });
 
-test("a write without an answer may have happened", async () => {
+test("an embedded write whose response is lost fails with OUTCOME_UNKNOWN", async () => {
   const { db } = openNoting(undefined, "DROP TABLE foo");
   await expect(db.execute("DROP TABLE foo")).rejects.toMatchObject({ code: "OUTCOME_UNKNOWN" });
 });
@@ -83,13 +83,13 @@ test("a write without an answer may have happened", async () => {
 test.for([
   ["DELETE FROM foo", "STREAM_EXPIRED"],
   ["COMMIT", "OUTCOME_UNKNOWN"],
-] as const)("a transaction without an answer to %s has the error %s", async ([sql, code]) => {
+] as const)("an embedded transaction that loses the response to %s fails with %s", async ([sql, code]) => {
   const { db } = openNoting(undefined, sql);
   const transaction = db.transaction((tx) => tx.execute("DELETE FROM foo"));
   await expect(transaction).rejects.toMatchObject({ code });
 });
 
-test("the stack of an error begins with the program's call", async () => {
+test("the stack trace of a database error begins at the application's call", async () => {
   const { db } = openNoting(undefined, "DROP TABLE foo");
   const stackOf = (call: () => Promise<unknown>): Promise<string> =>
     call().then(
@@ -100,7 +100,7 @@ test("the stack of an error begins with the program's call", async () => {
     await db.execute("DROP TABLE foo");
   }
   expect(await stackOf(drop)).toMatch(/^Error: .*\n +at (async )?drop /);
-  // Without an `await`, nobody knows the program's place.
+  // Without an `await`, the stack has no frame of the caller.
   const unawaited = await new Promise((resolve) => {
     db.execute("DROP TABLE foo").catch(({ stack }) => resolve(stack));
   });
@@ -115,7 +115,7 @@ test.for<Reply>([
   { type: "no-leader" },
   { type: "error", code: "FAILED", message: "not leader" },
   { type: "error", message: "connection refused", code: "UNAVAILABLE" },
-])("a call that is refused with %j is retried, for 10 s", async (refusal) => {
+])("an embedded call that is rejected with %j is retried for 10 s", async (refusal) => {
   for (const [count, expected] of [
     [5, ["done", ["sequence"]]],
     [50, ["failed", []]],

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Latencies } from "../../../../src/core/cli/bench/run-bench.ts";
 
-test("percentiles differ by less than one percent from those of the sorted durations", () => {
+test("the benchmark's latency percentiles are within one percent of the exact values", () => {
   const durations = Array.from({ length: 10_000 }, (_, n) => 0.05 * 1.001 ** ((n * 7919) % 10_000));
   const latencies = new Latencies();
   for (const duration of durations) latencies.add(duration);

@@ -9,7 +9,7 @@ function read(line: string): unknown {
   return order.ok ? order.value : order.error;
 }
 
-test("a command line names a state, a file and a replica", () => {
+test("quolite restore parses its backup URL, restore target, output file and other flags", () => {
   expect(read("-o a u")).toEqual({
     url: "u",
     target: { type: "newest" },
@@ -47,6 +47,6 @@ test.each([
   ["-txid 10 -o a u", 'found "10"'],
   ["-txid 2026-01-31T09:30:00Z -o a u", "is a time: use -timestamp"],
   ["-timestamp 000000000000000a -o a u", "is a TXID: use -txid"],
-])("%s is refused", (line, reason) => {
+])('quolite restore rejects the arguments "%s"', (line, reason) => {
   expect(read(line)).toContain(reason);
 });

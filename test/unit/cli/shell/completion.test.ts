@@ -58,17 +58,17 @@ test.each([
   ["SELECT nä", ["näme"]],
   ["sel", ["select"]],
   ["SELECT 1 ", []],
-])("%s", async (line, words) => {
+])("the shell completes %j with %j", async (line, words) => {
   expect((await completionOf().suggest(line)).words).toEqual(words);
 });
 
-test("a statement becomes one line unless its line ends count", () => {
+test("the shell joins a statement into one line, unless a line break is in a string or ends a comment", () => {
   expect(oneLine("SELECT 'a b',\n  2\nFROM t")).toBe("SELECT 'a b', 2 FROM t");
   expect(oneLine("SELECT 'a\nb'")).toBeNull();
   expect(oneLine("SELECT 1 -- one\n, 2")).toBeNull();
 });
 
-test("a backslash ends a directory's name only on Windows", async () => {
+test("the shell's path completion treats a backslash as a separator only on Windows", async () => {
   expect((await completionOf("windows").suggest(".read dumps\\b")).words).toEqual(["dumps\\b.sql"]);
   expect((await completionOf().suggest(".read dumps\\b")).words).toEqual([]);
 });

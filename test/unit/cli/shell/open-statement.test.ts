@@ -11,7 +11,7 @@ const statement = fc.constantFrom(
   `${trigger} DELETE FROM u; /* ; */ END`,
 );
 
-test("statements come out of a text as they went in", () => {
+test("the shell splits a script into its statements, ignoring semicolons in quotes, comments and triggers", () => {
   const separator = fc.constantFrom(";", " ;\n", ";;", "; /* nothing */ ;");
   fc.assert(
     fc.property(fc.array(statement), separator, (statements, between) => {
@@ -22,6 +22,9 @@ test("statements come out of a text as they went in", () => {
   );
 });
 
-test.each([trigger, `BEGIN; ${trigger}`, "SELECT 1, -- more"])("%s goes on", (sql) => {
-  expect(isOpen(sql)).toBe(true);
-});
+test.each([trigger, `BEGIN; ${trigger}`, "SELECT 1, -- more"])(
+  "the shell treats %j as an incomplete statement",
+  (sql) => {
+    expect(isOpen(sql)).toBe(true);
+  },
+);

@@ -11,14 +11,14 @@ const rows = {
   ],
 };
 
-test("a box shows control characters, and fits wide ones", () => {
+test("the shell's column mode escapes control characters, and aligns wide characters", () => {
   expect(rowsText({ columns: ["t"], values: [["日本"], ["a\u001b[2J"]] }, "column")).toBe(
     "+----------+\n| t        |\n+----------+\n| 日本     |\n+----------+\n| a\\x1b[2J |\n+----------+\n",
   );
   expect(["é", "e\u0301", "👍", "ｱ"].map(displayWidth)).toEqual([1, 1, 2, 1]);
 });
 
-test("CSV quotes what it must, JSON keeps all digits and sorts the names", () => {
+test("the shell's CSV mode quotes only where needed, and its JSON mode keeps all digits and sorts keys", () => {
   expect(rowsText(rows, "csv")).toBe('id,name\n9007199254740993,"a ""b"",\nc"\n1e+21,NULL\n');
   expect(rowsText({ columns: ["b", "a", "b"], values: [["<", parseVerbatim("1.50"), true]] }, "json")).toBe(
     '[\n  {\n    "a": 1.50,\n    "b": true\n  }\n]\n',
@@ -26,7 +26,7 @@ test("CSV quotes what it must, JSON keeps all digits and sorts the names", () =>
   expect(rowsText({ columns: ["a"], values: [] }, "json")).toBe("[]\n");
 });
 
-test("lines have right-aligned names and a blank line between rows", () => {
+test("the shell's line mode right-aligns column names, and separates rows with a blank line", () => {
   expect(
     rowsText(
       {
@@ -58,11 +58,11 @@ test.each([
   ["PRAGMA foreign_keys = ON", false],
   ["CREATE TRIGGER x AFTER INSERT ON t BEGIN SELECT 1;", true],
   ["CREATE TRIGGER x AFTER INSERT ON t BEGIN SELECT 1; END;", false],
-])("%s: goes on in the next line: %s", (sql, open) => {
+])("the shell waits for another line after %j: %s", (sql, open) => {
   expect(isOpen(sql)).toBe(open);
 });
 
-test("texts of many megabytes", () => {
+test("the shell parses JSON strings and SQL literals of 16 MiB", () => {
   const long = "a".repeat(2 ** 24);
   expect(parseVerbatim(`"${long}"`)).toBe(long);
   expect(isOpen(`INSERT INTO t VALUES('${long}')`)).toBe(false);
@@ -75,6 +75,6 @@ test.each([
   ["SELECT 1", ".tables", false],
   ["SELECT 1", "", false],
   [".tables", "FROM t", false],
-])("after %s, %s belongs to it: %s", (sql, next, belongs) => {
+])("after %j, the shell treats the line %j as a continuation: %s", (sql, next, belongs) => {
   expect(isContinuation(sql, next)).toBe(belongs);
 });

@@ -7,21 +7,21 @@ function settingsOf(line: string, host?: string): ShellSettings {
   return parsed.value.settings;
 }
 
-describe("the ways to write an option", () => {
+describe("shell option syntax", () => {
   test.each(["-H there -p 1", "-Hthere -p1", "-H=there -p=1", "--host there --port 1", "--host=there --port=1"])(
-    "%s",
+    "the shell reads the host and port from %s",
     (line) => {
       expect(settingsOf(line).hosts).toEqual(["there:1"]);
     },
   );
-  test("flags fold, other words are ignored", () => {
+  test("the shell accepts combined short flags, and ignores positional arguments", () => {
     expect(settingsOf("word -is https more")).toMatchObject({ insecure: true, scheme: "https" });
     expect(readShellOptions(["-iv"], undefined)).toEqual({ ok: true, value: { type: "version" } });
     expect(settingsOf("-i=no")).toMatchObject({ insecure: false });
   });
 });
 
-test("hosts, prefix and time limit", () => {
+test("the shell parses hosts, URL prefix and timeout, and has defaults for them", () => {
   expect(settingsOf("")).toMatchObject({ hosts: ["127.0.0.1:4001"], prefix: "/", timeoutMs: 30_000 });
   expect(settingsOf("-H ::1 -a b:2,,c:3 -P db1 -t 5")).toMatchObject({
     hosts: ["[::1]:4001", "b:2", "c:3"],
@@ -30,7 +30,7 @@ test("hosts, prefix and time limit", () => {
   });
 });
 
-test("RQLITE_HOST counts unless a host is on the command line", () => {
+test("the shell uses RQLITE_HOST unless the command line gives a host or port", () => {
   expect(settingsOf("", "https://there:17")).toMatchObject({ hosts: ["there:17"], scheme: "https" });
   expect(settingsOf("", "//there").hosts).toEqual(["there:4001"]);
   expect(settingsOf("-p 1", "//there:17").hosts).toEqual(["127.0.0.1:1"]);
@@ -43,11 +43,11 @@ test.each([
   ["-p 65536", "ERR! value overflow"],
   ["-t 5x", 'ERR! time: invalid duration "5x"'],
   ["-s ftp", "unsupported protocol ftp"],
-])("%s", (line, error) => {
+])('the shell rejects the options %s with "%s"', (line, error) => {
   expect(readShellOptions(line.split(" "), undefined)).toEqual({ ok: false, error });
 });
 
-test("the help names every option", () => {
+test("the shell's help lists options with their short form, long form and default", () => {
   expect(shellHelp()).toMatch(/^Options:\n\n {2}-h, --help\n {6}/);
   expect(shellHelp()).toContain("  -s, --scheme[=http]\n");
 });
@@ -57,7 +57,7 @@ test.each([
   ["-d cert -k key", null, "cert"],
   ["-d cert --client-key=key --database acme", "acme", "cert"],
   ["-d acme --client-cert cert -k key", "acme", "cert"],
-])("quolite sql %s has the database %s", (line, database, certFile) => {
+])("quolite sql %s selects the database %s", (line, database, certFile) => {
   expect(readShellOptions(line.split(" "), undefined, false)).toMatchObject({
     value: { work: { database }, settings: { certFile } },
   });

@@ -53,7 +53,7 @@ async function drain(values: AsyncIterable<unknown>): Promise<void> {
   for await (const _ of values);
 }
 
-/** A client of nodes that note each statement. Those in `faults` fail: always, or with one statement as in `a COMMIT`. */
+/** A client of mock nodes that record each statement. Those in `faults` fail: always, or with one statement as in `a COMMIT`. */
 async function client(url: string, members: readonly string[] = []) {
   const time = new VirtualTime();
   const faults = new Map<string, Fault>();
@@ -125,7 +125,7 @@ test.for<readonly [Fault, string]>([
   [200, "OUTCOME_UNKNOWN"],
   ["half", "OUTCOME_UNKNOWN"],
 ])(
-  "after the fault %s a read goes to the next node, as does a write with a key, and one without ends with %s",
+  "after the fault %s, the client retries reads and keyed writes on the next node; an unkeyed write ends as %s",
   async ([fault, code]) => {
     for (const [sql, expected, isOld] of [
       ["WITH t AS (SELECT 1) SELECT * FROM t", "done", true],
@@ -142,7 +142,7 @@ test.for<readonly [Fault, string]>([
 );
 
 test.for<Fault>(["opaque", "silent", 502])(
-  "no write goes to a node that has had the fault %s for a while",
+  "the client sends no write to a node that has been failing with the fault %s",
   async (fault) => {
     const { db, time, faults, tickets, seen, outcome } = await client("http://a,http://b");
     for (const all of [faults, tickets.faults]) all.set("a", fault);
@@ -152,7 +152,7 @@ test.for<Fault>(["opaque", "silent", 502])(
   },
 );
 
-test("a slow statement of a living node goes on", async () => {
+test("the client neither times out nor retries a slow statement while its node is alive", async () => {
   const { db, time, faults, seen } = await client("http://a,http://b");
   faults.set("a SELECT 2", "silent");
   const stop = new AbortController();
@@ -166,19 +166,19 @@ test("a slow statement of a living node goes on", async () => {
 test.for<readonly [Fault, string]>([
   ["refused", "OUTCOME_UNKNOWN"],
   [401, "OUTCOME_UNKNOWN"],
-])("a lost COMMIT is not called failed if the next node has the fault %s", async ([fault, code]) => {
+])("a COMMIT whose response is lost has an unknown outcome if the next node fails with %s", async ([fault, code]) => {
   const { db, faults, outcome } = await client("http://a,http://b");
   faults.set("a COMMIT", "reset").set("b", fault);
   expect(await outcome(db.transaction((tx) => tx.execute("DELETE FROM foo")))).toBe(code);
 });
 
-test("a write goes to the next node if the first can't reach its leader", async () => {
+test("the client retries a write on the next node if the first can't reach the leader", async () => {
   const { db, faults, outcome } = await client("http://a,http://b");
   faults.set("a", "unreached");
   expect(await outcome(db.execute("DELETE FROM foo"))).toBe("done");
 });
 
-test("without a node, calls give up, and the database works again later", async () => {
+test("the client fails with UNAVAILABLE while no node is reachable, and recovers afterwards", async () => {
   const { db, faults, outcome } = await client("http://a");
   faults.set("a", "refused");
   expect(await outcome(db.execute("DELETE FROM foo"))).toBe("UNAVAILABLE");
@@ -192,13 +192,16 @@ test.for([
   ["http://a/quolite", ["http://a", "http://b"], "UNAVAILABLE"],
   ["https://a", ["https://a", "http://b"], "UNAVAILABLE"],
   ["http://a", ["http://a", "http://localhost:4001"], "UNAVAILABLE"],
-] as const)("a client of %s with the members %j, whose node dies: %s", async ([url, members, code]) => {
-  const { db, faults, outcome } = await client(url, members);
-  faults.set("a", "refused");
-  expect(await outcome(db.query("SELECT 2"))).toBe(code);
-});
+] as const)(
+  "when its node dies, a query by a client of %s that discovered the members %j ends as %s",
+  async ([url, members, code]) => {
+    const { db, faults, outcome } = await client(url, members);
+    faults.set("a", "refused");
+    expect(await outcome(db.query("SELECT 2"))).toBe(code);
+  },
+);
 
-test("writes reuse a key with growing numbers, until an unknown outcome hands it to the program", async () => {
+test("the client reuses an idempotency key with rising sequence numbers, until OUTCOME_UNKNOWN hands it to the caller", async () => {
   const { db, time, faults, keys } = await client("http://a");
   await db.execute("DELETE FROM foo");
   faults.set("a", "reset");
@@ -215,14 +218,14 @@ test("writes reuse a key with growing numbers, until an unknown outcome hands it
   ]);
 });
 
-test("a write whose key is refused has an unknown outcome, and gets no other key", async () => {
+test("a write whose idempotency key is rejected as stale ends as OUTCOME_UNKNOWN, and gets no new key", async () => {
   const { db, faults, keys } = await client("http://a,http://b");
   faults.set("a", "stale key");
   const error = await db.execute("DELETE FROM foo").catch((reason) => reason);
   expect([error.code, error.key]).toEqual(["OUTCOME_UNKNOWN", ...keys.map((once) => once.join("#"))]);
 });
 
-test("concurrent writes share a ticket, and a later write fetches a new one", async () => {
+test("concurrent writes share the leader's ticket for idempotency keys, and a later write fetches a new one", async () => {
   const { db, time, keys, tickets } = await client("http://a");
   await Promise.all([1, 2].map(() => db.execute("DELETE FROM foo")));
   tickets.current = `${"b".repeat(22)}0`;
@@ -231,23 +234,26 @@ test("concurrent writes share a ticket, and a later write fetches a new one", as
   expect([tickets.asked.length, keys.map(([key]) => key.at(-2))]).toEqual([2, ["a", "a", "b"]]);
 });
 
-test("a write is not sent while no leader gives it a ticket", async () => {
+test("the client sends no write while no leader issues a ticket for its idempotency key", async () => {
   const { db, seen, tickets, outcome } = await client("http://a");
   tickets.faults.set("a", "no leader");
   expect([await outcome(db.execute("DELETE FROM foo")), seen]).toEqual(["UNAVAILABLE", []]);
 });
 
-test.for(["refused", "no leader", 401] as const)("an outcome stays unknown if its repeat fails: %s", async (fault) => {
-  const { db, time, faults } = await client("http://a");
-  const errorOf = async (key?: string) =>
-    (await Promise.all([db.execute("DELETE FROM foo", { key }).catch((error) => error), time.pass(60_000)]))[0];
-  faults.set("a", "reset");
-  const { key } = await errorOf();
-  faults.set("a", fault);
-  expect(await errorOf(key)).toMatchObject({ code: "OUTCOME_UNKNOWN", key });
-});
+test.for(["refused", "no leader", 401] as const)(
+  "a write's outcome stays unknown if its retry with the same key fails with %s",
+  async (fault) => {
+    const { db, time, faults } = await client("http://a");
+    const errorOf = async (key?: string) =>
+      (await Promise.all([db.execute("DELETE FROM foo", { key }).catch((error) => error), time.pass(60_000)]))[0];
+    faults.set("a", "reset");
+    const { key } = await errorOf();
+    faults.set("a", fault);
+    expect(await errorOf(key)).toMatchObject({ code: "OUTCOME_UNKNOWN", key });
+  },
+);
 
-test("a write that may have run never loses its key for an old node", async () => {
+test("the client never retries a possibly applied write without its key on a node of an older release", async () => {
   const { db, faults, seen, old, outcome } = await client("http://a,http://b,http://c");
   faults.set("a", "reset");
   old.add("b");
@@ -255,7 +261,7 @@ test("a write that may have run never loses its key for an old node", async () =
   expect(seen).toEqual(["a DELETE FROM foo", "c DELETE FROM foo"]);
 });
 
-test("an old node is offered a key again only after a while, and gets no write with the program's key", async () => {
+test("the client omits automatic idempotency keys for an older node for a while, and rejects explicit keys", async () => {
   const { db, seen, keys, old, outcome } = await client("http://a");
   old.add("a");
   for (const _ of [1, 2]) await db.execute("DELETE FROM foo");
@@ -264,7 +270,7 @@ test("an old node is offered a key again only after a while, and gets no write w
   expect([seen.length, keys.map(([, seq]) => seq)]).toEqual([3, [0, undefined, 60_000_000]]);
 });
 
-test("a write under way without a key is not sent again if its node takes no more connections", async () => {
+test("the client doesn't resend an in-flight write without an idempotency key when its node goes down", async () => {
   const { db, faults, seen, old, outcome } = await client("http://a,http://b");
   old.add("a");
   faults.set("a DELETE FROM foo", "silent").set("a", "refused");
@@ -278,14 +284,17 @@ test.for([
   [413, "FAILED"],
   [503, "OUTCOME_UNKNOWN"],
   [524, "OUTCOME_UNKNOWN"],
-] as const)("an import that a proxy answers with %s ends with %s", async ([status, code]) => {
-  const { db, faults, seen, outcome } = await client("http://a,http://b");
-  faults.set("a /db/import", status);
-  expect(await outcome(db.import("foo", "a\n1\n"))).toBe(code);
-  expect(seen).toEqual(["a /db/import"]);
-});
+] as const)(
+  "an import that gets the status %s from a proxy fails with %s, and isn't retried",
+  async ([status, code]) => {
+    const { db, faults, seen, outcome } = await client("http://a,http://b");
+    faults.set("a /db/import", status);
+    expect(await outcome(db.import("foo", "a\n1\n"))).toBe(code);
+    expect(seen).toEqual(["a /db/import"]);
+  },
+);
 
-test("a stopped import cancels its source, and does not hold up close", async () => {
+test("an aborted import cancels its source stream, and doesn't block close()", async () => {
   const { db, outcome } = await client("http://a");
   const [stop, cancelled] = [new AbortController(), Promise.withResolvers<void>()];
   const call = db.import("foo", new ReadableStream({ cancel: cancelled.resolve }), { signal: stop.signal });
@@ -294,14 +303,14 @@ test("a stopped import cancels its source, and does not hold up close", async ()
   await Promise.all([cancelled.promise, db.close()]);
 });
 
-test("credentials go to no host that is made of a path or a password", async () => {
+test("the client never mistakes a path or part of a password for the host that gets its credentials", async () => {
   const { db, seen } = await client("http://a");
   await db.fetch("localhost:4001/db/load", { method: "POST", body: "" });
   expect(seen).toEqual(["a /4001/db/load"]);
   for (const sign of "/?#") await expect(client(`http://ada:1${sign}secret@a`)).rejects.toThrow(/^(?!.*secret).*%2F/);
 });
 
-test("the signal of fetch ends a response's body, too", async () => {
+test("aborting the signal of db.fetch also closes the response body", async () => {
   const { db, streams } = await client("http://a");
   const stop = new AbortController();
   await db.fetch("/db/changes", { signal: stop.signal });
@@ -310,11 +319,11 @@ test("the signal of fetch ends a response's body, too", async () => {
 });
 
 test.for([
-  ["is stopped", "a", "silent", false, "b 7"],
-  ["is cut off from the others", "a SELECT 1", "no leader", true, "b 7"],
-  ["has lost the connection unnoticed", "none", "silent", false, "b 7"],
-  ["has nothing to tell", "none", "silent", true, "a null"],
-] as const)("a stream whose node %s", async ([, where, fault, hasHeartbeats, expected]) => {
+  ["moves to the next node when its node hangs", "a", "silent", false, "b 7"],
+  ["moves to the next node when its node is partitioned from the cluster", "a SELECT 1", "no leader", true, "b 7"],
+  ["reconnects to the next node when heartbeats stop", "none", "silent", false, "b 7"],
+  ["stays on an idle node that sends heartbeats", "none", "silent", true, "a null"],
+] as const)("the client's change stream %s", async ([, where, fault, hasHeartbeats, expected]) => {
   const { db, time, faults, streams } = await client("http://a,http://b");
   const loop = drain(db.changes());
   await time.pass(1);
@@ -328,7 +337,7 @@ test.for([
   expect(streams.filter(({ isOpen }) => isOpen)).toEqual([]);
 });
 
-test("a live query fails if its table was dropped while it had no connection", async () => {
+test("a live query fails if its table was dropped while it was disconnected", async () => {
   const { db, time, faults, streams, outcome } = await client("http://a");
   const loop = drain(db.live("SELECT * FROM foo"));
   await time.pass(1);
@@ -337,13 +346,13 @@ test("a live query fails if its table was dropped while it had no connection", a
   expect(await outcome(loop)).toBe("SQLITE_UNKNOWN");
 });
 
-test("a live query that is too long for a URL names the limit", async () => {
+test("a live query that is too long for a URL fails with an error that names -http-header-max", async () => {
   const { db, faults } = await client("http://a");
   faults.set("a /db/watch", 431);
   await expect(drain(db.live("SELECT 2"))).rejects.toThrow("-http-header-max");
 });
 
-test("changes of a table whose name the node would split are refused", async () => {
+test("db.changes rejects a table name that contains a comma", async () => {
   const { db, outcome } = await client("http://a");
   expect(await outcome(drain(db.changes({ tables: ["a,b"] })))).toBe("ARGS_INVALID");
 });

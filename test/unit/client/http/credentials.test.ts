@@ -29,7 +29,7 @@ async function client(lifeSeconds: number | null = null) {
   return { db, time, state, read: () => db.query("SELECT 1") };
 }
 
-test("a token is renewed in the background after half its life, and calls wait only near its end", async () => {
+test("the client renews a token in the background after half its lifetime, and blocks only near its expiry", async () => {
   const { time, state, read } = await client(300);
   for (const ms of [140_000, 20_000, 1, 280_000]) {
     await time.pass(ms);
@@ -38,17 +38,20 @@ test("a token is renewed in the background after half its life, and calls wait o
   expect([state.asked, state.used]).toEqual([3, [1, 1, expect.any(Number), expect.any(Number), 2, 2, 3, 3]]);
 });
 
-test.for([null, -60])("a token with %s seconds to live is kept until it is refused", async (lifeSeconds) => {
-  const { time, state, read } = await client(lifeSeconds);
-  await time.pass(3_600_000);
-  await read();
-  expect(state.asked).toBe(1);
-  state.refused.add(1);
-  await Promise.all(Array.from({ length: 200 }, read));
-  expect(state.asked).toBe(2);
-});
+test.for([null, -60])(
+  "the client keeps a token whose lifetime in seconds is %s until a 401, and then renews it once",
+  async (lifeSeconds) => {
+    const { time, state, read } = await client(lifeSeconds);
+    await time.pass(3_600_000);
+    await read();
+    expect(state.asked).toBe(1);
+    state.refused.add(1);
+    await Promise.all(Array.from({ length: 200 }, read));
+    expect(state.asked).toBe(2);
+  },
+);
 
-test("every kind of call asks once more after a 401, and then fails", async () => {
+test("every kind of client call renews its token once after a 401, and fails after a second 401", async () => {
   const { db, state, read } = await client();
   const status = async () => {
     if ((await db.fetch("/status")).status === 401) throw Object.assign(new Error(), { code: "UNAUTHORIZED" });
@@ -63,7 +66,7 @@ test("every kind of call asks once more after a 401, and then fails", async () =
   }
 });
 
-test("a request with its own credentials leaves the function alone", async () => {
+test("a request with its own Authorization header doesn't call the client's auth function", async () => {
   const { db, state } = await client();
   state.refused.add(9);
   const response = await db.fetch(new Request("http://app/status", { headers: { authorization: "Bearer token-9" } }));
@@ -74,22 +77,25 @@ test.for<readonly [string, AuthFunction, string, string]>([
   ["fails", () => Promise.reject(new Error("no provider")), "UNAVAILABLE", "no provider"],
   ["hangs", () => new Promise(() => undefined), "UNAVAILABLE", "no response in time"],
   ["returns no string", () => Object({ access_token: "x" }), "UNAUTHORIZED", "auth must be"],
-])("a function that %s costs no call while the token lasts, and is asked again", async ([, fault, code, text]) => {
-  const { time, state, read } = await client(300);
-  state.fault = fault;
-  await time.pass(200_000);
-  for (let calls = 0; calls < 5; calls++) await read();
-  expect(state.asked).toBe(2);
-  await time.pass(100_000);
-  const errors = Promise.all([read(), read()].map((call) => call.catch((error) => error)));
-  await time.pass(10_000);
-  expect(await errors).toMatchObject(Array(2).fill({ code, message: expect.stringContaining(text) }));
-  state.fault = null;
-  await read();
-  expect(state.asked).toBe(4);
-});
+])(
+  "an auth function that %s fails no request while the old token is valid, and is retried later",
+  async ([, fault, code, text]) => {
+    const { time, state, read } = await client(300);
+    state.fault = fault;
+    await time.pass(200_000);
+    for (let calls = 0; calls < 5; calls++) await read();
+    expect(state.asked).toBe(2);
+    await time.pass(100_000);
+    const errors = Promise.all([read(), read()].map((call) => call.catch((error) => error)));
+    await time.pass(10_000);
+    expect(await errors).toMatchObject(Array(2).fill({ code, message: expect.stringContaining(text) }));
+    state.fault = null;
+    await read();
+    expect(state.asked).toBe(4);
+  },
+);
 
-test("a call's signal ends its wait for the function", async () => {
+test("an abort signal cancels a call that is waiting for the auth function", async () => {
   const { db, time, state } = await client(1);
   state.fault = () => new Promise(() => undefined);
   await time.pass(2_000);

@@ -4,7 +4,7 @@ import { KeySlots, sendIdempotent } from "../../../../src/core/client/protocol/m
 
 const ticket = "a".repeat(23);
 
-/** Sends a text whose first response is lost. Returns the key of each copy, or null for a copy without one. */
+/** Sends SQL whose first response is lost. Returns the key of each copy, or null for a copy without one. */
 async function keysOf(sql: string, slots = new KeySlots(() => "b".repeat(32), Date.now)) {
   const keys: (string | null)[] = [];
   const attempts = {
@@ -24,19 +24,19 @@ test.each([
   "SELECT 1; DELETE FROM t",
   "PRAGMA user_version = 2",
   "PRAGMA table_info(t); DELETE FROM t",
-])("all copies of `%s` have one key, with the leader's ticket", async (sql) => {
+])("every retry of `%s` carries the same idempotency key, which includes the leader's ticket", async (sql) => {
   const [first, ...others] = await keysOf(sql);
   expect([first, others]).toEqual([expect.stringContaining(`${ticket}#`), [first]]);
 });
 
 test.each(["SELECT 1;", "PRAGMA foreign_keys=ON", "PRAGMA table_info(t)", "EXPLAIN DELETE FROM t"])(
-  "`%s` needs no key",
+  "`%s` is sent without an idempotency key",
   async (sql) => {
     expect(await keysOf(sql)).toEqual([null, null]);
   },
 );
 
-test("a key whose number is ahead of the leader's corrected clock is not reused", async () => {
+test("an idempotency key whose sequence number is ahead of the leader's corrected clock is not reused", async () => {
   let [made, nowMs] = [0, 0];
   const slots = new KeySlots(
     () => String(made++).padStart(32, "0"),
