@@ -16,7 +16,7 @@ describe("host:port", () => {
     ["h:-1", "h", null],
     ["h:http", "h", null],
     [":", "", 0],
-  ])("%s", (text, host, port) => {
+  ])("the address %s parses as the host %j and the port %s", (text, host, port) => {
     expect(parseAddress(text)).toEqual({ text, host, port });
   });
 
@@ -34,11 +34,11 @@ describe("host:port", () => {
     "[a]b:1",
     "h:[1]",
     "a[b]:1",
-  ])("%j is none", (text) => {
+  ])("%j is not a valid host:port address", (text) => {
     expect(parseAddress(text)).toBeNull();
   });
 
-  test("what was put together comes apart", () => {
+  test("splitHostPort recovers any host and port, with or without brackets", () => {
     const part = fc.stringMatching(/^[a-z0-9.-]{0,12}$/);
     fc.assert(
       fc.property(part, part, fc.boolean(), (host, port, bracketed) => {
@@ -49,11 +49,14 @@ describe("host:port", () => {
   });
 });
 
-test.each(["0.0.0.0", "::", "0:0:0:0:0:0:0:0", "::0", "::ffff:0.0.0.0", "::ffff:0:0"])("%s is nowhere", (host) => {
-  expect(isUnspecifiedIp(host)).toBe(true);
-});
+test.each(["0.0.0.0", "::", "0:0:0:0:0:0:0:0", "::0", "::ffff:0.0.0.0", "::ffff:0:0"])(
+  "%s is recognized as the unspecified IP address",
+  (host) => {
+    expect(isUnspecifiedIp(host)).toBe(true);
+  },
+);
 test.each(["", "0", "0.0.0.1", "127.0.0.1", "::1", "localhost", "00", "0.0.0.0.", "fe80::"])(
-  "%s is somewhere",
+  "%j is not the unspecified IP address",
   (host) => {
     expect(isUnspecifiedIp(host)).toBe(false);
   },

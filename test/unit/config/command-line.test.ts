@@ -34,7 +34,7 @@ function exitOf(line: string, program: Program = "rqlited"): Extract<CommandLine
   return parsed;
 }
 
-test("every size takes a unit", () => {
+test("every size flag accepts a unit such as MiB", () => {
   const sizes = optionNames.filter((name) => optionTable[name].placeholder === "BYTES");
   expect(sizes).toHaveLength(10);
   for (const name of sizes) expect(optionTable[name].parse("512MiB")).toEqual({ ok: true, value: 2n ** 29n });
@@ -49,8 +49,8 @@ function fatalOf(line: string): string {
   return error.slice("fatal: ".length, -1);
 }
 
-describe("the data folder", () => {
-  test("rqlited has to be told", () => {
+describe("the data directory argument", () => {
+  test("rqlited requires a data directory argument", () => {
     expect(exitOf("")).toEqual({
       type: "exit",
       code: 1,
@@ -59,18 +59,18 @@ describe("the data folder", () => {
     });
     expect(fatalOf("-fk")).toBe("data directory path is required");
   });
-  test("quolite has one of its own", () => {
+  test("quolite defaults to the data directory quolite-data", () => {
     expect(configOf("", "quolite").dataFolder).toBe("/home/quolite-data");
     expect(configOf("-fk", "quolite").dataFolder).toBe("/home/quolite-data");
     expect(configOf("d", "quolite").dataFolder).toBe("/home/d");
   });
-  test("is trimmed, and may not be blank", () => {
+  test("the data directory argument is trimmed, and may not be blank", () => {
     expect(parseCommandLine(["  d "], "quolite", environment)).toMatchObject({ config: { dataFolder: "/home/d" } });
     expect(parseCommandLine(["  "], "quolite", environment)).toMatchObject({
       error: "fatal: data directory path is required\n",
     });
   });
-  test("quolite names a way out", () => {
+  test("quolite's errors for common command-line mistakes suggest a fix", () => {
     expect(exitOf("D -fk", "quolite").error).toMatch(/ are not accepted \(\[-fk\]\); write the flags before D\n$/);
     expect(exitOf("--port 80", "quolite").error).toMatch(/not defined: -port; the port is a part of -http-addr /);
     expect(exitOf("D E", "quolite").error).toMatch(/; quolite help lists the commands\n$/);
@@ -78,7 +78,7 @@ describe("the data folder", () => {
       / not valid: write HOST:PORT, such as localhost:4001\n$/,
     );
   });
-  test("is the last word", () => {
+  test("arguments after the data directory are rejected", () => {
     expect(exitOf("D X Y")).toEqual({
       type: "exit",
       code: 1,
@@ -89,7 +89,7 @@ describe("the data folder", () => {
   });
 });
 
-describe("Go's way of reading flags", () => {
+describe("Go-style flag parsing", () => {
   test.each([
     ["-node-id=a D", "a"],
     ["--node-id=a D", "a"],
@@ -99,7 +99,7 @@ describe("Go's way of reading flags", () => {
     ["-node-id -fk D", "-fk"],
     ["-node-id -- D", "--"],
     ["-node-id=a=b D", "a=b"],
-  ])("%s", (line, expected) => {
+  ])('the command line "%s" sets the node ID to "%s"', (line, expected) => {
     expect(configOf(line).nodeId).toBe(expected);
   });
   test.each([
@@ -112,7 +112,7 @@ describe("Go's way of reading flags", () => {
     ["-fk -", true, "-"],
     ["-", false, "-"],
     ["-- D", false, "D"],
-  ])("%s", (line, foreignKeys, folder) => {
+  ])('the command line "%s" sets -fk to %s and the data directory to "%s"', (line, foreignKeys, folder) => {
     expect(configOf(line)).toMatchObject({ foreignKeys, dataFolder: `/home/${folder}` });
   });
   test.each([
@@ -141,7 +141,7 @@ describe("Go's way of reading flags", () => {
     ["-fk -bogus -fk=maybe D", "flag provided but not defined: -bogus"],
     ["-bogus -h", "flag provided but not defined: -bogus"],
     ["-http-adr x D", "flag provided but not defined: -http-adr, did you mean -http-addr?"],
-  ])("%s: one line and exit 2", (line, message) => {
+  ])('the command line "%s" prints a one-line error and exits with 2', (line, message) => {
     const { code, error, logged } = exitOf(line);
     expect({ code, logged }).toEqual({ code: 2, logged: false });
     expect(error).toBe(`${message} (rqlited -h lists all flags)\n`);
@@ -149,17 +149,20 @@ describe("Go's way of reading flags", () => {
 });
 
 describe("help", () => {
-  test.each(["-h", "-help", "--help", "-fk --h", "-h=x -bogus", "-h D E F"])("%s", (line) => {
-    const { code, error } = exitOf(line);
-    expect(code).toBe(0);
-    expect(error).toContain("Usage: rqlited [flags] DIR\n");
-  });
-  test("lists every flag once, in alphabetical order", () => {
+  test.each(["-h", "-help", "--help", "-fk --h", "-h=x -bogus", "-h D E F"])(
+    'the command line "%s" prints the usage and exits with 0',
+    (line) => {
+      const { code, error } = exitOf(line);
+      expect(code).toBe(0);
+      expect(error).toContain("Usage: rqlited [flags] DIR\n");
+    },
+  );
+  test("the help lists every flag once, in alphabetical order", () => {
     const listed = [...exitOf("-h", "quolite").error.matchAll(/^ {2}-([a-z-]+)/gm)].map(([, name]) => name);
     expect(listed).toEqual(Object.keys(optionTable).sort());
     expect(listed).toHaveLength(107);
   });
-  test("shows values, defaults and what is missing", () => {
+  test("the help shows placeholders and defaults, in lines of at most 120 characters", () => {
     const { error } = exitOf("-h", "quolite");
     expect(error).toContain("Usage: quolite [flags] [DIR]\n");
     expect(error).toContain("  -http-addr HOST:PORT (default localhost:4001)\n        Address to serve HTTP on.\n");
@@ -171,7 +174,7 @@ describe("help", () => {
   });
 });
 
-test("-version comes before every other check", () => {
+test("-version prints the version before flag values are validated", () => {
   const line = "v10.3.0 linux amd64 node-v24.21.0 sqlite3.54.1 (commit abc123, compiler none)\n";
   expect(exitOf("-version")).toEqual({ type: "exit", code: 0, error: `rqlited ${line}`, logged: false });
   expect(exitOf("-version", "quolite").error).toBe(`quolite ${line}`);
@@ -179,18 +182,18 @@ test("-version comes before every other check", () => {
   expect(exitOf("-version -bogus").code).toBe(2);
 });
 
-describe("a reap flag has to be above 0", () => {
+describe("reap timeouts must be greater than 0", () => {
   test.each([
     ["-raft-reap-node-timeout=0 D E", "-raft-reap-node-timeout must be greater than 0"],
     ["-raft-reap-node-timeout=-1s D", "-raft-reap-node-timeout must be greater than 0"],
     ["-raft-reap-read-only-node-timeout=0s D", "-raft-reap-read-only-node-timeout must be greater than 0"],
-  ])("%s", (line, message) => {
+  ])('the command line "%s" is rejected with "%s"', (line, message) => {
     expect(fatalOf(line)).toBe(message);
   });
 });
 
 /** Command lines and their errors. Each breaks the rule of its error and some later ones. */
-describe("validation, in its order", () => {
+describe("flag validation reports the first broken rule", () => {
   const node = "-http-addr=h:1 -raft-addr=r:2";
   test.each([
     ["-extensions-path=there,missing -http-cert=c D", "extension path does not exist: missing"],
@@ -271,12 +274,12 @@ describe("validation, in its order", () => {
     ["-readers=65 D", "-readers must be at most 64"],
     ["-http-allow-origin=\u2603 D", "-http-allow-origin must be printable ASCII"],
     ["-http-adv-addr=h\n:1 D", "-http-adv-addr must be printable ASCII"],
-  ])("%s", (line, message) => {
+  ])('the command line %j is rejected with "%s"', (line, message) => {
     expect(fatalOf(line)).toBe(message);
   });
 });
 
-describe("Raft's times", () => {
+describe("Raft timeouts", () => {
   test.each([
     ["-raft-heartbeat-timeout=4ms D", "HeartbeatTimeout is too low"],
     ["-raft-heartbeat-timeout=-1s D", "HeartbeatTimeout is too low"],
@@ -286,7 +289,7 @@ describe("Raft's times", () => {
     ["-raft-leader-lease-timeout=1ms D", "LeaderLeaseTimeout is too low"],
     ["-raft-heartbeat-timeout=300ms D", "LeaderLeaseTimeout (500ms) cannot be larger than heartbeat timeout (300ms)"],
     ["-raft-heartbeat-timeout=2s D", "ElectionTimeout (1s) must be equal or greater than Heartbeat Timeout (2s)"],
-  ])("%s", (line, message) => {
+  ])('the invalid Raft timing "%s" is rejected with "%s"', (line, message) => {
     expect(exitOf(line)).toEqual({
       type: "exit",
       code: 1,
@@ -294,18 +297,18 @@ describe("Raft's times", () => {
       logged: true,
     });
   });
-  test("0 stands for a default", () => {
+  test("a Raft timeout of 0 selects the default", () => {
     const zeros =
       "-raft-heartbeat-timeout=0 -raft-election-timeout=0 -raft-leader-lease-timeout=0 -raft-commit-timeout=0 D";
     expect(configOf(zeros)).toEqual(configOf("D"));
   });
 });
 
-describe("what is missing is refused, never swallowed", () => {
+describe("unsupported flags", () => {
   const other = { bool: "=true", string: "=a:1", int: "=7", uint: "=7", duration: "=7s" };
   const missing = optionNames.filter((name) => optionTable[name].missing !== undefined);
 
-  test.each(missing)("-%s", (name) => {
+  test.each(missing)("the unsupported flag -%s is rejected unless it has its default value", (name) => {
     const option = optionTable[name];
     expect(option.missing).toMatch(/[^.\n]$/);
     const message = fatalOf(`-${name}${other[option.type]} D`);
@@ -316,10 +319,10 @@ describe("what is missing is refused, never swallowed", () => {
       name.startsWith("raft-reap") ? "exit" : "run",
     );
   });
-  test("to ask for nothing is no asking", () => {
+  test("an interval of 0 is accepted for -auto-optimize-int and -auto-vacuum-int", () => {
     expect(parse("-auto-optimize-int=0 -auto-vacuum-int=0 D").type).toBe("run");
   });
-  test("also beside flags that are supported", () => {
+  test("an unsupported flag is rejected even among supported ones", () => {
     expect(fatalOf("-disco-mode=dns -bootstrap-expect=1 -trace-profile=f D")).toMatch(
       /^-trace-profile is not supported yet: /,
     );
@@ -327,7 +330,7 @@ describe("what is missing is refused, never swallowed", () => {
 });
 
 describe("the settings", () => {
-  test("of a node that is told nothing", () => {
+  test("a node without flags gets the default settings", () => {
     const localhost = (port: number) => ({ text: `localhost:${port}`, host: "localhost", port });
     expect(configOf("D")).toEqual({
       dataFolder: "/home/D",
@@ -422,12 +425,12 @@ describe("the settings", () => {
 });
 
 describe("addresses and derived settings", () => {
-  test("are frozen", () => {
+  test("the parsed configuration is frozen, including nested objects", () => {
     const config = configOf("D");
     expect(Object.isFrozen(config)).toBe(true);
     expect(Object.isFrozen(config.httpAddress)).toBe(true);
   });
-  test("of addresses come from one another", () => {
+  test("bind and advertised addresses are parsed, and the node ID defaults to the advertised Raft address", () => {
     expect(configOf("-http-addr=0.0.0.0:80 -http-adv-addr=web:80 -raft-addr=:81 -raft-adv-addr=me:81 D")).toMatchObject(
       {
         nodeId: "me:81",
@@ -477,15 +480,15 @@ describe("addresses and derived settings", () => {
     ["-node-verify-client -node-no-verify D", { nodeTls: null }],
     ["-otlp-endpoint=a:1 -otlp-insecure D", { otlp: { endpoint: "a:1", intervalMs: 30_000, tls: null } }],
     ["-otlp-endpoint=a:1 -otlp-no-verify D", { otlp: { tls: { caCertFile: null, certFile: null, noVerify: true } } }],
-  ])("%s", (line, expected) => {
+  ])('the command line "%s" yields the settings %j', (line, expected) => {
     expect(configOf(line)).toMatchObject(expected);
   });
-  test("give at least one reader on a single core", () => {
+  test("a single-core machine gets one reader thread", () => {
     expect(parseCommandLine([], "quolite", { ...environment, cpus: 1 })).toMatchObject({ config: { readers: 1 } });
   });
 });
 
-test("small machines with many cores have fewer readers, unless a flag says otherwise", () => {
+test("machines with little memory get fewer reader threads, unless -readers is set", () => {
   const readersOf = (line: string, memoryBytes: number): number | null => {
     const parsed = parseCommandLine(line.split(" "), "quolite", { ...environment, cpus: 8, memoryBytes });
     return parsed.type === "run" ? parsed.config.readers : null;
@@ -506,7 +509,7 @@ test.for([
   ["-http-threads -1 D", { cpus: 64, os: "darwin" }, 0],
   ["-http-threads 0 D", { cpus: 64 }, 0],
   ["-http-threads 3 D", { cpus: 1 }, 3],
-] as const)("%s on a machine with %j has %i serving threads", ([line, machine, httpThreads]) => {
+] as const)('the command line "%s" on a machine with %j starts %i HTTP threads', ([line, machine, httpThreads]) => {
   const parsed = parseCommandLine(line.split(" "), "quolite", { ...environment, ...machine });
   expect(parsed).toMatchObject({ config: { httpThreads } });
 });
@@ -519,19 +522,19 @@ describe("the node's memory", () => {
     const bytes = [memoryBytesMax, httpBodyBytesMax, sqlMemoryBytesMax, statementBounds.resultBytesMax];
     return [httpConnectionsMax, ...bytes.map((one) => Math.round(one / 2 ** 20))];
   };
-  test("sets limits that are not on the command line", () => {
+  test("the node's memory determines the default limits for connections, bodies, SQL memory and results", () => {
     expect(withMemory("D", 2 ** 31)).toEqual([16_384, 2048, 256, 512, 64]);
     expect(withMemory("D", 2 ** 27)).toEqual([1024, 128, 2, 4, 1]);
     expect(withMemory("D", 2 ** 26)).toEqual([1024, 64, 2, 4, 1]);
     expect(withMemory("-http-body-max 67108864 -http-conns-max 9 D", 2 ** 27)).toEqual([9, 128, 64, 4, 1]);
     expect(withMemory("-memory-max 268435456 D", 2 ** 33)).toEqual([1218, 256, 19, 38, 5]);
   });
-  test("is what the runtime leaves of the process's", () => {
+  test("the node's memory budget is the process limit minus the runtime's own memory", () => {
     const parsed = parseCommandLine(["D"], "quolite", { ...environment, memoryBytes: 2 ** 28, runtimeBytes: 2 ** 27 });
     const expected = { processBytesMax: 2 ** 28, memoryBytesMax: 2 ** 27, httpConnectionsMax: 1024, readers: 1 };
     expect(parsed).toMatchObject({ config: expected });
   });
-  test("shortens the heads of requests below 256 MiB", () => {
+  test("the default request header limit drops to 16 KiB on a node with less than 256 MiB", () => {
     const headerMax = (line: string, memoryBytes: number): number | null => {
       const parsed = parseCommandLine(line.split(" "), "quolite", { ...environment, memoryBytes });
       return parsed.type === "run" ? parsed.config.httpHeaderBytesMax : null;
@@ -539,7 +542,7 @@ describe("the node's memory", () => {
     expect([2 ** 27, 2 ** 28].map((memoryBytes) => headerMax("D", memoryBytes))).toEqual([16_384, 65_536]);
     expect(headerMax("-http-header-max 65536 D", 2 ** 27)).toBe(65_536);
   });
-  test("is enough for a start", () => {
+  test("too small values of -memory-max and -raft-log-segment are rejected", () => {
     expect(fatalOf("-memory-max 1000 D")).toBe("-memory-max must be 0 or at least 67108864");
     expect(fatalOf("-raft-log-segment 1000 D")).toBe("-raft-log-segment must be 0 or between 1048576 and 1073741824");
   });

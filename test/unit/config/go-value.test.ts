@@ -12,13 +12,13 @@ const value = <T>(parsed: { ok: true; value: T } | { ok: false; error: string })
   parsed.ok ? parsed.value : parsed.error;
 
 describe("bool", () => {
-  test.each(["1", "t", "T", "true", "TRUE", "True"])("%s is true", (text) => {
+  test.each(["1", "t", "T", "true", "TRUE", "True"])("the boolean flag value %s parses as true", (text) => {
     expect(value(parseGoBool(text))).toBe(true);
   });
-  test.each(["0", "f", "F", "false", "FALSE", "False"])("%s is false", (text) => {
+  test.each(["0", "f", "F", "false", "FALSE", "False"])("the boolean flag value %s parses as false", (text) => {
     expect(value(parseGoBool(text))).toBe(false);
   });
-  test.each(["", "yes", "on", "tRUE", "2", " true", "true "])("%j is neither", (text) => {
+  test.each(["", "yes", "on", "tRUE", "2", " true", "true "])("%j is rejected as a boolean flag value", (text) => {
     expect(value(parseGoBool(text))).toBe("parse error");
   });
 });
@@ -35,7 +35,7 @@ test.each<readonly [string, bigint | string]>([
   ["0b1", 1n],
   ["16777216TiB", "value out of range"],
   ...["", "MiB", "-1MiB", "1.5", "1MiBs", "1iB", "1e3M"].map((text) => [text, "parse error"] as const),
-])("the size %j is %s", (text, expected) => {
+])("parsing the size flag value %j gives %s", (text, expected) => {
   expect(value(parseSize(text))).toBe(expected);
 });
 
@@ -55,7 +55,7 @@ describe("uint", () => {
     ["0o_7", 7n],
     ["00", 0n],
     ["18446744073709551615", 18_446_744_073_709_551_615n],
-  ])("%s", (text, expected) => {
+  ])("the unsigned integer flag value %s is parsed as in Go", (text, expected) => {
     expect(value(parseGoUint(text))).toBe(expected);
   });
   test.each([
@@ -77,12 +77,15 @@ describe("uint", () => {
     "+1",
     "-1",
     "0xg",
-  ])("%j is no number", (text) => {
+  ])("%j is rejected as an unsigned integer flag value", (text) => {
     expect(value(parseGoUint(text))).toBe("parse error");
   });
-  test.each(["18446744073709551616", "0xfffffffffffffffff", "99999999999999999999z"])("%s is too big", (text) => {
-    expect(value(parseGoUint(text))).toBe("value out of range");
-  });
+  test.each(["18446744073709551616", "0xfffffffffffffffff", "99999999999999999999z"])(
+    "%s is out of range for an unsigned integer flag",
+    (text) => {
+      expect(value(parseGoUint(text))).toBe("value out of range");
+    },
+  );
 });
 
 describe("int", () => {
@@ -92,18 +95,21 @@ describe("int", () => {
     ["-0x10", -16n],
     ["9223372036854775807", 9_223_372_036_854_775_807n],
     ["-9223372036854775808", -9_223_372_036_854_775_808n],
-  ])("%s", (text, expected) => {
+  ])("the signed integer flag value %s is parsed as in Go", (text, expected) => {
     expect(value(parseGoInt(text))).toBe(expected);
   });
-  test.each(["9223372036854775808", "-9223372036854775809", "18446744073709551616"])("%s is too big", (text) => {
-    expect(value(parseGoInt(text))).toBe("value out of range");
-  });
-  test.each(["", "-", "+", "--1", "+-1", "0x-1", "1-"])("%j is no number", (text) => {
+  test.each(["9223372036854775808", "-9223372036854775809", "18446744073709551616"])(
+    "%s is out of range for a signed integer flag",
+    (text) => {
+      expect(value(parseGoInt(text))).toBe("value out of range");
+    },
+  );
+  test.each(["", "-", "+", "--1", "+-1", "0x-1", "1-"])("%j is rejected as a signed integer flag value", (text) => {
     expect(value(parseGoInt(text))).toBe("parse error");
   });
 });
 
-test("every 64-bit number comes back, in every base", () => {
+test("every signed 64-bit integer flag value parses correctly in bases 2, 8, 10 and 16", () => {
   fc.assert(
     fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), (number) => {
       const sign = number < 0n ? "-" : "";
@@ -121,7 +127,7 @@ test("every 64-bit number comes back, in every base", () => {
   );
 });
 
-test("a duration tells no more than that it is none", () => {
+test('a duration flag parses Go durations, and reports any invalid one as "parse error"', () => {
   expect(value(parseGoDurationValue("1h30m"))).toBe(5_400_000_000_000n);
   expect(value(parseGoDurationValue("0"))).toBe(0n);
   for (const text of ["5", "", "1d", "1 s", "9999999h"]) expect(value(parseGoDurationValue(text))).toBe("parse error");

@@ -8,9 +8,9 @@ const machineBytes = 2 ** 34;
 const stat = (bytes: number): string => `cache 0\nhierarchical_memory_limit ${bytes}\ntotal_rss 1\n`;
 
 test.each<[string, Readonly<Record<string, string>>, number]>([
-  ["another system", {}, machineBytes],
+  ["the machine's memory on a system without cgroups", {}, machineBytes],
   [
-    "cgroup v1, with the limits above",
+    "the hierarchical limit of the process's cgroup v1",
     {
       "proc/self/cgroup": "5:cpu,memory:/a/b\n0::/\n",
       "sys/fs/cgroup/memory/a/b/memory.stat": stat(128e6),
@@ -19,12 +19,12 @@ test.each<[string, Readonly<Record<string, string>>, number]>([
     128e6,
   ],
   [
-    "cgroup v1, in a container that does not show the group's path",
+    "that of the cgroup v1 root in a container that hides the group's path",
     { "proc/self/cgroup": "4:memory:/docker/17\n", "sys/fs/cgroup/memory/memory.stat": stat(64e6) },
     64e6,
   ],
   [
-    "cgroup v2: the lowest limit up to the root",
+    "the lowest limit between the process's cgroup v2 and the root",
     {
       "proc/self/cgroup": "0::/system.slice/quolite.service\n",
       "sys/fs/cgroup/system.slice/quolite.service/memory.max": "max\n",
@@ -33,8 +33,16 @@ test.each<[string, Readonly<Record<string, string>>, number]>([
     },
     3e8,
   ],
-  ["cgroup v2 in a container", { "proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "96000000\n" }, 96e6],
-  ["no limit", { "proc/self/cgroup": "0::/a\n", "sys/fs/cgroup/a/memory.max": "max\n" }, machineBytes],
-])("%s", (_name, tree, bytes) => {
+  [
+    "that of the cgroup v2 root in a container",
+    { "proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "96000000\n" },
+    96e6,
+  ],
+  [
+    "the machine's memory if the cgroup has no limit",
+    { "proc/self/cgroup": "0::/a\n", "sys/fs/cgroup/a/memory.max": "max\n" },
+    machineBytes,
+  ],
+])("the detected memory limit is %s", (_name, tree, bytes) => {
   expect(memoryLimit(files, machineBytes, systemTree(tree))).toBe(bytes);
 });

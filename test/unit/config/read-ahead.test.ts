@@ -14,7 +14,7 @@ function warningFor(executable: string, machineMb: number, vdaKb: number, sdaKb 
     "proc/self/mountinfo": mounts,
     "sys/dev/block/254:0/queue/read_ahead_kb": `${vdaKb}\n`,
     "sys/dev/block/8:1/partition": "1\n",
-    // In the real folder, `8:1` is a link into the folder of its disk.
+    // In the real sysfs, `8:1` is a link into the directory of its disk.
     "sys/dev/block/queue/read_ahead_kb": `${sdaKb}\n`,
   });
   return readAheadWarning(files, { executable, machineMemoryBytes: machineMb * 2 ** 20 }, root);
@@ -23,7 +23,7 @@ function warningFor(executable: string, machineMb: number, vdaKb: number, sdaKb 
 /** The names of disks contain a colon, which Windows refuses in a file name. */
 const withDisks = test.skipIf(process.platform === "win32");
 
-withDisks("a node with little memory warns of a disk that reads ahead too much, and says what to set", () => {
+withDisks("a node with little memory warns about a large disk read-ahead, and names the setting to change", () => {
   expect(warningFor("/usr/bin/quolite", 128, 8192)).toBe(
     "the disk with /usr/bin/quolite reads ahead 8192 KB, which is slow with little memory; write 128 into /sys/dev/block/254:0/queue/read_ahead_kb",
   );
@@ -31,7 +31,7 @@ withDisks("a node with little memory warns of a disk that reads ahead too much, 
   expect(warningFor("/usr/bin/quolite", 4096, 8192)).toBeNull();
 });
 
-withDisks("the disk is that of the program's own mount, also behind a partition", () => {
+withDisks("the read-ahead warning checks the disk that holds the executable, even on a partition", () => {
   expect(warningFor("/opt/my programs/quolite", 128, 128, 4096)).toMatch(/4096 KB.*\/8:1\/\.\.\/queue/);
   expect(warningFor("/opt/my programs/quolite", 128, 4096, 128)).toBeNull();
   expect(warningFor("/opt/my programs (old)/quolite", 128, 4096, 128)).toContain("254:0");

@@ -7,6 +7,6 @@ test.each([
   ["sftp://u@h:22/d", "sftp://u@h:22/d"],
   ["sftp://u:se/cr?et@h/d", "sftp://u:xxxxx@h/d"],
   ["localhost:4001", "localhost:4001"],
-])("shows %s of a command as %s", (word, shown) => {
+])("the displayed command line masks only passwords: %s appears as %s", (word, shown) => {
   expect(shownCommand({ executable: "quolite", commandLine: ["-x", word] })).toEqual(["quolite", "-x", shown]);
 });

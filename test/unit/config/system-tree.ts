@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { onTestFinished } from "vitest";
 
-/** Makes a copy of some of the system's files until the test ends. Returns the folder that stands for `/`. */
+/** Creates fake system files that last until the test ends. Returns the directory that stands for `/`. */
 export function systemTree(texts: Readonly<Record<string, string>>): string {
   const root = mkdtempSync(join(tmpdir(), "quolite-system-"));
   onTestFinished(() => rmSync(root, { recursive: true }));

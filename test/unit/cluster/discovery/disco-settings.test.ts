@@ -6,13 +6,13 @@ test.each([
   ["consul-kv", { ADDRESS: "consul.test:1/" }, { url: "http://consul.test:1/v1/kv/rqlite/leader" }],
   ["consul-kv", { Basic_Auth: { Username: "a", Password: "b" } }, { headers: { Authorization: "Basic YTpi" } }],
   ["consul-kv", { Scheme: "https", TLS_Config: { CA_PEM: btoa("ca") } }, { tls: { authorities: "ca" } }],
-])("%s takes keys in any case: %j", async (mode, settings, request) => {
+])("%s discovery reads configuration keys case-insensitively: %j", async (mode, settings, request) => {
   const world = new DiscoveryWorld();
   expect(await world.firstRequest(mode, settings)).toMatchObject(request);
   expect(world.said).toEqual([]);
 });
 
-test("dns takes keys in any case", async () => {
+test("dns discovery reads configuration keys case-insensitively", async () => {
   const addresses = await new DiscoveryWorld().open("dns", { Name: "nodes.test", PORT: 7 });
   expect(addresses.status()).toMatchObject({ name: "nodes.test", port: 7 });
 });
@@ -22,7 +22,7 @@ test.each([
   ["dns", { nmae: "a" }, "nmae"],
   ["consul-kv", { tls_config: { cafile: "a" } }, "tls_config.cafile"],
   ["consul-kv", { basic_auth: { user: "a" } }, "basic_auth.user"],
-])("%s logs the misspelt key of %j", async (mode, settings, name) => {
+])("%s discovery logs the misspelled key in %j", async (mode, settings, name) => {
   const world = new DiscoveryWorld();
   await world.open(mode, settings);
   expect(world.said).toEqual([`member "${name}" of -disco-config is ignored`]);
@@ -37,11 +37,11 @@ test.each([
   ["consul-kv", { scheme: "https", tls_config: { ca_path: "/cas" } }, "there are no certificates in /cas"],
   ["consul-kv", { scheme: "https", tls_config: { ca_pem: "-----BEGIN" } }, '"ca_pem" is not base64'],
   ["consul-kv", { tls_config: true }, '"tls_config": expected an object, found a boolean'],
-])("%s refuses %j", async (mode, settings, reason) => {
+])("%s discovery rejects the configuration %j", async (mode, settings, reason) => {
   await expect(new DiscoveryWorld().open(mode, settings)).rejects.toThrow(`error reading disco config: ${reason}`);
 });
 
-test("settings may be in a file, or in a variable", async () => {
+test("the discovery configuration can come from a file or an environment variable", async () => {
   for (const settings of ["/disco.json", "$DISCO"]) {
     const world = new DiscoveryWorld();
     world.env.DISCO = '{"endpoints": ["etcd.test:1"]}';
@@ -50,7 +50,7 @@ test("settings may be in a file, or in a variable", async () => {
   }
 });
 
-test("the variables of Consul's own tools count where the settings are silent", async () => {
+test("Consul discovery falls back to the CONSUL_* environment variables for omitted settings", async () => {
   const world = new DiscoveryWorld();
   for (const name of ["ca", "cert", "key"]) world.put(`/${name}`, name);
   Object.assign(world.env, {
@@ -69,7 +69,7 @@ test("the variables of Consul's own tools count where the settings are silent", 
   });
 });
 
-test("Consul's authorities may be all files of a folder", async () => {
+test("Consul discovery loads all CA certificates in the directory CONSUL_CAPATH", async () => {
   const world = new DiscoveryWorld();
   world.files.makeFolder("/cas");
   for (const name of ["a", "b"]) world.put(`/cas/${name}`, name);
@@ -77,7 +77,7 @@ test("Consul's authorities may be all files of a folder", async () => {
   expect((await world.firstRequest("consul-kv"))?.tls).toMatchObject({ authorities: "a\nb", trustsAnyServer: false });
 });
 
-test("Consul without TLS needs no certificates", async () => {
+test("Consul discovery without TLS doesn't read certificate files", async () => {
   const world = new DiscoveryWorld();
   world.env.CONSUL_CACERT = "/missing";
   expect((await world.firstRequest("consul-kv"))?.tls).toBeNull();

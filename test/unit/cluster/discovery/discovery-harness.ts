@@ -20,7 +20,7 @@ export class DiscoveryWorld {
     this.files.put(path, new TextEncoder().encode(text));
   }
 
-  /** Rejects with the error that would end the start. */
+  /** Rejects with the error that would abort the node's startup. */
   async open(mode: string, settings: object | string = ""): Promise<JoinAddresses> {
     const text = typeof settings === "string" ? settings : JSON.stringify(settings);
     const founders = mode.startsWith("dns") ? ["-bootstrap-expect=3"] : [];

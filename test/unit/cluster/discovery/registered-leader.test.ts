@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { DiscoveryWorld } from "./discovery-harness.ts";
 
-/** Returns a world whose store takes the first registration, and loses its answer. */
+/** Returns a harness whose key-value store accepts the first registration, but loses the response. */
 function losingWorld(): DiscoveryWorld {
   const world = new DiscoveryWorld();
   let value: string | null = null;
@@ -16,11 +16,11 @@ function losingWorld(): DiscoveryWorld {
   return world;
 }
 
-describe.each(["etcd-kv", "consul-kv"])("after %s has lost the answer to a registration", (mode) => {
+describe.each(["etcd-kv", "consul-kv"])("%s discovery", (mode) => {
   test.each([
-    ["the node founds the cluster, also after a restart", "folder", true],
-    ["a node of the same name with a different data directory founds none", "other", false],
-  ])("%s", async (_, folder, founds) => {
+    ["the node still bootstraps the cluster after a restart", "folder", true],
+    ["a node with the same ID but another data directory doesn't bootstrap", "other", false],
+  ])("after the response to a discovery registration is lost, %s", async (_, folder, founds) => {
     const world = losingWorld();
     expect(await (await world.open(mode)).claim?.("folder")).toBe(false);
     const addresses = await world.open(mode);

@@ -11,11 +11,11 @@ test.each([
   ["a.b.", "search x\noptions ndots:5", "pod", ["a.b."]],
   ["a", "", "pod.z", ["a.z.", "a."]],
   ["a", "", "pod", ["a."]],
-])("%s with %j on %s", (name, text, hostname, names) => {
+])("the DNS name %s, with the resolv.conf %j on the host %s, expands to %j", (name, text, hostname, names) => {
   expect(searchedNames(name, text, hostname)).toEqual(names);
 });
 
-test("whatever the file has, the name itself is tried once, and all names are absolute", () => {
+test("for any resolv.conf, the DNS search list has the name itself once, and only absolute names", () => {
   const word = fc.constantFrom("search", "domain", "options", "ndots:2", "ndots:x", "x", "y.", ".", "#", "\n", "\r\n");
   fc.assert(
     fc.property(fc.array(word), (words) => {
@@ -26,7 +26,7 @@ test("whatever the file has, the name itself is tried once, and all names are ab
   );
 });
 
-test("SRV records of a short name are found by the search list", async () => {
+test("dns-srv discovery resolves a short name through the DNS search list", async () => {
   const world = new DiscoveryWorld();
   world.put("/etc/resolv.conf", "search one.test two.test three.test\noptions ndots:5\n");
   const addresses = await world.open("dns-srv", { name: "db", service: "raft" });

@@ -10,7 +10,7 @@ const refusal = (event: NodeEvent): NodeEffect => ({
   reason: "gone",
 });
 
-test("the effects of one event are performed before the next event", () => {
+test("the node's event loop performs all effects of one event before it handles the next", () => {
   const done: number[] = [];
   const loop = new EventLoop(
     { handle: (event) => [refusal(event), refusal(event)] },
@@ -25,7 +25,7 @@ test("the effects of one event are performed before the next event", () => {
   expect(done).toEqual([1, 1, 2, 2]);
 });
 
-test("a broken invariant goes to the loop's owner, not to the caller of dispatch", () => {
+test("the node's event loop reports a failed assertion to its owner, not to the caller of dispatch", () => {
   const broken: unknown[] = [];
   const error = new AssertionError("it isn't so");
   const loop = new EventLoop(

@@ -15,7 +15,7 @@ function put(files: Files, path: string, text: string): void {
 
 const hasher = await createHasher();
 let lastByte = 0;
-/** Returns other bytes each time. */
+/** Returns different bytes each time. */
 const entropy = { fill: (into: Uint8Array) => into.fill(++lastByte) };
 const open = (files: Files, ...flags: string[]) => openIdentity({ files, entropy, hasher }, configOf(flags));
 
@@ -31,8 +31,8 @@ const members = (files: Files, ...flags: string[]) =>
 const firstFormat = (id: string) =>
   JSON.stringify({ version: 1, id, members: [{ id, address: "localhost:4002", non_voter: false }] });
 
-describe("a folder's identity", () => {
-  test("is the node's ID, from the first start on", () => {
+describe("a data directory's identity", () => {
+  test("a data directory keeps the node ID of its first start, and rejects another -node-id", () => {
     const files = new FaultyFiles();
     const first = opened(files, "-node-id", "n1");
     expect(first).toMatchObject({ id: "n1", nonce: expect.stringMatching(/^[0-9a-f]{16}$/), clusterId: null });
@@ -45,7 +45,7 @@ describe("a folder's identity", () => {
     expect(opened(new FaultyFiles(), "-node-id", "n1").nonce).not.toBe(first.nonce);
   });
 
-  test("stays if the address changes that the ID was taken from", () => {
+  test("a node ID that was derived from the Raft address survives a change of that address", () => {
     const files = new FaultyFiles();
     opened(files);
     expect(opened(files, "-raft-addr", "localhost:5002")).toMatchObject({
@@ -54,7 +54,7 @@ describe("a folder's identity", () => {
     });
   });
 
-  test("of the first format keeps its configuration and gets a nonce", () => {
+  test("a version 1 node.json keeps its membership, and gains a data directory ID", () => {
     const files = new FaultyFiles();
     put(files, "/data/raft/node.json", firstFormat("n1"));
     const first = opened(files, "-node-id", "n1", "-raft-addr", "localhost:5002");
@@ -64,7 +64,7 @@ describe("a folder's identity", () => {
   });
 
   test.each(["{", "null", `{"version":2}`, `{"version":"2","id":"n1"}`, `{"version":2,"id":""}`])(
-    "that is damaged is not guessed at: %s",
+    "the corrupt node.json %s is rejected",
     (text) => {
       const files = new FaultyFiles();
       put(files, "/data/raft/node.json", text);
@@ -72,7 +72,7 @@ describe("a folder's identity", () => {
     },
   );
 
-  test("of an unknown format is refused", () => {
+  test("a node.json in a newer format is rejected", () => {
     const files = new FaultyFiles();
     put(files, "/data/raft/node.json", `{"version":3,"id":"n1","members":[]}`);
     expect(open(files)).toMatchObject({ ok: false, error: expect.stringContaining("newer format (3)") });
@@ -82,7 +82,7 @@ describe("a folder's identity", () => {
 describe("peers.json", () => {
   const peers = "/data/raft/peers.json";
 
-  test("is forced on the log once, and then renamed to peers.info", () => {
+  test("peers.json overrides the membership once, and is then renamed to peers.info", () => {
     const files = new FaultyFiles();
     const { nonce } = opened(files, "-node-id", "n1");
     put(
@@ -108,7 +108,7 @@ describe("peers.json", () => {
     });
   });
 
-  test("gives the new cluster the same ID on each node, in any order", () => {
+  test("peers.json gives every node the same new cluster ID, regardless of the order of its entries", () => {
     const rows = [`{"id":"n1","address":"n1:4002"}`, `{"id":"n2","address":"n2:4002"}`];
     const ids = [rows, [...rows].reverse()].map((list, place) => {
       const files = new FaultyFiles();
@@ -118,13 +118,13 @@ describe("peers.json", () => {
     expect(ids[0]).toBe(ids[1]);
   });
 
-  test("that names only this node may have its old address", () => {
+  test("a peers.json that lists only this node may have its old address", () => {
     const files = new FaultyFiles();
     put(files, peers, `[{"id":"n1","address":"old.host:4002","non_voter":false}]`);
     expect(members(files, "-node-id", "n1")).toEqual(["n1@localhost:4002"]);
   });
 
-  test("has names of any letter case", () => {
+  test("keys in peers.json are case-insensitive", () => {
     const files = new FaultyFiles();
     put(files, peers, `[{"ID":"n1","Address":"n1:4002"},{"Id":"r1","ADDRESS":"r1:4002","Non_Voter":true}]`);
     expect(opened(files, "-node-id", "n1").forced?.members).toEqual([
@@ -157,7 +157,7 @@ describe("peers.json", () => {
     ],
     [`[{"id":"n1","address":"http://a:1"}]`, "failed to recover node: protocol specified in address: http://a:1"],
     [`[{"id":"n1","address":"a"}]`, "failed to recover node: address a: missing port in address"],
-  ])("%s is refused", (text, error) => {
+  ])("the invalid peers.json %j is rejected and left in place", (text, error) => {
     const files = new FaultyFiles();
     put(files, peers, text);
     expect(open(files, "-node-id", "n1")).toEqual({ ok: false, error });

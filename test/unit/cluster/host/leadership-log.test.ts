@@ -33,7 +33,7 @@ const lost = "raft: [WARN]  node n2 is no longer the leader; the new leader is u
 const members = "raft: [INFO]  members of the cluster: n1, n2 (read replica)";
 const roles = ["raft: [DEBUG] candidate in term 2", "raft: [DEBUG] leader in term 2"];
 
-test("lines depend on the log level", () => {
+test("the Raft log level decides which leader, membership and role changes are logged", () => {
   expect(linesAt("OFF")).toEqual(leads);
   expect(linesAt("WARN")).toEqual([leads[0], lost, leads[1]]);
   expect(linesAt("INFO")).toEqual([leads[0], members, lost, leads[1]]);

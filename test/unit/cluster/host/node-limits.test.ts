@@ -33,7 +33,7 @@ test.each([
   [512, 2],
   [1024, 5],
   [4096, 17],
-])("a node with %d MiB has %d readers at most", (mebibytes, readersMax) => {
+])("a node with %d MiB of memory has at most %d reader threads", (mebibytes, readersMax) => {
   const config = configOf(["-readers=1", `-memory-max=${mebibytes}MiB`]);
   expect(poolLimits(config).readersMax).toBe(readersMax);
 });
@@ -42,7 +42,10 @@ test.each([
   [256, 1, 7],
   [256, 9, 9],
   [1024, 9, 25],
-])("with %d open files and -readers=%d a node has %d readers at most", (openFilesMax, readers, readersMax) => {
-  const config = configOf([`-readers=${readers}`]);
-  expect(poolLimits(config, openFilesMax).readersMax).toBe(readersMax);
-});
+])(
+  "with a limit of %d open files and -readers=%d, a node has at most %d reader threads",
+  (openFilesMax, readers, readersMax) => {
+    const config = configOf([`-readers=${readers}`]);
+    expect(poolLimits(config, openFilesMax).readersMax).toBe(readersMax);
+  },
+);

@@ -4,7 +4,7 @@ import { OpenStore } from "../../../../src/core/cluster/host/open-store.ts";
 
 type Arguments = ConstructorParameters<typeof OpenStore>;
 
-test("a checkpoint begins once the serving threads have left its older snapshots", async () => {
+test("a checkpoint begins only after the HTTP threads have released older snapshots", async () => {
   const base = { index: logIndex(0), file: "db.sqlite", pageSize: 4096, pageCount: 0 };
   const recovered = {
     base,

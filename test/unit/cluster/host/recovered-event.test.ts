@@ -57,13 +57,13 @@ const known = (index: number, isForced = false): KnownConfiguration => ({
 });
 
 describe("the state that a node starts with", () => {
-  test("the newest membership entry of the log counts", () => {
+  test("a restarted node recovers every membership entry in its log, and its cluster ID", () => {
     const { base, bytes, configurations, clusterId, commitIndex } = found(known(0));
     expect([base.index, bytes.length, commitIndex, clusterId]).toEqual([0, 10, 2, "old"]);
     expect(configurations.map(({ index }) => index)).toEqual([0, 1, 6]);
   });
 
-  test("a forced membership replaces all membership entries", () => {
+  test("on startup, a forced membership replaces all membership entries in the log", () => {
     const { base, bytes, configurations, commitIndex } = found(known(10, true));
     expect([base, bytes, commitIndex]).toEqual([{ index: 10, term: 3 }, [], 10]);
     expect(configurations).toEqual([{ index: 10, configuration: members("a") }]);

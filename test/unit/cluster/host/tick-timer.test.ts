@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import { TickTimer } from "../../../../src/core/cluster/host/tick-timer.ts";
 import { Loopback } from "../../peers/transport/loopback.ts";
 
-/** A node that notes its ticks, in a world whose clock moves when told. */
+/** A node that records its ticks, on a simulated clock. */
 class TickingNode {
   readonly world = new Loopback();
   suspendedMs = 0;
-  /** Number of ticks that may come together. */
+  /** Number of ticks that may be delivered in one batch. */
   atOnce = 1;
   readonly ticks: number[] = [];
   readonly timer = new TickTimer(
@@ -19,7 +19,7 @@ class TickingNode {
   );
 }
 
-test("a suspended process gets its missed ticks once, before it answers a request", async () => {
+test("the Raft tick timer delivers the ticks missed during a process suspension once, on catch-up", async () => {
   const node = new TickingNode();
   const { world, timer, ticks } = node;
   timer.turn(true);
@@ -27,7 +27,7 @@ test("a suspended process gets its missed ticks once, before it answers a reques
   timer.catchUp();
   expect(ticks).toEqual([1, 1, 1]);
   await world.run(1);
-  // A busy moment counts as no suspension.
+  // A short stall doesn't count as a suspension.
   node.suspendedMs = 900;
   timer.catchUp();
   expect(ticks).toEqual([1, 1, 1]);
@@ -39,7 +39,7 @@ test("a suspended process gets its missed ticks once, before it answers a reques
   expect(ticks).toEqual([1, 1, 1, 21, 1]);
 });
 
-test("ticks without effect come together, but before any event", async () => {
+test("the Raft tick timer batches idle ticks, and delivers the elapsed ones before an event", async () => {
   const node = new TickingNode();
   const { world, timer, ticks } = node;
   node.atOnce = 10;
@@ -59,7 +59,7 @@ test("ticks without effect come together, but before any event", async () => {
   expect(ticks).toEqual([10, 2, 8]);
 });
 
-test("an event may need the next tick soon", async () => {
+test("the Raft tick timer fires earlier when an event needs the next tick, and never after it is stopped", async () => {
   const node = new TickingNode();
   const { world, timer, ticks } = node;
   node.atOnce = 10;

@@ -10,7 +10,7 @@ const membersOf = (ids: string) => ({
   members: [...ids].map((id) => ({ id: nodeId(id), address: id, voter: true })),
 });
 
-test("an ability is common only while all members have said that they have it", async () => {
+test("the leader enables a feature only while every member reports that it supports it", async () => {
   const world = new Loopback();
   const cluster = new ClusterState(nodeId("a"), membersOf("a"));
   const old = new Set(["c"]);
@@ -42,7 +42,7 @@ test("an ability is common only while all members have said that they have it", 
   expect([asked, common.states]).toEqual([["b", "c", "c"], { "log-differences": "all", receipts: "not-all" }]);
   old.clear();
   expect(await change("abc")).toEqual([true]);
-  // A node that joins anew may run another release.
+  // A node that rejoins may run another release.
   expect(await change("ab")).toEqual([]);
   old.add("c");
   expect(await change("abc")).toEqual([false]);

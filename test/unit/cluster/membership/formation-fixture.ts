@@ -25,7 +25,7 @@ export const configFrom = (flags: string): Config => configOf(flags.split(" ").f
 export class Machines {
   readonly world = new Loopback();
   readonly nodes = new Map<string, Machine>();
-  /** The addresses that DNS gives, not those that the nodes call their own. */
+  /** The addresses that DNS returns, not those that the nodes advertise. */
   readonly listed: string[] = [];
 
   async add(name: string, flags: string, known: Configuration = noConfiguration): Promise<Machine> {
@@ -39,7 +39,7 @@ export class Machines {
     return machine;
   }
 
-  /** Tells every node the leader and the configuration, as a log would. */
+  /** Sets the leader and the configuration on every node, as replication would. */
   lead(leader: NodeId, of: Configuration): void {
     for (const member of of.members) {
       const { id } = member;
@@ -69,7 +69,7 @@ export class Machine {
   /** Nodes that have asked to join. */
   readonly joined: Member[] = [];
   readonly removed = new Set<string>();
-  /** Number of next members that it removes before they hear that they have joined. */
+  /** How many of the next joining nodes are removed before they learn that they have joined. */
   removesNext = 0;
   /** The reason with which it refuses joins while it leads. */
   refusal: string | null = null;

@@ -4,7 +4,7 @@ import { formationPlan } from "../../../../src/core/cluster/membership/formation
 import { type Configuration, noConfiguration } from "../../../../src/core/consensus/raft/mod.ts";
 import { configFrom, formed, type Machine, Machines, replica, voter } from "./formation-fixture.ts";
 
-test("a log on its way here that still holds an earlier node of its name doesn't end the joining", async () => {
+test("a joining node keeps joining when the replicated log lists an earlier node with the same ID", async () => {
   const machines = new Machines();
   const n1 = await machines.add("n1", "");
   const n4 = await machines.add("n4", "-join n1:4002 -join-attempts 100");
@@ -24,7 +24,7 @@ test("a log on its way here that still holds an earlier node of its name doesn't
   n4.stop.abort();
 });
 
-test("a node with a backup waits for the first one, whose download may take longer", async () => {
+test("a node that restores from a backup keeps trying to join while the first node is still downloading", async () => {
   const machines = new Machines();
   const n1 = await machines.add("n1", "");
   const n2 = await machines.add("n2", "-join n1:4002");
@@ -38,7 +38,7 @@ test("a node with a backup waits for the first one, whose download may take long
   n2.stop.abort();
 });
 
-describe("the decision", () => {
+describe("the cluster formation plan", () => {
   const alone: Configuration = { members: [voter("n1")] };
   const three: Configuration = { members: ["n1", "n2", "n3"].map(voter) };
   test.each([
@@ -53,10 +53,13 @@ describe("the decision", () => {
     ["-join a:1", { members: [voter("n2")] }, "join"],
     ["-join a:1 -bootstrap-expect 3", noConfiguration, "boot"],
     ["-join a:1 -bootstrap-expect 3", three, "boot"],
-  ])("%s over %o: %s", (flags, known, type) => {
-    expect(formationPlan(configFrom(`-node-id n1 ${flags}`), nodeId("n1"), known)).toEqual({ type });
-  });
-  test("a replica can't begin by itself, and a cluster of one can't join another", () => {
+  ])(
+    'a node with the flags "%s" and the stored membership %o chooses the formation plan "%s"',
+    (flags, known, type) => {
+      expect(formationPlan(configFrom(`-node-id n1 ${flags}`), nodeId("n1"), known)).toEqual({ type });
+    },
+  );
+  test("a read replica can't bootstrap alone, and a single-node cluster can't join another cluster", () => {
     expect(formationPlan(configFrom("-raft-non-voter"), nodeId("n1"), noConfiguration)).toEqual({
       type: "refused",
       reason: "cannot create a new non-voting node without joining it to an existing cluster",
@@ -68,7 +71,7 @@ describe("the decision", () => {
   });
 });
 
-test("a node by itself founds a cluster of one, and leads it when it is through", async () => {
+test("a node without -join bootstraps a single-node cluster, and becomes its leader", async () => {
   const machines = new Machines();
   const n1 = await machines.add("n1", "");
   n1.run();
@@ -79,7 +82,7 @@ test("a node by itself founds a cluster of one, and leads it when it is through"
 });
 
 describe("joining", () => {
-  test("goes through the first that answers, and on to the leader", async () => {
+  test("a joining node tries each -join address in order, and follows the redirect to the leader", async () => {
     const machines = new Machines();
     await machines.add("n1", "");
     await machines.add("n2", "");
@@ -96,7 +99,7 @@ describe("joining", () => {
     ]);
   });
 
-  test("is tried for as many rounds as it was told", async () => {
+  test("a joining node gives up after -join-attempts rounds", async () => {
     const machines = new Machines();
     await machines.add("n2", "");
     const n1 = await machines.add("n1", "-join n2:4002 -join-attempts 3 -join-interval 2s");
@@ -108,7 +111,7 @@ describe("joining", () => {
     expect(n1.said.filter((line) => line.includes("no leader"))).toHaveLength(3);
   });
 
-  test("is over when the cluster has taken the node in, whoever was asked", async () => {
+  test("a join succeeds once the node is a member with a leader, even if no join request succeeded", async () => {
     const machines = new Machines();
     await machines.add("n2", "");
     const members = [voter("n1"), voter("n2")];
@@ -121,7 +124,7 @@ describe("joining", () => {
     expect(n1.end).toEqual(formed);
   });
 
-  test("ends with a reason where a web server listens", async () => {
+  test("a join fails with a clear error if the -join address serves HTTP", async () => {
     const machines = new Machines();
     machines.world.listen("web:80", (socket) => ({
       received: () => socket.send(new TextEncoder().encode("HTTP/1.1 400 Bad Request\r\n\r\n")),
@@ -137,7 +140,7 @@ describe("joining", () => {
     });
   });
 
-  test("is no failure for a node that stops when its cluster has taken it in, before it is told so", async () => {
+  test("a join counts as successful if the node stops after it was added but before it got the response", async () => {
     const machines = new Machines();
     const n1 = await machines.add("n1", "-join nowhere:4002");
     n1.run();
@@ -148,7 +151,7 @@ describe("joining", () => {
     expect(n1.end).toEqual(formed);
   });
 
-  test("is canceled by a signal", async () => {
+  test("a join is canceled by an abort signal", async () => {
     const machines = new Machines();
     const n1 = await machines.add("n1", "-join n2:4002");
     n1.run();
@@ -163,9 +166,9 @@ describe.each([
   ["a leader whose own removal is not committed", [voter("n1")]],
   ["a voter that has caught up, but lacks the entry that adds it", [voter("n1"), voter("n3")]],
   ["a member at a new address", [voter("n1"), { ...voter("n2"), address: "former:4002" }]],
-])("%s", (_, members) => {
+])("a restarted node: %s", (_, members) => {
   test.each(["-join n1:4002", "-join n1:4002,n2:4002 -bootstrap-expect 2 -bootstrap-expect-timeout 9s"])(
-    "outlasts failed joins, and joins once there is a leader: %s",
+    "a node with existing Raft state survives failed joins, and joins once there is a leader: %s",
     async (flags) => {
       const machines = new Machines();
       const n2 = await machines.add("n2", flags, { members });
@@ -181,7 +184,7 @@ describe.each([
     },
   );
 
-  test("gives up if a leader refuses it", async () => {
+  test("a node with existing Raft state gives up joining if the leader rejects it", async () => {
     const machines = new Machines();
     const n1 = await machines.add("n1", "");
     machines.lead(nodeId("n1"), { members: [voter("n1")] });
@@ -193,10 +196,10 @@ describe.each([
   });
 });
 
-describe("founding together", () => {
+describe("bootstrapping with -bootstrap-expect", () => {
   const flags = "-bootstrap-expect 3 -join n1:4002,n2:4002,n3:4002";
 
-  test("begins when all are there, with one ID and one configuration", async () => {
+  test("bootstrapping starts once all expected nodes are up, with one cluster ID and one configuration", async () => {
     const machines = new Machines();
     const nodes = [await machines.add("n1", flags), await machines.add("n2", flags)];
     for (const node of nodes) node.run();
@@ -214,7 +217,7 @@ describe("founding together", () => {
     );
   });
 
-  test("does without a member of another cluster: those that lost their disks would forget what it has", async () => {
+  test("two wiped nodes don't bootstrap a new cluster with a node that already belongs to one", async () => {
     const machines = new Machines();
     const members = ["n1", "n2", "n3"].map(voter);
     const n1 = await machines.add("n1", flags, { members });
@@ -227,7 +230,7 @@ describe("founding together", () => {
     expect(wiped.map(({ said }) => said.filter((line) => line === text))).toEqual([[text], [text]]);
   });
 
-  describe("is not for members of a cluster that has outgrown their number, and that lost their disks together", () => {
+  describe("after the initial members of a larger cluster lose their disks together", () => {
     /**
      * Starts the nodes of `of` that still have their data. They keep dialling the others. `leader`: they are a majority
      * and have a leader.
@@ -270,7 +273,7 @@ describe("founding together", () => {
       return nodes;
     }
 
-    test("and don't know the rest: it finds them", async () => {
+    test("wiped initial members don't bootstrap again when survivors outside their -join list contact them", async () => {
       const machines = new Machines();
       await living(machines, ["n4", "n5"], five, null);
       const wiped = await startAnew(machines, flags);
@@ -278,7 +281,7 @@ describe("founding together", () => {
       expect(wiped[0]?.said.join()).toMatch(/n[45] at n[45]:4002 belongs to a cluster already, which has to be joined/);
     });
 
-    test("and only one of them is found", async () => {
+    test("wiped initial members don't bootstrap again when a survivor contacts only one of them", async () => {
       const machines = new Machines();
       await living(machines, ["n4"], ["n3", "n4"], null);
       const wiped = await startAnew(machines, flags);
@@ -286,9 +289,9 @@ describe("founding together", () => {
     });
 
     test.each([
-      ["in their list", ",r1:4002"],
-      ["that looks for them", ""],
-    ])("and only a read replica is left, %s", async (_, more) => {
+      ["in their -join list", ",r1:4002"],
+      ["that contacts them", ""],
+    ])("wiped initial members don't bootstrap again when the only survivor is a read replica %s", async (_, more) => {
       const machines = new Machines();
       const members = [...five.map((name) => ({ ...voter(name), folder: `${name}, once` })), replica("r1")];
       const r1 = await machines.add("r1", "-raft-non-voter", { members });
@@ -301,7 +304,7 @@ describe("founding together", () => {
       expect(wiped.map(({ clusterIds }) => clusterIds)).toEqual([[], [], []]);
     });
 
-    test("and are taken in again where the rest is a majority", async () => {
+    test("wiped initial members rejoin their cluster if the survivors form a majority", async () => {
       const machines = new Machines();
       const [n4] = await living(machines, ["n4", "n5", "n6", "n7"], [...five, "n6", "n7"], "n4");
       const wiped = await startAnew(machines, flags);
@@ -310,7 +313,7 @@ describe("founding together", () => {
     });
   });
 
-  test("is for those who come in time; later ones join", async () => {
+  test("a node with -bootstrap-expect that starts after the bootstrap joins the existing cluster", async () => {
     const machines = new Machines();
     const nodes = [];
     for (const name of ["n1", "n2", "n3"]) nodes.push(await machines.add(name, flags));
@@ -325,9 +328,9 @@ describe("founding together", () => {
   });
 
   test.each([
-    ["gave up taking it in", []],
-    ["took it in, and lost its office before a majority knew", [voter("n1"), voter("n4")]],
-  ])("isn't over for a node that hears from a leader, which %s", async (_, members) => {
+    ["gave up adding it", []],
+    ["added it without committing the change", [voter("n1"), voter("n4")]],
+  ])("a node with -bootstrap-expect keeps trying to join after it hears from a leader that %s", async (_, members) => {
     const machines = new Machines();
     const n1 = await machines.add("n1", flags);
     machines.lead(nodeId("n1"), { members: [voter("n1")] });
@@ -344,7 +347,7 @@ describe("founding together", () => {
     expect([n4.end, n1.joined.map(({ id }) => id)]).toEqual([formed, ["n4"]]);
   });
 
-  test("waits for stores to open", async () => {
+  test("bootstrapping waits until the store of every expected node is open", async () => {
     const machines = new Machines();
     const n1 = await machines.add("n1", "-bootstrap-expect 2 -join n1:4002,n2:4002");
     const n2 = await machines.add("n2", "-bootstrap-expect 2 -join n1:4002,n2:4002");
@@ -358,7 +361,7 @@ describe("founding together", () => {
     expect([n1.end, n2.end]).toEqual([formed, formed]);
   });
 
-  test("has a limit, and can be canceled", async () => {
+  test("bootstrapping fails after -bootstrap-expect-timeout, and can be canceled", async () => {
     const machines = new Machines();
     const n1 = await machines.add("n1", `${flags} -bootstrap-expect-timeout 5s`);
     const n2 = await machines.add("n2", flags);

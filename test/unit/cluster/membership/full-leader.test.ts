@@ -11,17 +11,17 @@ import { voter } from "./formation-fixture.ts";
 const roomsOf = (sizes: readonly number[]) => sizes.map((roomBytes, at) => ({ id: nodeId(`${at}`), roomBytes }));
 
 test.each([
-  ["the tighter of two others", [900, 100], 3, 0, "1"],
-  ["the tightest of the roomiest three of five", [5, 900, 70, 100], 5, 0, "2"],
-  ["none if only a minority has room", [900, 0], 3, 0, null],
-  ["none if only a minority has answered", [900], 3, 0, null],
-  ["none of two voters, which both must store everything", [900], 2, 0, null],
-  ["none if the disks are alike", [110, 120], 3, 100, null],
-])("the successor is %s", (_, sizes, voters, ownBytes, successor) => {
+  ["the follower with less free space, in a cluster of three", [900, 100], 3, 0, "1"],
+  ["the follower with the third most free space, in a cluster of five", [5, 900, 70, 100], 5, 0, "2"],
+  ["no follower if only a minority has free space", [900, 0], 3, 0, null],
+  ["no follower if only a minority has responded", [900], 3, 0, null],
+  ["no follower in a cluster of two, where both must store everything", [900], 2, 0, null],
+  ["no follower if all nodes have similar free space", [110, 120], 3, 100, null],
+])("a leader with a full disk hands over to %s", (_, sizes, voters, ownBytes, successor) => {
   expect(chooseSuccessor(roomsOf(sizes), voters, ownBytes)).toBe(successor);
 });
 
-test("a successor hands over to nobody while the disks stay as they are", () => {
+test("the successor of a leader with a full disk doesn't hand over again while free space is unchanged", () => {
   fc.assert(
     fc.property(fc.array(fc.nat(9), { minLength: 1, maxLength: 7 }), (sizes) => {
       const rooms = roomsOf(sizes);
@@ -37,7 +37,7 @@ test("a successor hands over to nobody while the disks stay as they are", () => 
   );
 });
 
-/** Returns the leader `a` with a full disk. Its transfers fail. "old": a voter of a release that can't tell its room. */
+/** Returns the leader `a` with a full disk. Its transfers fail. "old": a voter of a release that can't report its free space. */
 function fullLeaderWith(rooms: Record<"b" | "c", number | "old">) {
   const world = new Loopback();
   const { clock, timers } = world;
@@ -74,7 +74,7 @@ function fullLeaderWith(rooms: Record<"b" | "c", number | "old">) {
   return { world, host, disk, leader, calls, targets };
 }
 
-test("a voter of an earlier release gets no new call, and counts as full until it is upgraded", async () => {
+test("a voter of an older release isn't asked for its free space, and counts as full until it is upgraded", async () => {
   const rooms: Parameters<typeof fullLeaderWith>[0] = { b: 100, c: "old" };
   const { world, leader, calls, targets } = fullLeaderWith(rooms);
   await world.run(5_000);
@@ -84,7 +84,7 @@ test("a voter of an earlier release gets no new call, and counts as full until i
   expect(targets).toEqual(["c"]);
 });
 
-test("a transfer that fails is seldom repeated, and not at all once there is room", async () => {
+test("a leader with a full disk rarely retries a failed leadership transfer, and stops once space is freed", async () => {
   const { world, disk, leader, targets } = fullLeaderWith({ b: 100, c: 200 });
   await world.run(15_000);
   expect([leader.isStuck, targets]).toEqual([true, ["b", "b"]]);
@@ -93,7 +93,7 @@ test("a transfer that fails is seldom repeated, and not at all once there is roo
   expect([leader.isStuck, targets.length]).toEqual([false, 2]);
 });
 
-test("a leader stays stuck between two refused writes, but not once its disk is larger", async () => {
+test("a leader keeps reporting a full disk between rejected writes, until its free space grows", async () => {
   const { world, host, disk, leader } = fullLeaderWith({ b: 0, c: 0 });
   await world.run(100);
   disk.becameFree();

@@ -14,7 +14,7 @@ const answers: Readonly<Record<string, CallResult<"abilities">>> = {
   dead: { type: "unsent", reason: "connection refused" },
 };
 
-/** Returns a guard in a cluster with these other members. Names in `answers` are what nodes answer. */
+/** Returns a guard in a cluster with these other members. Each node responds with its entry in `answers`. */
 function guarded(...names: string[]) {
   const asked: string[] = [];
   const node = {
@@ -41,18 +41,21 @@ test.each([
   ["lacking", tooOld("lacking")],
   ["opening", "node opening at opening:4002 is not ready"],
   ["dead", "node dead at dead:4002 does not answer: connection refused"],
-])("the first settings are written only if every member can read them: one is %s", async (name, fault) => {
-  const { guard } = guarded("new", name);
-  let writes = 0;
-  const write = (): Promise<null> => {
-    writes++;
-    return Promise.resolve(null);
-  };
-  expect(await guard.whenAllCanRead(write)).toBe(fault);
-  expect(writes).toBe(fault === null ? 1 : 0);
-});
+])(
+  'the first cluster settings are written only if every member supports them (one member is "%s")',
+  async (name, fault) => {
+    const { guard } = guarded("new", name);
+    let writes = 0;
+    const write = (): Promise<null> => {
+      writes++;
+      return Promise.resolve(null);
+    };
+    expect(await guard.whenAllCanRead(write)).toBe(fault);
+    expect(writes).toBe(fault === null ? 1 : 0);
+  },
+);
 
-test("nobody is asked before the log has settings, and members are not asked again", async () => {
+test("a joining node's version is checked only once the log has cluster settings, and members aren't rechecked", async () => {
   const { guard, node, asked } = guarded("old");
   expect(await guard.admit(member("old"), joined)).toEqual({ type: "done" });
   node.store.settings.isUsed = true;
@@ -62,7 +65,7 @@ test("nobody is asked before the log has settings, and members are not asked aga
   expect(await guard.admit(member("old"), joined)).toEqual({ type: "refused", reason: tooOld("old") });
 });
 
-test("a node that joins while the first settings are written is asked by one side or the other", async () => {
+test("an outdated node is detected even if it joins while the first cluster settings are being written", async () => {
   const { guard, node } = guarded("new");
   const joining = Promise.withResolvers<void>();
   const before = guard.admit(member("old"), async () => {
@@ -77,7 +80,7 @@ test("a node that joins while the first settings are written is asked by one sid
   expect(await change).toBe(tooOld("old"));
 });
 
-test("named databases wait for a member that knows only row changes, and keep such a node out afterwards", async () => {
+test("named databases can't be enabled while a member lacks support, and such a node can't join afterwards", async () => {
   const { guard, node } = guarded("newest");
   node.store.settings.isUsed = true;
   const before = guard.admit(member("new"), async () => {

@@ -8,7 +8,7 @@ import { configOf } from "../../../support/config-fixture.ts";
 import { Loopback } from "../../peers/transport/loopback.ts";
 import { HostDouble, transactionLimits } from "../../requests/local/host-double.ts";
 
-test("a leader that stops hands over although a transaction stays open whose client is gone", async () => {
+test("a stopping leader transfers leadership even while an abandoned transaction holds the write lock", async () => {
   const [id, other] = [nodeId("a"), nodeId("b")];
   const members = [id, other].map((name) => ({ id: name, address: `${name}:4002`, voter: true }));
   const cluster = new ClusterState(id, { members });

@@ -6,7 +6,7 @@ import type { PeerNetwork } from "../../../../src/core/peers/transport/mod.ts";
 import { Loopback } from "../../peers/transport/loopback.ts";
 import { voter } from "./formation-fixture.ts";
 
-/** Returns a leader whose followers have these rooms. "old": a voter of a release that can't tell. */
+/** Returns a leader whose followers have this much free space. "old": a voter of a release that can't report it. */
 function leaderWith(rooms: (number | "old")[]) {
   const world = new Loopback();
   const cluster = new ClusterState(nodeId("a"), { members: ["a", ...rooms.keys()].map(String).map(voter) });
@@ -32,15 +32,18 @@ test.each([
   [[10, 20], 20],
   [[30, 10, 20], 20],
   [[30, 10, 40, 20], 30],
-])("followers with room for %j hold a majority up to %i", async (rooms, bytesMax) => {
-  const { world, limits, become } = leaderWith(rooms);
-  await world.run(3_000);
-  become("follower");
-  await world.run(3_000);
-  expect(limits).toEqual([bytesMax, Number.POSITIVE_INFINITY]);
-});
+])(
+  "with followers whose disks can hold %j bytes, the leader limits the database to the majority's %i",
+  async (rooms, bytesMax) => {
+    const { world, limits, become } = leaderWith(rooms);
+    await world.run(3_000);
+    become("follower");
+    await world.run(3_000);
+    expect(limits).toEqual([bytesMax, Number.POSITIVE_INFINITY]);
+  },
+);
 
-test("a voter of an earlier release gets no new call and sets no limit, and an idle leader asks once", async () => {
+test("a voter of an older release disables the database size limit, and an idle leader polls free space only once", async () => {
   const { world, node, asked, limits } = leaderWith([10, "old"]);
   await world.run(5_000);
   expect([asked, limits]).toEqual([["0:4002"], []]);

@@ -14,7 +14,7 @@ function member(text: string): Member {
 
 const configurationOf = (text: string) => ({ members: text.split(" ").map(member) });
 
-describe("who wants to join", () => {
+describe("a join request", () => {
   const nobody = { found: null, isRunning: false };
   const decide = (joiner: string, found: string | null = null) =>
     decideJoin(configurationOf("n1 n2 r1"), nodeId("n1"), member(joiner), {
@@ -22,10 +22,10 @@ describe("who wants to join", () => {
       isRunning: false,
     });
 
-  test.each(["n2", "r1"])("is a member already: %s", (joiner) => {
+  test.each(["n2", "r1"])("a join request from the existing member %s changes nothing", (joiner) => {
     expect(decide(joiner)).toEqual({ type: "member" });
   });
-  test("keeps its vote, or goes without, whatever it asks for", () => {
+  test("a read replica that rejoins as a voter stays a read replica", () => {
     const voter = { ...member("r1"), voter: true };
     expect(decideJoin(configurationOf("n1 r1"), nodeId("n1"), voter, nobody)).toEqual({ type: "member" });
     const moved = { ...voter, address: "b:1" };
@@ -34,17 +34,17 @@ describe("who wants to join", () => {
       change: { type: "put", member: member("r1@b:1") },
     });
   });
-  test.each(["n3", "r2", "n2@a:1"])("is put in: %s", (joiner) => {
+  test.each(["n3", "r2", "n2@a:1"])("a join request from %s adds the node or updates its address", (joiner) => {
     expect(decide(joiner)).toEqual({ type: "change", change: { type: "put", member: member(joiner) } });
   });
-  test("is another than the member of its name if it has another folder, whose promises it doesn't know", () => {
+  test("a node that joins with a member's ID but another data directory replaces that member, unless it leads", () => {
     const members = [member("n1"), { ...member("n2"), folder: "a" }, member("n3")];
     const join = (joiner: Member) => decideJoin({ members }, nodeId("n1"), joiner, nobody);
     const removed = { type: "replace", change: { type: "remove", id: "n2" } };
     expect(join({ ...member("n2"), folder: "b" })).toEqual(removed);
     expect(join({ ...member("n2@b:1"), folder: "b" })).toEqual(removed);
     expect(join({ ...member("n2"), folder: "a" })).toEqual({ type: "member" });
-    // The data folder of n3 was unknown.
+    // The data directory ID of n3 was unknown.
     const known = { ...member("n3"), folder: "c" };
     expect(join(known)).toEqual({ type: "change", change: { type: "put", member: known } });
     const leader = { ...member("n1"), folder: "a" };
@@ -53,16 +53,19 @@ describe("who wants to join", () => {
       reason: "node n1 leads, and has a different data directory",
     });
   });
-  test.each(["n2", "n2@b:1"])("is refused while the member of its name runs with another folder: %s", (text) => {
-    const members = [member("n1"), { ...member("n2"), folder: "a" }, member("n3")];
-    const running = { found: nodeId("n2"), isRunning: true };
-    expect(decideJoin({ members }, nodeId("n1"), { ...member(text), folder: "b" }, running)).toEqual({
-      type: "refused",
-      reason:
-        "node n2 is running at n2:4002 with a different data directory: choose another -node-id, or stop it first",
-    });
-  });
-  test("takes the place of one that was at its address", () => {
+  test.each(["n2", "n2@b:1"])(
+    "a join by %s is rejected while a member with that ID is running with another data directory",
+    (text) => {
+      const members = [member("n1"), { ...member("n2"), folder: "a" }, member("n3")];
+      const running = { found: nodeId("n2"), isRunning: true };
+      expect(decideJoin({ members }, nodeId("n1"), { ...member(text), folder: "b" }, running)).toEqual({
+        type: "refused",
+        reason:
+          "node n2 is running at n2:4002 with a different data directory: choose another -node-id, or stop it first",
+      });
+    },
+  );
+  test("a joining node replaces the member that used to be at its address", () => {
     expect(decide("n3@n2:4002", "n3")).toEqual({ type: "replace", change: { type: "remove", id: "n2" } });
     expect(decide("n2@r1:4002", "n2")).toEqual({ type: "replace", change: { type: "remove", id: "r1" } });
   });
@@ -71,7 +74,7 @@ describe("who wants to join", () => {
     ["n3@n2:4002", null],
     ["n3@n1:4002", "n1"],
     ["n3@n1:4002", "n3"],
-  ])("%s is refused when %s is there", (joiner, found) => {
+  ])("a join by %s is rejected as a duplicate address when the node that responds there is %s", (joiner, found) => {
     const [, address] = joiner.split("@");
     expect(decide(joiner, found)).toEqual({
       type: "refused",
@@ -88,45 +91,45 @@ test.each([
   ["n2 n3", "n2@b:1", false],
   ["n1 n2", "n1@b:1", false],
   ["n1 n2", "n3@b:1", false],
-])("without a leader, n1 of %s follows %s to its new address: %s", (members, joiner, follows) => {
+])("without a leader, n1 in the cluster [%s] accepts the address change %s: %s", (members, joiner, follows) => {
   const known = { members: configurationOf(members).members.map((one) => ({ ...one, folder: one.id })) };
   const moved = member(joiner);
   expect(mayFollow(known, nodeId("n1"), { ...moved, folder: moved.id })).toBe(follows);
-  // One that has lost its disk is somebody else.
+  // A node that has lost its disk counts as a different node.
   expect(mayFollow(known, nodeId("n1"), { ...moved, folder: "new" })).toBe(false);
   expect(mayFollow(configurationOf(members), nodeId("n1"), moved)).toBe(false);
 });
 
-describe("founders", () => {
+describe("the initial members of a cluster", () => {
   const founder = (id: string, address = `${id}:4002`, nonce = "0") => ({ id: nodeId(id), address, nonce });
   const list = ["n1:4002", "n2:4002", "n3:4002"];
 
-  test("are complete when as many are there as were expected, in one order on all nodes", () => {
+  test("the bootstrap member list is complete at the expected count, and is sorted by node ID", () => {
     const founders = new Founders(3, list);
     expect(founders.add(founder("n3"))).toBeNull();
     expect(founders.add(founder("n3"))).toBeNull();
     expect(founders.add(founder("n1"))).toBeNull();
     expect(founders.add(founder("n2"))?.map(({ id }) => id)).toEqual(["n1", "n2", "n3"]);
   });
-  test("may have other names for their addresses", () => {
+  test("bootstrap members may advertise other addresses than those in the -join list", () => {
     const founders = new Founders(2, ["10.0.0.1:4002", "10.0.0.2:4002"]);
     founders.add(founder("n1"));
     expect(founders.add(founder("n2"))).not.toBeNull();
   });
-  test("of more addresses than are expected are the first, so that there can't be two clusters", () => {
+  test("with more -join addresses than expected nodes, only the first ones bootstrap, so two clusters can't form", () => {
     const founders = new Founders(2, list);
     expect(founders.add(founder("n3"))).toBeNull();
     expect(founders.add(founder("n1"))).toBeNull();
     expect(founders.add(founder("n2"))?.map(({ id }) => id)).toEqual(["n1", "n2"]);
   });
-  test("count once, however often they begin anew", () => {
+  test("a node that restarts during the bootstrap counts only once", () => {
     const founders = new Founders(2, list.slice(0, 2));
     founders.add(founder("old", "n1:4002"));
     expect(founders.add(founder("n1", "n1:4002"))).toBeNull();
     founders.add(founder("n1", "n1:4002", "1"));
     expect(founders.add(founder("n2"))?.map(({ nonce }) => nonce)).toEqual(["1", "0"]);
   });
-  test("give their cluster an ID that depends on all of them and on nothing else", async () => {
+  test("the cluster ID depends on all bootstrap members, but not on their order", async () => {
     const hasher = await createHasher();
     const [n1, n2] = [founder("n1"), founder("n2")];
     const id = foundedClusterId([n1, n2], hasher);
@@ -165,16 +168,16 @@ describe("reaping", () => {
   const whom = (silent: Readonly<Record<string, number>>, of = limits, role: RaftStatus["role"] = "leader") =>
     findSilentMember(status(silent, role), 10, of)?.id ?? null;
 
-  test("takes the first that has been silent for too long, each kind by its own limit", () => {
+  test("reaping picks a member that has been silent too long, with separate timeouts for voters and read replicas", () => {
     expect(whom({ n2: 100, n3: 101, r1: 5 })).toBe("n3");
     expect(whom({ n2: 100, n3: 100, r1: 21 })).toBe("r1");
     expect(whom({ n2: 100, n3: 100, r1: 20 })).toBeNull();
   });
-  test("is off where there is no limit", () => {
+  test("a reap timeout of 0 disables reaping for that kind of member", () => {
     expect(whom({ n2: 999, r1: 999 }, { reapTimeoutMs: 0, reapReadOnlyTimeoutMs: 0 })).toBeNull();
     expect(whom({ n2: 999, r1: 999 }, { reapTimeoutMs: 0, reapReadOnlyTimeoutMs: 200 })).toBe("r1");
   });
-  test("is the leader's business, and only of whom it follows up", () => {
+  test("only the leader reaps, and only members of the current configuration", () => {
     expect(whom({ n2: 999 }, limits, "follower")).toBeNull();
     expect(whom({ gone: 999 })).toBeNull();
   });

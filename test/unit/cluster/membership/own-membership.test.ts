@@ -3,7 +3,7 @@ import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
 import type { Configuration, Member } from "../../../../src/core/consensus/raft/mod.ts";
 import { formed, type Machine, Machines, replica, voter } from "./formation-fixture.ts";
 
-test("a member whose folder nobody knows has it written down", async () => {
+test("a member whose data directory ID is missing from the configuration registers it with the leader", async () => {
   const machines = new Machines();
   const members = [voter("n1"), voter("n2")];
   const n1 = await machines.add("n1", "", { members });
@@ -18,7 +18,7 @@ test("a member whose folder nobody knows has it written down", async () => {
   expect(n1.joined).toHaveLength(1);
 });
 
-test("a member that has moved tells the others its address until a majority has it", async () => {
+test("a member with a new address keeps announcing it until the change is committed", async () => {
   const machines = new Machines();
   const moved = { ...voter("n1"), folder: "n1" };
   const before = { members: [{ ...moved, address: "n1:4001" }, voter("n2")] };
@@ -28,7 +28,7 @@ test("a member that has moved tells the others its address until a majority has 
   n1.run();
   await machines.world.run(500);
   expect(n1.end).toEqual(formed);
-  // Its office ends when only its own log has the new address.
+  // It loses leadership while only its own log has the new address.
   const latest = { index: logIndex(2), configuration: { members: [moved, voter("n2")] } };
   n1.cluster.setConfiguration({ type: "tell-configuration", latest, joining: null });
   n1.cluster.setRole({ type: "tell-role", role: "follower", term: term(1), leader: null, ticking: true });
@@ -55,28 +55,28 @@ describe("one of two voters that restarts while only its own log has its new add
     return { machines, n1, n2 };
   }
 
-  test("tells the other one when that is back", async () => {
+  test("a restarted voter announces its uncommitted new address when the only other voter returns", async () => {
     const { machines, n1, n2 } = await restart();
     await machines.world.run(10_000);
     expect(n2.joined).toEqual([moved]);
     n1.stop.abort();
   });
 
-  test("doesn't join if the uncommitted entry has left its address alone", async () => {
+  test("a restarted voter doesn't rejoin if the uncommitted membership entry doesn't change its address", async () => {
     const { machines, n1, n2 } = await restart({ members: [moved] });
     await machines.world.run(10_000);
     expect(n2.joined).toEqual([]);
     n1.stop.abort();
   });
 
-  test("differs from a read replica of the two, which no election needs", async () => {
+  test("a restarted read replica doesn't rejoin to announce an uncommitted new address", async () => {
     const { machines, n1, n2 } = await restart(before, [{ ...moved, voter: false }, voter("n2"), voter("n3")]);
     await machines.world.run(10_000);
     expect(n2.joined).toEqual([]);
     n1.stop.abort();
   });
 
-  test("abandons a round of joins if the address is committed meanwhile", async () => {
+  test("a restarted voter abandons a join attempt if its new address is committed meanwhile", async () => {
     const { machines, n1, n2 } = await restart();
     n1.joinAddresses.update = async () => {
       n1.commitIndex = () => logIndex(2);
@@ -86,7 +86,7 @@ describe("one of two voters that restarts while only its own log has its new add
     n1.stop.abort();
   });
 
-  test("stops joining once the address is committed, so that a later removal lasts", async () => {
+  test("a restarted voter stops rejoining once its new address is committed, so that a later removal lasts", async () => {
     const { machines, n1, n2 } = await restart();
     n1.commitIndex = () => logIndex(2);
     await machines.world.run(10_000);
@@ -95,7 +95,7 @@ describe("one of two voters that restarts while only its own log has its new add
   });
 });
 
-test("a removed node is told so as soon as it has no leader", async () => {
+test("a removed node logs its removal as soon as it loses its leader", async () => {
   const machines = new Machines();
   const members = [voter("n1"), replica("r1")];
   const n1 = await machines.add("n1", "", { members });
@@ -129,7 +129,7 @@ async function removedWhileJoining(): Promise<JoiningReplica> {
   return { machines, members, n1, r1 };
 }
 
-test("a replica that was removed before it heard that it had joined joins again", async () => {
+test("a read replica that was removed before it learned of its join joins again", async () => {
   const { machines, n1, r1 } = await removedWhileJoining();
   await machines.world.run(1_000);
   expect([n1.joined.length, r1.cluster.own]).toEqual([1, null]);
@@ -138,7 +138,7 @@ test("a replica that was removed before it heard that it had joined joins again"
   r1.stop.abort();
 });
 
-test("a node that joined again and is removed at once stays removed", async () => {
+test("a node that is removed right after it rejoined stays removed", async () => {
   const { machines, members, n1, r1 } = await removedWhileJoining();
   while (n1.joined.length < 2) await machines.world.run(100);
   expect(r1.cluster.leader).toBe("n1");
@@ -150,7 +150,7 @@ test("a node that joined again and is removed at once stays removed", async () =
   r1.stop.abort();
 });
 
-test("a member without -join is soon told that it was removed while it was stopped", async () => {
+test("a member without -join logs soon after its start that it was removed while it was down", async () => {
   const machines = new Machines();
   const members = ["n1", "n2", "n3"].map((name) => ({ ...voter(name), folder: name }));
   const n1 = await machines.add("n1", "", { members });
@@ -166,7 +166,7 @@ describe("a member that started with -join while there was no leader", () => {
   const members = ["n1", "n2", "n3"].map((name) => ({ ...voter(name), folder: name }));
   const rest: Configuration = { members: members.slice(0, 2) };
 
-  test("stays removed if that happened after its start", async () => {
+  test("a member with -join that is removed after its start stays removed", async () => {
     const machines = new Machines();
     const n1 = await machines.add("n1", "", { members });
     const n3 = await machines.add("n3", "-join n1:4002 -join-attempts 2 -join-interval 1s", { members });
@@ -181,7 +181,7 @@ describe("a member that started with -join while there was no leader", () => {
     n3.stop.abort();
   });
 
-  test("joins again if it had been removed before", async () => {
+  test("a member with -join that was removed before its start joins again", async () => {
     const machines = new Machines();
     const n1 = await machines.add("n1", "", rest);
     const n3 = await machines.add("n3", "-join n1:4002 -join-attempts 2 -join-interval 1s", { members });
@@ -193,7 +193,7 @@ describe("a member that started with -join while there was no leader", () => {
     n3.stop.abort();
   });
 
-  test("joins again, too, if the others start after it", async () => {
+  test("a removed member with -join joins again even if the other nodes start after it", async () => {
     const machines = new Machines();
     const n3 = await machines.add("n3", "-join n1:4002 -join-attempts 2 -join-interval 1s", { members });
     n3.run();

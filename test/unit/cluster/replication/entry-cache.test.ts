@@ -3,7 +3,7 @@ import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import { EntryCache } from "../../../../src/core/cluster/replication/entry-cache.ts";
 import type { EntryBatch } from "../../../../src/core/storage/files/mod.ts";
 
-/** One entry of 4 kB in the log, of which ten bytes travel. */
+/** One entry of 4 kB in the log, of which ten bytes are sent to followers. */
 const small = (index: number): EntryBatch => ({
   first: logIndex(index),
   sizes: Uint32Array.of(4_000),
@@ -13,7 +13,7 @@ const small = (index: number): EntryBatch => ({
   bytes: new Uint8Array(10),
 });
 
-test("many small entries are no more to keep than what they take in the log, and a new one costs the same however many there are", () => {
+test("the entry cache counts entries by their size in the log, and evicts them in batches", () => {
   const cache = new EntryCache(4_000_000);
   const isThere = (index: number): boolean =>
     cache.find({

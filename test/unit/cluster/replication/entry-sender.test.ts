@@ -59,8 +59,8 @@ class Post {
   }
 }
 
-describe("the newest entries", () => {
-  test("go out from memory, whatever their batches were", () => {
+describe("cached log entries", () => {
+  test("the leader sends recent log entries from memory, across batch boundaries", () => {
     const post = new Post();
     post.courier.appended(batch(5, 3), term(3));
     post.courier.appended(batch(8, 2), term(3));
@@ -75,7 +75,7 @@ describe("the newest entries", () => {
     ]);
   });
 
-  test("are read where some between them are not in memory", () => {
+  test("the leader reads log entries from disk if part of the range is not cached", () => {
     const post = new Post();
     post.courier.appended(batch(5, 3), term(3));
     post.courier.appended(batch(9, 2), term(3));
@@ -88,7 +88,7 @@ describe("the newest entries", () => {
     expect(post.asked).toEqual([expect.anything(), expect.objectContaining({ from: 10, through: 12 })]);
   });
 
-  test("of another term are others", () => {
+  test("the leader doesn't send cached log entries whose term differs from the requested one", () => {
     const post = new Post();
     post.courier.appended(batch(5, 3), term(3));
     post.courier.send(entriesMessage(5, 3, n2, 2));
@@ -97,8 +97,8 @@ describe("the newest entries", () => {
   });
 });
 
-describe("older entries", () => {
-  test("are read, and what comes meanwhile for the same node waits behind them", () => {
+describe("log entries on disk", () => {
+  test("while old log entries are read from disk, later messages to the same follower wait behind them", () => {
     const post = new Post();
     post.courier.appended(batch(8, 2), term(3));
     post.courier.send(entriesMessage(5, 3));
@@ -113,7 +113,7 @@ describe("older entries", () => {
     ]);
   });
 
-  test("travel as far as they were read", () => {
+  test("an AppendEntries message is shortened to the entries that were read from disk", () => {
     const post = new Post();
     post.courier.send(entriesMessage(5, 3));
     post.courier.entriesRead(1, batch(5, 2));
@@ -121,7 +121,7 @@ describe("older entries", () => {
     expect(sent?.message).toMatchObject({ entries: { first: 5, bytes: [10, 10] } });
   });
 
-  test("that are gone, or not what Raft took them for, are not sent", () => {
+  test("log entries that are gone from disk or have an unexpected term are not sent", () => {
     const post = new Post();
     post.courier.send(entriesMessage(5, 3));
     post.courier.entriesRead(1, null);
@@ -133,7 +133,7 @@ describe("older entries", () => {
   });
 });
 
-test("an image is the last entry of its message, from memory as from the log", () => {
+test("an entry with a database image ends its AppendEntries message, whether it is cached or read from disk", () => {
   const post = new Post();
   post.courier.appended(batch(5, 3, [6]), term(3));
   post.courier.send(entriesMessage(5, 3));

@@ -34,19 +34,19 @@ function download(answer: (first: number, attempt: number) => number | null, dam
   return { time, seen, images, progress };
 }
 
-test("a refused chunk is requested again, and those on their way are not", async () => {
+test("a snapshot download requests a rejected chunk again, but not the chunks in flight", async () => {
   const { time, seen } = download((first, attempt) => (first === 2 && attempt < 3 ? null : 1_000));
   await time.pass(5_000);
   expect(seen).toEqual({ requested: [1, 2, 3, 2, 2], taken: 3, failures: [] });
 });
 
-test("so is a damaged chunk", async () => {
+test("a snapshot download requests a corrupt chunk again", async () => {
   const { time, seen } = download(() => 1_000, new Set([2]));
   await time.pass(5_000);
   expect(seen).toEqual({ requested: [1, 2, 3, 2], taken: 3, failures: [] });
 });
 
-test("a download fails once if no chunk comes for 20 seconds", async () => {
+test("a snapshot download fails once if no chunk arrives for 20 seconds", async () => {
   const { time, seen } = download(() => null);
   await time.pass(19_000);
   expect(seen.failures).toEqual([]);
@@ -54,7 +54,7 @@ test("a download fails once if no chunk comes for 20 seconds", async () => {
   expect(seen.failures).toEqual(["no pages came"]);
 });
 
-test("a long download reports its progress, at most every five seconds", async () => {
+test("a long snapshot download reports its progress at most every five seconds", async () => {
   const { time, images, progress } = download((first) => [1_000, 6_000, 8_000][first - 1] ?? 0);
   await time.pass(2_000);
   expect([images.percent, progress]).toEqual([0, []]);

@@ -21,7 +21,7 @@ beforeEach(() => {
   feed = new LogFeed({ history: () => history, log: (text) => logged.push(text) }, waitingBytesMax);
 });
 
-/** Everything that has been committed is with its followers, unless they are slow. */
+/** Resolves once all committed entries have reached the subscribers that aren't slow. */
 const delivered = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 function commit(through: number, ...entries: ReturnType<typeof entryFrames>[]): void {
@@ -59,7 +59,7 @@ function follow(index: number, follower: LogFollower): LogSubscription {
   return subscription;
 }
 
-test("the log can be followed from its start on, which a checkpoint or another node's snapshot moves", async () => {
+test("the log feed can be followed from its start, which advances with a checkpoint or an installed snapshot", async () => {
   const follower = new FollowerDouble();
   commit(5, entryFrames(3), entryFrames(4));
   expect(feed.start).toEqual({ index: 2, pageSize: 4096, pageCount: 2, checksum: 2n });
@@ -73,8 +73,8 @@ test("the log can be followed from its start on, which a checkpoint or another n
   expect(feed.start).toMatchObject({ index: 9, checksum: 9n });
 });
 
-describe("a follower", () => {
-  test("gets what is committed, and not before", async () => {
+describe("a log subscriber", () => {
+  test("a log subscriber receives an entry only after it is committed", async () => {
     const follower = new FollowerDouble();
     commit(3, entryFrames(3));
     const subscription = follow(2, follower);
@@ -97,7 +97,7 @@ describe("a follower", () => {
     expect(subscription.index).toBe(6);
   });
 
-  test("hears of a database that replaces the whole one", async () => {
+  test("a log subscriber receives a database load as a change of all pages", async () => {
     const follower = new FollowerDouble();
     follow(2, follower);
     commit(3, { ...entryFrames(3), leaderTimeMs: null, image: "image-1" });
@@ -105,7 +105,7 @@ describe("a follower", () => {
     expect(follower.entries).toMatchObject([{ index: 3, timeMs: null, pages: "all" }]);
   });
 
-  test("never hears of an entry that was cut off", async () => {
+  test("a log subscriber never receives an entry that was truncated from the log", async () => {
     const follower = new FollowerDouble();
     follow(2, follower);
     history.ahead.logged(null, [entryFrames(3), entryFrames(4)]);
@@ -116,7 +116,7 @@ describe("a follower", () => {
     expect(follower.entries.map(({ checksum }) => checksum)).toEqual([3n, 44n]);
   });
 
-  test("may be ahead of this node", async () => {
+  test("a log subscriber may start at an index that this node hasn't committed yet", async () => {
     const follower = new FollowerDouble();
     const subscription = follow(4, follower);
     commit(4, entryFrames(3), entryFrames(4));
@@ -127,7 +127,7 @@ describe("a follower", () => {
     expect(follower.told).toEqual([5]);
   });
 
-  test("goes on from its index, without gaps or doubles, also past entries that change nothing", async () => {
+  test("a log subscriber resumes from its index without gaps or duplicates, even past no-op entries", async () => {
     const first = new FollowerDouble();
     const subscription = follow(2, first);
     commit(3, entryFrames(3));
@@ -143,14 +143,14 @@ describe("a follower", () => {
     expect([first.told, second.told]).toEqual([[3], [8]]);
   });
 
-  test("is refused where the log begins later", () => {
+  test("a log subscription from before the last checkpoint is rejected as compacted", () => {
     commit(5, entryFrames(5));
     checkpoint(5);
     expect(feed.follow(logIndex(4), new FollowerDouble())).toBe("compacted");
     expect(feed.follow(logIndex(5), new FollowerDouble())).not.toBe("compacted");
   });
 
-  test("that throws gets no more, and the others do", async () => {
+  test("a log subscriber that throws is dropped, and the other subscribers continue", async () => {
     const good = new FollowerDouble();
     const bad: LogFollower = {
       committed: () => Promise.reject(new Error("no more")),
@@ -167,7 +167,7 @@ describe("a follower", () => {
     expect(logged[0]).toContain("no more");
   });
 
-  test("may unsubscribe while it takes an entry", async () => {
+  test("a log subscriber may unsubscribe while it is processing an entry", async () => {
     const follower = new FollowerDouble();
     follower.isSlow = true;
     const subscription = follow(2, follower);
@@ -180,8 +180,8 @@ describe("a follower", () => {
   });
 });
 
-describe("a slow follower", () => {
-  test("takes one entry at a time, and goes on after a checkpoint has passed it", async () => {
+describe("a slow log subscriber", () => {
+  test("a slow log subscriber receives one entry at a time, and continues after a checkpoint passes it", async () => {
     const follower = new FollowerDouble();
     follower.isSlow = true;
     const subscription = follow(2, follower);
@@ -200,7 +200,7 @@ describe("a slow follower", () => {
     expect([follower.told, subscription.index]).toEqual([[3, 4, 5], 5]);
   });
 
-  test("keeps its place for as long as the log has what it lacks", async () => {
+  test("a slow log subscriber keeps its position while the log still has its pending entries", async () => {
     const follower = new FollowerDouble();
     follower.isSlow = true;
     follow(2, follower);
@@ -213,7 +213,7 @@ describe("a slow follower", () => {
     expect(follower.told).toEqual([3, 4, 5, 6]);
   });
 
-  test("keeps its place if a checkpoint has passed no more than the entry that it is taking", async () => {
+  test("a slow log subscriber keeps its position if a checkpoint covers only the entry that it is processing", async () => {
     const follower = new FollowerDouble();
     follower.isSlow = true;
     follow(2, follower);
@@ -228,7 +228,7 @@ describe("a slow follower", () => {
     expect(follower.told).toEqual([3, 4, 5, 6]);
   });
 
-  test("is told once too much waits that the log has no more, after its last entry", async () => {
+  test("a slow log subscriber is notified of compaction once too many checkpointed entries are pending", async () => {
     const follower = new FollowerDouble();
     follower.isSlow = true;
     follow(2, follower);
@@ -246,7 +246,7 @@ describe("a slow follower", () => {
   });
 });
 
-test("a database that came from another node has no entries before it", async () => {
+test("installing a snapshot from another node reports compaction to the log subscribers behind it", async () => {
   const [behind, ahead] = [new FollowerDouble(), new FollowerDouble()];
   follow(2, behind);
   follow(20, ahead);

@@ -11,7 +11,7 @@ const member = fc.record({
   voter: fc.boolean(),
 });
 
-test("any configuration comes back as it was", () => {
+test("any cluster configuration survives encoding and decoding", () => {
   fc.assert(
     fc.property(
       fc.uniqueArray(member, { selector: ({ id }) => id, maxLength: 9 }),
@@ -26,7 +26,7 @@ test("any configuration comes back as it was", () => {
   );
 });
 
-test("garbage is refused with a reason, never believed and never thrown at anybody", () => {
+test("decoding arbitrary bytes as a cluster configuration returns an error without throwing", () => {
   fc.assert(
     fc.property(
       fc.oneof(
@@ -40,7 +40,7 @@ test("garbage is refused with a reason, never believed and never thrown at anybo
   );
 });
 
-test("a cluster of nine with long names fits into an entry", () => {
+test("the configuration of nine members with long names fits into a membership entry", () => {
   const members = Array.from({ length: 9 }, (_, nth) => ({
     id: nodeId(`node-${nth}.${"long-name.".repeat(10)}example.com`),
     address: `node-${nth}.${"long-name.".repeat(10)}example.com:4002`,

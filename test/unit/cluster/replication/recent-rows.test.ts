@@ -3,15 +3,18 @@ import { logIndex } from "../../../../src/core/base/mod.ts";
 import { RecentRows } from "../../../../src/core/cluster/replication/recent-rows.ts";
 import { cannotCollect, survivors } from "../../../support/collected.ts";
 
-test.skipIf(cannotCollect)("changes beyond the limit are freed at once", async () => {
-  const recent = new RecentRows(10 * 10_200);
-  const added = Array.from({ length: 15 }, (_, place) => {
-    const [index, changes] = [logIndex(place + 1), new Uint8Array(10_000)];
-    recent.logged([{ index, timeMs: 0, changes }]);
-    recent.commit(index);
-    return new WeakRef(changes);
-  });
-  expect(await survivors(added)).toBe(10);
-  expect(recent.next({ index: logIndex(4), row: 0 })).toBeNull();
-  expect(recent.next({ index: logIndex(5), row: 0 })).toMatchObject({ index: 6, changes: { length: 10_000 } });
-});
+test.skipIf(cannotCollect)(
+  "the cache of recent row changes frees those beyond its size limit immediately",
+  async () => {
+    const recent = new RecentRows(10 * 10_200);
+    const added = Array.from({ length: 15 }, (_, place) => {
+      const [index, changes] = [logIndex(place + 1), new Uint8Array(10_000)];
+      recent.logged([{ index, timeMs: 0, changes }]);
+      recent.commit(index);
+      return new WeakRef(changes);
+    });
+    expect(await survivors(added)).toBe(10);
+    expect(recent.next({ index: logIndex(4), row: 0 })).toBeNull();
+    expect(recent.next({ index: logIndex(5), row: 0 })).toMatchObject({ index: 6, changes: { length: 10_000 } });
+  },
+);

@@ -129,7 +129,7 @@ class Member {
   }
 }
 
-/** Reads all changes behind a place. Checks that none is missing, wrong or twice. Returns what else was told. */
+/** Reads all changes after a position, and checks that none is missing, wrong or duplicated. Returns the reported gaps. */
 async function expectAll(cluster: Cluster, member: Member, start: RowPosition, meanwhile = (): void => {}) {
   const told: RowRead[] = [];
   const seen: string[] = [];
@@ -171,7 +171,7 @@ const blobs = (count: number, sizeBytes: number): LoggedEntry => ({
   cuts: [],
 });
 
-describe("a reader", () => {
+describe("a reader of row changes", () => {
   const entry: fc.Arbitrary<LoggedEntry> = fc.oneof(
     { weight: 6, arbitrary: fc.record({ type: fc.constant("rows" as const), changes, cuts: fc.constant([]) }) },
     { weight: 1, arbitrary: fc.record({ type: fc.constant("rows" as const), changes, cuts: fc.constant([7]) }) },
@@ -179,7 +179,7 @@ describe("a reader", () => {
     { weight: 1, arbitrary: fc.constant({ type: "load" as const }) },
   );
 
-  test("goes through another member, the archive and memory, while others write", async () => {
+  test("the row feed returns every change from a peer, the archive and memory, during concurrent writes", async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.tuple(...[0, 1, 2].map(() => fc.array(entry, { minLength: 1, maxLength: 12 }))),
@@ -201,7 +201,7 @@ describe("a reader", () => {
     );
   });
 
-  test("needs no archive for the newest changes", async () => {
+  test("the row feed serves the newest changes without reading the archive", async () => {
     const cluster = new Cluster();
     const member = cluster.join("leader");
     for (let nth = 0; nth < 20; nth++) cluster.append(blobs(2, 100));
@@ -210,7 +210,7 @@ describe("a reader", () => {
     expect(member.files.list(changesFolder(folder))).toEqual([]);
   });
 
-  test("at another place than others waits for them if there is no memory for more", async () => {
+  test("the row feed serializes archive reads at different positions when memory is short", async () => {
     const cluster = new Cluster();
     const member = cluster.join("leader", { recentBytesMax: 1000 });
     for (let nth = 0; nth < 20; nth++) cluster.append(blobs(2, 100));
@@ -218,7 +218,7 @@ describe("a reader", () => {
     expect(member.openReadsMost).toBe(1);
   });
 
-  test("asks the leader first, and waits for one that doesn't answer", async () => {
+  test("the row feed asks the leader first for missing changes, and retries while the leader is unreachable", async () => {
     const cluster = new Cluster();
     cluster.join("follower", { archiveBytesMax: 0 });
     cluster.join("leader");
@@ -237,7 +237,7 @@ describe("a reader", () => {
     expect(await reading).toEqual([]);
   });
 
-  test("waits as long as there is no leader", async () => {
+  test("the row feed waits for missing changes while there is no leader", async () => {
     const cluster = new Cluster();
     cluster.join("leader");
     cluster.append(blobs(1, 10));
@@ -252,7 +252,7 @@ describe("a reader", () => {
     expect(await reading).toEqual([]);
   });
 
-  test("that waits for a leader keeps nobody from the archive", async () => {
+  test("a row feed read that waits for a leader doesn't block other reads of the archive", async () => {
     const cluster = new Cluster();
     cluster.join("leader");
     cluster.append(blobs(1, 10));
@@ -267,7 +267,7 @@ describe("a reader", () => {
     expect(await waiting).toEqual([]);
   });
 
-  test("waits for the end of a transaction of which only some parts are committed", async () => {
+  test("the row feed withholds a multi-entry transaction until its last entry is committed", async () => {
     const cluster = new Cluster();
     const member = cluster.join("leader");
     member.log.append({ type: "rows", changes: [blobChange(1, 100)], cuts: [50] });
@@ -278,7 +278,7 @@ describe("a reader", () => {
     expect(await member.feed.read(startAt(0))).toMatchObject({ type: "rows", index: 2 });
   });
 
-  test("hears that changes are missing, and where the others begin", async () => {
+  test("the row feed reports evicted changes as missing, with the oldest index that is still available", async () => {
     const cluster = new Cluster();
     const member = cluster.join("leader", { archiveBytesMax: 200_000, recentBytesMax: 100_000 });
     cluster.join("follower", { archiveBytesMax: 400_000 });
@@ -291,7 +291,7 @@ describe("a reader", () => {
     expect(await expectAll(cluster, member, startAt(oldest - 1))).toEqual([]);
   });
 
-  test("hears nothing from members that lag about where the others begin", async () => {
+  test("the row feed ignores lagging members when it reports the oldest available change", async () => {
     const cluster = new Cluster();
     const member = cluster.join("leader", { archiveBytesMax: 200_000, recentBytesMax: 100_000 });
     const lagging = cluster.join("follower");
@@ -303,7 +303,7 @@ describe("a reader", () => {
   });
 });
 
-test("nothing is kept while changes are not recorded", async () => {
+test("the row feed deletes its archive when change capture is turned off, and reports the gap", async () => {
   const cluster = new Cluster();
   const member = cluster.join("leader", { recentBytesMax: 100 });
   for (let nth = 0; nth < 5; nth++) cluster.append(blobs(1, 100));
@@ -322,7 +322,7 @@ test("nothing is kept while changes are not recorded", async () => {
   expect(await member.feed.read(startAt(6))).toMatchObject({ type: "rows", index: 7 });
 });
 
-test("no memory is kept, either", async () => {
+test("the row feed drops its in-memory changes when change capture is turned off", async () => {
   const cluster = new Cluster();
   const member = cluster.join("leader");
   for (let nth = 0; nth < 5; nth++) cluster.append(blobs(1, 100));

@@ -62,7 +62,7 @@ class Follower {
   }
 }
 
-test("the database of a later entry is not fetched in place of one that must be stored first", () => {
+test("a follower downloads the database images of two load entries in log order", () => {
   const follower = new Follower(24);
   const { receiver } = follower;
   const [first, second] = [loadAt(25), loadAt(40)];

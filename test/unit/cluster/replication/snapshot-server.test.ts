@@ -82,7 +82,7 @@ function fetch(index: number): Promise<Uint8Array | null> {
 }
 
 describe("an open snapshot", () => {
-  test("is the newest committed database, and stays pinned", () => {
+  test("an open snapshot pins the newest committed state until it is released", () => {
     commit(5, 3);
     const { index, pageCount, checksum, release } = open();
     expect({ index, pageCount, checksum }).toEqual({ index: 5, pageCount: 3, checksum: 5n });
@@ -93,7 +93,7 @@ describe("an open snapshot", () => {
     expect(pins.size).toBe(0);
   });
 
-  test("is read in pieces that hold up no reader for long", async () => {
+  test("a snapshot is read in chunks of 128 pages, so that no reader thread is blocked for long", async () => {
     commit(5, 200);
     const pages = open().read(Uint32Array.from({ length: 200 }, (_, nth) => nth + 1));
     for (const count of [128, 72]) {
@@ -106,7 +106,7 @@ describe("an open snapshot", () => {
     expect([0, 127, 128, 199].map((nth) => bytes?.[nth * pageSize])).toEqual([1, 128, 129, 200]);
   });
 
-  test("waits for a reader that is ready, and for another if one ends", async () => {
+  test("a snapshot read waits for a free reader thread, and retries if that thread exits", async () => {
     unready = 3;
     const pages = open().read(Uint32Array.of(2));
     await settled();
@@ -116,7 +116,7 @@ describe("an open snapshot", () => {
     expect((await pages)?.[0]).toBe(2);
   });
 
-  test("is released once it has not been used for a while", async () => {
+  test("an open snapshot is released after 30 s without use", async () => {
     const snapshot = open();
     nowMs = 29_000;
     const pages = snapshot.read(Uint32Array.of(1));
@@ -131,14 +131,14 @@ describe("an open snapshot", () => {
     expect(await snapshot.read(Uint32Array.of(1))).toBeNull();
   });
 
-  test("is one of few", () => {
+  test("at most 16 snapshots can be open at a time", () => {
     const snapshots = Array.from({ length: 16 }, open);
     expect(server.open()).toBeNull();
     snapshots[3]?.release();
     expect(server.open()).not.toBeNull();
   });
 
-  test("is gone when the node stops", async () => {
+  test("snapshot reads return null once the node stops", async () => {
     const snapshot = open();
     const pages = snapshot.read(Uint32Array.of(1));
     server.close();
@@ -148,8 +148,8 @@ describe("an open snapshot", () => {
   });
 });
 
-describe("a pin outlives the reads under way", () => {
-  test("of a snapshot that is released", () => {
+describe("a snapshot's pin", () => {
+  test("a released snapshot stays pinned until its pending reads finish", () => {
     const snapshot = open();
     void snapshot.read(Uint32Array.of(1));
     snapshot.release();
@@ -158,7 +158,7 @@ describe("a pin outlives the reads under way", () => {
     expect(pins.size).toBe(0);
   });
 
-  test("of a node that has asked and gone", async () => {
+  test("a snapshot for a peer that has gone away stays pinned until its pending reads finish", async () => {
     const pages = fetch(2);
     nowMs = 60_000;
     server.check(false);
@@ -169,7 +169,7 @@ describe("a pin outlives the reads under way", () => {
     expect(pins.size).toBe(0);
   });
 
-  test("when the node stops", async () => {
+  test("a snapshot stays pinned during shutdown until its pending reads finish", async () => {
     const pages = fetch(2);
     server.close();
     expect(await pages).toBeNull();
@@ -179,7 +179,7 @@ describe("a pin outlives the reads under way", () => {
   });
 });
 
-test("a snapshot of another term is none", async () => {
+test("the snapshot server returns null for a snapshot whose term differs from the requested one", async () => {
   const described = server.describe(logIndex(2), term(3));
   server.described(1, {
     index: logIndex(2),
@@ -193,7 +193,7 @@ test("a snapshot of another term is none", async () => {
   expect(await described).toBeNull();
 });
 
-test("what ends within a transaction is offered to other nodes only once", async () => {
+test("a snapshot at an index in the middle of a transaction is offered to followers only once", async () => {
   const offer = (index: number): boolean =>
     server.offer({
       type: "install-snapshot",

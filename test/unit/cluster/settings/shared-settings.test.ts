@@ -21,7 +21,7 @@ class SmallCluster {
   readonly lines: string[] = [];
   readonly settings: SharedSettings;
   fault: string | null = null;
-  /** Leader's answer to this node as a follower. */
+  /** The leader's reply to this node as a follower. */
   there: { readonly since: ReturnType<typeof logIndex> } | string = "no leader";
   #lastIndex = 10;
 
@@ -67,7 +67,7 @@ class SmallCluster {
   }
 }
 
-test("capture is turned on once, and off an hour after it was last needed", async () => {
+test("change capture is turned on once, and turned off an hour after it was last needed", async () => {
   const node = new SmallCluster();
   node.lead(1);
   expect(await Promise.all([node.settings.keepCapturing(), node.settings.keepCapturing()])).toEqual([
@@ -86,7 +86,7 @@ test("capture is turned on once, and off an hour after it was last needed", asyn
   expect(node.changes).toHaveLength(2);
 });
 
-test("a new leader gives those who need capture an hour to say so", async () => {
+test("a new leader keeps change capture on for an hour, so that subscribers can renew it", async () => {
   const node = new SmallCluster();
   node.commit({ capture: true });
   await node.time.pass(70 * minuteMs);
@@ -101,7 +101,7 @@ test("a new leader gives those who need capture an hour to say so", async () => 
   expect(node.settings.current.capture).toBe(null);
 });
 
-test("a webhook's position keeps capture on for a day, and only the leader of its term can move it", async () => {
+test("a saved webhook position keeps change capture on for a day, and only the current leader can move it", async () => {
   const node = new SmallCluster();
   node.lead(1);
   await node.settings.keepCapturing();
@@ -116,7 +116,7 @@ test("a webhook's position keeps capture on for a day, and only the leader of it
   expect(node.settings.current).toEqual({ capture: null, webhook: null });
 });
 
-test("a follower waits until it has the leader's entry", async () => {
+test("a follower that requests change capture waits until it has the leader's entry that enables it", async () => {
   const node = new SmallCluster();
   node.follow(1);
   expect(await node.settings.keepCapturing()).toBe("no leader");
@@ -131,7 +131,7 @@ test("a follower waits until it has the leader's entry", async () => {
   expect(await late).toBe("this node has not received the leader's entry 12 yet");
 });
 
-test("a refusal is passed on, and the next call tries again", async () => {
+test("a rejected request for change capture returns the reason, and the next request tries again", async () => {
   const node = new SmallCluster();
   node.lead(1);
   node.fault = "node n3 is too old";

@@ -56,7 +56,7 @@ function ask(
 const answerOf = ({ result }: Asked): string | undefined =>
   result?.type === "answered" && result.body instanceof Uint8Array ? textOf(result.body) : result?.type;
 
-/** Creates two connected nodes. The second one answers with the statements it received. */
+/** Creates two connected nodes. The second one responds with the statements it received. */
 async function pair(): Promise<{ world: Loopback; a: TestNode; b: TestNode }> {
   const world = new Loopback();
   const [a, b] = await nodesOf(world, "a", "b");
@@ -71,7 +71,7 @@ async function pair(): Promise<{ world: Loopback; a: TestNode; b: TestNode }> {
   return { world, a, b };
 }
 
-test("statements of one turn travel together, and each gets its own answer", async () => {
+test("statements forwarded in one event loop tick share a batch, and each gets its own response", async () => {
   const { world, a, b } = await pair();
   const before = a.network.stats.framesSent + b.network.stats.framesSent;
   const writes: Asked[] = [];
@@ -102,7 +102,7 @@ test("statements of one turn travel together, and each gets its own answer", asy
   expect(a.network.stats.framesSent + b.network.stats.framesSent - before).toBeLessThan(12);
 });
 
-test("each call of a batch can fail, be cancelled or time out on its own", async () => {
+test("each RPC in a batch can fail, be cancelled or time out on its own", async () => {
   const { world, a, b } = await pair();
   const echo = b.answers.statements;
   const gone: string[] = [];
@@ -140,7 +140,7 @@ test("each call of a batch can fail, be cancelled or time out on its own", async
   expect([...asked, ...last].every(({ ends }) => ends === 1)).toBe(true);
 });
 
-test("a batch for a closed connection is sent once over a new one", async () => {
+test("an RPC batch for a closed connection is sent exactly once over a new one", async () => {
   const { world, a, b } = await pair();
   const asked = Array.from({ length: 9 }, (_, nth) => ask(a, write(nth + 1), `${nth}`));
   world.pairs[0]?.cut();
@@ -149,7 +149,7 @@ test("a batch for a closed connection is sent once over a new one", async () => 
   expect(b.calls.length).toBe(1 + asked.length);
 });
 
-test("a stopping node delivers its replies, and reports the calls that it has not accepted", async () => {
+test("a stopping node delivers its pending RPC replies, and reports later calls as unsent", async () => {
   const { world, a, b } = await pair();
   const echo = b.answers.statements;
   const answered: (() => void)[] = [];
@@ -160,7 +160,7 @@ test("a stopping node delivers its replies, and reports the calls that it has no
   const taken = [ask(a, write(1), "a"), ask(a, write(2), "b")];
   await world.run(50);
   for (const answer of answered) answer();
-  // The answers are collected, and not sent yet.
+  // The replies are batched, but not sent yet.
   for (let turn = 0; turn < 20; turn++) await Promise.resolve();
   world.conduct.latencyMs = 10;
   const late = ask(a, write(3), "c");

@@ -15,8 +15,8 @@ import {
   withTimeout,
 } from "./network-harness.ts";
 
-describe("calls", () => {
-  test("are answered, with values, errors and bodies", async () => {
+describe("RPCs between nodes", () => {
+  test("RPCs between nodes return values, errors and bodies of any size", async () => {
     const world = new Loopback();
     world.pieceBytesMax = 700;
     const [a, b] = await nodesOf(world, "a", "b");
@@ -63,7 +63,7 @@ describe("calls", () => {
     expect([a.network.stats.callClients, b.network.stats.inbound]).toEqual([1, 1]);
   });
 
-  test("a thousand at once share a connection, and a slow one holds up none", async () => {
+  test("a thousand concurrent RPCs share one connection, and a slow one blocks no other", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -86,21 +86,24 @@ describe("calls", () => {
     expect([a.network.stats.callClients, b.network.stats.inbound]).toEqual([0, 0]);
   });
 
-  test.each([true, false])("a reply's chunks are freed after sending only if isOwned is true: %s", async (isOwned) => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
-    if (a === undefined || b === undefined) throw new Error("two nodes");
-    // Each chunk takes several frames, and together they exceed the credit.
-    const chunks = Array.from({ length: 20 }, () => new Uint8Array(600_000));
-    b.answers.load = () => ({ type: "answered", value: {}, body: ReadableStream.from(chunks), isOwned });
-    const reply = a.network.call("b:4002", "load", {}, withTimeout);
-    const size = reply.then((result) => (result.type === "answered" ? sizeOf(result.body) : -1));
-    await world.run(3000);
-    expect(await size).toBe(12_000_000);
-    expect(chunks.map(({ buffer }) => buffer.detached)).toEqual(chunks.map(() => isOwned));
-  });
+  test.each([true, false])(
+    "an RPC reply's chunks are freed after sending only if isOwned is true: %s",
+    async (isOwned) => {
+      const world = new Loopback();
+      const [a, b] = await nodesOf(world, "a", "b");
+      if (a === undefined || b === undefined) throw new Error("two nodes");
+      // Each chunk takes several frames, and together they exceed the credit.
+      const chunks = Array.from({ length: 20 }, () => new Uint8Array(600_000));
+      b.answers.load = () => ({ type: "answered", value: {}, body: ReadableStream.from(chunks), isOwned });
+      const reply = a.network.call("b:4002", "load", {}, withTimeout);
+      const size = reply.then((result) => (result.type === "answered" ? sizeOf(result.body) : -1));
+      await world.run(3000);
+      expect(await size).toBe(12_000_000);
+      expect(chunks.map(({ buffer }) => buffer.detached)).toEqual(chunks.map(() => isOwned));
+    },
+  );
 
-  test("streams go both ways, as fast as they are read", async () => {
+  test("RPC bodies stream in both directions with backpressure", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -133,7 +136,7 @@ describe("calls", () => {
     expect(given.cancelled).toBe(true);
   });
 
-  test("an answer may begin while its call's body still comes", async () => {
+  test("an RPC response may begin while the request body is still streaming", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -150,7 +153,7 @@ describe("calls", () => {
     expect([a.network.stats.callClients, b.network.stats.inbound]).toEqual([0, 0]);
   });
 
-  test("a stream that breaks at its source breaks where it is read, and one that isn't wanted ends at its source", async () => {
+  test("an RPC stream's error reaches its reader, and cancelling the stream cancels its source", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -179,7 +182,7 @@ describe("calls", () => {
     await Promise.all([backup[0].body.cancel(), world.run(50)]);
     expect(answered.cancelled).toBe(true);
 
-    // The answer comes before the body was read, so the rest is not sent.
+    // The response arrives before the body was read, so the rest is not sent.
     b.answers.load = () => ({ type: "failed", error: { type: "unauthorized" } });
     const given = source(1000, 10_000);
     const refused = watched(a.network.call("b:4002", "load", {}, { ...withTimeout, body: given.stream }));
@@ -188,7 +191,7 @@ describe("calls", () => {
     expect(given.cancelled).toBe(true);
   });
 
-  test("what was never sent is known not to have been", async () => {
+  test("an RPC that can't connect is reported as unsent", async () => {
     const world = new Loopback();
     const [a] = await nodesOf(world, "a");
     if (a === undefined) throw new Error("a node");
@@ -212,7 +215,7 @@ describe("calls", () => {
     expect(a.network.stats.callClients).toBe(0);
   });
 
-  test("what may have been received is never called unsent, nor sent again", async () => {
+  test("an RPC that may have been received is reported as unanswered, and is never resent", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -236,7 +239,7 @@ describe("calls", () => {
     expect(b.calls.length).toBe(3);
   });
 
-  test("one written to a connection that was over already goes over a new one", async () => {
+  test("an RPC written to an already closed connection is sent over a new one", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -244,13 +247,13 @@ describe("calls", () => {
     const first = watched(a.network.call("b:4002", "node-meta", {}, withTimeout));
     await world.run(50);
     const second = watched(a.network.call("b:4002", "node-meta", {}, withTimeout));
-    // Nothing has been given to the socket in this turn.
+    // Nothing has been written to the socket in this event loop tick.
     world.pairs[0]?.cut();
     await world.run(50);
     expect([first.value?.type, second.value?.type, b.calls.length]).toEqual(["answered", "answered", 2]);
   });
 
-  test("one that the other had not taken when it stopped goes over a new connection, or is known not to have been taken", async () => {
+  test("an RPC that a stopping peer hadn't accepted is resent on a new connection, or reported as unsent", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -277,7 +280,7 @@ describe("calls", () => {
     expect(again.value).toEqual({ type: "unsent", reason, fault: "no-listener" });
   });
 
-  test("who answers hears when nobody waits any more", async () => {
+  test("an RPC handler's abort signal fires when the caller times out", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -294,7 +297,7 @@ describe("calls", () => {
     expect(signals.map(({ aborted }) => aborted)).toEqual([true]);
   });
 
-  test("a caller that vanished is noticed, and so is an answerer", async () => {
+  test("both ends of an RPC detect a silent connection, and close it", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -308,7 +311,7 @@ describe("calls", () => {
     expect(b.network.stats.inbound).toBe(0);
   });
 
-  test("everything ends with the network", async () => {
+  test("closing the peer network fails pending RPCs, and closes every connection", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");

@@ -8,7 +8,7 @@ interface Due {
   readonly run: () => void;
 }
 
-/** Lets all promises settle that can. */
+/** Lets pending promise callbacks run. */
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /** Behaviour of all connections. A test may change it at any time. */
@@ -25,7 +25,7 @@ type Accept = (socket: PeerSocket) => PeerSocketEvents;
 export class Loopback {
   nowMs = 1000;
   readonly conduct: Conduct = { latencyMs: 1, stalled: false, silent: false };
-  /** Largest piece in which bytes arrive. */
+  /** Largest chunk in which bytes arrive. */
   pieceBytesMax = Number.POSITIVE_INFINITY;
   /** Open connections, the oldest first. */
   readonly pairs: Pair[] = [];
@@ -144,7 +144,7 @@ class LoopbackSocket implements PeerSocket {
   readonly #world: Loopback;
   readonly #pair: Pair;
   readonly #queue: Uint8Array<ArrayBuffer>[] = [];
-  /** Time at which the last piece arrives. Later pieces never overtake it. */
+  /** Time at which the last chunk arrives. Later chunks never overtake it. */
   #arrivesAtMs = 0;
 
   constructor(world: Loopback, pair: Pair, end: string) {

@@ -12,7 +12,7 @@ const hasher = await createHasher();
 export const bytesOf = (text: string): Uint8Array<ArrayBuffer> => new TextEncoder().encode(text);
 export const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
-/** Answers to some of the calls. The others get `not-open`. */
+/** Handlers for some of the calls. The others get `not-open`. */
 export type Answers = {
   [N in CallName]?: (call: IncomingCall<N>) => Promise<OutgoingReply<N>> | OutgoingReply<N>;
 };

@@ -16,8 +16,8 @@ import {
   withTimeout,
 } from "./network-harness.ts";
 
-describe("raft's messages", () => {
-  test("the first ones wait for the link, and all come in order", async () => {
+describe("Raft messages", () => {
+  test("Raft messages are queued until the peer connection opens, and arrive in order", async () => {
     const world = new Loopback();
     world.pieceBytesMax = 50;
     const [a, b] = await nodesOf(world, "a", "b");
@@ -30,7 +30,7 @@ describe("raft's messages", () => {
     expect([a.network.stats.links, b.network.stats.links, b.network.stats.inbound]).toEqual([1, 0, 1]);
   });
 
-  test("entries come with their bytes, alone in their buffer", async () => {
+  test("each batch of log entries arrives from a peer intact, in a buffer of its own", async () => {
     const world = new Loopback();
     world.pieceBytesMax = 30_000;
     const [a, b] = await nodesOf(world, "a", "b");
@@ -47,7 +47,7 @@ describe("raft's messages", () => {
     expect(batches.every((batch, nth) => batch?.bytes.every((byte) => byte === nth))).toBe(true);
   });
 
-  test("entries that wait for the link arrive although the sender has freed them", async () => {
+  test("log entries queued for a connecting peer arrive even if the sender has freed their buffer", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -58,7 +58,7 @@ describe("raft's messages", () => {
     expect(b.batches.map((batch) => batch?.bytes)).toEqual([Uint8Array.of(1, 2, 3)]);
   });
 
-  test("what is sent in one turn leaves as one", async () => {
+  test("Raft messages sent in one event loop tick are coalesced into one socket write", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -77,7 +77,7 @@ describe("raft's messages", () => {
     expect([sends, b.messages.length]).toEqual([1, 101]);
   });
 
-  test("a link that broke is made anew, and not too often", async () => {
+  test("a node reconnects to a peer with backoff after the connection drops", async () => {
     const world = new Loopback();
     const a = new TestNode(world, "a");
     const b = new TestNode(world, "b");
@@ -100,7 +100,7 @@ describe("raft's messages", () => {
     expect(b.messages.at(-1)?.term).toBe(99);
   });
 
-  test("a link that always breaks as it is open isn't made without end", async () => {
+  test("a node backs off from a peer whose connection drops as soon as it opens", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -117,7 +117,7 @@ describe("raft's messages", () => {
     expect(breaks).toBeLessThan(40);
   });
 
-  test("a link that was lost tells at once whether anybody is still there", async () => {
+  test("a node redials a lost peer immediately, and reports it as stopped once if nothing listens", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -134,7 +134,7 @@ describe("raft's messages", () => {
     expect(a.gone).toEqual(["b"]);
   });
 
-  test("what waited too long isn't sent any more", async () => {
+  test("a Raft message that waited too long for a connection is dropped", async () => {
     const world = new Loopback();
     const a = new TestNode(world, "a");
     const b = new TestNode(world, "b");
@@ -150,7 +150,7 @@ describe("raft's messages", () => {
     expect(b.messages.map(({ term }) => term)).toEqual([2]);
   });
 
-  test("a link on which nothing moves ends", async () => {
+  test("a peer connection that is silent for 5 s is closed and replaced", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -172,7 +172,7 @@ describe("raft's messages", () => {
     expect(b.network.stats.inbound).toBe(1);
   });
 
-  test("a busy link and one that is idle stay", async () => {
+  test("a healthy peer connection stays open, whether it is busy or idle", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -186,7 +186,7 @@ describe("raft's messages", () => {
     expect([b.messages.length, a.log.length, b.log.length]).toEqual([301, 0, 0]);
   });
 
-  test("too much unsent is dropped", async () => {
+  test("Raft messages are dropped when a stalled connection's send buffer is full", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -203,7 +203,7 @@ describe("raft's messages", () => {
     expect(b.messages.length).toBe(41 - a.network.stats.dropped);
   });
 
-  test("a heartbeat passes entries that the link can't take, and dials nobody who isn't there", async () => {
+  test("a heartbeat bypasses a Raft connection that is blocked by entries, but never dials an unconnected peer", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -223,7 +223,7 @@ describe("raft's messages", () => {
     expect([b.calls, b.messages.length]).toEqual([["heartbeat"], 1]);
   });
 
-  test("one that is no member is answered at the address of its hello", async () => {
+  test("a node replies to a non-member at the address from its handshake", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -240,7 +240,7 @@ describe("raft's messages", () => {
     expect(b.network.stats.links).toBe(0);
   });
 
-  test("links to those who are no members any more end", async () => {
+  test("a node closes its connection to a peer that is removed from the cluster", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -253,8 +253,8 @@ describe("raft's messages", () => {
   });
 });
 
-describe("who is let in", () => {
-  test("nodes of different clusters aren't, on either lane", async () => {
+describe("admission of peers", () => {
+  test("nodes of different clusters reject each other's Raft messages and RPCs", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -279,7 +279,7 @@ describe("who is let in", () => {
     expect(third.value?.type).toBe("answered");
   });
 
-  test("a member with a different data directory is sent nothing, and what it says counts no more", async () => {
+  test("a node sends nothing to a member whose data directory ID differs from the configured one", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -292,7 +292,7 @@ describe("who is let in", () => {
     b.network.send(timeoutNow(b, a), null);
     await world.run(100);
     expect([a.messages.length, b.messages.length]).toEqual([1, 1]);
-    // The data folder was another one, or unknown, when the connection was made.
+    // The data directory ID was different, or unknown, when the connection was made.
     b.folder = "2";
     a.network.send(timeoutNow(a, b), null);
     await world.run(3_000);
@@ -309,7 +309,7 @@ describe("who is let in", () => {
     expect(b.messages.length).toBe(2);
   });
 
-  test("a member that was replaced unbeknown to a node gets its answers from it, and nothing else", async () => {
+  test("a node that doesn't yet know that a member was replaced sends it only Raft responses", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -327,7 +327,7 @@ describe("who is let in", () => {
     expect(b.messages.map(({ type }) => type)).toEqual(["request-vote-response"]);
   });
 
-  describe("a member that has moved unbeknown to a node", () => {
+  describe("a member whose new address a node doesn't know yet", () => {
     const appended = (a: TestNode, b: TestNode, round: number): Message => {
       const { from, to, term } = timeoutNow(a, b);
       const index = logIndex(1);
@@ -351,7 +351,7 @@ describe("who is let in", () => {
       return { world, a, b, sendVote, received: () => b.messages.map(({ type }) => type) };
     }
 
-    test("gets answers to what it sends as the leader, and no vote", async () => {
+    test("a leader at an unknown new address gets AppendEntries responses, but no votes", async () => {
       const { world, a, b, sendVote, received } = await moved();
       await sendVote();
       a.network.send(appended(a, b, 1), null);
@@ -359,7 +359,7 @@ describe("who is let in", () => {
       expect(received()).toEqual(["append-entries-response"]);
     });
 
-    test("gets its answers where the members know it, if they can reach it there", async () => {
+    test("Raft responses go to a member's configured address if it is reachable, even if it advertises another", async () => {
       const world = new Loopback();
       const [a, b] = await nodesOf(world, "a", "b");
       if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -378,7 +378,7 @@ describe("who is let in", () => {
       expect(a.gone).toEqual([]);
     });
 
-    test("gets everything once its new address is known, until the members have another one", async () => {
+    test("a member's announced new address is used for all messages until its configured address changes", async () => {
       const { a, b, sendVote, received } = await moved();
       a.network.memberMoved(b.id, b.address);
       await sendVote();
@@ -394,7 +394,7 @@ describe("who is let in", () => {
     });
   });
 
-  test("a node that is somebody else than its address says isn't sent anything", async () => {
+  test("no Raft message is sent to an address whose node has an unexpected ID", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -405,7 +405,7 @@ describe("who is let in", () => {
     expect(a.log[0]).toMatch(/b:4002 is node b, not c$/);
   });
 
-  test("Raft's messages are for those who know the cluster; a node that is being taken in hears of it first", async () => {
+  test("a node accepts Raft messages only from peers with its cluster ID, which a joining node learns on contact", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -433,7 +433,7 @@ describe("who is let in", () => {
     expect([before.value, after.value]).toEqual([refused("null"), refused("Cluster cluster")]);
   });
 
-  test("a node that is listed at its own address under another name finds itself out", async () => {
+  test("a node logs the ID mismatch when its own address is configured under another node ID", async () => {
     const world = new Loopback();
     const [a] = await nodesOf(world, "a");
     if (a === undefined) throw new Error("a node");
@@ -443,7 +443,7 @@ describe("who is let in", () => {
     expect(a.log[0]).toMatch(/a:4002 is node a, not z$/);
   });
 
-  test("HTTP and TLS servers are told from nodes", async () => {
+  test("an RPC to an HTTP or TLS server fails with an error that names the protocol", async () => {
     for (const [answer, reason] of [
       [bytesOf("HTTP/1.1 400 Bad Request\r\n\r\n"), /^web:80 appears to be serving HTTP when it should be Raft$/],
       [new Uint8Array([0x15, 3, 3, 0, 2, 2, 70]), /^web:80 expects TLS: .*-cluster-key/],
@@ -466,7 +466,7 @@ describe("who is let in", () => {
     }
   });
 
-  test("strangers get no answer, and are gone", async () => {
+  test("the Raft port closes connections that speak another protocol, without responding", async () => {
     const world = new Loopback();
     const [a] = await nodesOf(world, "a");
     for (const words of [
@@ -493,7 +493,7 @@ describe("who is let in", () => {
     expect([a?.network.stats.inbound, a?.network.stats.refused]).toEqual([0, 4]);
   });
 
-  test("who says nothing has ten seconds; and when there are too many, who has been silent longest goes", async () => {
+  test("the Raft port drops connections without a handshake after ten seconds, or earlier to admit a real peer", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -507,7 +507,7 @@ describe("who is let in", () => {
     expect(b.network.stats.inbound).toBe(1);
   });
 
-  test("a message in another's name, and garbage, end the connection and nothing else", async () => {
+  test("a Raft message with a wrong sender ID, or garbage, closes only that connection", async () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
@@ -526,7 +526,7 @@ describe("who is let in", () => {
   });
 });
 
-test("the same seed gives the same run", async () => {
+test("the simulated peer network is deterministic for a given seed", async () => {
   const run = async (): Promise<unknown> => {
     const world = new Loopback(7);
     world.pieceBytesMax = 100;

@@ -36,7 +36,7 @@ const placed = (bytes: Uint8Array, at: number): Uint8Array => {
   return buffer.subarray(at, at + bytes.length);
 };
 
-test("groups come out as they went in, and only with their bodies", () => {
+test("batches of RPCs and replies survive encoding, and are rejected if the body length doesn't match", () => {
   fc.assert(
     fc.property(calls, answers, fc.nat(9), fc.integer({ min: 1 }), (some, told, at, more) => {
       const packed = placed(packCalls(some), at);
@@ -49,7 +49,7 @@ test("groups come out as they went in, and only with their bodies", () => {
   );
 });
 
-test("group frames carry the shared fields", () => {
+test("the frame of an RPC batch carries the fields that its calls share", () => {
   const args = ["execute", 1];
   const calls = packCalls([{ id: 1, token: 2n, bodyBytes: 3 }]);
   const answers = packReplies([{ id: 1, bodyBytes: 2, statements: 3, served: true }]);
@@ -66,7 +66,7 @@ test("group frames carry the shared fields", () => {
   });
 });
 
-test("a malformed group is rejected without an exception", () => {
+test("a malformed RPC batch is rejected without an exception", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(1000), (bytes, tailBytes) => {
       for (const read of [unpackCalls(bytes, tailBytes), unpackReplies(bytes, tailBytes)]) {

@@ -160,7 +160,7 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
   ],
   import: [{ type: "json", served: true, statements: 1, isReplayed: true }],
   once: [
-    // These codes don't travel, and are recovered from the message.
+    // These codes aren't sent, and are recovered from the message.
     { type: "error", code: "OUTCOME_UNKNOWN", message: "lost; whether this request was carried out is unknown" },
     { type: "text", status: 404, code: "NO_SUCH_TOKEN", message: "no such token: app", served: false },
     { type: "json", served: true, statements: 1, isReplayed: true },
@@ -214,14 +214,14 @@ function tryCall<N extends CallName>(name: N): void {
   if (written.length > 0) expect(readArguments(name, written.slice(0, -1)).ok).toBe(false);
 }
 
-test("every call's arguments and values come out as they went in", () => {
+test("the arguments and return values of every RPC survive encoding and decoding", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
   expect(names.length).toBe(29);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });
 
-test("the form of results travels in a number that older nodes ignore", () => {
+test("result format options are encoded in a numeric RPC field that older nodes ignore", () => {
   const fields = [writeArguments("statements", argumentExamples.statements)].flat();
   expect(fields).toHaveLength(17);
   expect(fields[3]).toBeTypeOf("number");
@@ -231,7 +231,7 @@ test("the form of results travels in a number that older nodes ignore", () => {
   });
 });
 
-test("malformed arguments are rejected without an exception", () => {
+test("malformed RPC arguments are rejected without an exception", () => {
   fc.assert(
     fc.property(
       fc.constantFrom(...Object.keys(argumentExamples).filter(isCallName)),
@@ -248,7 +248,7 @@ test("malformed arguments are rejected without an exception", () => {
   );
 });
 
-test("frames of calls come out as they went in", () => {
+test("every type of RPC frame survives encoding and decoding", () => {
   const frames = [
     { type: "call", id: 1, name: "load", timeoutMs: 12.5, authorization: "Basic x", body: "stream", args: [] },
     { type: "call", id: 1, name: "new", timeoutMs: 1, authorization: null, body: 300_000, args: [1, ["a"]] },
@@ -273,7 +273,7 @@ test("frames of calls come out as they went in", () => {
   }
 });
 
-test("a malformed call frame is rejected", () => {
+test("a malformed RPC frame is rejected", () => {
   fc.assert(
     fc.property(
       fc.anything(),
@@ -287,7 +287,7 @@ test("a malformed call frame is rejected", () => {
   );
 });
 
-test("hellos come out as they went in", () => {
+test("peer handshake messages survive encoding and decoding", () => {
   const from = { id: nodeId("a"), address: "h:1" };
   for (const hello of [
     { lane: "raft", clusterId: null, from, to: { id: nodeId("b"), folder: "f" } },
@@ -304,7 +304,7 @@ test("hellos come out as they went in", () => {
   }
 });
 
-test("a hello of another version gets an explanation, but a malformed one does not", () => {
+test("a peer handshake with another protocol version is rejected with the version mismatch as its reason", () => {
   expect(decodeHello([wireVersion + 1, "raft", "more", "fields", 1])).toEqual({
     ok: false,
     error: { reason: `speaks version ${wireVersion} of the protocol, not ${wireVersion + 1}`, isOurs: true },
@@ -326,7 +326,7 @@ test("a hello of another version gets an explanation, but a malformed one does n
   );
 });
 
-test("the preamble is recognized in any chunks, and another protocol by its first wrong byte", () => {
+test("the peer protocol's preamble is recognized across chunks, and rejected at its first wrong byte", () => {
   fc.assert(
     fc.property(fc.nat(preamble.length), fc.nat(preamble.length - 1), (at, wrong) => {
       const seen = matchPreamble(0, preamble.subarray(0, at));
@@ -339,7 +339,7 @@ test("the preamble is recognized in any chunks, and another protocol by its firs
   );
 });
 
-test("HTTP and TLS servers are told from nodes", () => {
+test("HTTP and TLS servers are recognized by the first bytes of their response", () => {
   const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
   expect(otherProtocolOf(bytes("HTTP/1.1 400"))).toBe("http");
   expect(otherProtocolOf(bytes("HTTP"))).toBe(null);
@@ -347,7 +347,7 @@ test("HTTP and TLS servers are told from nodes", () => {
   expect(otherProtocolOf(new Uint8Array([0x15, 0x03, 0x00, 0, 2]))).toBe(null);
 });
 
-test("a catalog command travels as an execute in the format databases, and as nothing else", () => {
+test('a command to manage databases is encoded only as an execute RPC in the format "databases"', () => {
   const args = { endpoint: "catalog", format: null, requestOptions, write: null } as const;
   const [endpoint, ...rest] = writeArguments("databases", args) as HeadValue[];
   expect([endpoint, rest[0]]).toEqual(["execute", "databases"]);
@@ -360,15 +360,18 @@ test.each([
   ["pipeline", true],
   ["cursor", true],
   ["single", undefined],
-] as const)("the level strong marks only a stream for a session: %s", (format, isForSession) => {
-  const written = (mark: Partial<typeof requestOptions>) =>
-    writeArguments("pipeline", {
-      endpoint: "request",
-      format,
-      requestOptions: { ...requestOptions, ...mark },
-      write: null,
-    });
-  expect(written({ isForSession: true })).toEqual(written({ level: "strong" }));
-  const read = readArguments("pipeline", overTheWire(written({ level: "strong" })));
-  expect(read.ok && read.value.requestOptions.isForSession).toBe(isForSession);
-});
+] as const)(
+  "on the wire, the level strong marks a session only in pipeline and cursor RPCs (format: %s)",
+  (format, isForSession) => {
+    const written = (mark: Partial<typeof requestOptions>) =>
+      writeArguments("pipeline", {
+        endpoint: "request",
+        format,
+        requestOptions: { ...requestOptions, ...mark },
+        write: null,
+      });
+    expect(written({ isForSession: true })).toEqual(written({ level: "strong" }));
+    const read = readArguments("pipeline", overTheWire(written({ level: "strong" })));
+    expect(read.ok && read.value.requestOptions.isForSession).toBe(isForSession);
+  },
+);

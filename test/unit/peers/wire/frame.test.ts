@@ -68,7 +68,7 @@ const tails = fc.oneof(
 );
 const manyFrames = fc.array(fc.tuple(heads, tails), { minLength: 1, maxLength: 12 });
 
-test("frames come out as they went in, however they are cut", () => {
+test("wire frames decode correctly however the byte stream is split into chunks", () => {
   fc.assert(
     fc.property(manyFrames, fc.array(fc.nat(), { maxLength: 40 }), (frames, cuts) => {
       const bytes = written(frames);
@@ -80,7 +80,7 @@ test("frames come out as they went in, however they are cut", () => {
   );
 });
 
-test("frames come out when every byte comes alone", () => {
+test("wire frames decode correctly when they arrive one byte at a time", () => {
   const frames = [
     [[1, "two", null], new Uint8Array([1, 2, 3])],
     [0, new Uint8Array(0)],
@@ -92,7 +92,7 @@ test("frames come out when every byte comes alone", () => {
   expect(readAll(reader, chunks)).toEqual(frames.map(([head, tail]) => ({ head, tail: digest(tail) })));
 });
 
-test("a frame with a wrong bit never comes out, nor does any after it", () => {
+test("the frame reader returns neither a frame with a flipped bit nor any later frame", () => {
   fc.assert(
     fc.property(manyFrames, fc.nat(), fc.array(fc.nat(), { maxLength: 10 }), (frames, bit, cuts) => {
       const bytes = written(frames);
@@ -113,7 +113,7 @@ test("a frame with a wrong bit never comes out, nor does any after it", () => {
   );
 });
 
-test("garbage is a fault, or waits for more: it never throws and never comes out", () => {
+test("the frame reader neither throws nor returns a frame for random bytes", () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 200 }), { maxLength: 10 }), (chunks) => {
       expect(readAll(new FrameReader(hasher, 4096), chunks)).toEqual([]);
@@ -121,14 +121,14 @@ test("garbage is a fault, or waits for more: it never throws and never comes out
   );
 });
 
-test("a frame that is too long is a fault before its bytes come", () => {
+test("the frame reader rejects an oversized frame from its header alone", () => {
   const bytes = written([[[1], new Uint8Array(5000)]]);
   const reader = new FrameReader(hasher, 4096);
   expect(readAll(reader, [bytes.subarray(0, 16)])).toEqual([]);
   expect(reader.fault).toBe("a frame that is too long");
 });
 
-test("what no MessagePack is, is told", () => {
+test("a frame header that is not valid MessagePack returns an error instead of throwing", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
       const unpacked = unpackHead(bytes);
@@ -142,7 +142,7 @@ test("what no MessagePack is, is told", () => {
   expect(unpackHead(new Uint8Array([0x91, 1]))).toEqual({ ok: true, value: [1] });
 });
 
-test("many small frames share a buffer, a big one has its own", () => {
+test("the frame writer packs small frames into one buffer, and gives a large frame its own", () => {
   const writer = new FrameWriter(hasher);
   for (let nth = 0; nth < 100; nth++) writer.write([nth]);
   expect(writer.take().length).toBe(1);

@@ -11,7 +11,7 @@ const overTheWire = (head: HeadValue): unknown => {
   return unpacked.value;
 };
 
-test("every message comes out as it went in", () => {
+test("every Raft message survives encoding and decoding", () => {
   fc.assert(
     fc.property(carried, ({ message, images }) => {
       const decoded = decodeMessage(overTheWire(encodeMessage(message, images)));
@@ -21,7 +21,7 @@ test("every message comes out as it went in", () => {
   );
 });
 
-test("a message with any field replaced is refused, or is another sound one; it never throws", () => {
+test("a Raft message with any field replaced is rejected or decodes as a valid message, and never throws", () => {
   const values = fc.oneof(
     fc.anything({ maxDepth: 2 }),
     fc.constantFrom(-1, 1.5, Number.NaN, 2 ** 53, "", null, undefined, {}, [], [[]], 2 ** 53 - 1),
@@ -51,7 +51,7 @@ test("a message with any field replaced is refused, or is another sound one; it 
   );
 });
 
-test("a field missing, or one too many, is refused", () => {
+test("a Raft message with a missing or extra field is rejected", () => {
   fc.assert(
     fc.property(carried, ({ message, images }) => {
       const head = encodeMessage(message, images);
@@ -62,7 +62,7 @@ test("a field missing, or one too many, is refused", () => {
   );
 });
 
-test("what is no message is refused", () => {
+test("an arbitrary value is rejected as a Raft message", () => {
   fc.assert(
     fc.property(fc.anything(), (head) => {
       expect(decodeMessage(head).ok).toBe(false);
@@ -71,7 +71,7 @@ test("what is no message is refused", () => {
   );
 });
 
-test("entries without their terms, out of order or beyond all numbers are refused", () => {
+test("AppendEntries with missing or unordered terms, overflowing indexes or duplicate members is rejected", () => {
   const head = (range: HeadValue): HeadValue => [4, "a", "b", 3, 0, 0, 0, 0, range, null];
   expect(decodeMessage(head([1, [1, 3], [10], []])).ok).toBe(true);
   expect(decodeMessage(head([1, [], [10], []])).ok).toBe(false);
@@ -81,7 +81,7 @@ test("entries without their terms, out of order or beyond all numbers are refuse
   expect(decodeMessage(head([1, [1, 3], [10], [[1, ["n", "h:1", true, "n", "h:2", true]]]])).ok).toBe(false);
 });
 
-test("an image's file can't lie elsewhere", () => {
+test("a Raft message is rejected if its database image's file name could escape the directory", () => {
   const head = (file: string): HeadValue => [4, "a", "b", 3, 0, 0, 0, 0, [1, [1, 3], [9], []], [[1, file, 512, 1, 7n]]];
   expect(decodeMessage(head("image-7.sqlite")).ok).toBe(true);
   for (const file of ["", ".", "..", "../x", "/etc/passwd", "a\\b", "a\0"])

@@ -3,7 +3,7 @@ import { decodeReasonCode, encodeReasonCode, reasonTexts } from "../../../../src
 
 const nothing = new Uint8Array(0);
 
-test("the texts that older nodes compare keep every letter", () => {
+test("the rejection messages that older nodes compare never change", () => {
   expect(reasonTexts).toMatchObject({
     "has-cluster": "belongs to a cluster already, which has to be joined",
     "other-cluster": "belongs to another cluster",
@@ -13,18 +13,18 @@ test("the texts that older nodes compare keep every letter", () => {
   });
 });
 
-test("the code in the tail counts, whatever the text", () => {
+test("a peer's reason code takes precedence over its error message", () => {
   const tails = [encodeReasonCode("has-cluster"), encodeReasonCode("other-cluster")];
   expect(tails.map((tail) => decodeReasonCode(tail, "in other words"))).toEqual(["has-cluster", "other-cluster"]);
 });
 
-test("the text counts where an older node sent no code", () => {
+test("the reason code is derived from the error message if an older node sent none", () => {
   expect(decodeReasonCode(nothing, reasonTexts["other-cluster"])).toBe("other-cluster");
   expect(decodeReasonCode(nothing, "is node n1, not n2")).toBeUndefined();
   expect(encodeReasonCode(undefined)).toHaveLength(0);
 });
 
-test("unknown codes, and tails that are none, are ignored", () => {
+test("unknown and malformed reason codes from a peer are ignored", () => {
   const laterCode = Uint8Array.of(0x91, 0xa3, 0x6e, 0x65, 0x77);
   for (const tail of [laterCode, Uint8Array.of(0xc1), Uint8Array.of(0x91), Uint8Array.of(0xc0)]) {
     expect(decodeReasonCode(tail, "no")).toBeUndefined();
