@@ -21,7 +21,7 @@ test.each([
   ["strtol", "none", 10, 0, "none"],
   ["strtoll", "-9223372036854775809", 10, -(2n ** 63n), ""],
   ["strtoull", "18446744073709551615", 10, 2n ** 64n - 1n, ""],
-] as const)("%s reads %j with base %d", (name, source, base, value, rest) => {
+] as const)("the C function %s for extensions parses %j with base %d", (name, source, base, value, rest) => {
   const end = place(new Uint8Array(4));
   expect(call(name, text(source), end, base)).toBe(value);
   expect(heap.string(heap.word(end))).toBe(rest);
@@ -32,13 +32,13 @@ test.each([
   [" -.25", -0.25, ""],
   ["inf", Number.POSITIVE_INFINITY, ""],
   ["e5", 0, "e5"],
-])("strtod reads %j", (source, value, rest) => {
+])("the C function strtod for extensions parses %j", (source, value, rest) => {
   const end = place(new Uint8Array(4));
   expect(call("strtod", text(source), end)).toBe(value);
   expect(heap.string(heap.word(end))).toBe(rest);
 });
 
-test("texts are compared and searched", () => {
+test("the C string functions for extensions compare and search strings", () => {
   const hello = text("hello");
   expect(Number(call("strcmp", hello, text("help")))).toBeLessThan(0);
   expect(call("strncmp", hello, text("help"), 3)).toBe(0);
@@ -48,7 +48,7 @@ test("texts are compared and searched", () => {
   expect(call("strrchr", hello, "l".charCodeAt(0))).toBe(hello + 3);
 });
 
-test("qsort and bsearch use the extension's order", () => {
+test("qsort and bsearch use the extension's comparison function", () => {
   const numbers = Int32Array.from({ length: 1000 }, (_, at) => (at * 7919) % 1009);
   const base = place(new Uint8Array(numbers.buffer));
   call("qsort", base, numbers.length, 4, 0);
@@ -59,7 +59,7 @@ test("qsort and bsearch use the extension's order", () => {
   ).toBe(base + 2000);
 });
 
-test("calloc gives nothing if the product of its sizes doesn't fit into 32 bits", () => {
+test("calloc returns NULL if the product of its arguments overflows 32 bits", () => {
   const block = Number(call("calloc", 3, 5));
   expect(heap.bytes.slice(block, block + 15)).toEqual(new Uint8Array(15));
   free(block);

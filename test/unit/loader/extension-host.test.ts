@@ -16,10 +16,10 @@ async function start(...names: readonly string[]): Promise<Sqlite> {
   return startSqlite({ loadExtensions: (services) => new ExtensionHost(services, files) });
 }
 
-describe.each(["rot13.wasm", "rot13-direct.wasm"])("%s", async (name) => {
+describe.each(["rot13.wasm", "rot13-direct.wasm"])("the extension %s", async (name) => {
   const sqlite = await start(name);
 
-  test("has functions and tables on every connection", () => {
+  test("a WebAssembly extension's functions and virtual tables work on writer and reader connections", () => {
     const { writer, reader } = database(
       sqlite,
       "CREATE TABLE t(a, b AS (rot13(a))); INSERT INTO t(a) VALUES ('Hello')",
@@ -37,7 +37,7 @@ describe.each(["rot13.wasm", "rot13-direct.wasm"])("%s", async (name) => {
     writer.close();
   });
 
-  test("is refused to connections for short statements", () => {
+  test("an extension's functions are not authorized on the connections reserved for short statements", () => {
     const { store, writer } = database(sqlite, "CREATE TABLE t(a, b AS (rot13(a))); INSERT INTO t(a) VALUES ('Hello')");
     const short = sqlite.openReader(new MemorySnapshots(store), { foreignKeys: false, isShort: true });
     expect(stepAll(prepare(short, "SELECT a FROM t"))).toEqual([["Hello"]]);
@@ -47,7 +47,7 @@ describe.each(["rot13.wasm", "rot13-direct.wasm"])("%s", async (name) => {
   });
 });
 
-test("files that can't be loaded have a reason", async () => {
+test("an extension file that can't be loaded is rejected with the reason", async () => {
   const reasonOf = (bytes: Uint8Array) => compileExtension(bytes).catch((error: Error) => error.message);
   expect(await reasonOf(bytesOf("grows.wasm"))).toBe(
     "it brings a malloc of its own. Link it with allocator.c (docs/extensions.md)",
@@ -56,11 +56,11 @@ test("files that can't be loaded have a reason", async () => {
   expect(await reasonOf(Uint8Array.of(0, 0x61, 0x73, 0x6d, 1, 0, 0, 0))).toContain("not position-independent");
 });
 
-describe("a virtual table with inner tables", async () => {
+describe("a virtual table with shadow tables", async () => {
   const sqlite = await start("keep.wasm");
   const schema = "CREATE VIRTUAL TABLE k USING keep; INSERT INTO k VALUES ('one'), ('two'); CREATE TABLE k_notes(a)";
 
-  test("reads and writes them piece by piece, also after a rollback", () => {
+  test("an extension's virtual table reads and writes its shadow tables, and honours a rollback", () => {
     const { writer } = database(sqlite, schema);
     expect(rows(writer, "SELECT rowid, value FROM k")).toEqual([
       [1, "one"],
@@ -72,7 +72,7 @@ describe("a virtual table with inner tables", async () => {
     writer.close();
   });
 
-  test("keeps them from clients, but not the tables beside them", () => {
+  test("clients can't modify the shadow tables of an extension's virtual table", () => {
     const { writer, store } = database(sqlite, schema);
     expect(refusal(writer, "DELETE FROM k_values").message).toBe("table k_values may not be modified");
     writer.close();
@@ -82,7 +82,7 @@ describe("a virtual table with inner tables", async () => {
     short.close();
   });
 
-  test("is in a dump, which can be loaded without the extension, too", async () => {
+  test("a dump with an extension's virtual table can be loaded with or without the extension", async () => {
     const { writer } = database(sqlite, schema);
     const dump = new SqlDump(writer, []);
     const step = dump.next(1e6);
@@ -107,10 +107,10 @@ describe("a virtual table with inner tables", async () => {
   });
 });
 
-describe("an extension that doesn't end", async () => {
+describe("an extension that never returns", async () => {
   const sqlite = await start("crashes.wasm");
   test.each(["SELECT loop()", "SELECT recurse()", "SELECT count(*) FROM crashing(5)", "SELECT value FROM crashing(6)"])(
-    "is stopped: %s",
+    "an extension that runs forever in `%s` can be interrupted, and the connection stays usable",
     (sql) => {
       const { writer } = database(sqlite, "");
       let checks = 0;
@@ -123,7 +123,7 @@ describe("an extension that doesn't end", async () => {
   );
 });
 
-test("a crash inside of SQLite ends the instance, and nothing is written any more", async () => {
+test("an extension crash inside SQLite ends the SQLite instance, and its open transaction is never committed", async () => {
   for (const sql of ["SELECT crash_sqlite()", "SELECT 'crash' = 'crash' COLLATE crashing"]) {
     const { writer, store } = database(await start("crashes.wasm"), "CREATE TABLE t(a)");
     rows(writer, "BEGIN");
@@ -136,7 +136,7 @@ test("a crash inside of SQLite ends the instance, and nothing is written any mor
   }
 });
 
-describe("a crash is an error of the statement", async () => {
+describe("a crash in an extension", async () => {
   const { writer } = database(await start("crashes.wasm"), "CREATE TABLE t(a)");
   test.each([
     "SELECT crash()",
@@ -146,7 +146,7 @@ describe("a crash is an error of the statement", async () => {
     "SELECT count(*) FROM crashing(3)",
     "SELECT value FROM crashing(4)",
     "INSERT INTO t SELECT value FROM crashing(2)",
-  ])("%s", (sql) => {
+  ])("an extension that crashes in `%s` fails only that statement", (sql) => {
     expect(refusal(writer, sql).message).toMatch(/^an extension crashed: /);
     expect(rows(writer, "SELECT value FROM crashing(0)")).toEqual([[0], [1]]);
     expect(rows(writer, "SELECT count(*) FROM t")).toEqual([[0]]);

@@ -2,7 +2,7 @@ import { present } from "../../../src/core/base/mod.ts";
 import type { LoaderServices } from "../../../src/core/sql/sqlite/mod.ts";
 import { database, startSqlite, utf8 } from "../sql/sqlite/sqlite-fixture.ts";
 
-/** Returns the inside of an instance of SQLite, and a connection. */
+/** Returns the heap of a SQLite instance, and a connection. */
 export async function openInside() {
   let services: LoaderServices | null = null;
   const sqlite = await startSqlite({

@@ -6,7 +6,7 @@ import { openInside } from "./loader-fixture.ts";
 
 const { heap, writer, place, text } = await openInside();
 
-/** Arguments behind `...`, each aligned to its size. */
+/** Variadic arguments, each aligned to its size. */
 function given(values: readonly (number | bigint | string)[]): number {
   const bytes = new DataView(new ArrayBuffer(values.length * 16));
   let at = 0;
@@ -53,7 +53,7 @@ const part = fc.oneof(
   }),
 );
 
-test("extensions print as SQL does", () => {
+test("printf for extensions formats values exactly as SQL's printf() does", () => {
   fc.assert(
     fc.property(fc.array(part, { maxLength: 4 }), (parts) => {
       const format = parts.map((one) => one.format).join("%% |");

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { prometheusText, Registry } from "../../../src/core/metrics/mod.ts";
 
-test("a value is in the first bucket whose bound it does not pass; buckets add up in the text", () => {
+test("a histogram counts a value in the first bucket that fits, and exports cumulative buckets", () => {
   const registry = new Registry();
   const sizes = registry.histogram("quolite_things", "Things", [1, 2.5, 10]);
   for (const size of [0, 1, 1.5, 10, 10.5, 1e9]) sizes.observe(size);
@@ -19,7 +19,7 @@ quolite_things_count 6
   );
 });
 
-test("numbers are read when they are asked for; families without any are left out", () => {
+test("metrics are read at collection time, and families without samples are omitted", () => {
   const registry = new Registry();
   let seen = 0;
   registry.counter("b_total", "Grows", () => seen);
@@ -41,7 +41,7 @@ b_total 3
   );
 });
 
-test("of histograms with labels only those that have seen something are printed", () => {
+test("a labelled histogram is exported only once it has an observation", () => {
   const registry = new Registry();
   const family = registry.histograms("t_seconds", "Times", [1]);
   family.with({ route: "/a" });
@@ -55,7 +55,7 @@ test("of histograms with labels only those that have seen something are printed"
   expect(names).toEqual(['t_seconds_count{route="/b"} 2', "u_seconds_count 0"]);
 });
 
-test("a name is taken once, and says what it is", () => {
+test("the metrics registry rejects a duplicate name, and a counter whose name lacks _total", () => {
   const registry = new Registry();
   registry.gauge("a", "A", () => 1);
   expect(() => registry.gauge("a", "A", () => 1)).toThrow("one name, one family");

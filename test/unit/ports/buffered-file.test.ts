@@ -39,7 +39,7 @@ function read(file: TemporaryFile, position: number, length: number): Uint8Array
   return bytes.fill(0, file.readAt(bytes, position));
 }
 
-test("reads return what a plain file has, after any writes, truncations and refused writes", () => {
+test("a buffered file reads the same as a plain file after any writes, truncations and disk-full errors", () => {
   const step = fc.record({
     type: fc.constantFrom("write", "write", "write to a full disk", "truncate"),
     block: fc.nat(blocks - 1),
@@ -66,7 +66,7 @@ test("reads return what a plain file has, after any writes, truncations and refu
   fc.assert(property);
 });
 
-test("pages are written in blocks, and can be overwritten on a full disk", () => {
+test("a buffered file writes pages in blocks, and can overwrite them on a full disk", () => {
   const disk = new PlainFile();
   const file = new BufferedFile(disk);
   const page = new Uint8Array(4096);
@@ -80,7 +80,7 @@ test("pages are written in blocks, and can be overwritten on a full disk", () =>
   expect(writeAll).not.toThrow();
 });
 
-test("a read or write must not cross the end of a block", () => {
+test("a buffered file rejects a read or write that crosses a block boundary", () => {
   const file = new BufferedFile(new PlainFile());
   expect(() => file.writeAt(new Uint8Array(2), blockBytes - 1)).toThrow("within one block");
   expect(() => file.readAt(new Uint8Array(2), blockBytes - 1)).toThrow("within one block");

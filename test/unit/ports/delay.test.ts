@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { delay } from "../../../src/core/ports/clock.ts";
 import { Loopback } from "../peers/transport/loopback.ts";
 
-test("ends after its time, or once the signal aborts", async () => {
+test("delay resolves after its duration, or as soon as its signal aborts", async () => {
   const world = new Loopback();
   const ended: string[] = [];
   const stop = new AbortController();

@@ -5,6 +5,6 @@ import { FileError } from "../../../src/core/ports/mod.ts";
 test.each([
   ["ENOSPC: no space left on device, write", "ENOSPC: no space left on device, write"],
   ["no space left on device", "ENOSPC: no space left on device"],
-])("the system's code is told once (%s)", (message, text) => {
+])('the message for the file error "%s" contains the system\'s error code exactly once', (message, text) => {
   expect(failureText(new FileError("ENOSPC", message))).toBe(text);
 });

@@ -5,7 +5,7 @@ import { FaultyFiles } from "../../support/faulty-files.ts";
 
 const long = "ä line\n".repeat(5_000);
 
-test("a text is read whole, whatever its length; a missing file is null", () => {
+test("readText reads a whole file of any length, and returns null for a missing file", () => {
   const disk = new FaultyFiles();
   expect(readText(disk, "/text")).toBeNull();
   for (const text of ["", "one line", long]) {
@@ -16,23 +16,23 @@ test("a text is read whole, whatever its length; a missing file is null", () => 
 });
 
 test.each([
-  ["UTF-8 with a mark", (text: string) => Buffer.from(`\ufeff${text}`)],
-  ["UTF-16 of PowerShell", (text: string) => Buffer.from(`\ufeff${text}`, "utf16le")],
-  ["UTF-16 with the high byte first", (text: string) => Buffer.from(`\ufeff${text}`, "utf16le").swap16()],
-  ["UTF-16 without a mark", (text: string) => Buffer.from(text, "utf16le")],
-  ["UTF-16 with the high byte first, without a mark", (text: string) => Buffer.from(text, "utf16le").swap16()],
-])("a text may be in %s", (_, encode) => {
+  ["UTF-8 with a BOM", (text: string) => Buffer.from(`\ufeff${text}`)],
+  ["UTF-16LE with a BOM, as PowerShell writes it", (text: string) => Buffer.from(`\ufeff${text}`, "utf16le")],
+  ["UTF-16BE with a BOM", (text: string) => Buffer.from(`\ufeff${text}`, "utf16le").swap16()],
+  ["UTF-16LE without a BOM", (text: string) => Buffer.from(text, "utf16le")],
+  ["UTF-16BE without a BOM", (text: string) => Buffer.from(text, "utf16le").swap16()],
+])("readText decodes a file in %s", (_, encode) => {
   const disk = new FaultyFiles();
   const text = `{"name": "🦆"}\r\n${long}`;
   disk.put("/text", encode(text));
   expect(readText(disk, "/text")).toBe(text);
 });
 
-test("files without a size are read, too", () => {
+test("readText reads files that report a size of 0, such as those in /proc", () => {
   if (files.exists("/proc/self/limits")) expect(readText(files, "/proc/self/limits")).toMatch(/Max open files/);
 });
 
-test("a power loss after a synced replacement loses nothing", () => {
+test("a text file that was replaced with fsync survives a power loss", () => {
   const disk = new FaultyFiles();
   replaceText(disk, "/text", "old", "synced");
   replaceText(disk, "/text", long, "synced");

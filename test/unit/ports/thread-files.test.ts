@@ -45,7 +45,7 @@ function workspace(): string {
   return folder;
 }
 
-test("files are written and read in another thread, which ends when it has nothing to do", async () => {
+test("file I/O runs in a worker thread, which exits when it is idle and no file is open", async () => {
   const thread = new FilesThread();
   const files = filesIn(thread);
   const path = join(workspace(), "a");
@@ -61,7 +61,7 @@ test("files are written and read in another thread, which ends when it has nothi
   expect(thread.started).toBe(2);
 });
 
-test("errors keep their code, and the end of the thread is an error", async () => {
+test("errors from the file I/O thread keep their code, and its exit fails pending calls", async () => {
   const thread = new FilesThread();
   const files = filesIn(thread);
   const missing = files.open(join(workspace(), "missing"), "read");

@@ -21,7 +21,7 @@ function setUp(replaced: Partial<Fs>) {
   return { folder, path, waitsMs, windows, list };
 }
 
-test("a rename waits for a virus scanner, but for no more than 3 s", () => {
+test("on Windows, a rename that a virus scanner blocks is retried for at most 3 s", () => {
   let refusals = 3;
   const { path, waitsMs, windows, list } = setUp({
     renameSync: (from, to) => (refusals-- > 0 ? refuse("EPERM") : fs.renameSync(from, to)),
@@ -33,14 +33,14 @@ test("a rename waits for a virus scanner, but for no more than 3 s", () => {
   expect(waitsMs.reduce((sum, ms) => sum + ms)).toBe(3000);
 });
 
-test("a missing file or permission is reported at once", () => {
+test("on Windows, a missing file or permission is reported without retries", () => {
   const { path, waitsMs, windows } = setUp({ openSync: () => refuse("EPERM") });
   expect(() => windows.openSync(path, "r")).toThrow("EPERM");
   expect(() => windows.unlinkSync(`${path}b`)).toThrow("ENOENT");
   expect(waitsMs).toEqual([]);
 });
 
-test("a file that outlives its removal frees its name, is not listed, and is deleted later", () => {
+test("on Windows, removing an open file frees its name, hides it from listings, and deletes it later", () => {
   let isHeld = true;
   const { folder, path, windows, list } = setUp({ unlinkSync: (at) => (isHeld ? refuse("EPERM") : fs.unlinkSync(at)) });
   windows.unlinkSync(path);
@@ -50,12 +50,12 @@ test("a file that outlives its removal frees its name, is not listed, and is del
   expect(fs.readdirSync(folder)).toEqual([]);
 });
 
-test("a removal fails if another program keeps the renamed file from being deleted", () => {
+test("on Windows, a removal fails with EBUSY if another program has locked the file", () => {
   const { path, windows } = setUp({ unlinkSync: () => refuse("EBUSY") });
   expect(() => windows.unlinkSync(path)).toThrow("EBUSY");
 });
 
-test("a file is removed from a disk that is too full for a rename, and a directory is never removed", () => {
+test("on Windows, unlink removes a file even if the disk is too full for a rename, but never a directory", () => {
   const full = setUp({ renameSync: () => refuse("ENOSPC") });
   full.windows.unlinkSync(full.path);
   expect(full.list()).toEqual([]);
@@ -64,7 +64,7 @@ test("a file is removed from a disk that is too full for a rename, and a directo
   expect(list()).toEqual(["a"]);
 });
 
-test("the simulated disk refuses what Windows refuses", () => {
+test("like Windows, the simulated disk rejects syncing a read-only handle and renaming over an open file", () => {
   const disk = new FaultyFiles();
   disk.put("/target", new Uint8Array(1));
   disk.open("/source", "create");

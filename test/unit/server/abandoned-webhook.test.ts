@@ -9,7 +9,7 @@ import { VirtualTime } from "../backup/log/virtual-time.ts";
 const self = nodeId("n1");
 const dayMs = 86_400_000;
 
-test("a leader without -cdc-config tells of the webhook, and removes its position after a day", async () => {
+test("a leader without -cdc-config warns about the cluster's webhook, and deletes its position after a day", async () => {
   const time = new VirtualTime();
   const cluster = new ClusterState(self, noConfiguration);
   const lead = (at: number, role: "leader" | "follower" = "leader"): void =>

@@ -7,6 +7,6 @@ test.each([
   ["0.0.0.0", "[::]:4001"],
   ["::1", "[::1]:4001"],
   ["10.0.0.1", "10.0.0.1:4001"],
-])("%s is served at %s", (host, bound) => {
+])("the bind host %j is reported as the address %s", (host, bound) => {
   expect(boundAddress({ text: "", host, port: 4001 }, 4001)).toBe(bound);
 });

@@ -5,7 +5,7 @@ import { folderError, listenError } from "../../../src/core/server/error-hints.t
 test.each([
   ["linux", "choose a port above 1023 with -http-addr"],
   ["windows", "has reserved this port, so choose another one with -http-addr"],
-])("the advice for a forbidden port on %s: %s", (os, advice) => {
+])('the error for a forbidden port on %s includes the hint "%s"', (os, advice) => {
   expect(listenError(new Error("bind: permission denied"), "-http-addr", os)).toContain(advice);
 });
 
@@ -17,11 +17,11 @@ test.each([
   ["ENOENT", "linux", /^refused$/],
   ["ENOENT", "windows", /^refused; check that the drive/],
   ["EROFS", "windows", /^refused; choose a directory on a writable disk$/],
-])("the advice for %s in the data directory on %s", (code, os, advice) => {
+])("the error %s in the data directory gets the hint that applies on %s, if any", (code, os, advice) => {
   expect(folderError(new FileError(code, "refused"), os)).toMatch(advice);
 });
 
-test("advice that an error already has is not repeated", () => {
+test("a hint that an error message already contains is not appended again", () => {
   const message = `refused; ${heldFileHint}`;
   expect(folderError(new FileError("EBUSY", message), "windows")).toBe(message);
 });

@@ -40,7 +40,7 @@ test.each([
   expect([node.drops, collect.mock.calls.flat()]).toEqual([1, collected]);
 });
 
-test("a light load loses its caches only every ten minutes, and a stopped node never", async () => {
+test("a lightly loaded node drops its caches at most every ten minutes, and a stopped node never does", async () => {
   watchCollections().mockImplementation(() => undefined);
   const node = started();
   await node.pass(5, 100);

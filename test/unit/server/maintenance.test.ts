@@ -7,7 +7,7 @@ import { Loopback } from "../peers/transport/loopback.ts";
 
 const minuteMs = 60_000;
 
-/** A node that looks after its database, in a world whose clock moves when told. */
+/** A node that runs scheduled maintenance, on a simulated clock. */
 class World extends Loopback {
   readonly store = createMetrics().store;
   readonly log: string[] = [];
@@ -45,7 +45,7 @@ class World extends Loopback {
 
 const hourly = ["-auto-vacuum-int=1h", "-auto-optimize-int=0"] as const;
 
-test("the leader does it when it is time, over restarts too", async () => {
+test("the leader runs the automatic VACUUM on schedule, even across restarts", async () => {
   const world = new World();
   const files = new FaultyFiles();
   files.makeFolder("/data");
@@ -60,12 +60,12 @@ test("the leader does it when it is time, over restarts too", async () => {
   expect(world.log).toEqual([expect.stringMatching(/^database vacuumed in /)]);
   expect(world.store).toMatchObject({ num_auto_vacuums: 1, num_auto_vacuums_failed: 0 });
   stop();
-  // Off for a while, it begins anew.
+  // Turning it off once resets the schedule.
   world.start(files, "-auto-optimize-int=0").stop();
   expect(world.start(files, ...hourly).maintenance.vacuums?.lastMs).toBeNull();
 });
 
-test("not while others write, but not much later either; what fails has its next turn", async () => {
+test("automatic maintenance is briefly postponed during writes, and isn't retried early after a failure", async () => {
   const world = new World();
   world.isBusy = true;
   world.fault = "no room for the log: ENOSPC";
@@ -77,7 +77,7 @@ test("not while others write, but not much later either; what fails has its next
   expect(world.store).toMatchObject({ num_auto_optimizes: 0, num_auto_optimizes_failed: 1 });
 });
 
-test("who doesn't lead leaves it to the leader", async () => {
+test("only the leader runs the automatic VACUUM", async () => {
   const world = new World();
   world.isLeader = false;
   world.start(new FaultyFiles(), ...hourly);

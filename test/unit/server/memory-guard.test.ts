@@ -29,7 +29,7 @@ let garbageKb: number;
 /** Time that a collection takes, and that all have taken. */
 let collectionMs: number;
 let collectingMs: number;
-/** Number of times that the other threads were told to collect theirs. */
+/** Number of times that the other threads were asked to collect their garbage. */
 let collectedInThreads: number;
 let finish: (answer: HttpResponse) => void;
 let app: HttpApp;
@@ -61,7 +61,7 @@ beforeEach(() => {
   });
 });
 
-test("with little memory left one request at a time is taken", async () => {
+test("under memory pressure, a node admits one request at a time, and rejects others with 503", async () => {
   use(900);
   const first = send();
   expect(send()).toEqual(refused);
@@ -75,7 +75,7 @@ test("with little memory left one request at a time is taken", async () => {
 test.each([
   [850, 256],
   [900, 64],
-])("with %i kB in use, %i requests of a burst may wait, and the fast path refuses the rest", (usedKb, count) => {
+])("with %i of 1000 kB of memory in use, %i requests of a burst may wait, and the rest get 503", (usedKb, count) => {
   garbageKb = 900 - usedKb;
   use(usedKb);
   send();
@@ -83,7 +83,7 @@ test.each([
   expect(answers).toEqual([...Array(count).fill(null), ...Array(900 - count).fill(refused)]);
 });
 
-test("requests that have finished waiting don't count against later ones", async () => {
+test("requests that have finished waiting for memory free their slots in the wait queue", async () => {
   use(900);
   send();
   for (let round = 0; round < 300; round++) {
@@ -96,7 +96,7 @@ test("requests that have finished waiting don't count against later ones", async
   }
 });
 
-test("garbage is collected before anything is refused", () => {
+test("the memory guard collects garbage before it rejects a request", () => {
   use(900);
   garbageKb = 200;
   send();
@@ -104,14 +104,14 @@ test("garbage is collected before anything is refused", () => {
   expect(collectedInThreads).toBe(0);
 });
 
-test("garbage is collected before a lone request, too, and it is taken in any case", () => {
+test("the memory guard collects garbage before a lone request, and admits it even if memory stays low", () => {
   use(900);
   garbageKb = 50;
   expect(send()).toBeInstanceOf(Promise);
   expect(collectedInThreads).toBe(1);
 });
 
-test("garbage is collected while a request runs, though no other arrives", async () => {
+test("the memory guard collects garbage while a request runs, even if no other request arrives", async () => {
   use(700);
   send();
   use(900);
@@ -119,7 +119,7 @@ test("garbage is collected while a request runs, though no other arrives", async
   expect(collectedInThreads).toBe(1);
 });
 
-test("other threads collect theirs if that is not enough", async () => {
+test("the memory guard collects garbage in worker threads if the main thread's collection frees too little", async () => {
   use(900);
   garbageKb = 50;
   send();
@@ -130,7 +130,7 @@ test("other threads collect theirs if that is not enough", async () => {
   expect(send()).toBeInstanceOf(Promise);
 });
 
-test("critical memory that keeps growing is collected without the usual pause", async () => {
+test("the memory guard collects garbage without its usual pause when critical memory usage keeps growing", async () => {
   use(900);
   send();
   await time.pass(20);
@@ -140,7 +140,7 @@ test("critical memory that keeps growing is collected without the usual pause", 
   expect(collectedInThreads).toBe(2);
 });
 
-test("compiled code is discarded once memory stays full, and then at most every ten seconds", async () => {
+test("the memory guard discards compiled code when memory stays full, at most every ten seconds", async () => {
   const discards = (): number => vi.mocked(garbage.collect).mock.calls.filter(([one]) => one === "everything").length;
   garbageKb = 50;
   use(900);
@@ -152,7 +152,7 @@ test("compiled code is discarded once memory stays full, and then at most every 
   expect(discards()).toBe(2);
 });
 
-test("slow collections that free too little are seldom repeated", async () => {
+test("the memory guard backs off from slow garbage collections that free too little", async () => {
   collectionMs = 400;
   for (let passedMs = 0; passedMs < 10_000; passedMs += 20) {
     use(900);
@@ -160,11 +160,11 @@ test("slow collections that free too little are seldom repeated", async () => {
     await time.pass(20);
   }
   expect(collectingMs).toBeLessThan(3_000);
-  // Theirs keep nobody waiting.
+  // Collections in other threads block no request.
   expect(collectedInThreads).toBeGreaterThan(15);
 });
 
-test("requests are taken again once there is memory, and where the system does not tell", async () => {
+test("the memory guard admits requests once memory is available again, or if usage can't be measured", async () => {
   send();
   expect(send()).toBeInstanceOf(Promise);
   use(900);
@@ -175,7 +175,7 @@ test("requests are taken again once there is memory, and where the system does n
   expect(send()).toBeInstanceOf(Promise);
 });
 
-test("a short request waits for memory, or until another has its answer, but not for long", async () => {
+test("under memory pressure, a small request waits for memory or for another to finish, and gets 503 after 5 s", async () => {
   use(900);
   send();
   const get = { ...request, method: "GET" };
@@ -204,7 +204,7 @@ test("a short request waits for memory, or until another has its answer, but not
   expect(statuses).toEqual([200, 503, 200]);
 });
 
-test("a waiting request begins as soon as another has its answer, and later ones wait behind it", async () => {
+test("requests that wait for memory start in arrival order, the first as soon as a running one finishes", async () => {
   use(900);
   send();
   const begun: string[] = [];
@@ -226,7 +226,7 @@ test("a waiting request begins as soon as another has its answer, and later ones
   expect(begun).toEqual(["first", "second"]);
 });
 
-test("waiting users take turns", async () => {
+test("requests that wait for memory are admitted round-robin by user", async () => {
   use(900);
   send();
   const begun: string[] = [];
@@ -239,7 +239,7 @@ test("waiting users take turns", async () => {
   expect(begun).toEqual(["greedy", "modest", "greedy", "greedy"]);
 });
 
-test("a WebSocket that has stopped in the middle of a long message is ended once the memory is critical", async () => {
+test("a WebSocket that stalls in the middle of a long message is closed once memory is critical", async () => {
   const listener = { received: () => undefined, leave: () => undefined, closed: () => undefined };
   const guard = new MemoryGuard({ clock: time, timers: time, files }, 1000 * 1024);
   const sockets = guard.aroundSockets({ messageBytesMax: 1e6, subprotocolFor: () => "", connected: () => listener });
@@ -257,7 +257,7 @@ test("a WebSocket that has stopped in the middle of a long message is ended once
   expect(ended).toEqual(["stalled"]);
 });
 
-test("a silent WebSocket that leaves its responses unread is ended once the memory is critical", async () => {
+test("an idle WebSocket that leaves its responses unread is closed once memory is critical", async () => {
   const guard = new MemoryGuard({ clock: time, timers: time, files }, 1000 * 1024);
   const sockets = guard.aroundSockets({
     messageBytesMax: 1e6,
@@ -283,7 +283,7 @@ test("a silent WebSocket that leaves its responses unread is ended once the memo
   expect(ended).toEqual(["unread"]);
 });
 
-test("a WebSocket that piles up data is dropped only when the memory is critical", () => {
+test("a WebSocket that buffers much incoming data is dropped only when memory is critical", () => {
   const listener = { received: () => undefined, leave: () => undefined, closed: () => undefined };
   const sockets = { messageBytesMax: 1e6, subprotocolFor: () => "", connected: () => listener };
   const peer = { url: "", remoteAddress: "", subprotocol: "", unsentBytes: 0, send: () => 0, close: () => 0 };
@@ -301,7 +301,7 @@ test("a WebSocket that piles up data is dropped only when the memory is critical
   expect([mayReceive(900, 10_000, 50), mayReceive(900, 10_000, 500)]).toEqual([true, false]);
 });
 
-test("a burst of messages ends a WebSocket while the memory is critical, before the app has run them all", () => {
+test("a WebSocket that sends a burst while memory is critical is closed before all its messages run", () => {
   const taken = (usedKb: number) => {
     use(usedKb);
     const seen = { messages: 0, isEnded: false };
@@ -319,7 +319,7 @@ test("a burst of messages ends a WebSocket while the memory is critical, before 
   ]);
 });
 
-test("a container with 512 MiB is guarded, unlike a large machine with -memory-max at that value", () => {
+test("the memory guard is active in a 512 MiB container, but not on a large machine with that -memory-max", () => {
   const guardWith = (systemBytes: number) => {
     const { guardedBytes } = planMemory(systemBytes, 2 ** 29);
     return guardedBytes === null ? null : new MemoryGuard({ clock: time, timers: time, files }, guardedBytes);

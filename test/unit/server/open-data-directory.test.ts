@@ -5,7 +5,7 @@ import { ports } from "../../../src/runtime/node/ports.ts";
 import { configOf } from "../../support/config-fixture.ts";
 import { FaultyFiles } from "../../support/faulty-files.ts";
 
-test("a data folder of rqlite is refused, and stays as it is", async () => {
+test("a data directory of rqlite is rejected and left unchanged", async () => {
   const files = new FaultyFiles();
   files.put("/data/raft.db", new Uint8Array(0));
   const changes: string[] = [];

@@ -10,7 +10,7 @@ test.each([
   ["-http-addr=db:4001 -http-cert=c -http-key=k", "db:4001"],
   ["-http-addr=db:4001 -raft-addr=db:4002 -http-cert=c -http-key=k -http-verify-client", "db:4002"],
   ["-raft-addr=db:4002 -node-cert=c -node-key=k -node-verify-client", null],
-])("%s exposes %s", (flags, exposed) => {
+])("with %s, the addresses reported as reachable without authentication are: %s", (flags, exposed) => {
   expect(exposureWarning(configOf(flags.split(" ")))).toEqual(
     exposed && expect.stringContaining(`reach ${exposed} can`),
   );

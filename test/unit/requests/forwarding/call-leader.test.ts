@@ -21,18 +21,18 @@ async function call(leaders: Readonly<Record<string, string | null>>) {
   return { result, called };
 }
 
-test("a call follows the leaders that nodes name", async () => {
+test("a call to the leader follows not-leader redirects", async () => {
   expect(await call({})).toEqual({ result: done, called: ["a"] });
   expect(await call({ a: "b", b: "c" })).toEqual({ result: done, called: ["a", "b", "c"] });
 });
 
-test("a call ends where no other leader is named", async () => {
+test("a call to the leader stops when a redirect names no leader, or a node that it has already tried", async () => {
   expect(await call({ a: "b", b: null })).toEqual({ result: refusal(null), called: ["a", "b"] });
   expect(await call({ a: "a" })).toEqual({ result: refusal("a"), called: ["a"] });
   expect(await call({ a: "b", b: "a" })).toEqual({ result: refusal("a"), called: ["a", "b"] });
 });
 
-test("a call visits ten nodes at most", async () => {
+test("a call to the leader tries at most ten nodes", async () => {
   const letters = [..."abcdefghijklmnop"];
   const { called } = await call(Object.fromEntries(letters.map((letter, nth) => [letter, letters[nth + 1] ?? null])));
   expect(called).toHaveLength(10);

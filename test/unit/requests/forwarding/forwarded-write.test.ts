@@ -12,13 +12,13 @@ const unanswered = { type: "unanswered", reason: "read tcp: i/o timeout" } as co
 const failed = (error: CallError): CallResult<"statements"> => ({ type: "failed", error });
 const newWrite = (): ForwardedWrite => new ForwardedWrite(new WriteTokens(entropy), logIndex(5));
 
-test("tokens consist of a number of the process and a counter", () => {
+test("the ID of a forwarded write consists of a random number for the process and a counter", () => {
   const tokens = new WriteTokens(entropy);
   expect([tokens.next(), tokens.next()]).toEqual([0xabababab_00000001n, 0xabababab_00000002n]);
 });
 
 describe("a forwarded write", () => {
-  test("keeps its token over all attempts, and is marked as a retry after an unanswered one", () => {
+  test("a forwarded write keeps its ID across attempts, and is flagged as a retry after a lost response", () => {
     const write = newWrite();
     const first = write.token(term(1));
     expect(first).toMatchObject({ sinceIndex: 5, term: 1, isRetry: false });
@@ -28,7 +28,7 @@ describe("a forwarded write", () => {
     expect(write.token(term(3))).toEqual({ ...first, term: 3, isRetry: true });
   });
 
-  test("takes a new token if its start index is outdated", () => {
+  test("a forwarded write gets a new ID if the leader reports its start index as outdated", () => {
     const write = newWrite();
     const { id } = write.token(term(1));
     expect(write.remoteAttempt(failed({ type: "outdated", index: logIndex(9) }), mapping, leader).type).toBe("refused");
@@ -36,7 +36,7 @@ describe("a forwarded write", () => {
     expect(write.token(term(1)).id).not.toBe(id);
   });
 
-  test("accepts a refusal only if no earlier attempt was unanswered", () => {
+  test("a forwarded write treats a rejection as final only if no earlier response was lost", () => {
     const refusal = failed({ type: "refused", message: "too many calls are in progress" });
     const write = newWrite();
     expect(write.remoteAttempt(refusal, mapping, leader).type).toBe("done");
@@ -52,7 +52,7 @@ describe("a forwarded write", () => {
     expect(write.remoteAttempt(answered, mapping, leader)).toMatchObject({ type: "done", value: { body } });
   });
 
-  test("has the same rules on its own node", () => {
+  test("a forwarded write follows the same retry rules when this node is the leader", () => {
     const write = newWrite();
     const reply = { type: "error", code: "FAILED", message: "no" } as const;
     expect(write.localAttempt({ type: "not-leader", isRead: false }).type).toBe("refused");

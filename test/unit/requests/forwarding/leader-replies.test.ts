@@ -19,20 +19,20 @@ const read = statementMappings.query;
 type Result = CallResult<"statements">;
 const failed = (error: CallError): Result => ({ type: "failed", error });
 
-describe("calls that were not carried out are repeated", () => {
+describe("forwarded calls that were not executed", () => {
   test.each<[Result, object]>([
     [{ type: "unsent", reason: "dial tcp n1:4002: connect: connection refused" }, { leader: null }],
     [failed({ type: "not-leader", leader: other }), { reason: "not leader", leader: other }],
     [failed({ type: "not-leader", leader: null }), { reason: "not leader", leader: null }],
     [failed({ type: "not-open" }), { reason: "store not open" }],
-  ])("%o", (result, expected) => {
+  ])("a forwarded read or write is retried after the result %j", (result, expected) => {
     for (const mapping of [write, read]) {
       expect(attemptOf(result, mapping, leader)).toMatchObject({ type: "refused", ...expected });
     }
   });
 });
 
-test("a token that the leader can't check yet gets 503", () => {
+test("a forwarded request whose JWT the leader can't verify yet gets 503", () => {
   const message = uncheckedTexts.keyless;
   for (const mapping of [write, read, transactionMapping])
     expect(attemptOf(failed({ type: "refused", message }), mapping, leader)).toEqual({
@@ -41,9 +41,9 @@ test("a token that the leader can't check yet gets 503", () => {
     });
 });
 
-describe("unanswered calls", () => {
+describe("forwarded calls whose response is lost", () => {
   const result = { type: "unanswered", reason: "read tcp: i/o timeout" } as const;
-  test("are repeated only if they change nothing", () => {
+  test("after a lost response, a forwarded read is retried, and a write fails with OUTCOME_UNKNOWN", () => {
     expect(attemptOf(result, read, leader)).toMatchObject({ type: "refused" });
     const message = "read tcp: i/o timeout; whether this request was carried out is unknown";
     for (const endpoint of ["execute", "request", "load"] as const)
@@ -58,7 +58,7 @@ describe("unanswered calls", () => {
   });
 });
 
-test("no refusal of a transaction's repeated request says that an earlier attempt has failed", () => {
+test("a transaction's request that is rejected on retry after a lost response fails with OUTCOME_UNKNOWN", () => {
   const refusal = { type: "text", status: 503, code: "UNAVAILABLE", message: "too many requests in progress" } as const;
   expect(afterLostAnswer({ type: "done", value: refusal })).toMatchObject({ value: { code: "OUTCOME_UNKNOWN" } });
   const denied = attemptOf(failed({ type: "unauthorized" }), transactionMapping, leader);
@@ -66,13 +66,13 @@ test("no refusal of a transaction's repeated request says that an earlier attemp
   expect(afterLostAnswer(denied)).toMatchObject({ value: { code: "OUTCOME_UNKNOWN" } });
 });
 
-test("a long answer to a transaction's request is an answer", () => {
+test("a streamed response to a transaction's retried request is passed on unchanged", () => {
   const value = { type: "stream", body: new ReadableStream<Uint8Array>(), failure: null, statements: 1 } as const;
   expect(afterLostAnswer({ type: "done", value })).toEqual({ type: "done", value });
 });
 
-describe("a refusal of the leader is the reply", () => {
-  test("for missing permissions, in the words of the contract", () => {
+describe("a rejection by the leader", () => {
+  test("a forwarded request that the leader doesn't authorize gets rqlite's error message", () => {
     const texts = (["execute", "query", "request", "load"] as const).map((endpoint) =>
       attemptOf(failed({ type: "unauthorized" }), statementMappings[endpoint], leader),
     );
@@ -85,7 +85,7 @@ describe("a refusal of the leader is the reply", () => {
       ],
     );
   });
-  test("for operations that fail", () => {
+  test("a forwarded write or load that fails on the leader returns the leader's error", () => {
     const refused = { type: "failed", error: { type: "refused", message: "not a database" } } as const;
     expect(attemptOf(refused, write, leader)).toEqual({
       type: "done",
@@ -105,7 +105,7 @@ describe("replies to statements", () => {
   };
   const body = Uint8Array.of(123, 125);
 
-  test("name the leader as the node that served them", () => {
+  test("the reply to forwarded statements names the leader as the node that served them", () => {
     expect(replyTo({ type: "answered", value: { type: "json", served: true, statements: 1 }, body })).toEqual({
       type: "json",
       body,
@@ -139,7 +139,7 @@ describe("replies to statements", () => {
     const error = { type: "error", code: "FAILED", message: "stale read" } as const;
     expect(replyTo({ type: "answered", value: error, body: null })).toEqual(error);
   });
-  test("are streamed if they are long", () => {
+  test("a long reply to forwarded statements is streamed", () => {
     const stream = new ReadableStream<Uint8Array>();
     const answer = replyTo({ type: "answered", value: { type: "json", served: true, statements: 1 }, body: stream });
     expect(answer).toEqual({ type: "stream", body: stream, failure: null, servedBy: "n1:4002", statements: 1 });

@@ -65,8 +65,8 @@ async function within<T>(node: Node, forMs: number, promise: Promise<T>): Promis
   return promise;
 }
 
-describe("an operation of the leader", () => {
-  test("runs on this node or another one", async () => {
+describe("a request for the leader", () => {
+  test("a request runs locally on the leader, and is forwarded from a follower", async () => {
     const node = new Node();
     node.lead(n2);
     expect(await within(node, 0, node.run({}))).toEqual({ type: "done", value: "by n2" });
@@ -74,12 +74,12 @@ describe("an operation of the leader", () => {
     expect(await within(node, 0, node.run({}))).toEqual({ type: "done", value: "by n1" });
   });
 
-  test("fails at once on a node without a cluster", async () => {
+  test("a request for the leader fails immediately on a node without a cluster", async () => {
     const node = new Node({ members: [] });
     expect(await within(node, 0, node.run({}))).toEqual({ type: "no-leader" });
   });
 
-  test("waits after a restart as long as an election takes", async () => {
+  test("after a restart, a request waits for a leader for as long as an election takes", async () => {
     const node = new Node();
     const end = node.run({});
     await node.world.run(700);
@@ -90,7 +90,7 @@ describe("an operation of the leader", () => {
     expect(await within(alone, 0, alone.run({}))).toEqual({ type: "no-leader" });
   });
 
-  test("waits after a restart if only the log has the members", async () => {
+  test("after a restart, a request waits for a leader even if the membership is only in the log", async () => {
     const node = new Node({ members: [] });
     const latest = { configuration: { members }, index: logIndex(1) };
     node.cluster.setConfiguration({ type: "tell-configuration", latest, joining: null });
@@ -100,7 +100,7 @@ describe("an operation of the leader", () => {
     expect(await within(node, 0, end)).toEqual({ type: "done", value: "by n2" });
   });
 
-  test("waits for the next leader after a loss", async () => {
+  test("a request waits for the next leader after the leader is lost", async () => {
     const node = new Node();
     node.lead(n2);
     node.lead(null);
@@ -110,7 +110,7 @@ describe("an operation of the leader", () => {
     expect(await within(node, 0, end)).toEqual({ type: "done", value: "by n3" });
   });
 
-  test("waits no longer than an election takes after a loss", async () => {
+  test("after the leader is lost, requests wait no longer than an election takes", async () => {
     const node = new Node();
     node.lead(n2);
     node.lead(null);
@@ -119,21 +119,21 @@ describe("an operation of the leader", () => {
     expect(await within(node, 0, node.run({}))).toEqual({ type: "no-leader" });
   });
 
-  test("waits no longer than its own limit", async () => {
+  test("a request waits for a leader no longer than its own timeout", async () => {
     const node = new Node();
     node.lead(n2);
     node.lead(null);
     expect(await within(node, 100, node.run({}, 100))).toEqual({ type: "no-leader" });
   });
 
-  test("follows the leader that a refusal names", async () => {
+  test("a forwarded request follows a not-leader redirect", async () => {
     const node = new Node();
     node.lead(n2);
     expect(await within(node, 0, node.run({ n2: () => refused(n3) }))).toEqual({ type: "done", value: "by n3" });
     expect(node.called).toEqual(["n2@0", "n3@0"]);
   });
 
-  test("pauses when nodes name each other", async () => {
+  test("a forwarded request backs off when two nodes redirect to each other", async () => {
     const node = new Node();
     node.lead(n2);
     const end = await within(node, waitMsMax + 100, node.run({ n2: () => refused(n3), n3: () => refused(n2) }));
@@ -141,7 +141,7 @@ describe("an operation of the leader", () => {
     expect(node.called.length).toBeLessThan(90);
   });
 
-  test("is repeated after a refusal for as long as an election takes", async () => {
+  test('a request rejected with "not leader" is retried for as long as an election takes', async () => {
     const node = new Node();
     node.lead(n2);
     const end = node.run({ n2: (atMs) => (atMs < 1_000 ? refused() : { type: "done", value: "at last" }) });
@@ -150,14 +150,14 @@ describe("an operation of the leader", () => {
     expect(await within(node, 100, node.run({ n2: () => refused() }, 100))).toMatchObject({ type: "failed" });
   });
 
-  test("without time gets one attempt", async () => {
+  test("a forwarded request with no time left gets a single attempt", async () => {
     const node = new Node();
     node.lead(n2);
     expect(await within(node, 0, node.run({ n2: () => refused() }, 0))).toMatchObject({ type: "failed" });
     expect(await within(node, 0, node.run({ n2: () => refused() }, -5))).toMatchObject({ type: "failed" });
   });
 
-  test("is repeated at once when the leader changes", async () => {
+  test("a rejected forwarded request is retried immediately when the leader changes", async () => {
     const node = new Node();
     node.lead(n2);
     const end = node.run({ n2: () => refused() });
@@ -166,7 +166,7 @@ describe("an operation of the leader", () => {
     expect(await within(node, 0, end)).toEqual({ type: "done", value: "by n3" });
   });
 
-  test("is repeated until its time limit after an unanswered attempt", async () => {
+  test("after a lost response, a forwarded request is retried until its timeout, and then has an unknown outcome", async () => {
     const node = new Node();
     node.lead(n2);
     const unanswered = { type: "unanswered", reason: "broken pipe" } as const;
@@ -178,7 +178,7 @@ describe("an operation of the leader", () => {
     expect(await within(node, 100, end)).toEqual({ type: "unknown", reason: "broken pipe" });
   });
 
-  test("finds the next leader after an unanswered attempt", async () => {
+  test("after a lost response, a forwarded request outwaits a long election, and reaches the next leader", async () => {
     const node = new Node();
     node.lead(n2);
     const end = node.run({ n2: () => ({ type: "unanswered", reason: "broken pipe" }) }, 30_000);
@@ -189,7 +189,7 @@ describe("an operation of the leader", () => {
     expect(await within(node, 0, end)).toEqual({ type: "done", value: "by n3" });
   });
 
-  test("has an unknown outcome if it is aborted after an unanswered attempt", async () => {
+  test("a forwarded request that is aborted after a lost response has an unknown outcome", async () => {
     const node = new Node();
     node.lead(n2);
     const end = node.run({ n2: () => ({ type: "unanswered", reason: "cancelled" }) });
@@ -198,7 +198,7 @@ describe("an operation of the leader", () => {
     expect(await within(node, 0, end)).toEqual({ type: "unknown", reason: "cancelled" });
   });
 
-  test("ends when it is aborted", async () => {
+  test("a request that is waiting for a leader ends when it is aborted", async () => {
     const node = new Node();
     node.lead(n2);
     node.lead(null);
@@ -209,7 +209,7 @@ describe("an operation of the leader", () => {
   });
 });
 
-test("a leader that has been removed has no address", () => {
+test("a node no longer knows the leader's address once that leader is removed from the configuration", () => {
   const { cluster } = new Node();
   cluster.setRole({ type: "tell-role", role: "follower", term: term(1), leader: n2, ticking: true });
   expect(cluster.leaderMember?.address).toBe("n2:4002");

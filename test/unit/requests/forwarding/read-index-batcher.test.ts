@@ -4,7 +4,7 @@ import type { Attempt } from "../../../../src/core/requests/forwarding/leader-re
 import { ReadIndexBatcher } from "../../../../src/core/requests/forwarding/read-index-batcher.ts";
 import { Loopback } from "../../peers/transport/loopback.ts";
 
-/** A leader that answers when the test says so. */
+/** A leader that responds when the test calls `answer`. */
 class Leader {
   readonly world = new Loopback();
   readonly batcher = new ReadIndexBatcher<number>(this.world.timers);
@@ -30,7 +30,7 @@ const done = (value: number): Attempt<number> => ({ type: "done", value });
 const refused: Attempt<number> = { type: "refused", reason: "not leader", leader: null };
 
 describe("calls for a read index", () => {
-  test("are shared by reads that come during the previous call, never by later ones", async () => {
+  test("reads that arrive during a ReadIndex call share the next call, never the one in flight", async () => {
     const leader = new Leader();
     const first = leader.index();
     const others = [leader.index(500), leader.index(2000)];
@@ -45,14 +45,14 @@ describe("calls for a read index", () => {
     expect(await last).toEqual(done(11));
   });
 
-  test("are not shared by users", () => {
+  test("ReadIndex calls are not shared between users", () => {
     const leader = new Leader();
     void leader.index(1000, new StopSwitch(), "n1 alice");
     void leader.index(1000, new StopSwitch(), "n1 bob");
     expect(leader.calls).toHaveLength(2);
   });
 
-  test("that are refused end all waiting reads, which look for the next leader", async () => {
+  test("a rejected ReadIndex call also fails the reads that are queued behind it", async () => {
     const leader = new Leader();
     const reads = [leader.index(), leader.index(), leader.index()];
     await leader.answer(refused);
@@ -60,7 +60,7 @@ describe("calls for a read index", () => {
     expect(leader.calls).toEqual([]);
   });
 
-  test("do not hold a read beyond its own limit, or after its client has disconnected", async () => {
+  test("a read stops waiting for a shared ReadIndex call when it times out or its client disconnects", async () => {
     const leader = new Leader();
     const signal = new StopSwitch();
     const [long, short, stopped] = [leader.index(1000), leader.index(100), leader.index(1000, signal)];

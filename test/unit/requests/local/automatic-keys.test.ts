@@ -51,7 +51,7 @@ test.each([
   ["unknown", "table", "log"],
   ["not-all", "table", "table"],
 ] as const)(
-  "if %s members know receipts, keys go to the %s, and after the first receipt to the %s",
+  'with receipt support "%s" among members, automatic idempotency keys go to the %s, and after the first receipt to the %s',
   (state, ...places) => {
     const { receipts, send } = leader(state);
     const first = send();
@@ -65,7 +65,7 @@ test.each([
 );
 
 test.each(["all", "unknown", "not-all"] as const)(
-  "without the receipts of a snapshot, an earlier write is refused (%s)",
+  "a write with an idempotency key older than a snapshot that lacks receipts is rejected (member support: %s)",
   (state) => {
     const { receipts, send } = leader(state);
     receipts.restore(null, logIndex(9), logIndex(9));
@@ -76,18 +76,21 @@ test.each(["all", "unknown", "not-all"] as const)(
 
 const ticketAt = (index: number, history = "0000000a") => `${history}${index.toString(16).padStart(14, "0")}0`;
 
-test.each([1, 86_400_000_000])("a ticket alone decides whether a write with the number %i is new", (seq) => {
-  const { receipts, send } = leader("all");
-  receipts.restore(null, logIndex(9), logIndex(9));
-  const tickets = [ticketAt(9), ticketAt(8), ticketAt(21), ticketAt(9, "0000000b")];
-  expect(tickets.map((ticket) => send(seq, ticket))).toEqual(["log", "refused", "refused", "refused"]);
-});
+test.each([1, 86_400_000_000])(
+  "the leader's ticket alone decides whether a write with an idempotency key and sequence number %i is new",
+  (seq) => {
+    const { receipts, send } = leader("all");
+    receipts.restore(null, logIndex(9), logIndex(9));
+    const tickets = [ticketAt(9), ticketAt(8), ticketAt(21), ticketAt(9, "0000000b")];
+    expect(tickets.map((ticket) => send(seq, ticket))).toEqual(["log", "refused", "refused", "refused"]);
+  },
+);
 
-test("a number from the far future is refused even with a ticket, so that it never becomes the forgotten number", () => {
+test("an idempotency sequence number from the far future is rejected even with a valid ticket", () => {
   expect(leader("all").send(2 ** 52, ticketAt(9))).toBe("refused");
 });
 
-test("a write does not start if its client has left while it waited for its key", async () => {
+test("a write doesn't start if its client disconnected while it waited for another write with the same key", async () => {
   const { keys } = leader("all");
   const work = workOf(nowMs * 1000);
   keys.run(

@@ -43,7 +43,7 @@ test("a backup waits for a slow client", async () => {
   expect((await reader.read()).done).toBe(true);
 });
 
-test("an empty chunk counts as progress", async () => {
+test("an empty chunk of a backup counts as progress, and resets its stall timeout", async () => {
   const { task, reader, pass } = await begunBackup();
   for (let chunk = 0; chunk < 3; chunk++) {
     const waiting = reader.read();
@@ -53,7 +53,7 @@ test("an empty chunk counts as progress", async () => {
   }
 });
 
-test("a backup survives a pause of the process", async () => {
+test("a backup doesn't time out because the process was suspended", async () => {
   const { task, reader, pass } = await begunBackup();
   const waiting = reader.read();
   await pass(3_600, 3_600_000);

@@ -11,20 +11,20 @@ test.each([
   ["n1", "cannot step down to the current Leader"],
   ["n7", "node not found in cluster"],
   ["r1", "target is not a voter"],
-])("stepping down for %s: %s", (target, fault) => {
+])("validating a leadership transfer to the target %s returns the error %j", (target, fault) => {
   const cluster = new ClusterState(nodeId("n2"), { members });
   cluster.setRole({ type: "tell-role", role: "follower", term: term(1), leader: nodeId("n1"), ticking: true });
   expect(stepdownError(cluster, target)).toBe(fault);
 });
 
-test("a change of members waits for another change, and for the first entry of the term", () => {
+test("a membership change is postponed during another one, and until the term's first entry is committed", () => {
   for (const reason of ["configuration change in progress", "term not begun"] as const)
     expect(membersOutcome({ type: "declined", reason })).toBe("later");
   expect(membersOutcome({ type: "declined", reason: "leadership lost" })).toEqual({ type: "not-leader" });
   expect(membersOutcome({ type: "declined", reason: "undecided" })).toMatchObject({ type: "undecided" });
 });
 
-test("a failed transfer is reported only to clients that wait for it", () => {
+test("a failed leadership transfer is reported only to clients that wait for it", () => {
   const end = { type: "declined", reason: "no other voter" } as const;
   expect(stepdownOutcome(end, true)).toEqual({ type: "refused", reason: "cannot find peer" });
   expect(stepdownOutcome(end, false)).toEqual({ type: "done" });

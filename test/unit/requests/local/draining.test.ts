@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { Reply } from "../../../../src/core/service/mod.ts";
 import { changedPages, Leader, replyOf } from "./leader-double.ts";
 
-test("the transaction that may write can end before the node stops", async () => {
+test("a stopping leader lets the transaction that holds the write lock commit", async () => {
   const leader = new Leader();
   const writer = await leader.send("BEGIN IMMEDIATE");
   const reader = await leader.send("BEGIN");
@@ -17,14 +17,14 @@ test("the transaction that may write can end before the node stops", async () =>
   expect([next, hasEnded]).toEqual([expect.stringMatching(/^1\./), false]);
   leader.answer = (order) => (order.type === "end" ? null : { type: "done", reply: replyOf("over"), isOpen: false });
   expect(await leader.send("COMMIT", next)).toBe("over");
-  // The reader gets a short time of its own.
+  // The read transaction gets a short grace period too.
   await expect.poll(() => leader.pass(100) ?? hasEnded).toBe(true);
   await end;
   expect(await waiting).toBe("not-leader");
   expect(await leader.send("SELECT 1", reader)).toContain("the leader has changed");
 });
 
-test("a COMMIT that is repeated while the node stops gets its answer", async () => {
+test("a COMMIT that is retried while the leader stops gets the original response", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN CONCURRENT");
   const reply = await leader.commitReply;
@@ -46,7 +46,7 @@ test("a COMMIT that is repeated while the node stops gets its answer", async () 
   expect(await Promise.all([first, second])).toEqual(["over", "over"]);
 });
 
-test("a transaction that does not end holds up a stop for 5 s", async () => {
+test("a transaction that stays open delays shutdown for 5 s, and is then rolled back", async () => {
   const leader = new Leader({ lockMsMax: 60_000 });
   const baton = await leader.send("BEGIN IMMEDIATE");
   const end = leader.transactions.end();

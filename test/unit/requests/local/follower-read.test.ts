@@ -7,7 +7,7 @@ import { HostDouble, transactionLimits } from "./host-double.ts";
 
 const caller = { isClosed: () => false, remoteAddress: "client" };
 
-/** Begins a read. `found` gives it the leader's answer, `pass` lets the time limit for the commit pass. */
+/** Begins a read. `found` delivers the leader's read index, and `pass` fires the timeout for the commit. */
 function begin() {
   const host = new HostDouble();
   const timers: (() => void)[] = [];
@@ -53,7 +53,7 @@ function begin() {
 
 const settled = (): Promise<void> => new Promise((resolve) => setTimeout(resolve));
 
-test("a read on a follower is one request with one cancel token, from the question to the result", async () => {
+test("a linearizable read on a follower uses one task and one cancel token, from ReadIndex to result", async () => {
   const { host, reply, found } = begin();
   const { task } = host;
   expect(host.events).toEqual([]);
@@ -68,14 +68,14 @@ test("a read on a follower is one request with one cancel token, from the questi
   expect(host.cancelTokens.inUse).toBe(0);
 });
 
-test("a read without an index ends with the leader's answer", async () => {
+test("a follower read returns the error if no read index can be obtained from the leader", async () => {
   const { host, reply, found } = begin();
   found({ type: "no-leader" });
   expect(await reply).toEqual({ type: "no-leader" });
   expect(host.tasks.size).toBe(0);
 });
 
-test("a read whose client disconnects ends at once, with or without an index", async () => {
+test("a follower read ends immediately when its client disconnects, before or after it has a read index", async () => {
   const first = begin();
   first.host.task.cancel();
   expect(await first.reply).toEqual({ type: "error", code: "FAILED", message: "context canceled" });
@@ -88,7 +88,7 @@ test("a read whose client disconnects ends at once, with or without an index", a
   expect(second.host.requestsOf("gone")).toHaveLength(1);
 });
 
-test("a read waits for its index to be committed only as long as its limit allows", async () => {
+test("a follower read times out if its read index isn't committed in time", async () => {
   const { host, reply, found, pass } = begin();
   found(logIndex(12));
   await settled();

@@ -57,7 +57,7 @@ beforeEach(() => {
 const run = async (ticket = tokenOf(), caller: ConnectionInfo = new Caller(), work = workWith()): Promise<string> =>
   saidBy(await keyed.run(work, ticket, caller));
 
-/** The engine has run it: an entry with its token if it changed something. */
+/** Completes the current write, and logs an entry with its ID if it changed something. */
 function executed(index: number | null, text = answerText): void {
   const { task } = host;
   if (index !== null) {
@@ -68,7 +68,7 @@ function executed(index: number | null, text = answerText): void {
 }
 
 describe("a retried write", () => {
-  test("shares the reply of the attempt that is still running", async () => {
+  test("a retried write shares the reply of the attempt that is still running", async () => {
     const both = [run(), run(retry)];
     expect(host.requestsOf("write").length).toBe(1);
     executed(11);
@@ -77,7 +77,7 @@ describe("a retried write", () => {
     expect(host.requestsOf("write").length).toBe(1);
   });
 
-  test("continues for the remaining callers after the first has disconnected", async () => {
+  test("a retried write keeps running for its remaining callers after the first one disconnects", async () => {
     const [first, second] = [new Caller(), new Caller()];
     const both = [run(tokenOf(), first), run(retry, second)];
     first.isGone = true;
@@ -88,7 +88,7 @@ describe("a retried write", () => {
     await Promise.all(both);
   });
 
-  test("restarts if the first attempt is being cancelled", async () => {
+  test("a retried write runs again if its first attempt is being cancelled", async () => {
     const first = new Caller();
     const stopped = run(tokenOf(), first);
     first.isGone = true;
@@ -103,7 +103,7 @@ describe("a retried write", () => {
     expect(await second).toBe(answerText);
   });
 
-  test("waits until its entry is committed, and gets the original reply", async () => {
+  test("a retried write waits until its log entry is committed, and gets the original reply", async () => {
     host.recent.logged([inEntry(11, 7n)]);
     const ends = [run(retry), run(retry, new Caller(), workWith({ raftIndex: true }))];
     await Promise.resolve();
@@ -117,14 +117,14 @@ describe("a retried write", () => {
     [{ endpoint: "catalog", format: null }, "no such database: acme", 404],
     [{ endpoint: "catalog", format: null }, "database acme exists", 409],
     [{}, "json: unsupported value", 500],
-  ] as const)("gets the status of a refusal that the log has: %j, %s", async (work, message, status) => {
+  ] as const)('a retried write (%j) gets the HTTP status of its logged error "%s"', async (work, message, status) => {
     const response = { kind: "text", bytes: bytes(message) } as const;
     host.recent.logged([{ index: logIndex(11), bytes: encodeReplies([{ token: 7n, response }]) }]);
     host.commit(11);
     expect(await keyed.run({ ...workWith(), ...work }, retry, new Caller())).toMatchObject({ status, message });
   });
 
-  test("runs again if its entry was truncated", async () => {
+  test("a retried write runs again if its log entry was truncated", async () => {
     host.recent.logged([inEntry(11, 7n)]);
     const end = run(retry);
     host.recent.cut(logIndex(11));
@@ -133,13 +133,13 @@ describe("a retried write", () => {
     expect(await end).toBe(answerText);
   });
 
-  test("gets an error if its reply was too long to store", async () => {
+  test("a retried write gets an error if its original reply was too long to store", async () => {
     host.recent.logged([inEntry(11, 7n, null)]);
     host.commit(11);
     expect(await run(retry)).toMatch(/^error: this request was carried out, but its answer is lost/);
   });
 
-  test("tells which requests of a batch have failed, or that nobody knows", async () => {
+  test("a retried batch reports which of its writes failed, or null if that wasn't stored", async () => {
     const work = { ...workWith(), format: "batch" } as const;
     const faults = new Map(Array.from({ length: 64 }, (_, place) => [`no such table: of_its_own_${place}`, [place]]));
     const told = new TextDecoder().decode(encodeErrors(faults));
@@ -153,7 +153,7 @@ describe("a retried write", () => {
     expect(await run(tokenOf({ id: 8n, isRetry: true }), new Caller(), work)).toBe("null");
   });
 
-  test("does not run if the first attempt has changed nothing", async () => {
+  test("a retried write doesn't run again if its first attempt failed without changing anything", async () => {
     const first = run(retry);
     executed(null, `{"results":[{"error":"UNIQUE constraint failed"}]}`);
     expect(await first).toContain("UNIQUE");
@@ -162,8 +162,8 @@ describe("a retried write", () => {
   });
 });
 
-describe("the outcome is unknown", () => {
-  test("for a write whose leader was deposed", async () => {
+describe("unknown outcomes of forwarded writes", () => {
+  test("a write whose leader is deposed has an unknown outcome, which a retry resolves from the log", async () => {
     const end = run();
     host.task.outcomeUnknown("leadership-lost");
     expect(await end).toBe("unknown: leadership lost while committing log");
@@ -172,7 +172,7 @@ describe("the outcome is unknown", () => {
     expect(await run(retry)).toBe(answerText);
   });
 
-  test("for a retry older than the remembered writes, whereas a first attempt restarts", async () => {
+  test("a retry older than the deduplication window has an unknown outcome, whereas a first attempt restarts", async () => {
     const sinceIndex = logIndex(9);
     expect(await run({ ...retry, sinceIndex })).toBe("unknown: nobody remembers so far back");
     host.commit(15);
@@ -183,12 +183,12 @@ describe("the outcome is unknown", () => {
     expect(host.requestsOf("write")).toEqual([]);
   });
 
-  test("for a refused retry, because an earlier attempt may have run", async () => {
+  test("a rejected retry has an unknown outcome, because an earlier attempt may have run", async () => {
     host.isFull = true;
     expect(await run(retry)).toBe("unknown: too many requests in progress");
     expect(await run(tokenOf({ id: 8n }))).toBe("text: too many requests in progress");
     host.isFull = false;
-    // A first try that was refused is over.
+    // The rejection of a first attempt is final.
     expect(await run(tokenOf({ id: 8n }))).toBe("text: too many requests in progress");
     const end = run(retry);
     host.task.refused("enqueue-timeout");
@@ -205,8 +205,8 @@ test("a write that a stopping node cancels or refuses goes to the next leader", 
   expect(await refused).toBe("not-leader");
 });
 
-describe("another leader's term", () => {
-  test("prevents a write from starting", async () => {
+describe("the term of a forwarded write", () => {
+  test("a forwarded write is rejected as not-leader unless this node leads in the write's term", async () => {
     expect(await run(tokenOf({ term: 2 }))).toBe("not-leader");
     expect(await run(tokenOf({ term: 4 }))).toBe("not-leader");
     host.cluster.role = "follower";
@@ -214,7 +214,7 @@ describe("another leader's term", () => {
     expect(host.requestsOf("write")).toEqual([]);
   });
 
-  test("may begin while a request is read to see whether it writes", async () => {
+  test("a forwarded request is rejected as not-leader if the term changes before it turns out to be a write", async () => {
     const work: StatementWork = { ...workWith(), endpoint: "request", body: bytes(`["SELECT 1"]`) };
     const end = run(tokenOf(), new Caller(), work);
     host.cluster.term = term(5);

@@ -51,7 +51,7 @@ export class Leader {
   readonly transactions: Transactions;
   #nowMs = 0;
   #changed = (): void => undefined;
-  /** Answers an order. */
+  /** Responds to a session command. */
   answer = (order: SessionOrder): SessionStep | null =>
     order.type === "end" ? null : { type: "done", reply: replyOf(batonIn(order)), isOpen: true };
 

@@ -21,7 +21,7 @@ function restarted(saved: ReturnType<ReceiptCache["save"]> | null, base: number,
   return cache;
 }
 
-test("a truncated write may run again, but not an earlier one of its key", () => {
+test("the idempotency cache lets a truncated write run again, but not earlier writes with its key", () => {
   const cache = new ReceiptCache(clock);
   log(cache, 1, 1, 10);
   log(cache, 1, 2, 20);
@@ -31,7 +31,7 @@ test("a truncated write may run again, but not an earlier one of its key", () =>
   expect(cache.find(1n)).toEqual({ seq: 20, digest: -7n, failed: true, size: 6, answer });
 });
 
-test("a checkpoint saves only committed receipts, and no answer from before an erasure", () => {
+test("a checkpoint saves only committed idempotency receipts, and no responses from before a data erasure", () => {
   const cache = new ReceiptCache(clock);
   for (const at of [1, 2, 3]) log(cache, 2 * at - 1, at, at * 10);
   const again = restarted(cache.save(logIndex(2), 1), 2);
@@ -43,7 +43,7 @@ test("a checkpoint saves only committed receipts, and no answer from before an e
   expect(again.forgottenSeq).toBe(0);
 });
 
-test("receipts that are missing, older than the checkpoint or newer than the log count as forgotten", () => {
+test("saved idempotency receipts count as lost if they are missing, older than the checkpoint or ahead of the log", () => {
   const cache = new ReceiptCache(clock);
   log(cache, 1, 1, 10);
   const saved = cache.save(logIndex(5));
@@ -53,7 +53,7 @@ test("receipts that are missing, older than the checkpoint or newer than the log
   expect(restarted(null, 0).forgottenSeq).toBe(0);
 });
 
-test("every receipt that is dropped, for its age or for space, raises the forgotten number and index", () => {
+test("evicting an idempotency receipt, by age or for space, raises the evicted sequence number and index", () => {
   let elapsedMs = 0;
   const aging = { ...clock, monotonicMs: () => (elapsedMs += 10_000) };
   for (const cache of [new ReceiptCache(clock, 10_000), new ReceiptCache(aging)]) {
@@ -66,14 +66,14 @@ test("every receipt that is dropped, for its age or for space, raises the forgot
   }
 });
 
-test("a client's number from the far future drops no receipt of others", () => {
+test("one client's far-future sequence numbers evict no idempotency receipts of other clients", () => {
   const cache = new ReceiptCache(clock);
   log(cache, 1, 1, 10);
   for (let index = 2; index < 3000; index++) log(cache, 3, index, 2 ** 51 + index);
   expect([cache.find(1n)?.seq, cache.forgottenIndex]).toEqual([10, 0]);
 });
 
-test("a file of 0.3.0, which has no indexes, counts as incomplete through its checkpoint if it has dropped anything", () => {
+test("an idempotency receipt file from 0.3.0 counts as incomplete up to its checkpoint if it had evictions", () => {
   const bytes = encodeReceipt({ seq: 10, digest: 0n, failed: false, size: 6, answer });
   const replies = encodeReplies([{ token: 1n, response: { kind: "json", bytes } }]);
   const caches = [0, 5].map((forgottenSeq) => restarted({ index: logIndex(7), forgottenSeq, replies }, 7));
@@ -83,7 +83,7 @@ test("a file of 0.3.0, which has no indexes, counts as incomplete through its ch
   ]);
 });
 
-test("a load is remembered through a rename and a restart, unless it is truncated", () => {
+test("the idempotency cache remembers a database's last load across a rename and a restart, unless it is truncated", () => {
   const cache = new ReceiptCache(clock);
   const [a, b, c] = [scopeOf("a"), scopeOf("b"), scopeOf("c")];
   log(cache, 1, 1, 10);
@@ -97,7 +97,7 @@ test("a load is remembered through a rename and a restart, unless it is truncate
     expect([b, c, 0n].map((scope) => one.lastLoad(scope))).toEqual([3, 2, 2]);
 });
 
-test("a link passes on only earlier receipts, also after a restart, and only if it is committed", () => {
+test("a committed database rename carries over only earlier idempotency receipts, also after a restart", () => {
   const cache = new ReceiptCache(clock);
   const [a, b, c] = [scopeOf("a"), scopeOf("b"), scopeOf("c")];
   const receipt = encodeReceipt({ seq: 10, digest: 0n, failed: false, size: 6, answer });
@@ -120,7 +120,7 @@ test("a link passes on only earlier receipts, also after a restart, and only if 
   }
 });
 
-test("a reused name hides its former receipts, unless the creation is truncated", () => {
+test("a database that reuses a name doesn't see that name's idempotency receipts, unless its creation is truncated", () => {
   const cache = new ReceiptCache(clock);
   const a = scopeOf("a");
   const receipt = encodeReceipt({ seq: 10, digest: 0n, failed: false, size: 6, answer });
@@ -134,7 +134,7 @@ test("a reused name hides its former receipts, unless the creation is truncated"
   for (const one of [cache, again]) expect(one.find(1n ^ a, a)).toMatchObject({ seq: 10, answer });
 });
 
-test("a receipt survives 100 renames, and counts as forgotten after more", () => {
+test("an idempotency receipt survives 100 renames of its database, and counts as evicted after more", () => {
   const cache = new ReceiptCache(clock);
   const nameAfter = (renames: number) => (renames % 2 === 0 ? "a" : "b");
   const [a, b] = [scopeOf("a"), scopeOf("b")];

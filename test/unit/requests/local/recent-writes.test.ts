@@ -6,7 +6,7 @@ import { type EntryReplies, encodeReplies } from "../../../../src/core/storage/l
 
 const clock = { nowMs: () => 0, monotonicMs: () => 0 };
 
-/** An entry that keeps these keys, with answers of so many bytes. */
+/** An entry that keeps these keys, with responses of this many bytes. */
 const entry = (index: number, keys: readonly number[], answerBytes = 2): EntryReplies => ({
   index: logIndex(index),
   bytes: encodeReplies(
@@ -17,7 +17,7 @@ const entry = (index: number, keys: readonly number[], answerBytes = 2): EntryRe
 const start = logIndex(10);
 const reply = { type: "error", code: "FAILED", message: "no such table: foo" } as const;
 
-/** Writes whose outcome is decided so far. */
+/** Returns the current state of the write with this ID. */
 async function stateOf(recent: RecentWrites, token: number): Promise<"unknown" | "waiting" | "committed" | "cut"> {
   const write = recent.find(BigInt(token));
   if (write === null) return "unknown";
@@ -25,8 +25,8 @@ async function stateOf(recent: RecentWrites, token: number): Promise<"unknown" |
   return Promise.race([isCommitted, Promise.resolve().then(() => Promise.resolve("waiting" as const))]);
 }
 
-describe("writes with tokens in the log", () => {
-  test("are known once appended, and committed with their entry", async () => {
+describe("forwarded writes in the log", () => {
+  test("a forwarded write can be looked up once it is appended, and counts as committed with its log entry", async () => {
     const recent = new RecentWrites(start, clock);
     recent.logged([entry(11, [1, 2]), entry(13, [3])]);
     expect(recent.find(2n)).toEqual({
@@ -39,7 +39,7 @@ describe("writes with tokens in the log", () => {
     expect([await stateOf(recent, 1), await stateOf(recent, 3)]).toEqual(["committed", "waiting"]);
   });
 
-  test("are forgotten on truncation, which notifies those who wait", async () => {
+  test("log truncation forgets a forwarded write, and notifies the retries that wait for it", async () => {
     const recent = new RecentWrites(start, clock);
     recent.logged([entry(11, [1]), entry(12, [2])]);
     const write = recent.find(2n);
@@ -53,7 +53,7 @@ describe("writes with tokens in the log", () => {
     expect(await stateOf(recent, 6)).toBe("committed");
   });
 
-  test("can reappear at another index after a truncation", async () => {
+  test("a forwarded write can reappear at another log index after a truncation", async () => {
     const recent = new RecentWrites(start, clock);
     recent.logged([entry(11, [1])]);
     recent.cut(logIndex(11));
@@ -64,22 +64,22 @@ describe("writes with tokens in the log", () => {
   });
 });
 
-describe("the range of remembered writes", () => {
-  test("begins with the log", () => {
+describe("the deduplication window", () => {
+  test("the deduplication window for forwarded writes begins where the log begins", () => {
     const recent = new RecentWrites(start, clock);
     expect([recent.covers(logIndex(9)), recent.covers(start)]).toEqual([false, true]);
     recent.skip(logIndex(20));
     expect([recent.covers(logIndex(19)), recent.covers(logIndex(20))]).toEqual([false, true]);
   });
 
-  test("is bounded by how many there are", () => {
+  test("the deduplication window is bounded by the number of writes", () => {
     const recent = new RecentWrites(start, clock, { writesMax: 3, bytesMax: 1e6 });
     recent.logged([entry(11, [1, 2]), entry(12, [3, 4])]);
     expect([recent.find(1n), recent.find(2n)?.index]).toEqual([null, 11]);
     expect([recent.covers(logIndex(10)), recent.covers(logIndex(11))]).toEqual([false, true]);
   });
 
-  test("is bounded by their size, which a truncation frees", () => {
+  test("the deduplication window is bounded by the size of the replies, and truncation frees their space", () => {
     const recent = new RecentWrites(start, clock, { writesMax: 100, bytesMax: 3000 });
     recent.logged([entry(11, [1], 1000), entry(12, [2], 1000)]);
     recent.cut(logIndex(12));
@@ -92,25 +92,25 @@ describe("the range of remembered writes", () => {
 });
 
 describe("the final reply to a write that is not in the log", () => {
-  test("is remembered, unless it is short", async () => {
+  test("the reply to a write without a log entry is remembered for retries, unless it is too long", async () => {
     const recent = new RecentWrites(start, clock);
     recent.given(1n, reply);
     recent.given(2n, { type: "json", body: new Uint8Array(1025), failure: plainFailure("no"), statements: 1 });
     expect(recent.find(1n)?.answer).toEqual({ type: "given", reply });
     expect(recent.find(2n)?.answer).toEqual({ type: "given", reply: null });
-    // No cut takes away what was said.
+    // Truncation doesn't remove a reply that was already sent.
     recent.cut(logIndex(11));
     expect(await stateOf(recent, 1)).toBe("committed");
   });
 
-  test("does not take the place of what the log says", () => {
+  test("a remembered reply doesn't replace a write's response in the log", () => {
     const recent = new RecentWrites(start, clock);
     recent.logged([entry(11, [1])]);
     recent.given(1n, reply);
     expect(recent.find(1n)?.answer.type).toBe("logged");
   });
 
-  test("once evicted, makes the outcome of equally old writes unknown", () => {
+  test("evicting the reply to a write without a log entry narrows the deduplication window", () => {
     const recent = new RecentWrites(start, clock, { writesMax: 1, bytesMax: 1e6 });
     recent.given(1n, reply);
     recent.given(2n, reply);

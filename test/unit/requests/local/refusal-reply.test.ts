@@ -7,8 +7,11 @@ test.each([
   ["stopping", "UNAVAILABLE"],
   ["enqueue-timeout", "UNAVAILABLE"],
   ["gone", "FAILED"],
-] as const)("the refusal %s has rqlite's status and the code %s, also through a follower", (reason, code) => {
-  const reply = refusalReply(reason);
-  expect(reply).toMatchObject({ status: 500, code });
-  expect(actionMapping("stepdown").refused(failureOfText(reply.message))).toEqual(reply);
-});
+] as const)(
+  'a request rejected as "%s" gets rqlite\'s status 500 and the code %s, also through a follower',
+  (reason, code) => {
+    const reply = refusalReply(reason);
+    expect(reply).toMatchObject({ status: 500, code });
+    expect(actionMapping("stepdown").refused(failureOfText(reply.message))).toEqual(reply);
+  },
+);

@@ -35,7 +35,7 @@ function tableWith(connection: ConnectionInfo | null) {
   return { tokens, table, task };
 }
 
-test("a request has a cancel token until it is removed, once", () => {
+test("a request holds a cancel token until it is removed, and removing it twice is harmless", () => {
   const { tokens, table, task } = tableWith(null);
   expect([table.size, table.has(task), table.get(task.id), tokens.inUse]).toEqual([1, true, task, 1]);
   table.remove(task);
@@ -43,7 +43,7 @@ test("a request has a cancel token until it is removed, once", () => {
   expect([table.size, table.has(task), table.get(task.id), tokens.inUse]).toEqual([0, false, undefined, 0]);
 });
 
-test("a named database has as many requests as all leave free, and the first one may have the rest", () => {
+test("a named database may use half of the free request slots, and the default database all of them", () => {
   const table = new RequestTable(new CancelTokenPool());
   const fill = (database?: string): readonly TestTask[] =>
     Array.from({ length: 20_000 }, () => new TestTask(null, database)).filter((task) => table.add(task));
@@ -53,7 +53,7 @@ test("a named database has as many requests as all leave free, and the first one
   expect(fill("a").length).toBe(4_096);
 });
 
-test("the request of a client that disconnected is cancelled at the second look", () => {
+test("the request of a disconnected client is cancelled at the second check", () => {
   const connection = new TestConnection();
   const { table, task } = tableWith(connection);
   connection.isGone = true;
@@ -63,7 +63,7 @@ test("the request of a client that disconnected is cancelled at the second look"
   expect(task.ends).toEqual(["cancelled"]);
 });
 
-test("a client that reads nothing of its response loses it only after the limit", () => {
+test("a request whose client reads none of the response is cancelled only after the idle timeout", () => {
   const { table, task } = tableWith(new TestConnection());
   task.unreadMs = 500;
   table.cancelAbandoned(0, forever);

@@ -19,7 +19,7 @@ function changeUnderLock(change: SettingsChange) {
   return { host, holder, changed: local.changeSettings(change, term(3)) };
 }
 
-test("recording of row changes begins while no transaction has the lock, and the next one waits for it", async () => {
+test("enabling change capture waits for the write lock, and the next transaction waits behind it", async () => {
   const { host, holder, changed } = changeUnderLock({ capture: true });
   const granted: string[] = [];
   host.writeLock.acquire(() => granted.push("next"));
@@ -34,7 +34,7 @@ test("recording of row changes begins while no transaction has the lock, and the
   expect(granted).toEqual(["next"]);
 });
 
-test("other settings don't wait", async () => {
+test("disabling change capture doesn't wait for the write lock", async () => {
   const { host, changed } = changeUnderLock({ capture: false, webhook: null });
   host.task.installed();
   expect(await changed).toBeNull();

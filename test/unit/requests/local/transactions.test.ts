@@ -17,18 +17,18 @@ const refusedCommit: Reply = {
   statements: 0,
 };
 
-test("each baton works once", async () => {
+test("a transaction's baton works only once, except for a retry of the same request", async () => {
   const leader = new Leader();
   const first = await leader.send("BEGIN");
   const second = await leader.send("SELECT 1", first);
   expect(second).not.toBe(first);
   expect(await leader.send("SELECT 2", first)).toContain("this baton was used before");
-  // The same request gets the same answer.
+  // A retry of the same request gets the same response.
   expect(await leader.send("SELECT 1", first)).toBe(second);
   expect(await leader.send("SELECT 1", second)).toMatch(/^1\./);
 });
 
-test("a retry gets an accurate error if its reply was too long to keep", async () => {
+test("a retried request in a transaction gets ANSWER_TOO_LONG if its response was too long to cache", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN");
   leader.answer = (order) =>
@@ -38,7 +38,7 @@ test("a retry gets an accurate error if its reply was too long to keep", async (
   expect(await leader.send("SELECT 2", baton)).toContain("this baton was used before");
 });
 
-test("the answers of transactions that have ended take a limited memory", async () => {
+test("the cache of responses for finished transactions is bounded, and evicts the oldest", async () => {
   const leader = new Leader();
   const batons: string[] = [];
   const isCommit = (order: SessionOrder): boolean =>
@@ -55,7 +55,7 @@ test("the answers of transactions that have ended take a limited memory", async 
   expect(await leader.send("COMMIT", batons[0])).not.toBe(answer);
 });
 
-test("other transactions don't displace the answer of an open one", async () => {
+test("other transactions don't evict the cached response of an open transaction", async () => {
   const leader = new Leader({ openMax: 2_000 });
   const baton = await leader.send("BEGIN");
   const answer = await leader.send("SELECT 1", baton);
@@ -63,7 +63,7 @@ test("other transactions don't displace the answer of an open one", async () => 
   expect(await leader.send("SELECT 1", baton)).toBe(answer);
 });
 
-test("a COMMIT of unknown outcome is not called rolled back if the leader changes during the rest of its request", async () => {
+test("a COMMIT stays OUTCOME_UNKNOWN, not rolled back, if the leader changes during the rest of its request", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
   leader.commitReply = { type: "error", code: "FAILED", message: "leadership lost" };
@@ -73,13 +73,13 @@ test("a COMMIT of unknown outcome is not called rolled back if the leader change
     return null;
   };
   expect(await leader.send("COMMIT", baton)).toContain("OUTCOME_UNKNOWN");
-  // It was committed after all, as the log shows to who asks again.
+  // It was committed after all, as a retry learns from the log.
   Object.assign(leader.host.cluster, { role: "leader", term: term(9) });
   leader.host.recent.given(leader.commits[0]?.write?.token ?? 0n, { type: "error", code: "FAILED", message: "" });
   expect(await leader.send("COMMIT", baton)).toContain('"affected_row_count":0');
 });
 
-test("a COMMIT is not called rolled back if the leader changes while the next transaction of its request waits", async () => {
+test("a successful COMMIT gets ANSWER_LOST if the leader changes while its request's next transaction waits", async () => {
   const leader = new Leader();
   const sql = "COMMIT; DELETE FROM t; BEGIN IMMEDIATE";
   const baton = await leader.send("BEGIN IMMEDIATE");
@@ -102,7 +102,7 @@ test("a COMMIT is not called rolled back if the leader changes while the next tr
   expect(await leader.send(sql, baton)).toContain("ANSWER_LOST");
 });
 
-test("a COMMIT is not called failed if the rest of its request fails as a whole", async () => {
+test("a successful COMMIT gets ANSWER_LOST, not a failure, if the rest of its request fails", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN");
   leader.answer = (order) => {
@@ -112,7 +112,7 @@ test("a COMMIT is not called failed if the rest of its request fails as a whole"
   expect(await leader.send("COMMIT; SELECT * FROM t", baton)).toContain("ANSWER_LOST");
 });
 
-test("the next leader knows what was committed after a refused COMMIT of the same request", async () => {
+test("a new leader detects a write that was committed after a rejected COMMIT in the same request", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN CONCURRENT");
   const committed = leader.commitReply;
@@ -136,12 +136,12 @@ test("only the user who has begun a transaction can continue it", async () => {
   for (const other of [bob, caller]) expect(await leader.send("SELECT 1", first, other)).toContain("SQLITE_AUTH");
   const second = await leader.send("SELECT 1", first, ada);
   expect(second).toMatch(/^1\./);
-  // A repeated request has its answer only for the same user.
+  // Only the same user gets the cached response to a retried request.
   expect(await leader.send("SELECT 1", first, bob)).toContain("SQLITE_AUTH");
   expect(await leader.send("SELECT 1", first, ada)).toBe(second);
 });
 
-test("a transaction keeps others from writing for a limited time", async () => {
+test("a transaction that has held the write lock too long is rolled back once another write waits", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
   leader.pass(6_000);
@@ -158,7 +158,7 @@ test("a transaction keeps others from writing for a limited time", async () => {
   expect(await leader.send("COMMIT", next)).toContain("TRANSACTION_TIMEOUT");
 });
 
-test("a transaction that has preempted another yields only to ordinary writes, so that one of two long ones ends", async () => {
+test("a transaction that has preempted another yields only to ordinary writes, so that one of the two finishes", async () => {
   const leader = new Leader();
   const first = await leader.send("BEGIN IMMEDIATE");
   const waiting = leader.send("BEGIN IMMEDIATE");
@@ -175,7 +175,7 @@ test("a transaction that has preempted another yields only to ordinary writes, s
   expect(await leader.send("COMMIT", next)).toContain("TRANSACTION_TIMEOUT");
 });
 
-test("a transaction keeps others from writing for 1 s after the end of its client's node", async () => {
+test("a transaction loses the write lock 1 s after the node that forwards its requests stops", async () => {
   const leader = new Leader();
   const members = ["n1", "n2"].map((id) => ({ id: nodeId(id), address: `${id}:4002`, voter: true }));
   Object.assign(leader.host.cluster, { configuration: { members } });
@@ -194,14 +194,14 @@ test("a transaction keeps others from writing for 1 s after the end of its clien
   expect(hasBegun).toBe(false);
   leader.transactions.memberStopped(nodeId("n2"));
   leader.pass(900);
-  // Each attempt to reach the node tells the same again.
+  // Each attempt to reach the node reports it as stopped again.
   leader.transactions.memberStopped(nodeId("n2"));
   leader.pass(100);
   expect(hasBegun).toBe(true);
   expect(await leader.send("COMMIT", next)).toContain("TRANSACTION_TIMEOUT");
 });
 
-test("a client's node that is silent for too long counts as ended", async () => {
+test("a transaction loses the write lock when the node that forwards its requests stays silent", async () => {
   const leader = new Leader();
   const { host } = leader;
   const members = [{ id: nodeId("n1"), address: "n1:4002", voter: true }];
@@ -220,7 +220,7 @@ test("a client's node that is silent for too long counts as ended", async () => 
   expect(await leader.send("COMMIT", baton, client)).toContain("TRANSACTION_TIMEOUT");
 });
 
-test("a client that disconnects during a request hears that its transaction was rolled back", async () => {
+test("a client that disconnects during a request learns afterwards that its transaction was rolled back", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN");
   leader.answer = () => null;
@@ -234,7 +234,7 @@ test("a client that disconnects during a request hears that its transaction was 
     });
 });
 
-test("a client that gives up during a long statement of its transaction counts as gone", async () => {
+test("a transaction's running statement counts as abandoned when its client half-closes the connection", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
   leader.answer = () => null;
@@ -243,7 +243,7 @@ test("a client that gives up during a long statement of its transaction counts a
   expect(leader.host.task.isAbandoned).toBe(true);
 });
 
-test("an idle transaction expires, and a lost leader has none", async () => {
+test("an idle transaction expires, and a deposed leader rolls back its open transactions", async () => {
   const leader = new Leader();
   const idle = await leader.send("BEGIN");
   leader.pass(10_000);
@@ -254,7 +254,7 @@ test("an idle transaction expires, and a lost leader has none", async () => {
   expect(await leader.send("COMMIT", open)).toContain("the leader has changed");
 });
 
-test("the limits are those of the flags, and each end is counted", async () => {
+test("the configured limits on open and idle transactions apply, and metrics count each outcome", async () => {
   const leader = new Leader({ openMax: 1, idleMsMax: 50 });
   const idle = await leader.send("BEGIN");
   expect(await leader.send("BEGIN")).toContain("TRANSACTION_BUSY");
@@ -273,7 +273,7 @@ test("the limits are those of the flags, and each end is counted", async () => {
   });
 });
 
-test("temporary objects outlive transactions, but not an idle stream or its leader", async () => {
+test("temporary tables outlive a transaction, but not an idle timeout or a leader change", async () => {
   const leader = new Leader({ openMax: 1 });
   const restingIn = (order: SessionOrder): string => (order.type === "run" ? (order.request.restingBaton ?? "") : "");
   leader.answer = (order) =>
@@ -299,7 +299,7 @@ test("temporary objects outlive transactions, but not an idle stream or its lead
   expect(leader.host.metrics.transactions).toMatchObject({ open: 0, begun_deferred: 0, rolled_back: 0 });
 });
 
-test("each transaction of a stream with temporary objects is counted by its own end", async () => {
+test("metrics count the outcome of each transaction in a session with temporary tables", async () => {
   const leader = new Leader();
   let resting = "";
   leader.answer = (order) => {
@@ -315,14 +315,14 @@ test("each transaction of a stream with temporary objects is counted by its own 
   expect(leader.host.metrics.transactions).toMatchObject({ committed: 1, rolled_back: 1 });
 });
 
-test("a transaction that no thread can take leaves no request under way", async () => {
+test("a BEGIN for which no thread is available fails without leaking a request slot", async () => {
   const leader = new Leader();
   leader.host.pool.openSession = () => null;
   expect(await leader.send("BEGIN")).toContain("the leader has changed");
   expect(leader.host.tasks.size).toBe(0);
 });
 
-test("a transaction that began after a COMMIT in the same request is counted and expires, too", async () => {
+test("a transaction that begins after a COMMIT in the same request is counted in metrics, and expires when idle", async () => {
   const leader = new Leader();
   const first = await leader.send("BEGIN IMMEDIATE");
   let next = "";
@@ -340,12 +340,12 @@ test("a transaction that began after a COMMIT in the same request is counted and
   expect(leader.orders.at(-1)).toEqual({ type: "end" });
   expect(transactions).toMatchObject({ begun_deferred: 2, committed: 2, timed_out: 1, open: 0 });
 
-  // The first one of this request is over before it is answered.
+  // This request's first transaction ends before the response is sent.
   await leader.send("BEGIN EXCLUSIVE");
   expect(transactions).toMatchObject({ begun_exclusive: 1, begun_deferred: 2, committed: 2, open: 1 });
 });
 
-test("a BEGIN IMMEDIATE waits for the one before", async () => {
+test("a BEGIN IMMEDIATE waits until the previous write transaction ends", async () => {
   const leader = new Leader();
   await leader.send("BEGIN IMMEDIATE");
   const second = leader.send("BEGIN IMMEDIATE");
@@ -357,7 +357,7 @@ test("a BEGIN IMMEDIATE waits for the one before", async () => {
   expect(await third).toContain("STREAM_EXPIRED");
 });
 
-test("a client's busy_timeout shortens its wait for the lock", async () => {
+test("a client's busy_timeout shortens its wait for the write lock", async () => {
   const leader = new Leader();
   await leader.send("BEGIN IMMEDIATE");
   leader.answer = (order) => {
@@ -370,7 +370,7 @@ test("a client's busy_timeout shortens its wait for the lock", async () => {
   expect(await second).toContain("SQLITE_BUSY");
 });
 
-test("a client that gives up waiting for the lock leaves no transaction", async () => {
+test("a client that disconnects while waiting for the write lock leaves no open transaction", async () => {
   const leader = new Leader();
   const first = await leader.send("BEGIN IMMEDIATE");
   const gone = leader.send("BEGIN IMMEDIATE", null, halfClosed);
@@ -388,7 +388,7 @@ test("a client that gives up waiting for the lock leaves no transaction", async 
   expect(hasBegun).toBe(true);
 });
 
-test("the engine commits, and the answer comes afterwards", async () => {
+test("a COMMIT responds after its changes are committed, and a retry doesn't commit them again", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
   leader.answer = (order) => {
@@ -402,7 +402,7 @@ test("the engine commits, and the answer comes afterwards", async () => {
   expect(leader.commits).toHaveLength(1);
 });
 
-test("a read after the COMMIT keeps nobody from writing, and ends with its client", async () => {
+test("a read that follows COMMIT in the same request holds no write lock, and can be cancelled", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
   leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
@@ -418,7 +418,7 @@ test("a read after the COMMIT keeps nobody from writing, and ends with its clien
   expect(beginCancelToken(leader.host.cancelTokens.flags, task.cancelToken)).toBe(false);
 });
 
-test("a statement after a transaction needs no lock, but a node that leads", async () => {
+test("a statement that follows ROLLBACK in the same request holds no write lock, but must verify leadership", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
   leader.answer = (order) => {
@@ -436,7 +436,7 @@ test("a statement after a transaction needs no lock, but a node that leads", asy
   expect(hasBegun).toBe(true);
 });
 
-test("a COMMIT that finds no room in the queue has certainly failed", async () => {
+test("a COMMIT that finds the request queue full fails definitively with TRANSACTION_BUSY", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
   leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
@@ -448,7 +448,7 @@ test("a COMMIT that finds no room in the queue has certainly failed", async () =
     .toEqual({ type: "resume", error: { message, code: "TRANSACTION_BUSY" } });
 });
 
-test("a COMMIT does not happen in a later term", async () => {
+test("a transaction can't commit in a later Raft term than the one in which it began", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
   leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
@@ -477,7 +477,7 @@ test("the next leader knows from its log whether a transaction was committed", a
   });
 });
 
-test("a baton of a transaction that has ended here is not blamed on the leader", async () => {
+test("the baton of a finished transaction is reported as expired, not as lost in a leader change", async () => {
   const leader = new Leader();
   leader.become(4);
   leader.host.commit(12);
@@ -487,7 +487,7 @@ test("a baton of a transaction that has ended here is not blamed on the leader",
   expect(await leader.send("SELECT 1", baton)).toContain("expired due to inactivity");
 });
 
-test("a client of rqlite's API hears that it has committed, whatever it sends next", async () => {
+test("a request on rqlite's API that continues an already committed transaction gets ANSWER_LOST", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN");
   leader.answer = (order) => {
@@ -501,7 +501,7 @@ test("a client of rqlite's API hears that it has committed, whatever it sends ne
   expect(reply.type === "json" && new TextDecoder().decode(reply.body)).toContain("ANSWER_LOST");
 });
 
-test("a COMMIT that a node repeats after an election is no second use of its baton", async () => {
+test("a COMMIT that is retried after an election gets its real outcome, not a reused-baton error", async () => {
   const leader = new Leader();
   const [committed, lost] = [await leader.send("BEGIN"), await leader.send("BEGIN")];
   leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
@@ -515,7 +515,7 @@ test("a COMMIT that a node repeats after an election is no second use of its bat
   expect(await leader.send("COMMIT", lost)).toContain("STREAM_EXPIRED");
 });
 
-test("the next leader takes no COMMIT for one of an earlier transaction of the same stream", async () => {
+test("a new leader doesn't mistake a COMMIT for that of an earlier transaction in the same session", async () => {
   const [leader, next] = [new Leader(), new Leader()];
   const first = await leader.send("BEGIN");
   let baton = "";

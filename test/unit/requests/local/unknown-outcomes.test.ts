@@ -4,7 +4,7 @@ import { refusalReply } from "../../../../src/core/requests/local/refusal-reply.
 import { encodeReplies } from "../../../../src/core/storage/log/mod.ts";
 import { changedPages, Leader, replyOf, workOf } from "./leader-double.ts";
 
-test("a COMMIT whose outcome can't be looked up is not called failed", async () => {
+test("a retried COMMIT whose outcome can't be looked up gets OUTCOME_UNKNOWN, not a failure", async () => {
   const baton = await new Leader().send("BEGIN IMMEDIATE");
   const next = new Leader();
   next.indexEnd = { type: "refused", reason: refusalReply("full").message };
@@ -15,7 +15,7 @@ test("a COMMIT whose outcome can't be looked up is not called failed", async () 
   });
 });
 
-test("a COMMIT whose entry leaves this node's log is not called rolled back: another node may have it", async () => {
+test("a COMMIT whose entry is truncated from this node's log gets OUTCOME_UNKNOWN, because a peer may have it", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
   leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
@@ -31,7 +31,7 @@ test("a COMMIT whose entry leaves this node's log is not called rolled back: ano
   expect(await answer).toContain("OUTCOME_UNKNOWN");
 });
 
-test("a COMMIT of unknown outcome is not called failed if the rest of its request fails as a whole", async () => {
+test("a COMMIT stays OUTCOME_UNKNOWN, not failed, if the rest of its request fails", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN");
   leader.commitReply = { type: "error", code: "FAILED", message: "leadership lost" };

@@ -3,7 +3,7 @@ import { WriteLock } from "../../../../src/core/requests/local/write-lock.ts";
 import type { WriteTurn } from "../../../../src/core/requests/local/write-turn.ts";
 import { writtenDatabases } from "../../../../src/core/sql/request/mod.ts";
 
-/** A line of writes and transactions, and the order in which they began. */
+/** A queue of writes and transactions, and the order in which they began. */
 function lockQueue() {
   const lock = new WriteLock();
   const began: string[] = [];
@@ -15,7 +15,7 @@ function lockQueue() {
   };
 }
 
-test("writes run together, and a transaction alone", () => {
+test("the write lock is shared between ordinary writes, and exclusive for a transaction", () => {
   const { lock, began, write, transaction } = lockQueue();
   const [first, second] = [write("a"), write("b")];
   const holder = transaction("T");
@@ -32,7 +32,7 @@ test("writes run together, and a transaction alone", () => {
   expect([third.isWaiting, lock.isWantedIn([])]).toEqual([false, false]);
 });
 
-test("waiting writes begin after one transaction, however many wait, and then the next one", () => {
+test("the write lock alternates between all waiting writes and one waiting transaction", () => {
   const { began, write, transaction } = lockQueue();
   const [first, second] = ["T", "U", "V"].map(transaction);
   const writes = [write("a"), write("b")];
@@ -45,7 +45,7 @@ test("waiting writes begin after one transaction, however many wait, and then th
   expect(began).toEqual(["T", "a", "b", "U", "c"]);
 });
 
-test("who waits no more holds up nobody", () => {
+test("a waiter that leaves the write lock's queue blocks no other waiter", () => {
   const { began, write, transaction } = lockQueue();
   const holder = transaction("T");
   const [gone, holderGone] = [write("a"), transaction("U")];
@@ -56,7 +56,7 @@ test("who waits no more holds up nobody", () => {
   expect(began).toEqual(["T", "b"]);
 });
 
-test("a write that ends at once lets the next one begin", () => {
+test("a write that releases the write lock synchronously lets the next waiter begin", () => {
   const lock = new WriteLock();
   const began: string[] = [];
   const holder = lock.acquire(() => undefined);
@@ -70,7 +70,7 @@ test("a write that ends at once lets the next one begin", () => {
   expect(began).toEqual(["a", "b", "T"]);
 });
 
-test("a transaction in a named database holds up only writes to it, and one in the default database holds up all", () => {
+test("a transaction in a named database blocks only writes to it, and one in the default database blocks all", () => {
   const { lock, began, write, transaction } = lockQueue();
   const writeTo = (...names: string[]): WriteTurn => lock.enter(() => began.push(names.join("+")), names);
   const holderA = lock.acquire(() => began.push("A"), ["a"]);
@@ -87,7 +87,7 @@ test("a transaction in a named database holds up only writes to it, and one in t
   expect([lock.isTaken, lock.isWantedIn(["a", "b"])]).toEqual([false, false]);
 });
 
-test("a stop waits for the transactions of all databases, and lets them commit", () => {
+test("shutdown waits for the transactions of all databases, and lets them commit", () => {
   const { lock, began, write } = lockQueue();
   const holders = ["b", "a"].map((name) => lock.acquire(() => undefined, [name]));
   lock.acquire(() => began.push("later"), ["a"]);
@@ -99,14 +99,14 @@ test("a stop waits for the transactions of all databases, and lets them commit",
   expect(began).toEqual(["commit", "commit", "stop"]);
 });
 
-test("a write waits for the databases that its text attaches", () => {
+test("a write also locks the databases that its SQL attaches, unless its user is confined to one", () => {
   const namesIn = (sql: string, isConfined = false) =>
     writtenDatabases({ database: "own", isConfined }, new TextEncoder().encode(JSON.stringify([sql])));
   const sql = `attach 'a' AS x; ATTACH DATABASE\n"b-2" AS y; Attach c AS z; SELECT attachment, 'a'`;
   expect([namesIn(sql), namesIn(sql, true)]).toEqual([["own", "a", "b-2", "c"], ["own"]]);
 });
 
-test("a write that leaves while the one before it begins does not begin, and holds up nobody", () => {
+test("a write that is cancelled while the write lock is being granted never begins, and blocks no other", () => {
   const { lock, began, write, transaction } = lockQueue();
   const holder = transaction("T");
   const first = lock.enter(() => second.leave());

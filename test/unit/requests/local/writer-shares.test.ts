@@ -40,7 +40,7 @@ class Writer {
   }
 }
 
-test("a database alone gets all of the writer's time, whatever its share", async () => {
+test("a database gets all of the writer's time while no other writes, whatever its share", async () => {
   const writer = new Writer();
   writer.beLoud("loud", 10, 0.1);
   await writer.time.pass(1_000);
@@ -54,7 +54,7 @@ test.for([
   [1, 0.1, 10],
   [100, 0.3, 30],
 ] as const)(
-  "beside %i others, a database with the share %s gets %i % of the time, and holds each up for one request at most",
+  "beside %i other databases, a busy one with the share %s gets %i % of the writer, and delays others by at most one write",
   async ([others, share, percent]) => {
     const writer = new Writer();
     writer.beQuiet("quiet", 7);
@@ -66,7 +66,7 @@ test.for([
   },
 );
 
-test("short writes count with their time outside of the writer", async () => {
+test("a database's share of the writer includes a fixed overhead for each short write", async () => {
   const writer = new Writer();
   writer.beQuiet("quiet", 7);
   writer.beLoud("loud", 0.01, 0.1);
@@ -74,7 +74,7 @@ test("short writes count with their time outside of the writer", async () => {
   expect(writer.count("loud") / 1_667).toBeCloseTo(1, 1);
 });
 
-test("without a share of its own, a database rests no longer than its long write took", async () => {
+test("a database without a configured share is throttled for no longer than its long write took", async () => {
   const writer = new Writer();
   for (let other = 0; other < 20; other++) writer.beQuiet(`quiet${other}`, 500);
   writer.beLoud("migrating", 3_000);
@@ -82,7 +82,7 @@ test("without a share of its own, a database rests no longer than its long write
   expect(writer.count("migrating")).toBe(2);
 });
 
-test("writes of the default database count as others, and a rest ends a second after the last of them", async () => {
+test("writes to the default database throttle a busy named database, until a second after the last one", async () => {
   const writer = new Writer();
   writer.beLoud("loud", 10, 0.0001);
   writer.shares.note(undefined);
@@ -92,7 +92,7 @@ test("writes of the default database count as others, and a rest ends a second a
   expect(writer.count("loud")).toBeGreaterThan(40);
 });
 
-test("the waiting writes of a database may leave", () => {
+test("a throttled database's waiting writes can be cancelled without starting", () => {
   const { shares } = new Writer();
   let begun = 0;
   const turns = Array.from({ length: 13_000 }, () => shares.enter("loud", () => begun++));
@@ -102,7 +102,7 @@ test("the waiting writes of a database may leave", () => {
   expect([begun, shares.enter("loud", () => {}).isWaiting]).toEqual([before, false]);
 });
 
-test("a database does not rest for the one that had its name", async () => {
+test("a new database doesn't inherit the write throttling of a dropped database with the same name", async () => {
   const writer = new Writer();
   writer.beQuiet("quiet", 7);
   writer.write("reused", 100, 0.01);

@@ -15,7 +15,7 @@ const json = (text: string, failed = false): LeaderResult<Reply> => ({
 });
 const written = json('[["no such table: t",[1]]]');
 
-/** Writes a batch whose errands end like this, one after the other; `tokens`: under which each was run. */
+/** Writes a batch whose attempts have these outcomes, in order. `tokens` lists the write ID that each attempt used. */
 async function write(...ends: readonly LeaderResult<Reply>[]) {
   const stop = new AbortController();
   const metrics = createMetrics();
@@ -43,7 +43,7 @@ async function write(...ends: readonly LeaderResult<Reply>[]) {
   return { end, tokens: tokens.map(Number), bodies, log, http: metrics.http };
 }
 
-test("a batch is retried with the same token after an unknown outcome, and with a new one after a refusal", async () => {
+test("a queued batch is retried with the same write ID after an unknown outcome, and with a new one after a rejection", async () => {
   const { end, tokens, log, http } = await write(
     { type: "no-leader" },
     { type: "unknown", reason: "in any words", code: "leadership-lost" },
@@ -69,7 +69,7 @@ test("a batch is retried with the same token after an unknown outcome, and with 
   });
 });
 
-test("writes for which their database had no time are sent again, until all have run", async () => {
+test("queued writes that their throttled database didn't start are resent until all have run", async () => {
   const left = (...places: number[]) => json(JSON.stringify([[notBegun, places]]));
   const { end, tokens, bodies } = await write(
     json(`[["x",[0]],[${JSON.stringify(notBegun)},[1,2]]]`),
@@ -85,18 +85,18 @@ test("writes for which their database had no time are sent again, until all have
   expect([slow.end, slow.tokens.length]).toEqual([{ type: "written", faults: new Map() }, 21]);
 });
 
-test("the queue continues if a batch's outcome can no longer be looked up", async () => {
+test("the write queue continues if a batch's outcome can no longer be looked up", async () => {
   const { end } = await write({ type: "unknown", reason: "in any words", code: "forgotten" }, written);
   expect(end).toEqual({ type: "lost", reason: "in any words" });
 });
 
-test("a batch that was carried out, but whose answer is lost, is not taken for one without faults", async () => {
+test("a queued batch that ran but whose response is lost is reported as lost, not as free of errors", async () => {
   const { end, tokens } = await write(json("null"), written);
   expect(end).toEqual({ type: "lost", reason: "the errors of its batch were not kept" });
   expect(tokens).toEqual([0]);
 });
 
-test("a permanent refusal is not retried", async () => {
+test("a queued batch that is rejected as unauthorized is not retried", async () => {
   const value: Reply = { type: "text", status: 401, code: "UNAUTHORIZED", message: "remote Execute not authorized" };
   const { end } = await write({ type: "done", value }, written);
   expect(end).toEqual({ type: "written", faults: new Map([["remote Execute not authorized", [0, 1, 2]]]) });
@@ -104,7 +104,7 @@ test("a permanent refusal is not retried", async () => {
   expect(later.end).toEqual({ type: "written", faults: new Map([["remote Execute not authorized", [2]]]) });
 });
 
-test("retries end when the node stops", async () => {
+test("retries of a queued batch end when the node stops", async () => {
   const { end } = await write({ type: "no-leader" }, { type: "gone" });
   expect(end).toEqual({ type: "lost", reason: "the node is stopping" });
 });

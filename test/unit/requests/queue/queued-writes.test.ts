@@ -15,7 +15,7 @@ class World extends Loopback {
   readonly metrics = createMetrics();
   readonly log: string[] = [];
   readonly queue: QueuedWrites;
-  /** Bodies of each batch that has gone out. */
+  /** Bodies of each batch that was flushed. */
   readonly batches: (readonly string[])[] = [];
   readonly users: (string | null)[] = [];
   /** Requests in the order in which they were answered. */
@@ -52,14 +52,14 @@ class World extends Loopback {
     return reply;
   }
 
-  /** The batch under way ends. */
+  /** Completes the batch in flight. */
   async written(faults: Readonly<Record<string, readonly number[]>> = {}, database?: string): Promise<void> {
     this.#ends.get(database)?.({ type: "written", faults: new Map(Object.entries(faults)) });
     await this.run(0);
   }
 }
 
-/** The bodies behind their lengths. */
+/** Splits a batch into its length-prefixed bodies. */
 function bodiesOf({ body }: Batch): readonly string[] {
   const view = new DataView(body.buffer);
   const bodies: string[] = [];
@@ -73,8 +73,8 @@ function bodiesOf({ body }: Batch): readonly string[] {
 
 const numberOf = (reply: QueueReply): bigint => (reply.type === "queued" ? reply.sequenceNumber : -1n);
 
-describe("a batch goes out", () => {
-  test("when it is full, one after the other, in order", async () => {
+describe("flushing the write queue", () => {
+  test("the write queue flushes full batches one at a time and in order, and the remainder after its timeout", async () => {
     const world = new World("-write-queue-batch-size=2");
     const replies = [world.add("a"), world.add("b"), world.add("c"), world.add("d"), world.add("e")];
     const first = BigInt(startedMs) * 1_000_000n + 1n;
@@ -94,13 +94,13 @@ describe("a batch goes out", () => {
     expect(world.batches[2]).toEqual(["e"]);
     expect(world.metrics.queue).toEqual({ num_flush: 0, num_timeout: 1, objects_rx: 5, objects_tx: 5 });
   });
-  test("at once, if its age says so; what comes meanwhile goes together", async () => {
+  test("with a negative timeout, the write queue flushes immediately, and batches the writes that arrive meanwhile", async () => {
     const world = new World("-write-queue-timeout=-1s");
     for (const name of ["a", "b", "c"]) world.add(name);
     await world.written();
     expect(world.batches).toEqual([["a"], ["b", "c"]]);
   });
-  test("only when it is full, if its age doesn't matter", async () => {
+  test("with a timeout of 0, the write queue flushes only full batches", async () => {
     const world = new World("-write-queue-timeout=0", "-write-queue-batch-size=2");
     world.add("a");
     await world.run(1_000_000);
@@ -108,7 +108,7 @@ describe("a batch goes out", () => {
     world.add("b");
     expect(world.batches).toEqual([["a", "b"]]);
   });
-  test("by itself if it has one long body", async () => {
+  test("the write queue puts a large request into a batch of its own", async () => {
     const world = new World("-write-queue-timeout=-1s");
     const long = "x".repeat(5_000_000);
     for (const name of ["a", "b", long, "c"]) world.add(name);
@@ -117,7 +117,7 @@ describe("a batch goes out", () => {
   });
 });
 
-test("requests of different users don't go together", async () => {
+test("the write queue never batches the requests of different users together", async () => {
   const world = new World();
   for (const [name, authorization] of Object.entries({ a: "Basic a", b: "Basic a", c: null, d: "Basic a" }))
     world.add(name, { authorization });
@@ -128,8 +128,8 @@ test("requests of different users don't go together", async () => {
   expect(world.users).toEqual(["Basic a", null, "Basic a"]);
 });
 
-describe("who waits", () => {
-  test("hears of what was wrong with its own request, and the log of the first", async () => {
+describe("a queued write with `wait`", () => {
+  test("a queued write with `wait` gets its own error, and the batch's first error is logged", async () => {
     const world = new World();
     const replies = [world.add("a", { wait: true }), world.add("b"), world.add("", { wait: true })];
     const bad = world.add("c", { wait: true });
@@ -147,14 +147,14 @@ describe("who waits", () => {
     expect(world.metrics.http).toMatchObject({ queued_executions: 4, queued_executions_wait: 3 });
     expect(world.metrics.http.queued_executions_rejected).toBe(2);
   });
-  test("for those before it only, needs nobody to write anything", async () => {
+  test("an empty queued request with `wait` completes without writing a batch", async () => {
     const world = new World();
     const reply = world.add("", { wait: true });
     await world.run(60);
     expect(await reply).toMatchObject({ type: "queued", error: null });
     expect(world.batches).toEqual([]);
   });
-  test("doesn't for longer than it said; the write goes on", async () => {
+  test("a queued write with `wait` times out with 408, but is still written", async () => {
     const world = new World();
     const reply = world.add("a", { wait: true, timeoutMs: 10 });
     await world.run(11);
@@ -165,8 +165,8 @@ describe("who waits", () => {
   });
 });
 
-describe("when the queue is full", () => {
-  test("clients wait, in order, and are let in when a batch has gone", async () => {
+describe("a full write queue", () => {
+  test("a full write queue blocks clients, and admits them in order as batches complete", async () => {
     const world = new World("-write-queue-capacity=2", "-write-queue-batch-size=2");
     for (const name of ["a", "b", "c", "d", "e", "f"]) world.add(name);
     world.add("hung up", { gone: true });
@@ -180,7 +180,7 @@ describe("when the queue is full", () => {
     await world.run(100);
     expect(world.batches).toEqual([["a", "b"], ["c", "d"], ["e", "f"], ["g"]]);
   });
-  test("they wait for as long as they said", async () => {
+  test("a client that is blocked on a full write queue gets 503 after its timeout", async () => {
     const world = new World("-write-queue-capacity=0", "-write-queue-batch-size=1");
     const replies = [world.add("a"), world.add("b"), world.add("c", { timeoutMs: 100 }), world.add("d")];
     await world.run(101);
@@ -193,7 +193,7 @@ describe("when the queue is full", () => {
     for (let left = 3; left > 0; left--) await world.written();
     expect(world.batches).toEqual([["a"], ["b"], ["d"]]);
   });
-  test("bytes count, too", async () => {
+  test("the write queue is also limited by the total size of its requests", async () => {
     const world = new World("-write-queue-timeout=0");
     const long = "x".repeat(40 * 1024 * 1024);
     world.add(long);
@@ -206,8 +206,8 @@ describe("when the queue is full", () => {
   });
 });
 
-describe("a database whose batch does not end", () => {
-  test("holds up neither the writes of others nor their answers, but the number of written ones", async () => {
+describe("a database whose queued batch is stalled", () => {
+  test("a database's stalled batch blocks no other database's queued writes, but holds back the sequence number", async () => {
     const world = new World("-write-queue-timeout=-1s");
     const held = numberOf(await world.add("a/1"));
     for (const name of ["a/2", "b/1", "b/2", "1"]) world.add(name, { wait: true });
@@ -218,7 +218,7 @@ describe("a database whose batch does not end", () => {
     await closed;
     expect([world.batches.flat(), world.queue.writtenNumber]).toEqual([["a/1", "b/1", "1", "b/2", "a/2"], held + 4n]);
   });
-  test("takes as much room as it leaves, and the node has no more for all", async () => {
+  test("a named database takes at most half of the write queue's free capacity, within the node's total", async () => {
     const world = new World("-write-queue-capacity=4", "-write-queue-batch-size=1");
     for (const name of ["a/1", "a/2", "a/3", "b/1", "b/2", "c/1", "d/1"]) world.add(name);
     await world.run(0);
@@ -228,7 +228,7 @@ describe("a database whose batch does not end", () => {
     for (const database of "dbbaaa") await world.written({}, database);
     expect(world.batches.flat().slice(4)).toEqual(["b/2", "a/2", "a/3"]);
   });
-  test("does not keep a write that has room behind one that has given up", async () => {
+  test("a queued write that fits is admitted once the blocked write ahead of it times out", async () => {
     const world = new World("-write-queue-timeout=-1s", "-memory-max=134217728");
     const long = "x".repeat(400_000);
     for (const name of [`a/${long}`, `b/${long}`, `c/${long}`]) world.add(name, { timeoutMs: 100 });
@@ -237,14 +237,14 @@ describe("a database whose batch does not end", () => {
     expect(world.batches.at(-1)).toEqual(["c/1"]);
     expect(await short).toMatchObject({ type: "queued" });
   });
-  test("does not keep out a body for the default database that is longer than the queue", async () => {
+  test("a database's stalled batch doesn't keep an oversized write to the default database out of the queue", async () => {
     const world = new World("-write-queue-timeout=-1s", "-memory-max=134217728");
     const long = "x".repeat(2_000_000);
     for (const name of ["a/1", long, long, long]) world.add(name);
     await world.run(0);
     expect([world.answered.length, world.batches.length]).toEqual([3, 2]);
   });
-  test("leaves bytes to others, in the queue and before it", async () => {
+  test("a stalled database can't use up the write queue's memory, so that other databases can still queue writes", async () => {
     const world = new World("-write-queue-timeout=-1s", "-memory-max=134217728");
     const long = "x".repeat(4 * 1024 * 1024);
     const [, , refused] = [world.add(`a/${long}`), world.add(`a/${long}`), world.add(`a/${long}`)];
@@ -252,7 +252,7 @@ describe("a database whose batch does not end", () => {
   });
 });
 
-test("the default database gives room back to named ones, and a full queue writes batches that are not full", async () => {
+test("a full write queue admits a named database as the default one drains, and flushes partial batches", async () => {
   const world = new World("-write-queue-timeout=0", "-write-queue-capacity=2", "-write-queue-batch-size=2");
   for (const name of ["1", "2", "3", "4", "5", "6", "a/1"]) world.add(name);
   await world.written();
@@ -260,8 +260,8 @@ test("the default database gives room back to named ones, and a full queue write
   expect(world.batches).toEqual([["1", "2"], ["3", "4"], ["a/1"]]);
 });
 
-describe("at the end", () => {
-  test("everything is written, and nothing comes in any more", async () => {
+describe("closing the write queue", () => {
+  test("closing the write queue flushes every queued write, and rejects new ones", async () => {
     const world = new World("-write-queue-timeout=0", "-write-queue-batch-size=2");
     for (const name of ["a", "b", "c"]) world.add(name);
     let isClosed = false;
@@ -279,7 +279,7 @@ describe("at the end", () => {
     await world.written();
     expect(isClosed).toBe(true);
   });
-  test("what nobody takes is lost, and those who wait hear of it", async () => {
+  test("queued writes that aren't flushed by the shutdown timeout are logged as lost, and waiting clients get errors", async () => {
     const world = new World("-write-queue-batch-size=1");
     const replies = [world.add("a", { wait: true }), world.add("b", { wait: true }), world.add("c")];
     const closed = world.queue.close(5_000);
@@ -299,7 +299,7 @@ describe("at the end", () => {
   });
 });
 
-test("a full batch stays whole while the database of its last write is looked up", async () => {
+test("the write queue doesn't split a full batch while the database of its last write is being looked up", async () => {
   const world = new World("-write-queue-timeout=0", "-write-queue-batch-size=2");
   const caller = { isClosed: () => false, remoteAddress: "", authorization: null };
   const lookups = ["a", "b"].map((name) => {

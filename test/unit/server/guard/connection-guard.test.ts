@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { ConnectionGuard } from "../../../../src/core/server/guard/mod.ts";
 
-test("a client keeps its connection as long as it reads one long answer", () => {
+test("a connection stays open while its client slowly reads a long response, and is closed once it stops reading", () => {
   let check = (): void => undefined;
   const after = (_delayMs: number, run: () => void) => {
     check = run;
@@ -26,7 +26,7 @@ test("a client keeps its connection as long as it reads one long answer", () => 
   expect(socket.destroy).toHaveBeenCalledOnce();
 });
 
-test("a connection is not idle until its last answer has left", () => {
+test("a connection doesn't count as idle until its last response is flushed", () => {
   const socket = {
     ...{ bytesRead: 0, bytesWritten: 9, writableLength: 9, readableEnded: false, destroyed: false },
     ...{ destroy: vi.fn(), destroySoon: vi.fn(), end: vi.fn(), on: vi.fn() },
@@ -43,7 +43,7 @@ test("a connection is not idle until its last answer has left", () => {
   expect([guard.inFlight(), socket.destroySoon.mock.calls.length]).toEqual([0, 1]);
 });
 
-test("clients that read nothing are disconnected below the limit for unread answers if the process has no room", () => {
+test("under memory pressure, clients that read nothing are disconnected even below the limit for unsent bytes", () => {
   const due: (() => void)[] = [];
   const after = (_delayMs: number, run: () => void) => {
     due.push(run);

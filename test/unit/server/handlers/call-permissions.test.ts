@@ -13,7 +13,7 @@ const statements = (choice: DatabaseChoice): CallArguments["statements"] => ({
   },
 });
 
-test("the leader keeps a bound user's forwarded calls in that database, whatever the follower knows of the user", () => {
+test("the leader allows a database-bound user's forwarded calls only if they are confined to that database", () => {
   const own = { database: "acme", isConfined: true };
   expect(isAllowed({ database: "acme" }, "statements", statements(own))).toBe(true);
   for (const other of [{}, { ...own, database: "zeta" }, { ...own, isConfined: false }])

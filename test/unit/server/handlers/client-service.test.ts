@@ -19,10 +19,10 @@ function callOf(baton: string): StatementCall {
   return { endpoint: "request", format: "pipeline", body: new TextEncoder().encode(body), requestOptions };
 }
 
-test("a node that opens its store reports errors in bodies, but says nothing of open transactions", async () => {
+test('a starting node rejects a malformed baton with 400, but responds "not open" for a valid transaction', async () => {
   const service = new ClientService({} as StatusSources);
   const caller = { isClosed: () => false, remoteAddress: "", authorization: null };
   expect(await service.submit(callOf("nonsense"), caller)).toMatchObject({ status: 400, message: "unknown baton" });
-  // The transaction may be committed: the client repeats its COMMIT because it got no answer.
+  // The transaction may be committed: the client repeats its COMMIT because it got no response.
   expect(await service.submit(callOf(`1.${"0a".repeat(16)}.3.12`), caller)).toEqual({ type: "not-open" });
 });

@@ -18,9 +18,12 @@ test.each([
   { from: "of a", to: { id: b, folder: "before its disk was lost" }, counts: false },
   { from: "of a", to: { id: a, folder: "of b" }, counts: false },
   { from: "since its disk was lost", to: { id: b, folder: "of b" }, counts: false },
-])("a heartbeat counts between two data folders only: $from, $to", ({ from, to, counts }) => {
-  const call = { from: { id: a, address: "a:4002", folder: from }, args: { to, ...fields } };
-  const message = heartbeatOf(call, { id: b, folder: "of b" }, { members });
-  const entries = { first: 9, runs: [], bytes: [], configurations: [] };
-  expect(message).toEqual(counts ? { type: "append-entries", from: a, to: b, ...fields, entries } : null);
-});
+])(
+  "a heartbeat is accepted only if the node and data directory IDs of both ends match (from $from to $to)",
+  ({ from, to, counts }) => {
+    const call = { from: { id: a, address: "a:4002", folder: from }, args: { to, ...fields } };
+    const message = heartbeatOf(call, { id: b, folder: "of b" }, { members });
+    const entries = { first: 9, runs: [], bytes: [], configurations: [] };
+    expect(message).toEqual(counts ? { type: "append-entries", from: a, to: b, ...fields, entries } : null);
+  },
+);

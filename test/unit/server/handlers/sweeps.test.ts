@@ -36,7 +36,7 @@ function setUp(statements: (order: Record<string, unknown>) => LocalReply, annou
   return { time, cluster, history, peers, databases };
 }
 
-test("a leader tells the nodes to erase 10 s after the sweeps, but not while one of them gets a snapshot", async () => {
+test("the leader announces the erasure of dropped data 10 s after cleanup, but not during a snapshot transfer", async () => {
   let [announcements, isDue] = [0, true];
   const { time, cluster, peers, databases } = setUp(
     ({ isAnnounced }) => {
@@ -57,7 +57,7 @@ test("a leader tells the nodes to erase 10 s after the sweeps, but not while one
   expect([await announcementsAfter(2_000), await announcementsAfter(60_000)]).toEqual([2, 2]);
 });
 
-test("a leader whose sweeps never end tells the nodes to erase every 20 s", async () => {
+test("a leader whose cleanup of dropped databases never finishes still announces an erasure every 20 s", async () => {
   let announcements = 0;
   const { time, cluster, databases } = setUp(
     () => answer(true, true),
@@ -69,7 +69,7 @@ test("a leader whose sweeps never end tells the nodes to erase every 20 s", asyn
   expect([await announcementsAfter(19_000), await announcementsAfter(22_000)]).toEqual([0, 2]);
 });
 
-test("a leader sweeps until nothing is left: when it is elected, after an order, and again after a failure", async () => {
+test("the leader cleans up dropped databases until done: after its election, after a command and after a failure", async () => {
   const replies: LocalReply[] = [
     answer(true),
     { type: "error", code: "FAILED", message: "the disk is full" },

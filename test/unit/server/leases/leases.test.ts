@@ -3,7 +3,7 @@ import { Leases } from "../../../../src/core/server/leases/mod.ts";
 import { ownCaller } from "../../../../src/core/service/mod.ts";
 import { VirtualTime } from "../../cdc/virtual-time.ts";
 
-test("a grant whose row is committed has an unknown outcome if its first renewal fails", async () => {
+test("a committed lease grant has an unknown outcome if its first renewal fails", async () => {
   const { signal } = new AbortController();
   const forwarder = {
     lease: async ({ step }: { step: string }) => (step === "prepare" ? { ttlMs: 0 } : { type: "no-leader" }),

@@ -3,7 +3,7 @@ import { prometheusText, Registry } from "../../../../src/core/metrics/mod.ts";
 import { LoopLag } from "../../../../src/core/server/monitoring/monitoring.ts";
 import { Loopback } from "../../peers/transport/loopback.ts";
 
-test("the main thread is measured twice a second while it works, and seldom while it is idle", async () => {
+test("event loop lag is sampled twice a second under load, and rarely while the node is idle", async () => {
   const world = new Loopback();
   const registry = new Registry();
   let cpuShare = 0.5;

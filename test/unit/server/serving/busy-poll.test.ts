@@ -17,7 +17,7 @@ let nowMs: number;
 let soon: (() => void)[];
 let app: HttpApp;
 
-/** Turns of the loop until it sleeps; each takes a tenth of a ms. */
+/** Counts the event loop ticks until it sleeps. Each takes 0.1 ms. */
 function turns(most = 100): number {
   let count = 0;
   for (; soon.length > 0 && count < most; count++) {
@@ -34,8 +34,8 @@ beforeEach(() => {
   app = new BusyPoll({ clock, timers: { soon: (run) => soon.push(run) } }).around(appOf(() => answer));
 });
 
-describe("after an answer main", () => {
-  test("stays awake for a moment, and as long as clients come back in it", () => {
+describe("busy polling after a response", () => {
+  test("the main thread busy-polls briefly after a response, and continues while requests keep arriving", () => {
     for (let asked = 0; asked < 1000; asked++) {
       expect(app.fastPath(request, connection)).toBe(answer);
       expect(turns(1)).toBe(1);
@@ -43,7 +43,7 @@ describe("after an answer main", () => {
     expect(turns()).toBeLessThan(5);
   });
 
-  test("hardly ever does where nobody comes back", () => {
+  test("the main thread almost stops busy polling when no requests arrive during the polls", () => {
     let awake = 0;
     for (let asked = 0; asked < 10_000; asked++) {
       app.fastPath(request, connection);
@@ -54,7 +54,7 @@ describe("after an answer main", () => {
     expect(awake).toBeLessThan(100);
   });
 
-  test("sleeps while others wait for something else", async () => {
+  test("the main thread doesn't busy-poll while a request is still pending", async () => {
     let end = (_: HttpResponse): void => undefined;
     const clock = { nowMs: () => 0, monotonicMs: () => nowMs };
     const slow = new BusyPoll({ clock, timers: { soon: (run) => soon.push(run) } }).around(

@@ -23,7 +23,7 @@ function endless() {
   return { seen, body };
 }
 
-test("the calls of a turn travel together, and each body gets a buffer of its own", async () => {
+test("calls between threads in one event loop tick share a message, and each body gets its own buffer", async () => {
   const { caller, batches } = linkPair({
     take: ({ body }: { readonly body: Uint8Array<ArrayBuffer> }) => ({ body: new Uint8Array(body.buffer.transfer()) }),
   });
@@ -34,7 +34,7 @@ test("the calls of a turn travel together, and each body gets a buffer of its ow
   expect(batches.count).toBe(3);
 });
 
-test("a stream is read no faster than its reader reads, and is cancelled with it", async () => {
+test("a stream between threads applies backpressure, and cancelling it cancels its source", async () => {
   const { caller } = linkPair(echo);
   const { seen, body } = endless();
   const reader = ((await caller.call("echo", { body })).body as ReadableStream<Uint8Array>).getReader();
@@ -48,14 +48,14 @@ test("a stream is read no faster than its reader reads, and is cancelled with it
   await expect.poll(() => source.seen.isCancelled).toBe(true);
 });
 
-test("a stream ends as its source does", async () => {
+test("a stream between threads propagates its source's end or error", async () => {
   const { caller } = linkPair(echo);
   expect(await textOf((await caller.call("echo", { body: new Blob(["whole"]).stream() })).body)).toBe("whole");
   const broken = new ReadableStream<Uint8Array>({ pull: (controller) => controller.error(new Error("reset")) });
   await expect(textOf((await caller.call("echo", { body: broken })).body)).rejects.toThrow("reset");
 });
 
-test("the other side learns that a client has left, and cancels its stream, which then is not complete", async () => {
+test("a client's disconnect propagates to the other thread, and cancels the response stream", async () => {
   const { seen, body } = endless();
   const clients: Closing[] = [];
   const { caller } = linkPair({ open: (_: undefined, client: Closing) => clients.push(client) && { body } });
@@ -71,12 +71,12 @@ test("the other side learns that a client has left, and cancels its stream, whic
   await expect(textOf(result === 0 ? null : result.body)).rejects.toThrow("cancelled");
 });
 
-test("a broken invariant stays one", async () => {
+test("an AssertionError keeps its type when it crosses between threads", async () => {
   const { caller } = linkPair({ run: (_: undefined) => Promise.reject(new AssertionError("wrong data")) });
   await expect(caller.call("run", undefined)).rejects.toBeInstanceOf(AssertionError);
 });
 
-test("the end of a thread ends its clients, its streams and the calls to it", async () => {
+test("a thread's exit disconnects its clients, cancels its streams and fails the calls to it", async () => {
   const { seen, body } = endless();
   const clients: Closing[] = [];
   const { caller, callee } = linkPair({
@@ -92,7 +92,7 @@ test("the end of a thread ends its clients, its streams and the calls to it", as
   await expect(caller.call("open", undefined)).rejects.toThrow("has ended");
 });
 
-test("values arrive as they were sent, whatever came before them", async () => {
+test("values sent between threads arrive unchanged, regardless of earlier messages", async () => {
   const { caller } = linkPair({ echo: (value: object) => value });
   const field = fc.constantFrom(null, undefined, 0, 1, "a", "", true, Number.NaN, [1], { a: 1 });
   const fields = fc.dictionary(fc.constantFrom("a", "b", "c"), field, { noNullPrototype: true });

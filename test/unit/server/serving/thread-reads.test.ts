@@ -77,7 +77,7 @@ beforeAll(async () => {
   while (read()[0] !== 0) await new Promise((resolve) => setTimeout(resolve, 10));
 });
 
-test("a read sees every write before it, and needs the main thread only after one", async () => {
+test("a read on an HTTP thread sees every earlier write, and contacts the main thread only after a write", async () => {
   await write(1);
   expect([read(), read()]).toEqual([
     [1, true],
@@ -89,7 +89,7 @@ test("a read sees every write before it, and needs the main thread only after on
   ]);
 });
 
-test("commits come through the ring, unless the thread is a whole ring behind", async () => {
+test("an HTTP thread learns of commits from the shared ring buffer, unless it has fallen a whole ring behind", async () => {
   const writeToRing = async (value: number): Promise<void> => {
     await node.execute({ sql: [`UPDATE t SET x = ${value}`] });
     expect(writeCommit(ring, node.frames.slice(-1))).toBe(true);
@@ -100,20 +100,20 @@ test("commits come through the ring, unless the thread is a whole ring behind", 
   }
   for (let value = 20; value > 0; value--) await writeToRing(value);
   expect(read()).toEqual([1, true]);
-  // The ring goes on behind a commit that it lacks.
+  // The ring buffer continues after a commit that it doesn't contain.
   await node.execute({ sql: ["CREATE TABLE other(x)"] });
   await write(5);
   await writeToRing(1);
   expect(read()).toEqual([1, true]);
 });
 
-test("a small read is answered although other processes take the thread's time", () => {
+test("an HTTP thread serves a small read itself even when other processes take its CPU time", () => {
   clock.pollMs = 2;
   expect(read()[0]).toBe(1);
   clock.pollMs = 0;
 });
 
-test("no read is answered while the main thread stands still", () => {
+test("an HTTP thread serves no read while the main thread is stalled", () => {
   clock.passedMs += 50;
   const waiting = begin();
   endTurn();
@@ -123,7 +123,7 @@ test("no read is answered while the main thread stands still", () => {
   expect(waiting.value).toBe(1);
 });
 
-test("weak reads go to the main thread as soon as the node leads no more", () => {
+test("an HTTP thread passes weak reads to the main thread as soon as the node loses leadership", () => {
   main.levels = ["none"];
   Atomics.add(versions, readsCell, 1);
   expect([read("weak"), read("none")]).toEqual([
@@ -135,7 +135,7 @@ test("weak reads go to the main thread as soon as the node leads no more", () =>
   expect([read()[0], read()[0]]).toEqual(["to main", 1]);
 });
 
-test("reads of an old snapshot end before a checkpoint, whose commits the thread never needs", async () => {
+test("an HTTP thread finishes its reads of an old snapshot before a checkpoint, and sees the new state afterwards", async () => {
   const early = [begin(), begin()];
   await write(2);
   expect(early[1]?.value).toBe("waits");

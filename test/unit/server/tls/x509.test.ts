@@ -11,7 +11,7 @@ const authority = await subjectOf("authority", new Uint8Array(32).fill(255));
 const ca = new X509Certificate(await authorityCertificate(authority));
 
 // One signature in 128 has a number with a leading zero byte.
-test("OpenSSL verifies certificates whatever bytes their numbers begin with", async () => {
+test("OpenSSL verifies generated certificates, whatever bytes their ASN.1 integers begin with", async () => {
   for (let turn = 0; turn < 300; turn++) {
     const subject = await subjectOf("node", createHash("sha256").update(String(turn)).digest());
     const certificate = new X509Certificate(await hostCertificate(subject, authority, ["db"]));
@@ -20,7 +20,7 @@ test("OpenSSL verifies certificates whatever bytes their numbers begin with", as
   }
 });
 
-test("an authority's certificate is always the same, and OpenSSL verifies its signature", async () => {
+test("the CA certificate is deterministic for a given seed, and OpenSSL verifies its signature", async () => {
   for (let turn = 0; turn < 100; turn++) {
     const seed = createHash("sha256").update(String(turn)).digest();
     const issue = async (): Promise<string> => authorityCertificate(await subjectOf("authority", seed), signRepeatably);
@@ -30,7 +30,7 @@ test("an authority's certificate is always the same, and OpenSSL verifies its si
   }
 });
 
-test("a certificate has its names and addresses, is no CA, and never expires", async () => {
+test("a host certificate lists its DNS names and IP addresses, is not a CA, and never expires", async () => {
   const addresses = ["192.0.2.7", "::1", "2001:db8::", "2001:DB8::a:1", "1:2:3:4:5:6:7:8", "::ffff:192.0.2.8"];
   const subject = await subjectOf("node", new Uint8Array(32).fill(1));
   const certificate = new X509Certificate(await hostCertificate(subject, authority, ["db.example.", ...addresses]));
