@@ -4,7 +4,7 @@ import { databaseTargets } from "../stress/fuzz/database-targets.ts";
 import { parserTargets } from "../stress/fuzz/parser-targets.ts";
 import { cutDown, fuzz } from "../stress/fuzz/run.ts";
 
-/** The same few inputs as `npm run fuzz` generates. */
+/** The same few inputs as `npm run stress -- fuzz` generates. */
 const sample = { inputs: 300, budgetMs: 20_000 };
 
 describe("fuzzing", () => {

@@ -12,7 +12,7 @@ export function flushBy(libc: string, name: string, command: number): (descripto
   };
 }
 
-/** On macOS, Bun's fsync leaves data in the drive's cache: 51 is `F_FULLFSYNC`. Contract: "the call that flushes the drive…". */
+/** On macOS, Bun's fsync leaves data in the drive's cache: 51 is `F_FULLFSYNC`. Contract: "Bun's FFI call for a full drive flush on macOS makes the system call, and reports its errors". */
 const flush = process.platform === "darwin" ? flushBy("libSystem.B.dylib", "fcntl", 51) : null;
 
 /** Bun leaves a thread's descriptors open when the thread ends, so they are tracked. See test/e2e/runtimes/open-files.ts. */

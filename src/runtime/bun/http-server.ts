@@ -11,7 +11,7 @@ export const serveHttp: ServeHttp = createServeHttp({
   onHttpServer: (server) => server.prependListener("request", applyBackpressure).on("connection", batchWrites),
 });
 
-/** Bun would buffer a whole upload that nobody reads. Contract: "an upload is taken no faster than it is read". */
+/** Bun would buffer a whole upload that nobody reads. Contract: "the HTTP server applies backpressure to an upload that the app doesn't read". */
 function applyBackpressure(incoming: IncomingMessage): void {
   const { push, socket } = incoming;
   let wasPaused = false;

@@ -15,7 +15,8 @@ const rejectedBytesMax = 4 * 1024 * 1024;
 let rejectedBytes = 0;
 
 function onHttpServer(server: http.Server): void {
-  // A server that isn't listening closes each connection after one response. Contract: "a connection is kept…".
+  // A server that isn't listening closes each connection after one response. Contract: "a keep-alive connection serves further requests
+  // after an idle period".
   Object.defineProperty(server, "listening", { value: true });
   http.setMaxIdleHTTPParsers(idleParsersMax);
   server.on("clientError", (error) => {
@@ -30,7 +31,8 @@ export const serveHttp: ServeHttp = hasNodeServers()
   ? createServeHttp({
       ...sockets,
       getRequestListener: withNativeResponses(getRequestListener),
-      // Deno's native server accepts it, so clients may rely on it. Contract: "a client may begin with HTTP/2, without TLS".
+      // Deno's native server accepts it, so clients may rely on it. Contract: "the HTTP server on Deno accepts cleartext HTTP/2 with prior
+      // knowledge".
       acceptsPlainHttp2: true,
       onHttpServer,
     })

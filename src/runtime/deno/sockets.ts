@@ -11,8 +11,8 @@ export const tooOld = (feature: string): Error =>
   new Error(`${feature} needs Deno 2.8 or newer, and this is v${Deno.version.deno}`);
 
 /**
- * A paused TLS socket keeps receiving without limit, so this pauses the TCP handle below it. Contract: "while the receiver is paused
- * the sender knows what is unsent".
+ * A paused TLS socket keeps receiving without limit, so this pauses the TCP handle below it. Contract: "a peer connection reports its
+ * unsent bytes while the receiver is paused, and drains afterwards".
  */
 function pauseHandle(socket: object, isPaused: boolean): void {
   const handle = Reflect.get(socket, "_handle")?._nativeTcpHandle;
@@ -28,13 +28,13 @@ export const sockets: SocketQuirks = {
   serversUseRuntimeCas: true,
   onServer(server, isTls) {
     if (isTls && !hasNodeServers()) throw tooOld("-cluster-key or -node-cert");
-    // Servers ignore the option `keepAlive`. Contract: "both ends probe a silent connection after 15 s".
+    // Servers ignore the option `keepAlive`. Contract: "both ends of a peer connection send TCP keepalive probes after 15 s of inactivity".
     server.on("connection", (socket) => socket.setKeepAlive(true, tcpOptions.keepAliveInitialDelay));
   },
   onPause: pauseHandle,
   onRequest(request, isTls) {
     // Deno retries a request whose reused connection closes, even an aborted or non-idempotent one, unless it is marked as a retry
-    // itself. Contract: "a connection that the server closes as it is used again".
+    // itself. Contract: "the HTTP client retries a GET but not a POST when the server closes a reused connection".
     Object.assign(request, { _retrying: true });
     if (!isTls) return;
     request.on("socket", (socket) => {
@@ -44,7 +44,7 @@ export const sockets: SocketQuirks = {
       socket.on("resume", () => pauseHandle(socket, false));
     });
   },
-  // Deno before 2.8 lacks this method, so compare the public keys there. Test: "an old Deno serves HTTPS with a P-256 key".
+  // Deno before 2.8 lacks this method, so compare the public keys there. Test: "a node on an old Deno serves HTTPS with a P-256 key".
   checkPrivateKey(certificate, key) {
     if (hasNodeServers()) return certificate.checkPrivateKey(key);
     const form = { type: "spki", format: "der" } as const;

@@ -1,5 +1,5 @@
 // Web workers, because Deno's `node:worker_threads` loses the class of a thread's error, and has no `exit` event in 2.5.
-// Contract: "an error that nobody catches ends the thread…", "a thread that ends itself is told, too".
+// Contract: "an uncaught error ends a worker thread, and is reported once", "a worker thread that exits by itself is reported once".
 import type { WorkerMain } from "../../core/ports/mod.ts";
 import { Inbox, moduleUrlOf, type StartThread } from "../shared/mod.ts";
 

@@ -7,7 +7,7 @@ const offers = new WeakSet<IncomingMessage>();
 
 /**
  * Node 22 has no `shouldUpgradeCallback`, and treats every offer of another protocol as an upgrade. This request only reports those
- * for a WebSocket. Contract: "a client that offers HTTP/2 is answered in HTTP/1.1".
+ * for a WebSocket. Contract: "the HTTP server ignores an h2c upgrade, and responds in HTTP/1.1".
  */
 class SelectiveRequest extends IncomingMessage {
   static {

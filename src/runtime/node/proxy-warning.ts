@@ -1,6 +1,6 @@
 /**
  * Returns a warning if the environment names a proxy that this version of Node can't use. Agents gained proxy support together with
- * `--use-env-proxy`, so this looks for it in `flags`. Contract: "a version of Node that can't use the environment's proxy says so".
+ * `--use-env-proxy`, so this looks for it in `flags`. Contract: "a warning names the proxy variable that an old Node version ignores".
  */
 export function proxyWarning(
   environment: Readonly<Record<string, string | undefined>>,

@@ -16,7 +16,7 @@ const hung = new Set<object>();
 
 /**
  * Node's `process.exit` waits for a thread that is blocked on a disk, so a signal ends the process then. Linux ignores such signals
- * in a container's first process. Contract: "a disk that does not answer does not keep the process".
+ * in a container's first process. Contract: "a hung file operation doesn't keep the process from exiting".
  */
 export function exit(code: number): never {
   if (hung.size > 0) {

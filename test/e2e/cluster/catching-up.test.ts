@@ -41,7 +41,7 @@ describe("catching up with the leader", () => {
       joiner = await cluster.add("node");
       const { before, during } = await catchUp(cluster, joiner, clientCount);
       expect(during.perSecond).toBeGreaterThan(before.perSecond / 20);
-      // Below 200 ms on an idle machine (`npm run catch-up`). Another job may hold up a write, so the best of three nodes counts.
+      // Below 200 ms on an idle machine (`npm run bench -- catch-up`). Another job may hold up a write, so the best of three nodes counts.
       extraMs.push(during.slowestMs - 4 * before.slowestMs);
     } while (Math.min(...extraMs) > 1_000 && extraMs.length < 3);
     expect(Math.min(...extraMs)).toBeLessThan(1_000);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { RandomNodes } from "./random-nodes.ts";
 
-/** `npm run raft-sim -- --nodes --seed n` prints the events of one seed. */
+/** `npm run stress -- raft-sim --nodes --seed n` prints the events of one seed. */
 const seeds = 60;
 const ticks = 200;
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { RandomCluster } from "../../../simulation/raft/random-cluster.ts";
 
-/** `npm run raft-sim -- --seed n` prints the events of one seed. */
+/** `npm run stress -- raft-sim --seed n` prints the events of one seed. */
 const seeds = 40;
 const ticks = 300;
 
