@@ -116,8 +116,10 @@ async function store(file: File, source: Source, table: string, choices: Choices
   const given = { table, decimal, header, lossless, sheet, columns: JSON.stringify(columns), ...others };
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(given)) if (value !== undefined) query.set(name, String(value));
-  await slots.refresh((once) =>
-    send("db/execute", { body: JSON.parse(withKey(once, ticketBody)) }, (answer) => answer.text()).catch(String),
+  await slots.refresh((idempotencyKey) =>
+    send("db/execute", { body: JSON.parse(withKey(idempotencyKey, ticketBody)) }, (answer) => answer.text()).catch(
+      String,
+    ),
   );
   const { rows } = await sendOnce<{ rows: number }>(`db/import?${query}&${keyParameter(slots.take())}`, {
     body: file,

@@ -108,10 +108,10 @@ export class ClientDatabase implements Database {
   }
 
   get databases(): Databases {
-    return new DatabaseList(this.#root, async (order) => {
-      await this.#link.run(() => this.#root.#transport.order(order));
-      if (order.type !== "create")
-        this.#pragmas.move(order.name, order.type === "change" ? (order.newName ?? order.name) : undefined);
+    return new DatabaseList(this.#root, async (command) => {
+      await this.#link.run(() => this.#root.#transport.command(command));
+      if (command.type !== "create")
+        this.#pragmas.move(command.name, command.type === "change" ? (command.newName ?? command.name) : undefined);
     });
   }
 

@@ -1,7 +1,7 @@
 import { databaseNameError, isJsonObject, type JsonObject } from "../base/mod.ts";
 import {
-  type ClientOrder,
-  databaseOrderError,
+  type ClientCommand,
+  databaseCommandError,
   isListMissing,
   type LimitChanges,
   type ListRange,
@@ -23,10 +23,10 @@ export function checkedName(name: string): string {
 /** Manages named databases through a transport. The node validates names and limits. */
 export class DatabaseList implements Databases {
   readonly #root: Pick<Database, "database" | "query">;
-  readonly #send: (order: ClientOrder) => Promise<void>;
+  readonly #send: (command: ClientCommand) => Promise<void>;
 
   /** `root` is the default database, which stores the list. */
-  constructor(root: Pick<Database, "database" | "query">, send: (order: ClientOrder) => Promise<void>) {
+  constructor(root: Pick<Database, "database" | "query">, send: (command: ClientCommand) => Promise<void>) {
     this.#root = root;
     this.#send = send;
   }
@@ -35,7 +35,7 @@ export class DatabaseList implements Databases {
     // Ignoring a misspelled option would silently create an empty database, or one without limits.
     if (!isJsonObject(options) || Object.keys(options).some((key) => key !== "from" && key !== "limits"))
       throw failure("ARGS_INVALID", "the options must be an object with no properties other than from and limits");
-    await this.#order(this.create, { type: "create", name, ...options });
+    await this.#command(this.create, { type: "create", name, ...options });
     return this.#root.database(name);
   }
 
@@ -54,18 +54,18 @@ export class DatabaseList implements Databases {
   }
 
   async rename(name: string, newName: string): Promise<void> {
-    await this.#order(this.rename, { type: "change", name, newName: newName ?? null });
+    await this.#command(this.rename, { type: "change", name, newName: newName ?? null });
   }
 
   async setLimits(name: string, limits: LimitChanges): Promise<void> {
-    await this.#order(this.setLimits, { type: "change", name, limits: limits ?? null });
+    await this.#command(this.setLimits, { type: "change", name, limits: limits ?? null });
   }
 
   async drop(name: string): Promise<void> {
-    await this.#order(this.drop, { type: "drop", name });
+    await this.#command(this.drop, { type: "drop", name });
   }
 
-  async #order(
+  async #command(
     method: Parameters<typeof fromCall>[0],
     given: { readonly name: string } & Record<string, unknown>,
   ): Promise<void> {
@@ -73,10 +73,10 @@ export class DatabaseList implements Databases {
       checkedName(given.name);
       // JSON would turn NaN into null, which removes a limit.
       const text = JSON.stringify(given, (_, value) => (Number.isNaN(value) ? "NaN" : value));
-      const order: JsonObject = JSON.parse(text);
-      const problem = databaseOrderError(order);
+      const command: JsonObject = JSON.parse(text);
+      const problem = databaseCommandError(command);
       if (problem !== null) throw failure("ARGS_INVALID", problem);
-      await this.#send(order as ClientOrder);
+      await this.#send(command as ClientCommand);
     } catch (error) {
       throw fromCall(method, error);
     }

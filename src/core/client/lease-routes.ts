@@ -2,7 +2,7 @@
 import { type LeaseId, leaseId, protocolTexts } from "../base/mod.ts";
 import type { LeaseRequest } from "../sql/request/mod.ts";
 import { failure, refusalCode } from "./failure.ts";
-import { type Once, withKey } from "./protocol/mod.ts";
+import { type IdempotencyKey, withKey } from "./protocol/mod.ts";
 
 interface Answer {
   readonly status: number;
@@ -12,13 +12,13 @@ interface Answer {
 /** Each of these requests is as safe to retry as a read, a grant because of its idempotency key. */
 export function leaseRoute(
   request: LeaseRequest,
-  once: Once | null,
+  idempotencyKey: IdempotencyKey | null,
 ): { readonly path: string; readonly init: RequestInit } {
   if (request.type !== "grant")
     return { path: `/db/leases/${request.id}`, init: { method: request.type === "renew" ? "POST" : "DELETE" } };
   const { ttlMs, ...labels } = request.terms;
   const terms = JSON.stringify({ ttl: `${ttlMs}ms`, ...labels });
-  const body = once === null ? terms : withKey(once, terms);
+  const body = idempotencyKey === null ? terms : withKey(idempotencyKey, terms);
   return { path: `/db/leases?wait=${request.waitMs}ms`, init: { method: "POST", body } };
 }
 

@@ -34,8 +34,8 @@ import type {
   ServiceCall,
   StatementCall,
 } from "../service/mod.ts";
-import type { ClientOrder, LeaseRequest } from "../sql/request/mod.ts";
-import { choiceOf, onceOf, plainOptions, withKey } from "../sql/results/mod.ts";
+import type { ClientCommand, LeaseRequest } from "../sql/request/mod.ts";
+import { choiceOf, idempotencyKeyOf, plainOptions, withKey } from "../sql/results/mod.ts";
 import { directBytes, directWrite, executionOfDirect } from "./direct-write.ts";
 
 /**
@@ -138,12 +138,12 @@ export class NodeTransport implements Transport {
     return new NodeTransport(this.#node, this.#removeFiles, this.#ports, { name, root: this });
   }
 
-  async order(order: ClientOrder): Promise<void> {
+  async command(command: ClientCommand): Promise<void> {
     const reply = await this.#reply(
-      () => ({ endpoint: "catalog", format: null, body: encode(order), requestOptions }),
+      () => ({ endpoint: "catalog", format: null, body: encode(command), requestOptions }),
       null,
     );
-    this.#audit(`${order.type} database`, order.name, reply.type === "json" && reply.failure === null);
+    this.#audit(`${command.type} database`, command.name, reply.type === "json" && reply.failure === null);
     if (reply.type === "text" && reply.status === 409) throw failure("DATABASE_EXISTS", reply.message);
     await textOf(reply);
   }
@@ -288,7 +288,7 @@ const callOf = (request: HranaRequest, given: RequestOptions, key?: string): Sta
   endpoint: "request",
   format: formatOf(request),
   body: encode(request),
-  requestOptions: key === undefined ? given : withKey(given, onceOf("", key, null)),
+  requestOptions: key === undefined ? given : withKey(given, idempotencyKeyOf("", key, null)),
 });
 
 async function textOf(reply: OpenReply): Promise<string> {

@@ -4,7 +4,7 @@ import type { NodeHost } from "../cluster/host/mod.ts";
 import { type Config, readNamedFile } from "../config/mod.ts";
 import type { Metrics } from "../metrics/mod.ts";
 import { delay, type FileHandle, type Logger, type RuntimePorts, type Timers } from "../ports/mod.ts";
-import { type LocalOperations, refusalReply, type UploadEnd } from "../requests/local/mod.ts";
+import { type LocalOperations, refusalReply, type UploadOutcome } from "../requests/local/mod.ts";
 import { openNameless } from "../storage/work/mod.ts";
 import { storeSources } from "./store-sources.ts";
 
@@ -132,7 +132,7 @@ function restoredNode(
 }
 
 /** Returns the reason of a failure, or null. */
-function faultOf(end: UploadEnd): string | null {
+function faultOf(end: UploadOutcome): string | null {
   switch (end.type) {
     case "installed":
       return null;

@@ -26,7 +26,7 @@ export function createNetwork(
     get id() {
       return user.identity()?.id ?? nodeId;
     },
-    get folder() {
+    get dataDirId() {
       return user.identity()?.nonce;
     },
     address: raftAdvertised.text,

@@ -23,7 +23,7 @@ import {
   recordRecovery,
   settlePeers,
 } from "../cluster/host/mod.ts";
-import type { FormationEnd } from "../cluster/membership/mod.ts";
+import type { FormationOutcome } from "../cluster/membership/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { type Network, NoNetwork } from "../peers/transport/mod.ts";
 import type { Logger, Process, RuntimePorts } from "../ports/mod.ts";
@@ -145,7 +145,7 @@ export class NodeServer {
   /** Null until the flags are checked. */
   #joinAddresses: JoinAddresses | null = null;
   /** Settles once the node has joined its cluster or failed to. Null until the data directory is open. */
-  #forming: Promise<FormationEnd> | null = null;
+  #forming: Promise<FormationOutcome> | null = null;
 
   constructor({ ports: runtime, config, log, sizes = null, closedPorts = [], threads }: NodeServerOptions) {
     const startedMs = runtime.clock.nowMs();
@@ -503,7 +503,7 @@ export class NodeServer {
   }
 
   /** Shuts down in order: clients, cluster, data directory. `graceMs` is for requests in flight. */
-  async #shutDown(graceMs: number, formation: FormationEnd): Promise<void> {
+  async #shutDown(graceMs: number, formation: FormationOutcome): Promise<void> {
     const state = this.#state;
     const isFormed = formation.type === "formed";
     let fault = isFormed ? null : `clustering failure: ${formation.reason}`;

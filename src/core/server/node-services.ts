@@ -107,7 +107,7 @@ export class NodeServices {
     this.local.revocations = new Revocations(credentials.isRevoked, timers);
     const idempotentWrites = new IdempotentWrites(host);
     const raft = raftSettings(config, identity.id);
-    const place = { address: config.raftAdvertised.text, folder: identity.nonce };
+    const place = { address: config.raftAdvertised.text, dataDirId: identity.nonce };
     this.guard = new JoinGuard(host);
     this.membership = new Membership(this, place, raft, ports);
     const waitMsMax = 2 * Math.max(config.heartbeatTimeoutMs, config.electionTimeoutMs);
@@ -169,7 +169,7 @@ export class NodeServices {
     this.formation = new Formation(node, config, { ...ports, hasher: options.hasher, log }, stopping);
     this.peers = new PeerService({
       host,
-      folder: identity.nonce,
+      dataDirId: identity.nonce,
       authorizer: credentials.authorizer,
       userOf: credentials.userOf,
       log,

@@ -1,5 +1,5 @@
 import { done, failed, type JsonObject, type Outcome, plainMessage } from "../base/mod.ts";
-import type { DatabaseOrder, DatabaseOrderReply } from "../sql/request/mod.ts";
+import type { DatabaseCommand, DatabaseCommandReply } from "../sql/request/mod.ts";
 import {
   errorReply,
   type Failure,
@@ -107,9 +107,9 @@ export class OwnSql {
 
   /** Changes the catalog of databases and tokens. The service validates a client's command. */
   catalog(
-    command: DatabaseOrder | { readonly unchecked: JsonObject },
+    command: DatabaseCommand | { readonly unchecked: JsonObject },
     requestOptions = internalOptions("weak"),
-  ): Result<Answer<DatabaseOrderReply>> {
+  ): Result<Answer<DatabaseCommandReply>> {
     const body = encode("unchecked" in command ? command.unchecked : command);
     const call = { endpoint: "catalog", format: null, body, requestOptions } as const;
     return this.#submit(call, (failure) => textReply(failure, 500));
@@ -139,7 +139,7 @@ function statementFailure(at: number, message: string): Extract<OwnFailure, { ty
 export const rowsOfEntry = (entry: Uint8Array): readonly OwnRow[] => JSON.parse(decoder.decode(entry)).values ?? [];
 
 /** Returns what the writer has reported about a change of the catalog, or null if the change has failed. */
-export const catalogResultOf = (reply: Reply): DatabaseOrderReply | null =>
+export const catalogResultOf = (reply: Reply): DatabaseCommandReply | null =>
   reply.type === "json" && reply.failure === null ? JSON.parse(decoder.decode(reply.body)) : null;
 
 /** Passes a failure on to a client. A request that had no effect becomes a 503, and a refused statement gets `statementCode`. */

@@ -5,8 +5,8 @@ import type {
   BodyFormat,
   DatabaseChoice,
   ErrorReply,
+  IdempotencyKey,
   JsonReply,
-  Once,
   StatementEndpoint,
   StatementOptions,
   TextReply,
@@ -175,7 +175,7 @@ export type TokenReply = { readonly type: "done"; readonly value: object } | Ref
 export interface LeaseCall extends DatabaseChoice, Pick<ForwardCall, "timeoutMs"> {
   readonly request: LeaseRequest;
   /** Makes a repeated grant return the same lease. */
-  readonly once?: Once | undefined;
+  readonly idempotencyKey?: IdempotencyKey | undefined;
 }
 
 export type LeaseReply =

@@ -146,8 +146,8 @@ test("a console login exchanges a password or a token for a session cookie, and 
     const refused = await logIn(body);
     expect([await refused.text(), refused.headers.get("set-cookie")]).toEqual([expect.stringContaining(text), null]);
   }
-  const byToken = await logIn({ token: issuer.header({ a: "ro" }).slice(7) });
-  expect(await byToken.json()).toMatchObject({ login: "done", user: null, permissions: ["query", "ready"] });
+  const byForwardId = await logIn({ token: issuer.header({ a: "ro" }).slice(7) });
+  expect(await byForwardId.json()).toMatchObject({ login: "done", user: null, permissions: ["query", "ready"] });
 
   const done = await logIn({ user: "ada", password: "ä:1" });
   expect(await done.json()).toMatchObject({ login: "done", user: "ada", permissions: ["query", "ready", "ui"] });

@@ -115,7 +115,7 @@ describe("a cluster with credentials", () => {
       { peers, clock, timers },
       {
         id: nodeId("n2"),
-        folder: undefined,
+        dataDirId: undefined,
         address: "localhost:1",
         listenHost: "localhost",
         listenPort: 0,

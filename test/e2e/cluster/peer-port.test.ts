@@ -155,7 +155,7 @@ describe("the Raft port", () => {
     };
     expect(await reasonFor({ clusterId: "0123456789abcdef" })).toEqual(["refused", "belongs to another cluster"]);
     expect(await reasonFor({ to: { id: nodeId("n7") } })).toEqual(["refused", `is node ${leader.id}, not n7`]);
-    expect(await reasonFor({ to: { id: nodeId(leader.id), folder: "0123456789abcdef" } })).toEqual([
+    expect(await reasonFor({ to: { id: nodeId(leader.id), dataDirId: "0123456789abcdef" } })).toEqual([
       "refused",
       "has a different data directory than the member with its ID",
     ]);

@@ -94,10 +94,10 @@ describe.each(runtimesFor("node"))("credentials on %s", (runtime) => {
     const good = await ask(port, "/db/query?q=SELECT%201", "GET", headerOf("query"));
     expect([good.status, good.headers["www-authenticate"]]).toEqual([200, 'Basic realm="rqlite"']);
     expect((await ask(port, "/status", "GET", headerOf("hashed"))).status).toBe(200);
-    const byToken = async (claims: object) =>
+    const byForwardId = async (claims: object) =>
       ask(port, "/db/query?q=SELECT%201", "GET", `Authorization: ${issuer.header(claims)}\r\n`);
-    expect((await byToken({ sub: "query" })).status).toBe(200);
-    expect((await byToken({ sub: "query", exp: 1 })).body.toString()).toBe("unauthorized: the token has expired\n");
+    expect((await byForwardId({ sub: "query" })).status).toBe(200);
+    expect((await byForwardId({ sub: "query", exp: 1 })).body.toString()).toBe("unauthorized: the token has expired\n");
     const counted = JSON.parse((await ask(port, "/debug/vars", "GET", headerOf("all"))).body.toString()).http;
     expect([counted.auth_fail, counted.auth_ok > wrong.length]).toEqual([wrong.length + 1, true]);
 

@@ -9,7 +9,7 @@ export interface EchoData {
   readonly wasm?: unknown;
 }
 
-export type EchoOrder =
+export type EchoCommand =
   | { readonly type: "echo"; readonly value: unknown }
   | { readonly type: "give-back"; readonly bytes: Uint8Array<ArrayBuffer> }
   | { readonly type: "add"; readonly count: number }
@@ -22,7 +22,7 @@ export function echo(scope: WorkerScope): void {
   const isModule = data.wasm instanceof WebAssembly.Module;
   scope.post({ type: "started", role: scope.role, name: data.name, isModule });
   const receive = (message: unknown): void => {
-    const order = message as EchoOrder;
+    const order = message as EchoCommand;
     switch (order.type) {
       case "echo":
         scope.post({ type: "echo", value: order.value });

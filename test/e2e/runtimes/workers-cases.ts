@@ -2,7 +2,7 @@ import { strict as assert } from "node:assert";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import type { WorkerHandle, Workers } from "../../../src/core/ports/mod.ts";
-import type { EchoData, EchoOrder } from "./echo-program.ts";
+import type { EchoCommand, EchoData } from "./echo-program.ts";
 import type { Cases } from "./verdicts.ts";
 
 /** A thread and its messages, in order. */
@@ -25,7 +25,7 @@ class Thread {
     });
   }
 
-  post(order: EchoOrder, transfer?: readonly ArrayBuffer[]): void {
+  post(order: EchoCommand, transfer?: readonly ArrayBuffer[]): void {
     this.#handle.post(order, transfer);
   }
 

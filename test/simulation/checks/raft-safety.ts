@@ -160,7 +160,7 @@ export class RaftSafety {
   /** Handles an empty disk. */
   wiped(name: string): void {
     const { mirror, members } = this.#record(name);
-    const folder = members.find(({ id }) => id === name)?.folder;
+    const folder = members.find(({ id }) => id === name)?.dataDirId;
     if (folder !== undefined) this.#lost.set(`${name}/${folder}`, mirror);
     this.#records.delete(name);
     this.#promises.wiped(name);
@@ -337,7 +337,7 @@ export class RaftSafety {
     if (commitIndex <= record.raftCommitIndex) return;
     record.raftCommitIndex = commitIndex;
     const voters = latest.configuration.members.filter(({ voter }) => voter);
-    const holders = voters.filter(({ id, folder }) => {
+    const holders = voters.filter(({ id, dataDirId: folder }) => {
       const mirror = this.#lost.get(`${id}/${folder}`) ?? this.#records.get(id)?.mirror;
       if (mirror === undefined) return false;
       if (mirror.baseIndex >= commitIndex) return true;

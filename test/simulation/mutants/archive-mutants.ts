@@ -34,7 +34,7 @@ export const archiveMutants: readonly Mutant[] = [
     about: "after a start, the archive lacks what the log has beyond its end",
     file: "src/core/storage/archive/row-archiver.ts",
     from: "if (this.#archive === null) this.#open();",
-    to: "if (this.#archive === null) {\n      this.#open();\n      (this.#archive as RowArchive | null)?.cover(order.through);\n    }",
+    to: "if (this.#archive === null) {\n      this.#open();\n      (this.#archive as RowArchive | null)?.cover(command.through);\n    }",
     where: { ...alone, uses: ["webhook"], suffers: "power loss" },
     seedsMax: 80,
   },

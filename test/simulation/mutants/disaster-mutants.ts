@@ -8,7 +8,7 @@ export const disasterMutants: readonly Mutant[] = [
     name: "refused-key-is-replaced",
     about: "the client repeats a write under a new key, although a proxy's copy has run",
     file: "src/core/client/http/sender.ts",
-    from: "if (Object(error).key === undefined) this.#slots.release(once);",
+    from: "if (Object(error).key === undefined) this.#slots.release(idempotencyKey);",
     to: 'if (String(error).includes("older than")) return this.withAutomaticKey(write, signal, database);',
     where: { ...alone, disasters: ["lost receipts", "restore"] },
     seedsMax: 40,

@@ -51,7 +51,7 @@ export const transactionMutants: readonly Mutant[] = [
     name: "lock-never-returned",
     about: "nobody can write any more after a transaction that had the lock",
     file: "src/core/requests/local/open-transaction.ts",
-    from: "for (const { turn } of this.#locks.splice(0)) turn?.leave();",
+    from: "for (const { lockRequest } of this.#locks.splice(0)) lockRequest?.leave();",
     to: "this.#locks.length = 0;",
     where: alone,
     seedsMax: 20,

@@ -10,7 +10,7 @@ import {
 /** Formats a configuration, such as `n1 n2 n3/1*`. A star means no vote, and n3 has the data folder 1. */
 export function describeConfiguration({ members }: Configuration): string {
   const names = members.map(
-    ({ id, voter, folder }) => `${id}${folder === undefined ? "" : `/${folder}`}${voter ? "" : "*"}`,
+    ({ id, voter, dataDirId: folder }) => `${id}${folder === undefined ? "" : `/${folder}`}${voter ? "" : "*"}`,
   );
   return names.length === 0 ? "nobody" : names.join(" ");
 }

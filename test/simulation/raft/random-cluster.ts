@@ -3,7 +3,7 @@ import {
   type Configuration,
   type ConfigurationChange,
   configuration,
-  isOtherFolder,
+  isOtherDataDir,
   type Member,
   noConfiguration,
   type RaftOutput,
@@ -32,7 +32,7 @@ interface Question {
   readonly node: SimulatedNode;
   readonly request: RequestId;
   readonly requester: ReadRequester;
-  readonly folder: string;
+  readonly dataDirId: string;
 }
 
 /** A cluster of Rafts with the events of a seed. `run` throws at the first broken property. */
@@ -190,7 +190,7 @@ export class RandomCluster {
   /** Returns a member that has lost its disk, as the leader knows it. */
   #lost(): Member | null {
     const members = this.#leader()?.raft?.status.latest.configuration.members ?? [];
-    return members.find(({ id, folder }) => folder !== this.#nodes.get(id)?.folder) ?? null;
+    return members.find(({ id, dataDirId }) => dataDirId !== this.#nodes.get(id)?.dataDirId) ?? null;
   }
 
   #strike(node: SimulatedNode): void {
@@ -237,17 +237,17 @@ export class RandomCluster {
 
   /** Sends a request for a read index to `node`. It arrives at any later time. */
   #ask(node: SimulatedNode, request: RequestId): void {
-    const { id, raft, folder } = this.#any();
-    if (raft !== null) this.#questions.push({ node, request, folder, requester: { id, term: raft.currentTerm } });
+    const { id, raft, dataDirId } = this.#any();
+    if (raft !== null) this.#questions.push({ node, request, dataDirId, requester: { id, term: raft.currentTerm } });
     if (this.#questions.length > questionsMax) this.#questions.shift();
   }
 
   #bringQuestion(): void {
     const [question] = this.#questions.splice(this.#dice.below(questionsMax), 1);
     if (question === undefined) return;
-    const { node, request, requester, folder } = question;
+    const { node, request, requester, dataDirId } = question;
     const members = node.raft?.status.latest.configuration.members ?? [];
-    const isMember = members.some((member) => member.id === requester.id && !isOtherFolder(member, { folder }));
+    const isMember = members.some((member) => member.id === requester.id && !isOtherDataDir(member, { dataDirId }));
     node.read(request, isMember ? requester : null);
   }
 
@@ -261,8 +261,8 @@ export class RandomCluster {
 
   #change(): void {
     const node = this.#leader();
-    const { id, folder } = this.#any();
-    const member: Member = { id, address: "", voter: this.#dice.chance(2, 3), folder };
+    const { id, dataDirId } = this.#any();
+    const member: Member = { id, address: "", voter: this.#dice.chance(2, 3), dataDirId };
     const change: ConfigurationChange = this.#dice.chance(1, 3) ? { type: "remove", id } : { type: "put", member };
     // Remove a member that can't return first. Otherwise too few may be left for a majority.
     const lost = this.#lost();
@@ -400,7 +400,8 @@ export class RandomCluster {
     for (let number = 1; number <= this.#weather.servers; number++) {
       const voter = number <= this.#weather.voters;
       // Some servers are in no configuration at first.
-      if (voter || this.#dice.chance(1, 2)) members.push({ id: nodeId(`n${number}`), address: "", voter, folder: "0" });
+      if (voter || this.#dice.chance(1, 2))
+        members.push({ id: nodeId(`n${number}`), address: "", voter, dataDirId: "0" });
     }
     const built = configuration(members);
     assert(built.ok && votersOf(built.value).length > 0, "a first configuration has voters");

@@ -19,8 +19,8 @@ import { type ModelEntry, type ModelLog, summaryOf } from "./model-log.ts";
 export interface Letter {
   readonly message: Message;
   readonly bodies: readonly ModelEntry[];
-  /** The sender's data folder, and the receiver's as the sender knows it. Absent if both are current. */
-  readonly folders?: { readonly from: string; readonly to: string | undefined };
+  /** The sender's data dataDirId, and the receiver's as the sender knows it. Absent if both are current. */
+  readonly dataDirIds?: { readonly from: string; readonly to: string | undefined };
 }
 
 /** The network, the checks and the trace around a node. */
@@ -65,13 +65,13 @@ export class SimulatedNode {
   }
 
   /** Number of the current disk. */
-  get folder(): string {
+  get dataDirId(): string {
     return `${this.#lost.length}`;
   }
 
   /** Returns the content of that disk, also if it is lost. */
-  diskOf({ folder }: Pick<Member, "folder">): ModelLog {
-    return this.#lost[Number(folder ?? this.folder)] ?? this.engine.durable;
+  diskOf({ dataDirId }: Pick<Member, "dataDirId">): ModelLog {
+    return this.#lost[Number(dataDirId ?? this.dataDirId)] ?? this.engine.durable;
   }
 
   get admission(): Admission {
@@ -124,14 +124,14 @@ export class SimulatedNode {
   }
 
   /**
-   * Returns whether a message is lost. Connections are between data folders, so a lost folder's messages are lost, too.
+   * Returns whether a message is lost. Connections are between data dataDirIds, so a lost dataDirId's messages are lost, too.
    */
-  isLost({ message, folders }: Letter): boolean {
+  isLost({ message, dataDirIds }: Letter): boolean {
     if (this.#raft === null) return true;
-    if (folders === undefined) return false;
+    if (dataDirIds === undefined) return false;
     const sender = this.#known.find(({ id }) => id === message.from);
-    if (folders.to !== undefined && folders.to !== this.folder) return true;
-    return sender?.folder !== undefined && Number(folders.from) < Number(sender.folder);
+    if (dataDirIds.to !== undefined && dataDirIds.to !== this.dataDirId) return true;
+    return sender?.dataDirId !== undefined && Number(dataDirIds.from) < Number(sender.dataDirId);
   }
 
   receive(letter: Letter): void {
@@ -211,10 +211,10 @@ export class SimulatedNode {
 
   #send(message: Message): void {
     // A joining node is listed after its old entry.
-    const to = this.#known.findLast(({ id }) => id === message.to)?.folder;
-    const folders = { from: this.folder, to };
+    const to = this.#known.findLast(({ id }) => id === message.to)?.dataDirId;
+    const dataDirIds = { from: this.dataDirId, to };
     if (message.type !== "append-entries") {
-      this.#world.post({ message, bodies: [], folders });
+      this.#world.post({ message, bodies: [], dataDirIds });
       return;
     }
     const { first, runs, bytes } = message.entries;
@@ -224,6 +224,6 @@ export class SimulatedNode {
       if (run !== undefined) terms.push(run.term);
     }
     const bodies = this.engine.bodiesOf(first, terms);
-    if (bodies !== null) this.#world.post({ message, bodies, folders });
+    if (bodies !== null) this.#world.post({ message, bodies, dataDirIds });
   }
 }

@@ -37,7 +37,7 @@ function value(dice: Dice, depth = 0): HeadValue {
 const grouped = (dice: Dice) =>
   Array.from({ length: dice.below(4) }, () => ({
     id: dice.pick([0, 1, 2, 2 ** 40, Number.NaN]),
-    token: dice.pick([0n, 1n, 2n ** 63n]),
+    forwardId: dice.pick([0n, 1n, 2n ** 63n]),
     bodyBytes: dice.pick([0, 1, 50, 100, 2 ** 32 - 1]),
     statements: dice.below(3),
     served: dice.below(2) === 0,

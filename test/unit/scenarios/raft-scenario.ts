@@ -299,7 +299,7 @@ export class RaftScenario {
 
 function memberFrom(word: string): Member {
   const [id = "", folder] = word.replace("*", "").split("/");
-  return { id: nodeId(id), address: "", voter: !word.endsWith("*"), folder };
+  return { id: nodeId(id), address: "", voter: !word.endsWith("*"), dataDirId: folder };
 }
 
 function built(members: Parameters<typeof configuration>[0]): Configuration {

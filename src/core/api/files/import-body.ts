@@ -1,5 +1,5 @@
 import { createHasher } from "../../base/mod.ts";
-import type { Once } from "../../sql/results/mod.ts";
+import type { IdempotencyKey } from "../../sql/results/mod.ts";
 import {
   addedKey,
   type Choices,
@@ -21,7 +21,7 @@ import {
   withImportKey,
   wrappedFileError,
 } from "../http/mod.ts";
-import { ImportBudget, ImportEnd } from "./import-budget.ts";
+import { ImportAbort, ImportBudget } from "./import-budget.ts";
 import { choicesOf, pageOf } from "./import-options.ts";
 import { ImportRequests } from "./import-requests.ts";
 import { ReceivedFile } from "./received-file.ts";
@@ -111,12 +111,14 @@ async function receive(request: Request, context: RouteContext): Promise<ApiResp
     budget.take(Math.min(piecesBytes, config.bodyBytesMax / 8));
     await file.receive(unpacked.value, budget);
     const timeoutMs = query.has("timeout") ? parameters.timeoutMs : timeoutMsDefault;
-    const run = async (once?: Once): Promise<ApiResponse> => {
+    const run = async (idempotencyKey?: IdempotencyKey): Promise<ApiResponse> => {
       const requests = new ImportRequests(context, budget, timeoutMs);
-      if (once !== undefined) await requests.useKey(once, await digestOf(file, query, budget));
+      if (idempotencyKey !== undefined) await requests.useKey(idempotencyKey, await digestOf(file, query, budget));
       return store(file, query, choices, context, budget, requests);
     };
-    return await withImportKey(request, query.get("once"), context, (once) => run(once).catch(responseOf));
+    return await withImportKey(request, query.get("once"), context, (idempotencyKey) =>
+      run(idempotencyKey).catch(responseOf),
+    );
   } finally {
     file.close();
     budget.release();
@@ -124,7 +126,7 @@ async function receive(request: Request, context: RouteContext): Promise<ApiResp
 }
 
 function responseOf(error: unknown): ApiResponse {
-  if (error instanceof ImportEnd) return error.response;
+  if (error instanceof ImportAbort) return error.response;
   if (error instanceof InvalidFileError) return textError(400, error.message);
   throw error;
 }

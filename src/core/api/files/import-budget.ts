@@ -4,7 +4,7 @@ import { InvalidFileError, type Work } from "../../tabular/reading/mod.ts";
 import { type ApiResponse, invalidBodyResponse, type RouteContext } from "../http/mod.ts";
 
 /** Thrown to end an import with a response. */
-export class ImportEnd extends InvalidFileError {
+export class ImportAbort extends InvalidFileError {
   readonly response: ApiResponse;
 
   constructor(response: ApiResponse) {
@@ -34,7 +34,7 @@ export class ImportBudget {
       throw new InvalidFileError(
         `This file needs more than ${config.bodyBytesMax} bytes of memory (-http-body-max). Split it. Excel files need far less as CSV.`,
       );
-    if (!this.#memory.add(bytes)) throw new ImportEnd(invalidBodyResponse("no-memory", config));
+    if (!this.#memory.add(bytes)) throw new ImportAbort(invalidBodyResponse("no-memory", config));
   }
 
   /** Releases some or all of the reserved memory. */
@@ -51,7 +51,7 @@ export class ImportBudget {
     if (!this.isPauseDue) return;
     const { config, caller } = this.#context;
     await endOfTurn(config.timers);
-    if (caller.isClosed()) throw new ImportEnd(invalidBodyResponse("aborted", config));
+    if (caller.isClosed()) throw new ImportAbort(invalidBodyResponse("aborted", config));
     this.#sliceEndMs = config.clock.monotonicMs() + sliceMs;
   }
 

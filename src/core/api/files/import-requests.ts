@@ -1,6 +1,6 @@
 import { freeBytes, joinBytes, plainMessage } from "../../base/mod.ts";
 import { type OwnFailure, OwnSql, type RequestOptions } from "../../service/mod.ts";
-import { choiceOf, kindOf, type Once, plainOptions, withKey } from "../../sql/results/mod.ts";
+import { choiceOf, type IdempotencyKey, kindOf, plainOptions, withKey } from "../../sql/results/mod.ts";
 import { InvalidFileError } from "../../tabular/reading/mod.ts";
 import {
   type Bytes,
@@ -11,7 +11,7 @@ import {
   replayed,
   textError,
 } from "../http/mod.ts";
-import { type ImportBudget, ImportEnd } from "./import-budget.ts";
+import { ImportAbort, type ImportBudget } from "./import-budget.ts";
 
 const encoder = new TextEncoder();
 
@@ -41,7 +41,7 @@ export class ImportRequests {
   /** Size of the statements that were added and not yet sent. */
   bytes = 0;
   /** The idempotency key of the import, or undefined. */
-  #once: Once | undefined;
+  #idempotencyKey: IdempotencyKey | undefined;
 
   constructor(context: RouteContext, budget: ImportBudget, timeoutMs: number) {
     this.#context = context;
@@ -78,16 +78,19 @@ export class ImportRequests {
     return rows.value.flat().map((row) => row.map((value) => value ?? ""));
   }
 
-  /** Gives the import a key. `digest` identifies its file and parameters. Throws an `ImportEnd` if the key is known or refused. */
-  async useKey(once: Once, digest: string): Promise<void> {
-    this.#once = { ...once, outer: { digest, answer: "" } };
-    await this.#execute("SELECT 1", false, this.#once);
+  /** Gives the import a key. `digest` identifies its file and parameters. Throws an `ImportAbort` if the key is known or refused. */
+  async useKey(idempotencyKey: IdempotencyKey, digest: string): Promise<void> {
+    this.#idempotencyKey = { ...idempotencyKey, outer: { digest, answer: "" } };
+    await this.#execute("SELECT 1", false, this.#idempotencyKey);
   }
 
   /** Like `send`, for the transaction that completes the import. A repeated import gets `report` as its response. */
   commit(report: string): Promise<RefusedStatement | null> {
-    const outer = this.#once?.outer;
-    return this.send(false, this.#once && outer && { ...this.#once, outer: { ...outer, answer: report } });
+    const outer = this.#idempotencyKey?.outer;
+    return this.send(
+      false,
+      this.#idempotencyKey && outer && { ...this.#idempotencyKey, outer: { ...outer, answer: report } },
+    );
   }
 
   /** Adds a statement to the next transaction. */
@@ -113,30 +116,34 @@ export class ImportRequests {
   }
 
   /** Runs the added statements in one transaction, and returns null if it commits. With `isCleanup`, runs even after a disconnect. */
-  async send(isCleanup = false, once?: Once): Promise<RefusedStatement | null> {
+  async send(isCleanup = false, idempotencyKey?: IdempotencyKey): Promise<RefusedStatement | null> {
     if (this.#parts.length === 0) return null;
     const body = joinBytes([...this.#parts, encoder.encode("]")]);
     for (const part of this.#parts.splice(0)) freeBytes(part);
     try {
-      return await this.#execute(body, isCleanup, once);
+      return await this.#execute(body, isCleanup, idempotencyKey);
     } finally {
       this.clear();
     }
   }
 
   /** Ends an import that ran out of space. Exceeding a quota is not a server error, and a retry would not help. */
-  outOfSpace(message: string): ImportEnd {
+  outOfSpace(message: string): ImportAbort {
     const { database } = this.#context.parameters;
-    if (database === null || !message.startsWith(fullDatabase)) return new ImportEnd(textError(507, message));
-    return new ImportEnd(textError(409, `${message}: the rows exceed the bytes_max of database ${database}`));
+    if (database === null || !message.startsWith(fullDatabase)) return new ImportAbort(textError(507, message));
+    return new ImportAbort(textError(409, `${message}: the rows exceed the bytes_max of database ${database}`));
   }
 
-  async #execute(sql: string | Bytes, isCleanup: boolean, once?: Once): Promise<RefusedStatement | null> {
+  async #execute(
+    sql: string | Bytes,
+    isCleanup: boolean,
+    idempotencyKey?: IdempotencyKey,
+  ): Promise<RefusedStatement | null> {
     const { service, caller: own } = this.#context;
     const { authorization, remoteAddress } = own;
     const caller = isCleanup ? { authorization, remoteAddress, isClosed: () => false } : own;
-    const end = await new OwnSql(service, caller).execute(sql, withKey(this.#options(true), once));
-    if (end.ok && end.value.replayed !== null) throw new ImportEnd(replayed(jsonResponse(end.value.replayed)));
+    const end = await new OwnSql(service, caller).execute(sql, withKey(this.#options(true), idempotencyKey));
+    if (end.ok && end.value.replayed !== null) throw new ImportAbort(replayed(jsonResponse(end.value.replayed)));
     if (end.ok) return null;
     if (end.error.type !== "statement") throw this.#errorOf(end.error);
     return { span: this.#spans[end.error.at] ?? null, message: end.error.message };
@@ -151,11 +158,11 @@ export class ImportRequests {
 
   #errorOf(failure: OwnFailure): Error {
     if (failure.type !== "error" && failure.type !== "statement")
-      return new ImportEnd(refusalResponse(failure, this.#context));
+      return new ImportAbort(refusalResponse(failure, this.#context));
     if (failure.type === "error" && kindOf(failure).effect !== "none")
-      return new ImportEnd(failureResponse(failure, 500));
+      return new ImportAbort(failureResponse(failure, 500));
     const message = plainMessage(failure);
     if (noSpace.test(message)) return this.outOfSpace(message);
-    return /constraint failed/.test(message) ? new InvalidFileError(message) : new ImportEnd(textError(500, message));
+    return /constraint failed/.test(message) ? new InvalidFileError(message) : new ImportAbort(textError(500, message));
   }
 }

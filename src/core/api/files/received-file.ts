@@ -2,7 +2,7 @@ import { freeBytes } from "../../base/mod.ts";
 import { FileError, type FileHandle, isDiskFull } from "../../ports/mod.ts";
 import type { FileBytes } from "../../tabular/reading/mod.ts";
 import { invalidBodyResponse, type RouteContext, textError, type Unpacked } from "../http/mod.ts";
-import { type ImportBudget, ImportEnd } from "./import-budget.ts";
+import { ImportAbort, type ImportBudget } from "./import-budget.ts";
 
 /** Free disk space needed per byte of a file, because its rows are written to the log, a staging table and the target table. */
 const spacePerByte = 3;
@@ -22,14 +22,14 @@ export class ReceivedFile implements FileBytes {
     this.#context = context;
   }
 
-  /** Reads a body to its end. Throws an `ImportEnd` if that fails. */
+  /** Reads a body to its end. Throws an `ImportAbort` if that fails. */
   async receive({ body, isDamaged }: Unpacked, budget: ImportBudget): Promise<void> {
     const { bodyMemory, config } = this.#context;
     const reader = body.getReader();
     try {
       for (;;) {
         const next = await bodyMemory.withTimeout(reader.read()).catch(() => (isDamaged() ? "damaged" : "aborted"));
-        if (typeof next === "string") throw new ImportEnd(invalidBodyResponse(next, config));
+        if (typeof next === "string") throw new ImportAbort(invalidBodyResponse(next, config));
         if (next.done) return;
         this.#append(next.value);
         freeBytes(next.value);
@@ -39,14 +39,14 @@ export class ReceivedFile implements FileBytes {
       reader.cancel().catch(() => undefined);
       if (!(error instanceof FileError)) throw error;
       const other = textError(503, `failed to store the uploaded file: ${error.code}`);
-      throw new ImportEnd(isDiskFull(error) ? noSpace : other);
+      throw new ImportAbort(isDiskFull(error) ? noSpace : other);
     }
   }
 
   #append(chunk: Uint8Array): void {
     const { temporaryFiles } = this.#context.config;
     if (this.length - this.#checkedBytes >= roomCheckBytes) {
-      if (this.length * spacePerByte > temporaryFiles.freeBytes()) throw new ImportEnd(noSpace);
+      if (this.length * spacePerByte > temporaryFiles.freeBytes()) throw new ImportAbort(noSpace);
       this.#checkedBytes = this.length;
     }
     this.#handle ??= temporaryFiles.open();

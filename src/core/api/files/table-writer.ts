@@ -11,7 +11,7 @@ import {
 } from "../../tabular/reading/mod.ts";
 import { literal } from "../../tabular/writing/mod.ts";
 import { type HttpConfig, textError } from "../http/mod.ts";
-import { type ImportBudget, ImportEnd } from "./import-budget.ts";
+import { ImportAbort, type ImportBudget } from "./import-budget.ts";
 import { type ImportRequests, noSpace, type RefusedStatement, type Span } from "./import-requests.ts";
 
 /** More errors that are not caused by a particular row. */
@@ -118,8 +118,8 @@ export class TableWriter {
     try {
       await this.#fill(tables, plan).catch((error: unknown) => {
         // Even a write with an unknown outcome has left the user's table alone.
-        if (!(error instanceof ImportEnd && error.response.status === 500)) throw error;
-        throw new ImportEnd(textError(503, "the import was interrupted, and has stored no row"));
+        if (!(error instanceof ImportAbort && error.response.status === 500)) throw error;
+        throw new ImportAbort(textError(503, "the import was interrupted, and has stored no row"));
       });
       if (creation !== null) requests.add(creation);
       this.#addCopies(tables, plan, null);

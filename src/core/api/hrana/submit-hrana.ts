@@ -5,8 +5,8 @@ import {
   codeOfStatus,
   type Failure,
   type HranaFormat,
+  type IdempotencyKey,
   kindOf,
-  type Once,
   type TextReply,
   withKey,
 } from "../../sql/results/mod.ts";
@@ -22,7 +22,7 @@ import {
   tokenErrors,
   untilRevoked,
   useBody,
-  withOnce,
+  withIdempotencyKey,
 } from "../http/mod.ts";
 
 /** libSQL clients ignore the body of an error if its content type has a charset. */
@@ -55,15 +55,15 @@ export async function submitHrana(
   if (!access.ok) return access.error;
   return useBody(request, config.bodyBytesMax, bodyMemory, access.value.parameters.database, (body) => {
     if (body.ok) {
-      // The writer takes the body over, and `withOnce` may have to send it again without the key.
-      const respond = (once?: Once) =>
+      // The writer takes the body over, and `withIdempotencyKey` may have to send it again without the key.
+      const respond = (idempotencyKey?: IdempotencyKey) =>
         submit(
           format,
-          once?.seq === null ? body.value.slice() : body.value,
-          once ? { once, ...access.value } : access.value,
+          idempotencyKey?.seq === null ? body.value.slice() : body.value,
+          idempotencyKey ? { idempotencyKey, ...access.value } : access.value,
           context,
         );
-      return withOnce(request, body.value, context, respond, errorResponse);
+      return withIdempotencyKey(request, body.value, context, respond, errorResponse);
     }
     if (body.error === "no-memory") return errorResponse(503, "too many requests in progress");
     if (body.error === "too-large") return errorResponse(400, `the body is larger than ${config.bodyBytesMax} bytes`);
@@ -75,7 +75,7 @@ export async function submitHrana(
 interface Access {
   readonly endpoint: "query" | "request";
   readonly parameters: Parameters;
-  readonly once?: Once;
+  readonly idempotencyKey?: IdempotencyKey;
 }
 
 type Admission = Outcome<Access, ApiResponse>;
@@ -109,14 +109,17 @@ function admissionOf(
 export async function submitBody(
   format: HranaFormat,
   body: Bytes,
-  { endpoint, parameters, once }: Access,
+  { endpoint, parameters, idempotencyKey }: Access,
   { service, config, caller }: HranaContext,
   protobufRows = false,
 ): Promise<ApiResponse> {
   const { query } = parameters.requestOptions;
   // A stored answer must suit a retry through any node, and only the leader's own clients can get rows in protobuf.
-  const options = protobufRows && once === undefined ? { ...query.options, protobufRows } : query.options;
-  const requestOptions = withKey({ ...query, options, level: "linearizable", redirect: false } as const, once);
+  const options = protobufRows && idempotencyKey === undefined ? { ...query.options, protobufRows } : query.options;
+  const requestOptions = withKey(
+    { ...query, options, level: "linearizable", redirect: false } as const,
+    idempotencyKey,
+  );
   const reply = await service.submit({ endpoint, format, body, requestOptions }, caller);
   if (reply.type === "json" || reply.type === "stream") config.metrics.http.request_stmts_rx += reply.statements ?? 0;
   const sent = reply.type === "stream" ? { ...reply, body: untilRevoked(reply.body, { config, caller }) } : reply;

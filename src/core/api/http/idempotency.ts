@@ -3,14 +3,20 @@
 import { andThen, done, failed, type Outcome, parseJson } from "../../base/mod.ts";
 import type { HttpRequest } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
-import { codeOfStatus, keyLengthMax, type Once, onceOf, sessionWrite } from "../../sql/results/mod.ts";
+import {
+  codeOfStatus,
+  type IdempotencyKey,
+  idempotencyKeyOf,
+  keyLengthMax,
+  sessionWrite,
+} from "../../sql/results/mod.ts";
 import type { Bytes } from "./body.ts";
 import type { HttpConfig } from "./config.ts";
 import type { RouteContext } from "./context.ts";
 import { type ApiResponse, failureResponse } from "./responses.ts";
 
 /** A key as the client has sent it. */
-interface SentKey extends Once {
+interface SentKey extends IdempotencyKey {
   readonly isHeader: boolean;
 }
 
@@ -26,7 +32,7 @@ const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const headerLengthMax = 4096;
 
 type KeyContext = Pick<RouteContext, "config" | "caller" | "parameters">;
-type Respond = (once?: Once) => ApiResponse | Promise<ApiResponse>;
+type Respond = (idempotencyKey?: IdempotencyKey) => ApiResponse | Promise<ApiResponse>;
 
 /** Marks a response as the repetition of an earlier one. */
 export const replayed = (response: ApiResponse): ApiResponse => ({
@@ -56,7 +62,7 @@ export function ignoreKey(request: Pick<HttpRequest, "headers">, config: HttpCon
 }
 
 /** Calls `respond` with the request's key, if it has one. Blanks an envelope in `body`, so that only the request in it remains. */
-export function withOnce(
+export function withIdempotencyKey(
   request: Pick<HttpRequest, "headers">,
   body: Bytes,
   context: KeyContext,
@@ -86,7 +92,7 @@ export function withOnce(
   );
 }
 
-/** Like `withOnce`, for an import. Our clients send their key as `[KEY,SEQ]` in the URL's `parameter`, which a header overrides. */
+/** Like `withIdempotencyKey`, for an import. Our clients send their key as `[KEY,SEQ]` in the URL's `parameter`, which a header overrides. */
 export function withImportKey(
   request: Pick<HttpRequest, "headers">,
   parameter: string | null,
@@ -124,7 +130,9 @@ function respondTo(
   const { key, seq, isHeader } = sent;
   // The keys that our clients make are random, so they need no second authentication to keep users apart.
   const isAnonymous = config.authorizer === null || (!isHeader && seq !== null);
-  const keyed = andThen(isAnonymous ? null : config.userOf(caller), (user) => respond(onceOf(user ?? "", key, seq)));
+  const keyed = andThen(isAnonymous ? null : config.userOf(caller), (user) =>
+    respond(idempotencyKeyOf(user ?? "", key, seq)),
+  );
   return andThen(keyed, (response) => {
     const excuse = response.status === 200 ? null : excuseOf(response);
     if (excuse !== null) warn(config, excuse);

@@ -20,7 +20,7 @@ import {
 import {
   choiceOf,
   type Failure,
-  type Once,
+  type IdempotencyKey,
   plainOptions,
   type StatementEndpoint,
   unavailable,
@@ -29,7 +29,7 @@ import {
 import { type Bytes, type InvalidBodyError, useBody } from "./body.ts";
 import type { HttpConfig } from "./config.ts";
 import type { RouteContext } from "./context.ts";
-import { ignoreKey, markReplay, withOnce } from "./idempotency.ts";
+import { ignoreKey, markReplay, withIdempotencyKey } from "./idempotency.ts";
 import { writeJson } from "./json-text.ts";
 import {
   type ApiResponse,
@@ -72,8 +72,8 @@ export function submitBody(
   return useBody(request, config.bodyBytesMax, bodyMemory, context.parameters.database, (body) => {
     if (!body.ok) return invalidBodyResponse(body.error, config);
     if (format === "text" && beginsAsJson(body.value)) return jsonAsText;
-    const respond = (once?: Once) => submit(endpoint, format, body.value, context, once);
-    return endpoint === "query" ? respond() : withOnce(request, body.value, context, respond);
+    const respond = (idempotencyKey?: IdempotencyKey) => submit(endpoint, format, body.value, context, idempotencyKey);
+    return endpoint === "query" ? respond() : withIdempotencyKey(request, body.value, context, respond);
   });
 }
 
@@ -95,10 +95,10 @@ export function submit(
   format: "json" | "text",
   body: Bytes,
   context: RouteContext,
-  once?: Once,
+  idempotencyKey?: IdempotencyKey,
 ): ApiResponse | Promise<ApiResponse> {
   const { service, config, parameters, caller } = context;
-  const requestOptions = withKey(parameters.requestOptions[endpoint], once);
+  const requestOptions = withKey(parameters.requestOptions[endpoint], idempotencyKey);
   const startedMs = requestOptions.options.timings ? config.clock.monotonicMs() : 0;
   const { baton } = parameters;
   const call: StatementCall =
@@ -109,7 +109,7 @@ export function submit(
     if (endpoint !== "load" && (reply.type === "json" || reply.type === "stream"))
       config.metrics.http[`${endpoint}_stmts_rx`] += reply.statements ?? 0;
     if (baton !== null && reply.type === "json" && reply.failure !== null) return transactionError(reply.failure);
-    if (once === undefined) return statementResponse(reply, startedMs, context);
+    if (idempotencyKey === undefined) return statementResponse(reply, startedMs, context);
     // rqlite's status for these errors is 200, which no proxy or HTTP client retries.
     if (reply.type === "not-open") return textError(503, protocolTexts.notOpen);
     if (reply.type === "error") return failureResponse(reply, 500);

@@ -74,7 +74,7 @@ export const createDatabase: ApiHandler = async (c) => {
   const wishes = await wishesOf(c, ["limits"]);
   const from = searchOf(c).get("from") ?? undefined;
   c.set("details", { from });
-  return wishes.ok ? order(c, { type: "create", from, limits: wishes.value.limits }, 201) : invalid(c, wishes.error);
+  return wishes.ok ? command(c, { type: "create", from, limits: wishes.value.limits }, 201) : invalid(c, wishes.error);
 };
 
 /** `POST /databases` */
@@ -87,11 +87,11 @@ export const changeDatabase: ApiHandler = async (c) => {
   const { name: newName, limits } = wishes.value;
   if (typeof newName === "string") c.set("details", { to: newName });
   if (newName === undefined && limits === undefined) return invalid(c, "the body must have name or limits");
-  return order(c, { type: "change", newName, limits }, 200);
+  return command(c, { type: "change", newName, limits }, 200);
 };
 
 /** `DELETE /databases/NAME` */
-export const dropDatabase: ApiHandler = (c) => order(c, { type: "drop" }, 200);
+export const dropDatabase: ApiHandler = (c) => command(c, { type: "drop" }, 200);
 
 /** `POST /erase`: responds once no member's files hold any data of previously dropped databases. */
 export const eraseDropped: ApiHandler = (c) => submit(c, { type: "erase" }, { erased: true }, 200);
@@ -113,7 +113,7 @@ async function wishesOf(c: ApiContext, members: readonly string[]): Promise<Outc
 }
 
 /** Submits a command for the database in the path. */
-const order = (c: ApiContext, members: JsonObject, status: 200 | 201): Promise<Response> =>
+const command = (c: ApiContext, members: JsonObject, status: 200 | 201): Promise<Response> =>
   submit(c, { ...members, name: nameOf(c) }, { name: members.newName ?? nameOf(c) }, status);
 
 async function submit(c: ApiContext, members: JsonObject, response: object, status: 200 | 201): Promise<Response> {

@@ -1,6 +1,6 @@
 import { leaseId } from "../../base/mod.ts";
 import { durationWithin, type LeaseRequest, leaseWaitMs, parseLeaseTerms } from "../../sql/request/mod.ts";
-import { choiceOf, type Once } from "../../sql/results/mod.ts";
+import { choiceOf, type IdempotencyKey } from "../../sql/results/mod.ts";
 import {
   type ApiHandler,
   type ApiResponse,
@@ -12,7 +12,7 @@ import {
   refusalResponse,
   send,
   textError,
-  withOnce,
+  withIdempotencyKey,
 } from "../http/mod.ts";
 
 const bodyBytesMax = 8_192;
@@ -22,7 +22,7 @@ const pathPrefix = "/db/leases/";
 export const grantLease: ApiHandler = async (c) => {
   const body = await readBody(c.req.raw, bodyBytesMax, c.var.bodyMemory);
   if (!body.ok) return send(c, textError(400, `expected a complete body of at most ${bodyBytesMax} bytes`));
-  const grant = async (once?: Once): Promise<ApiResponse> => {
+  const grant = async (idempotencyKey?: IdempotencyKey): Promise<ApiResponse> => {
     const parsed = parseJson(body.value);
     const terms = parseLeaseTerms(parsed.ok ? parsed.value : null);
     if (!terms.ok) return textError(400, terms.error);
@@ -32,9 +32,9 @@ export const grantLease: ApiHandler = async (c) => {
       leaseWaitMs,
     );
     if (!waitMs.ok) return textError(400, waitMs.error);
-    return serve(c.var, { type: "grant", terms: terms.value, waitMs: waitMs.value }, once);
+    return serve(c.var, { type: "grant", terms: terms.value, waitMs: waitMs.value }, idempotencyKey);
   };
-  return send(c, await withOnce(c.req.raw, body.value, c.var, grant));
+  return send(c, await withIdempotencyKey(c.req.raw, body.value, c.var, grant));
 };
 
 /** `POST /db/leases/ID` and `DELETE /db/leases/ID` */
@@ -47,11 +47,15 @@ export const changeLease =
     return send(c, textError(400, `expected the ID of a lease after ${pathPrefix}, as returned when it was granted`));
   };
 
-async function serve(context: RouteContext, request: LeaseRequest, once?: Once): Promise<ApiResponse> {
+async function serve(
+  context: RouteContext,
+  request: LeaseRequest,
+  idempotencyKey?: IdempotencyKey,
+): Promise<ApiResponse> {
   const { service, parameters, caller } = context;
   if (parameters.baton !== null || parameters.queue) return textError(400, "tx and queue can't be used with leases");
   const { options, timeoutMs } = parameters.requestOptions.execute;
-  const reply = await service.lease({ request, once, timeoutMs, ...choiceOf(options) }, caller);
+  const reply = await service.lease({ request, idempotencyKey, timeoutMs, ...choiceOf(options) }, caller);
   const json = (status: 200 | 201 | 409, value: object) => ({ ...jsonResponse(JSON.stringify(value)), status });
   if (reply.type === "done") return json(request.type === "grant" ? 201 : 200, { id: reply.id, ttl_ms: reply.ttlMs });
   // The other lease's ID is left out, so that a script which ignores the status can't mistake it for its own.

@@ -50,7 +50,7 @@ interface S3Upload {
   readonly next: (() => Promise<Part | null>) | null;
 }
 
-type UploadEnd = "stored" | "exists";
+type UploadOutcome = "stored" | "exists";
 
 /** Timeout for removing the parts of a failed upload. */
 const cleanupMs = 10_000;
@@ -69,7 +69,7 @@ export class S3Uploader {
     this.#bucket = bucket;
   }
 
-  async put(upload: S3Upload, signal: AbortSignal): Promise<UploadEnd> {
+  async put(upload: S3Upload, signal: AbortSignal): Promise<UploadOutcome> {
     const { next } = upload;
     const sendsChecksums = this.#sendsChecksums;
     let hasFirst = true;
@@ -90,7 +90,7 @@ export class S3Uploader {
     }
   }
 
-  async #attempt(upload: S3Upload, sendsChecksums: boolean, signal: AbortSignal): Promise<UploadEnd> {
+  async #attempt(upload: S3Upload, sendsChecksums: boolean, signal: AbortSignal): Promise<UploadOutcome> {
     const { key, first, next } = upload;
     if (next === null) {
       const headers = { ...conditionOf(upload), ...upload.headers };
@@ -101,7 +101,7 @@ export class S3Uploader {
     const begun = await this.#bucket.send({ method: "POST", key, query: { uploads: "" }, headers }, signal);
     const uploadId = xmlText(begun.text, "UploadId");
     if (uploadId === null) throw new Error(`the store did not start the multipart upload of ${key}`);
-    let end: UploadEnd | null = null;
+    let end: UploadOutcome | null = null;
     try {
       const list: string[] = [];
       let sizeBytes = 0;
@@ -139,7 +139,7 @@ export class S3Uploader {
     list: readonly string[],
     sizeBytes: number,
     signal: AbortSignal,
-  ): Promise<UploadEnd> {
+  ): Promise<UploadOutcome> {
     const { key, ifAbsent } = upload;
     if (ifAbsent && this.looksFirst && (await this.#bucket.head(key, signal)) !== null) return "exists";
     const body = new TextEncoder().encode(`<CompleteMultipartUpload>${list.join("")}</CompleteMultipartUpload>`);

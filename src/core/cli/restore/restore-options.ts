@@ -21,7 +21,7 @@ export const restoreOptions = {
 };
 
 /** The order of one command line. */
-export interface RestoreOrder {
+export interface RestoreCommand {
   readonly url: string;
   readonly target: RestoreTarget;
   /** Path of the new file. Null: only list the states, or verify one. */
@@ -41,7 +41,7 @@ export interface RestoreOrder {
 export const isUrl = (source: string): boolean => source.includes("://");
 
 /** Checks the flags against each other. */
-export function restoreOrder({ values, given, rest }: ParsedFlags<typeof restoreOptions>): Outcome<RestoreOrder> {
+export function restoreCommand({ values, given, rest }: ParsedFlags<typeof restoreOptions>): Outcome<RestoreCommand> {
   const [url, ...excess] = rest;
   const { force: replaces, list, o, timestamp, txid, verify: verifies } = values;
   const { "if-db-not-exists": skipsExisting, "if-replica-exists": allowsNoReplica } = values;

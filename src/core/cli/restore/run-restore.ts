@@ -16,7 +16,7 @@ import { blockingFiles, type FileHandle, type Files, type RuntimePorts, tryNodeL
 import { storeSources } from "../../server/mod.ts";
 import { importFileChecks, type VerifiedFile } from "../../storage/background/mod.ts";
 import { txidText } from "../../storage/ltx/mod.ts";
-import { type RestoreOrder, restoreOptions, restoreOrder } from "./restore-options.ts";
+import { type RestoreCommand, restoreCommand, restoreOptions } from "./restore-options.ts";
 import { verifyBackup } from "./verify-backup.ts";
 
 /** Endings of files that SQLite would take for parts of the database. */
@@ -118,9 +118,9 @@ export async function runRestore(ports: RuntimePorts, args: readonly string[]): 
     system.writeError(`Usage: quolite restore [flags] URL\n\n${flagsText(restoreOptions)}`);
     return 0;
   }
-  const order = restoreOrder(parsed.value);
-  if (!order.ok) return refuse(order.error);
-  const carriedOut = await carryOut(ports, order.value).catch((error: unknown) => failed(messageOf(error)));
+  const command = restoreCommand(parsed.value);
+  if (!command.ok) return refuse(command.error);
+  const carriedOut = await carryOut(ports, command.value).catch((error: unknown) => failed(messageOf(error)));
   if (carriedOut.ok) system.writeOut(carriedOut.value);
   else system.writeError(`fatal: ${carriedOut.error}\n`);
   return carriedOut.ok ? 0 : 1;
@@ -129,7 +129,7 @@ export async function runRestore(ports: RuntimePorts, args: readonly string[]): 
 /** Returns the text for the output. Rejects if the store or the disk fails. */
 async function carryOut(
   ports: RuntimePorts,
-  { url, target, output, replaces, database, identityFiles, verifies, skipsExisting, allowsNoReplica }: RestoreOrder,
+  { url, target, output, replaces, database, identityFiles, verifies, skipsExisting, allowsNoReplica }: RestoreCommand,
 ): Promise<Outcome<string>> {
   const { process: system } = ports;
   if (skipsExisting && output !== null && ports.files.exists(output))

@@ -37,8 +37,8 @@ async function importFile(session: Session, argument: string): Promise<void> {
   const { separator } = session.style;
   // The first value of a parameter counts.
   if (separator !== null) parameters.push(`separator=${encodeURIComponent(separator)}`);
-  await session.client.slots.refresh(async (once) => {
-    const body = new TextEncoder().encode(withKey(once, ticketBody));
+  await session.client.slots.refresh(async (idempotencyKey) => {
+    const body = new TextEncoder().encode(withKey(idempotencyKey, ticketBody));
     return (await session.ask({ method: "POST", path: "db/execute", type: "application/json", body })).text;
   });
   const path = `db/import?${[`table=${encodeURIComponent(table)}`, ...parameters, keyParameter(session.client.slots.take())].join("&")}`;

@@ -1,6 +1,6 @@
 import { type LeaseId, messageOf, protocolTexts } from "../../base/mod.ts";
 import type { Timers } from "../../ports/mod.ts";
-import { type ClientOrder, type LeaseRequest, limitsOverHttp } from "../../sql/request/mod.ts";
+import { type ClientCommand, type LeaseRequest, limitsOverHttp } from "../../sql/request/mod.ts";
 import {
   ConcurrencyLimiter,
   type EventSource,
@@ -23,7 +23,7 @@ import {
   type Transport,
   tokenFailure,
 } from "../mod.ts";
-import { keyParameter, type Once, withDatabase } from "../protocol/mod.ts";
+import { type IdempotencyKey, keyParameter, withDatabase } from "../protocol/mod.ts";
 import { beginsTransaction, kindOf, type RequestKind } from "./retry-rules.ts";
 import type { Exchange, Sender } from "./sender.ts";
 
@@ -39,7 +39,7 @@ const concurrencyLimits = {
 const eventsTimeouts = { quietMs: 16_000, checksMax: 1 };
 
 const methods = { create: "POST", change: "PATCH", drop: "DELETE" } as const;
-const orderCodes: Readonly<Record<number, string>> = {
+const commandCodes: Readonly<Record<number, string>> = {
   401: "UNAUTHORIZED",
   409: "DATABASE_EXISTS",
   500: "OUTCOME_UNKNOWN",
@@ -146,17 +146,17 @@ export class HttpTransport implements Transport {
     return this.#supportsNames;
   }
 
-  async order(order: ClientOrder): Promise<void> {
+  async command(command: ClientCommand): Promise<void> {
     await this.#requireNames();
-    const limits = order.type === "drop" || order.limits === undefined ? undefined : limitsOverHttp(order.limits);
-    const name = order.type === "change" ? order.newName : undefined;
-    const from = order.type === "create" && order.from !== undefined ? `?from=${order.from}` : "";
-    const init = { method: methods[order.type], body: JSON.stringify({ name, limits }) };
-    const path = `/databases/${order.name}${from}`;
+    const limits = command.type === "drop" || command.limits === undefined ? undefined : limitsOverHttp(command.limits);
+    const name = command.type === "change" ? command.newName : undefined;
+    const from = command.type === "create" && command.from !== undefined ? `?from=${command.from}` : "";
+    const init = { method: methods[command.type], body: JSON.stringify({ name, limits }) };
+    const path = `/databases/${command.name}${from}`;
     const response = await this.#sendPlain(path, init);
     if ("result" in response) return;
     const { status, message } = response;
-    throw failure(orderCodes[status] ?? refusalCode(status, message), message.trim());
+    throw failure(commandCodes[status] ?? refusalCode(status, message), message.trim());
   }
 
   async tokens(request: TokenRequest): Promise<unknown> {
@@ -181,8 +181,8 @@ export class HttpTransport implements Transport {
   }
 
   lease(request: LeaseRequest, signal: AbortSignal): Promise<LeaseId | null> {
-    const send = async (once: Once | null): Promise<LeaseId | null> => {
-      const exchange = { ...leaseRoute(request, once), kind: "read", signal, errors: null } as const;
+    const send = async (idempotencyKey: IdempotencyKey | null): Promise<LeaseId | null> => {
+      const exchange = { ...leaseRoute(request, idempotencyKey), kind: "read", signal, errors: null } as const;
       return leaseIdOf(
         await this.#send({ ...exchange, read: (got, node, stop) => node.watch(leaseAnswer(got), stop) }),
       );

@@ -11,8 +11,8 @@ import {
 } from "../mod.ts";
 import {
   backoffMs,
+  type IdempotencyKey,
   KeySlots,
-  type Once,
   retryMs,
   ticketMs,
   ticketSql,
@@ -90,16 +90,16 @@ export class Sender {
     const { keyed, signal } = exchange;
     if (keyed === undefined) return this.#retry(exchange, null);
     if (keyed.key !== undefined) return this.#retry(exchange, resumedKey(keyed.key) ?? [keyed.key]);
-    return this.withAutomaticKey((once) => this.#retry(exchange, once), signal, database);
+    return this.withAutomaticKey((idempotencyKey) => this.#retry(exchange, idempotencyKey), signal, database);
   }
 
   /** Returns an automatic key for a write to a database. Fails only if the write would find no node either. */
-  async takeKey(signal: AbortSignal | null, database: string | null = null): Promise<Once> {
-    const ask = (once: Once): Promise<string> => {
+  async takeKey(signal: AbortSignal | null, database: string | null = null): Promise<IdempotencyKey> {
+    const ask = (idempotencyKey: IdempotencyKey): Promise<string> => {
       const init = {
         method: "POST",
         headers: { "content-type": "application/json" },
-        body: withKey(once, `{"stmt":{"sql":"${ticketSql}"}}`),
+        body: withKey(idempotencyKey, `{"stmt":{"sql":"${ticketSql}"}}`),
       };
       const { clock } = this.#ports;
       const askedMs = clock.monotonicMs();
@@ -120,32 +120,33 @@ export class Sender {
   }
 
   async withAutomaticKey<T>(
-    write: (once: Once) => Promise<T>,
+    write: (idempotencyKey: IdempotencyKey) => Promise<T>,
     signal: AbortSignal | null,
     database?: string,
   ): Promise<T> {
-    const once = await this.takeKey(signal, database);
+    const idempotencyKey = await this.takeKey(signal, database);
     try {
-      const result = await write(once);
-      this.#slots.release(once);
+      const result = await write(idempotencyKey);
+      this.#slots.release(idempotencyKey);
       return result;
     } catch (error) {
       // The application may repeat the write with the error's key, which a higher number would make stale.
-      if (Object(error).key === undefined) this.#slots.release(once);
+      if (Object(error).key === undefined) this.#slots.release(idempotencyKey);
       throw error;
     }
   }
 
-  async #retry<T>(exchange: Exchange<T>, once: Once | null): Promise<T> {
+  async #retry<T>(exchange: Exchange<T>, idempotencyKey: IdempotencyKey | null): Promise<T> {
     const { clock } = this.#ports;
     let endMs: number | null = null;
     // The application can only have an automatic key from an `OUTCOME_UNKNOWN`.
-    const isResumed = exchange.keyed?.key !== undefined && once?.[1] !== undefined;
+    const isResumed = exchange.keyed?.key !== undefined && idempotencyKey?.[1] !== undefined;
     /** Set once an attempt may have applied the write. */
     let lost: string | null = isResumed ? "any node since its first attempt" : null;
     for (let failures = 1; ; failures++) {
       const node = this.#nodes.current;
-      const keyed: Attempt<T> | null = once && (await this.#attemptWithKey(node, exchange, once, lost !== null));
+      const keyed: Attempt<T> | null =
+        idempotencyKey && (await this.#attemptWithKey(node, exchange, idempotencyKey, lost !== null));
       const attempt: Attempt<T> = keyed || (await this.#attemptAsUser(node, exchange, false, failures === 1));
       if (attempt.type === "done") {
         if (clock.monotonicMs() - this.#discoveredMs > (failures > 1 ? membersMs.afterFailover : membersMs.usual))
@@ -162,7 +163,7 @@ export class Sender {
       const { count } = this.#nodes;
       const isOver = this.isClosed || (failures >= count && clock.monotonicMs() >= endMs);
       if (lost !== null && (isOver || (exchange.kind === "write" && keyed === null)))
-        throw Object.assign(unknown(lost), keyed && { key: exchange.keyed?.key ?? once?.join("#") });
+        throw Object.assign(unknown(lost), keyed && { key: exchange.keyed?.key ?? idempotencyKey?.join("#") });
       if (isOver) throw failure("UNAVAILABLE", `no node is available. The last one tried was ${reason}`);
       if (failures % count === 0) await this.pause(failures / count - 1, exchange.signal);
     }
@@ -172,21 +173,21 @@ export class Sender {
   async #attemptWithKey<T>(
     node: RemoteNode,
     exchange: Exchange<T>,
-    once: Once,
+    idempotencyKey: IdempotencyKey,
     mayHaveRun: boolean,
   ): Promise<Attempt<T> | null> {
     const { clock } = this.#ports;
     const { body = "", key } = exchange.keyed ?? {};
     const mayFallBack = !mayHaveRun && key === undefined;
     if (mayFallBack && clock.monotonicMs() < node.keylessUntilMs) return null;
-    const init = { ...exchange.init, body: withKey(once, body) };
+    const init = { ...exchange.init, body: withKey(idempotencyKey, body) };
     const attempt = await this.#attemptAsUser(node, { ...exchange, init }, this.#acceptsKeys, false);
     if (attempt.type === "done") this.#acceptsKeys = true;
     if (attempt.type !== "refused") return attempt;
     const { code, message } = attempt.error;
     // Even a first attempt may have run, as a copy from a proxy.
     if (code === "IDEMPOTENCY_SEQ_STALE")
-      throw Object.assign(failure("OUTCOME_UNKNOWN", message), { key: key ?? once.join("#") });
+      throw Object.assign(failure("OUTCOME_UNKNOWN", message), { key: key ?? idempotencyKey.join("#") });
     if (code === "IDEMPOTENCY_UNSUPPORTED") {
       this.#acceptsKeys = false;
       // A new node may refuse just this request's key, so the other writes keep theirs.

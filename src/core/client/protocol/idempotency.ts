@@ -1,16 +1,18 @@
 import { answerLost, outcomeUnknown } from "../../base/protocol/mod.ts";
 
 /** An idempotency key, with a sequence number if the client reuses it. */
-export type Once = readonly [key: string, seq?: number];
+export type IdempotencyKey = readonly [key: string, seq?: number];
 
 /** Wraps a JSON body. Nodes that don't know keys refuse the result, whereas they would ignore a header. */
-export const withKey = (once: Once, body: string): string => `{"once":${JSON.stringify(once)},"request":${body}}`;
+export const withKey = (idempotencyKey: IdempotencyKey, body: string): string =>
+  `{"once":${JSON.stringify(idempotencyKey)},"request":${body}}`;
 
 /** The query parameter with the key of an import, whose body is the file. Nodes that don't know it ignore it. */
-export const keyParameter = (once: Once): string => `once=${encodeURIComponent(JSON.stringify(once))}`;
+export const keyParameter = (idempotencyKey: IdempotencyKey): string =>
+  `once=${encodeURIComponent(JSON.stringify(idempotencyKey))}`;
 
 /** Asks for a ticket. Releases that have none refuse the number and name a better one, or fail to parse the statement. */
-const ticketKey: Once = [`quolite-at-${"0".repeat(55)}`, Number.MAX_SAFE_INTEGER];
+const ticketKey: IdempotencyKey = [`quolite-at-${"0".repeat(55)}`, Number.MAX_SAFE_INTEGER];
 export const ticketSql = "INSERT";
 export const ticketBody = '["INSERT"]';
 const ticketAnswer = /(?:"seq":|close to )(\d+)(?:,"ticket":"(\w+))?/;
@@ -26,7 +28,7 @@ const slotLength = 43;
 export class KeySlots {
   readonly #randomHex: () => string;
   readonly #nowMs: () => number;
-  #free: Once[] = [];
+  #free: IdempotencyKey[] = [];
   /** How far the leader's clock is ahead of ours. A leader of 0.3.0 expects its time as a write's number. */
   #offsetUs = 0;
   #ticket = "";
@@ -39,7 +41,7 @@ export class KeySlots {
   }
 
   /** Fetches a ticket unless the last one is recent. `ask` sends `ticketSql` with a key, and returns the text of the response. */
-  async refresh(ask: (once: Once) => Promise<string>, ageMsMax = ticketMs): Promise<void> {
+  async refresh(ask: (idempotencyKey: IdempotencyKey) => Promise<string>, ageMsMax = ticketMs): Promise<void> {
     if (Math.abs(this.#nowMs() - this.#ticketSinceMs) < ageMsMax) return;
     this.#asking ??= ask(ticketKey)
       .then((text) => {
@@ -55,13 +57,13 @@ export class KeySlots {
     await this.#asking;
   }
 
-  take(): Once {
+  take(): IdempotencyKey {
     const [key = `quolite-at-${this.#randomHex()}`, seq = 0] = this.#free.pop() ?? [];
     return [key + this.#ticket, Math.max(seq, Math.ceil(this.#nowMs() * 1000 + this.#offsetUs))];
   }
 
   /** The write may still be under way, because nodes refuse it once they have seen a higher number. */
-  release([key, seq = 0]: Once): void {
+  release([key, seq = 0]: IdempotencyKey): void {
     this.#free.push([key.slice(0, slotLength), seq + 1]);
   }
 }
@@ -95,29 +97,30 @@ export async function sendIdempotent<R extends TextResponse>(
 ): Promise<R | null> {
   if (isRead) return repeat(body, null, attempts);
   let asked: R | null | undefined;
-  await slots.refresh(async (once) => {
-    asked = await repeat(ticketBody, once, attempts);
+  await slots.refresh(async (idempotencyKey) => {
+    asked = await repeat(ticketBody, idempotencyKey, attempts);
     return asked?.text ?? "";
   });
   if (asked === null || asked?.status === 503) return asked;
-  const once = slots.take();
-  return repeat(body, once, attempts).finally(() => slots.release(once));
+  const idempotencyKey = slots.take();
+  return repeat(body, idempotencyKey, attempts).finally(() => slots.release(idempotencyKey));
 }
 
 async function repeat<R extends TextResponse>(
   body: string,
-  once: Once | null,
+  idempotencyKey: IdempotencyKey | null,
   { post, prepareRetry }: Attempts<R>,
 ): Promise<R | null> {
   for (let [rounds, mayHaveRun] = [0, false]; ; rounds++) {
-    const response = await post(once === null ? body : withKey(once, body), mayHaveRun);
+    const response = await post(idempotencyKey === null ? body : withKey(idempotencyKey, body), mayHaveRun);
     const { status, text } = response ?? { status: 502, text: "" };
     const error = status !== 200 || text.startsWith('{"results":[],"error":') ? text : null;
     if (error === null || error.includes(answerLost)) return response;
-    if (isUndecided(status, text)) return once === ticketKey || text.includes(outcomeUnknown) ? response : null;
+    if (isUndecided(status, text))
+      return idempotencyKey === ticketKey || text.includes(outcomeUnknown) ? response : null;
     // A proxy may respond with 503 after the commit, and it does so with a page or with JSON.
     mayHaveRun ||= status === 503 ? /^\s*[<{]/.test(text) : status > 501 || error.includes(outcomeUnknown);
-    const needsNoKey = once !== null && once !== ticketKey && (status === 400 || status === 501);
+    const needsNoKey = idempotencyKey !== null && idempotencyKey !== ticketKey && (status === 400 || status === 501);
     if (!mayHaveRun && status !== 503) return needsNoKey ? await post(body, false) : response;
     if (!(await prepareRetry(rounds))) return mayHaveRun ? null : response;
   }

@@ -2,10 +2,10 @@
 export { noLeader } from "../../base/protocol/mod.ts";
 export {
   type Attempts,
+  type IdempotencyKey,
   isUndecided,
   KeySlots,
   keyParameter,
-  type Once,
   sendIdempotent,
   ticketBody,
   ticketMs,

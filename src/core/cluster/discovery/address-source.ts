@@ -14,10 +14,10 @@ export interface JoinAddresses {
   /** Refreshes the addresses if they can change. Never rejects: if the lookup fails, the previous ones remain. */
   update(): Promise<void>;
   /**
-   * Registers this node as the leader of a new cluster. Returns false if another is registered or the registry is unreachable. `folder` is
+   * Registers this node as the leader of a new cluster. Returns false if another is registered or the registry is unreachable. `dataDirId` is
    * the ID of the node's data directory. Only registries implement this.
    */
-  claim?(folder: string): Promise<boolean>;
+  claim?(dataDirId: string): Promise<boolean>;
   /** Keeps the registry up to date while this node leads. Only registries implement this. */
   report?(cluster: Pick<ClusterState, "role" | "watch">, signal: AbortSignal): Promise<void>;
   /** The section `disco` of `/status`, or null. */

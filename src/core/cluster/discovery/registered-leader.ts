@@ -42,10 +42,10 @@ export class RegisteredLeader implements JoinAddresses {
   /**
    * The response to an earlier claim may have been lost. A matching ID and address don't prove that, because a leader that has lost its
    * disk has the same ones and must not bootstrap a second cluster. So the record identifies the data directory, by a digest because the
-   * cluster's secret ID is derived from `folder`.
+   * cluster's secret ID is derived from `dataDirId`.
    */
-  async claim(folder: string): Promise<boolean> {
-    const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(folder));
+  async claim(dataDirId: string): Promise<boolean> {
+    const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(dataDirId));
     const founder = new DataView(digest).getBigUint64(0).toString(16);
     if (this.#leader !== null) return this.#leader.founder === founder;
     return (await this.#attempt(() => this.#registry.claim({ ...this.#self, founder }))) ?? false;

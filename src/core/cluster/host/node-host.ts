@@ -460,9 +460,9 @@ export class NodeHost implements RequestContext {
         this.#logged.refused(ticket);
         this.dispatch({ type: "install-refused", ticket, reason });
       },
-      "checkpoint-plan": ({ order }) => {
-        this.store.checkpointOrder = order;
-        this.dispatch({ type: "checkpoint-planned", index: order?.index ?? null });
+      "checkpoint-plan": ({ command }) => {
+        this.store.checkpointCommand = command;
+        this.dispatch({ type: "checkpoint-planned", index: command?.index ?? null });
       },
       "checkpoint-noted": ({ base, logStart }) => {
         this.store.checkpointBase = base;
@@ -602,9 +602,9 @@ export class NodeHost implements RequestContext {
         break;
       case "copy-checkpoint":
         this.rowChanges.beforeCheckpoint();
-        this.store.beginCheckpoint((order) => {
-          const receipts = this.receiptsAt(order.index);
-          if (!this.#lifeCycle.isOver) this.toBackground({ type: "checkpoint", order, receipts });
+        this.store.beginCheckpoint((command) => {
+          const receipts = this.receiptsAt(command.index);
+          if (!this.#lifeCycle.isOver) this.toBackground({ type: "checkpoint", command, receipts });
         });
         break;
       case "note-checkpoint":

@@ -3,7 +3,7 @@ import type { NodeEvent } from "../../consensus/node/mod.ts";
 import type { Metrics } from "../../metrics/mod.ts";
 import { diskReadBytes, type RuntimePorts } from "../../ports/mod.ts";
 import { RecentWrites } from "../../requests/local/mod.ts";
-import type { CheckpointOrder } from "../../storage/files/mod.ts";
+import type { CheckpointCommand } from "../../storage/files/mod.ts";
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import {
   type CancelTokenPool,
@@ -64,7 +64,7 @@ export class OpenStore {
   readonly shortReads: ShortReads;
   readonly #options: OpenStoreOptions;
   /** The latest checkpoint plan, or null if there was nothing to copy. */
-  checkpointOrder: CheckpointOrder | null = null;
+  checkpointCommand: CheckpointCommand | null = null;
   /** The database file as the newest checkpoint left it. */
   checkpointBase: BaseShape | null = null;
   otherReaders: OtherReaders | null = null;
@@ -122,15 +122,15 @@ export class OpenStore {
   }
 
   /** Calls `copy` with the planned checkpoint, once no reader needs the pages that it overwrites. */
-  beginCheckpoint(copy: (order: CheckpointOrder) => void): void {
-    const order = present(this.checkpointOrder, "a checkpoint was planned");
-    if (this.otherReaders === null) copy(order);
-    else this.otherReaders.leaveBefore(order.index).then(() => copy(order));
+  beginCheckpoint(copy: (command: CheckpointCommand) => void): void {
+    const command = present(this.checkpointCommand, "a checkpoint was planned");
+    if (this.otherReaders === null) copy(command);
+    else this.otherReaders.leaveBefore(command.index).then(() => copy(command));
   }
 
   /** Log segments that the newest checkpoint copied pages from. */
   get checkpointedSegments(): number {
-    return new Set(this.checkpointOrder?.segments).size;
+    return new Set(this.checkpointCommand?.segments).size;
   }
 
   /** Tells the readers that the database file has all pages of the newest checkpoint. Forgets older frames afterwards. */

@@ -1,9 +1,9 @@
 import type { NodeId } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
-import { type Configuration, configuration, isOtherFolder, memberOf } from "../../consensus/raft/mod.ts";
+import { type Configuration, configuration, isOtherDataDir, memberOf } from "../../consensus/raft/mod.ts";
 import type { ReasonCode } from "../../peers/wire/mod.ts";
 import { randomInteger } from "../../ports/mod.ts";
-import type { ClusterEnd } from "../../requests/local/mod.ts";
+import type { ClusterOutcome } from "../../requests/local/mod.ts";
 import { registerMs } from "../discovery/mod.ts";
 import { type Founder, foundedClusterId } from "../host/mod.ts";
 import { type FormationPorts, type FormingNode, faultOf, JoinClient } from "./join-client.ts";
@@ -71,10 +71,10 @@ export class Founders {
 }
 
 /** Outcome of cluster formation. `reason` completes the message `clustering failure: …`. */
-export type FormationEnd = { readonly type: "formed" } | { readonly type: "failed"; readonly reason: string };
+export type FormationOutcome = { readonly type: "formed" } | { readonly type: "failed"; readonly reason: string };
 
-const formed: FormationEnd = { type: "formed" };
-const failed = (reason: string): FormationEnd => ({ type: "failed", reason });
+const formed: FormationOutcome = { type: "formed" };
+const failed = (reason: string): FormationOutcome => ({ type: "failed", reason });
 
 const settlePauseMs = 10;
 const notifyTimeoutMs = 5_000;
@@ -105,7 +105,7 @@ export class Formation {
     this.#founders = new Founders(config.bootstrapExpect, node.joinAddresses.areFounders ? config.join : []);
   }
 
-  async run(): Promise<FormationEnd> {
+  async run(): Promise<FormationOutcome> {
     const { cluster } = this.#node;
     const end = await this.#form(formationPlan(this.#config, cluster.id, cluster.configuration));
     const isElsewhere = cluster.own === null || cluster.configuration.members.length > 1;
@@ -118,7 +118,7 @@ export class Formation {
     return this.#signal.aborted && cluster.own !== null && cluster.leader !== null ? formed : end;
   }
 
-  async #form(plan: FormationPlan): Promise<FormationEnd> {
+  async #form(plan: FormationPlan): Promise<FormationOutcome> {
     switch (plan.type) {
       case "refused":
         return failed(plan.reason);
@@ -142,7 +142,7 @@ export class Formation {
     const { own, configuration: known } = this.#node.cluster;
     if (own !== null) {
       const member = memberOf(known, founder.id);
-      return member === undefined || isOtherFolder(member, { folder: founder.nonce }) ? "has-cluster" : null;
+      return member === undefined || isOtherDataDir(member, { dataDirId: founder.nonce }) ? "has-cluster" : null;
     }
     if (this.#config.bootstrapExpect > 0) this.#founders.add(founder);
     this.#foundIfReady();
@@ -153,7 +153,7 @@ export class Formation {
     if (this.#config.bootstrapExpect > 0) this.#joining.log("-bootstrap-expect has no effect without -join");
   }
 
-  async #alone(): Promise<FormationEnd> {
+  async #alone(): Promise<FormationOutcome> {
     const founders = [{ ...this.#joining.self, nonce: this.#node.nonce }];
     const end = await this.#bootstrap(foundedClusterId(founders, this.#ports.hasher), founders);
     return end.type === "completed" ? formed : failed(`failed to bootstrap: ${end.reason}`);
@@ -195,9 +195,9 @@ export class Formation {
   async #bootstrap(
     clusterId: string,
     founders: readonly Founder[],
-  ): Promise<ClusterEnd | { type: "declined"; reason: string }> {
+  ): Promise<ClusterOutcome | { type: "declined"; reason: string }> {
     const members = configuration(
-      founders.map(({ id, address, nonce }) => ({ id, address, voter: true, folder: nonce })),
+      founders.map(({ id, address, nonce }) => ({ id, address, voter: true, dataDirId: nonce })),
     );
     if (!members.ok) return { type: "declined", reason: members.error };
     return this.#node.bootstrap(clusterId, members.value);
@@ -205,7 +205,7 @@ export class Formation {
 
   // Joining
 
-  async #join(): Promise<FormationEnd> {
+  async #join(): Promise<FormationOutcome> {
     const { join, joinAttempts, joinIntervalMs } = this.#config;
     this.#joining.log(`explicit join addresses are: ${join.join(", ")}`);
     // The first node of a new cluster leads only after its own download, which may take long.
@@ -251,7 +251,7 @@ export class Formation {
   }
 
   /** Only one node can register first, so only one bootstraps a cluster. */
-  async #register(): Promise<FormationEnd> {
+  async #register(): Promise<FormationOutcome> {
     const { joinAddresses } = this.#node;
     const { address } = this.#joining.self;
     for (;;) {
@@ -275,7 +275,7 @@ export class Formation {
 
   // Bootstrapping with other nodes
 
-  async #boot(): Promise<FormationEnd> {
+  async #boot(): Promise<FormationOutcome> {
     const { clock } = this.#ports;
     const { bootstrapExpectTimeoutMs, heartbeatTimeoutMs, electionTimeoutMs } = this.#config;
     const startedMs = clock.monotonicMs();

@@ -2,12 +2,12 @@ import type { NodeCredentials } from "../../auth/mod.ts";
 import type { Hasher, LogIndex } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { ClusterState } from "../../consensus/node/mod.ts";
-import { type Configuration, isOtherFolder, type Member } from "../../consensus/raft/mod.ts";
+import { type Configuration, isOtherDataDir, type Member } from "../../consensus/raft/mod.ts";
 import type { CallResult, ConnectionFault, PeerNetwork } from "../../peers/transport/mod.ts";
 import type { CallArguments, CallError, CallName, NodeAddress } from "../../peers/wire/mod.ts";
 import { type Clock, delay, type Entropy, type Logger, type Timers } from "../../ports/mod.ts";
 import { callLeader } from "../../requests/forwarding/mod.ts";
-import type { ChangeResult, ClusterEnd } from "../../requests/local/mod.ts";
+import type { ChangeResult, ClusterOutcome } from "../../requests/local/mod.ts";
 import type { JoinAddresses } from "../discovery/mod.ts";
 
 /** The parts of a node that form a cluster. */
@@ -26,7 +26,7 @@ export interface FormingNode {
   commitIndex(): LogIndex;
   committedConfiguration(): Configuration;
   /** Writes the first entry of the log. Declined if the log has one. */
-  bootstrap(clusterId: string, configuration: Configuration): Promise<ClusterEnd>;
+  bootstrap(clusterId: string, configuration: Configuration): Promise<ClusterOutcome>;
   recordSelf(): Promise<ChangeResult>;
 }
 
@@ -40,7 +40,7 @@ export interface FormationPorts {
 }
 
 /** Outcome of a join attempt. `failed` is permanent. */
-type JoinEnd =
+type JoinOutcome =
   | { readonly type: "joined" }
   | { readonly type: "not-joined" }
   | { readonly type: "failed"; readonly reason: string };
@@ -75,7 +75,7 @@ export class JoinClient {
    */
   get member(): Member | null {
     const { cluster, nonce } = this.node;
-    return cluster.own === null || isOtherFolder(cluster.own, { folder: nonce }) ? null : cluster.own;
+    return cluster.own === null || isOtherDataDir(cluster.own, { dataDirId: nonce }) ? null : cluster.own;
   }
 
   /** Like `member`, but null until the configuration is committed. An uncommitted one may be lost with its leader. */
@@ -89,7 +89,7 @@ export class JoinClient {
   }
 
   /** Tries each address once, in order, until `isDone`. Fails permanently if all of them belong to another cluster. */
-  async tryAddresses(isLogged: boolean, isDone?: () => boolean): Promise<JoinEnd> {
+  async tryAddresses(isLogged: boolean, isDone?: () => boolean): Promise<JoinOutcome> {
     const { joinAddresses } = this.node;
     await joinAddresses.update();
     const others = joinAddresses.known.filter((address) => address !== this.self.address);
@@ -116,7 +116,7 @@ export class JoinClient {
 
   /** Asks the node at an address, following leader hints. Returns null if this node has joined. */
   async joinThrough(first: string, authorization = this.node.credentials.own): Promise<CallFault | null> {
-    const args = { ...this.self, voter: this.config.voter, folder: this.node.nonce };
+    const args = { ...this.self, voter: this.config.voter, dataDirId: this.node.nonce };
     const result = await callLeader({ address: first }, ({ address }) =>
       this.call(address, "join", args, joinTimeoutMs, authorization),
     );

@@ -2,7 +2,7 @@ import type { NodeId } from "../../base/mod.ts";
 import {
   type Configuration,
   type ConfigurationChange,
-  isOtherFolder,
+  isOtherDataDir,
   type Member,
   memberOf,
   votersOf,
@@ -33,7 +33,7 @@ interface JoinEvidence {
 export function mayFollow(configuration: Configuration, self: NodeId, joiner: Member): boolean {
   const known = memberOf(configuration, joiner.id);
   const voters = votersOf(configuration);
-  if (known === undefined || known.folder === undefined || known.folder !== joiner.folder) return false;
+  if (known === undefined || known.dataDirId === undefined || known.dataDirId !== joiner.dataDirId) return false;
   return voters.length === 2 && voters.includes(self) && known.voter && known.id !== self;
 }
 
@@ -45,7 +45,7 @@ export function decideJoin(
   { found, isRunning }: JoinEvidence,
 ): JoinDecision {
   const known = memberOf(configuration, joiner.id);
-  if (known !== undefined && isOtherFolder(known, joiner)) {
+  if (known !== undefined && isOtherDataDir(known, joiner)) {
     if (known.id === leader)
       return { type: "refused", reason: `node ${leader} leads, and has a different data directory` };
     if (isRunning) {
@@ -54,7 +54,7 @@ export function decideJoin(
     }
     return { type: "replace", change: { type: "remove", id: known.id } };
   }
-  if (known?.address === joiner.address && known.folder === joiner.folder) return { type: "member" };
+  if (known?.address === joiner.address && known.dataDirId === joiner.dataDirId) return { type: "member" };
   const holder = configuration.members.find(({ id, address }) => address === joiner.address && id !== joiner.id);
   if (holder === undefined) {
     // A node with a new address, or whose data directory was unknown, keeps its vote.

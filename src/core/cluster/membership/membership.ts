@@ -1,5 +1,5 @@
 import { messageOf, type NodeId } from "../../base/mod.ts";
-import { isOnlyVoter, isOtherFolder, type Member, memberOf } from "../../consensus/raft/mod.ts";
+import { isOnlyVoter, isOtherDataDir, type Member, memberOf } from "../../consensus/raft/mod.ts";
 import { type Clock, delay, type Peers, type Timers } from "../../ports/mod.ts";
 import type { ChangeResult, LocalOperations, WaitLimit } from "../../requests/local/mod.ts";
 import type { NodeHost, RaftSettings } from "../host/mod.ts";
@@ -18,7 +18,7 @@ const stepsMax = 4;
 /** This node's current address and data directory ID. The configuration may have an older address, and no directory ID. */
 interface OwnPlace {
   readonly address: string;
-  readonly folder: string;
+  readonly dataDirId: string;
 }
 
 /** The leader's side of joining: adds nodes to the cluster. */
@@ -132,9 +132,9 @@ export class Membership {
   async recordSelf(limit: WaitLimit): Promise<ChangeResult> {
     const { own, role } = this.#host.cluster;
     if (role !== "leader" || own === null) return { type: "not-leader" };
-    const { address, folder } = this.#self;
-    if (own.address === address && own.folder !== undefined) return { type: "done" };
-    return this.#local.change({ type: "put", member: { ...own, address, folder } }, limit);
+    const { address, dataDirId } = this.#self;
+    if (own.address === address && own.dataDirId !== undefined) return { type: "done" };
+    return this.#local.change({ type: "put", member: { ...own, address, dataDirId } }, limit);
   }
 
   /** Counts as rqlite does, which removes a member that has moved before it adds it again. */
@@ -172,7 +172,7 @@ export class Membership {
     const endMs = Math.min(deadlineMs, this.#clock.monotonicMs() + 2 * options.electionTimeoutTicks * tickMs);
     for (;;) {
       const known = memberOf(cluster.configuration, joiner.id);
-      if (cluster.role !== "leader" || known === undefined || !isOtherFolder(known, joiner)) return false;
+      if (cluster.role !== "leader" || known === undefined || !isOtherDataDir(known, joiner)) return false;
       const peer = this.#host.node.raftStatus.peers.find(({ id }) => id === known.id);
       if (peer === undefined || peer.isSilent) return false;
       if (this.#clock.monotonicMs() + pauseMs >= endMs || signal.aborted) return true;

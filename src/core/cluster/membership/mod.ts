@@ -1,7 +1,7 @@
 /** cluster/membership: how a node bootstraps, joins and leaves a cluster. */
 
 export { CommonAbility } from "./common-ability.ts";
-export { Formation, type FormationEnd } from "./formation.ts";
+export { Formation, type FormationOutcome } from "./formation.ts";
 export { FullLeader } from "./full-leader.ts";
 export { JoinGuard } from "./join-guard.ts";
 export { GracefulLeave } from "./leave.ts";

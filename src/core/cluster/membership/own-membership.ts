@@ -130,7 +130,7 @@ export class OwnMembership {
     const { own } = node.cluster;
     if (own === null) return true;
     const hasMoved = own.address !== self.address && (hasAddresses || this.#isAlone);
-    return own.folder !== undefined && !hasMoved;
+    return own.dataDirId !== undefined && !hasMoved;
   }
 
   /**

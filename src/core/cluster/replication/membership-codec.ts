@@ -20,7 +20,7 @@ export const supersedes = (entry: EntryId, forced: LogIndex, base: EntryId): boo
 
 /** Encodes the body of a membership entry. */
 export function encodeConfiguration({ clusterId, configuration }: StoredConfiguration): Uint8Array<ArrayBuffer> {
-  const members = configuration.members.map(({ id, address, voter, folder }) => [id, address, voter, folder]);
+  const members = configuration.members.map(({ id, address, voter, dataDirId }) => [id, address, voter, dataDirId]);
   return new TextEncoder().encode(JSON.stringify({ version, cluster: clusterId, members }));
 }
 
@@ -48,8 +48,8 @@ export function decodeConfiguration(body: Uint8Array): Outcome<StoredConfigurati
 
 function parseRow(row: unknown): Member | null {
   if (!Array.isArray(row)) return null;
-  const [id, address, voter, folder]: unknown[] = row;
+  const [id, address, voter, dataDirId]: unknown[] = row;
   if (typeof id !== "string" || typeof address !== "string" || typeof voter !== "boolean") return null;
   // JSON encodes an unknown directory ID as null.
-  return { id: nodeId(id), address, voter, folder: typeof folder === "string" ? folder : undefined };
+  return { id: nodeId(id), address, voter, dataDirId: typeof dataDirId === "string" ? dataDirId : undefined };
 }

@@ -3,7 +3,7 @@ import type { ClusterState } from "../../consensus/node/mod.ts";
 import type { CallHandlers, PeerNetwork } from "../../peers/transport/mod.ts";
 import { delay, type Timers } from "../../ports/mod.ts";
 import type { ClusterSettings, RowChanges, RowRead } from "../../service/mod.ts";
-import type { ArchiveOrder } from "../../storage/archive/mod.ts";
+import type { ArchiveCommand } from "../../storage/archive/mod.ts";
 import type { EntryRows, RowPosition } from "../../storage/rows/mod.ts";
 import type { FromBackground, ToBackground } from "../../storage/work/mod.ts";
 import { RecentRows } from "./recent-rows.ts";
@@ -126,14 +126,14 @@ export class RowFeed implements RowChanges {
 
   /** Called before each checkpoint, which drops entries from the log. */
   beforeCheckpoint(): void {
-    const order = this.#order();
-    if (order !== null) this.#host.toBackground({ type: "archive-rows", order });
+    const command = this.#command();
+    if (command !== null) this.#host.toBackground({ type: "archive-rows", command });
   }
 
   /** Has the background thread do the next step of erasing dropped databases from the archive. */
   erase(): void {
     this.#blocks = [];
-    this.#host.toBackground({ type: "erase-rows", order: this.#order() });
+    this.#host.toBackground({ type: "erase-rows", command: this.#command() });
   }
 
   /** Called after each change of the committed settings. */
@@ -175,7 +175,7 @@ export class RowFeed implements RowChanges {
   }
 
   /** Returns null if no changes are recorded. */
-  #order(): ArchiveOrder | null {
+  #command(): ArchiveCommand | null {
     const { capture, webhook } = this.#host.settings();
     if (capture === null) return null;
     return {
@@ -188,12 +188,12 @@ export class RowFeed implements RowChanges {
   }
 
   #askArchive(after: RowPosition, bytesMax: number): Promise<Found> {
-    const order = this.#order();
-    if (order === null) return Promise.resolve({ type: "later", after: this.#host.newest() });
+    const command = this.#command();
+    if (command === null) return Promise.resolve({ type: "later", after: this.#host.newest() });
     const id = ++this.#lastId;
     return new Promise((resolve) => {
       this.#asked.set(id, resolve);
-      this.#host.toBackground({ type: "read-rows", id, order, after, bytesMax });
+      this.#host.toBackground({ type: "read-rows", id, command, after, bytesMax });
     });
   }
 

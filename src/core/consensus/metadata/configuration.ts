@@ -12,7 +12,7 @@ export interface Member {
    * ID of the data directory, which holds the server's votes and acknowledged entries. The same `id` with another directory is a different
    * server. Undefined if unknown (after recovery with `raft/peers.json`), in which case only `id` is compared.
    */
-  readonly folder?: string | undefined;
+  readonly dataDirId?: string | undefined;
 }
 
 /** The members of the cluster, in ascending order of `id`, without duplicates. Created by `configuration`. */
@@ -66,8 +66,8 @@ export const isOnlyVoter = (of: Configuration, id: NodeId): boolean => {
 };
 
 /** Returns whether two members with the same `id` are different servers, because their data directories are known to differ. */
-export const isOtherFolder = (one: Pick<Member, "folder">, other: Pick<Member, "folder">): boolean =>
-  one.folder !== undefined && other.folder !== undefined && one.folder !== other.folder;
+export const isOtherDataDir = (one: Pick<Member, "dataDirId">, other: Pick<Member, "dataDirId">): boolean =>
+  one.dataDirId !== undefined && other.dataDirId !== undefined && one.dataDirId !== other.dataDirId;
 
 /** Applies a change. Returns `before` itself if nothing changes. */
 export function changed(
@@ -78,9 +78,9 @@ export function changed(
   const known = memberOf(before, id);
   if (change.type === "remove" && known === undefined) return done(before);
   if (change.type === "put" && known !== undefined) {
-    const { address, voter, folder } = change.member;
-    if (isOtherFolder(known, change.member)) return failed("another data directory");
-    if (known.address === address && known.voter === voter && known.folder === folder) return done(before);
+    const { address, voter, dataDirId } = change.member;
+    if (isOtherDataDir(known, change.member)) return failed("another data directory");
+    if (known.address === address && known.voter === voter && known.dataDirId === dataDirId) return done(before);
   }
   const others = before.members.filter((member) => member.id !== id);
   const members = change.type === "put" ? [...others, change.member].sort(byId) : others;
@@ -144,11 +144,11 @@ export const votersChanged = (before: Configuration, after: Configuration): numb
 function votersOnlyIn(one: Configuration, other: Configuration): number {
   const isMissing = (member: Member): boolean => {
     const same = memberOf(other, member.id);
-    return same?.voter !== true || isOtherFolder(same, member);
+    return same?.voter !== true || isOtherDataDir(same, member);
   };
   return one.members.filter((member) => member.voter && isMissing(member)).length;
 }
 
 /** Returns whether a configuration was forced at this index. Only such a configuration knows none of its members' data directories. */
 export const isForcedAt = ({ index, configuration }: IndexedConfiguration, at: LogIndex): boolean =>
-  index === at && configuration.members.every(({ folder }) => folder === undefined);
+  index === at && configuration.members.every(({ dataDirId }) => dataDirId === undefined);

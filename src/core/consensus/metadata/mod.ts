@@ -8,7 +8,7 @@ export {
   type IndexedConfiguration,
   isForcedAt,
   isOnlyVoter,
-  isOtherFolder,
+  isOtherDataDir,
   isVoter,
   type Member,
   memberOf,

@@ -9,7 +9,7 @@ export {
   type IndexedConfiguration,
   isForcedAt,
   isOnlyVoter,
-  isOtherFolder,
+  isOtherDataDir,
   isVoter,
   type LogSummary,
   lastOf,

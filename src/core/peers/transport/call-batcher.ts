@@ -37,7 +37,7 @@ export class CallBatcher {
 
   add(call: StatementsCall, body: Uint8Array): void {
     const batch = this.#batchFor(call);
-    batch.calls.push({ id: call.id, token: call.args.write?.id ?? 0n, bodyBytes: body.length });
+    batch.calls.push({ id: call.id, forwardId: call.args.write?.id ?? 0n, bodyBytes: body.length });
     batch.bodies.push(body);
     batch.bytes += body.length;
     batch.deadlineMs = Math.max(batch.deadlineMs, call.deadlineMs);
@@ -88,7 +88,7 @@ export class CallBatcher {
   }
 }
 
-/** Returns whether the calls differ only in tokens and bodies. Requests with the same query string share one `requestOptions` object. */
+/** Returns whether the calls differ only in forward IDs and bodies. Requests with the same query string share one `requestOptions` object. */
 function canShareFrame(one: StatementsCall, other: StatementsCall): boolean {
   const { endpoint, format, requestOptions, write } = one.args;
   const { args } = other;

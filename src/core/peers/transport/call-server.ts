@@ -244,15 +244,15 @@ export class CallServer {
     if (!members.ok) return members.error;
     const deadlineMs = this.#handler.nowMs() + timeoutMs;
     let at = 0;
-    for (const { id, token, bodyBytes } of members.value) {
+    for (const { id, forwardId, bodyBytes } of members.value) {
       const body = tail.subarray(at, at + bodyBytes);
       at += bodyBytes;
       if (this.#calls.has(id)) return "a call's number twice";
-      if ((write === null) !== (token === 0n)) return "a write without a token";
+      if ((write === null) !== (forwardId === 0n)) return "a write without a token";
       this.#lastId = Math.max(this.#lastId, id);
       const entry = this.#admit(id, bodyBytes);
       if (entry === null) continue;
-      const own = { endpoint, format, requestOptions, write: write === null ? null : { ...write, id: token } };
+      const own = { endpoint, format, requestOptions, write: write === null ? null : { ...write, id: forwardId } };
       const fields = { name: "statements", args: own, body, authorization, deadlineMs, from: this.#from } as const;
       void this.#answer(entry, new ReceivedCall(fields, entry));
     }

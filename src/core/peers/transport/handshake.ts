@@ -1,5 +1,5 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
-import { isOtherFolder } from "../../consensus/raft/mod.ts";
+import { isOtherDataDir } from "../../consensus/raft/mod.ts";
 import {
   type Addressee,
   decodeHello,
@@ -73,8 +73,8 @@ export interface Handshake {
 
 /** Creates the dialler's end. `to` is the expected node, or null for any. */
 export function dialHandshake(self: LocalNode, address: string, lane: Lane, to: Addressee | null): Handshake {
-  const { id, address: own, folder } = self;
-  const hello: Hello = { lane, clusterId: self.clusterId(), from: { id, address: own, folder }, to };
+  const { id, address: own, dataDirId } = self;
+  const hello: Hello = { lane, clusterId: self.clusterId(), from: { id, address: own, dataDirId }, to };
   let start = new Uint8Array(0);
   return {
     first: { bytes: new Uint8Array(preamble), hello: encodeHello(hello) },
@@ -132,14 +132,14 @@ export function acceptHandshake(self: LocalNode, heard: (hello: Hello) => void):
 }
 
 /** Refusal for a peer that expects this node's ID with another data directory, whose votes and entries this node lacks. */
-export const otherFolderText = "has a different data directory than the member with its ID";
+export const otherDataDirText = "has a different data directory than the member with its ID";
 
 /** Returns the reason to refuse a dialler, or null. */
 function judge(self: LocalNode, { lane, clusterId, from, to }: Hello): Refusal | null {
   const fault = clusterError(self.clusterId(), lane, clusterId);
   if (fault !== null) return fault;
   if (to !== null && to.id !== self.id) return { reason: `is node ${self.id}, not ${to.id}` };
-  if (to !== null && isOtherFolder(to, self)) return { reason: otherFolderText };
+  if (to !== null && isOtherDataDir(to, self)) return { reason: otherDataDirText };
   return lane === "raft" && from.id === self.id ? { reason: `is node ${self.id} itself` } : null;
 }
 

@@ -1,8 +1,8 @@
 import type { NodeId } from "../../base/mod.ts";
-import { isOtherFolder, type Message } from "../../consensus/raft/mod.ts";
+import { isOtherDataDir, type Message } from "../../consensus/raft/mod.ts";
 import { decodeMessage } from "../wire/mod.ts";
 import { type CallHandler, CallServer } from "./call-server.ts";
-import { clusterError, otherFolderText, type Peer } from "./handshake.ts";
+import { clusterError, otherDataDirText, type Peer } from "./handshake.ts";
 import type { ConnectionEvents, Ending, PeerConnection } from "./peer-connection.ts";
 import type { EntryPayload } from "./raft-link.ts";
 
@@ -10,7 +10,7 @@ import type { EntryPayload } from "./raft-link.ts";
 interface InboundEvents extends CallHandler {
   readonly id: NodeId;
   /** Undefined until the data directory is open. */
-  readonly folder: string | undefined;
+  readonly dataDirId: string | undefined;
   clusterId(): string | null;
   greeted(inbound: InboundConnection, peer: Peer): void;
   raft(message: Message, batch: EntryPayload | null): void;
@@ -62,7 +62,7 @@ export class InboundConnection implements ConnectionEvents {
     if (message.from !== peer?.from.id || message.to !== this.#events.id)
       return `expected a message from ${peer?.from.id} to ${this.#events.id}, found another sender or recipient`;
     // The data directory may have been opened since the handshake.
-    if (peer.to !== null && isOtherFolder(peer.to, this.#events)) return otherFolderText;
+    if (peer.to !== null && isOtherDataDir(peer.to, this.#events)) return otherDataDirText;
     if (images === null && tail.length > 0) return "unexpected log entries after a message";
     this.#events.raft(message, images === null ? null : { bytes: tail, images });
     return null;

@@ -1,5 +1,5 @@
 import type { NodeId } from "../../base/mod.ts";
-import { isOtherFolder, type Message } from "../../consensus/raft/mod.ts";
+import { isOtherDataDir, type Message } from "../../consensus/raft/mod.ts";
 import type { PeerSocket, PeerSocketEvents } from "../../ports/mod.ts";
 import type { CallName, NodeAddress } from "../wire/mod.ts";
 import type { IncomingCall, OutgoingReply } from "./call-types.ts";
@@ -70,8 +70,8 @@ export class InboundConnections {
       get id() {
         return self.id;
       },
-      get folder() {
-        return self.folder;
+      get dataDirId() {
+        return self.dataDirId;
       },
       clusterId: () => self.clusterId(),
       nowMs: () => this.#ports.clock.monotonicMs(),
@@ -99,7 +99,7 @@ export class InboundConnections {
     for (const inbound of [...this.#open]) {
       const from = inbound.peer?.lane === "raft" ? inbound.peer.from : null;
       const member = from === null ? undefined : members.get(from.id);
-      if (from !== null && member !== undefined && isOtherFolder(from, member))
+      if (from !== null && member !== undefined && isOtherDataDir(from, member))
         inbound.end("it has a different data directory");
     }
   }

@@ -9,7 +9,7 @@ export {
   type OutgoingReply,
 } from "./call-types.ts";
 export type { ConnectionFault } from "./handshake.ts";
-export { otherFolderText } from "./handshake.ts";
+export { otherDataDirText } from "./handshake.ts";
 export { isForMembers, provesMembership } from "./membership-proof.ts";
 export { NoNetwork } from "./no-network.ts";
 export { type Network, type NetworkEvents, type NetworkStats, PeerNetwork } from "./peer-network.ts";

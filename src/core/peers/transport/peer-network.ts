@@ -35,7 +35,7 @@ export interface NetworkEvents {
 export interface NetworkOptions {
   readonly id: NodeId;
   /** `Identity.nonce`. Undefined until the data directory is open. */
-  readonly folder: string | undefined;
+  readonly dataDirId: string | undefined;
   /** Advertised address, `host:port`. */
   readonly address: string;
   readonly listenHost: string;
@@ -84,8 +84,8 @@ export class PeerNetwork {
       get id() {
         return options.id;
       },
-      get folder() {
-        return options.folder;
+      get dataDirId() {
+        return options.dataDirId;
       },
       address: options.address,
       clusterId: () => options.clusterId(),
@@ -231,9 +231,9 @@ export class PeerNetwork {
 
   #dialLink(to: NodeAddress, events: ConnectionEvents): PeerConnection | string {
     const timeoutMs = Math.min(this.#options.connectTimeoutMs, linkDialMsMax);
-    const { id, address, folder } = this.#self;
+    const { id, address, dataDirId } = this.#self;
     const clusterId = (): string | null => this.#clusterWith((node) => node.id === to.id);
-    const handshake = dialHandshake({ id, address, folder, clusterId }, to.address, "raft", to);
+    const handshake = dialHandshake({ id, address, dataDirId, clusterId }, to.address, "raft", to);
     return this.#dial(to.address, handshake, { timeoutMs, silenceMs: linkSilenceMs }, events);
   }
 

@@ -1,5 +1,5 @@
 import type { NodeId } from "../../base/mod.ts";
-import { isOtherFolder, type Message } from "../../consensus/raft/mod.ts";
+import { isOtherDataDir, type Message } from "../../consensus/raft/mod.ts";
 import type { Clock, Timers } from "../../ports/mod.ts";
 import type { NodeAddress } from "../wire/mod.ts";
 import type { LocalNode } from "./handshake.ts";
@@ -98,8 +98,8 @@ export class RaftLinks {
     }
     for (const [id, link] of [...this.#links]) {
       const member = this.#members.get(id);
-      const { address, folder } = link.to;
-      const isSame = member?.address === address && member.folder === folder;
+      const { address, dataDirId } = link.to;
+      const isSame = member?.address === address && member.dataDirId === dataDirId;
       // A node that has become a member gets a new link, because links to non-members close when idle.
       if (member === undefined ? link.isMember : !isSame || !link.isMember) this.#unlink(id);
     }
@@ -116,7 +116,7 @@ export class RaftLinks {
   /** A peer has announced its address. Closes any link to its previous address, unless the peer is a member. */
   heardFrom(node: NodeAddress): void {
     const link = this.#links.get(node.id);
-    const isSame = link?.to.address === node.address && !isOtherFolder(link.to, node);
+    const isSame = link?.to.address === node.address && !isOtherDataDir(link.to, node);
     if (link?.isMember === false && !isSame) this.#unlink(node.id);
   }
 
@@ -144,12 +144,12 @@ export class RaftLinks {
     const member = this.#members.get(to);
     const asker = this.#ports.addressOf(to);
     if (member === undefined || asker === undefined) return null;
-    const isReplaced = isOtherFolder(member, asker) && isAnswer(type);
+    const isReplaced = isOtherDataDir(member, asker) && isAnswer(type);
     // Votes go only to the configured address, so that a copy of a member's data directory can't win an election.
     const hasMoved = asker.address !== member.address && isAnswerToLeader(type) && !this.#isReached(to);
     if (!isReplaced && !hasMoved) return null;
     const link = this.#askers.get(to);
-    if (link !== undefined && link.to.address === asker.address && !isOtherFolder(link.to, asker)) return link;
+    if (link !== undefined && link.to.address === asker.address && !isOtherDataDir(link.to, asker)) return link;
     link?.close();
     const made = this.#newLink(asker, false, () => {
       made.close();

@@ -47,7 +47,7 @@ export type CallFrame<Payload> =
 /** Frame about several calls. The tail has their bodies, one after another. */
 export type GroupFrame<Payload> =
   /**
-   * Calls of `statements` that differ only in tokens and bodies. `args` belongs to the first one. `calls` comes from
+   * Calls of `statements` that differ only in forward IDs and bodies. `args` belongs to the first one. `calls` comes from
    * `packCalls`.
    */
   | {

@@ -3,8 +3,8 @@ import { done, failed, type Outcome } from "../../base/mod.ts";
 /** One forwarded request of a group. */
 export interface GroupedCall {
   readonly id: number;
-  /** `IdempotencyToken.id`, or 0 without a token. */
-  readonly token: bigint;
+  /** `ForwardAttempt.id`, or 0 without a forward ID. */
+  readonly forwardId: bigint;
   readonly bodyBytes: number;
 }
 
@@ -16,7 +16,7 @@ export interface GroupedReply {
   readonly served: boolean;
 }
 
-// Little-endian: f64 ID (which may exceed 32 bits) and u32 body size, then u64 token for a call, or u32 statements and u8 served for a reply.
+// Little-endian: f64 ID (which may exceed 32 bits) and u32 body size, then u64 forward ID for a call, or u32 statements and u8 served for a reply.
 const callBytes = 20;
 const answerBytes = 17;
 
@@ -24,10 +24,10 @@ const answerBytes = 17;
 export function packCalls(calls: readonly GroupedCall[]): Uint8Array {
   const view = new DataView(new ArrayBuffer(calls.length * callBytes));
   let at = 0;
-  for (const { id, token, bodyBytes } of calls) {
+  for (const { id, forwardId, bodyBytes } of calls) {
     view.setFloat64(at, id, true);
     view.setUint32(at + 8, bodyBytes, true);
-    view.setBigUint64(at + 12, token, true);
+    view.setBigUint64(at + 12, forwardId, true);
     at += callBytes;
   }
   return new Uint8Array(view.buffer);
@@ -38,7 +38,7 @@ export function unpackCalls(packed: Uint8Array, tailBytes: number): Outcome<read
   return unpack(packed, callBytes, tailBytes, (view, at, id, bodyBytes) => ({
     id,
     bodyBytes,
-    token: view.getBigUint64(at + 12, true),
+    forwardId: view.getBigUint64(at + 12, true),
   }));
 }
 

@@ -14,8 +14,8 @@ import type {
   CallError,
   CallName,
   CallValues,
+  ForwardAttempt,
   ForwardedOptions,
-  IdempotencyToken,
   NodeAddress,
   Nothing,
   StatementsValue,
@@ -66,28 +66,34 @@ function statementsCodec(
 
 const keyedCodec = statementsCodec(["json", "text", "pipeline", "cursor", "single"]);
 
-const onceCodec: Codec<CallArguments["once"]> = {
+const idempotencyKeyCodec: Codec<CallArguments["once"]> = {
   write(args) {
-    const { key, seq } = present(args.requestOptions.options.once, "the call has a key");
+    const { key, seq } = present(args.requestOptions.options.idempotencyKey, "the call has a key");
     return [key, seq, ...keyedCodec.write(args)];
   },
   read(reader) {
-    const once = { key: reader.text(), seq: reader.orNull(() => reader.natural()) };
+    const idempotencyKey = { key: reader.text(), seq: reader.orNull(() => reader.natural()) };
     const args = keyedCodec.read(reader);
-    return { ...args, requestOptions: withKey(args.requestOptions, once) };
+    return { ...args, requestOptions: withKey(args.requestOptions, idempotencyKey) };
   },
 };
 
 const importCodec: Codec<CallArguments["import"]> = {
   write(args) {
-    const { digest, answer } = present(args.requestOptions.options.once?.outer, "the call belongs to an import");
-    return [digest, answer, ...onceCodec.write(args)];
+    const { digest, answer } = present(
+      args.requestOptions.options.idempotencyKey?.outer,
+      "the call belongs to an import",
+    );
+    return [digest, answer, ...idempotencyKeyCodec.write(args)];
   },
   read(reader) {
     const outer = { digest: reader.text(), answer: reader.text() };
-    const { requestOptions, ...args } = onceCodec.read(reader);
-    const { once, ...options } = requestOptions.options;
-    return { ...args, requestOptions: withKey({ ...requestOptions, options }, once && { ...once, outer }) };
+    const { requestOptions, ...args } = idempotencyKeyCodec.read(reader);
+    const { idempotencyKey, ...options } = requestOptions.options;
+    return {
+      ...args,
+      requestOptions: withKey({ ...requestOptions, options }, idempotencyKey && { ...idempotencyKey, outer }),
+    };
   },
 };
 
@@ -120,7 +126,7 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
   heartbeat: {
     write: ({ to, term, prevLogIndex, prevLogTerm, leaderCommit, round }) => [
       to.id,
-      to.folder ?? null,
+      to.dataDirId ?? null,
       term,
       prevLogIndex,
       prevLogTerm,
@@ -128,7 +134,7 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
       round,
     ],
     read: (reader) => ({
-      to: { id: reader.id(), folder: reader.optionalText() },
+      to: { id: reader.id(), dataDirId: reader.optionalText() },
       term: reader.term(),
       prevLogIndex: reader.index(),
       prevLogTerm: reader.term(),
@@ -156,7 +162,7 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
   statements: statementsCodec(["json", "text", "batch"]),
   pipeline: statementsCodec(["pipeline", "cursor", "single", "transaction"]),
   databases: statementsCodec(["json", "text", "batch", "pipeline", "cursor", "single", "transaction", "databases"]),
-  once: onceCodec,
+  once: idempotencyKeyCodec,
   import: importCodec,
   backup: {
     write: (args) => [args.format, args.vacuum, args.tables, args.noleader, ...nameCodec.write(args)],
@@ -175,12 +181,12 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
     read: (reader) => ({ target: reader.textOrNull(), wait: reader.flag() }),
   },
   join: {
-    write: ({ id, address, voter, folder = null }) => [id, address, voter, folder],
+    write: ({ id, address, voter, dataDirId = null }) => [id, address, voter, dataDirId],
     read: (reader) => ({
       id: reader.id(),
       address: reader.text(),
       voter: reader.flag(),
-      folder: reader.optionalText(),
+      dataDirId: reader.optionalText(),
     }),
   },
   notify: {
@@ -407,17 +413,17 @@ const readEntry = (reader: HeadReader): StoredEntry | null =>
     return entry;
   });
 
-const writeToken = (token: IdempotencyToken | null): HeadValue =>
-  token === null ? null : [token.id, token.sinceIndex, token.term, token.isRetry];
+const writeToken = (forwardId: ForwardAttempt | null): HeadValue =>
+  forwardId === null ? null : [forwardId.id, forwardId.sinceIndex, forwardId.term, forwardId.isRetry];
 
-const readToken = (reader: HeadReader): IdempotencyToken | null =>
+const readToken = (reader: HeadReader): ForwardAttempt | null =>
   reader.orNull(() => {
     reader.enter();
     const id = reader.uint64();
     if (id === 0n) reader.reject("a write without a token");
-    const token = { id, sinceIndex: reader.index(), term: reader.natural(), isRetry: reader.flag() };
+    const forwardId = { id, sinceIndex: reader.index(), term: reader.natural(), isRetry: reader.flag() };
     reader.leave();
-    return token;
+    return forwardId;
   });
 
 const limitCount = resultLimitMax + 1;

@@ -11,12 +11,12 @@ export interface NodeAddress {
   readonly id: NodeId;
   /** Advertised Raft address, `host:port`. */
   readonly address: string;
-  /** ID of the data directory (`Member.folder`). Absent if unknown. */
-  readonly folder?: string | undefined;
+  /** ID of the data directory (`Member.dataDirId`). Absent if unknown. */
+  readonly dataDirId?: string | undefined;
 }
 
 /** The node that a caller or dialler expects to reach. The data directory ID may be unknown. */
-export type Addressee = Pick<NodeAddress, "id" | "folder">;
+export type Addressee = Pick<NodeAddress, "id" | "dataDirId">;
 
 /** A node's description of itself. */
 export interface NodeMeta {
@@ -54,7 +54,7 @@ export interface ForwardedOptions {
 }
 
 /** Identifies a forwarded write across all its attempts, so that it is applied at most once (`IdempotentWrites`). */
-export interface IdempotencyToken {
+export interface ForwardAttempt {
   /** Never 0, and the same for every attempt. */
   readonly id: bigint;
   /** Commit index of the forwarding node when the request arrived. The write can only have happened after it. */
@@ -132,7 +132,7 @@ export interface CallArguments {
     readonly format: BodyFormat | null;
     readonly requestOptions: ForwardedOptions;
     /** Null if the request changes nothing. */
-    readonly write: IdempotencyToken | null;
+    readonly write: ForwardAttempt | null;
   };
   /** The same with requests of libSQL's clients, which older nodes don't know. */
   readonly pipeline: CallArguments["statements"];
@@ -140,7 +140,7 @@ export interface CallArguments {
   readonly databases: CallArguments["statements"];
   /** The same with a client's idempotency key. Nodes up to commit 4db68345 do not know this call. */
   readonly once: CallArguments["statements"];
-  /** The same with the key of an import (`Once.outer`). Nodes up to 0.2.0 do not know this call. */
+  /** The same with the key of an import (`IdempotencyKey.outer`). Nodes up to 0.2.0 do not know this call. */
   readonly import: CallArguments["statements"];
   /** The reply's body is the backup. */
   readonly backup: {

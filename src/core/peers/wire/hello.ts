@@ -55,8 +55,8 @@ export const encodeHello = ({ lane, clusterId, from, to }: Hello): HeadValue => 
   clusterId,
   from.id,
   from.address,
-  from.folder ?? null,
-  to === null ? null : [to.id, to.folder ?? null],
+  from.dataDirId ?? null,
+  to === null ? null : [to.id, to.dataDirId ?? null],
 ];
 
 /** Decodes a hello. In an error, `isOurs` means that the sender is a node of another version and should be told the reason. */
@@ -69,7 +69,7 @@ export function decodeHello(head: unknown): Outcome<Hello, { readonly reason: st
   const hello = reader.finish<Hello>({
     lane: reader.oneOf(["raft", "call"]),
     clusterId: reader.textOrNull(),
-    from: { id: reader.id(), address: reader.text(), folder: reader.optionalText() },
+    from: { id: reader.id(), address: reader.text(), dataDirId: reader.optionalText() },
     to: reader.orNull(() => readAddressee(reader)),
   });
   return hello.ok ? hello : failed({ reason: hello.error, isOurs: false });
@@ -77,7 +77,7 @@ export function decodeHello(head: unknown): Outcome<Hello, { readonly reason: st
 
 function readAddressee(reader: HeadReader): Addressee {
   reader.enter();
-  const to = { id: reader.id(), folder: reader.optionalText() };
+  const to = { id: reader.id(), dataDirId: reader.optionalText() };
   reader.leave();
   return to;
 }

@@ -162,7 +162,7 @@ function readRange(reader: HeadReader): EntryRange {
 
 const encodeConfiguration = ({ index, configuration: of }: IndexedConfiguration): HeadValue => [
   index,
-  of.members.flatMap(({ id, address, voter, folder = null }) => [id, address, voter, folder]),
+  of.members.flatMap(({ id, address, voter, dataDirId = null }) => [id, address, voter, dataDirId]),
 ];
 
 function readConfiguration(reader: HeadReader): IndexedConfiguration {
@@ -171,7 +171,7 @@ function readConfiguration(reader: HeadReader): IndexedConfiguration {
   const members: Member[] = [];
   const count = reader.enter();
   for (let nth = 0; nth < count; nth += 4) {
-    members.push({ id: reader.id(), address: reader.text(), voter: reader.flag(), folder: reader.optionalText() });
+    members.push({ id: reader.id(), address: reader.text(), voter: reader.flag(), dataDirId: reader.optionalText() });
   }
   reader.leave();
   reader.leave();

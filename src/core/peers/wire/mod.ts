@@ -25,7 +25,7 @@ export type {
   CallError,
   CallName,
   CallValues,
-  IdempotencyToken,
+  ForwardAttempt,
   NodeAddress,
   NodeMeta,
   NodeState,

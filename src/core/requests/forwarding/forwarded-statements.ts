@@ -16,7 +16,7 @@ export interface StatementRunners {
 }
 
 /**
- * How the leader recognizes a retry: a write by this node's token or by its client's key, and a request in an open transaction by its baton,
+ * How the leader recognizes a retry: a write by this node's forward ID or by its client's key, and a request in an open transaction by its baton,
  * so that it can be retried until a reply arrives.
  * Null for reads, and for requests that are not retried after a lost reply.
  */
@@ -71,7 +71,9 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
       return this.#judged(localAttempt(await local.statements(this.#call, this.#caller)));
     // Copy the body, because the engine thread takes ownership of it and a retry may need it.
     const work = await local.standalonePragmas.follow({ ...this.#call, body: this.#call.body.slice() }, this.#caller);
-    return write.localAttempt(await idempotentWrites.run(work, write.token(client.host.cluster.term), this.#caller));
+    return write.localAttempt(
+      await idempotentWrites.run(work, write.forwardId(client.host.cluster.term), this.#caller),
+    );
   }
 
   there(leader: NodeAddress, timeoutMs: number, signal: StopSignal): Promise<Attempt<Reply>> {
@@ -88,13 +90,14 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     const hasKey = this.#recognition === "key";
     const write = typeof this.#recognition === "string" ? null : this.#recognition;
     const mapping = hasBaton ? transactionMapping : statementMappings[rulesOf(endpoint)];
-    const keyedName = requestOptions.options.once?.outer === undefined ? ("once" as const) : ("import" as const);
+    const keyedName =
+      requestOptions.options.idempotencyKey?.outer === undefined ? ("once" as const) : ("import" as const);
     const call = {
       name: hasKey ? keyedName : callNameOf(this.#call, client.host),
-      args: { endpoint, format, requestOptions, write: write?.token(client.host.cluster.term) ?? null },
+      args: { endpoint, format, requestOptions, write: write?.forwardId(client.host.cluster.term) ?? null },
       authorization: this.#caller.authorization,
       body,
-      // The next leader deduplicates a write by its token or key.
+      // The next leader deduplicates a write by its forward ID or key.
       isRetryable: write !== null || hasKey || mapping.isRetryable,
     };
     this.#countAttempt();
@@ -123,7 +126,7 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     }
   }
 
-  /** After a lost reply, turns a refusal into an unknown outcome. `ForwardedWrite` does the same for writes with a token. */
+  /** After a lost reply, turns a refusal into an unknown outcome. `ForwardedWrite` does the same for writes with a forward ID. */
   #judged(attempt: Attempt<Reply>): Attempt<Reply> {
     this.#isAnswerLost ||= attempt.type === "unanswered";
     return this.#isAnswerLost ? afterLostAnswer(attempt) : attempt;

@@ -1,14 +1,14 @@
 import type { LogIndex, Term } from "../../base/mod.ts";
 import type { CallResult } from "../../peers/transport/mod.ts";
-import type { IdempotencyToken, NodeAddress, ReasonCode } from "../../peers/wire/mod.ts";
+import type { ForwardAttempt, NodeAddress, ReasonCode } from "../../peers/wire/mod.ts";
 import { type Entropy, randomInteger } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import type { IdempotentResult } from "../local/mod.ts";
 import { attemptOf, type ReplyMapping } from "./leader-replies.ts";
 import { type Attempt, notLeader } from "./leader-retry.ts";
 
-/** Generates idempotency tokens for forwarded writes: 32 random bits per process, and a 32-bit counter. */
-export class WriteTokens {
+/** Generates forward IDs for forwarded writes: 32 random bits per process, and a 32-bit counter. */
+export class ForwardIds {
   readonly #process: bigint;
   #last = 0;
 
@@ -22,9 +22,9 @@ export class WriteTokens {
   }
 }
 
-/** A forwarded write across all its attempts. Its idempotency token ensures that it is applied at most once. */
+/** A forwarded write across all its attempts. Its forward ID ensures that it is applied at most once. */
 export class ForwardedWrite {
-  readonly #tokens: WriteTokens;
+  readonly #forwardIds: ForwardIds;
   #id: bigint;
   #sinceIndex: LogIndex;
   #isRetry = false;
@@ -33,14 +33,14 @@ export class ForwardedWrite {
    * `sinceIndex` is this node's commit index when the request arrived. Its last log index would not do, because uncommitted entries may be
    * missing on the leader and get truncated.
    */
-  constructor(tokens: WriteTokens, sinceIndex: LogIndex) {
-    this.#tokens = tokens;
-    this.#id = tokens.next();
+  constructor(forwardIds: ForwardIds, sinceIndex: LogIndex) {
+    this.#forwardIds = forwardIds;
+    this.#id = forwardIds.next();
     this.#sinceIndex = sinceIndex;
   }
 
-  /** Returns the token for an attempt at the leader of this term. */
-  token(term: Term | 0): IdempotencyToken {
+  /** Returns the forward ID for an attempt at the leader of this term. */
+  forwardId(term: Term | 0): ForwardAttempt {
     return { id: this.#id, sinceIndex: this.#sinceIndex, term, isRetry: this.#isRetry };
   }
 
@@ -73,9 +73,9 @@ export class ForwardedWrite {
     return { type: "unanswered", reason, code };
   }
 
-  /** Starts over with a new token. The old one definitely had no effect. */
+  /** Starts over with a new forward ID. The old one definitely had no effect. */
   #restart(index: LogIndex): Attempt<Reply> {
-    this.#id = this.#tokens.next();
+    this.#id = this.#forwardIds.next();
     this.#sinceIndex = index;
     return notLeader;
   }

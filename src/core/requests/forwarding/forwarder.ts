@@ -20,7 +20,7 @@ import {
   type NotLeader,
   refusalReply,
   stepdownError,
-  type UploadEnd,
+  type UploadOutcome,
   unsoundReply,
 } from "../local/mod.ts";
 import { type ForwardingHost, fullReply, type LeaderCall, type LeaderClient, localAttempt } from "./leader-client.ts";
@@ -185,7 +185,7 @@ export class Forwarder {
     return { type: "done", value: operationReply(failure) };
   }
 
-  #loadReply(end: UploadEnd): LoadFileReply {
+  #loadReply(end: UploadOutcome): LoadFileReply {
     switch (end.type) {
       case "installed":
         return { type: "done", servedBy: this.#host.servedBy, warning: end.warning };

@@ -16,7 +16,7 @@ import {
   summaryOfWork,
 } from "../local/mod.ts";
 import { ForwardedStatements, type StatementRunners } from "./forwarded-statements.ts";
-import { ForwardedWrite, WriteTokens } from "./forwarded-write.ts";
+import { ForwardedWrite, ForwardIds } from "./forwarded-write.ts";
 import { fullReply, outcomeReply } from "./leader-client.ts";
 import { indexMapping } from "./leader-replies.ts";
 import {
@@ -38,12 +38,12 @@ const unreachedReply = (failure: Failure): Reply =>
 /** Runs statements on the leader, which may be this node. Linearizable reads run here, at an index from the leader. */
 export class StatementForwarder {
   readonly #runners: StatementRunners;
-  readonly #tokens: WriteTokens;
+  readonly #forwardIds: ForwardIds;
   readonly #indexes: ReadIndexBatcher<ReadIndex>;
 
   constructor(runners: StatementRunners, ports: { readonly timers: Timers; readonly entropy: Entropy }) {
     this.#runners = runners;
-    this.#tokens = new WriteTokens(ports.entropy);
+    this.#forwardIds = new ForwardIds(ports.entropy);
     this.#indexes = new ReadIndexBatcher(ports.timers);
   }
 
@@ -53,13 +53,13 @@ export class StatementForwarder {
     const first = isLinearizable ? this.#readHere(call, client) : this.#forward(call, client);
     if (!isOfStream(call)) return first;
     if (hasKey(call)) return first.then((reply) => (mustMove(reply) ? keyInSession : reply));
-    // The leader never moves a write with a token to a session itself, because a retry would open a second session.
+    // The leader never moves a write with a forward ID to a session itself, because a retry would open a second session.
     return first.then((reply) => (mustMove(reply) ? this.#forward(forSession(call), client) : reply));
   }
 
   /** Returns the idempotency state to pass to every `write` of one logical write. */
   newWrite(): ForwardedWrite {
-    return new ForwardedWrite(this.#tokens, this.#runners.client.host.node.commitIndex);
+    return new ForwardedWrite(this.#forwardIds, this.#runners.client.host.node.commitIndex);
   }
 
   /** Runs a write on this node's own behalf. `done` is final; after any other outcome the same write can be retried. */

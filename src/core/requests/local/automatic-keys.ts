@@ -30,7 +30,10 @@ const unknownWrite = refusal(
 );
 
 /** For a request that a follower begins. If it turns out to write, it must pass `AutomaticKeys`, even if this node leads by then. */
-export const onlyReading = (work: NodeWork): NodeWork => ({ ...work, write: { token: null, isAllowed: () => false } });
+export const onlyReading = (work: NodeWork): NodeWork => ({
+  ...work,
+  write: { forwardId: null, isAllowed: () => false },
+});
 
 /**
  * Deduplicates the writes of quolite's own clients by receipts in the log, so that their keys leave nothing in the database.
@@ -58,9 +61,11 @@ export class AutomaticKeys {
   /** Calls `start` with the request as the writer needs it, or `ended` with a refusal. */
   run(work: NodeWork, caller: ConnectionInfo, start: Start, ended: Ended): void {
     const { options } = work.requestOptions;
-    const { once, database = "" } = options;
-    const [, hex, history, since, resumed, tries = 0] = (once !== undefined && automaticKey.exec(once.key)) || [];
-    if (once === undefined || once.seq === null || hex === undefined) return void start(work, ended);
+    const { idempotencyKey, database = "" } = options;
+    const [, hex, history, since, resumed, tries = 0] =
+      (idempotencyKey !== undefined && automaticKey.exec(idempotencyKey.key)) || [];
+    if (idempotencyKey === undefined || idempotencyKey.seq === null || hex === undefined)
+      return void start(work, ended);
     const scope = scopeOf(database);
     const key = BigInt.asUintN(64, (BigInt(`0x${hex}`) | 1n) + 2n * BigInt(tries)) ^ scope;
     const host = this.#host;
@@ -73,7 +78,7 @@ export class AutomaticKeys {
       return void wait.then(() => (caller.isClosed() ? ended(canceled) : this.run(work, caller, start, ended)));
     // A member that does not answer had the ability if any leader has written a receipt.
     const isLogged = state === "all" || (state === "unknown" && !receipts.isEmpty);
-    const [receipt, seq] = [receipts.find(key, scope), once.seq];
+    const [receipt, seq] = [receipts.find(key, scope), idempotencyKey.seq];
     const isRepeated = receipt !== undefined && receipt.seq >= seq;
     const { term } = host.cluster;
     if (since === undefined) {
@@ -89,14 +94,14 @@ export class AutomaticKeys {
       if (!isRepeated && (!isNew || isTooHigh)) return void ended(unknownWrite);
     }
     const judged = {
-      ...once,
-      key: resumed === "1" ? once.key.replace(/1$/, "0") : once.key,
+      ...idempotencyKey,
+      key: resumed === "1" ? idempotencyKey.key.replace(/1$/, "0") : idempotencyKey.key,
       receipt: isRepeated ? receipt : undefined,
     };
     const keyed: NodeWork = {
       ...work,
-      requestOptions: { ...work.requestOptions, options: { ...options, once: judged } },
-      write: { token: isLogged ? key : null, isAllowed: () => leadsIn(host, term) },
+      requestOptions: { ...work.requestOptions, options: { ...options, idempotencyKey: judged } },
+      write: { forwardId: isLogged ? key : null, isAllowed: () => leadsIn(host, term) },
     };
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#running.set(key, promise);

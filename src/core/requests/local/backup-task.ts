@@ -2,7 +2,7 @@ import type { RefusalReason } from "../../consensus/node/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { BackupReply } from "../../service/mod.ts";
 import { refusal, textReply } from "../../sql/results/mod.ts";
-import type { BackupOrder, ThreadResult } from "../../storage/work/mod.ts";
+import type { BackupCommand, ThreadResult } from "../../storage/work/mod.ts";
 import { ReadTask } from "./read-task.ts";
 import { type NotLeader, refusalReply } from "./refusal-reply.ts";
 import type { RequestContext } from "./request-context.ts";
@@ -14,15 +14,15 @@ const checkMsMax = 1_000;
 
 /** A backup in progress: one long read. */
 export class BackupTask extends ReadTask {
-  readonly work: BackupOrder;
+  readonly work: BackupCommand;
   readonly #reply = Promise.withResolvers<BackupReply | NotLeader>();
   readonly #finished: () => void;
   #stalledMs = 0;
   #checkedMs = 0;
 
   /** `finished` is called when the last byte has been produced. */
-  constructor(host: RequestContext, order: BackupOrder, connection: ConnectionInfo, finished: () => void) {
-    const { format, vacuum, tables, database } = order;
+  constructor(host: RequestContext, command: BackupCommand, connection: ConnectionInfo, finished: () => void) {
+    const { format, vacuum, tables, database } = command;
     super(host, connection, database);
     this.work = { format, vacuum, tables, database };
     this.#finished = finished;

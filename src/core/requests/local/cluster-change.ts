@@ -2,7 +2,7 @@ import { nodeId } from "../../base/mod.ts";
 import type { ClusterState } from "../../consensus/node/mod.ts";
 import { memberOf } from "../../consensus/raft/mod.ts";
 import { lossTexts, refusalReply } from "./refusal-reply.ts";
-import type { ClusterEnd } from "./task-ends.ts";
+import type { ClusterOutcome } from "./task-ends.ts";
 
 /** Outcome of a membership change or a leadership transfer. */
 export type ChangeResult =
@@ -21,7 +21,7 @@ export interface WaitLimit {
 }
 
 /** Maps Raft's outcome of a membership change to a result. "later" means: retry once the change in progress has finished. */
-export function membersOutcome(end: ClusterEnd): ChangeResult | "later" {
+export function membersOutcome(end: ClusterOutcome): ChangeResult | "later" {
   if (end.type === "completed") return { type: "done" };
   switch (end.reason) {
     case "not leader":
@@ -63,7 +63,7 @@ export function stepdownError(
 }
 
 /** Maps Raft's outcome of a transfer to a result. Without `wait`, only an invalid target or a lack of leadership is reported. */
-export function stepdownOutcome(end: ClusterEnd, wait: boolean): ChangeResult {
+export function stepdownOutcome(end: ClusterOutcome, wait: boolean): ChangeResult {
   if (end.type === "completed") return { type: "done" };
   const { reason } = end;
   if (reason === "not leader") return { type: "not-leader" };

@@ -1,5 +1,5 @@
 import type { LogIndex } from "../../base/mod.ts";
-import { type IdempotencyToken, reasonTexts } from "../../peers/wire/mod.ts";
+import { type ForwardAttempt, reasonTexts } from "../../peers/wire/mod.ts";
 import type { ConnectionInfo } from "../../ports/mod.ts";
 import type { Reply } from "../../service/mod.ts";
 import { lostErrors, noSuchDatabase, shortenErrors } from "../../sql/request/mod.ts";
@@ -33,10 +33,10 @@ export type IdempotentResult =
 /** An attempt in progress, and all callers that wait for it. */
 interface RunningWrite {
   readonly callers: ConnectionInfo[];
-  readonly end: Promise<WriteEnd>;
+  readonly end: Promise<WriteOutcome>;
 }
 
-type WriteEnd = readonly [LocalReply, Fate];
+type WriteOutcome = readonly [LocalReply, Fate];
 
 /** The write predates the remembered ones, so its outcome can't be looked up. */
 const forgotten: UnknownOutcome = { type: "unknown", reason: reasonTexts.forgotten, code: "forgotten" };
@@ -44,10 +44,10 @@ const forgotten: UnknownOutcome = { type: "unknown", reason: reasonTexts.forgott
 /**
  * Deduplicates forwarded writes on the leader, so that each is applied at most once however often it is retried.
  *
- * The leader's log holds every entry committed before its term. If a write's token is in the log, the write is applied if and only if that
+ * The leader's log holds every entry committed before its term. If a write's forward ID is in the log, the write is applied if and only if that
  * entry commits. If it is not, no former leader can commit it once an entry of this term is committed, and every successful reply waits for
  * such an entry. A refusal proves nothing about earlier attempts, so a retry gets "unknown" instead. Each attempt names the leader's term,
- * so a delayed one can't start in another term. Within a term, the final reply for each token is cached.
+ * so a delayed one can't start in another term. Within a term, the final reply for each forward ID is cached.
  */
 export class IdempotentWrites {
   readonly #host: RequestContext;
@@ -57,17 +57,17 @@ export class IdempotentWrites {
     this.#host = host;
   }
 
-  async run(work: NodeWork, token: IdempotencyToken, caller: ConnectionInfo): Promise<IdempotentResult> {
+  async run(work: NodeWork, forwardId: ForwardAttempt, caller: ConnectionInfo): Promise<IdempotentResult> {
     const { recent } = this.#host;
-    const { id, sinceIndex, isRetry } = token;
+    const { id, sinceIndex, isRetry } = forwardId;
     for (;;) {
-      if (!leadsIn(this.#host, token.term)) return { type: "not-leader", isRead: false };
+      if (!leadsIn(this.#host, forwardId.term)) return { type: "not-leader", isRead: false };
       const running = this.#running.get(id);
       if (running !== undefined) {
         running.callers.push(caller);
         const end = await running.end;
         // Don't share a stream, which has only one reader, or a cancellation, which concerned only the other callers.
-        if (end[1] !== "stopped" && end[0].type !== "stream") return outcomeOf(end, token, caller);
+        if (end[1] !== "stopped" && end[0].type !== "stream") return outcomeOf(end, forwardId, caller);
         if (caller.isClosed()) return canceled;
         continue;
       }
@@ -78,23 +78,23 @@ export class IdempotentWrites {
       }
       if (!recent.covers(sinceIndex))
         return isRetry ? forgotten : { type: "outdated", index: this.#host.node.commitIndex };
-      return outcomeOf(await this.#start(work, token, caller), token, caller);
+      return outcomeOf(await this.#start(work, forwardId, caller), forwardId, caller);
     }
   }
 
-  #start(work: NodeWork, token: IdempotencyToken, caller: ConnectionInfo): Promise<WriteEnd> {
-    const { id } = token;
+  #start(work: NodeWork, forwardId: ForwardAttempt, caller: ConnectionInfo): Promise<WriteOutcome> {
+    const { id } = forwardId;
     const host = this.#host;
     const callers = [caller];
     const { remoteAddress } = caller;
     // The write is cancelled only when all of its callers have disconnected.
     const callersTogether: ConnectionInfo = { isClosed: () => callers.every((one) => one.isClosed()), remoteAddress };
-    const write = { ...work, write: { token: id, isAllowed: () => leadsIn(this.#host, token.term) } };
-    const { promise: end, resolve } = Promise.withResolvers<WriteEnd>();
+    const write = { ...work, write: { forwardId: id, isAllowed: () => leadsIn(this.#host, forwardId.term) } };
+    const { promise: end, resolve } = Promise.withResolvers<WriteOutcome>();
     this.#running.set(id, { callers, end });
     const ended = (reply: LocalReply, fate: Fate): void => {
       this.#running.delete(id);
-      const isFinal = fate === "written" || (fate === "refused" && !token.isRetry);
+      const isFinal = fate === "written" || (fate === "refused" && !forwardId.isRetry);
       if (isFinal && reply.type !== "not-leader") host.recent.given(id, shortened(reply, work));
       resolve([reply, fate]);
     };
@@ -132,7 +132,7 @@ function shortened(reply: Reply, { format }: NodeWork): Reply {
   return isErrors ? { ...reply, body: shortenErrors(reply.body) } : reply;
 }
 
-function outcomeOf([reply, fate]: WriteEnd, { isRetry }: IdempotencyToken, caller: ConnectionInfo): IdempotentResult {
+function outcomeOf([reply, fate]: WriteOutcome, { isRetry }: ForwardAttempt, caller: ConnectionInfo): IdempotentResult {
   if (fate === "refused" && isRetry) return { type: "unknown", reason: "message" in reply ? reply.message : "refused" };
   // This node is stopping, so let the sender retry on the next leader.
   if (fate === "stopped" && !caller.isClosed()) return { type: "not-leader", isRead: false };

@@ -8,7 +8,7 @@ import type { BackupReply, Caller, DirectEffect, DirectWrite, Refusal, StepdownC
 import type { RequestSummary } from "../../sql/request/mod.ts";
 import { errorReply } from "../../sql/results/mod.ts";
 import type { SettingsChange } from "../../storage/log/mod.ts";
-import type { BackupOrder } from "../../storage/work/mod.ts";
+import type { BackupCommand } from "../../storage/work/mod.ts";
 import { AutomaticKeys, onlyReading } from "./automatic-keys.ts";
 import { BackupTask } from "./backup-task.ts";
 import { type ChangeResult, membersOutcome, stepdownError, stepdownOutcome, type WaitLimit } from "./cluster-change.ts";
@@ -30,9 +30,16 @@ import {
 } from "./request-routing.ts";
 import { StandalonePragmas } from "./standalone-pragmas.ts";
 import { leaderOnly, StatementTask } from "./statement-task.ts";
-import { type ClusterEnd, checkpointEnd, clusterEnd, type IndexEnd, indexEnd, settingsError } from "./task-ends.ts";
+import {
+  type ClusterOutcome,
+  checkpointOutcome,
+  clusterOutcome,
+  type IndexOutcome,
+  indexOutcome,
+  settingsError,
+} from "./task-ends.ts";
 import { type FindUser, type TokenWatch, Transactions } from "./transactions.ts";
-import { type HeldUpload, type UploadEnd, UploadTask } from "./upload-task.ts";
+import { type HeldUpload, type UploadOutcome, UploadTask } from "./upload-task.ts";
 
 type ValuesTerms = Pick<ValuesWork, "encode" | "requestOptions">;
 
@@ -173,18 +180,21 @@ export class LocalOperations {
   }
 
   /** Backs up the leader's data, or with `noleader` this node's. */
-  backup(work: BackupOrder & { readonly noleader: boolean }, caller: ConnectionInfo): Promise<BackupReply | NotLeader> {
+  backup(
+    work: BackupCommand & { readonly noleader: boolean },
+    caller: ConnectionInfo,
+  ): Promise<BackupReply | NotLeader> {
     this.#host.metrics.store.num_backups++;
     return new BackupTask(this.#host, work, caller, this.#backedUp).run(work.noleader ? "none" : "weak");
   }
 
-  async upload(body: ReadableStream<Uint8Array>, caller: ConnectionInfo): Promise<UploadEnd> {
+  async upload(body: ReadableStream<Uint8Array>, caller: ConnectionInfo): Promise<UploadOutcome> {
     const checked = await this.check(body, caller);
     return checked.type === "held" ? this.install(checked) : checked;
   }
 
   /** Replaces all databases with a verified file. If it contains named databases, all members must support them first. */
-  async install(held: HeldUpload): Promise<UploadEnd> {
+  async install(held: HeldUpload): Promise<UploadOutcome> {
     if (!held.hasDatabases) return held.install().finally(() => this.databases?.replaced());
     const databases = present(this.databases, "the node has all its parts");
     const refusal = await databases.use();
@@ -203,17 +213,17 @@ export class LocalOperations {
     body: ReadableStream<Uint8Array>,
     caller: ConnectionInfo,
     checkMsMax = () => 0,
-  ): Promise<HeldUpload | UploadEnd> {
+  ): Promise<HeldUpload | UploadOutcome> {
     return new UploadTask(this.#host, caller, checkMsMax).run(body);
   }
 
   /** Copies all committed pages into the database file. */
   checkpoint(): Promise<CheckpointResult> {
-    return askNode(this.#host, null, ({ id }) => ({ type: "checkpoint", request: id }), checkpointEnd);
+    return askNode(this.#host, null, ({ id }) => ({ type: "checkpoint", request: id }), checkpointOutcome);
   }
 
   /** Replaces one named database, or all databases if none is named. Only the leader can. */
-  async load(body: ReadableStream<Uint8Array>, caller: ConnectionInfo, database?: string): Promise<UploadEnd> {
+  async load(body: ReadableStream<Uint8Array>, caller: ConnectionInfo, database?: string): Promise<UploadOutcome> {
     const { cluster, metrics } = this.#host;
     // Refuse early, instead of after receiving and verifying the whole file.
     if (cluster.role !== "leader") return { type: "refused", reason: "no-leader" };
@@ -226,15 +236,15 @@ export class LocalOperations {
   }
 
   /** Gets a read index from Raft. `requester` is the member that asked, or null for a local read or a non-member. */
-  readIndex(requester: ReadRequester | null, caller: ConnectionInfo): Promise<IndexEnd> {
-    return askNode(this.#host, caller, ({ id }) => ({ type: "read-index", request: id, requester }), indexEnd);
+  readIndex(requester: ReadRequester | null, caller: ConnectionInfo): Promise<IndexOutcome> {
+    return askNode(this.#host, caller, ({ id }) => ({ type: "read-index", request: id, requester }), indexOutcome);
   }
 
   /** Changes the membership if this node leads, waiting for any change in progress. */
   async change(change: ConfigurationChange, { deadlineMs, signal }: WaitLimit): Promise<ChangeResult> {
     for (;;) {
       const outcome = membersOutcome(
-        await askNode(this.#host, null, ({ id }) => ({ type: "change", request: id, change }), clusterEnd),
+        await askNode(this.#host, null, ({ id }) => ({ type: "change", request: id, change }), clusterOutcome),
       );
       if (outcome !== "later") return outcome;
       if (this.#host.nowMs() + pauseMs >= deadlineMs || signal.aborted)
@@ -252,13 +262,13 @@ export class LocalOperations {
    * transaction holds the write lock, because that transaction's COMMIT would lack its row changes.
    */
   async changeSettings(change: SettingsChange, term: Term): Promise<string | null> {
-    const turn = change.capture === true ? await this.#host.writeLock.turn() : null;
+    const lockRequest = change.capture === true ? await this.#host.writeLock.acquired() : null;
     const question = (task: EventTask): NodeEvent => {
       task.change = change;
       return { type: "change-settings", request: task.id, term };
     };
     const fault = await askNode(this.#host, null, question, settingsError);
-    turn?.leave();
+    lockRequest?.leave();
     return fault;
   }
 
@@ -274,19 +284,19 @@ export class LocalOperations {
     if (fault !== null) return { type: "refused", reason: fault };
     const to = target === null ? null : nodeId(target);
     const question = ({ id }: EventTask): NodeEvent => ({ type: "transfer", request: id, target: to });
-    const transfer = () => askNode(this.#host, null, question, (event) => stepdownOutcome(clusterEnd(event), wait));
+    const transfer = () => askNode(this.#host, null, question, (event) => stepdownOutcome(clusterOutcome(event), wait));
     const outcome = this.transactions.drain(transfer, writerMsMax);
     return wait ? outcome : Promise.race([outcome, { type: "done" } as const]);
   }
 
   /** Makes this empty node one of the initial members of a new cluster. */
-  async bootstrap(clusterId: string, configuration: Configuration): Promise<ClusterEnd> {
+  async bootstrap(clusterId: string, configuration: Configuration): Promise<ClusterOutcome> {
     const { node, cluster } = this.#host;
     // Term 1 is allowed, because the node may have crashed between saving the term and its first entry.
     const isNew = node.lastIndex === 0 && node.raftStatus.hardState.term <= 1;
     if (!isNew || cluster.configuration.members.length > 0)
       return { type: "declined", reason: "bootstrap only works on new clusters" };
     this.#host.found(clusterId);
-    return askNode(this.#host, null, ({ id }) => ({ type: "bootstrap", request: id, configuration }), clusterEnd);
+    return askNode(this.#host, null, ({ id }) => ({ type: "bootstrap", request: id, configuration }), clusterOutcome);
   }
 }

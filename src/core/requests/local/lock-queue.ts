@@ -1,5 +1,5 @@
 import { takeOut } from "../../base/mod.ts";
-import { WriteTurn } from "./write-turn.ts";
+import { LockRequest } from "./write-turn.ts";
 
 /**
  * The write lock of one database: ordinary writes share it, and an open transaction holds it exclusively. For fairness, all waiting writes
@@ -7,15 +7,15 @@ import { WriteTurn } from "./write-turn.ts";
  * since the engine rejects a COMMIT if the database has changed since the transaction's snapshot.
  */
 export class LockQueue {
-  readonly #writes: WriteTurn[] = [];
-  readonly #transactions: WriteTurn[] = [];
+  readonly #writes: LockRequest[] = [];
+  readonly #transactions: LockRequest[] = [];
   /** Number of ordinary writes in progress. */
   #running = 0;
   #isTaken = false;
   /** True if a transaction held the lock last, so that waiting writes go next. */
   #isWritesTurn = false;
   /** The transaction that was next in line when the last holder was preempted. */
-  #successor: WriteTurn | null = null;
+  #successor: LockRequest | null = null;
 
   /** Whether a write or a transaction waits for the lock. */
   get isWanted(): boolean {
@@ -51,33 +51,33 @@ export class LockQueue {
   }
 
   /** Takes the lock in shared mode, for an ordinary write. May call `begin` synchronously. */
-  enter(begin: (turn: WriteTurn) => void, isPatient: boolean): WriteTurn {
-    const turn = new WriteTurn(begin, this.#writeLeft);
-    turn.isPatient = isPatient;
-    if (this.#isTaken || this.#transactions.length > 0) this.#writes.push(turn);
-    else this.#begin([turn]);
-    return turn;
+  enter(begin: (lockRequest: LockRequest) => void, isPatient: boolean): LockRequest {
+    const lockRequest = new LockRequest(begin, this.#writeLeft);
+    lockRequest.isPatient = isPatient;
+    if (this.#isTaken || this.#transactions.length > 0) this.#writes.push(lockRequest);
+    else this.#begin([lockRequest]);
+    return lockRequest;
   }
 
   /** Takes the lock exclusively, from `granted` until the turn's `leave`. `isFirst` goes ahead of all waiting transactions. */
-  acquire(granted: () => void, isFirst = false, isPatient = false): WriteTurn {
-    const turn = new WriteTurn(granted, this.#transactionLeft);
-    turn.isPatient = isPatient;
-    if (isFirst) this.#transactions.unshift(turn);
-    else this.#transactions.push(turn);
+  acquire(granted: () => void, isFirst = false, isPatient = false): LockRequest {
+    const lockRequest = new LockRequest(granted, this.#transactionLeft);
+    lockRequest.isPatient = isPatient;
+    if (isFirst) this.#transactions.unshift(lockRequest);
+    else this.#transactions.push(lockRequest);
     this.#advance();
-    return turn;
+    return lockRequest;
   }
 
-  readonly #writeLeft = (turn: WriteTurn, hasBegun: boolean): void => {
+  readonly #writeLeft = (lockRequest: LockRequest, hasBegun: boolean): void => {
     // `#begin` counts a write as running before it starts, so a write that is no longer queued has been counted.
-    if (hasBegun || !takeOut(this.#writes, turn)) this.#running--;
+    if (hasBegun || !takeOut(this.#writes, lockRequest)) this.#running--;
     this.#advance();
   };
 
-  readonly #transactionLeft = (turn: WriteTurn, hasBegun: boolean): void => {
+  readonly #transactionLeft = (lockRequest: LockRequest, hasBegun: boolean): void => {
     if (hasBegun) this.#isTaken = false;
-    else takeOut(this.#transactions, turn);
+    else takeOut(this.#transactions, lockRequest);
     this.#advance();
   };
 
@@ -95,7 +95,7 @@ export class LockQueue {
     next.start();
   }
 
-  #begin(writes: readonly WriteTurn[]): void {
+  #begin(writes: readonly LockRequest[]): void {
     // Count them all first, because a write may finish synchronously.
     this.#running += writes.length;
     for (const write of writes) write.start();

@@ -35,8 +35,8 @@ export {
 } from "./request-routing.ts";
 export { RequestTable } from "./request-table.ts";
 export { Task } from "./task.ts";
-export type { ClusterEnd } from "./task-ends.ts";
+export type { ClusterOutcome } from "./task-ends.ts";
 export { Transactions } from "./transactions.ts";
-export { type UploadEnd, UploadTask } from "./upload-task.ts";
+export { type UploadOutcome, UploadTask } from "./upload-task.ts";
 export { WriteLock } from "./write-lock.ts";
 export { WriterShares } from "./writer-shares.ts";

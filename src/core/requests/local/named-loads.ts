@@ -5,7 +5,7 @@ import { fileTooLarge, listedDatabase, listedIdentity, listQuery, noSuchDatabase
 import { errorReply, plainOptions } from "../../sql/results/mod.ts";
 import type { LocalReply } from "./refusal-reply.ts";
 import { localSql, type NodeWork } from "./request-routing.ts";
-import type { HeldUpload, UploadEnd } from "./upload-task.ts";
+import type { HeldUpload, UploadOutcome } from "./upload-task.ts";
 import type { WriteLock } from "./write-lock.ts";
 
 /** Bytes of the file per write. One such write occupies the writer for a few milliseconds. */
@@ -23,7 +23,11 @@ type HeldLoad = HeldUpload & { readonly identity: DatabaseIdentity };
 interface Operations {
   readonly databases: { sweep(): void } | null;
   statements(work: NodeWork, caller: Caller): LocalReply | Promise<LocalReply>;
-  check(body: ReadableStream<Uint8Array>, caller: ConnectionInfo, msMax: () => number): Promise<HeldUpload | UploadEnd>;
+  check(
+    body: ReadableStream<Uint8Array>,
+    caller: ConnectionInfo,
+    msMax: () => number,
+  ): Promise<HeldUpload | UploadOutcome>;
 }
 
 /** Loads files into named databases. A file is verified, then written to the log in chunks that interleave with other writes. */
@@ -47,7 +51,7 @@ export class NamedLoads {
   }
 
   /** Replaces a database by a file, if this node leads. */
-  async load(database: string, file: ReadableStream<Uint8Array>, caller: ConnectionInfo): Promise<UploadEnd> {
+  async load(database: string, file: ReadableStream<Uint8Array>, caller: ConnectionInfo): Promise<UploadOutcome> {
     const key = randomInteger(this.#entropy, 6);
     // Register the key now: any sweep that lacks it is then ordered before the first chunk.
     this.#keys.add(key);
@@ -65,7 +69,7 @@ export class NamedLoads {
     name: string,
     file: ReadableStream<Uint8Array>,
     caller: ConnectionInfo,
-  ): Promise<HeldLoad | UploadEnd> {
+  ): Promise<HeldLoad | UploadOutcome> {
     const found = await localSql(this.#local).query([listQuery({ name })], internalOptions("weak"));
     if (!found.ok) return endOf(found.error.type === "statement" ? refusalOf(found.error) : found.error, null);
     const [row] = found.value;
@@ -97,7 +101,11 @@ export class NamedLoads {
     await earlier;
   }
 
-  async #write(name: string, { image, hasDatabases, warning, identity }: HeldLoad, key: number): Promise<UploadEnd> {
+  async #write(
+    name: string,
+    { image, hasDatabases, warning, identity }: HeldLoad,
+    key: number,
+  ): Promise<UploadOutcome> {
     if (hasDatabases) return { type: "unsound", reason: wholeBackup };
     const { file, pageSize, pageCount } = image;
     const requestOptions = internalOptions("weak", { ...plainOptions, database: name });
@@ -105,16 +113,16 @@ export class NamedLoads {
       const through = Math.min(pageCount, from + pieceBytes / pageSize - 1);
       const isLast = through === pageCount;
       const body = { type: "load", name, identity, file, pageSize, pageCount, key, from, through } as const;
-      const turn = await this.#writeLock.turn(isLast ? [name] : []);
+      const lockRequest = await this.#writeLock.acquired(isLast ? [name] : []);
       const reply = await this.#local.statements({ endpoint: "commit", format: null, body, requestOptions }, ownCaller);
-      turn.leave();
+      lockRequest.leave();
       const end = endOf(reply, warning);
       if (isLast || end.type !== "installed") return end;
     }
   }
 }
 
-function endOf(reply: LocalReply, warning: string | null): UploadEnd {
+function endOf(reply: LocalReply, warning: string | null): UploadOutcome {
   if (reply.type === "json") return reply.failure === null ? { type: "installed", warning } : errorReply(reply.failure);
   return reply.type === "text" || reply.type === "error" ? reply : { type: "refused", reason: "no-leader" };
 }

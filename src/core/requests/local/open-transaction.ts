@@ -7,12 +7,12 @@ import { noSuchDatabase, type RequestSummary } from "../../sql/request/mod.ts";
 import { changedError, type Failure, failedReply } from "../../sql/results/mod.ts";
 import type { TransactionMode } from "../../sql/words/mod.ts";
 import type { ReaderSession, SessionEvents } from "../../storage/threads/mod.ts";
-import type { CommitWork, SessionOrder, SessionStep } from "../../storage/work/mod.ts";
+import type { CommitWork, SessionCommand, SessionStep } from "../../storage/work/mod.ts";
 import { EventTask, type TaskEvent } from "./event-task.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { StatementWork } from "./request-routing.ts";
 import { impatient } from "./request-routing.ts";
-import type { WriteTurn } from "./write-turn.ts";
+import type { LockRequest } from "./write-turn.ts";
 
 /** How often the lock holder checks for waiting writes, and whether the client's node is still alive. */
 const lockCheckMs = 250;
@@ -42,7 +42,7 @@ const isNeed = (step: SessionStep): step is SessionNeed => needs.some((type) => 
 interface Locks {
   readonly names: readonly string[];
   /** Null if the transaction already held all of them. */
-  readonly turn: WriteTurn | null;
+  readonly lockRequest: LockRequest | null;
 }
 
 /** The parts of the node that a transaction uses. */
@@ -184,7 +184,7 @@ export class OpenTransaction {
         settle(null);
       };
       const hasAll = names.length === 0 && this.#hasLock;
-      this.#locks.push({ names, turn: hasAll ? null : host.writeLock.acquire(granted, names, isYielding) });
+      this.#locks.push({ names, lockRequest: hasAll ? null : host.writeLock.acquire(granted, names, isYielding) });
       if (hasAll) granted();
     });
   }
@@ -222,7 +222,7 @@ export class OpenTransaction {
     };
     const session = this.#parts.host.pool.openSession(events, this.#parts.database ?? undefined);
     // Pinning the snapshot delivers overdue ticks, which can end the transaction.
-    if (this.#isOver) session?.order({ type: "end" }, false);
+    if (this.#isOver) session?.command({ type: "end" }, false);
     else this.#session = session;
     return this.#session !== null;
   }
@@ -244,7 +244,7 @@ export class OpenTransaction {
       // After a timeout it begins without the lock, which is enough for reading.
       await this.acquireLock(Infinity, [], true);
       // The snapshot must not be older than the lock. A resting session moves on by itself.
-      if (!this.#isWaking) this.#session.order({ type: "end" }, false);
+      if (!this.#isWaking) this.#session.command({ type: "end" }, false);
       if (!this.#isWaking && !this.open()) this.abort(expired);
     }
     const session = this.#session;
@@ -259,11 +259,11 @@ export class OpenTransaction {
     const wasResting = this.#isWaking;
     this.#isWaking = false;
     const [hasLock, { isCapturing }] = [this.#hasLock && !this.#isYielding, host];
-    const order = { type: "run", request, cancelToken: task.cancelToken, hasLock, isCapturing } as const;
-    let step = await this.#next(() => session.order(order, wasResting));
+    const command = { type: "run", request, cancelToken: task.cancelToken, hasLock, isCapturing } as const;
+    let step = await this.#next(() => session.command(command, wasResting));
     while (isNeed(step)) {
       const next = await this.#answerTo(step, caller);
-      step = await this.#next(() => session.order(next, true));
+      step = await this.#next(() => session.command(next, true));
     }
     host.end(task);
     this.#task = null;
@@ -332,7 +332,7 @@ export class OpenTransaction {
     this.hasCommitted = false;
   }
 
-  #next(order: () => void): Promise<SessionStep> {
+  #next(command: () => void): Promise<SessionStep> {
     if (this.#isOver || this.#isBroken) return Promise.resolve({ type: "stopped" });
     return new Promise((resolve) => {
       this.#stepped = (step) => {
@@ -340,7 +340,7 @@ export class OpenTransaction {
         this.#stepped = ignoreStep;
         resolve(step);
       };
-      order();
+      command();
     });
   }
 
@@ -354,11 +354,11 @@ export class OpenTransaction {
     // Unless the transaction holds the default database's lock, its COMMIT queues like an ordinary write. A record is such a write.
     const names = this.#hasLock ? [] : this.#unlocked(attached);
     const isRecord = body instanceof Uint8Array;
-    const turn = isRecord || (this.#hasLock && database === null) ? null : await host.writeLock.turn(names);
+    const lockRequest = isRecord || (this.#hasLock && database === null) ? null : await host.writeLock.acquired(names);
     const error = await this.#parts.commit(
       isRecord ? { endpoint: "record", format: null, body } : { endpoint: "commit", format: null, body },
     );
-    turn?.leave();
+    lockRequest?.leave();
     this.#isCommitting = false;
     // Statements after the COMMIT autocommit, and their failure must not clear this flag.
     this.#isCommitted ||= error === null;
@@ -368,7 +368,7 @@ export class OpenTransaction {
   }
 
   /** Does what the paused session needs, and returns the command that resumes it. */
-  async #answerTo(step: SessionNeed, caller: ConnectionInfo): Promise<SessionOrder> {
+  async #answerTo(step: SessionNeed, caller: ConnectionInfo): Promise<SessionCommand> {
     if (step.type === "commit") {
       const error = await this.#commit(step);
       // The rest of the request can only read.
@@ -441,7 +441,7 @@ export class OpenTransaction {
   }
 
   #releaseNewest(): void {
-    if (this.#locks.length > 1) this.#locks.pop()?.turn?.leave();
+    if (this.#locks.length > 1) this.#locks.pop()?.lockRequest?.leave();
     else this.#release();
   }
 
@@ -452,7 +452,7 @@ export class OpenTransaction {
     if (this.#lockedMs !== null)
       host.metrics.transactions.lock_duration_ms += Math.round(host.nowMs() - this.#lockedMs);
     this.#lockedMs = null;
-    for (const { turn } of this.#locks.splice(0)) turn?.leave();
+    for (const { lockRequest } of this.#locks.splice(0)) lockRequest?.leave();
   }
 
   #close(error: Failure | null): void {
@@ -460,7 +460,7 @@ export class OpenTransaction {
     this.#isOver = true;
     this.#cancelIdle?.();
     this.#cancelAge();
-    this.#session?.order({ type: "end" }, false);
+    this.#session?.command({ type: "end" }, false);
     this.#release();
     this.#parts.closed(error);
     // The reader thread will not respond any more, so wake up the pending request.

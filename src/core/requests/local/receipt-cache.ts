@@ -139,14 +139,17 @@ export class ReceiptCache {
 
   /**
    * Returns the content as of a committed entry. Answers through `erasure` are left out, because they may quote a dropped database. Each
-   * item follows its index, and `forgottenIndex` comes last. These numbers are tokens without a response, which 0.3.0 skips.
+   * item follows its index, and `forgottenIndex` comes last. These numbers are forward IDs without a response, which 0.3.0 skips.
    */
   save(index: LogIndex, erasure = 0): SavedReceipts {
     const items = [...this.#items].filter((item) => item.index <= index || !isLink(item.key));
-    const numbered = (number: number): LoggedReply => ({ token: BigInt(number), response: null });
+    const numbered = (number: number): LoggedReply => ({ forwardId: BigInt(number), response: null });
     const replies = items.flatMap(({ key, index: own, receipt }): LoggedReply[] => {
       const kept = own > index ? before(receipt) : own <= erasure ? { ...receipt, answer: noAnswer } : receipt;
-      return [numbered(Math.min(own, index)), { token: key, response: { kind: "json", bytes: encodeReceipt(kept) } }];
+      return [
+        numbered(Math.min(own, index)),
+        { forwardId: key, response: { kind: "json", bytes: encodeReceipt(kept) } },
+      ];
     });
     replies.push(numbered(this.forgottenIndex));
     return { index, forgottenSeq: this.forgottenSeq, replies: encodeReplies(replies, this.#bytesMax) };
@@ -165,9 +168,9 @@ export class ReceiptCache {
     }
     [this.#gapEnd, this.forgottenIndex, this.forgottenSeq] = [logIndex(0), logIndex(0), saved.forgottenSeq];
     let index: LogIndex | null = null;
-    for (const { token, response } of decodeReplies(saved.replies) ?? []) {
-      if (response !== null) this.logged(token, index ?? saved.index, response.bytes);
-      index = response === null ? logIndex(Number(token)) : null;
+    for (const { forwardId, response } of decodeReplies(saved.replies) ?? []) {
+      if (response !== null) this.logged(forwardId, index ?? saved.index, response.bytes);
+      index = response === null ? logIndex(Number(forwardId)) : null;
     }
     this.forgottenIndex = logIndex(Math.max(this.forgottenIndex, index ?? (saved.forgottenSeq > 0 ? saved.index : 0)));
     this.#gapEnd = saved.index;

@@ -6,7 +6,7 @@ import { ReceiptCache } from "./receipt-cache.ts";
 
 /** An idempotent write and its cached reply. */
 export interface RecentWrite {
-  readonly token: bigint;
+  readonly forwardId: bigint;
   readonly index: LogIndex;
   readonly answer:
     | { readonly type: "logged"; readonly response: LoggedReply["response"] }
@@ -34,9 +34,9 @@ export class RecentWrites {
   readonly receipts: ReceiptCache;
   readonly #limits: RecentWritesLimits;
   /** In insertion order, oldest first. */
-  readonly #byToken = new Map<bigint, RecentWrite>();
+  readonly #byForwardId = new Map<bigint, RecentWrite>();
   /** One iterator serves all evictions, because a new one would have to skip the deleted slots each time. */
-  #oldest = this.#byToken.values();
+  #oldest = this.#byForwardId.values();
   readonly #waiting = new Set<{ readonly index: LogIndex; decided(isCommitted: boolean): void }>();
   /** All writes after this entry are remembered. */
   #knownAfter: LogIndex;
@@ -56,8 +56,8 @@ export class RecentWrites {
     return sinceIndex >= this.#knownAfter;
   }
 
-  find(token: bigint): RecentWrite | null {
-    return this.#byToken.get(token) ?? null;
+  find(forwardId: bigint): RecentWrite | null {
+    return this.#byForwardId.get(forwardId) ?? null;
   }
 
   /** Resolves with true once the write is committed, or with false if its entry is truncated. */
@@ -69,16 +69,16 @@ export class RecentWrites {
   /** Adds the writes in newly logged entries. The caller must filter out truncated entries. */
   logged(entries: readonly EntryReplies[], frames: readonly { index: LogIndex; image: string | null }[] = []): void {
     for (const { index, bytes } of entries)
-      for (const { token, response } of decodeReplies(bytes) ?? [])
-        if (response !== null && isReceipt(response.bytes)) this.receipts.logged(token, index, response.bytes);
-        else this.#remember({ token, index, answer: { type: "logged", response } });
+      for (const { forwardId, response } of decodeReplies(bytes) ?? [])
+        if (response !== null && isReceipt(response.bytes)) this.receipts.logged(forwardId, index, response.bytes);
+        else this.#remember({ forwardId, index, answer: { type: "logged", response } });
     for (const { index, image } of frames) if (image !== null) this.receipts.replaced(index);
   }
 
   /** Forgets the writes in the entries from `from` on, which are being truncated. */
   cut(from: LogIndex): void {
     this.receipts.cut(from);
-    for (const write of this.#byToken.values())
+    for (const write of this.#byForwardId.values())
       if (write.answer.type === "logged" && write.index >= from) this.#drop(write);
     for (const wait of this.#waiting) if (wait.index >= from && this.#waiting.delete(wait)) wait.decided(false);
   }
@@ -94,21 +94,21 @@ export class RecentWrites {
   }
 
   /** Caches the final reply to a write, so that a delayed attempt can't run it again. */
-  given(token: bigint, reply: Reply): void {
-    if (this.#byToken.has(token)) return;
+  given(forwardId: bigint, reply: Reply): void {
+    if (this.#byForwardId.has(forwardId)) return;
     const isShort = reply.type !== "json" || reply.body.length <= givenBytesMax;
     // An upper bound: when the write arrived, the commit index was below this.
     const index = logIndex(this.#committed + 1);
-    this.#remember({ token, index, answer: { type: "given", reply: isShort ? reply : null } });
+    this.#remember({ forwardId, index, answer: { type: "given", reply: isShort ? reply : null } });
   }
 
   #remember(write: RecentWrite): void {
-    const { token } = write;
-    const former = this.#byToken.get(token);
+    const { forwardId } = write;
+    const former = this.#byForwardId.get(forwardId);
     if (former !== undefined) this.#drop(former);
-    this.#byToken.set(token, write);
+    this.#byForwardId.set(forwardId, write);
     this.#bytes += bytesOf(write);
-    while (this.#byToken.size > this.#limits.writesMax || this.#bytes > this.#limits.bytesMax) {
+    while (this.#byForwardId.size > this.#limits.writesMax || this.#bytes > this.#limits.bytesMax) {
       const oldest = this.#oldest.next();
       if (oldest.done === true) break;
       this.#drop(oldest.value);
@@ -117,7 +117,7 @@ export class RecentWrites {
   }
 
   #drop(write: RecentWrite): void {
-    this.#byToken.delete(write.token);
+    this.#byForwardId.delete(write.forwardId);
     this.#bytes -= bytesOf(write);
   }
 }

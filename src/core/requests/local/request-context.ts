@@ -32,7 +32,7 @@ export interface RequestContext {
   readonly writerShares: WriterShares;
   /** Whether entries must include row changes, according to the latest committed settings. */
   readonly isCapturing: boolean;
-  /** Recent writes with an idempotency token. */
+  /** Recent writes with a forward ID. */
   readonly recent: RecentWrites;
   /** Advertised address of this node's HTTP API, for a response header (`X-Rqlite-Served-By`). */
   readonly servedBy: string;

@@ -30,7 +30,7 @@ interface WorkTerms {
   readonly startByMs?: number | undefined;
   /** For writes that must run only once (`IdempotentWrites`), or only in one term. */
   readonly write?: {
-    readonly token: bigint | null;
+    readonly forwardId: bigint | null;
     /** Checked just before the write is dispatched. Returning false refuses it with `not-leader`. */
     isAllowed(): boolean;
   };
@@ -78,7 +78,7 @@ export const mustMove = (reply: LocalReply): boolean => reply.type === "json" &&
 
 /** Returns whether a request may write, and has its client's idempotency key. */
 export const hasKey = ({ endpoint, requestOptions }: NodeWork): boolean =>
-  requestOptions.options.once !== undefined && endpoint !== "query";
+  requestOptions.options.idempotencyKey !== undefined && endpoint !== "query";
 
 /** Only the writer stores keys, so a session can't take one for a request that may commit before the client has a baton. */
 export const keyInSession = refusal(

@@ -31,10 +31,10 @@ export class RequestTable {
   add(task: Task): boolean {
     const database = task.namedDatabase;
     const count = database === undefined ? 0 : (this.#counts.get(database) ?? 0);
-    const token = mayTakeMore(count, cancelTokensMax - this.#tasks.size) ? this.#cancelTokens.take() : null;
-    if (token === null) return false;
+    const forwardId = mayTakeMore(count, cancelTokensMax - this.#tasks.size) ? this.#cancelTokens.take() : null;
+    if (forwardId === null) return false;
     task.id = requestId(++this.#lastId);
-    task.cancelToken = token;
+    task.cancelToken = forwardId;
     if (database !== undefined) this.#counts.set(database, count + 1);
     this.#tasks.add(task.id, task);
     return true;

@@ -27,8 +27,8 @@ import type { RequestContext } from "./request-context.ts";
 import type { NodeWork, ValuesWork } from "./request-routing.ts";
 import { isWrite, mustMove, summaryOfWork } from "./request-routing.ts";
 import type { NodeReply } from "./task.ts";
-import { indexEnd } from "./task-ends.ts";
-import type { WriteTurn } from "./write-turn.ts";
+import { indexOutcome } from "./task-ends.ts";
+import type { LockRequest } from "./write-turn.ts";
 
 /**
  * What became of a request, for a caller that may retry it. `written`: the engine ran it. `refused` (by the node) and `stopped`
@@ -75,8 +75,8 @@ export class StatementTask extends ReadTask {
   #hasStarted = false;
   /** Time of the first `checkTime` that found a write. */
   #seenMs: number | null = null;
-  #turn: WriteTurn | null = null;
-  #share: WriteTurn | null = null;
+  #lockRequest: LockRequest | null = null;
+  #share: LockRequest | null = null;
   /** Monotonic time until which a write waits for the next leader's decision. */
   #deadlineMs = Number.POSITIVE_INFINITY;
   /** The error for a request that has waited too long, or null. */
@@ -102,7 +102,15 @@ export class StatementTask extends ReadTask {
     const { endpoint, format, body } = call.endpoint === "values" ? call.encode(call.body) : call;
     const { options: asked, timeoutMs = Number.POSITIVE_INFINITY } = call.requestOptions;
     const options = call.isForwarded && timeoutMs <= urgentMsMax ? { ...asked, isUrgent: true } : asked;
-    this.#work = { id, endpoint, format, body, options, cancelToken, token: call.write?.token ?? null } as WorkRequest;
+    this.#work = {
+      id,
+      endpoint,
+      format,
+      body,
+      options,
+      cancelToken,
+      forwardId: call.write?.forwardId ?? null,
+    } as WorkRequest;
     return this.#work;
   }
 
@@ -157,8 +165,8 @@ export class StatementTask extends ReadTask {
     this.returnedBody = null;
     this.#work = null;
     this.isPosted = this.#hasStarted = false;
-    this.#turn?.leave();
-    this.#turn = null;
+    this.#lockRequest?.leave();
+    this.#lockRequest = null;
     this.cancelToken = this.host.cancelTokens.renew(this.cancelToken);
     this.#write();
   }
@@ -184,16 +192,16 @@ export class StatementTask extends ReadTask {
   }
 
   #lock(): void {
-    const begin = (begun: WriteTurn): void => {
-      this.#turn = begun;
+    const begin = (begun: LockRequest): void => {
+      this.#lockRequest = begun;
       this.#beginWrite();
     };
     const { body, requestOptions } = this.#call;
     const isNamed = this.namedDatabase !== undefined && body instanceof Uint8Array;
     const names = isNamed ? writtenDatabases(requestOptions.options, body) : undefined;
-    const turn = this.host.writeLock.enter(begin, names, this.#isPatient);
-    if (!turn.isWaiting) return;
-    this.#turn = turn;
+    const lockRequest = this.host.writeLock.enter(begin, names, this.#isPatient);
+    if (!lockRequest.isWaiting) return;
+    this.#lockRequest = lockRequest;
     this.host.metrics.transactions.writes_delayed++;
   }
 
@@ -224,7 +232,7 @@ export class StatementTask extends ReadTask {
       this.#hasStarted = true;
       host.writeStartedMs = nowMs;
     }
-    const isHeld = (this.#turn ?? this.#share)?.isWaiting === true;
+    const isHeld = (this.#lockRequest ?? this.#share)?.isWaiting === true;
     // Writes wait for an open transaction as long as its own limits allow.
     const mayWait = this.#isSlow || this.#isCommit || (isHeld && host.writeLock.isTaken);
     const isBlocked = !mayWait && host.isBlockedTooLong(nowMs - this.#seenMs);
@@ -312,7 +320,7 @@ export class StatementTask extends ReadTask {
 
   /** Handles Raft's refusal of a read index. */
   override answered(answer: NodeReply): void {
-    const end = indexEnd(answer);
+    const end = indexOutcome(answer);
     if (end.type !== "refused") this.refused("no-leader");
     else if (answer.type === "decline" && answer.reason === "too many reads") this.refused("full");
     else this.#finish(errorReply(failureOfText(end.reason)), "refused");
@@ -326,7 +334,7 @@ export class StatementTask extends ReadTask {
     if (!this.host.isInProgress(this)) return;
     this.#isCanceled = true;
     if (this.isReading) this.host.pool.stop(this);
-    else if ((this.#turn ?? this.#share)?.isWaiting === true || this.indexWait !== null)
+    else if ((this.#lockRequest ?? this.#share)?.isWaiting === true || this.indexWait !== null)
       this.#finish(canceled, "stopped");
     else {
       this.host.cancelTokens.stop(this.cancelToken);
@@ -367,7 +375,7 @@ export class StatementTask extends ReadTask {
 
   #leave(): void {
     this.host.end(this);
-    this.#turn?.leave();
+    this.#lockRequest?.leave();
     this.executed();
   }
 }

@@ -5,7 +5,7 @@ import type { TaskEvent } from "./event-task.ts";
 import { type NotLeader, refusalReply } from "./refusal-reply.ts";
 
 /** The outcome of a membership change, transfer or bootstrap. All outcomes but `undecided` are definite. */
-export type ClusterEnd =
+export type ClusterOutcome =
   | { readonly type: "completed" }
   | {
       readonly type: "declined";
@@ -13,13 +13,13 @@ export type ClusterEnd =
     };
 
 /** The outcome of a request for a read index (thesis §6.4). */
-export type IndexEnd =
+export type IndexOutcome =
   | { readonly type: "index"; readonly index: LogIndex }
   | NotLeader
   | { readonly type: "refused"; readonly reason: string };
 
 /** Maps the final event of a cluster operation to its outcome. */
-export function clusterEnd(event: TaskEvent): ClusterEnd {
+export function clusterOutcome(event: TaskEvent): ClusterOutcome {
   if (event.type === "completed") return { type: "completed" };
   if (event.type !== "refused")
     return { type: "declined", reason: event.type === "decline" ? event.reason : "undecided" };
@@ -28,7 +28,7 @@ export function clusterEnd(event: TaskEvent): ClusterEnd {
 }
 
 /** Maps the final event of a ReadIndex request to its outcome. */
-export function indexEnd(event: TaskEvent): IndexEnd {
+export function indexOutcome(event: TaskEvent): IndexOutcome {
   if (event.type === "tell-index") return { type: "index", index: event.index };
   const reason = reasonOf(event);
   if (reason === "not leader" || reason === "leadership lost") return { type: "not-leader", isRead: true };
@@ -36,7 +36,7 @@ export function indexEnd(event: TaskEvent): IndexEnd {
 }
 
 /** Maps the final event of a checkpoint request to its result. */
-export function checkpointEnd(event: TaskEvent): CheckpointResult {
+export function checkpointOutcome(event: TaskEvent): CheckpointResult {
   if (event.type === "answer-checkpoint") return event.result;
   if (event.type === "refused" && event.reason !== "full") return { type: "failed", reason: event.reason };
   return { type: "failed", reason: event.type === "cancelled" ? protocolTexts.stopping : reasonOf(event) };

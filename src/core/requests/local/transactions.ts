@@ -29,7 +29,7 @@ import type { LocalReply, NotLeader } from "./refusal-reply.ts";
 import { copyOf, ReplyCache } from "./reply-cache.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
 import { mayArriveAgain, type NodeWork, type StatementWork } from "./request-routing.ts";
-import type { IndexEnd } from "./task-ends.ts";
+import type { IndexOutcome } from "./task-ends.ts";
 
 /** Maximum number of errors remembered for clients whose transaction the server aborted. */
 const endedMax = 1_000;
@@ -75,7 +75,7 @@ interface TransactionOperations {
   readonly userOf: FindUser;
   readonly revocations: TokenWatch | null;
   statements(work: NodeWork, caller: Caller): LocalReply | Promise<LocalReply>;
-  readIndex(requester: null, caller: ConnectionInfo): Promise<IndexEnd>;
+  readIndex(requester: null, caller: ConnectionInfo): Promise<IndexOutcome>;
 }
 
 function endOf(error: Failure | null, hasCommitted: boolean) {
@@ -441,7 +441,7 @@ export class Transactions {
   }
 
   async #commit(token: bigint, { term, database, startByMs }: OpenStream, work: CommitWork): Promise<Failure | null> {
-    const write = { token, isAllowed: () => leadsIn(this.#host, term) };
+    const write = { forwardId: token, isAllowed: () => leadsIn(this.#host, term) };
     const requestOptions = internalOptions("weak", database === null ? plainOptions : { ...plainOptions, database });
     const reply = await this.#operations.statements({ ...work, requestOptions, write, startByMs }, ownCaller);
     if (reply.type === "json") return reply.failure;

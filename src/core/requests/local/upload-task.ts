@@ -17,7 +17,7 @@ import type { NodeReply } from "./task.ts";
 import { Task } from "./task.ts";
 
 /** The outcome of an upload. */
-export type UploadEnd =
+export type UploadOutcome =
   /** `warning` is a message for the uploader, or null. */
   | { readonly type: "installed"; readonly warning: string | null }
   /** The file is not a valid database. Nothing has changed. */
@@ -38,7 +38,7 @@ export interface HeldUpload {
   isContinuation?: boolean;
   readonly warning: string | null;
   /** Replaces the database by the file, if this node leads. */
-  install(): Promise<UploadEnd>;
+  install(): Promise<UploadOutcome>;
   drop(): void;
 }
 
@@ -54,8 +54,8 @@ export class UploadTask extends Task {
   readonly #host: RequestContext;
   readonly #checkMsMax: () => number;
   /** Resolves when the file is verified, or earlier if the upload fails. */
-  readonly #checked = Promise.withResolvers<HeldUpload | UploadEnd>();
-  readonly #ended = Promise.withResolvers<UploadEnd>();
+  readonly #checked = Promise.withResolvers<HeldUpload | UploadOutcome>();
+  readonly #ended = Promise.withResolvers<UploadOutcome>();
   #credits = windowChunks;
   #credited: (() => void) | null = null;
   #step: "receiving" | "checking" | "held" | "installing" | "over" = "receiving";
@@ -68,7 +68,7 @@ export class UploadTask extends Task {
   }
 
   /** Receives and verifies a file. */
-  run(body: ReadableStream<Uint8Array>): Promise<HeldUpload | UploadEnd> {
+  run(body: ReadableStream<Uint8Array>): Promise<HeldUpload | UploadOutcome> {
     if (this.#host.admit(this)) void this.#passOn(body);
     else this.refused("full");
     return this.#checked.promise;
@@ -135,7 +135,7 @@ export class UploadTask extends Task {
   }
 
   /** Submits the verified file to the log, unless the upload has already ended. */
-  async #install(): Promise<UploadEnd> {
+  async #install(): Promise<UploadOutcome> {
     if (this.#step === "held") {
       this.#step = "installing";
       this.#host.dispatch({ type: "install", request: this.id });
@@ -176,7 +176,7 @@ export class UploadTask extends Task {
     this.#end(errorReply(isInLog ? unknownOutcome(reason) : plainFailure(reason)));
   }
 
-  #end(end: UploadEnd): void {
+  #end(end: UploadOutcome): void {
     this.#step = "over";
     this.#credited?.();
     this.#checked.resolve(end);

@@ -1,9 +1,9 @@
 import { LockQueue } from "./lock-queue.ts";
-import { WriteTurn } from "./write-turn.ts";
+import { LockRequest } from "./write-turn.ts";
 import type { WriterShares } from "./writer-shares.ts";
 
 /** Joins one lock queue, and calls `reached` when the lock is granted. */
-type Queue = (lockQueue: LockQueue, reached: () => void) => WriteTurn;
+type Queue = (lockQueue: LockQueue, reached: () => void) => LockRequest;
 
 const asNextTransaction: Queue = (lockQueue, reached) => lockQueue.acquire(reached, true);
 const noNames: readonly string[] = [];
@@ -34,39 +34,39 @@ export class WriteLock {
       : names.some((name) => this.#named.get(name)?.preempts(shares.holdsBackWrite(name)) === true);
   }
 
-  /** Takes shared locks on these databases for an ordinary write. May call `begin` synchronously. See `WriteTurn` for `isPatient`. */
-  enter(begin: (turn: WriteTurn) => void, names = noNames, isPatient = false): WriteTurn {
+  /** Takes shared locks on these databases for an ordinary write. May call `begin` synchronously. See `LockRequest` for `isPatient`. */
+  enter(begin: (lockRequest: LockRequest) => void, names = noNames, isPatient = false): LockRequest {
     if (names.length === 0) return this.#first.enter(begin, isPatient);
     return this.#pass([...names.toSorted(), null], (lockQueue, reached) => lockQueue.enter(reached, isPatient), begin);
   }
 
   /** Like `enter`, as a promise. */
-  turn(names = noNames): Promise<WriteTurn> {
+  acquired(names = noNames): Promise<LockRequest> {
     return new Promise((begin) => this.enter(begin, names));
   }
 
   /** Takes exclusive locks on these databases, from `granted` until the turn's `leave`. */
-  acquire(granted: () => void, names = noNames, isPatient = false): WriteTurn {
+  acquire(granted: () => void, names = noNames, isPatient = false): LockRequest {
     const queue: Queue = (lockQueue, reached) => lockQueue.acquire(reached, false, isPatient);
     return names.length === 0 ? queue(this.#first, granted) : this.#pass(names.toSorted(), queue, granted);
   }
 
   /** Acquires all locks now held, ahead of waiting transactions. The default database's comes last, because a holder's COMMIT needs it. */
-  acquireTaken(granted: () => void): WriteTurn {
+  acquireTaken(granted: () => void): LockRequest {
     const taken = [...this.#named].filter(([, lockQueue]) => lockQueue.isTaken).map(([name]) => name);
     return this.#pass([...taken.sort(), null], asNextTransaction, granted);
   }
 
   /** Takes the locks one after another, holding each while it waits for the next. Null stands for the default database. */
-  #pass(names: readonly (string | null)[], queue: Queue, passed: (turn: WriteTurn) => void): WriteTurn {
+  #pass(names: readonly (string | null)[], queue: Queue, passed: (lockRequest: LockRequest) => void): LockRequest {
     const leaves: (() => void)[] = [];
-    const turn = new WriteTurn(passed, () => {
+    const lockRequest = new LockRequest(passed, () => {
       for (const leave of leaves) leave();
     });
     const next = (position: number): void => {
       const name = names[position];
-      if (name === undefined) turn.start();
-      if (name === undefined || turn.hasLeft) return;
+      if (name === undefined) lockRequest.start();
+      if (name === undefined || lockRequest.hasLeft) return;
       const lockQueue = name === null ? this.#first : this.#queueOf(name);
       const own = queue(lockQueue, () => next(position + 1));
       const leave = (): void => {
@@ -74,11 +74,11 @@ export class WriteLock {
         if (name !== null && lockQueue.isIdle && this.#named.get(name) === lockQueue) this.#named.delete(name);
       };
       // The write may have finished synchronously.
-      if (turn.hasLeft) leave();
+      if (lockRequest.hasLeft) leave();
       else leaves.push(leave);
     };
     next(0);
-    return turn;
+    return lockRequest;
   }
 
   #queueOf(name: string): LockQueue {

@@ -1,13 +1,13 @@
 /** A write's or transaction's position in a queue, from waiting through running until it leaves. */
-export class WriteTurn {
+export class LockRequest {
   /** True for a write that waits for a long transaction instead of preempting it, and for a transaction that may never write. */
   isPatient = false;
   #state: "waiting" | "running" | "left" = "waiting";
-  readonly #begin: (turn: WriteTurn) => void;
-  readonly #left: (turn: WriteTurn, hasBegun: boolean) => void;
+  readonly #begin: (lockRequest: LockRequest) => void;
+  readonly #left: (lockRequest: LockRequest, hasBegun: boolean) => void;
 
   /** `begin` notifies the owner that its turn has come, and `left` notifies the queue that the turn is over. */
-  constructor(begin: (turn: WriteTurn) => void, left: (turn: WriteTurn, hasBegun: boolean) => void) {
+  constructor(begin: (lockRequest: LockRequest) => void, left: (lockRequest: LockRequest, hasBegun: boolean) => void) {
     this.#begin = begin;
     this.#left = left;
   }

@@ -1,6 +1,6 @@
 import type { Clock, Timers } from "../../ports/mod.ts";
 import type { WriterUse } from "../../storage/work/mod.ts";
-import { WriteTurn } from "./write-turn.ts";
+import { LockRequest } from "./write-turn.ts";
 
 /** Maximum number of databases counted as active writers. Those without a `writerShare` get equal shares of the time. */
 const writersMax = 10;
@@ -20,7 +20,7 @@ const accountsKept = 1_024;
 
 interface Account {
   /** Oldest first. */
-  readonly waiting: Set<WriteTurn>;
+  readonly waiting: Set<LockRequest>;
   running: number;
   /** Estimated cost of the next request. */
   costMs: number;
@@ -48,18 +48,18 @@ export class WriterShares {
   }
 
   /** Calls `begin`, perhaps synchronously, when the write may proceed. */
-  enter(name: string, begin: (turn: WriteTurn) => void): WriteTurn {
+  enter(name: string, begin: (lockRequest: LockRequest) => void): LockRequest {
     const account = this.#accountOf(name);
     this.note(name);
-    const turn = new WriteTurn(begin, (_, hasBegun) => {
-      account.waiting.delete(turn);
+    const lockRequest = new LockRequest(begin, (_, hasBegun) => {
+      account.waiting.delete(lockRequest);
       if (!hasBegun) return;
       account.running--;
       this.#advance(name, account);
     });
-    account.waiting.add(turn);
+    account.waiting.add(lockRequest);
     this.#advance(name, account);
-    return turn;
+    return lockRequest;
   }
 
   /** Returns whether a preempting write waits here, where it may be stuck behind patient ones that wait for a transaction. */
@@ -121,11 +121,11 @@ export class WriterShares {
     // A write that is refused synchronously calls back into this method. The flag prevents that recursion.
     account.isHeld = true;
     const ownMs = writers > 1 ? sliceMs.shared * (account.share ?? 1 / writers) : sliceMs.alone;
-    for (const turn of account.waiting) {
+    for (const lockRequest of account.waiting) {
       if (account.running > 0 && (account.running + 1) * account.costMs > ownMs) break;
-      account.waiting.delete(turn);
+      account.waiting.delete(lockRequest);
       account.running++;
-      turn.start();
+      lockRequest.start();
     }
     account.isHeld = false;
   }

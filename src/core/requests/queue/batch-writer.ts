@@ -17,7 +17,7 @@ export interface Batch extends DatabaseChoice {
   readonly sequenceNumber: bigint;
 }
 
-export type BatchEnd =
+export type BatchOutcome =
   /** If the leader rejects a batch permanently, every write in it has that error. */
   | { readonly type: "written"; readonly faults: BatchErrors }
   /** It will never be known whether the batch was written. */
@@ -29,7 +29,7 @@ const pauseMsMax = 1_000;
 const attemptsMsMax = 30_000;
 const errorsLost = "the errors of its batch were not kept";
 
-/** Writes batches through the leader, retrying each until it is applied. Idempotency tokens prevent duplicates across failovers. */
+/** Writes batches through the leader, retrying each until it is applied. Forward IDs prevent duplicates across failovers. */
 export class BatchWriter {
   readonly #forwarder: Pick<StatementForwarder, "newWrite" | "write">;
   readonly #watch: Pick<LeaderWatch, "change">;
@@ -49,7 +49,7 @@ export class BatchWriter {
   }
 
   /** Writes a batch in rounds, because a database's time limit may stop it partway. Each round runs at least one write. */
-  async write(batch: Batch, signal: AbortSignal): Promise<BatchEnd> {
+  async write(batch: Batch, signal: AbortSignal): Promise<BatchOutcome> {
     const faults = new Map<string, readonly number[]>();
     let left: readonly number[] | undefined;
     do {
@@ -63,7 +63,7 @@ export class BatchWriter {
   }
 
   /** Retries the writes at the given positions, or all if undefined, until the leader replies. */
-  async #writeTurn(batch: Batch, positions: readonly number[] | undefined, signal: AbortSignal): Promise<BatchEnd> {
+  async #writeTurn(batch: Batch, positions: readonly number[] | undefined, signal: AbortSignal): Promise<BatchOutcome> {
     const call = callOf(batch, positions);
     let write = this.#forwarder.newWrite();
     let loggedReason = "";
@@ -86,7 +86,7 @@ export class BatchWriter {
         loggedReason = reason;
         this.#log.log("queue", `queued writes up to ${batch.sequenceNumber} have to wait: ${reason}`);
       }
-      // The leader's refusal is final for this token, so the retry needs a new one.
+      // The leader's refusal is final for this forward ID, so the retry needs a new one.
       if (end.type === "done") write = this.#forwarder.newWrite();
       await this.#watch.change(pauseMs, signal);
       pauseMs = Math.min(pauseMsMax, pauseMs * 2);

@@ -12,7 +12,7 @@ import {
   unavailable,
   unknownOutcome,
 } from "../../sql/results/mod.ts";
-import type { Batch, BatchEnd, BatchWriter } from "./batch-writer.ts";
+import type { Batch, BatchOutcome, BatchWriter } from "./batch-writer.ts";
 
 /** A write for the queue. Its body has been checked. */
 interface QueuedWrite extends DatabaseChoice {
@@ -341,7 +341,7 @@ export class QueuedWrites {
     return { count, bytes };
   }
 
-  #send(writer: Pick<BatchWriter, "write">, taken: readonly QueueItem[]): Promise<BatchEnd> {
+  #send(writer: Pick<BatchWriter, "write">, taken: readonly QueueItem[]): Promise<BatchOutcome> {
     const statements = taken.reduce((sum, { write }) => sum + write.statements, 0);
     // The batch contains only barriers.
     if (statements === 0) return Promise.resolve({ type: "written", faults: new Map() });
@@ -358,7 +358,7 @@ export class QueuedWrites {
     return writer.write(batch, this.#stop.signal);
   }
 
-  #finish(taken: readonly QueueItem[], end: BatchEnd): void {
+  #finish(taken: readonly QueueItem[], end: BatchOutcome): void {
     if (end.type === "lost") {
       const numbers = `${taken[0]?.sequenceNumber} to ${taken.at(-1)?.sequenceNumber}`;
       this.#log.log("queue", `whether queued writes ${numbers} were carried out is unknown: ${end.reason}`);

@@ -10,7 +10,7 @@ import {
   type LocalOperations,
   refusalReply,
   type StatementWork,
-  type UploadEnd,
+  type UploadOutcome,
   unsoundReply,
   withoutLeader,
 } from "../../requests/local/mod.ts";
@@ -134,7 +134,7 @@ export class ClientService implements Service {
   submit(call: ServiceCall, caller: Caller): Reply | Promise<Reply> {
     const services = this.#open;
     if (services === null) return unopened(call);
-    if (call.endpoint === "catalog") return services.databases.order(call, caller, () => run(services, call, caller));
+    if (call.endpoint === "catalog") return services.databases.command(call, caller, () => run(services, call, caller));
     if (call.requestOptions.options.database === undefined) return run(services, call, caller);
     return andThen(run(services, call, caller), (reply) => {
       services.databases.answered(reply);
@@ -374,7 +374,7 @@ function untilClosed<T>(reply: Promise<T>, closing: AbortSignal): Promise<T | Te
   });
 }
 
-function bootReply(end: Exclude<UploadEnd, { type: "text" }>): BootReply {
+function bootReply(end: Exclude<UploadOutcome, { type: "text" }>): BootReply {
   switch (end.type) {
     case "installed":
       return { type: "done", warning: end.warning };

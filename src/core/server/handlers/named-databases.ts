@@ -13,7 +13,7 @@ import {
   type Service,
   type ServiceCall,
 } from "../../service/mod.ts";
-import { type DatabaseOrder, type DatabaseOrderReply, parseOrder } from "../../sql/request/mod.ts";
+import { type DatabaseCommand, type DatabaseCommandReply, parseDatabaseCommand } from "../../sql/request/mod.ts";
 import { choiceOf, type DatabaseChoice, plainOptions, refusal, textReply, unavailable } from "../../sql/results/mod.ts";
 import type { Leases } from "../leases/mod.ts";
 import type { Tokens } from "../tokens/mod.ts";
@@ -87,23 +87,23 @@ export class NamedDatabases {
   }
 
   /** Runs a client's catalog operation, such as a create or drop. `send` takes it to the leader. */
-  async order(call: ServiceCall, caller: Caller, send: () => Reply | Promise<Reply>): Promise<Reply> {
-    const order = parseOrder(call.body);
-    if (!order.ok) return refusal("INVALID_REQUEST", order.error);
-    if ("token" in order.value) {
-      const refused = await this.#prepareFor(order.value);
+  async command(call: ServiceCall, caller: Caller, send: () => Reply | Promise<Reply>): Promise<Reply> {
+    const command = parseDatabaseCommand(call.body);
+    if (!command.ok) return refusal("INVALID_REQUEST", command.error);
+    if ("token" in command.value) {
+      const refused = await this.#prepareFor(command.value);
       if (refused !== null) return refused;
     } else if (!this.#context.settings.current.databases) {
-      if (order.value.type === "erase") return nothingToErase;
+      if (command.value.type === "erase") return nothingToErase;
       // An operation that will fail anyway must not lock out older nodes.
-      const database = order.value.type === "create" ? order.value.from : order.value.name;
+      const database = command.value.type === "create" ? command.value.from : command.value.name;
       const missing = database === undefined ? null : await this.refusalOf({ database }, caller);
       const refused = missing ?? (await this.#context.settings.useDatabases());
       if (refused !== null) return refused;
     }
     const reply = await send();
     this.ordered(reply);
-    if (order.value.type !== "erase") return reply;
+    if (command.value.type !== "erase") return reply;
     // The operation is valid, so only a leader of an earlier release can have rejected it.
     if (reply.type === "text" && reply.status === 400)
       return unavailable("the leader's version of quolite can't erase: upgrade it first");
@@ -135,14 +135,15 @@ export class NamedDatabases {
 
   /** Validates a catalog operation forwarded by a peer, and enables its feature. Returns the refusal, or null. */
   async refusalOfForwarded(body: Uint8Array): Promise<Refusal | null> {
-    const order = parseOrder(body);
-    return order.ok ? this.#prepareFor(order.value) : refusal("INVALID_REQUEST", order.error);
+    const command = parseDatabaseCommand(body);
+    return command.ok ? this.#prepareFor(command.value) : refusal("INVALID_REQUEST", command.error);
   }
 
-  async #prepareFor(order: DatabaseOrder): Promise<Refusal | null> {
+  async #prepareFor(command: DatabaseCommand): Promise<Refusal | null> {
     const { settings, credentials, local } = this.#context;
-    if (order.type !== "drop-token") return order.type === "add-token" ? settings.useTokens() : settings.useDatabases();
-    if (credentials.keyed?.conflictOf(order.token, null) === null) local.transactions.withdrawing(order.token);
+    if (command.type !== "drop-token")
+      return command.type === "add-token" ? settings.useTokens() : settings.useDatabases();
+    if (credentials.keyed?.conflictOf(command.token, null) === null) local.transactions.withdrawing(command.token);
     return null;
   }
 
@@ -234,9 +235,9 @@ export class NamedDatabases {
     while (this.#needsSweep && host.cluster.role === "leader" && !closing.aborted) {
       this.#needsSweep = false;
       const startedMs = clock.monotonicMs();
-      const order: DatabaseOrder = { type: "sweep", loads: local.namedLoads.keys, onlyFrees, isAnnounced };
-      const swept = await localSql(local).catalog(order);
-      const answer: DatabaseOrderReply | null = swept.ok ? swept.value.body : null;
+      const command: DatabaseCommand = { type: "sweep", loads: local.namedLoads.keys, onlyFrees, isAnnounced };
+      const swept = await localSql(local).catalog(command);
+      const answer: DatabaseCommandReply | null = swept.ok ? swept.value.body : null;
       const hasMore = answer?.needsSweep ?? null;
       const needsErasure = answer?.needsErasure === true;
       isAnnounced = needsErasure && hasMore === false && (await this.#announceErasure());

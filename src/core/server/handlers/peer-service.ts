@@ -4,12 +4,12 @@ import { reported } from "../../base/streams/mod.ts";
 import type { Founder, NodeHost } from "../../cluster/host/mod.ts";
 import type { Membership } from "../../cluster/membership/mod.ts";
 import type { SharedSettings } from "../../cluster/settings/mod.ts";
-import { type AppendEntries, type Configuration, isOtherFolder, memberOf } from "../../consensus/raft/mod.ts";
+import { type AppendEntries, type Configuration, isOtherDataDir, memberOf } from "../../consensus/raft/mod.ts";
 import {
   type IncomingCall,
   isForMembers,
   type OutgoingReply,
-  otherFolderText,
+  otherDataDirText,
   provesMembership,
 } from "../../peers/transport/mod.ts";
 import {
@@ -114,13 +114,13 @@ export function isAllowed(decision: Decision, name: CallName, args: CallArgument
  */
 export function heartbeatOf(
   { from, args }: Pick<IncomingCall<"heartbeat">, "from" | "args">,
-  self: Pick<NodeAddress, "id" | "folder">,
+  self: Pick<NodeAddress, "id" | "dataDirId">,
   configuration: Configuration,
 ): AppendEntries | null {
   const { to, ...heartbeat } = args;
   const sender = memberOf(configuration, from.id);
-  if (to.id !== self.id || isOtherFolder(to, self)) return null;
-  if (sender !== undefined && isOtherFolder(from, sender)) return null;
+  if (to.id !== self.id || isOtherDataDir(to, self)) return null;
+  if (sender !== undefined && isOtherDataDir(from, sender)) return null;
   const entries = { first: logIndex(heartbeat.prevLogIndex + 1), runs: [], bytes: [], configurations: [] };
   return { type: "append-entries", from: from.id, to: to.id, ...heartbeat, entries };
 }
@@ -135,8 +135,8 @@ type Answers = { readonly [N in CallName]: (call: IncomingCall<N>) => Promise<Ou
 
 interface PeerServiceOptions {
   readonly host: NodeHost;
-  /** ID of this node's data directory (`Member.folder`). */
-  readonly folder: string;
+  /** ID of this node's data directory (`Member.dataDirId`). */
+  readonly dataDirId: string;
   /** Null if authentication is off. */
   readonly authorizer: Authorizer | null;
   readonly userOf: FindUser;
@@ -245,9 +245,9 @@ export class PeerService {
   }
 
   async #heartbeat(call: IncomingCall<"heartbeat">): Promise<OutgoingReply<"heartbeat">> {
-    const { host, folder } = this.#options;
-    const message = heartbeatOf(call, { id: host.cluster.id, folder }, host.cluster.configuration);
-    if (message === null) return failed({ type: "refused", message: otherFolderText });
+    const { host, dataDirId } = this.#options;
+    const message = heartbeatOf(call, { id: host.cluster.id, dataDirId }, host.cluster.configuration);
+    if (message === null) return failed({ type: "refused", message: otherDataDirText });
     host.receive(message, null);
     return answered({});
   }
@@ -268,7 +268,7 @@ export class PeerService {
     const { metrics, cluster } = this.#options.host;
     metrics.store.num_verify_leader++;
     const member = memberOf(cluster.configuration, call.from.id);
-    const isMember = member !== undefined && !isOtherFolder(call.from, member);
+    const isMember = member !== undefined && !isOtherDataDir(call.from, member);
     const requester = isMember ? { id: member.id, term: call.args.term } : null;
     const end = await this.#options.local.readIndex(requester, callerOf(call));
     switch (end.type) {
@@ -305,8 +305,8 @@ export class PeerService {
     } as NodeWork;
     const { local, idempotentWrites, databases } = this.#options;
     const caller = callerOf(call);
-    const isOrder = endpoint === "catalog";
-    const refusal = isOrder ? await databases.refusalOfForwarded(body) : null;
+    const isCommand = endpoint === "catalog";
+    const refusal = isCommand ? await databases.refusalOfForwarded(body) : null;
     const run = () =>
       write === null
         ? local.statements(work, caller)
@@ -314,7 +314,7 @@ export class PeerService {
             idempotentWrites.run(followed, write, caller),
           );
     const reply = refusal ?? (await run());
-    if (isOrder && reply.type === "json") databases.ordered(reply);
+    if (isCommand && reply.type === "json") databases.ordered(reply);
     if (endpoint === "load") this.#options.leases.keeper?.replaced(requestOptions.options.database);
     switch (reply.type) {
       case "unknown":

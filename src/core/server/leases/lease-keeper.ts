@@ -295,7 +295,7 @@ export class LeaseKeeper {
   #run(work: NodeWork): LocalReply | Promise<LocalReply> {
     const { host, local } = this.#context;
     if (this.#isOver || !host.isOpen) return notLeader;
-    return local.statements({ ...work, write: { token: null, isAllowed: () => !this.#isOver } }, ownCaller);
+    return local.statements({ ...work, write: { forwardId: null, isAllowed: () => !this.#isOver } }, ownCaller);
   }
 
   #after(delayMs: number, run: () => Promise<void>): void {

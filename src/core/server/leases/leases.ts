@@ -61,8 +61,11 @@ export class Leases {
       if ("type" in other) return other;
       if (other.ttlMs > 0 || caller.isClosed(true)) continue;
       // A refused try is remembered too, so each has its own key. A repeated request replays them in order, up to its lease.
-      const once = call.once && { ...call.once, key: `${call.once.key}\n${tries++}` };
-      reply = await this.#grant(request.terms, { ...call, once }, caller);
+      const idempotencyKey = call.idempotencyKey && {
+        ...call.idempotencyKey,
+        key: `${call.idempotencyKey.key}\n${tries++}`,
+      };
+      reply = await this.#grant(request.terms, { ...call, idempotencyKey }, caller);
     }
     return reply;
   }
@@ -78,7 +81,7 @@ export class Leases {
     if ("type" in prepared) return prepared;
     if (caller.isClosed()) return unavailable("context canceled");
     const options = { ...plainOptions, ...choiceOf(call) };
-    const requestOptions = withKey(internalOptions("weak", options, call.timeoutMs), call.once);
+    const requestOptions = withKey(internalOptions("weak", options, call.timeoutMs), call.idempotencyKey);
     const results = await new OwnSql(this.#service, caller).batch("execute", grantStatements(terms), requestOptions);
     if (!results.ok) return refusalOfLease(results.error);
     const [inserted, other] = results.value.map((rows) => rows[0]);

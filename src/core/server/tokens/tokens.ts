@@ -19,7 +19,7 @@ import {
   type TokenCall,
   type TokenReply,
 } from "../../service/mod.ts";
-import type { TokenOrder, TokenRow } from "../../sql/request/mod.ts";
+import type { TokenCommand, TokenRow } from "../../sql/request/mod.ts";
 import { plainOptions, refusal, unavailable } from "../../sql/results/mod.ts";
 import { shared, TokenCache } from "./token-cache.ts";
 import { isSealed, parseTerms, reportOf, sealOf, tokenNameError } from "./token-terms.ts";
@@ -116,7 +116,7 @@ export class Tokens {
       case "list":
         return this.#list(call, caller);
       case "drop": {
-        const refused = await this.#order({ type: "drop-token", token: call.name, db }, call, caller);
+        const refused = await this.#command({ type: "drop-token", token: call.name, db }, call, caller);
         this.#cache.clear();
         return refused ?? { type: "done", value: { name: call.name } };
       }
@@ -136,7 +136,7 @@ export class Tokens {
     const secret = `qlt_${randomHex(this.#ports.entropy, secretBytes)}`;
     const row = { name, hash: subject === null ? hashOfSecret(secret) : hashOfSubject(subject), ...terms.value };
     const token = { ...row, seal: sealOf(this.#keys.current[0], row) };
-    const refused = await this.#order({ type: "add-token", token }, call, caller);
+    const refused = await this.#command({ type: "add-token", token }, call, caller);
     return refused ?? { type: "done", value: { ...reportOf(token), ...(subject === null && { secret }) } };
   }
 
@@ -158,8 +158,8 @@ export class Tokens {
     return { type: "done", value: { tokens, next } };
   }
 
-  async #order(order: TokenOrder, { timeoutMs }: TokenCall, caller: Caller): Promise<Refusal | null> {
-    const end = await new OwnSql(this.#service, caller).catalog(order, internalOptions("weak", byName, timeoutMs));
+  async #command(command: TokenCommand, { timeoutMs }: TokenCall, caller: Caller): Promise<Refusal | null> {
+    const end = await new OwnSql(this.#service, caller).catalog(command, internalOptions("weak", byName, timeoutMs));
     if (end.ok) return null;
     // The command is valid, so only a leader of an earlier release can have rejected it.
     if (end.error.type === "text" && end.error.code === "INVALID_REQUEST")

@@ -31,7 +31,7 @@ export interface TokenRow {
 }
 
 /** A command that changes the cluster's tokens. */
-export type TokenOrder =
+export type TokenCommand =
   | { readonly type: "add-token"; readonly token: TokenRow }
   /** With `db`, only a token that is bound to that database is found. */
   | { readonly type: "drop-token"; readonly token: string; readonly db?: string | undefined }
@@ -42,10 +42,10 @@ export type TokenOrder =
 
 /**
  * A command that changes the named databases or the tokens: the JSON body of `catalog` work. The reply
- * is a `DatabaseOrderReply`, or plain text with the status 404 or 409.
+ * is a `DatabaseCommandReply`, or plain text with the status 404 or 409.
  */
-export type DatabaseOrder =
-  | TokenOrder
+export type DatabaseCommand =
+  | TokenCommand
   /** With `from`, creates a copy-on-write copy that shares that database's pages and inherits its limits. */
   | { readonly type: "create"; readonly name: string; readonly from?: string; readonly limits?: LimitChanges }
   | { readonly type: "change"; readonly name: string; readonly newName?: string; readonly limits?: LimitChanges }
@@ -65,7 +65,7 @@ export type DatabaseOrder =
       readonly isAnnounced?: boolean;
     };
 
-export interface DatabaseOrderReply {
+export interface DatabaseCommandReply {
   /** True if another `sweep` would have work to do. */
   readonly needsSweep: boolean;
   /** Present once the dropped databases' own pages are overwritten. With `needsSweep`, pages that they shared may follow. */

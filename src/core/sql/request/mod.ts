@@ -24,13 +24,13 @@ export {
   pgnoBits,
 } from "./database-list.ts";
 export {
+  type DatabaseCommand,
+  type DatabaseCommandReply,
   type DatabaseLimits,
-  type DatabaseOrder,
-  type DatabaseOrderReply,
   fileTooLarge,
   type LimitChanges,
   noSuchDatabase,
-  type TokenOrder,
+  type TokenCommand,
   type TokenRow,
 } from "./database-order.ts";
 export { disallowedPragma } from "./disallowed-pragma.ts";
@@ -61,7 +61,13 @@ export {
   leaseWaitMs,
   parseLeaseTerms,
 } from "./lease-request.ts";
-export { type ClientOrder, databaseOrderError, limitRules, limitsOverHttp, parseOrder } from "./parse-order.ts";
+export {
+  type ClientCommand,
+  databaseCommandError,
+  limitRules,
+  limitsOverHttp,
+  parseDatabaseCommand,
+} from "./parse-order.ts";
 export {
   type BatchPart,
   foreignKeysOf,

@@ -7,7 +7,7 @@ import {
   type Outcome,
   parseJson,
 } from "../../base/mod.ts";
-import type { DatabaseLimits, DatabaseOrder, LimitChanges } from "./database-order.ts";
+import type { DatabaseCommand, DatabaseLimits, LimitChanges } from "./database-order.ts";
 
 const timeoutMsMax = 24 * 3_600_000;
 const isCount = (value: number): boolean => Number.isSafeInteger(value) && value > 0;
@@ -42,34 +42,34 @@ const membersByType = new Map<unknown, readonly string[]>([
 ]);
 
 /** A client's command for one database. */
-export type ClientOrder = Extract<DatabaseOrder, { name: string }>;
+export type ClientCommand = Extract<DatabaseCommand, { name: string }>;
 /** Only the leader itself issues these. */
-type ParsedOrder = Exclude<DatabaseOrder, { type: "sweep" | "mark" | "seal-tokens" }>;
+type ParsedCommand = Exclude<DatabaseCommand, { type: "sweep" | "mark" | "seal-tokens" }>;
 
 /** Parses and validates a command. The error is the body of a 400 response. */
-export function parseOrder(body: Uint8Array): Outcome<ParsedOrder> {
+export function parseDatabaseCommand(body: Uint8Array): Outcome<ParsedCommand> {
   const parsed = parseJson(new TextDecoder().decode(body));
-  const fault = parsed.ok && isJsonObject(parsed.value) ? orderError(parsed.value) : unknownOrder;
-  return parsed.ok && fault === null ? done(parsed.value as ParsedOrder) : failed(fault ?? unknownOrder);
+  const fault = parsed.ok && isJsonObject(parsed.value) ? commandError(parsed.value) : unknownCommand;
+  return parsed.ok && fault === null ? done(parsed.value as ParsedCommand) : failed(fault ?? unknownCommand);
 }
 
-const unknownOrder = "unknown operation on databases";
+const unknownCommand = "unknown operation on databases";
 
-function orderError(order: JsonObject): string | null {
-  const { type, token, db, ...others } = order;
-  if (type !== "add-token" && type !== "drop-token") return databaseOrderError(order);
+function commandError(command: JsonObject): string | null {
+  const { type, token, db, ...others } = command;
+  if (type !== "add-token" && type !== "drop-token") return databaseCommandError(command);
   const isValid =
     type === "add-token"
       ? isJsonObject(token) && isTokenRow(token) && db === undefined
       : isText(token) && (db === undefined || isText(db));
-  return isValid && Object.keys(others).length === 0 ? null : unknownOrder;
+  return isValid && Object.keys(others).length === 0 ? null : unknownCommand;
 }
 
 /** Validates a command that is not about tokens. The client calls this too, so that it fails without a request. */
-export function databaseOrderError({ type, ...members }: JsonObject): string | null {
+export function databaseCommandError({ type, ...members }: JsonObject): string | null {
   const known = membersByType.get(type);
-  if (known === undefined || Object.keys(members).some((name) => !known.includes(name))) return unknownOrder;
-  if (known.includes("name") && !("name" in members)) return unknownOrder;
+  if (known === undefined || Object.keys(members).some((name) => !known.includes(name))) return unknownCommand;
+  if (known.includes("name") && !("name" in members)) return unknownCommand;
   const { limits = {}, ...names } = members;
   const faults = Object.values(names).map((name) => databaseNameError(typeof name === "string" ? name : ""));
   return faults.find((fault) => fault !== null) ?? limitsError(limits);

@@ -29,16 +29,16 @@ export { HranaProtobuf } from "./hrana-protobuf.ts";
 export { JsonOutput } from "./json-output.ts";
 export { jsonString } from "./json-string.ts";
 export { type DirectRow, ObjectSink } from "./object-sink.ts";
-export { answerTooLong, isAutomatic, keyLengthMax, onceOf, resumedKey, sessionWrite } from "./once.ts";
+export { answerTooLong, idempotencyKeyOf, isAutomatic, keyLengthMax, resumedKey, sessionWrite } from "./once.ts";
 export {
   type BodyFormat,
   choiceOf,
   type DatabaseChoice,
   type EarlierForeignKeys,
   type HranaFormat,
+  type IdempotencyKey,
   isHrana,
   lastingPragmas,
-  type Once,
   plainOptions,
   type Receipt,
   type StatementEndpoint,

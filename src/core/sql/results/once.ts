@@ -2,7 +2,7 @@
 
 import { protocolTexts } from "../../base/mod.ts";
 import type { Failure } from "./failure.ts";
-import type { Once } from "./options.ts";
+import type { IdempotencyKey } from "./options.ts";
 
 /**
  * Parses the `key` of an `OUTCOME_UNKNOWN`, which is an automatic key with its number. Returns null for other keys. Marks the ticket as
@@ -14,14 +14,14 @@ export function resumedKey(key: string): readonly [key: string, seq: number] | n
 }
 
 /** Returns a user's key. The user is "" if the client is anonymous. Embedded and older clients pass `error.key` on like any other key. */
-export function onceOf(user: string, key: string, seq: number | null): Once {
+export function idempotencyKeyOf(user: string, key: string, seq: number | null): IdempotencyKey {
   const resumed = seq === null ? resumedKey(key) : null;
-  if (resumed !== null && Number.isSafeInteger(resumed[1])) return onceOf("", ...resumed);
+  if (resumed !== null && Number.isSafeInteger(resumed[1])) return idempotencyKeyOf("", ...resumed);
   return { key: `${user.length}:${user}${key}`, seq };
 }
 
 /** Whether a client of quolite has made the key, which it uses for one call only. */
-export const isAutomatic = ({ key, seq }: Once): boolean => seq !== null && key.startsWith("0:quolite-");
+export const isAutomatic = ({ key, seq }: IdempotencyKey): boolean => seq !== null && key.startsWith("0:quolite-");
 
 /** The longest key that a client may send. */
 export const keyLengthMax = 255;

@@ -33,11 +33,11 @@ export interface StatementOptions {
   /** If present, the database must have this identity. Another database of the same name counts as missing. */
   readonly identity?: DatabaseIdentity;
   /** The client's idempotency key, which only the writer heeds. */
-  readonly once?: Once;
+  readonly idempotencyKey?: IdempotencyKey;
 }
 
 /** Makes a write happen at most once, however often a client sends it. */
-export interface Once {
+export interface IdempotencyKey {
   /** The client's key, qualified by its user. */
   readonly key: string;
   /** With a higher number the client can use the key again. Null if the key is for a single request. */
@@ -77,8 +77,10 @@ export const choiceOf = ({ database, isConfined = false, identity }: DatabaseCho
   database === undefined ? {} : { database, isConfined, ...(identity !== undefined && { identity }) };
 
 /** Adds an idempotency key, if there is one, to a request's options. */
-export const withKey = <T extends { readonly options: StatementOptions }>(request: T, once: Once | undefined): T =>
-  once === undefined ? request : { ...request, options: { once, ...request.options } };
+export const withKey = <T extends { readonly options: StatementOptions }>(
+  request: T,
+  idempotencyKey: IdempotencyKey | undefined,
+): T => (idempotencyKey === undefined ? request : { ...request, options: { idempotencyKey, ...request.options } });
 
 /** Settings that change results, and that applications turn on when they start. The library keeps them for later calls. */
 export const lastingPragmas: readonly string[] = ["case_sensitive_like", "legacy_alter_table", "recursive_triggers"];

@@ -12,7 +12,7 @@ import {
 import { eraseDropped } from "./row-eraser.ts";
 
 /** The range of row changes that the archive should contain, and its size limits. */
-export interface ArchiveOrder extends ArchiveLimits {
+export interface ArchiveCommand extends ArchiveLimits {
   /** Changes are recorded after this entry, and this node's log has all of them. */
   readonly after: LogIndex;
   /** The last committed entry. It is on disk. */
@@ -40,11 +40,11 @@ export class RowArchiver {
   }
 
   /** Copies what the archive lacks. On a full disk, drops the oldest changes first, and all of them if necessary. */
-  catchUp(order: ArchiveOrder): void {
-    while (!this.#tryOnDisk(() => this.#copy(order))) {
+  catchUp(command: ArchiveCommand): void {
+    while (!this.#tryOnDisk(() => this.#copy(command))) {
       // Reopen it, because any part of the last writes may have reached the disk.
       if (this.#tryOnDisk(() => this.#open()) && this.#archive?.removeOldest() === true) continue;
-      this.#drop(order.through);
+      this.#drop(command.through);
       return;
     }
   }
@@ -56,13 +56,13 @@ export class RowArchiver {
   }
 
   /** See `RowArchive.read`. Call `catchUp` with the same order first. */
-  read({ through }: ArchiveOrder, after: RowPosition, bytesMax: number): FoundPieces | LaterPieces {
+  read({ through }: ArchiveCommand, after: RowPosition, bytesMax: number): FoundPieces | LaterPieces {
     return this.#archive?.read(after, bytesMax) ?? { type: "later", after: through };
   }
 
   /** Does the next step of erasing the changes of dropped databases. Returns true after the last one. */
-  erase(order: ArchiveOrder): boolean {
-    this.catchUp(order);
+  erase(command: ArchiveCommand): boolean {
+    this.catchUp(command);
     const archive = this.#archive;
     if (archive === null) return true;
     const steps = this.#erasure?.archive === archive ? this.#erasure.steps : eraseDropped(archive);
@@ -70,7 +70,7 @@ export class RowArchiver {
     const hasRoom = this.#tryOnDisk(() => {
       isDone = steps.next().done === true;
     });
-    if (!hasRoom) this.#drop(order.through);
+    if (!hasRoom) this.#drop(command.through);
     this.#erasure = isDone ? null : { archive, steps };
     return isDone;
   }
@@ -101,12 +101,12 @@ export class RowArchiver {
     }
   }
 
-  #copy(order: ArchiveOrder): void {
+  #copy(command: ArchiveCommand): void {
     if (this.#archive === null) this.#open();
-    const after = logIndex(Math.max(order.after, this.#droppedThrough));
+    const after = logIndex(Math.max(command.after, this.#droppedThrough));
     let archive = this.#archive ?? this.#begin(after);
     if (archive.through < after) archive.skip(after);
-    const limits = this.#limits(order, archive);
+    const limits = this.#limits(command, archive);
     /** The last entry whose changes are neither here nor in the log. */
     let unrecorded: LogIndex | null = null;
     const skip = (): void => {
@@ -115,7 +115,7 @@ export class RowArchiver {
       archive.skip(unrecorded);
       unrecorded = null;
     };
-    const whole = this.#log.read(archive.through, order.through, (rows) => {
+    const whole = this.#log.read(archive.through, command.through, (rows) => {
       if (rows.type === "unrecorded") {
         unrecorded = rows.index;
         return;
@@ -144,7 +144,7 @@ export class RowArchiver {
     return this.#archive;
   }
 
-  #limits({ bytesMax, neededAfter, neededBytesMax }: ArchiveOrder, { sizeBytes }: RowArchive): ArchiveLimits {
+  #limits({ bytesMax, neededAfter, neededBytesMax }: ArchiveCommand, { sizeBytes }: RowArchive): ArchiveLimits {
     const { files, folder } = this.#options;
     const roomBytes = files.space(folder).freeBytes + sizeBytes;
     return {

@@ -54,14 +54,14 @@ export function backgroundWorker(parts: BackgroundParts): MessageHandlers<ToBack
       post(unlessDiskFull(make, (reason) => ({ type: "spare-failed", path, reason })));
     },
     "make-reserve": ({ sizeBytes }) => makeReserve(files, folder, sizeBytes),
-    checkpoint({ order, receipts }) {
-      const { index } = order;
-      base = order.base;
+    checkpoint({ command, receipts }) {
+      const { index } = command;
+      base = command.base;
       saveReceipts(files, folder, hasher, receipts);
       const copy = (): FromBackground => ({
         type: "checkpoint-done",
         index,
-        baseBytes: runCheckpoint(files, folder, hasher, order),
+        baseBytes: runCheckpoint(files, folder, hasher, command),
       });
       post(unlessDiskFull(copy, (reason) => ({ type: "checkpoint-failed", index, reason })));
     },
@@ -76,19 +76,19 @@ export function backgroundWorker(parts: BackgroundParts): MessageHandlers<ToBack
     "fetch-begin": ({ id, shape }) => fetches.begin(id, shape, base),
     "fetch-chunk": (message) => fetches.take(message),
     "fetch-drop": ({ isNeeded }) => fetches.drop(isNeeded),
-    "archive-rows"({ order }) {
-      rows.catchUp(order);
+    "archive-rows"({ command }) {
+      rows.catchUp(command);
       rows.sync();
     },
-    "read-rows"({ id, order, after, bytesMax }) {
-      rows.catchUp(order);
-      const found = rows.read(order, after, bytesMax);
+    "read-rows"({ id, command, after, bytesMax }) {
+      rows.catchUp(command);
+      const found = rows.read(command, after, bytesMax);
       post({ type: "rows-read", id, found }, found.type === "pieces" ? [found.bytes.buffer] : []);
     },
     "drop-rows": () => rows.remove(),
-    "erase-rows"({ order }) {
+    "erase-rows"({ command }) {
       fetches.dropInterrupted();
-      post({ type: "rows-erased", isDone: order === null || rows.erase(order) });
+      post({ type: "rows-erased", isDone: command === null || rows.erase(command) });
     },
     measure() {
       const logBytes = sizeOf(logFolder(folder));

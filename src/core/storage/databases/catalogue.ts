@@ -1,9 +1,9 @@
 /** The catalog of named databases, and the commands that change it. */
 import { unreachable } from "../../base/mod.ts";
 import {
-  type ClientOrder,
-  type DatabaseOrder,
-  type DatabaseOrderReply,
+  type ClientCommand,
+  type DatabaseCommand,
+  type DatabaseCommandReply,
   markedQuery,
   noSuchDatabase,
 } from "../../sql/request/mod.ts";
@@ -47,48 +47,48 @@ const identify = (rows: DatabaseRows, id: number, sign: 1 | -1): void => {
   const identity = `json_object('identity', ?2 * ((random() & ${2 ** 47 - 1}) + 1))`;
   rows.run(`UPDATE sqlite_databases SET settings = ${patched("settings", identity)} WHERE id = ?1`, id, sign);
 };
-const answered = (answer: DatabaseOrderReply): RunResult => ({
+const answered = (answer: DatabaseCommandReply): RunResult => ({
   type: "json",
   body: encoder.encode(JSON.stringify(answer)),
   failure: null,
 });
 
 /** Returns the name that a command frees, by a drop or a rename, if it succeeds. */
-export function vacatedBy(order: DatabaseOrder): string | undefined {
-  const isRename = order.type === "change" && (order.newName ?? order.name) !== order.name;
-  return order.type === "drop" || isRename ? order.name : undefined;
+export function vacatedBy(command: DatabaseCommand): string | undefined {
+  const isRename = command.type === "change" && (command.newName ?? command.name) !== command.name;
+  return command.type === "drop" || isRename ? command.name : undefined;
 }
 
 /** Executes a command in the open transaction, which a `sweep` must have to itself. A rejected command changes nothing. */
-export function carryOut(rows: DatabaseRows, order: DatabaseOrder, first: DefaultDatabasePages): RunResult {
-  if ("token" in order || order.type === "seal-tokens")
+export function carryOut(rows: DatabaseRows, command: DatabaseCommand, first: DefaultDatabasePages): RunResult {
+  if ("token" in command || command.type === "seal-tokens")
     return (
-      changeTokens(rows, order) ??
-      answered({ needsSweep: false, ...(order.type === "add-token" && { hasNewToken: true }) })
+      changeTokens(rows, command) ??
+      answered({ needsSweep: false, ...(command.type === "add-token" && { hasNewToken: true }) })
     );
-  if ("name" in order) {
-    const vacated = vacatedBy(order);
-    const refusal = change(rows, order);
+  if ("name" in command) {
+    const vacated = vacatedBy(command);
+    const refusal = change(rows, command);
     if (refusal !== null) return refusal;
-    const name = order.type === "change" ? (order.newName ?? order.name) : order.name;
-    if (vacated !== undefined) moveTokens(rows, vacated, order.type === "drop" ? null : name);
+    const name = command.type === "change" ? (command.newName ?? command.name) : command.name;
+    if (vacated !== undefined) moveTokens(rows, vacated, command.type === "drop" ? null : name);
     const marked = rows.first(`${markedQuery} AND name = ?1`, [name], () => ({ marked: name }));
     return answered({ ...workLeft(rows, false), ...(vacated !== undefined && { vacated }), ...marked });
   }
   if (!rows.hasTable("sqlite_pages")) return answered({ needsSweep: false });
-  if (order.type === "mark") {
+  if (command.type === "mark") {
     const sql = `UPDATE sqlite_databases SET settings = ${patched("settings", "?2")} WHERE name = ?1`;
-    rows.run(sql, order.database, JSON.stringify({ leases: order.hasLeases || null }));
+    rows.run(sql, command.database, JSON.stringify({ leases: command.hasLeases || null }));
     return answered({ needsSweep: false });
   }
-  if (order.type === "erase") {
+  if (command.type === "erase") {
     rows.run("INSERT OR IGNORE INTO sqlite_sweeps SELECT DISTINCT base, 0 FROM sqlite_databases WHERE base > 0");
     // A client that retries its request must not make the nodes start over.
     if (!rows.isScrubbed) requestErasure(rows, true);
     const left = workLeft(rows, false);
     return answered(left.needsSweep || left.needsErasure ? { ...left, isUrgent: true } : left);
   }
-  const { loads = [], onlyFrees = false, isAnnounced = false } = order;
+  const { loads = [], onlyFrees = false, isAnnounced = false } = command;
   // Free dropped databases first, because the work on a base restarts whenever a copy is dropped, and may never finish.
   const isFreeing = onlyFrees || (erasureState(rows) !== null && nextMarked(rows, true) !== null);
   if (!isFreeing) scrub(rows, first);
@@ -100,7 +100,7 @@ export function carryOut(rows: DatabaseRows, order: DatabaseOrder, first: Defaul
   return answered(left);
 }
 
-function workLeft(rows: DatabaseRows, onlyFrees: boolean): DatabaseOrderReply {
+function workLeft(rows: DatabaseRows, onlyFrees: boolean): DatabaseCommandReply {
   const erasure = onlyFrees ? null : erasureState(rows);
   const needsSweep = nextMarked(rows, onlyFrees) !== null || (erasure ?? 0) > 0;
   const isOverwritten = erasure !== null && erasure <= 0 && nextMarked(rows, true) === null;
@@ -108,13 +108,13 @@ function workLeft(rows: DatabaseRows, onlyFrees: boolean): DatabaseOrderReply {
 }
 
 /** Returns the error reply, or null on success. */
-function change(rows: DatabaseRows, order: ClientOrder): RunResult | null {
-  const found = rows.find(order.name);
-  if (order.type === "create") return found === null ? create(rows, order) : exists(order.name);
-  if (found === null) return noSuchDatabase(order.name);
-  switch (order.type) {
+function change(rows: DatabaseRows, command: ClientCommand): RunResult | null {
+  const found = rows.find(command.name);
+  if (command.type === "create") return found === null ? create(rows, command) : exists(command.name);
+  if (found === null) return noSuchDatabase(command.name);
+  switch (command.type) {
     case "change": {
-      const { name, newName = name, limits = {} } = order;
+      const { name, newName = name, limits = {} } = command;
       if (newName !== name && rows.find(newName) !== null) return exists(newName);
       const sql = `UPDATE sqlite_databases SET name = ?2, settings = ${patched("settings", "?3")} WHERE id = ?1`;
       rows.run(sql, found.id, newName, JSON.stringify(limits));
@@ -128,11 +128,14 @@ function change(rows: DatabaseRows, order: ClientOrder): RunResult | null {
       markForSweep(rows, found.id);
       return null;
     default:
-      return unreachable(order);
+      return unreachable(command);
   }
 }
 
-function create(rows: DatabaseRows, { name, from, limits = {} }: DatabaseOrder & { type: "create" }): RunResult | null {
+function create(
+  rows: DatabaseRows,
+  { name, from, limits = {} }: DatabaseCommand & { type: "create" },
+): RunResult | null {
   const changes = JSON.stringify(limits);
   if (from === undefined) {
     if (!rows.hasTable("sqlite_pages")) {

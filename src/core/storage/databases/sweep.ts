@@ -60,7 +60,7 @@ export function nextMarked(rows: DatabaseRows, onlyFrees: boolean): Marked | nul
   }));
 }
 
-/** Does a bounded amount of garbage collection in the open transaction. For `onlyFrees`, see `DatabaseOrder`. */
+/** Does a bounded amount of garbage collection in the open transaction. For `onlyFrees`, see `DatabaseCommand`. */
 export function sweep(rows: DatabaseRows, onlyFrees: boolean, rowsMax = rowsPerSweep): void {
   for (let left = rowsMax; left > 0; ) {
     const marked = nextMarked(rows, onlyFrees);

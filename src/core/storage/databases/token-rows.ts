@@ -1,6 +1,6 @@
 /** The table of the cluster's tokens in the default database, and the commands that change it. */
 import { protocolTexts, unreachable } from "../../base/mod.ts";
-import { noSuchDatabase, type TokenOrder } from "../../sql/request/mod.ts";
+import { noSuchDatabase, type TokenCommand } from "../../sql/request/mod.ts";
 import { refusal, type TextReply } from "../../sql/results/mod.ts";
 import { ownTables, StorageClass } from "../../sql/sqlite/mod.ts";
 import { type DatabaseRows, unusable } from "./database-rows.ts";
@@ -16,10 +16,10 @@ function ensureTable(rows: DatabaseRows): void {
 }
 
 /** Returns the error reply, or null on success. */
-export function changeTokens(rows: DatabaseRows, order: TokenOrder): TextReply | null {
-  switch (order.type) {
+export function changeTokens(rows: DatabaseRows, command: TokenCommand): TextReply | null {
+  switch (command.type) {
     case "add-token": {
-      const { name, hash, db, perms, expires, subject, seal } = order.token;
+      const { name, hash, db, perms, expires, subject, seal } = command.token;
       if (db !== null && rows.find(db) === null) return noSuchDatabase(db);
       ensureTable(rows);
       const otherSql = "SELECT name FROM sqlite_tokens WHERE name = ?1 OR hash = ?2";
@@ -30,17 +30,17 @@ export function changeTokens(rows: DatabaseRows, order: TokenOrder): TextReply |
       return null;
     }
     case "drop-token": {
-      const { token, db = null } = order;
+      const { token, db = null } = command;
       if (revoke(rows, "DELETE FROM sqlite_tokens WHERE name = ?1 AND (?2 IS NULL OR db = ?2)", token, db)) return null;
       const where = db === null ? "" : ` in the database ${db}`;
       return refusal("NO_SUCH_TOKEN", `${protocolTexts.noSuchToken}: ${token}${where}`);
     }
     case "seal-tokens":
-      for (const [name, before, after] of order.seals)
+      for (const [name, before, after] of command.seals)
         rows.run("UPDATE sqlite_tokens SET seal = ?3 WHERE name = ?1 AND seal = ?2", name, before, after);
       return null;
     default:
-      return unreachable(order);
+      return unreachable(command);
   }
 }
 

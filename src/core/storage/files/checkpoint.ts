@@ -5,7 +5,7 @@ import { SumsWriter, sumsChecksum } from "./base-sums.ts";
 import { RecordFile } from "./checkpoint-file.ts";
 import { LogPages, type VersionPlace } from "./log-pages.ts";
 import { withReserve } from "./reserve.ts";
-import type { CheckpointOrder } from "./shapes.ts";
+import type { CheckpointCommand } from "./shapes.ts";
 import { SyncingWriter } from "./syncing-writer.ts";
 
 /** Consecutive pages are coalesced into writes of up to this size. */
@@ -20,20 +20,20 @@ const batchBytes = 1024 * 1024;
  * unverified, because this process verified each when it wrote or recovered it. At the end, the page hashes must match the rolling
  * checksum.
  */
-export function runCheckpoint(files: Files, folder: string, hasher: Hasher, order: CheckpointOrder): number {
-  return withReserve(files, folder, () => copyToBase(files, folder, hasher, order));
+export function runCheckpoint(files: Files, folder: string, hasher: Hasher, command: CheckpointCommand): number {
+  return withReserve(files, folder, () => copyToBase(files, folder, hasher, command));
 }
 
-function copyToBase(files: Files, folder: string, hasher: Hasher, order: CheckpointOrder): number {
+function copyToBase(files: Files, folder: string, hasher: Hasher, command: CheckpointCommand): number {
   const opened = RecordFile.open(files, folder, hasher);
   assert(opened.ok, "the record was whole when the node started");
   const recordFile = opened.value;
   try {
     const { index, term, entryChecksum, segment, position, pageSize, pageCount, checksum, base, membership, settings } =
-      order;
+      command;
     assert(recordFile.record.target <= index, "a checkpoint that was cut short is never followed by one to less");
     recordFile.save({ ...recordFile.record, target: index });
-    copyPages(files, folder, hasher, order);
+    copyPages(files, folder, hasher, command);
     assert(sumsChecksum(files, folder, base, pageCount) === checksum, `the pages at ${index} are those of the log`);
     const at = { index, term, entryChecksum, segment, position };
     recordFile.save({ ...at, pageSize, pageCount, checksum, target: index, base, membership, settings });
@@ -44,19 +44,19 @@ function copyToBase(files: Files, folder: string, hasher: Hasher, order: Checkpo
 }
 
 /** Copies the order's pages and their hashes to the base file, adjusts the length of both, and syncs them. */
-function copyPages(files: Files, folder: string, hasher: Hasher, order: CheckpointOrder): void {
-  const { pageSize, pageCount, pgnos } = order;
+function copyPages(files: Files, folder: string, hasher: Hasher, command: CheckpointCommand): void {
+  const { pageSize, pageCount, pgnos } = command;
   const segments = new LogPages(files, folder, hasher);
-  const base = files.open(`${folder}/${order.base}`, "create");
+  const base = files.open(`${folder}/${command.base}`, "create");
   const writer = new SyncingWriter(base);
-  const sums = new SumsWriter(files, folder, hasher, order.base, pageSize);
+  const sums = new SumsWriter(files, folder, hasher, command.base, pageSize);
   try {
     const batch = new Uint8Array(Math.max(batchBytes, pageSize));
     for (let row = 0; row < pgnos.length; ) {
       const first = pgnos[row] ?? 1;
       let filled = 0;
       while (filled < batch.length && pgnos[row] === first + filled / pageSize) {
-        const { rows, bytes } = readRun(order, row, segments, base, batch.subarray(filled));
+        const { rows, bytes } = readRun(command, row, segments, base, batch.subarray(filled));
         row += rows;
         filled += bytes;
       }
@@ -80,7 +80,7 @@ function copyPages(files: Files, folder: string, hasher: Hasher, order: Checkpoi
  * the base file and the log and fit into `into`. Returns the number of rows consumed and bytes read.
  */
 function readRun(
-  { pgnos, segments, positions, pageSize }: CheckpointOrder,
+  { pgnos, segments, positions, pageSize }: CheckpointCommand,
   from: number,
   log: LogPages,
   base: FileHandle,

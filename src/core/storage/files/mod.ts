@@ -27,7 +27,7 @@ export { RecordedPages } from "./recorded-pages.ts";
 export { makeReserve } from "./reserve.ts";
 export type {
   CheckedImage,
-  CheckpointOrder,
+  CheckpointCommand,
   EntryBatch,
   ImageEntry,
   ImageShape,

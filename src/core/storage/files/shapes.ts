@@ -61,7 +61,7 @@ export interface LogDescription {
 }
 
 /** A checkpoint plan: everything that the background thread needs to run a checkpoint. */
-export interface CheckpointOrder extends CheckpointPages {
+export interface CheckpointCommand extends CheckpointPages {
   readonly index: LogIndex;
   readonly term: Term;
   /** End of entry `index`, at which recovery will continue. */

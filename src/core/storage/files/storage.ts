@@ -36,7 +36,14 @@ import { PageVersions } from "./page-versions.ts";
 import { databaseFile, logFolder, pendingFile, segmentIdsOf, segmentPath } from "./paths.ts";
 import type { PendingRows } from "./pending-rows.ts";
 import { freeDiskSpace, giveUpReserve, withReserve } from "./reserve.ts";
-import type { CheckedImage, CheckpointOrder, EntryBatch, ImageShape, LogDescription, SnapshotShape } from "./shapes.ts";
+import type {
+  CheckedImage,
+  CheckpointCommand,
+  EntryBatch,
+  ImageShape,
+  LogDescription,
+  SnapshotShape,
+} from "./shapes.ts";
 import type { SlotFile } from "./slot-file.ts";
 import { Spares } from "./spare-segments.ts";
 import type { TransactionChanges } from "./transaction-changes.ts";
@@ -405,7 +412,7 @@ export class Storage {
    * Plans a checkpoint up to `upTo`, which must be committed and not above the oldest pinned snapshot. Returns null if
    * the base file is already at that index, or if `upTo` is below `readableFrom`.
    */
-  planCheckpoint(upTo: LogIndex): CheckpointOrder | null {
+  planCheckpoint(upTo: LogIndex): CheckpointCommand | null {
     const { base: newest } = this.versions.index;
     if (upTo < this.checkpointIndex || upTo <= newest.index) return null;
     const index = this.log.table.lastWholeIndex(logIndex(Math.min(upTo, this.log.flushedIndex)));

@@ -126,7 +126,7 @@ export function decodeCheckpointRecord(payload: Uint8Array<ArrayBuffer>): Outcom
   if (!isKnown(written) || payload.length < baseAt[written]) return failed("was written by a newer version");
   const hasMembership = written !== versionWithoutMembership;
   const baseEnd = hasMembership ? baseAt[written] + view.getUint16(at.baseBytes, true) : payload.length;
-  const membershipEnd =
+  const membershipOutcome =
     written >= versionWithSettings ? baseEnd + view.getUint32(at.membershipBytes, true) : payload.length;
   return done({
     index: logIndex(getNatural(view, at.index)),
@@ -139,8 +139,8 @@ export function decodeCheckpointRecord(payload: Uint8Array<ArrayBuffer>): Outcom
     checksum: view.getBigUint64(at.checksum, true),
     target: logIndex(getNatural(view, at.target)),
     base: new TextDecoder().decode(payload.subarray(baseAt[written], baseEnd)),
-    membership: hasMembership ? entryOf(view, at.membershipIndex, payload.slice(baseEnd, membershipEnd)) : null,
-    settings: written >= versionWithSettings ? entryOf(view, at.settingsIndex, payload.slice(membershipEnd)) : null,
+    membership: hasMembership ? entryOf(view, at.membershipIndex, payload.slice(baseEnd, membershipOutcome)) : null,
+    settings: written >= versionWithSettings ? entryOf(view, at.settingsIndex, payload.slice(membershipOutcome)) : null,
   });
 }
 

@@ -7,15 +7,15 @@ const answerBytesMax = 1024;
 const entryRepliesBytesMax = 128 * 1024;
 
 const kinds = ["json", "json-failed", "text"] as const;
-const at = { token: 0, length: 8, kind: 12, bytes: 16 } as const;
+const at = { forwardId: 0, length: 8, kind: 12, bytes: 16 } as const;
 /** The length value that marks a reply as over the limit. */
 const tooLong = 0xffff_ffff;
 const wordBytes = 8;
 
 /** The reply to an idempotent request that may have changed data. It is stored in the entry with the changed pages, for retries. */
 export interface LoggedReply {
-  /** The 64-bit idempotency token, chosen by the forwarding node. All attempts of the request have the same token. */
-  readonly token: bigint;
+  /** The 64-bit forward ID, chosen by the forwarding node. All attempts of the request have the same forward ID. */
+  readonly forwardId: bigint;
   /**
    * `json`: a response body without `raft_index`. `text`: the message of a response with status 500. Null: the response
    * was too long.
@@ -52,18 +52,18 @@ export function encodeReplies(
 ): Uint8Array<ArrayBuffer> {
   let left = bytesMax;
   let total = 0;
-  const kept = answers.map(({ token, response }) => {
+  const kept = answers.map(({ forwardId, response }) => {
     const fitting = response && within(response, left);
     const length = fitting?.bytes.length ?? 0;
     left -= length;
     total += bytesOf(length);
-    return { token, response: fitting };
+    return { forwardId, response: fitting };
   });
   const bytes = new Uint8Array(total);
   const view = new DataView(bytes.buffer);
   let start = 0;
-  for (const { token, response } of kept) {
-    view.setBigUint64(start + at.token, token, true);
+  for (const { forwardId, response } of kept) {
+    view.setBigUint64(start + at.forwardId, forwardId, true);
     view.setUint32(start + at.length, response === null ? tooLong : response.bytes.length, true);
     if (response !== null) {
       view.setUint32(start + at.kind, kinds.indexOf(response.kind), true);
@@ -80,13 +80,16 @@ export function decodeReplies(bytes: Uint8Array): readonly LoggedReply[] | null 
   const answers: LoggedReply[] = [];
   for (let start = 0; start < bytes.length; ) {
     if (start + at.bytes > bytes.length) return null;
-    const token = view.getBigUint64(start + at.token, true);
+    const forwardId = view.getBigUint64(start + at.forwardId, true);
     const length = view.getUint32(start + at.length, true);
     const kind = kinds[view.getUint32(start + at.kind, true)];
     const end = start + bytesOf(length === tooLong ? 0 : length);
     if (end > bytes.length || kind === undefined) return null;
     const from = start + at.bytes;
-    answers.push({ token, response: length === tooLong ? null : { kind, bytes: bytes.subarray(from, from + length) } });
+    answers.push({
+      forwardId,
+      response: length === tooLong ? null : { kind, bytes: bytes.subarray(from, from + length) },
+    });
     start = end;
   }
   return answers;

@@ -38,7 +38,7 @@ export function decodeReceipt(bytes: Uint8Array): Receipt & { readonly seq: numb
 }
 
 /**
- * Returns the even number that stands for a database's name, or 0 for the default database. The token of a receipt is its odd key XOR this
+ * Returns the even number that stands for a database's name, or 0 for the default database. The forward ID of a receipt is its odd key XOR this
  * scope. The calculation is part of the log's format.
  */
 export const scopeOf = (name: string): bigint =>
@@ -49,12 +49,12 @@ export const scopeOf = (name: string): bigint =>
 
 /**
  * Encodes a link, which says that a name now belongs to another database. That database inherits the earlier receipts of `source`, or none
- * if `source` is the name itself. A link has the form of a receipt with the number 0, and its token is the scope of the name.
+ * if `source` is the name itself. A link has the form of a receipt with the number 0, and its forward ID is the scope of the name.
  */
 export const encodeLink = (source: string): Uint8Array =>
   encodeReceipt({ seq: 0, digest: scopeOf(source), failed: false, size: 0, answer: new Uint8Array(0) });
 
-/** The token of a load mark is this number XOR the scope. It is even, so that 0.3.0 takes the mark for the link of a name that nobody has. */
+/** The forward ID of a load mark is this number XOR the scope. It is even, so that 0.3.0 takes the mark for the link of a name that nobody has. */
 export const loadMarkKey = 2n;
 
 /** A load mark says that a database has got data from elsewhere, so that earlier receipts no longer tell which writes it contains. */

@@ -6,7 +6,7 @@ import { type SnapshotStore, type Sqlite, SqliteCrash } from "../../sql/sqlite/m
 import { cleanedPages, pagesOf, type ShownDatabase } from "../databases/mod.ts";
 import { OverlaidPages, PendingPages } from "../files/mod.ts";
 import type { PageSource } from "../pages/mod.ts";
-import { type BackupOrder, emptyFirstPage, markBackup, type RequestLimit, setJournalVersion } from "../work/mod.ts";
+import { type BackupCommand, emptyFirstPage, markBackup, type RequestLimit, setJournalVersion } from "../work/mod.ts";
 import type { ChunkSource } from "./read-streams.ts";
 import { type SnapshotConnection, showDatabase } from "./snapshot-connections.ts";
 
@@ -79,7 +79,7 @@ interface VacuumTools {
  */
 export function openBackup(
   snapshot: SnapshotConnection,
-  { database, format, tables }: BackupOrder,
+  { database, format, tables }: BackupCommand,
   tools: VacuumTools | null,
   limit: RequestLimit,
 ): Outcome<ChunkSource> | null {

@@ -68,7 +68,7 @@ export class ReaderWorker {
   readonly #handlers: MessageHandlers<ToReader> = {
     read: ({ at, requests }) => this.#read(at, unpackRequests(requests)),
     backup: (message) =>
-      message.order.vacuum
+      message.command.vacuum
         ? this.#parts.loadForVacuum().then((sqlite) => this.#backup(message, sqlite))
         : this.#backup(message, null),
     "drop-versions": ({ base }) => {
@@ -83,10 +83,10 @@ export class ReaderWorker {
       pages.release();
       this.#parts.post({ type: "snapshot-chunk", id, bytes }, [bytes.buffer]);
     },
-    session: ({ id, at, order }) => {
-      const step = this.#sessions.receive(id, at, order);
+    session: ({ id, at, command }) => {
+      const step = this.#sessions.receive(id, at, command);
       if (step !== null) this.#parts.post({ type: "session", id, step });
-      if (order.type === "end") this.#parts.post({ type: "session-ended", id });
+      if (command.type === "end") this.#parts.post({ type: "session-ended", id });
     },
     "drop-caches": () => {
       if (this.#isInstanceUnused()) this.#recycler.replace((sqlite) => this.#view.renew(sqlite));
@@ -215,7 +215,7 @@ export class ReaderWorker {
 
   /** `sqlite`: the instance for a vacuumed copy. */
   #backup(message: BackupMessage, sqlite: Sqlite | null): void {
-    const snapshot = this.#streams.hasRoomFor(message.order.database) ? this.#connections.take(message.at) : null;
+    const snapshot = this.#streams.hasRoomFor(message.command.database) ? this.#connections.take(message.at) : null;
     const result = snapshot && orDamage(snapshot, () => this.#beginBackup(message, snapshot, sqlite), textError);
     if (snapshot !== null && result?.type !== "stream") this.#connections.give(snapshot);
     this.#packer.add(message.id, result ?? tooManyStreams);
@@ -223,14 +223,14 @@ export class ReaderWorker {
   }
 
   #beginBackup(message: BackupMessage, snapshot: SnapshotConnection, sqlite: Sqlite | null): ThreadResult {
-    const { id, order, cancelToken } = message;
-    const { database } = order;
+    const { id, command, cancelToken } = message;
+    const { database } = command;
     const { cells, files, folder } = this.#parts;
     if (!beginCancelToken(cells, cancelToken)) return stopped;
     const limit = new RequestLimit(this.#parts, cancelToken);
     const fail = (reply: ThreadResult): ThreadResult => (limit.stopReason() === "stopped" ? stopped : reply);
     const tools = sqlite && { sqlite, files, scratchPath: `${folder}/${scratchName(id)}` };
-    const opened = openBackup(snapshot, order, tools, limit);
+    const opened = openBackup(snapshot, command, tools, limit);
     if (!opened?.ok) return fail(opened === null ? noSuchDatabase(database ?? "") : textError(opened.error));
     const backup = opened.value;
     // Backups use larger chunks, because copying pages is cheap.

@@ -9,7 +9,7 @@ import {
 } from "../../sql/executor/mod.ts";
 import { NoMemoryError, type Sqlite } from "../../sql/sqlite/mod.ts";
 import { orUnusable, timeoutMsOf } from "../databases/mod.ts";
-import type { FolderPorts, SessionOrder, SqliteData, StatementDeadline, StatementSettings } from "../work/mod.ts";
+import type { FolderPorts, SessionCommand, SqliteData, StatementDeadline, StatementSettings } from "../work/mod.ts";
 import {
   beginCancelToken,
   DeadlineExceeded,
@@ -26,7 +26,7 @@ import { type SessionConnection, SessionConnections } from "./session-connection
 import { noSessionMemory, SessionMemory } from "./session-memory.ts";
 import type { ReaderView } from "./snapshot-connections.ts";
 
-type RunOrder = Extract<SessionOrder, { readonly type: "run" }>;
+type RunCommand = Extract<SessionCommand, { readonly type: "run" }>;
 type SessionParts = FolderPorts & StatementSettings & Pick<SqliteData, "memory">;
 
 /** What stops a request: in a reader thread its cancel token, which is in `cells`, and on the main thread a deadline. */
@@ -91,10 +91,10 @@ export class SessionWorker {
   }
 
   /** Executes a command, and returns its step, if it has one. `at` is the snapshot to use unless a transaction has already pinned one. */
-  receive(id: number, at: LogIndex, order: SessionOrder): SessionStep | null {
+  receive(id: number, at: LogIndex, command: SessionCommand): SessionStep | null {
     try {
       return orUnusable(
-        () => this.#carryOut(id, at, order),
+        () => this.#carryOut(id, at, command),
         (message) => failedStep({ code: "SQLITE_ERROR", message }),
       );
     } catch (error) {
@@ -137,21 +137,22 @@ export class SessionWorker {
     for (const [id, { isCommitting }] of this.#sessions) if (!isCommitting) this.#evicted.set(id, this.takeOut(id));
   }
 
-  #carryOut(id: number, at: LogIndex, order: SessionOrder): SessionStep | null {
-    if (order.type === "end") return this.#end(id);
+  #carryOut(id: number, at: LogIndex, command: SessionCommand): SessionStep | null {
+    if (command.type === "end") return this.#end(id);
     if (this.#evicted.has(id)) return { type: "stopped" };
     const open = this.#sessions.get(id);
     const pages = open?.taken.pages;
-    if (order.type !== "resume") this.#isCapturing = order.isCapturing;
-    this.#allow(order.type === "run" ? inline.openingMs : Number.POSITIVE_INFINITY);
+    if (command.type !== "resume") this.#isCapturing = command.isCapturing;
+    this.#allow(command.type === "run" ? inline.openingMs : Number.POSITIVE_INFINITY);
     // SQLite only compares schema version numbers, and the replacement database may have the same number.
     if (pages?.isReplacedAt?.(at)) open?.taken.connection.forgetSchema();
-    const error = order.type === "locked" ? null : pages?.target(at);
+    const error = command.type === "locked" ? null : pages?.target(at);
     if (error) return failedStep(error);
-    if (order.type !== "run") return open === undefined ? null : this.#answer(open, this.#continue(open, at, order));
-    if (open?.session.isInTransaction === false) this.#recapture(open, true, !order.isCapturing);
-    const opened = open ?? this.#open(id, at, order);
-    return "session" in opened ? this.#answer(opened, this.#run(opened, order)) : opened;
+    if (command.type !== "run")
+      return open === undefined ? null : this.#answer(open, this.#continue(open, at, command));
+    if (open?.session.isInTransaction === false) this.#recapture(open, true, !command.isCapturing);
+    const opened = open ?? this.#open(id, at, command);
+    return "session" in opened ? this.#answer(opened, this.#run(opened, command)) : opened;
   }
 
   #end(id: number): null {
@@ -175,16 +176,20 @@ export class SessionWorker {
       this.#place.deadline.begin(this.#parts.clock.monotonicMs() + ms, inlineSession.checksMin);
   }
 
-  #continue(open: OpenSession, at: LogIndex, order: Extract<SessionOrder, { type: "resume" | "locked" }>): SessionStep {
+  #continue(
+    open: OpenSession,
+    at: LogIndex,
+    command: Extract<SessionCommand, { type: "resume" | "locked" }>,
+  ): SessionStep {
     open.limit?.resume();
-    if (order.type === "resume") {
+    if (command.type === "resume") {
       // The session holds no lock, so change capture may be turned on at any time. Switching makes SQLite prepare everything again.
       if (open.session.hasMoreSql || !open.isCommitting) this.#recapture(open, true, !this.#isCapturing);
-      if (open.isCommitting) open.wasRefused = order.error !== null;
-      return open.session.resume(order.error);
+      if (open.isCommitting) open.wasRefused = command.error !== null;
+      return open.session.resume(command.error);
     }
     if (!open.taken.pages.advance(at) && !this.#passesGrowth(open, at)) return { type: "outdated" };
-    this.#recapture(open, order.isCapturing, false);
+    this.#recapture(open, command.isCapturing, false);
     return open.session.resume(null);
   }
 
@@ -213,7 +218,7 @@ export class SessionWorker {
     return hasNamed && session.beginAgain(() => pages.target(at));
   }
 
-  #run(open: OpenSession, { cancelToken, request, hasLock }: RunOrder): SessionStep {
+  #run(open: OpenSession, { cancelToken, request, hasLock }: RunCommand): SessionStep {
     const { session, taken } = open;
     const { pages } = taken;
     const place = this.#place;
@@ -252,7 +257,7 @@ export class SessionWorker {
   }
 
   /** Opens a session. If that fails, returns the final step to report instead. */
-  #open(id: number, at: LogIndex, { request, isCapturing, hasLock }: RunOrder): OpenSession | SessionStep {
+  #open(id: number, at: LogIndex, { request, isCapturing, hasLock }: RunCommand): OpenSession | SessionStep {
     const kept = this.#memory.admit(request.options.database ?? null);
     if (kept === null) return failedStep(noSessionMemory);
     try {

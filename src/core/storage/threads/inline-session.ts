@@ -1,7 +1,7 @@
 import type { LogIndex } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import type { DirectResult, DirectStatement } from "../../sql/executor/mod.ts";
-import { type InlineBudget, inlineSession, type SessionOrder } from "../work/mod.ts";
+import { type InlineBudget, inlineSession, type SessionCommand } from "../work/mod.ts";
 import { type ReaderSession, type SessionEvents, snapshotTooOld } from "./reader-thread.ts";
 import type { InlineReadWorker, ShortReads } from "./short-reads.ts";
 
@@ -35,14 +35,14 @@ export class InlineSession implements ReaderSession {
     this.sinceMs = parts.clock.monotonicMs();
   }
 
-  order(order: SessionOrder, isNewest: boolean): void {
+  command(command: SessionCommand, isNewest: boolean): void {
     const { reads, worker, id, at } = this.#parts;
-    if (this.#state === "left") this.#moved?.order(order, isNewest);
-    else if (order.type === "end") {
-      reads.attempt(() => worker.receive(id, at, order));
+    if (this.#state === "left") this.#moved?.command(command, isNewest);
+    else if (command.type === "end") {
+      reads.attempt(() => worker.receive(id, at, command));
       this.#leave();
-    } else if (order.type === "run") reads.schedule(() => this.#state === "left" || this.#run(order));
-    else this.#run(order);
+    } else if (command.type === "run") reads.schedule(() => this.#state === "left" || this.#run(command));
+    else this.#run(command);
   }
 
   runDirect(statement: DirectStatement): DirectResult | null {
@@ -54,22 +54,22 @@ export class InlineSession implements ReaderSession {
     if (this.#parts.at < index && this.#state === "open") this.#parts.events.broken(snapshotTooOld);
   }
 
-  #run(order: SessionOrder): void {
+  #run(command: SessionCommand): void {
     const { reads, clock, worker, id, at, events, budget } = this.#parts;
     const startedMs = clock.monotonicMs();
     const mayRun =
-      order.type !== "run" || (order.request.body.length <= inlineSession.bodyBytesMax && reads.isCurrent(worker));
-    const step = mayRun ? reads.attempt(() => worker.receive(id, at, order)) : null;
-    if (order.type !== "run") events.stepped(step ?? { type: "stopped" });
+      command.type !== "run" || (command.request.body.length <= inlineSession.bodyBytesMax && reads.isCurrent(worker));
+    const step = mayRun ? reads.attempt(() => worker.receive(id, at, command)) : null;
+    if (command.type !== "run") events.stepped(step ?? { type: "stopped" });
     else if (step === null || step.type === "stopped" || (step.type === "done" && step.reply.failure !== null)) {
       const moved = reads.attempt(() => worker.takeOut(id));
       budget.add(startedMs, clock.monotonicMs());
       this.#moved = moved && this.#parts.openInThread();
       // Pinning a snapshot delivers the overdue ticks of a node that was paused, which can end the transaction.
-      if (this.#state === "left") return void this.#moved?.order({ type: "end" }, false);
+      if (this.#state === "left") return void this.#moved?.command({ type: "end" }, false);
       this.#leave();
       if (moved === null || this.#moved === null) events.broken("no reader thread can continue the transaction");
-      else this.#moved.order({ ...order, request: { ...order.request, moved } }, false);
+      else this.#moved.command({ ...command, request: { ...command.request, moved } }, false);
     } else {
       if (step.type === "commit") this.#state = "committing";
       events.stepped(step);

@@ -1,7 +1,7 @@
 import type { RequestId } from "../../base/mod.ts";
 import type { NodeEvent } from "../../consensus/node/mod.ts";
 import type {
-  BackupOrder,
+  BackupCommand,
   CancelToken,
   ReaderData,
   RunCounts,
@@ -22,7 +22,7 @@ export interface ReadJob {
   readonly id: RequestId;
   /** The current attempt's token. The pool replaces it when it retries the read. */
   cancelToken: CancelToken;
-  readonly work: StatementRequest | BackupOrder;
+  readonly work: StatementRequest | BackupCommand;
   /** Changed by the pool only. */
   lane: ReadJobState;
   result(result: ThreadResult): void;
@@ -60,7 +60,7 @@ export interface ReaderPoolEvents {
 }
 
 /** Tells backups from statement requests. */
-export const isBackup = (work: ReadJob["work"]): work is BackupOrder => "tables" in work;
+export const isBackup = (work: ReadJob["work"]): work is BackupCommand => "tables" in work;
 
 /** Undefined stands for the default database. */
 export const databaseOf = ({ work }: ReadJob): string | undefined => (isBackup(work) ? work : work.options).database;

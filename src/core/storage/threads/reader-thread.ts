@@ -13,7 +13,7 @@ import {
   packRequests,
   type ReaderData,
   reclaimCancelToken,
-  type SessionOrder,
+  type SessionCommand,
   type SessionStep,
   type StatementRequest,
   type ToReader,
@@ -97,7 +97,7 @@ interface ReadStream extends BoundWork {
 /** The main thread's handle for a session. */
 export interface ReaderSession {
   /** Sends a command. With `isNewest`, statements outside of the transaction see the newest snapshot from now on. */
-  order(order: SessionOrder, isNewest: boolean): void;
+  command(command: SessionCommand, isNewest: boolean): void;
   runDirect?(statement: DirectStatement): DirectResult | null;
 }
 
@@ -127,7 +127,7 @@ interface OpenSession extends BoundWork {
 /** A session request held back because its database has `sessionRequestsMax` in flight. */
 interface HeldRequest {
   readonly database: string;
-  readonly order: SessionOrder;
+  readonly command: SessionCommand;
   readonly isNewest: boolean;
 }
 
@@ -291,16 +291,16 @@ export class ReaderThread {
       isCommitting: false,
       isEnding: false,
     });
-    return { order: (order, isNewest) => this.#orderSession(id, order, isNewest) };
+    return { command: (command, isNewest) => this.#commandSession(id, command, isNewest) };
   }
 
-  #orderSession(id: number, order: SessionOrder, isNewest: boolean): void {
+  #commandSession(id: number, command: SessionCommand, isNewest: boolean): void {
     const session = this.sessions.get(id);
     if (session === undefined || this.state === "terminated") return;
     const { database } = session;
     this.#held.delete(id);
-    if (order.type === "run" && database !== undefined && !this.#takesRequestOf(database)) {
-      this.#held.set(id, { database, order, isNewest });
+    if (command.type === "run" && database !== undefined && !this.#takesRequestOf(database)) {
+      this.#held.set(id, { database, command, isNewest });
       return;
     }
     const frames = this.#newFrames();
@@ -312,8 +312,8 @@ export class ReaderThread {
       if (session.pins.length === 0) session.oldest = session.at;
       session.pins.push(this.#events.pin(session.at));
     }
-    this.#handle.post({ type: "session", frames, at: session.at, id, order });
-    if (order.type === "end") session.isEnding = true;
+    this.#handle.post({ type: "session", frames, at: session.at, id, command });
+    if (command.type === "end") session.isEnding = true;
   }
 
   #takesRequestOf(database: string): boolean {
@@ -324,10 +324,10 @@ export class ReaderThread {
 
   /** Sends a database's held requests, oldest first, up to `sessionRequestsMax`. */
   #sendHeld(answered: string | undefined): void {
-    for (const [id, { database, order, isNewest }] of this.#held) {
+    for (const [id, { database, command, isNewest }] of this.#held) {
       if (database !== answered) continue;
       if (!this.#takesRequestOf(database)) return;
-      this.#orderSession(id, order, isNewest);
+      this.#commandSession(id, command, isNewest);
     }
   }
 
@@ -347,7 +347,7 @@ export class ReaderThread {
     const requests: StatementRequest[] = [];
     for (const { id, cancelToken, work } of reads) {
       if (!isBackup(work)) requests.push(cancelToken === work.cancelToken ? work : { ...work, cancelToken });
-      else this.#handle.post({ type: "backup", frames, at, id, cancelToken, order: work });
+      else this.#handle.post({ type: "backup", frames, at, id, cancelToken, command: work });
     }
     // Use a new map, because a reused one would keep earlier batches from being garbage collected (see `IdMap`).
     this.batch = new Map(reads.map((read) => [read.id, read]));

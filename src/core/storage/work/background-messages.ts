@@ -1,6 +1,6 @@
 import type { LogIndex, RequestId } from "../../base/mod.ts";
-import type { ArchiveOrder, FoundPieces, LaterPieces } from "../archive/mod.ts";
-import type { CheckedImage, CheckpointOrder, ImageShape, SavedReceipts } from "../files/mod.ts";
+import type { ArchiveCommand, FoundPieces, LaterPieces } from "../archive/mod.ts";
+import type { CheckedImage, CheckpointCommand, ImageShape, SavedReceipts } from "../files/mod.ts";
 import type { LtxHeader } from "../ltx/mod.ts";
 import type { PageRequest } from "../pages/mod.ts";
 import type { RowPosition } from "../rows/mod.ts";
@@ -30,7 +30,7 @@ export type ToBackground =
   | { readonly type: "make-spare"; readonly path: string; readonly sizeBytes: number }
   /** Creates the disk-full reserve file if it is missing and there is enough free space. No reply. */
   | { readonly type: "make-reserve"; readonly sizeBytes: number }
-  | { readonly type: "checkpoint"; readonly order: CheckpointOrder; readonly receipts: SavedReceipts }
+  | { readonly type: "checkpoint"; readonly command: CheckpointCommand; readonly receipts: SavedReceipts }
   /** Starts the upload of a database file. The first few chunks follow immediately, later ones as credit arrives. */
   | { readonly type: "upload-begin"; readonly id: RequestId }
   | { readonly type: "upload-chunk"; readonly id: RequestId; readonly bytes: Uint8Array }
@@ -79,19 +79,19 @@ export type ToBackground =
   | { readonly type: "pack-end"; readonly id: number }
   | { readonly type: "pack-drop"; readonly id: number }
   /** Copies row changes from the log to the archive and syncs them, before a checkpoint drops them from the log. No reply. */
-  | { readonly type: "archive-rows"; readonly order: ArchiveOrder }
+  | { readonly type: "archive-rows"; readonly command: ArchiveCommand }
   /** Brings the archive up to date, then reads row changes from it. Reply: `rows-read`. */
   | {
       readonly type: "read-rows";
       readonly id: number;
-      readonly order: ArchiveOrder;
+      readonly command: ArchiveCommand;
       readonly after: RowPosition;
       readonly bytesMax: number;
     }
   /** Deletes the archive, because change capture was turned off. No reply. */
   | { readonly type: "drop-rows" }
   /** Erases more of the dropped databases from the archive. `order` is null if there is no archive. Reply: `rows-erased`. */
-  | { readonly type: "erase-rows"; readonly order: ArchiveOrder | null }
+  | { readonly type: "erase-rows"; readonly command: ArchiveCommand | null }
   /** Measures the file sizes for `/status`. */
   | { readonly type: "measure" };
 

@@ -1,7 +1,7 @@
 import type { LogIndex, Term } from "../../base/mod.ts";
 import type {
   CheckedImage,
-  CheckpointOrder,
+  CheckpointCommand,
   EntryBatch,
   ImageShape,
   LeasedEntries,
@@ -257,7 +257,7 @@ export type FromEngine =
   /** An image or settings change was rejected, for example on a full disk. Nothing changed, and the image file was deleted. */
   | { readonly type: "install-refused"; readonly ticket: number; readonly reason: string }
   /** Null if there is nothing to copy. */
-  | { readonly type: "checkpoint-plan"; readonly order: CheckpointOrder | null }
+  | { readonly type: "checkpoint-plan"; readonly command: CheckpointCommand | null }
   /** The engine now uses this database file, and readers may do so, too. The log begins after `logStart`. */
   | { readonly type: "checkpoint-noted"; readonly base: BaseShape; readonly logStart: LogIndex }
   /** Asks the background thread to preallocate this zero-filled segment. Reply with `spare` or `spare-failed`. */

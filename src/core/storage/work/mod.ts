@@ -62,7 +62,14 @@ export {
   type PageChanges,
   sizeOf,
 } from "./page-changes.ts";
-export type { BackupOrder, FromReader, ReaderData, SessionOrder, SessionStep, ToReader } from "./reader-messages.ts";
+export type {
+  BackupCommand,
+  FromReader,
+  ReaderData,
+  SessionCommand,
+  SessionStep,
+  ToReader,
+} from "./reader-messages.ts";
 export { type LimitParts, RequestLimit } from "./request-limit.ts";
 export { RunCounter, type RunCounts } from "./run-counts.ts";
 export { createCells } from "./shared-cells.ts";

@@ -15,8 +15,8 @@ export interface PackedRequests<Request extends WorkRequest = StatementRequest> 
   readonly longBodies: readonly Request["body"][];
   /** The distinct options objects. Requests with the same query string share one. */
   readonly options: readonly StatementOptions[];
-  /** The idempotency token of each request, or 0. Null if no request has one. */
-  readonly tokens: BigUint64Array<ArrayBuffer> | null;
+  /** The forward ID of each request, or 0. Null if no request has one. */
+  readonly forwardIds: BigUint64Array<ArrayBuffer> | null;
 }
 
 /**
@@ -53,7 +53,7 @@ export function packRequests<Request extends WorkRequest>(
   const heads = new Float64Array(requests.length * headLength);
   const longBodies: Request["body"][] = [];
   const options: StatementOptions[] = [];
-  const tokens = requests.some(({ token }) => token !== null) ? new BigUint64Array(requests.length) : null;
+  const forwardIds = requests.some(({ forwardId }) => forwardId !== null) ? new BigUint64Array(requests.length) : null;
   const bytes = joinBytes(requests.map(({ body }) => body).filter(isShort));
   let head = 0;
   let end = 0;
@@ -67,7 +67,7 @@ export function packRequests<Request extends WorkRequest>(
     heads[head + 3] = place;
     heads[head + 4] = cancelToken.slot;
     heads[head + 5] = cancelToken.key;
-    if (tokens !== null && request.token !== null) tokens[head / headLength] = request.token;
+    if (forwardIds !== null && request.forwardId !== null) forwardIds[head / headLength] = request.forwardId;
     heads[head + 6] = isShort(body) ? -1 : longBodies.push(body) - 1;
     heads[head + 7] = end;
     if (isShort(body)) end += body.length;
@@ -78,12 +78,12 @@ export function packRequests<Request extends WorkRequest>(
   const transfer = arrays.flatMap(({ byteLength, buffer }) =>
     byteLength < longBodyBytes ? [] : (buffer as ArrayBuffer),
   );
-  return { packed: { heads, bytes, longBodies, options, tokens }, transfer };
+  return { packed: { heads, bytes, longBodies, options, forwardIds }, transfer };
 }
 
 /** Returns the requests. Small bodies are views of the packed buffer. */
 export function unpackRequests<Request extends WorkRequest>(packed: PackedRequests<Request>): readonly Request[] {
-  const { heads, bytes, longBodies, options, tokens } = packed;
+  const { heads, bytes, longBodies, options, forwardIds } = packed;
   assert(heads.length % headLength === 0, "packed requests have whole heads");
   const requests: Request[] = [];
   for (let head = 0; head < heads.length; head += headLength) {
@@ -96,7 +96,7 @@ export function unpackRequests<Request extends WorkRequest>(packed: PackedReques
       body: long < 0 ? bytes.subarray(number(7), number(8)) : present(longBodies[long], "a long body came along"),
       options: present(options[number(3)], "a packed request has options"),
       cancelToken: { slot: number(4), key: number(5) },
-      token: tokens?.[requests.length] || null,
+      forwardId: forwardIds?.[requests.length] || null,
     } as Request);
   }
   return requests;

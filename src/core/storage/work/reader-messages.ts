@@ -21,7 +21,7 @@ export interface ReaderData extends ThreadData {
 }
 
 /** Format of a backup. The route handles `compress`. */
-export interface BackupOrder {
+export interface BackupCommand {
   readonly format: "binary" | "delete" | "sql";
   readonly vacuum: boolean;
   /** Tables for an SQL dump. Empty means all. */
@@ -31,7 +31,7 @@ export interface BackupOrder {
 }
 
 /** A command for a session, which is an open transaction on a dedicated connection. */
-export type SessionOrder =
+export type SessionCommand =
   /** Runs a request. The first one opens the session. The replies are `SessionStep`s. */
   | {
       readonly type: "run";
@@ -60,14 +60,14 @@ export type ToReader =
       readonly type: "backup";
       readonly id: RequestId;
       readonly cancelToken: CancelToken;
-      readonly order: BackupOrder;
+      readonly command: BackupCommand;
     })
   /** The database file now contains all page versions up to `base.index`. Drops them from the page index. Reply: `released`. */
   | { readonly type: "drop-versions"; readonly frames: readonly EntryFrames[]; readonly base: BaseShape }
   /** Reads pages; a `PageRequest` is for another node. The snapshot stays pinned while requests may come. Reply: `snapshot-chunk`. */
   | (AtSnapshot & { readonly type: "snapshot-ask"; readonly id: number; readonly ask: PageRequest | PageList })
   /** A command for the session `id`. Statements outside of its transaction see the snapshot `at`. */
-  | (AtSnapshot & { readonly type: "session"; readonly id: number; readonly order: SessionOrder })
+  | (AtSnapshot & { readonly type: "session"; readonly id: number; readonly command: SessionCommand })
   /** Frees the page caches of an idle node. */
   | { readonly type: "drop-caches" }
   /** Requests the stream's next chunk. A stream starts without credit; send one credit per chunk that may be in flight. */

@@ -50,7 +50,7 @@ export interface WorkOf<Endpoint, Body = Uint8Array<ArrayBuffer>, Format = null>
 export type SqlWork = WorkOf<StatementEndpoint | "analyse" | "check" | "watch", Uint8Array<ArrayBuffer>, BodyFormat>;
 /** A commit by changed pages, or by replaying an encoded `TransactionRecord`. Neither leaves the leader. */
 export type CommitWork = WorkOf<"commit", PageChanges> | WorkOf<"record">;
-/** The body of `catalog` is a `DatabaseOrder` as JSON, because followers forward it. */
+/** The body of `catalog` is a `DatabaseCommand` as JSON, because followers forward it. */
 export type Work = SqlWork | CommitWork | WorkOf<"catalog">;
 
 export type StatementRequest = SqlWork & RequestHead;
@@ -61,8 +61,8 @@ interface RequestHead {
   readonly options: StatementOptions;
   /** The main thread cancels the request through this token. */
   readonly cancelToken: CancelToken;
-  /** The idempotency token: 64 bits, never 0. Null if the request needs no deduplication. */
-  readonly token: bigint | null;
+  /** The forward ID: 64 bits, never 0. Null if the request needs no deduplication. */
+  readonly forwardId: bigint | null;
 }
 
 /** A thread's result for a request: a reply, the start of a stream, a redirect to the writer, or results of live queries. */

@@ -201,7 +201,7 @@ export class EngineWorker {
       "limit-growth": ({ databaseBytesMax }) => {
         storage.room.majorityBytesMax = databaseBytesMax;
       },
-      "plan-checkpoint": ({ upTo }) => post({ type: "checkpoint-plan", order: storage.planCheckpoint(upTo) }),
+      "plan-checkpoint": ({ upTo }) => post({ type: "checkpoint-plan", command: storage.planCheckpoint(upTo) }),
       checkpointed: ({ through, keepAfter }) => {
         storage.checkpointed(through, keepAfter);
         post({ type: "checkpoint-noted", base: storage.versions.index.base, logStart: storage.logStart });

@@ -135,11 +135,16 @@ export class GroupRunner {
     this.#group = null;
     const returned: NonNullable<PackedResults["returned"]>[number][] = [];
     for (const job of jobs) {
-      const { id, body, endpoint, token, options } = job.request;
+      const { id, body, endpoint, forwardId, options } = job.request;
       packJob(this.#packer, job);
       if (endpoint === "commit" || body.length < longBodyBytes) continue;
       // The sender of an idempotent write keeps a copy of the body. Other writes need theirs back to rerun in a session or on a new leader.
-      if (token === null || options.once !== undefined || job.isPostponed || job.result.type === "stopped")
+      if (
+        forwardId === null ||
+        options.idempotencyKey !== undefined ||
+        job.isPostponed ||
+        job.result.type === "stopped"
+      )
         returned.push({ id, body });
       else freeBytes(body);
     }
@@ -315,7 +320,8 @@ export class GroupRunner {
     const appended = this.#storage.appendPending(group.term, answers);
     if (!appended.ok) {
       this.#undo(group.before);
-      if (ran.length > 1 && ran.some((job) => isNested(job) || job.request.options.once !== undefined)) return false;
+      if (ran.length > 1 && ran.some((job) => isNested(job) || job.request.options.idempotencyKey !== undefined))
+        return false;
       for (const job of ran) fail(job, "SQLITE_FULL", appended.error);
       return true;
     }

@@ -1,5 +1,5 @@
 import { AssertionError } from "../../base/mod.ts";
-import { type DatabaseOrder, noSuchDatabase } from "../../sql/request/mod.ts";
+import { type DatabaseCommand, noSuchDatabase } from "../../sql/request/mod.ts";
 import { changedError, commitResult, type GroupRunResult, move, type TransactionScope } from "../../sql/results/mod.ts";
 import { timeoutMsOf } from "../databases/mod.ts";
 import { encodeLink, type LoggedReply, loadMark, loadMarkKey, scopeOf } from "../log/mod.ts";
@@ -47,11 +47,11 @@ export class JobRunner {
     if (endpoint === "load") job.link = loadMarkOf(options.database);
     switch (endpoint) {
       case "catalog": {
-        const order: DatabaseOrder = JSON.parse(new TextDecoder().decode(body));
-        if (order.type === "sweep" && scope === "group") return move("alone");
-        const result = this.#writer.named.carryOut(order);
+        const command: DatabaseCommand = JSON.parse(new TextDecoder().decode(body));
+        if (command.type === "sweep" && scope === "group") return move("alone");
+        const result = this.#writer.named.carryOut(command);
         job.mayHaveChanged = result.type === "json";
-        job.link = linkOf(order);
+        job.link = linkOf(command);
         return { type: "done", result };
       }
       case "commit": {
@@ -161,17 +161,17 @@ export class JobRunner {
 }
 
 const loadMarkOf = (database = ""): LoggedReply => ({
-  token: loadMarkKey ^ scopeOf(database),
+  forwardId: loadMarkKey ^ scopeOf(database),
   response: { kind: "json", bytes: loadMark },
 });
 
 /** Returns the link that a command leaves in the log if it gives a name to a database, or null for other commands. */
-function linkOf(order: DatabaseOrder): LoggedReply | null {
+function linkOf(command: DatabaseCommand): LoggedReply | null {
   const link = (name: string, source: string): LoggedReply => ({
-    token: scopeOf(name),
+    forwardId: scopeOf(name),
     response: { kind: "json", bytes: encodeLink(source) },
   });
-  if (order.type === "create") return link(order.name, order.from ?? order.name);
-  if (order.type !== "change" || order.newName === undefined || order.newName === order.name) return null;
-  return link(order.newName, order.name);
+  if (command.type === "create") return link(command.name, command.from ?? command.name);
+  if (command.type !== "change" || command.newName === undefined || command.newName === command.name) return null;
+  return link(command.newName, command.name);
 }

@@ -85,8 +85,12 @@ export function settle(job: Job, result: RunResult): void {
  * to store its failure. An explicit key does not store a transient one, so that the application can repeat the write later.
  */
 export function settleFailure(job: Job, result: RunResult, isTransient = false): void {
-  const { once } = job.request.options;
-  const isStored = once !== undefined && !once.outer && job.failure === null && (!isTransient || isAutomatic(once));
+  const { idempotencyKey } = job.request.options;
+  const isStored =
+    idempotencyKey !== undefined &&
+    !idempotencyKey.outer &&
+    job.failure === null &&
+    (!isTransient || isAutomatic(idempotencyKey));
   if (isStored && result.type === "json" && !result.failure?.needsSession) job.failure = result;
   else settle(job, result);
 }
@@ -106,18 +110,18 @@ export function packJob(
 }
 
 /**
- * Encodes the replies that the log entry stores for idempotent requests. A forwarded write's token in the log means that the
+ * Encodes the replies that the log entry stores for idempotent requests. A forwarded write's forward ID in the log means that the
  * request was applied, so requests without changes must be left out.
  */
 export function repliesOf(finished: readonly Job[]): Uint8Array<ArrayBuffer> {
   const answers: LoggedReply[] = [];
   for (const { request, result, mayHaveChanged, receipt, link } of finished) {
-    const { token, options } = request;
+    const { forwardId, options } = request;
     if (link !== null && result.type === "json" && result.failure === null) answers.push(link);
-    if (token === null) continue;
-    if (receipt !== null) answers.push({ token, response: { kind: "json", bytes: receipt } });
-    else if (mayHaveChanged && options.once === undefined)
-      answers.push({ token, response: responseOf(request, result) });
+    if (forwardId === null) continue;
+    if (receipt !== null) answers.push({ forwardId, response: { kind: "json", bytes: receipt } });
+    else if (mayHaveChanged && options.idempotencyKey === undefined)
+      answers.push({ forwardId, response: responseOf(request, result) });
   }
   return answers.length === 0 ? noReplies : encodeReplies(answers);
 }

@@ -1,5 +1,5 @@
 import { assert } from "../../base/mod.ts";
-import type { DatabaseOrder } from "../../sql/request/mod.ts";
+import type { DatabaseCommand } from "../../sql/request/mod.ts";
 import {
   commitResult,
   type DatabaseChoice,
@@ -83,24 +83,24 @@ export class NamedWriter {
     return true;
   }
 
-  carryOut(order: DatabaseOrder): RunResult {
+  carryOut(command: DatabaseCommand): RunResult {
     const restoreCounters = this.#prepareDefault();
-    const result = carryOut(this.#named.rows, order, this.#first);
+    const result = carryOut(this.#named.rows, command, this.#first);
     restoreCounters();
-    if (result.type === "json") this.#recordResets(order);
+    if (result.type === "json") this.#recordResets(command);
     return result;
   }
 
-  #recordResets(order: DatabaseOrder): void {
+  #recordResets(command: DatabaseCommand): void {
     const capture = this.#capture;
-    const vacated = vacatedBy(order);
-    if (order.type === "create") capture?.reset(order.name, "created");
+    const vacated = vacatedBy(command);
+    if (command.type === "create") capture?.reset(command.name, "created");
     if (vacated === undefined) return;
     capture?.reset(vacated, "dropped");
-    if (order.type !== "change" || order.newName === undefined) return;
+    if (command.type !== "change" || command.newName === undefined) return;
     // A rename records `dropped` twice, so that erasure can tell it from a drop (see `resetReasons`).
     capture?.reset(vacated, "dropped");
-    capture?.reset(order.newName, "created");
+    capture?.reset(command.newName, "created");
   }
 
   /** Applies pages that bypass SQLite. Must be the only request in the default database's transaction. */

@@ -4,11 +4,11 @@ import {
   answerTooLong,
   failureOfBody,
   type GroupRunResult,
+  type IdempotencyKey,
   isAutomatic,
   isHrana,
   type JsonReply,
   move,
-  type Once,
   type Receipt,
   type RunLimit,
   type RunResult,
@@ -56,7 +56,7 @@ export interface OpenDatabase {
 /** What identifies a request in `sqlite_requests`. */
 interface Fingerprint {
   readonly key: Uint8Array;
-  readonly seq: Once["seq"];
+  readonly seq: IdempotencyKey["seq"];
   readonly digest: bigint;
 }
 
@@ -90,16 +90,16 @@ export class RequestKeys {
   /** Runs a request, unless its key is known. */
   run(job: Job, { connection, runner }: OpenDatabase, scope: TransactionScope, limit: RunLimit): GroupRunResult {
     const { request } = job;
-    const { once } = request.options;
-    if (once === undefined || request.format === null || job.endpoint === "query")
+    const { idempotencyKey } = request.options;
+    if (idempotencyKey === undefined || request.format === null || job.endpoint === "query")
       return runStatements(job, runner, scope, limit);
-    const print = this.#fingerprint(request, once);
+    const print = this.#fingerprint(request, idempotencyKey);
     job.receipt = null;
-    const found = once.receipt === undefined ? find(connection, print) : done(once.receipt);
+    const found = idempotencyKey.receipt === undefined ? find(connection, print) : done(idempotencyKey.receipt);
     if (!found.ok) return refuse(found.error, scope);
     const known = found.value && judge(found.value, print, request);
     if (known !== null) return { type: "done", result: known };
-    const isLogged = request.token !== null;
+    const isLogged = request.forwardId !== null;
     const hasTable = isLogged || connection.hasTable("sqlite_requests");
     if (!hasTable && !this.#mayCreate) return move("alone", true);
     const outcome: GroupRunResult =
@@ -108,12 +108,14 @@ export class RequestKeys {
     // A write that has failed or changed nothing keeps its key too, because a delayed copy of it could succeed.
     if (job.failure === null) {
       if (!isHrana(request.format) && runner.hasOnlyRead) return outcome;
-      if (once.outer !== undefined && (outcome.result.failure !== null || runner.tally.faults > 0)) return outcome;
-      const isTransient = !isAutomatic(once) && (runner.hasTransientError || limit.stopReason() === "timeout");
+      if (idempotencyKey.outer !== undefined && (outcome.result.failure !== null || runner.tally.faults > 0))
+        return outcome;
+      const isTransient =
+        !isAutomatic(idempotencyKey) && (runner.hasTransientError || limit.stopReason() === "timeout");
       if (isTransient && scope === "group") return move("alone", true);
       if (isTransient && !runner.hasEffects) return outcome;
     }
-    const receipt = receiptOf(print, outcome.result, once);
+    const receipt = receiptOf(print, outcome.result, idempotencyKey);
     if (isLogged) {
       job.receipt = encodeReceipt(receipt);
       return outcome;
@@ -163,7 +165,10 @@ export class RequestKeys {
   }
 
   /** The result is valid until the next call. Its calculation is part of the data format. */
-  #fingerprint({ endpoint, format, body, options }: StatementRequest, { key, seq, outer }: Once): Fingerprint {
+  #fingerprint(
+    { endpoint, format, body, options }: StatementRequest,
+    { key, seq, outer }: IdempotencyKey,
+  ): Fingerprint {
     const { hasher } = this.#parts;
     const text = this.#encode(key);
     this.#key.setBigUint64(0, hasher.hash64(text, 1n));
@@ -214,7 +219,7 @@ function find(connection: SqlConnection, { key }: Fingerprint): Outcome<Receipt 
   return connection.runNested(findSql, (statement) => statement.bindBlob(1, key), read);
 }
 
-function receiptOf({ seq, digest }: Fingerprint, reply: JsonReply, { outer }: Once): Receipt {
+function receiptOf({ seq, digest }: Fingerprint, reply: JsonReply, { outer }: IdempotencyKey): Receipt {
   const body = outer === undefined ? reply.body : encoder.encode(outer.answer);
   const answer = packed(body);
   const kept = answer.length > storedBytesMax ? new Uint8Array(0) : answer;

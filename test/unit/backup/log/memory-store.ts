@@ -6,14 +6,14 @@ interface StoredObject {
 }
 
 /** The outcome of one call. "lost" means that it takes effect, but its response never arrives. */
-export type CallEnd = "answered" | "lost" | "refused";
+export type CallOutcome = "answered" | "lost" | "refused";
 
 /** A store in memory, with faults that the test decides. */
 export class MemoryStore implements ObjectStore {
   readonly objects = new Map<string, StoredObject>();
   readonly #nowMs: () => number;
   /** Called before each call. */
-  next: (call: string) => CallEnd | Promise<CallEnd> = () => "answered";
+  next: (call: string) => CallOutcome | Promise<CallOutcome> = () => "answered";
 
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { restoreOptions, restoreOrder } from "../../../../src/core/cli/restore/restore-options.ts";
+import { restoreCommand, restoreOptions } from "../../../../src/core/cli/restore/restore-options.ts";
 import { parseFlags } from "../../../../src/core/config/mod.ts";
 
 function read(line: string): unknown {
   const parsed = parseFlags(restoreOptions, line.split(" ").filter(Boolean));
   if (!parsed.ok) return parsed.error;
-  const order = restoreOrder(parsed.value);
+  const order = restoreCommand(parsed.value);
   return order.ok ? order.value : order.error;
 }
 

@@ -24,7 +24,7 @@ test("a checkpoint begins only after the HTTP threads have released older snapsh
   const store = new OpenStore(...([recovered, logIndex(0), options, {}] as unknown as Arguments));
   const left = Promise.withResolvers<void>();
   const told: string[] = [];
-  store.checkpointOrder = { index: logIndex(7) } as OpenStore["checkpointOrder"];
+  store.checkpointCommand = { index: logIndex(7) } as OpenStore["checkpointCommand"];
   store.otherReaders = {
     committed: () => undefined,
     changed: () => undefined,

@@ -1,12 +1,12 @@
 import { createHasher, logIndex, type NodeId, nodeId, term } from "../../../../src/core/base/mod.ts";
 import type { JoinAddresses } from "../../../../src/core/cluster/discovery/mod.ts";
-import { Formation, type FormationEnd } from "../../../../src/core/cluster/membership/formation.ts";
+import { Formation, type FormationOutcome } from "../../../../src/core/cluster/membership/formation.ts";
 import type { Config } from "../../../../src/core/config/mod.ts";
 import { ClusterState } from "../../../../src/core/consensus/node/cluster-state.ts";
 import {
   type Configuration,
   configuration,
-  isOtherFolder,
+  isOtherDataDir,
   type Member,
   noConfiguration,
 } from "../../../../src/core/consensus/raft/mod.ts";
@@ -44,7 +44,7 @@ export class Machines {
     for (const member of of.members) {
       const { id } = member;
       const node = this.nodes.get(id);
-      const cluster = isOtherFolder(member, { folder: node?.nonce }) ? undefined : node?.cluster;
+      const cluster = isOtherDataDir(member, { dataDirId: node?.nonce }) ? undefined : node?.cluster;
       const role = id === leader ? "leader" : "follower";
       cluster?.setConfiguration({
         type: "tell-configuration",
@@ -78,7 +78,7 @@ export class Machine {
   readonly committedConfiguration: () => Configuration;
   isRestoring = () => false;
   isOpen = true;
-  end: FormationEnd | null = null;
+  end: FormationOutcome | null = null;
   readonly #machines: Machines;
 
   constructor(machines: Machines, config: Config, members: Configuration) {
@@ -101,7 +101,7 @@ export class Machine {
       { ...ports, peers: world.peers() },
       {
         id,
-        folder: id,
+        dataDirId: id,
         address: raftAddress.text,
         listenHost: raftAddress.host,
         listenPort: raftAddress.port ?? 0,

@@ -11,7 +11,7 @@ test("a joining node keeps joining when the replicated log lists an earlier node
   n1.isOpen = false;
   n4.run();
   await machines.world.run(1_000);
-  const earlier: Configuration = { members: [voter("n1"), { ...replica("n4"), folder: "lost" }] };
+  const earlier: Configuration = { members: [voter("n1"), { ...replica("n4"), dataDirId: "lost" }] };
   const latest = { index: logIndex(1), configuration: earlier };
   n4.cluster.setConfiguration({ type: "tell-configuration", latest, joining: null });
   n4.cluster.setRole({ type: "tell-role", role: "follower", term: term(1), leader: nodeId("n1"), ticking: true });
@@ -20,7 +20,7 @@ test("a joining node keeps joining when the replicated log lists an earlier node
   machines.lead(nodeId("n1"), { members: [voter("n1")] });
   n1.isOpen = true;
   await machines.world.run(10_000);
-  expect([n4.end, n1.joined.map(({ id, folder }) => `${id} ${folder}`)]).toEqual([formed, ["n4 n4"]]);
+  expect([n4.end, n1.joined.map(({ id, dataDirId }) => `${id} ${dataDirId}`)]).toEqual([formed, ["n4 n4"]]);
   n4.stop.abort();
 });
 
@@ -213,7 +213,7 @@ describe("bootstrapping with -bootstrap-expect", () => {
     const ids = new Set(all.flatMap(({ clusterIds }) => clusterIds));
     expect(ids.size).toBe(1);
     expect(n3.cluster.configuration.members).toEqual(
-      ["n1", "n2", "n3"].map((name) => ({ ...voter(name), folder: name })),
+      ["n1", "n2", "n3"].map((name) => ({ ...voter(name), dataDirId: name })),
     );
   });
 
@@ -241,8 +241,8 @@ describe("bootstrapping with -bootstrap-expect", () => {
       of: readonly string[],
       leader: string | null,
     ): Promise<readonly Machine[]> {
-      const members = of.map((name) => ({ ...voter(name), folder: `${name}, once` }));
-      const kept = members.map((member) => (names.includes(member.id) ? { ...member, folder: member.id } : member));
+      const members = of.map((name) => ({ ...voter(name), dataDirId: `${name}, once` }));
+      const kept = members.map((member) => (names.includes(member.id) ? { ...member, dataDirId: member.id } : member));
       const nodes: Machine[] = [];
       for (const name of names) {
         const node = await machines.add(name, "", { members: kept });
@@ -293,7 +293,7 @@ describe("bootstrapping with -bootstrap-expect", () => {
       ["that contacts them", ""],
     ])("wiped initial members don't bootstrap again when the only survivor is a read replica %s", async (_, more) => {
       const machines = new Machines();
-      const members = [...five.map((name) => ({ ...voter(name), folder: `${name}, once` })), replica("r1")];
+      const members = [...five.map((name) => ({ ...voter(name), dataDirId: `${name}, once` })), replica("r1")];
       const r1 = await machines.add("r1", "-raft-non-voter", { members });
       r1.clusterId = () => "0123456789abcdef";
       if (more === "") {

@@ -38,17 +38,17 @@ describe("a join request", () => {
     expect(decide(joiner)).toEqual({ type: "change", change: { type: "put", member: member(joiner) } });
   });
   test("a node that joins with a member's ID but another data directory replaces that member, unless it leads", () => {
-    const members = [member("n1"), { ...member("n2"), folder: "a" }, member("n3")];
+    const members = [member("n1"), { ...member("n2"), dataDirId: "a" }, member("n3")];
     const join = (joiner: Member) => decideJoin({ members }, nodeId("n1"), joiner, nobody);
     const removed = { type: "replace", change: { type: "remove", id: "n2" } };
-    expect(join({ ...member("n2"), folder: "b" })).toEqual(removed);
-    expect(join({ ...member("n2@b:1"), folder: "b" })).toEqual(removed);
-    expect(join({ ...member("n2"), folder: "a" })).toEqual({ type: "member" });
+    expect(join({ ...member("n2"), dataDirId: "b" })).toEqual(removed);
+    expect(join({ ...member("n2@b:1"), dataDirId: "b" })).toEqual(removed);
+    expect(join({ ...member("n2"), dataDirId: "a" })).toEqual({ type: "member" });
     // The data directory ID of n3 was unknown.
-    const known = { ...member("n3"), folder: "c" };
+    const known = { ...member("n3"), dataDirId: "c" };
     expect(join(known)).toEqual({ type: "change", change: { type: "put", member: known } });
-    const leader = { ...member("n1"), folder: "a" };
-    expect(decideJoin({ members: [leader] }, nodeId("n1"), { ...leader, folder: "b" }, nobody)).toEqual({
+    const leader = { ...member("n1"), dataDirId: "a" };
+    expect(decideJoin({ members: [leader] }, nodeId("n1"), { ...leader, dataDirId: "b" }, nobody)).toEqual({
       type: "refused",
       reason: "node n1 leads, and has a different data directory",
     });
@@ -56,9 +56,9 @@ describe("a join request", () => {
   test.each(["n2", "n2@b:1"])(
     "a join by %s is rejected while a member with that ID is running with another data directory",
     (text) => {
-      const members = [member("n1"), { ...member("n2"), folder: "a" }, member("n3")];
+      const members = [member("n1"), { ...member("n2"), dataDirId: "a" }, member("n3")];
       const running = { found: nodeId("n2"), isRunning: true };
-      expect(decideJoin({ members }, nodeId("n1"), { ...member(text), folder: "b" }, running)).toEqual({
+      expect(decideJoin({ members }, nodeId("n1"), { ...member(text), dataDirId: "b" }, running)).toEqual({
         type: "refused",
         reason:
           "node n2 is running at n2:4002 with a different data directory: choose another -node-id, or stop it first",
@@ -92,11 +92,11 @@ test.each([
   ["n1 n2", "n1@b:1", false],
   ["n1 n2", "n3@b:1", false],
 ])("without a leader, n1 in the cluster [%s] accepts the address change %s: %s", (members, joiner, follows) => {
-  const known = { members: configurationOf(members).members.map((one) => ({ ...one, folder: one.id })) };
+  const known = { members: configurationOf(members).members.map((one) => ({ ...one, dataDirId: one.id })) };
   const moved = member(joiner);
-  expect(mayFollow(known, nodeId("n1"), { ...moved, folder: moved.id })).toBe(follows);
+  expect(mayFollow(known, nodeId("n1"), { ...moved, dataDirId: moved.id })).toBe(follows);
   // A node that has lost its disk counts as a different node.
-  expect(mayFollow(known, nodeId("n1"), { ...moved, folder: "new" })).toBe(false);
+  expect(mayFollow(known, nodeId("n1"), { ...moved, dataDirId: "new" })).toBe(false);
   expect(mayFollow(configurationOf(members), nodeId("n1"), moved)).toBe(false);
 });
 

@@ -12,15 +12,15 @@ test("a member whose data directory ID is missing from the configuration registe
   await machines.world.run(3_000);
   machines.lead(nodeId("n1"), { members });
   await machines.world.run(1_100);
-  expect(n1.joined).toEqual([{ ...voter("n2"), folder: "n2" }]);
-  machines.lead(nodeId("n1"), { members: [voter("n1"), { ...voter("n2"), folder: "n2" }] });
+  expect(n1.joined).toEqual([{ ...voter("n2"), dataDirId: "n2" }]);
+  machines.lead(nodeId("n1"), { members: [voter("n1"), { ...voter("n2"), dataDirId: "n2" }] });
   await machines.world.run(5_000);
   expect(n1.joined).toHaveLength(1);
 });
 
 test("a member with a new address keeps announcing it until the change is committed", async () => {
   const machines = new Machines();
-  const moved = { ...voter("n1"), folder: "n1" };
+  const moved = { ...voter("n1"), dataDirId: "n1" };
   const before = { members: [{ ...moved, address: "n1:4001" }, voter("n2")] };
   const n1 = await machines.add("n1", "-join n2:4002", before);
   const n2 = await machines.add("n2", "", before);
@@ -39,7 +39,7 @@ test("a member with a new address keeps announcing it until the change is commit
 });
 
 describe("one of two voters that restarts while only its own log has its new address", () => {
-  const moved = { ...voter("n1"), folder: "n1" };
+  const moved = { ...voter("n1"), dataDirId: "n1" };
   const before = { members: [{ ...moved, address: "n1:4001" }, voter("n2")] };
 
   async function restart(committed = before, members = [moved, voter("n2")]) {
@@ -152,7 +152,7 @@ test("a node that is removed right after it rejoined stays removed", async () =>
 
 test("a member without -join logs soon after its start that it was removed while it was down", async () => {
   const machines = new Machines();
-  const members = ["n1", "n2", "n3"].map((name) => ({ ...voter(name), folder: name }));
+  const members = ["n1", "n2", "n3"].map((name) => ({ ...voter(name), dataDirId: name }));
   const n1 = await machines.add("n1", "", { members });
   const n3 = await machines.add("n3", "", { members });
   n1.removed.add("n3");
@@ -163,7 +163,7 @@ test("a member without -join logs soon after its start that it was removed while
 });
 
 describe("a member that started with -join while there was no leader", () => {
-  const members = ["n1", "n2", "n3"].map((name) => ({ ...voter(name), folder: name }));
+  const members = ["n1", "n2", "n3"].map((name) => ({ ...voter(name), dataDirId: name }));
   const rest: Configuration = { members: members.slice(0, 2) };
 
   test("a member with -join that is removed after its start stays removed", async () => {

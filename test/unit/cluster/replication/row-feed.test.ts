@@ -118,14 +118,14 @@ class Member {
   #background(message: ToBackground): void {
     if (message.type === "drop-rows") this.#archiver.remove();
     if (message.type === "archive-rows") {
-      this.#archiver.catchUp(message.order);
+      this.#archiver.catchUp(message.command);
       this.#archiver.sync();
     }
     if (message.type !== "read-rows") return;
     this.archiveReads++;
     this.openReads--;
-    this.#archiver.catchUp(message.order);
-    this.feed.found(message.id, this.#archiver.read(message.order, message.after, message.bytesMax));
+    this.#archiver.catchUp(message.command);
+    this.feed.found(message.id, this.#archiver.read(message.command, message.after, message.bytesMax));
   }
 }
 

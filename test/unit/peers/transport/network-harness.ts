@@ -28,12 +28,12 @@ export class TestNode {
   readonly calls: string[] = [];
   answers: Answers = {};
   clusterId: string | null = "cluster";
-  folder: string | undefined = undefined;
+  dataDirId: string | undefined = undefined;
 
   constructor(world: Loopback, name: string, options: Partial<NetworkOptions> = {}) {
     this.id = nodeId(name);
     this.address = `${name}:4002`;
-    const folder = (): string | undefined => this.folder;
+    const dataDirId = (): string | undefined => this.dataDirId;
     this.network = new PeerNetwork(
       { peers: world.peers(), clock: world.clock, timers: world.timers },
       {
@@ -46,8 +46,8 @@ export class TestNode {
         hasher,
         clusterId: () => this.clusterId,
         ...options,
-        get folder() {
-          return folder();
+        get dataDirId() {
+          return dataDirId();
         },
       },
       {

@@ -283,9 +283,9 @@ describe("admission of peers", () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
-    for (const node of [a, b]) node.folder = "1";
-    const know = (node: TestNode, { id, address }: TestNode, folder: string) =>
-      node.network.setMembers([{ id, address, folder }]);
+    for (const node of [a, b]) node.dataDirId = "1";
+    const know = (node: TestNode, { id, address }: TestNode, dataDirId: string) =>
+      node.network.setMembers([{ id, address, dataDirId }]);
     know(a, b, "1");
     know(b, a, "1");
     a.network.send(timeoutNow(a, b), null);
@@ -293,7 +293,7 @@ describe("admission of peers", () => {
     await world.run(100);
     expect([a.messages.length, b.messages.length]).toEqual([1, 1]);
     // The data directory ID was different, or unknown, when the connection was made.
-    b.folder = "2";
+    b.dataDirId = "2";
     a.network.send(timeoutNow(a, b), null);
     await world.run(3_000);
     a.network.send(timeoutNow(a, b), null);
@@ -313,10 +313,10 @@ describe("admission of peers", () => {
     const world = new Loopback();
     const [a, b] = await nodesOf(world, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
-    a.folder = "1";
-    b.folder = "new";
-    a.network.setMembers([{ id: b.id, address: b.address, folder: "old" }]);
-    b.network.setMembers([{ id: a.id, address: a.address, folder: "1" }]);
+    a.dataDirId = "1";
+    b.dataDirId = "new";
+    a.network.setMembers([{ id: b.id, address: b.address, dataDirId: "old" }]);
+    b.network.setMembers([{ id: a.id, address: a.address, dataDirId: "1" }]);
     b.network.send(timeoutNow(b, a), null);
     await world.run(100);
     expect(a.messages.length).toBe(1);

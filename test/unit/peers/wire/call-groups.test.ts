@@ -18,7 +18,7 @@ import {
 const id = fc.maxSafeNat();
 const bodyBytes = fc.nat(2 ** 32 - 1);
 const calls: fc.Arbitrary<GroupedCall[]> = fc.array(
-  fc.record({ id, bodyBytes, token: fc.bigInt(0n, 2n ** 64n - 1n) }),
+  fc.record({ id, bodyBytes, forwardId: fc.bigInt(0n, 2n ** 64n - 1n) }),
   {
     minLength: 1,
   },
@@ -51,7 +51,7 @@ test("batches of RPCs and replies survive encoding, and are rejected if the body
 
 test("the frame of an RPC batch carries the fields that its calls share", () => {
   const args = ["execute", 1];
-  const calls = packCalls([{ id: 1, token: 2n, bodyBytes: 3 }]);
+  const calls = packCalls([{ id: 1, forwardId: 2n, bodyBytes: 3 }]);
   const answers = packReplies([{ id: 1, bodyBytes: 2, statements: 3, served: true }]);
   const sent = (frame: GroupFrame<HeadValue>): unknown => {
     const head = unpackHead(packHead(encodeCallFrame(frame)).slice());

@@ -74,7 +74,10 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
     format: "json",
     requestOptions: {
       ...requestOptions,
-      options: { ...requestOptions.options, once: { key: "0:k", seq: null, outer: { digest: "1f", answer: "{}" } } },
+      options: {
+        ...requestOptions.options,
+        idempotencyKey: { key: "0:k", seq: null, outer: { digest: "1f", answer: "{}" } },
+      },
     },
     write: null,
   },
@@ -83,7 +86,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
     format: "single",
     requestOptions: {
       ...requestOptions,
-      options: { ...requestOptions.options, once: { key: "0:é", seq: 2 ** 53 - 1 } },
+      options: { ...requestOptions.options, idempotencyKey: { key: "0:é", seq: 2 ** 53 - 1 } },
     },
     write: null,
   },
@@ -91,7 +94,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
   load: {},
   abilities: {},
   heartbeat: {
-    to: { id: nodeId("n"), folder: "f" },
+    to: { id: nodeId("n"), dataDirId: "f" },
     term: term(3),
     prevLogIndex: logIndex(8),
     prevLogTerm: term(2),
@@ -109,7 +112,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
   "node-state": { apiUrl: "http://h:1" },
   remove: { id: "" },
   stepdown: { target: null, wait: true },
-  join: { id: nodeId("n"), address: "h:1", voter: false, folder: "f" },
+  join: { id: nodeId("n"), address: "h:1", voter: false, dataDirId: "f" },
   notify: { id: nodeId("n"), address: "h:1", nonce: "x", clusterId: null },
   "snapshot-describe": { index: logIndex(2 ** 40), term: 7 },
   "snapshot-receipts": { index: logIndex(2 ** 40), term: 7 },
@@ -290,8 +293,8 @@ test("a malformed RPC frame is rejected", () => {
 test("peer handshake messages survive encoding and decoding", () => {
   const from = { id: nodeId("a"), address: "h:1" };
   for (const hello of [
-    { lane: "raft", clusterId: null, from, to: { id: nodeId("b"), folder: "f" } },
-    { lane: "raft", clusterId: null, from: { ...from, folder: "f" }, to: { id: nodeId("b") } },
+    { lane: "raft", clusterId: null, from, to: { id: nodeId("b"), dataDirId: "f" } },
+    { lane: "raft", clusterId: null, from: { ...from, dataDirId: "f" }, to: { id: nodeId("b") } },
     { lane: "call", clusterId: "c", from, to: null },
   ] as const) {
     expect(decodeHello(overTheWire(encodeHello(hello)))).toEqual({ ok: true, value: hello });

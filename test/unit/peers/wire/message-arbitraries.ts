@@ -20,7 +20,7 @@ export const configurations: fc.Arbitrary<Configuration> = fc
       id: ids,
       address: fc.string(),
       voter: fc.boolean(),
-      folder: fc.option(fc.string(), { nil: undefined }),
+      dataDirId: fc.option(fc.string(), { nil: undefined }),
     }),
     { selector: ({ id }) => id },
   )

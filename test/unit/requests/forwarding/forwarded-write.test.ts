@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { logIndex, nodeId, term } from "../../../../src/core/base/mod.ts";
 import type { CallResult } from "../../../../src/core/peers/transport/call-types.ts";
 import type { CallError } from "../../../../src/core/peers/wire/mod.ts";
-import { ForwardedWrite, WriteTokens } from "../../../../src/core/requests/forwarding/forwarded-write.ts";
+import { ForwardedWrite, ForwardIds } from "../../../../src/core/requests/forwarding/forwarded-write.ts";
 import { statementMappings } from "../../../../src/core/requests/forwarding/leader-replies.ts";
 
 const leader = { id: nodeId("n1"), address: "n1:4002" };
@@ -10,30 +10,30 @@ const mapping = statementMappings.execute;
 const entropy = { fill: (bytes: Uint8Array) => void bytes.fill(0xab) };
 const unanswered = { type: "unanswered", reason: "read tcp: i/o timeout" } as const;
 const failed = (error: CallError): CallResult<"statements"> => ({ type: "failed", error });
-const newWrite = (): ForwardedWrite => new ForwardedWrite(new WriteTokens(entropy), logIndex(5));
+const newWrite = (): ForwardedWrite => new ForwardedWrite(new ForwardIds(entropy), logIndex(5));
 
 test("the ID of a forwarded write consists of a random number for the process and a counter", () => {
-  const tokens = new WriteTokens(entropy);
+  const tokens = new ForwardIds(entropy);
   expect([tokens.next(), tokens.next()]).toEqual([0xabababab_00000001n, 0xabababab_00000002n]);
 });
 
 describe("a forwarded write", () => {
   test("a forwarded write keeps its ID across attempts, and is flagged as a retry after a lost response", () => {
     const write = newWrite();
-    const first = write.token(term(1));
+    const first = write.forwardId(term(1));
     expect(first).toMatchObject({ sinceIndex: 5, term: 1, isRetry: false });
     expect(write.remoteAttempt(failed({ type: "not-leader", leader: null }), mapping, leader).type).toBe("refused");
-    expect(write.token(term(2))).toEqual({ ...first, term: 2 });
+    expect(write.forwardId(term(2))).toEqual({ ...first, term: 2 });
     expect(write.remoteAttempt(unanswered, mapping, leader)).toEqual(unanswered);
-    expect(write.token(term(3))).toEqual({ ...first, term: 3, isRetry: true });
+    expect(write.forwardId(term(3))).toEqual({ ...first, term: 3, isRetry: true });
   });
 
   test("a forwarded write gets a new ID if the leader reports its start index as outdated", () => {
     const write = newWrite();
-    const { id } = write.token(term(1));
+    const { id } = write.forwardId(term(1));
     expect(write.remoteAttempt(failed({ type: "outdated", index: logIndex(9) }), mapping, leader).type).toBe("refused");
-    expect(write.token(term(1))).toMatchObject({ sinceIndex: 9, isRetry: false });
-    expect(write.token(term(1)).id).not.toBe(id);
+    expect(write.forwardId(term(1))).toMatchObject({ sinceIndex: 9, isRetry: false });
+    expect(write.forwardId(term(1)).id).not.toBe(id);
   });
 
   test("a forwarded write treats a rejection as final only if no earlier response was lost", () => {
@@ -57,7 +57,7 @@ describe("a forwarded write", () => {
     const reply = { type: "error", code: "FAILED", message: "no" } as const;
     expect(write.localAttempt({ type: "not-leader", isRead: false }).type).toBe("refused");
     expect(write.localAttempt({ type: "unknown", reason: "lost" })).toEqual({ type: "unanswered", reason: "lost" });
-    expect(write.token(term(1)).isRetry).toBe(true);
+    expect(write.forwardId(term(1)).isRetry).toBe(true);
     expect(write.localAttempt(reply)).toEqual({ type: "done", value: reply });
   });
 });

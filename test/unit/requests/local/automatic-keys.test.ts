@@ -4,7 +4,7 @@ import { AutomaticKeys, type MemberSupport } from "../../../../src/core/requests
 import { RecentWrites } from "../../../../src/core/requests/local/mod.ts";
 import type { RequestContext } from "../../../../src/core/requests/local/request-context.ts";
 import { internalOptions } from "../../../../src/core/service/mod.ts";
-import { onceOf, plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import { idempotencyKeyOf, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import { encodeReceipt } from "../../../../src/core/storage/log/mod.ts";
 
 const nowMs = 1_000_000;
@@ -14,7 +14,7 @@ const caller = { isClosed: () => false, remoteAddress: "" };
 function workOf(seq: number, ticket = "") {
   const requestOptions = internalOptions("weak", {
     ...plainOptions,
-    once: onceOf("", `quolite-at-${"a".repeat(32)}${ticket}`, seq),
+    idempotencyKey: idempotencyKeyOf("", `quolite-at-${"a".repeat(32)}${ticket}`, seq),
   });
   return { endpoint: "execute", format: "json", body: new Uint8Array(), requestOptions } as const;
 }
@@ -36,7 +36,7 @@ function leader(state: MemberSupport["states"]["receipts"]) {
       workOf(seq, ticket),
       caller,
       ({ write }, ended) => {
-        outcome = write?.token === null ? "table" : "log";
+        outcome = write?.forwardId === null ? "table" : "log";
         ended({ type: "not-open" });
       },
       () => undefined,

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
-import type { IdempotencyToken } from "../../../../src/core/peers/wire/mod.ts";
+import type { ForwardAttempt } from "../../../../src/core/peers/wire/mod.ts";
 import type { ConnectionInfo } from "../../../../src/core/ports/mod.ts";
 import { type IdempotentResult, IdempotentWrites } from "../../../../src/core/requests/local/idempotent-writes.ts";
 import type { StatementWork } from "../../../../src/core/requests/local/request-routing.ts";
@@ -14,7 +14,7 @@ const answerText = `{"results":[{"rows_affected":1}]}`;
 
 function inEntry(index: number, token: bigint, text: string | null = answerText): EntryReplies {
   const response = text === null ? null : ({ kind: "json", bytes: bytes(text) } as const);
-  return { index: logIndex(index), bytes: encodeReplies([{ token, response }]) };
+  return { index: logIndex(index), bytes: encodeReplies([{ forwardId: token, response }]) };
 }
 
 class Caller implements ConnectionInfo {
@@ -23,7 +23,7 @@ class Caller implements ConnectionInfo {
   isClosed = (): boolean => this.isGone;
 }
 
-const tokenOf = (more: Partial<IdempotencyToken> = {}): IdempotencyToken => ({
+const tokenOf = (more: Partial<ForwardAttempt> = {}): ForwardAttempt => ({
   id: 7n,
   sinceIndex: logIndex(10),
   term: 3,
@@ -119,7 +119,7 @@ describe("a retried write", () => {
     [{}, "json: unsupported value", 500],
   ] as const)('a retried write (%j) gets the HTTP status of its logged error "%s"', async (work, message, status) => {
     const response = { kind: "text", bytes: bytes(message) } as const;
-    host.recent.logged([{ index: logIndex(11), bytes: encodeReplies([{ token: 7n, response }]) }]);
+    host.recent.logged([{ index: logIndex(11), bytes: encodeReplies([{ forwardId: 7n, response }]) }]);
     host.commit(11);
     expect(await keyed.run({ ...workWith(), ...work }, retry, new Caller())).toMatchObject({ status, message });
   });

@@ -1,11 +1,11 @@
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import type { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
 import { type StatementWork, summaryOfWork, Transactions } from "../../../../src/core/requests/local/mod.ts";
-import type { IndexEnd } from "../../../../src/core/requests/local/task-ends.ts";
+import type { IndexOutcome } from "../../../../src/core/requests/local/task-ends.ts";
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
 import type {} from "../../../../src/core/sql/executor/mod.ts";
 import { failureOfBody, type JsonReply, plainOptions } from "../../../../src/core/sql/results/mod.ts";
-import type { PageChanges, SessionOrder, SessionStep } from "../../../../src/core/storage/work/mod.ts";
+import type { PageChanges, SessionCommand, SessionStep } from "../../../../src/core/storage/work/mod.ts";
 import { HostDouble, transactionLimits } from "./host-double.ts";
 
 export const caller: Caller = { isClosed: () => false, remoteAddress: "", authorization: null };
@@ -33,12 +33,12 @@ export const replyOf = (text: string, failed = false): JsonReply => ({
   failure: failed ? failureOfBody(Buffer.from(text)) : null,
 });
 
-const batonIn = (order: SessionOrder): string => (order.type === "run" ? order.request.baton : "");
+const batonIn = (order: SessionCommand): string => (order.type === "run" ? order.request.baton : "");
 
 /** A leader with transactions. The test plays the thread that runs them, and the time. */
 export class Leader {
   readonly host = new HostDouble();
-  readonly orders: SessionOrder[] = [];
+  readonly orders: SessionCommand[] = [];
   readonly commits: StatementWork[] = [];
   commitReply: Reply | Promise<Reply> = {
     type: "json",
@@ -46,13 +46,13 @@ export class Leader {
     failure: null,
     statements: 0,
   };
-  indexEnd: IndexEnd = { type: "index", index: logIndex(10) };
+  indexOutcome: IndexOutcome = { type: "index", index: logIndex(10) };
   readonly #timers = new Set<{ readonly dueMs: number; readonly run: () => void }>();
   readonly transactions: Transactions;
   #nowMs = 0;
   #changed = (): void => undefined;
   /** Responds to a session command. */
-  answer = (order: SessionOrder): SessionStep | null =>
+  answer = (order: SessionCommand): SessionStep | null =>
     order.type === "end" ? null : { type: "done", reply: replyOf(batonIn(order)), isOpen: true };
 
   constructor(limits: Partial<typeof transactionLimits> = {}) {
@@ -62,7 +62,7 @@ export class Leader {
       return () => undefined;
     };
     host.pool.openSession = (events) => ({
-      order: (order) => {
+      command: (order) => {
         this.orders.push(order);
         const step = this.answer(order);
         if (step !== null) queueMicrotask(() => events.stepped(step));
@@ -75,7 +75,7 @@ export class Leader {
         this.commits.push(work);
         return this.commitReply;
       },
-      readIndex: async () => this.indexEnd,
+      readIndex: async () => this.indexOutcome,
     };
     this.host.nowMs = () => this.#nowMs;
     const timers = {

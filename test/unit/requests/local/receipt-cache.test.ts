@@ -75,7 +75,7 @@ test("one client's far-future sequence numbers evict no idempotency receipts of 
 
 test("an idempotency receipt file from 0.3.0 counts as incomplete up to its checkpoint if it had evictions", () => {
   const bytes = encodeReceipt({ seq: 10, digest: 0n, failed: false, size: 6, answer });
-  const replies = encodeReplies([{ token: 1n, response: { kind: "json", bytes } }]);
+  const replies = encodeReplies([{ forwardId: 1n, response: { kind: "json", bytes } }]);
   const caches = [0, 5].map((forgottenSeq) => restarted({ index: logIndex(7), forgottenSeq, replies }, 7));
   expect(caches.map((cache) => [cache.find(1n)?.seq, cache.forgottenIndex])).toEqual([
     [10, 0],

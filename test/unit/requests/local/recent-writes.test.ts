@@ -10,7 +10,10 @@ const clock = { nowMs: () => 0, monotonicMs: () => 0 };
 const entry = (index: number, keys: readonly number[], answerBytes = 2): EntryReplies => ({
   index: logIndex(index),
   bytes: encodeReplies(
-    keys.map((token) => ({ token: BigInt(token), response: { kind: "json", bytes: new Uint8Array(answerBytes) } })),
+    keys.map((forwardId) => ({
+      forwardId: BigInt(forwardId),
+      response: { kind: "json", bytes: new Uint8Array(answerBytes) },
+    })),
   ),
 });
 
@@ -18,8 +21,8 @@ const start = logIndex(10);
 const reply = { type: "error", code: "FAILED", message: "no such table: foo" } as const;
 
 /** Returns the current state of the write with this ID. */
-async function stateOf(recent: RecentWrites, token: number): Promise<"unknown" | "waiting" | "committed" | "cut"> {
-  const write = recent.find(BigInt(token));
+async function stateOf(recent: RecentWrites, forwardId: number): Promise<"unknown" | "waiting" | "committed" | "cut"> {
+  const write = recent.find(BigInt(forwardId));
   if (write === null) return "unknown";
   const isCommitted = recent.isCommitted(write).then((is) => (is ? "committed" : "cut"));
   return Promise.race([isCommitted, Promise.resolve().then(() => Promise.resolve("waiting" as const))]);
@@ -30,7 +33,7 @@ describe("forwarded writes in the log", () => {
     const recent = new RecentWrites(start, clock);
     recent.logged([entry(11, [1, 2]), entry(13, [3])]);
     expect(recent.find(2n)).toEqual({
-      token: 2n,
+      forwardId: 2n,
       index: 11,
       answer: { type: "logged", response: { kind: "json", bytes: new Uint8Array(2) } },
     });

@@ -3,7 +3,7 @@ import { encodeContinuation, nodeId, term } from "../../../../src/core/base/mod.
 import { refusalReply } from "../../../../src/core/requests/local/refusal-reply.ts";
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
 import { codeOfStatus, failureOfBody } from "../../../../src/core/sql/results/mod.ts";
-import { beginCancelToken, type SessionOrder } from "../../../../src/core/storage/work/mod.ts";
+import { beginCancelToken, type SessionCommand } from "../../../../src/core/storage/work/mod.ts";
 import { caller, changedPages, Leader, replyOf, requestOptions } from "./leader-double.ts";
 
 /** A client that has closed its sending side. */
@@ -41,7 +41,7 @@ test("a retried request in a transaction gets ANSWER_TOO_LONG if its response wa
 test("the cache of responses for finished transactions is bounded, and evicts the oldest", async () => {
   const leader = new Leader();
   const batons: string[] = [];
-  const isCommit = (order: SessionOrder): boolean =>
+  const isCommit = (order: SessionCommand): boolean =>
     order.type === "run" && new TextDecoder().decode(order.request.body).includes("COMMIT");
   const begin = leader.answer;
   const answer = "x".repeat(60_000);
@@ -75,7 +75,7 @@ test("a COMMIT stays OUTCOME_UNKNOWN, not rolled back, if the leader changes dur
   expect(await leader.send("COMMIT", baton)).toContain("OUTCOME_UNKNOWN");
   // It was committed after all, as a retry learns from the log.
   Object.assign(leader.host.cluster, { role: "leader", term: term(9) });
-  leader.host.recent.given(leader.commits[0]?.write?.token ?? 0n, { type: "error", code: "FAILED", message: "" });
+  leader.host.recent.given(leader.commits[0]?.write?.forwardId ?? 0n, { type: "error", code: "FAILED", message: "" });
   expect(await leader.send("COMMIT", baton)).toContain('"affected_row_count":0');
 });
 
@@ -98,7 +98,7 @@ test("a successful COMMIT gets ANSWER_LOST if the leader changes while its reque
   leader.depose();
   expect(await first).toContain("ANSWER_LOST");
   Object.assign(leader.host.cluster, { role: "leader", term: term(9) });
-  leader.host.recent.given(leader.commits[0]?.write?.token ?? 0n, { type: "error", code: "FAILED", message: "" });
+  leader.host.recent.given(leader.commits[0]?.write?.forwardId ?? 0n, { type: "error", code: "FAILED", message: "" });
   expect(await leader.send(sql, baton)).toContain("ANSWER_LOST");
 });
 
@@ -125,7 +125,7 @@ test("a new leader detects a write that was committed after a rejected COMMIT in
   };
   expect(await leader.send("COMMIT; DELETE FROM t", baton)).toBe("over");
   const next = new Leader();
-  next.host.recent.given(leader.commits.at(-1)?.write?.token ?? 0n, { type: "error", code: "FAILED", message: "" });
+  next.host.recent.given(leader.commits.at(-1)?.write?.forwardId ?? 0n, { type: "error", code: "FAILED", message: "" });
   expect(await next.send("COMMIT; DELETE FROM t", baton)).toContain("ANSWER_LOST");
 });
 
@@ -275,7 +275,7 @@ test("the configured limits on open and idle transactions apply, and metrics cou
 
 test("temporary tables outlive a transaction, but not an idle timeout or a leader change", async () => {
   const leader = new Leader({ openMax: 1 });
-  const restingIn = (order: SessionOrder): string => (order.type === "run" ? (order.request.restingBaton ?? "") : "");
+  const restingIn = (order: SessionCommand): string => (order.type === "run" ? (order.request.restingBaton ?? "") : "");
   leader.answer = (order) =>
     order.type === "end" ? null : { type: "done", reply: replyOf(restingIn(order)), isOpen: false, isResting: true };
   const first = await leader.send("CREATE TEMP TABLE t(x)");
@@ -427,7 +427,7 @@ test("a statement that follows ROLLBACK in the same request holds no write lock,
       ? { type: "done", reply: replyOf(order.error?.message ?? "ran"), isOpen: true }
       : null;
   };
-  leader.indexEnd = { type: "refused", reason: "failed to verify leader" };
+  leader.indexOutcome = { type: "refused", reason: "failed to verify leader" };
   expect(await leader.send("ROLLBACK; SELECT 1", baton)).toBe("failed to verify leader");
   let hasBegun = false;
   leader.host.writeLock.enter(() => {
@@ -467,7 +467,7 @@ test("the next leader knows from its log whether a transaction was committed", a
   leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
   void leader.send("COMMIT", committed);
   await expect.poll(() => leader.commits.length).toBe(1);
-  const token = leader.commits[0]?.write?.token ?? 0n;
+  const token = leader.commits[0]?.write?.forwardId ?? 0n;
   next.host.recent.given(token, { type: "error", code: "FAILED", message: "" });
   expect(await next.send("COMMIT", committed)).toContain('"affected_row_count":0');
   expect(await next.send("SELECT 1", committed)).toContain("ANSWER_LOST");
@@ -495,7 +495,7 @@ test("a request on rqlite's API that continues an already committed transaction 
     return order.type === "end" ? null : { type: "done", reply: replyOf("{}"), isOpen: false };
   };
   await leader.send("COMMIT", baton);
-  leader.host.recent.given(leader.commits[0]?.write?.token ?? 0n, { type: "error", code: "FAILED", message: "" });
+  leader.host.recent.given(leader.commits[0]?.write?.forwardId ?? 0n, { type: "error", code: "FAILED", message: "" });
   const body = encodeContinuation({ baton: baton.replace(".1.", ".3."), format: "json", body: encoder.encode("[]") });
   const reply = await leader.run({ endpoint: "execute", format: "transaction", body, requestOptions });
   expect(reply.type === "json" && new TextDecoder().decode(reply.body)).toContain("ANSWER_LOST");
@@ -510,7 +510,7 @@ test("a COMMIT that is retried after an election gets its real outcome, not a re
   await expect.poll(() => leader.commits.length).toBe(2);
   leader.depose();
   Object.assign(leader.host.cluster, { role: "leader", term: term(9) });
-  leader.host.recent.given(leader.commits[0]?.write?.token ?? 0n, { type: "error", code: "FAILED", message: "" });
+  leader.host.recent.given(leader.commits[0]?.write?.forwardId ?? 0n, { type: "error", code: "FAILED", message: "" });
   expect(await leader.send("COMMIT", committed)).toContain('"affected_row_count":0');
   expect(await leader.send("COMMIT", lost)).toContain("STREAM_EXPIRED");
 });
@@ -526,10 +526,10 @@ test("a new leader doesn't mistake a COMMIT for that of an earlier transaction i
     return { type: "commit", body: changedPages };
   };
   const second = await leader.send("COMMIT; BEGIN", first);
-  next.host.recent.given(leader.commits[0]?.write?.token ?? 0n, { type: "error", code: "FAILED", message: "" });
+  next.host.recent.given(leader.commits[0]?.write?.forwardId ?? 0n, { type: "error", code: "FAILED", message: "" });
   expect(await next.send("COMMIT", first)).toContain('"affected_row_count":0');
   expect(await next.send("COMMIT", second)).toContain("STREAM_EXPIRED");
   await leader.send("COMMIT", second);
-  expect(new Set(leader.commits.map(({ write }) => write?.token)).size).toBe(2);
+  expect(new Set(leader.commits.map(({ write }) => write?.forwardId)).size).toBe(2);
   expect(leader.host.metrics.transactions.committed).toBe(2);
 });

@@ -7,7 +7,7 @@ import { changedPages, Leader, replyOf, workOf } from "./leader-double.ts";
 test("a retried COMMIT whose outcome can't be looked up gets OUTCOME_UNKNOWN, not a failure", async () => {
   const baton = await new Leader().send("BEGIN IMMEDIATE");
   const next = new Leader();
-  next.indexEnd = { type: "refused", reason: refusalReply("full").message };
+  next.indexOutcome = { type: "refused", reason: refusalReply("full").message };
   expect(await next.run(workOf("COMMIT", baton))).toEqual({
     type: "error",
     message: "too many requests in progress; whether this request was carried out is unknown",
@@ -22,7 +22,7 @@ test("a COMMIT whose entry is truncated from this node's log gets OUTCOME_UNKNOW
   void leader.send("COMMIT", baton);
   await expect.poll(() => leader.commits.length).toBe(1);
   const next = new Leader();
-  const bytes = encodeReplies([{ token: leader.commits[0]?.write?.token ?? 0n, response: null }]);
+  const bytes = encodeReplies([{ forwardId: leader.commits[0]?.write?.forwardId ?? 0n, response: null }]);
   next.host.recent.logged([{ index: logIndex(99), bytes }]);
   const isCommitted = vi.spyOn(next.host.recent, "isCommitted");
   const answer = next.send("COMMIT", baton);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { WriteLock } from "../../../../src/core/requests/local/write-lock.ts";
-import type { WriteTurn } from "../../../../src/core/requests/local/write-turn.ts";
+import type { LockRequest } from "../../../../src/core/requests/local/write-turn.ts";
 import { writtenDatabases } from "../../../../src/core/sql/request/mod.ts";
 
 /** A queue of writes and transactions, and the order in which they began. */
@@ -10,8 +10,8 @@ function lockQueue() {
   return {
     lock,
     began,
-    write: (name: string): WriteTurn => lock.enter(() => began.push(name)),
-    transaction: (name: string): WriteTurn => lock.acquire(() => began.push(name)),
+    write: (name: string): LockRequest => lock.enter(() => began.push(name)),
+    transaction: (name: string): LockRequest => lock.acquire(() => began.push(name)),
   };
 }
 
@@ -72,7 +72,7 @@ test("a write that releases the write lock synchronously lets the next waiter be
 
 test("a transaction in a named database blocks only writes to it, and one in the default database blocks all", () => {
   const { lock, began, write, transaction } = lockQueue();
-  const writeTo = (...names: string[]): WriteTurn => lock.enter(() => began.push(names.join("+")), names);
+  const writeTo = (...names: string[]): LockRequest => lock.enter(() => began.push(names.join("+")), names);
   const holderA = lock.acquire(() => began.push("A"), ["a"]);
   const [toA, toBoth] = [writeTo("a"), writeTo("b", "a")];
   for (const turn of [writeTo("b"), write("first")]) turn.leave();

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import { createMetrics } from "../../../../src/core/metrics/mod.ts";
-import { ForwardedWrite, WriteTokens } from "../../../../src/core/requests/forwarding/forwarded-write.ts";
+import { ForwardedWrite, ForwardIds } from "../../../../src/core/requests/forwarding/forwarded-write.ts";
 import type { LeaderResult } from "../../../../src/core/requests/forwarding/leader-retry.ts";
 import { BatchWriter } from "../../../../src/core/requests/queue/batch-writer.ts";
 import type { Reply, StatementCall } from "../../../../src/core/service/mod.ts";
@@ -23,12 +23,12 @@ async function write(...ends: readonly LeaderResult<Reply>[]) {
   const tokens: bigint[] = [];
   const used: bigint[] = [];
   const bodies: unknown[] = [];
-  const given = new WriteTokens({ fill: (into) => into.fill(1) });
+  const given = new ForwardIds({ fill: (into) => into.fill(1) });
   const forwarder = {
     newWrite: () => new ForwardedWrite(given, logIndex(1)),
     write: async (call: StatementCall, one: ForwardedWrite): Promise<LeaderResult<Reply>> => {
       bodies.push(splitBatch(call.body)?.map(textOf).join());
-      const { id: token } = one.token(0);
+      const { id: token } = one.forwardId(0);
       if (!used.includes(token)) used.push(token);
       tokens.push(BigInt(used.indexOf(token)));
       return ends[tokens.length - 1] ?? { type: "gone" };

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { databaseIdentity } from "../../../../src/core/base/mod.ts";
 import { createMetrics } from "../../../../src/core/metrics/mod.ts";
-import type { Batch, BatchEnd } from "../../../../src/core/requests/queue/batch-writer.ts";
+import type { Batch, BatchOutcome } from "../../../../src/core/requests/queue/batch-writer.ts";
 import { QueuedWrites } from "../../../../src/core/requests/queue/queued-writes.ts";
 import type { QueueReply } from "../../../../src/core/service/mod.ts";
 import { configOf } from "../../../support/config-fixture.ts";
@@ -20,7 +20,7 @@ class World extends Loopback {
   readonly users: (string | null)[] = [];
   /** Requests in the order in which they were answered. */
   readonly answered: string[] = [];
-  readonly #ends = new Map<string | undefined, (end: BatchEnd) => void>();
+  readonly #ends = new Map<string | undefined, (end: BatchOutcome) => void>();
 
   constructor(...flags: readonly string[]) {
     super();

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { type LogIndex, logIndex, Prng } from "../../../../src/core/base/mod.ts";
 import { FileError } from "../../../../src/core/ports/mod.ts";
 import type { FoundPieces, LaterPieces } from "../../../../src/core/storage/archive/row-archive.ts";
-import { type ArchiveOrder, RowArchiver } from "../../../../src/core/storage/archive/row-archiver.ts";
+import { type ArchiveCommand, RowArchiver } from "../../../../src/core/storage/archive/row-archiver.ts";
 import { changesFolder, logFolder, rowFilePath } from "../../../../src/core/storage/files/paths.ts";
 import { InspectedFolder } from "../../../../src/core/storage/inspection/inspected-folder.ts";
 import { segmentHeaderBytes } from "../../../../src/core/storage/log/mod.ts";
@@ -37,13 +37,13 @@ class Node {
     return new Node(files, this.log.copy(files));
   }
 
-  order(through: number = this.log.lastIndex): ArchiveOrder {
+  command(through: number = this.log.lastIndex): ArchiveCommand {
     const { bytesMax, neededAfter, after } = this;
     return { after, through: logIndex(through), bytesMax, neededAfter, neededBytesMax: 4 * bytesMax };
   }
 
   read(after: RowPosition, through?: number, bytesMax = 2000) {
-    const order = this.order(through);
+    const order = this.command(through);
     this.archiver.catchUp(order);
     return this.archiver.read(order, after, bytesMax);
   }
@@ -62,7 +62,7 @@ class Node {
 
   /** Makes a checkpoint as the background thread does. */
   checkpoint(): void {
-    this.archiver.catchUp(this.order());
+    this.archiver.catchUp(this.command());
     this.archiver.sync();
     this.log.checkpoint(this.log.lastIndex);
   }
@@ -120,7 +120,7 @@ describe("reading the row change archive", () => {
             if (from > committed) node.log.truncateFrom(logIndex(from));
           } else {
             if (one.type === "checkpoint") node.checkpoint();
-            else node.archiver.catchUp(node.order());
+            else node.archiver.catchUp(node.command());
             committed = node.log.lastIndex;
           }
         }
@@ -141,7 +141,7 @@ describe("reading the row change archive", () => {
       for (let nth = 0; nth < 6; nth++) node.log.append({ type: "rows", changes: blobs(1, 3_000), cuts: [] });
       node.files.failAt = node.files.calls + step;
       try {
-        node.archiver.catchUp(node.order());
+        node.archiver.catchUp(node.command());
         isThrough = true;
       } catch (error) {
         if (!(error instanceof FileError)) throw error;
@@ -274,7 +274,7 @@ describe("size limits of the row change archive", () => {
   const append = (node: Node, count: number, sizeBytes: number): void => {
     for (let nth = 0; nth < count; nth++) {
       node.log.append({ type: "rows", changes: blobs(1, sizeBytes), cuts: [] });
-      node.archiver.catchUp(node.order());
+      node.archiver.catchUp(node.command());
     }
   };
   const archiveBytes = ({ files }: Node): number =>
@@ -347,7 +347,7 @@ describe("size limits of the row change archive", () => {
     const node = new Node();
     node.log.append({ type: "rows", changes: blobs(5, 3_000), cuts: [3_000, 6_000, 9_000, 12_000] });
     node.files.roomBytes = node.files.usedBytes();
-    node.archiver.catchUp(node.order());
+    node.archiver.catchUp(node.command());
     node.files.roomBytes = Number.POSITIVE_INFINITY;
     const [first = "", ...later] = node.files.list(logFolder(folder)).map((name) => `${logFolder(folder)}/${name}`);
     const open = node.files.open.bind(node.files);

@@ -13,8 +13,8 @@ beforeEach(() => {
 
 const letters = (database: string): unknown =>
   engine.values(database, "SELECT substr(v, 1, 1), count(*) FROM t GROUP BY 1");
-const copy = (from: string, name: string): string => engine.order({ type: "create", name, from });
-const drop = (name: string): string => engine.order({ type: "drop", name });
+const copy = (from: string, name: string): string => engine.command({ type: "create", name, from });
+const drop = (name: string): string => engine.command({ type: "drop", name });
 
 function filled(name: string, rows: number): void {
   engine.create(name);
@@ -24,16 +24,16 @@ function filled(name: string, rows: number): void {
 test("requests for a missing named database get 404 and duplicate names get 409, and neither writes a log entry", () => {
   expect(engine.in("a", "CREATE TABLE t(v)")).toBe("404 no such database: a");
   expect([drop("a"), copy("a", "b")]).toEqual(["404 no such database: a", "404 no such database: a"]);
-  expect(engine.order({ type: "sweep" })).toBe(`{"needsSweep":false}`);
+  expect(engine.command({ type: "sweep" })).toBe(`{"needsSweep":false}`);
   expect(engine.storage.entries).toBe(0);
   engine.create("a", "b");
   expect(copy("b", "a")).toBe("409 database a exists");
-  expect(engine.order({ type: "change", name: "b", newName: "a" })).toBe("409 database a exists");
+  expect(engine.command({ type: "change", name: "b", newName: "a" })).toBe("409 database a exists");
   expect(engine.storage.entries).toBe(1);
 });
 
 test("named databases are stored in sqlite_databases and sqlite_pages in the format that every release reads", () => {
-  engine.order({ type: "create", name: "a", limits: { bytesMax: 1_000_000 } });
+  engine.command({ type: "create", name: "a", limits: { bytesMax: 1_000_000 } });
   engine.in("a", "CREATE TABLE t(v)", "INSERT INTO t VALUES('hi')");
   const settings = expect.stringMatching(/^\{"bytesMax":1000000,"identity":\d+\}$/);
   expect(engine.values(undefined, "SELECT * FROM sqlite_databases")).toEqual([[1, "a", null, settings]]);
@@ -86,7 +86,7 @@ test("a third-generation database copy keeps its content when its ancestors are 
     do {
       engine.writer.close();
       expect(letters("d")).toEqual(expected);
-    } while (engine.order({ type: "sweep" }).includes(`"needsSweep":true`));
+    } while (engine.command({ type: "sweep" }).includes(`"needsSweep":true`));
   }
   expect(engine.values("d", "PRAGMA integrity_check")).toEqual([["ok"]]);
   expect(engine.values("d", "PRAGMA page_count")).toEqual([[engine.count("sqlite_pages")]]);
@@ -136,9 +136,9 @@ test("a dropped database's pages are freed on a full disk, even if another datab
     copy("a", `day${day}`);
   }
   engine.storage.pageCountMax = engine.storage.pageCount;
-  expect(engine.order({ type: "sweep" })).toContain("can't grow");
+  expect(engine.command({ type: "sweep" })).toContain("can't grow");
   expect(drop("old")).toContain(`"needsSweep":true`);
-  const frees = [1, 2, 3].map(() => engine.order({ type: "sweep", onlyFrees: true }));
+  const frees = [1, 2, 3].map(() => engine.command({ type: "sweep", onlyFrees: true }));
   expect([frees.at(-1), engine.count("sqlite_pages WHERE id < 2 << 28")]).toEqual([`{"needsSweep":false}`, 0]);
   engine.sweepAll();
   expect([engine.count("sqlite_sweeps WHERE id > 0"), letters("a")]).toEqual([0, [["x", 432]]]);
@@ -223,7 +223,7 @@ test.for([
   filled("a", 2);
   filled("b", 2);
   engine.connection.run(damage);
-  engine.order({ type: "sweep" });
+  engine.command({ type: "sweep" });
   const [before, damaged, after] = engine.run(ask("b", fill(1)), ask("a", fill(1)), ask("b", fill(1)));
   expect(damaged).toContain("a named database can't be used");
   expect(`${before}${after}`).not.toContain("error");
@@ -242,7 +242,7 @@ const damageFirstPage = (name: string): void => {
   const id = `(SELECT id << 28 FROM sqlite_databases WHERE name = '${name}') + 1`;
   engine.connection.run(`UPDATE sqlite_pages SET data = x'00' WHERE id = ${id}`);
   // A catalog command puts that change into a log entry.
-  engine.order({ type: "change", name });
+  engine.command({ type: "change", name });
 };
 
 test("a corrupt page 1 in a named database does not stop sweeps from freeing dropped databases", async () => {

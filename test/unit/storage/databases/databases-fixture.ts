@@ -1,30 +1,30 @@
 import { present } from "../../../../src/core/base/mod.ts";
-import type { DatabaseOrder } from "../../../../src/core/sql/request/mod.ts";
+import type { DatabaseCommand } from "../../../../src/core/sql/request/mod.ts";
 import { DatabaseRows } from "../../../../src/core/storage/databases/mod.ts";
 import type { WorkRequest } from "../../../../src/core/storage/work/mod.ts";
 import { type Ask, GroupEngine, resultText } from "../writer/group-fixture.ts";
 
 /** A writer with named databases. */
 export class DatabasesEngine extends GroupEngine {
-  orderRequest(order: DatabaseOrder): WorkRequest {
+  commandRequest(order: DatabaseCommand): WorkRequest {
     return { ...this.request({ sql: JSON.stringify(order) }), endpoint: "catalog", format: null };
   }
 
   /** Runs the catalog commands as one group. Returns the last response. */
-  order(...orders: DatabaseOrder[]): string {
+  command(...orders: DatabaseCommand[]): string {
     return resultText(
-      present(this.runRequests(orders.map((order) => this.orderRequest(order))).at(-1), "an order ran"),
+      present(this.runRequests(orders.map((order) => this.commandRequest(order))).at(-1), "an order ran"),
     );
   }
 
   create(...names: string[]): void {
-    this.order(...names.map((name) => ({ type: "create", name }) as const));
+    this.command(...names.map((name) => ({ type: "create", name }) as const));
   }
 
   /** Returns the number of sweeps that were needed. */
   sweepAll(): number {
     let count = 1;
-    while (this.order({ type: "sweep", isAnnounced: true }).includes(`"needsSweep":true`)) count++;
+    while (this.command({ type: "sweep", isAnnounced: true }).includes(`"needsSweep":true`)) count++;
     return count;
   }
 
@@ -56,7 +56,7 @@ export class DatabasesEngine extends GroupEngine {
     }
     rows.truncate(database, storage.pageCount);
     this.connection.run("COMMIT");
-    this.order({ type: "sweep" });
+    this.command({ type: "sweep" });
   }
 }
 

@@ -56,7 +56,7 @@ test.for([0, 1])(
     engine.writer.close();
     engine.values(undefined, "VACUUM");
     expect(pagesWith("SECRET")).toBeGreaterThan(50);
-    engine.order({ type: "drop", name: "gone" });
+    engine.command({ type: "drop", name: "gone" });
     engine.sweepAll();
     expect([pagesWith("SECRET"), pagesWith("gone"), checks(undefined, "kept")]).toEqual([0, 0, ["ok", "ok"]]);
   },
@@ -68,7 +68,7 @@ test("dropping a database created by an earlier release also scrubs stale copies
   // That release gave no identity, and moved rows without overwriting them.
   engine.run({ sql: ["CREATE TABLE moved AS SELECT * FROM sqlite_pages", "DELETE FROM moved WHERE id < 2 << 28"] });
   engine.connection.run("UPDATE sqlite_databases SET settings = NULL");
-  engine.order({ type: "change", name: "gone", newName: "renamed" }, { type: "drop", name: "renamed" });
+  engine.command({ type: "change", name: "gone", newName: "renamed" }, { type: "drop", name: "renamed" });
   engine.sweepAll();
   expect([pagesWith("SECRET"), checks(undefined, "kept")]).toEqual([0, ["ok", "ok"]]);
 });
@@ -89,9 +89,9 @@ test.for([
 ] as const)("the free pages of the copies %j retain no row of their dropped original after %s", ([names, sql]) => {
   engine.create("original");
   engine.in("original", "CREATE TABLE t(v)", "CREATE TABLE kept AS SELECT 1", fill(5000, "S"));
-  for (const name of names) engine.order({ type: "create", name, from: "original" });
+  for (const name of names) engine.command({ type: "create", name, from: "original" });
   for (const name of names) engine.run(ask(name, sql), ask(name, "UPDATE kept SET rowid = 2"));
-  engine.order({ type: "drop", name: "original" });
+  engine.command({ type: "drop", name: "original" });
   engine.sweepAll();
   expect(pagesWith("SSSSSSSS")).toBe(0);
   engine.in("a", "CREATE TABLE IF NOT EXISTS t(v)", fill(3000));
@@ -102,12 +102,12 @@ test("sweeps check a dropped database's copies in batches, and keep its pages un
   engine.create("original");
   engine.in("original", "CREATE TABLE t(v)", fill(1, "S"));
   const names = Array.from({ length: 200 }, (_, at) => `copy${at}`);
-  engine.order(...names.map((name) => ({ type: "create", name, from: "original" }) as const));
+  engine.command(...names.map((name) => ({ type: "create", name, from: "original" }) as const));
   engine.run(...names.slice(0, -1).map((name) => ask(name, "DELETE FROM t")));
-  engine.order({ type: "drop", name: "original" });
+  engine.command({ type: "drop", name: "original" });
   expect(engine.sweepAll()).toBeGreaterThan(5);
   expect(engine.values("copy199", "SELECT count(*) FROM t")).toEqual([[1]]);
-  engine.order({ type: "drop", name: "copy199" });
+  engine.command({ type: "drop", name: "copy199" });
   engine.sweepAll();
   expect(pagesWith("SSSSSSSS")).toBe(0);
 });
@@ -128,15 +128,15 @@ test("a dropped database's pages are erased once no copy uses them, through any 
     ["b", "d"],
   ] as const) {
     engine.in(from, fill(1, "y"));
-    engine.order({ type: "create", name, from });
+    engine.command({ type: "create", name, from });
   }
   for (const name of ["a", "b", "c"]) engine.in(name, "DROP TABLE SECRETS", ...(name === "a" ? ["VACUUM"] : []));
-  engine.order({ type: "drop", name: "original" });
+  engine.command({ type: "drop", name: "original" });
   engine.sweepAll();
   expect(engine.values("d", "SELECT count(*) FROM SECRETS WHERE v LIKE 'SSS%'")).toEqual([[5000]]);
 
   engine.in("d", "DROP TABLE SECRETS");
-  engine.order({ type: "erase" });
+  engine.command({ type: "erase" });
   engine.sweepAll();
   expect([pagesWith("SSSSSSSS"), pagesWith("SECRETS")]).toEqual([0, 0]);
   expect(checks("a", "b", "c", "d")).toEqual(["ok", "ok", "ok", "ok"]);
@@ -148,10 +148,10 @@ test("a dropped database is erased even while copies of a large template are con
   engine.in("gone", "CREATE TABLE t(v)", fill(2000, "S"));
   engine.in("template", "CREATE TABLE t AS SELECT zeroblob(25000000)");
   const copy = { type: "create", name: "copy", from: "template" } as const;
-  engine.order({ ...copy, name: "kept" }, { type: "drop", name: "gone" });
+  engine.command({ ...copy, name: "kept" }, { type: "drop", name: "gone" });
   const answers = Array.from({ length: 5 }, () => {
-    engine.order(copy, { type: "drop", name: "copy" });
-    return engine.order({ type: "sweep", isAnnounced: true });
+    engine.command(copy, { type: "drop", name: "copy" });
+    return engine.command({ type: "sweep", isAnnounced: true });
   });
   expect([answers.at(-1), pagesWith("SSSSSSSS")]).toEqual([`{"needsSweep":true,"needsErasure":true}`, 0]);
   // The template's pages that only the copies have read need another erasure at the end.
@@ -161,21 +161,21 @@ test("a dropped database is erased even while copies of a large template are con
 test("sweeps report a pending erasure until it has been announced after the most recent database drop", () => {
   engine.create("a", "b");
   const isDue = (isAnnounced: boolean): boolean =>
-    engine.order({ type: "sweep", isAnnounced }).includes("needsErasure");
+    engine.command({ type: "sweep", isAnnounced }).includes("needsErasure");
   expect(isDue(false)).toBe(false);
-  engine.order({ type: "drop", name: "a" });
+  engine.command({ type: "drop", name: "a" });
   expect([isDue(false), isDue(false)]).toEqual([true, true]);
-  engine.order({ type: "drop", name: "b" });
+  engine.command({ type: "drop", name: "b" });
   expect([isDue(true), isDue(true), engine.count("sqlite_sweeps")]).toEqual([true, false, 0]);
 });
 
 test("repeating a request to erase dropped databases does not start a second erasure", () => {
   engine.create("a");
-  expect(engine.order({ type: "erase" })).toContain("isUrgent");
+  expect(engine.command({ type: "erase" })).toContain("isUrgent");
   engine.sweepAll();
-  engine.order({ type: "erase" });
+  engine.command({ type: "erase" });
   expect([engine.sweepAll(), engine.count("sqlite_sweeps")]).toEqual([1, 0]);
-  expect(engine.order({ type: "erase" })).toBe(`{"needsSweep":false}`);
+  expect(engine.command({ type: "erase" })).toBe(`{"needsSweep":false}`);
 });
 
 test("scrubbing unused page space leaves overflow and pointer-map pages that resemble B-tree pages unchanged", () => {

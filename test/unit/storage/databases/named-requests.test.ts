@@ -35,7 +35,7 @@ test("a transaction across attached databases rolls back in all of them if a sta
   const inTransaction = (...sql: string[]): string =>
     engine.run({ sql: [...attachBoth, ...everywhere, ...sql], options: { database: "a", transaction: true } }).join();
   expect(inTransaction("INSERT INTO c.t VALUES(1)")).toContain("UNIQUE constraint failed");
-  engine.order({ type: "change", name: "c", limits: { bytesMax: 20_000 } });
+  engine.command({ type: "change", name: "c", limits: { bytesMax: 20_000 } });
   expect(inTransaction("INSERT INTO c.t VALUES(zeroblob(50000))")).toContain("database or disk is full");
   expect(counts()).toEqual([0, 0, 0]);
 });
@@ -60,18 +60,18 @@ test("a user confined to one database can't ATTACH another, even after an unconf
 });
 
 test("a write that exceeds a named database's size limit fails without affecting the other writes of its group", () => {
-  engine.order({ type: "change", name: "b", limits: { bytesMax: 100_000 } });
+  engine.command({ type: "change", name: "b", limits: { bytesMax: 100_000 } });
   const answers = engine.run(ask("a", fill(1)), ask("b", fill(2)), ask("b", fill(200, "y")), ask("c", fill(200)));
   expect(answers.map((answer) => answer.includes("database or disk is full"))).toEqual([false, false, true, false]);
-  engine.order({ type: "change", name: "c", limits: { bytesMax: 1 } });
+  engine.command({ type: "change", name: "c", limits: { bytesMax: 1 } });
   engine.in("c", "DELETE FROM t WHERE rowid > 10", "VACUUM");
   expect(counts()).toEqual([1, 2, 10]);
-  engine.order({ type: "change", name: "b", limits: { bytesMax: null } });
+  engine.command({ type: "change", name: "b", limits: { bytesMax: null } });
   expect(engine.in("b", fill(200, "y"))).not.toContain("error");
 });
 
 test("a request that exceeds its named database's timeout fails without affecting the others in its group", () => {
-  engine.order(...names.map((name) => ({ type: "change", name, limits: { timeoutMs: 0.2 } }) as const));
+  engine.command(...names.map((name) => ({ type: "change", name, limits: { timeoutMs: 0.2 } }) as const));
   const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) INSERT INTO t SELECT i FROM n";
   const answers = engine.run(ask("a", fill(1)), ask("b", endless), ask("c", fill(1)));
   expect(answers[1]).toMatch(/timeout|deadline exceeded/);
@@ -79,7 +79,7 @@ test("a request that exceeds its named database's timeout fails without affectin
 });
 
 test("a named database's timeout applies to each queued write, and the rest of a slow batch is deferred to the next", () => {
-  engine.order({ type: "change", name: "a", limits: { timeoutMs: 0.05 } });
+  engine.command({ type: "change", name: "a", limits: { timeoutMs: 0.05 } });
   const writes = Array.from({ length: 100 }, (_, at) => encode(`["INSERT INTO t VALUES(${at})"]`));
   const request = { ...engine.request({ sql: [], options: { database: "a" } }), body: joinBatch(writes) };
   const [result] = engine.runRequests([{ ...request, format: "batch" }]);

@@ -87,15 +87,16 @@ test.for(Array.from({ length: seeds }, (_, seed) => seed))(
       const choice = draw(24);
       if (twin === undefined && choice < 16) {
         twins.set(database, original === undefined ? new GroupEngine(instance) : copyOf(original));
-        return [engine.orderRequest({ type: "create", name: database, ...(original && { from: other }) }), "{"];
+        return [engine.commandRequest({ type: "create", name: database, ...(original && { from: other }) }), "{"];
       }
-      if (choice === 0 || choice === 1) return [engine.orderRequest({ type: draw(4) === 0 ? "erase" : "sweep" }), "{"];
+      if (choice === 0 || choice === 1)
+        return [engine.commandRequest({ type: draw(4) === 0 ? "erase" : "sweep" }), "{"];
       if (choice === 2 || (choice === 3 && original === undefined)) {
         twins.delete(database);
         if (choice === 2) twin?.close();
         else if (twin !== undefined) twins.set(other, twin);
         const order = choice === 2 ? ({ type: "drop" } as const) : ({ type: "change", newName: other } as const);
-        return [engine.orderRequest({ ...order, name: database }), "{"];
+        return [engine.commandRequest({ ...order, name: database }), "{"];
       }
       const sql = Array.from({ length: draw(3) + 1 }, () => statement(draw));
       const ask: Ask = { endpoint: "request", sql, options: { database, transaction: draw(3) === 0 } };
@@ -121,7 +122,7 @@ test.for(Array.from({ length: seeds }, (_, seed) => seed))(
     compare();
     expect(engine.connection.firstColumn("PRAGMA integrity_check")).toEqual(["ok"]);
     for (const [database, twin] of twins) {
-      engine.order({ type: "drop", name: database });
+      engine.command({ type: "drop", name: database });
       twin.close();
     }
     engine.sweepAll();

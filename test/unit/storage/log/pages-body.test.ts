@@ -17,7 +17,7 @@ const pageSize = 512;
 const word = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
 
 const answer: fc.Arbitrary<LoggedReply> = fc.record({
-  token: word,
+  forwardId: word,
   response: fc.option(
     fc.record({
       kind: fc.constantFrom("json", "json-failed", "text"),
@@ -90,9 +90,9 @@ describe("stored replies in a log entry", () => {
   test("replies stored in a log entry have a fixed, word-aligned format", () => {
     const text = new TextEncoder().encode("{}");
     const bytes = encodeReplies([
-      { token: 0x1122334455667788n, response: { kind: "json", bytes: text } },
-      { token: 1n, response: null },
-      { token: 2n, response: { kind: "text", bytes: new Uint8Array(8).fill(1) } },
+      { forwardId: 0x1122334455667788n, response: { kind: "json", bytes: text } },
+      { forwardId: 1n, response: null },
+      { forwardId: 2n, response: { kind: "text", bytes: new Uint8Array(8).fill(1) } },
     ]);
     const hex = Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
     expect(hex.match(/.{16}/g)).toEqual([
@@ -104,12 +104,12 @@ describe("stored replies in a log entry", () => {
 
   test("a log entry keeps the idempotency token of an oversized response, but not its body", () => {
     const ofLength = (length: number): LoggedReply["response"] => ({ kind: "json", bytes: new Uint8Array(length) });
-    const one = (length: number) => decodeReplies(encodeReplies([{ token: 7n, response: ofLength(length) }]));
-    expect(one(1024)).toEqual([{ token: 7n, response: ofLength(1024) }]);
-    expect(one(1025)).toEqual([{ token: 7n, response: null }]);
-    const many = Array.from({ length: 500 }, (_, at) => ({ token: BigInt(at + 1), response: ofLength(1000) }));
+    const one = (length: number) => decodeReplies(encodeReplies([{ forwardId: 7n, response: ofLength(length) }]));
+    expect(one(1024)).toEqual([{ forwardId: 7n, response: ofLength(1024) }]);
+    expect(one(1025)).toEqual([{ forwardId: 7n, response: null }]);
+    const many = Array.from({ length: 500 }, (_, at) => ({ forwardId: BigInt(at + 1), response: ofLength(1000) }));
     const kept = decodeReplies(encodeReplies(many)) ?? [];
-    expect(kept.map(({ token }) => token)).toEqual(many.map(({ token }) => token));
+    expect(kept.map(({ forwardId }) => forwardId)).toEqual(many.map(({ forwardId }) => forwardId));
     expect(kept.filter(({ response }) => response !== null).length).toBe(131);
   });
 
@@ -129,11 +129,11 @@ describe("stored replies in a log entry", () => {
         if (decoded !== null) expect(encodeReplies(decoded).length).toBe(Math.ceil(bytes.length / 8) * 8);
       }),
     );
-    const wrong = encodeReplies([{ token: 1n, response: { kind: "json", bytes: new Uint8Array(9) } }]);
+    const wrong = encodeReplies([{ forwardId: 1n, response: { kind: "json", bytes: new Uint8Array(9) } }]);
     wrong[8] = 200;
     expect(decodeReplies(wrong)).toBeNull();
     expect(decodePagesHead(bodyOf(wrong, []).subarray(0, pagesHeadBytes(0, wrong.length))).ok).toBe(false);
-    const newer = encodeReplies([{ token: 1n, response: { kind: "json", bytes: new Uint8Array(9) } }]);
+    const newer = encodeReplies([{ forwardId: 1n, response: { kind: "json", bytes: new Uint8Array(9) } }]);
     newer[12] = 3;
     expect(decodeReplies(newer)).toBeNull();
   });

@@ -276,7 +276,7 @@ describe("the inline reader", () => {
     "a commit evicts only the pages that it changed from the inline reader's cache (named database: %s)",
     async (database) => {
       const options = database === undefined ? {} : { database };
-      if (database !== undefined) await node.order({ type: "create", name: database });
+      if (database !== undefined) await node.command({ type: "create", name: database });
       await node.execute({ sql: ["CREATE TABLE kept(v)", fill(400).replace("INTO t", "INTO kept")], options });
       const sql = "SELECT count(*) FROM kept WHERE v = 'y'";
       const reads = vi.spyOn(SnapshotPages.prototype, "readPage");
@@ -299,7 +299,7 @@ describe("the inline reader", () => {
   test("the inline reader returns each named database's own data, even after an earlier read was aborted", async () => {
     const named = (database: string, sql: string): string => text(read({ sql: [sql], options: { database } }));
     for (const database of ["a", "b"]) {
-      await node.order({ type: "create", name: database });
+      await node.command({ type: "create", name: database });
       const rows = `WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 200)
         INSERT INTO t SELECT n, '${database}' || n, zeroblob(500) FROM c`;
       const sql = [`CREATE TABLE t(id INTEGER PRIMARY KEY, name, of_${database})`, rows];

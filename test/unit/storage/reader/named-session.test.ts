@@ -22,7 +22,7 @@ async function run(database: string, ...sql: string[]): Promise<unknown> {
 }
 
 async function create(name: string, rows = 20): Promise<void> {
-  await node.order({ type: "create", name });
+  await node.command({ type: "create", name });
   await run(name, table, fill(rows));
 }
 
@@ -44,9 +44,9 @@ test("a transaction in a named database is unaffected by concurrent writes elsew
   const around = [
     () => run("neighbour", fill(20), "DELETE FROM t WHERE id % 2"),
     () => node.execute({ sql: ["CREATE TABLE IF NOT EXISTS t(v)", fill(20)] }),
-    () => node.order({ type: "drop", name: "copy" }, { type: "create", name: "copy", from: "own" }),
-    () => node.order({ type: "drop", name: "copy" }, { type: "sweep" }),
-    () => node.order({ type: "change", name: "own", newName: "x" }, { type: "change", name: "x", newName: "own" }),
+    () => node.command({ type: "drop", name: "copy" }, { type: "create", name: "copy", from: "own" }),
+    () => node.command({ type: "drop", name: "copy" }, { type: "sweep" }),
+    () => node.command({ type: "change", name: "own", newName: "x" }, { type: "change", name: "x", newName: "own" }),
   ];
   const content =
     "SELECT (SELECT group_concat(id || ':' || n) FROM t), (SELECT count(*) FROM words('word*')), (SELECT * FROM pragma_integrity_check)";
@@ -123,12 +123,12 @@ test("a large transaction across named databases commits and leaves no spill fil
 });
 
 test("a session with temporary tables fails once another database takes over its database's name", async () => {
-  await node.order({ type: "create", name: "before" }, { type: "create", name: "after" });
+  await node.command({ type: "create", name: "before" }, { type: "create", name: "after" });
   await run("before", "CREATE TABLE t(old)", "INSERT INTO t VALUES(1)");
   await run("after", "CREATE TABLE t(new)", "INSERT INTO t VALUES(2)");
   const client = session("before");
   expect(await client.send("CREATE TEMP TABLE kept(a)", "SELECT * FROM t")).toContain('"name":"old"');
-  await node.order({ type: "drop", name: "before" }, { type: "change", name: "after", newName: "before" });
+  await node.command({ type: "drop", name: "before" }, { type: "change", name: "after", newName: "before" });
   expect(await client.send("SELECT * FROM t")).toContain("database before was dropped or replaced");
   await client.end();
 });
@@ -160,19 +160,19 @@ test("captured changes name their database, even if change capture is enabled in
 });
 
 test("a transaction fails to commit if its database was dropped and recreated with identical content", async () => {
-  await node.order({ type: "create", name: "pattern" });
+  await node.command({ type: "create", name: "pattern" });
   await run("pattern", "CREATE TABLE t(v)");
-  await node.order({ type: "create", name: "reused", from: "pattern" });
+  await node.command({ type: "create", name: "reused", from: "pattern" });
   const client = session("reused");
   await client.send("BEGIN IMMEDIATE", "INSERT INTO t VALUES('of the former customer')");
-  await node.order({ type: "drop", name: "reused" }, { type: "create", name: "reused", from: "pattern" });
+  await node.command({ type: "drop", name: "reused" }, { type: "create", name: "reused", from: "pattern" });
   expect(await client.send("COMMIT")).toContain("SQLITE_BUSY");
   expect(await run("reused", "SELECT count(*) FROM t")).toEqual([[0]]);
   await client.end();
 });
 
 test("the temporary tables of all of a database's sessions together count against its bytes_max", async () => {
-  await node.order({ type: "create", name: "limited", limits: { bytesMax: 30_000_000 } });
+  await node.command({ type: "create", name: "limited", limits: { bytesMax: 30_000_000 } });
   const blobs = (megabytes: number): string =>
     `CREATE TEMP TABLE z AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${megabytes}) SELECT zeroblob(1000000) FROM n`;
   const [first, second] = [session("limited"), session("limited")];

@@ -1,7 +1,7 @@
 import type { LogIndex } from "../../../../src/core/base/mod.ts";
 import type {} from "../../../../src/core/sql/executor/mod.ts";
 import { type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
-import type { SessionOrder, SessionStep } from "../../../../src/core/storage/work/mod.ts";
+import type { SessionCommand, SessionStep } from "../../../../src/core/storage/work/mod.ts";
 import type { Reader, SmallNode } from "../workers/small-node.ts";
 
 const decoder = new TextDecoder();
@@ -57,7 +57,7 @@ export class SessionClient {
     }
   }
 
-  async #next(step: SessionStep): Promise<SessionOrder> {
+  async #next(step: SessionStep): Promise<SessionCommand> {
     this.hasLock = step.type === "lock";
     if (step.type === "lock") {
       await this.meanwhile();
@@ -75,14 +75,20 @@ export class SessionClient {
     return { type: "resume", error: result?.failure ?? null };
   }
 
-  #order(order: SessionOrder): Promise<SessionStep> {
+  #order(order: SessionCommand): Promise<SessionStep> {
     this.#at ??= this.#node.committed;
-    return this.#node.orderSession(this.#reader, this.#id, order, this.#at);
+    return this.#node.commandSession(this.#reader, this.#id, order, this.#at);
   }
 
   /** Ends it as the pool does. */
   async end(): Promise<void> {
-    this.#reader.post({ type: "session", frames: [], at: this.#node.committed, id: this.#id, order: { type: "end" } });
+    this.#reader.post({
+      type: "session",
+      frames: [],
+      at: this.#node.committed,
+      id: this.#id,
+      command: { type: "end" },
+    });
     await this.#reader.next("session-ended");
   }
 }

@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { InlineSession } from "../../../../src/core/storage/threads/inline-session.ts";
 
 test("a transaction that ends while it moves to a reader thread leaves no session on that thread", () => {
-  const [order, left] = [vi.fn(), vi.fn()];
+  const [command, left] = [vi.fn(), vi.fn()];
   const now = (work: () => unknown) => work();
   const session: InlineSession = new InlineSession({
     clock: { monotonicMs: () => 0 },
@@ -10,12 +10,12 @@ test("a transaction that ends while it moves to a reader thread leaves no sessio
     worker: { receive: () => null, takeOut: () => ({}) },
     budget: { add() {} },
     openInThread() {
-      session.order({ type: "end" }, false);
-      return { order };
+      session.command({ type: "end" }, false);
+      return { command };
     },
     left,
   } as never);
-  session.order({ type: "run", request: { body: new Uint8Array(100_000) } } as never, false);
-  expect(order.mock.calls).toEqual([[{ type: "end" }, false]]);
+  session.command({ type: "run", request: { body: new Uint8Array(100_000) } } as never, false);
+  expect(command.mock.calls).toEqual([[{ type: "end" }, false]]);
   expect(left).toHaveBeenCalledOnce();
 });

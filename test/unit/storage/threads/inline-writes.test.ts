@@ -112,7 +112,7 @@ function write(count = 1): void {
     body,
     options: plainOptions,
     cancelToken: { slot: 1, key: 1 },
-    token: null,
+    forwardId: null,
   } as const;
   const group = Array.from({ length: count }, (_, at): StatementRequest => ({ ...work, id: requestId(at + 1) }));
   if (quick.run(1, term(1), group)) return;

@@ -8,7 +8,7 @@ import { FrameHistory } from "../../../../src/core/storage/threads/frame-history
 import type { ReadJob, ReadJobState } from "../../../../src/core/storage/threads/read-job.ts";
 import { ReaderPool } from "../../../../src/core/storage/threads/reader-pool.ts";
 import {
-  type BackupOrder,
+  type BackupCommand,
   beginCancelToken,
   type CancelToken,
   type FromReader,
@@ -136,10 +136,10 @@ export class ReadDouble implements ReadJob {
   readonly id: RequestId;
   cancelToken: CancelToken;
   lane: ReadJobState = "fresh";
-  readonly work: StatementRequest | BackupOrder;
+  readonly work: StatementRequest | BackupCommand;
   readonly told: string[] = [];
 
-  constructor(id: RequestId, cancelToken: CancelToken, work: StatementRequest | BackupOrder) {
+  constructor(id: RequestId, cancelToken: CancelToken, work: StatementRequest | BackupCommand) {
     this.id = id;
     this.cancelToken = cancelToken;
     this.work = work;
@@ -270,7 +270,7 @@ export class PoolWorld {
       body: text("[]"),
       options: database === undefined ? plainOptions : { ...plainOptions, database },
       cancelToken,
-      token: null,
+      forwardId: null,
     });
     this.pool.add(read);
     return read;

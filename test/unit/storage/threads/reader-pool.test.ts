@@ -32,7 +32,7 @@ test("a session's snapshot stays pinned until its reader thread confirms that th
   const events = { stepped: ({ type }: SessionStep) => steps.push(type), broken: () => steps.push("broken") };
   const session = world.pool.openSession(events);
   world.thread(0).say({ type: "session", id: 1, step: { type: "lock" } });
-  session?.order({ type: "end" }, false);
+  session?.command({ type: "end" }, false);
   world.thread(0).say({ type: "session", id: 1, step: { type: "stopped" } });
   expect([steps, world.pins.size]).toEqual([["lock"], 1]);
   world.thread(0).say({ type: "session-ended", id: 1 });
@@ -48,7 +48,7 @@ test.each<SessionStep>([
   world.thread(0).say({ type: "session", id: 1, step });
   world.pass(5);
   expect([world.pins.size, world.pool.snapshotAgeMs]).toEqual([0, 0]);
-  session?.order({ type: "resume", error: null }, true);
+  session?.command({ type: "resume", error: null }, true);
   world.pass(3);
   expect([world.pins.size, world.pool.snapshotAgeMs]).toEqual([1, 3]);
 });
@@ -78,7 +78,7 @@ test("the reader pool reports the age of the oldest open transaction's snapshot"
   world.pool.openSession(events);
   world.pass(5);
   expect(world.pool.snapshotAgeMs).toBe(15);
-  transaction?.order({ type: "end" }, false);
+  transaction?.command({ type: "end" }, false);
   world.thread(0).say({ type: "session-ended", id: 1 });
   expect(world.pool.snapshotAgeMs).toBe(5);
 });
@@ -380,16 +380,16 @@ describe("fairness between databases in the reader pool", () => {
     const long = world.add("a");
     run(world, [long], 1000);
     expect(world.thread(0).batch).toEqual([long.id]);
-    session?.order(resume, true);
+    session?.command(resume, true);
     run(world, [long], 300);
     expect(world.threads.map(({ batch }) => batch)).toEqual([[], [long.id]]);
   });
 
   test("new transactions avoid a reader thread that is busy with another database's long statement", () => {
     const world = poolOf();
-    world.pool.openSession(events, "a")?.order(resume, true);
+    world.pool.openSession(events, "a")?.command(resume, true);
     world.pass(60);
-    for (const database of ["b", "a", "b"]) world.pool.openSession(events, database)?.order(resume, true);
+    for (const database of ["b", "a", "b"]) world.pool.openSession(events, database)?.command(resume, true);
     world.add();
     run(world, [], 40_000);
     const sessions = world.threads.map(({ received }) =>

@@ -27,7 +27,7 @@ const request: fc.Arbitrary<StatementRequest> = fc.record({
     .oneof(fc.uint8Array({ maxLength: 40 }), fc.constant(new Uint8Array(64 * 1024).fill(7)))
     .map((bytes) => bytes.slice()),
   options: fc.constantFrom(...options),
-  token: fc.option(fc.bigInt({ min: 1n, max: 2n ** 64n - 1n })),
+  forwardId: fc.option(fc.bigInt({ min: 1n, max: 2n ** 64n - 1n })),
   cancelToken: fc.record({ slot: fc.nat(16_383), key: fc.integer({ min: 1, max: 2 ** 30 - 1 }) }),
 });
 
@@ -54,7 +54,7 @@ test("packing requests for a worker thread copies small bodies and transfers lar
     endpoint: "execute",
     format: "json",
     cancelToken: { slot: 0, key: 1 },
-    token: null,
+    forwardId: null,
   } as const;
   const shared = options[0];
   if (shared === undefined) throw new Error("no options");
@@ -86,7 +86,7 @@ test("packing a commit for a worker thread transfers its large arrays and copies
     format: null,
     options: plainOptions,
     cancelToken: { slot: 0, key: 1 },
-    token: 5n,
+    forwardId: 5n,
   } as const;
   const body = changes();
   const { packed, transfer } = packRequests([{ ...head, body }]);

@@ -302,7 +302,7 @@ describe("backups", () => {
     const reader = await node.reader();
     const { id, cancelToken: cell } = node.request({ sql: [] });
     const order = { format: "delete" as const, vacuum: false, tables: [] };
-    reader.post({ type: "backup", frames: [], at: node.committed, id, cancelToken: cell, order });
+    reader.post({ type: "backup", frames: [], at: node.committed, id, cancelToken: cell, command: order });
     const [first] = unpackResults((await reader.next("results")).results);
     await node.checkpoint([]);
     await node.execute({ sql: ["DELETE FROM t"] });
@@ -349,8 +349,8 @@ describe("backups", () => {
       if (slot === cell.slot && ++asked === 3) Atomics.store(cells, slot, 0);
       return load(cells, slot);
     }) as typeof load;
-    reader.post({ type: "backup", frames: [], at: node.committed, id, cancelToken: cell, order });
-    reader.post({ type: "backup", frames: [], at: node.committed, id, cancelToken: cell, order });
+    reader.post({ type: "backup", frames: [], at: node.committed, id, cancelToken: cell, command: order });
+    reader.post({ type: "backup", frames: [], at: node.committed, id, cancelToken: cell, command: order });
     const answers = [await reader.next("results"), await reader.next("results")];
     Atomics.load = load;
     expect(answers.map(({ results }) => [...unpackResults(results)])).toEqual([

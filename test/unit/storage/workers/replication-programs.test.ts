@@ -192,7 +192,7 @@ test("a follower with a full disk queues the leader's entries, and appends them 
   expect((await tell(follower, first, "disk-full")).reason).toMatch("no room for the log");
   follower.engine.post({ ...order, ticket: 6, from: logIndex(5), bytes: bytes.slice(half) });
   follower.engine.post({ type: "save-hard-state", ticket: 7, term: term(2), votedFor: null });
-  expect((await tell(follower, { type: "plan-checkpoint", upTo: logIndex(1) }, "checkpoint-plan")).order).toBeNull();
+  expect((await tell(follower, { type: "plan-checkpoint", upTo: logIndex(1) }, "checkpoint-plan")).command).toBeNull();
   await tell(follower, { type: "try-again" }, "disk-full");
   follower.files.roomBytes = Number.POSITIVE_INFINITY;
   const appended = await tell(follower, { type: "try-again" }, "appended");

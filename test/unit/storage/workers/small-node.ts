@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { type LogIndex, logIndex, type RequestId, requestId, term } from "../../../../src/core/base/mod.ts";
 import type { Files } from "../../../../src/core/ports/mod.ts";
 import type {} from "../../../../src/core/sql/executor/mod.ts";
-import type { DatabaseOrder } from "../../../../src/core/sql/request/mod.ts";
+import type { DatabaseCommand } from "../../../../src/core/sql/request/mod.ts";
 import { type DatabaseChoice, plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { BaseShape, EntryFrames } from "../../../../src/core/storage/pages/mod.ts";
 import type { EntryRows } from "../../../../src/core/storage/rows/mod.ts";
 import {
-  type BackupOrder,
+  type BackupCommand,
   type CommitWork,
   createAppendsPosted,
   createCancelTokens,
@@ -19,7 +19,7 @@ import {
   type FromReader,
   packRequests,
   queueCancelToken,
-  type SessionOrder,
+  type SessionCommand,
   type SessionStep,
   type StatementRequest,
   stopCancelToken,
@@ -139,7 +139,7 @@ export class SmallNode {
     if (this.files === realFiles) rmSync(this.folder, { recursive: true });
   }
 
-  request({ endpoint = "execute", sql, options, token = null }: Ask): StatementRequest {
+  request({ endpoint = "execute", sql, options, forwardId = null }: Ask): StatementRequest {
     const number = ++this.#requests;
     const cell = { slot: number % 1000, key: number };
     queueCancelToken(this.cells, cell);
@@ -151,7 +151,7 @@ export class SmallNode {
       body: new TextEncoder().encode(isText ? sql : JSON.stringify(sql)),
       options: { ...plainOptions, ...options },
       cancelToken: cell,
-      token,
+      forwardId,
     };
   }
 
@@ -164,7 +164,7 @@ export class SmallNode {
   }
 
   /** Changes the list of named databases. */
-  order(...orders: DatabaseOrder[]): Promise<UnpackedResult[]> {
+  command(...orders: DatabaseCommand[]): Promise<UnpackedResult[]> {
     return this.#write(
       orders.map((order) => ({ ...this.request({ sql: JSON.stringify(order) }), endpoint: "catalog", format: null })),
     );
@@ -226,11 +226,11 @@ export class SmallNode {
   /** Brings `db.sqlite` to this committed entry. */
   async checkpoint(readers: readonly Reader[], upTo = this.committed): Promise<void> {
     this.engine.post({ type: "plan-checkpoint", upTo });
-    const { order } = await this.engine.next("checkpoint-plan", "want-spare");
+    const { command: order } = await this.engine.next("checkpoint-plan", "want-spare");
     if (order === null) return;
     this.background.post({
       type: "checkpoint",
-      order,
+      command: order,
       receipts: { index: order.index, forgottenSeq: 0, replies: new Uint8Array() },
     });
     await this.background.next("checkpoint-done");
@@ -260,8 +260,8 @@ export class SmallNode {
   }
 
   /** Sends a command to an open transaction, which sees the newest snapshot from now on. */
-  async orderSession(reader: Reader, id: number, order: SessionOrder, at: LogIndex): Promise<SessionStep> {
-    reader.post({ type: "session", frames: this.#news(reader), at, id, order });
+  async commandSession(reader: Reader, id: number, order: SessionCommand, at: LogIndex): Promise<SessionStep> {
+    reader.post({ type: "session", frames: this.#news(reader), at, id, command: order });
     return (await reader.next("session")).step;
   }
 
@@ -278,7 +278,7 @@ export class SmallNode {
   }
 
   /** Returns a complete backup, or the text of an error. */
-  async backup(reader: Reader, order: Partial<BackupOrder>): Promise<Uint8Array | string> {
+  async backup(reader: Reader, order: Partial<BackupCommand>): Promise<Uint8Array | string> {
     const { id, cancelToken: cell } = this.request({ sql: [] });
     const whole = { format: "binary" as const, vacuum: false, tables: [], ...order };
     reader.post({
@@ -287,7 +287,7 @@ export class SmallNode {
       at: this.committed,
       id,
       cancelToken: cell,
-      order: whole,
+      command: whole,
     });
     const [result] = unpackResults((await reader.next("results")).results);
     if (result?.type !== "stream") return result?.type === "text" ? result.message : `${result?.type}`;

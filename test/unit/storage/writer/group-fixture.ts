@@ -67,7 +67,7 @@ export interface Ask {
   /** Statements, or one SQL string that is sent as plain text. */
   readonly sql: readonly (string | readonly unknown[])[] | string;
   readonly options?: Partial<StatementOptions>;
-  readonly token?: bigint | null;
+  readonly forwardId?: bigint | null;
 }
 
 /** A writer with a group runner over storage in memory. */
@@ -93,7 +93,7 @@ export class GroupEngine {
   }
 
   /** Returns a request that is ready to run, with its own cancel token. */
-  request({ endpoint = "execute", sql, options, token = null }: Ask): StatementRequest {
+  request({ endpoint = "execute", sql, options, forwardId = null }: Ask): StatementRequest {
     const number = ++this.#requests;
     const cell: CancelToken = { slot: number % 1000, key: number };
     queueCancelToken(this.cells, cell);
@@ -105,7 +105,7 @@ export class GroupEngine {
       body: new TextEncoder().encode(isText ? sql : JSON.stringify(sql)),
       options: { ...plainOptions, ...options },
       cancelToken: cell,
-      token,
+      forwardId,
     };
   }
 

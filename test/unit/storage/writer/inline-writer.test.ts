@@ -417,7 +417,7 @@ describe("the inline writer", () => {
     const other = await SmallNode.startInMemory();
     await other.execute({ sql: ["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT UNIQUE, n INT DEFAULT 1)"] });
     other.engine.post({ type: "share-entries", isOn: true });
-    const request = packRequests([other.request({ ...insert("theirs"), token: 5n })]);
+    const request = packRequests([other.request({ ...insert("theirs"), forwardId: 5n })]);
     other.engine.post({ type: "run-group", ticket: 1, term: term(1), requests: request.packed });
     const { entries } = await other.engine.next("logged", "want-spare");
     const message = { type: "append-entries", ticket: 3, truncateFrom: null, images: [] } as const;

@@ -9,15 +9,15 @@ import { type Ask, GroupEngine, sqlite } from "./group-fixture.ts";
 /** Returns index, token and response of each entry's stored responses. */
 function told(entries: readonly EntryReplies[]): readonly string[] {
   return entries.flatMap(({ index, bytes }) =>
-    (decodeReplies(bytes) ?? []).map(({ token, response }) => {
+    (decodeReplies(bytes) ?? []).map(({ forwardId, response }) => {
       const text = response === null ? "too long" : `${response.kind} ${new TextDecoder().decode(response.bytes)}`;
-      return `${index}: ${token} ${text}`;
+      return `${index}: ${forwardId} ${text}`;
     }),
   );
 }
 
-const insert = (token: bigint | null, x: number | string, more: Partial<Ask> = {}): Ask => ({
-  token,
+const insert = (forwardId: bigint | null, x: number | string, more: Partial<Ask> = {}): Ask => ({
+  forwardId,
   sql: [`INSERT INTO t VALUES(${x})`],
   ...more,
 });
@@ -47,7 +47,7 @@ describe("replies stored in a write group's log entries", () => {
 
   test("when a write group spans several log entries, each entry stores the replies to its own requests", () => {
     const index = engine.storage.lastIndex + 1;
-    const vacuum = { token: 2n, sql: ["INSERT INTO t VALUES(7)", "VACUUM"] };
+    const vacuum = { forwardId: 2n, sql: ["INSERT INTO t VALUES(7)", "VACUUM"] };
     expect(run(insert(1n, 1), vacuum, insert(3n, 8), insert(4n, 9))).toEqual([
       `${index}: 1 ${written(1)}`,
       `${index + 1}: 2 json {"results":[{"last_insert_id":2,"rows_affected":1},{"last_insert_id":2,"rows_affected":1}]}`,
@@ -77,10 +77,10 @@ describe("replies stored in a write group's log entries", () => {
     // On its own, a request that changes nothing produces no entry at all.
     expect(run(insert(1n, 1))).toEqual([]);
     const index = engine.storage.lastIndex + 1;
-    const failing = { token: 2n, sql: ["INSERT INTO t VALUES(5)", "INSERT INTO t VALUES(1)"] };
-    const reading = { token: 3n, endpoint: "request", sql: ["SELECT * FROM t"] } as const;
-    const wrong = { token: 4n, sql: ["INSERT INTO nothing VALUES(1)"] };
-    const unsound = { token: 5n, sql: "{" };
+    const failing = { forwardId: 2n, sql: ["INSERT INTO t VALUES(5)", "INSERT INTO t VALUES(1)"] };
+    const reading = { forwardId: 3n, endpoint: "request", sql: ["SELECT * FROM t"] } as const;
+    const wrong = { forwardId: 4n, sql: ["INSERT INTO nothing VALUES(1)"] };
+    const unsound = { forwardId: 5n, sql: "{" };
     expect(run({ ...failing, options: { transaction: true } }, reading, wrong, insert(6n, 2))).toEqual([
       `${index}: 6 ${written(2)}`,
     ]);
@@ -90,11 +90,11 @@ describe("replies stored in a write group's log entries", () => {
   test("a log entry stores the reply to a request that failed only in part", () => {
     const index = engine.storage.lastIndex + 1;
     const sql = ["INSERT INTO t VALUES(5)", "INSERT INTO t VALUES(5)"];
-    expect(run({ token: 1n, sql })).toEqual([
+    expect(run({ forwardId: 1n, sql })).toEqual([
       `${index}: 1 json {"results":[{"last_insert_id":1,"rows_affected":1},{"error":"UNIQUE constraint failed: t.x"}]}`,
     ]);
     const or = ["INSERT OR FAIL INTO t VALUES(6), (6)"];
-    expect(run({ token: 2n, sql: or })).toEqual([
+    expect(run({ forwardId: 2n, sql: or })).toEqual([
       `${index + 1}: 2 json {"results":[{"error":"UNIQUE constraint failed: t.x"}]}`,
     ]);
     expect(engine.rows("SELECT count(*) FROM t")).toContain("[[2]]");
@@ -103,7 +103,7 @@ describe("replies stored in a write group's log entries", () => {
   test("a log entry stores the reply to a SQL load even if it has only dump-specific statements", () => {
     const index = engine.storage.lastIndex + 1;
     const sql = "INSERT INTO t VALUES(Inf)";
-    expect(run({ token: 1n, endpoint: "load", sql })).toEqual([
+    expect(run({ forwardId: 1n, endpoint: "load", sql })).toEqual([
       `${index}: ${loadMarkKey} json ${new TextDecoder().decode(loadMark)}`,
       `${index}: 1 json {"results":[{}]}`,
     ]);
@@ -112,7 +112,7 @@ describe("replies stored in a write group's log entries", () => {
   test("stored replies omit raft_index, and a long reply is stored without its body", () => {
     const index = engine.storage.lastIndex + 1;
     const long = `INSERT INTO big VALUES(hex(zeroblob(600))) RETURNING x`;
-    expect(run(insert(1n, 1, { options: { raftIndex: true } }), { token: 2n, sql: [long] })).toEqual([
+    expect(run(insert(1n, 1, { options: { raftIndex: true } }), { forwardId: 2n, sql: [long] })).toEqual([
       `${index}: 1 ${written(1)}`,
       `${index}: 2 too long`,
     ]);
@@ -151,7 +151,7 @@ describe("the engine thread's reports of stored replies", () => {
       "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 200) INSERT INTO t SELECT zeroblob(4000) FROM c";
     const first = await run("logged", insert(1n, 1));
     await next("executed");
-    const second = await run("logged", { token: 2n, sql: [big] });
+    const second = await run("logged", { forwardId: 2n, sql: [big] });
     await next("executed");
     const last = second.entries.first + second.entries.sizes.length - 1;
     expect(second.entries.sizes.length).toBeGreaterThan(2);

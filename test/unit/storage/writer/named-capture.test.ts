@@ -67,13 +67,13 @@ test("creating, renaming and dropping databases is captured once and in order, e
   engine.in("a", "CREATE TABLE t(id INTEGER PRIMARY KEY)");
   engine.storage.sections.length = 0;
   engine.runRequests([
-    engine.orderRequest({ type: "create", name: "c", from: "a" }),
+    engine.commandRequest({ type: "create", name: "c", from: "a" }),
     engine.request(inDatabase("c", "INSERT INTO t VALUES(1)")),
-    engine.orderRequest({ type: "change", name: "c", newName: "d" }),
-    engine.orderRequest({ type: "change", name: "a", limits: { timeoutMs: 9000 } }),
-    engine.orderRequest({ type: "drop", name: "nobody" }),
+    engine.commandRequest({ type: "change", name: "c", newName: "d" }),
+    engine.commandRequest({ type: "change", name: "a", limits: { timeoutMs: 9000 } }),
+    engine.commandRequest({ type: "drop", name: "nobody" }),
     engine.request(inDatabase("d", "INSERT INTO t VALUES(2)", "INSERT OR ROLLBACK INTO t VALUES(1)")),
-    engine.orderRequest({ type: "drop", name: "b" }),
+    engine.commandRequest({ type: "drop", name: "b" }),
   ]);
   const found: string[] = [];
   for (const changes of piecesOf(engine, 1).map((piece) => new RowDecoder(piece))) {

@@ -17,14 +17,14 @@ async function values(database: string | null, sql: string): Promise<unknown> {
 }
 
 test("a load into a named database is invisible until its last chunk, and sweeps free only abandoned loads", async () => {
-  await node.order({ type: "create", name: "source" }, { type: "create", name: "target" });
+  await node.command({ type: "create", name: "source" }, { type: "create", name: "target" });
   await node.execute({ sql: ["CREATE TABLE t(v)", fill(100)], options: { database: "source" } });
   const bytes = await node.backup(reader, { database: "source", format: "delete" });
   if (typeof bytes === "string") throw new Error(bytes);
   const handle = node.files.open(`${node.folder}/file`, "create");
   handle.writeAt(bytes, 0);
   handle.close();
-  await node.order({ type: "drop", name: "source" });
+  await node.command({ type: "drop", name: "source" });
   const pageCount = bytes.length / 4096;
   const [settings] = (await values(null, "SELECT settings FROM sqlite_databases WHERE name = 'target'")) as [[string]];
   const { identity } = JSON.parse(settings[0]);
@@ -44,21 +44,21 @@ test("a load into a named database is invisible until its last chunk, and sweeps
     return result === undefined ? "" : resultText(result);
   };
   expect([await piece(7, 1, 10), await piece(8, 1, 10)]).toEqual(["{}", "{}"]);
-  const swept = await node.order({ type: "sweep", loads: [7] });
+  const swept = await node.command({ type: "sweep", loads: [7] });
   expect(swept.map(resultText)).toEqual([`{"needsSweep":false,"needsErasure":true}`]);
   expect(await values(null, "SELECT count(*) FROM sqlite_pages")).toEqual([[11]]);
   expect(await piece(8, 11, pageCount)).toContain("interrupted this load");
   expect(await piece(7, 12, pageCount)).toContain("interrupted this load");
   expect(await values("target", "SELECT count(*) FROM sqlite_schema")).toEqual([[0]]);
-  await node.order({ type: "create", name: "copy", from: "target" });
+  await node.command({ type: "create", name: "copy", from: "target" });
   expect(await piece(7, 11, pageCount)).toBe("{}");
-  await node.order({ type: "drop", name: "copy" }, { type: "sweep" });
+  await node.command({ type: "drop", name: "copy" }, { type: "sweep" });
   expect(await values("target", "SELECT count(*), (SELECT * FROM pragma_integrity_check) FROM t")).toEqual([
     [100, "ok"],
   ]);
-  await node.order({ type: "change", name: "target", newName: "away" }, { type: "create", name: "target" });
+  await node.command({ type: "change", name: "target", newName: "away" }, { type: "create", name: "target" });
   expect(await piece(9, 1, pageCount)).toBe("404 no such database: target");
-  await node.order({ type: "drop", name: "target" });
+  await node.command({ type: "drop", name: "target" });
   const left =
     "SELECT count(*), (SELECT count(*) FROM sqlite_databases), (SELECT count(*) FROM sqlite_sweeps WHERE id) FROM sqlite_pages";
   expect(await values(null, left)).toEqual([[pageCount, 1, 0]]);

@@ -19,7 +19,7 @@ async function start(tickMs = 0.2): Promise<DatabasesEngine> {
   onTestFinished(() => engine.close());
   engine.spares.push(await load(), await load());
   engine.create("slow", "good");
-  engine.order({ type: "change", name: "slow", limits: { timeoutMs: 100 } });
+  engine.command({ type: "change", name: "slow", limits: { timeoutMs: 100 } });
   for (const name of ["slow", "good"]) engine.in(name, "CREATE TABLE t(a)");
   return engine;
 }
@@ -77,10 +77,10 @@ async function startBeforeMerge(): Promise<DatabasesEngine> {
   const words = `INSERT INTO f WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 80000)
     SELECT group_concat(hex(randomblob(4)), ' ') FROM c`;
   const mergeAt = (segments: number) => `INSERT INTO f(f, rank) VALUES('crisismerge', ${segments})`;
-  engine.order({ type: "change", name: "slow", limits: { timeoutMs: null } });
+  engine.command({ type: "change", name: "slow", limits: { timeoutMs: null } });
   engine.in("slow", "CREATE VIRTUAL TABLE f USING fts5(a)", "INSERT INTO f(f, rank) VALUES('automerge', 0)");
   for (const sql of [words, words, words, mergeAt(2)]) engine.in("slow", sql);
-  engine.order({ type: "change", name: "slow", limits: { timeoutMs: 100 } });
+  engine.command({ type: "change", name: "slow", limits: { timeoutMs: 100 } });
   return engine;
 }
 

@@ -1,13 +1,13 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { term } from "../../../../src/core/base/mod.ts";
-import { onceOf } from "../../../../src/core/sql/results/mod.ts";
+import { idempotencyKeyOf } from "../../../../src/core/sql/results/mod.ts";
 import { type Ask, GroupEngine, sqlite } from "./group-fixture.ts";
 
 const [minuteMs, hourMs] = [60_000, 3_600_000];
 const insert = "INSERT INTO t(x) VALUES(random()) RETURNING id, x";
 const keyed = (key: string, sql: Ask["sql"], seq: number | null = null, user = ""): Ask => ({
   sql,
-  options: { once: onceOf(user, key, seq) },
+  options: { idempotencyKey: idempotencyKeyOf(user, key, seq) },
 });
 
 async function start() {
