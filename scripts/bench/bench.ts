@@ -21,7 +21,7 @@ const usage = `npm run bench -- OPTIONS
   --turns N           turns of each contestant for each row (5; at most 3 for features)
   --seconds N         length of a turn of load (2)
   --rows N            size of the table that is read, updated and indexed (500000); the large table has twice as many
-  --folder FOLDER     keep the data on the disk of this folder (the temporary folder)
+  --dir DIR           keep the data on the disk of this directory (the temporary one)
   --single-file PATH  measure this executable of quolite, instead of compiling the checkout
 `;
 
@@ -43,7 +43,7 @@ const { values } = parseArgs({
     turns: { type: "string", default: "5" },
     seconds: { type: "string", default: "2" },
     rows: { type: "string", default: "500000" },
-    folder: { type: "string", default: tmpdir() },
+    dir: { type: "string", default: tmpdir() },
     "single-file": { type: "string" },
     help: { type: "boolean", default: false },
   },
@@ -121,7 +121,7 @@ function conditions(): string {
   return [
     `Commit: \`${git("rev-parse", "--short=8", "HEAD")}\`${changes}, measured on ${new Date().toISOString().slice(0, 10)}`,
     `Machine: ${availableParallelism()} cores (${cpus()[0]?.model}), ${Math.round(totalmem() / 2 ** 30)} GiB, ${process.platform}, ` +
-      `data ${statfsSync(values.folder).type === tmpfs ? "in memory" : "on one disk"}`,
+      `data ${statfsSync(values.dir).type === tmpfs ? "in memory" : "on one disk"}`,
     `Node: ${process.version}, running the source`,
     `Executable: ${versionOf(executable)}`,
     ...(rqlited === null ? [] : [`rqlite: ${versionOf(rqlited)}`]),
@@ -134,15 +134,15 @@ function conditions(): string {
 if (values["single-file"] === undefined)
   execFileSync("npm", ["run", "-s", "compile"], { cwd: root, stdio: ["ignore", 2, 2] });
 const parts = [conditions()];
-const folder = mkdtempSync(join(values.folder, "quolite-bench-"));
+const dir = mkdtempSync(join(values.dir, "quolite-bench-"));
 // Nodes end with this process, but may still write for a moment.
-process.once("exit", () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
+process.once("exit", () => rmSync(dir, { recursive: true, force: true, maxRetries: 5 }));
 process.once("SIGINT", () => process.exit(130));
 process.once("SIGTERM", () => process.exit(143));
 for (const title of new Set(chosen.map((contest) => contest.title))) {
   const group = chosen.filter((contest) => contest.title === title);
   const results: Result[] = [];
-  for (const contest of group) results.push(...(await runContest(contest, { folder, turns, turnSeconds, tableRows })));
+  for (const contest of group) results.push(...(await runContest(contest, { dir, turns, turnSeconds, tableRows })));
   const names = new Set(group.flatMap(({ contestants }) => contestants.map(({ name }) => name)));
   parts.push(table([title, ...names], results));
 }

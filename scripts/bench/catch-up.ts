@@ -24,8 +24,8 @@ const { values } = parseArgs({
 const runtime = runtimeNamed(values.runtime);
 const megabytes = Number(values.megabytes);
 
-const home = mkdtempSync(join(tmpdir(), "quolite-catch-up-"));
-const cluster = await ClusterProcess.form({ runtimes: [runtime, runtime], home });
+const tempDir = mkdtempSync(join(tmpdir(), "quolite-catch-up-"));
+const cluster = await ClusterProcess.form({ runtimes: [runtime, runtime], tempDir });
 try {
   const leader = await cluster.leader();
   await fillBig(leader, megabytes);
@@ -45,5 +45,5 @@ try {
   }
 } finally {
   await cluster.end();
-  rmSync(home, { recursive: true, force: true });
+  rmSync(tempDir, { recursive: true, force: true });
 }

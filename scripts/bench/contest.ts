@@ -13,8 +13,8 @@ export interface Contestant {
   readonly runtime: RuntimeName;
   /** The executable, for the runtime `compiled`. */
   readonly binary?: string;
-  /** `home` is a folder that lasts as long as the contest. */
-  readonly flags?: (home: string) => readonly string[];
+  /** `tempDir` is a directory that lasts as long as the contest. */
+  readonly flags?: (tempDir: string) => readonly string[];
   /** Creates data that only this contestant has. */
   readonly prepare?: (url: string) => Promise<void>;
 }
@@ -34,7 +34,7 @@ export interface Contest {
 }
 
 interface Settings extends Pick<Subject, "tableRows" | "turnSeconds"> {
-  readonly folder: string;
+  readonly dir: string;
   readonly turns: number;
 }
 
@@ -61,7 +61,7 @@ async function takeTurns(row: Row, subjects: readonly Subject[], turns: number):
       await quiet(subjects);
       const measure = subject === subjects.at(-1) ? (row.measurePlain ?? row.measure) : row.measure;
       const value = await measure(subject).catch((cause: unknown) => {
-        throw new Error(`"${row.name}" failed on ${subject.name}:\n${subject.cluster.said.slice(-2000)}`, { cause });
+        throw new Error(`"${row.name}" failed on ${subject.name}:\n${subject.cluster.output.slice(-2000)}`, { cause });
       });
       if (turn >= 0) values.push([value].flat());
     }
@@ -74,13 +74,13 @@ async function takeTurns(row: Row, subjects: readonly Subject[], turns: number):
 }
 
 /** Starts the contestants with equal data, measures each row, and ends them. Progress goes to stderr. */
-export async function runContest(contest: Contest, { folder, turns, ...sizes }: Settings): Promise<readonly Result[]> {
+export async function runContest(contest: Contest, { dir, turns, ...sizes }: Settings): Promise<readonly Result[]> {
   const subjects: Subject[] = [];
   try {
     for (const { name, runtime, binary, flags, prepare } of contest.contestants) {
       const runtimes = Array.from({ length: contest.nodes }, () => runtime);
-      const home = mkdtempSync(join(folder, "data-"));
-      const cluster = await ClusterProcess.form({ runtimes, binary, flags: flags?.(home) ?? [], home });
+      const tempDir = mkdtempSync(join(dir, "data-"));
+      const cluster = await ClusterProcess.form({ runtimes, binary, flags: flags?.(tempDir) ?? [], tempDir });
       subjects.push({ name, cluster, ...sizes });
       await prepare?.(cluster.node(1).url);
     }
@@ -95,7 +95,7 @@ export async function runContest(contest: Contest, { folder, turns, ...sizes }: 
   } finally {
     for (const { cluster } of subjects) {
       await cluster.end();
-      rmSync(cluster.home, { recursive: true, force: true });
+      rmSync(cluster.tempDir, { recursive: true, force: true });
     }
   }
 }

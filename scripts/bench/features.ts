@@ -93,13 +93,13 @@ async function insertsWithStream(subject: Subject): Promise<number> {
   return rate;
 }
 
-const replicaIn = (home: string): string => join(home, "replica");
+const replicaIn = (tempDir: string): string => join(tempDir, "replica");
 /** Longer than `-replicate-interval`, so that each turn includes shipping a whole interval's commits. */
 const longInserts: Measure = (subject) => inserts()({ ...subject, turnSeconds: Math.max(2, subject.turnSeconds) });
 
 async function insertsWithReplica(subject: Subject): Promise<number> {
   const rate = await longInserts(subject);
-  const files = readdirSync(replicaIn(subject.cluster.home), { recursive: true, encoding: "utf8" });
+  const files = readdirSync(replicaIn(subject.cluster.tempDir), { recursive: true, encoding: "utf8" });
   if (!files.some((file) => file.endsWith(".ltx"))) throw new Error("expected files in the replica, found none");
   return rate;
 }
@@ -183,7 +183,7 @@ const features: readonly Feature[] = [
   },
   { rows: [paired("inserts with a change stream open", insertsWithStream, inserts())] },
   {
-    flags: (home) => ["-replicate", `file://${replicaIn(home)}`],
+    flags: (tempDir) => ["-replicate", `file://${replicaIn(tempDir)}`],
     rows: [paired("inserts with `-replicate` to a directory", insertsWithReplica, longInserts)],
   },
   {

@@ -111,25 +111,25 @@ type Pair = readonly [node: Times, shell: Times];
 async function takeTurn(text: string, style: Style): Promise<Readonly<Record<"first" | "second", Pair>>> {
   const group = values.memory === undefined ? undefined : MemoryGroup.create(Number(values.memory) * 2 ** 20);
   if (group === null) skip("this machine can't limit a group's memory, so nothing was tried");
-  const home = mkdtempSync(join(tmpdir(), "quolite-import-"));
-  const file = join(home, "rows.csv");
+  const tempDir = mkdtempSync(join(tmpdir(), "quolite-import-"));
+  const file = join(tempDir, "rows.csv");
   writeFileSync(file, text);
   const server = await ServerProcess.start({
     runtime: runtimeNamed(values.runtime),
-    folder: join(home, "data"),
+    dir: join(tempDir, "data"),
     binary: values.program,
     under: group?.under ?? [],
   });
   const pair = async (name: string): Promise<Pair> => [
     await timeImport(server, file, name),
-    timeShell(file, style, join(home, name)),
+    timeShell(file, style, join(tempDir, name)),
   ];
   try {
     return { first: await pair("one"), second: await pair("two") };
   } finally {
     await server.end("SIGKILL");
     group?.remove();
-    rmSync(home, { recursive: true, force: true });
+    rmSync(tempDir, { recursive: true, force: true });
   }
 }
 

@@ -33,8 +33,10 @@ async function prepare(
   withKeys: boolean,
   stack: AsyncDisposableStack,
 ) {
-  const home = stack.adopt(mkdtempSync(join(tmpdir(), "quolite-bench-")), (made) => rmSync(made, { recursive: true }));
-  const cluster = await ClusterProcess.form({ runtimes: Array(nodes).fill("node"), home });
+  const tempDir = stack.adopt(mkdtempSync(join(tmpdir(), "quolite-bench-")), (made) =>
+    rmSync(made, { recursive: true }),
+  );
+  const cluster = await ClusterProcess.form({ runtimes: Array(nodes).fill("node"), tempDir });
   stack.defer(() => cluster.end());
   const db = await open({ url: (nodes === 1 ? await cluster.leader() : await cluster.follower()).url });
   stack.defer(() => db.close());

@@ -1,7 +1,7 @@
 /**
  * Measures `open()` beside `node:sqlite` and, if it is installed, `better-sqlite3`, on one file system and with a sync for each
  * commit. The databases take turns of a fraction of a second, so that a busy machine slows all of them down.
- * `npm run bench -- library [--seconds N] [--folder FOLDER] [--better-sqlite3 FOLDER]`
+ * `npm run bench -- library [--seconds N] [--dir DIR] [--better-sqlite3 DIR]`
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -31,7 +31,7 @@ interface SyncDatabase {
 const { values } = parseArgs({
   options: {
     seconds: { type: "string", default: "3" },
-    folder: { type: "string", default: tmpdir() },
+    dir: { type: "string", default: tmpdir() },
     "better-sqlite3": { type: "string", default: "better-sqlite3" },
   },
 });
@@ -45,7 +45,7 @@ const insertSql = "INSERT INTO foo(name) VALUES(?)";
 const readSql = "SELECT * FROM foo WHERE id = ?";
 const readAllSql = `SELECT * FROM foo LIMIT ${rowsMax}`;
 
-const folder = mkdtempSync(join(values.folder, "quolite-bench-"));
+const dir = mkdtempSync(join(values.dir, "quolite-bench-"));
 
 function syncSubject(name: string, database: SyncDatabase): Subject {
   database.exec("PRAGMA journal_mode=WAL");
@@ -63,7 +63,7 @@ function syncSubject(name: string, database: SyncDatabase): Subject {
 }
 
 async function ownSubject(): Promise<Subject> {
-  const db = await open({ dir: join(folder, "quolite") });
+  const db = await open({ dir: join(dir, "quolite") });
   await db.execute(createSql);
   await db.execute(fillSql);
   return {
@@ -78,7 +78,7 @@ async function ownSubject(): Promise<Subject> {
 function betterSqlite3(): readonly Subject[] {
   try {
     const Database: new (path: string) => SyncDatabase = createRequire(import.meta.url)(values["better-sqlite3"]);
-    return [syncSubject("better-sqlite3", new Database(join(folder, "better-sqlite3.db")))];
+    return [syncSubject("better-sqlite3", new Database(join(dir, "better-sqlite3.db")))];
   } catch (error) {
     console.error(`without better-sqlite3: ${error instanceof Error ? error.message.split("\n")[0] : String(error)}`);
     return [];
@@ -108,7 +108,7 @@ async function turn(load: (typeof loads)[number], subject: Subject, sum: { count
 
 const subjects = [
   await ownSubject(),
-  syncSubject("node:sqlite", new DatabaseSync(join(folder, "node.db"))),
+  syncSubject("node:sqlite", new DatabaseSync(join(dir, "node.db"))),
   ...betterSqlite3(),
 ];
 console.log(`| per second | ${subjects.map(({ name }) => name).join(" | ")} |`);
@@ -124,4 +124,4 @@ for (const load of loads) {
   console.log(`| ${load.name} | ${cells.join(" | ")} |`);
 }
 for (const subject of subjects) await subject.close();
-rmSync(folder, { recursive: true });
+rmSync(dir, { recursive: true });

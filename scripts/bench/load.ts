@@ -102,9 +102,9 @@ export async function drive(url: string, load: Load): Promise<LoadResult> {
     const client = join(import.meta.dirname, "client.ts");
     return readResult(await output([process.execPath, client, url, JSON.stringify(load)]));
   }
-  const folder = mkdtempSync(join(tmpdir(), "quolite-load-"));
+  const dir = mkdtempSync(join(tmpdir(), "quolite-load-"));
   try {
-    const script = join(folder, "load.lua");
+    const script = join(dir, "load.lua");
     writeFileSync(script, wrkScript(host, load));
     const counts = [
       "--threads",
@@ -116,6 +116,6 @@ export async function drive(url: string, load: Load): Promise<LoadResult> {
     ];
     return readResult(await output(["wrk", ...counts, "--timeout", "30s", "--script", script, url]));
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(dir, { recursive: true, force: true });
   }
 }

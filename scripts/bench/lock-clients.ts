@@ -3,11 +3,11 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 
 const retryMs = 20;
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 
 /** Sends a request until it succeeds, and returns the answer. */
 export async function post<T>(url: string, body: object, headers: Record<string, string> = {}): Promise<T> {
-  const signal = AbortSignal.timeout(patienceMs);
+  const signal = AbortSignal.timeout(timeoutMs);
   for (;;) {
     const request = { method: "POST", headers, body: JSON.stringify(body), signal };
     const response = await fetch(url, request).catch(() => null);

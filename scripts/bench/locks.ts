@@ -39,7 +39,7 @@ const { values } = parseArgs({
 /** In etcd a waiter needs a lease of its own, which must outlast the wait. */
 const waiterTtlSeconds = 600;
 
-async function startEtcd(home: string): Promise<System> {
+async function startEtcd(tempDir: string): Promise<System> {
   const freeUrl = async (): Promise<string> => `http://127.0.0.1:${await freePort()}`;
   const nodes = await Promise.all(
     ["e1", "e2", "e3"].map(async (name) => ({ name, url: await freeUrl(), peer: await freeUrl() })),
@@ -47,7 +47,7 @@ async function startEtcd(home: string): Promise<System> {
   const members = nodes.map(({ name, url, peer }): Member => {
     const flags = [
       `--name=${name}`,
-      `--data-dir=${join(home, name)}`,
+      `--data-dir=${join(tempDir, name)}`,
       `--listen-client-urls=${url}`,
       `--advertise-client-urls=${url}`,
       `--listen-peer-urls=${peer}`,
@@ -104,9 +104,9 @@ const cell = (seconds: readonly number[]): string =>
 
 const etcdVersion = /\d\S+/.exec(execFileSync("etcd", ["--version"], { encoding: "utf8" }))?.[0];
 const runtime = runtimeNamed(values.runtime);
-const home = mkdtempSync(join(tmpdir(), "quolite-locks-"));
-const cluster = await ClusterProcess.form({ runtimes: [runtime, runtime, runtime], home });
-const etcd = await startEtcd(home);
+const tempDir = mkdtempSync(join(tmpdir(), "quolite-locks-"));
+const cluster = await ClusterProcess.form({ runtimes: [runtime, runtime, runtime], tempDir });
+const etcd = await startEtcd(tempDir);
 try {
   const quolite: System = { name: "quolite", members: cluster.up, leader: () => cluster.leader() };
   console.log(`| Killed, with a TTL of ${values.ttl} s | quolite | etcd ${etcdVersion} |\n|---|---:|---:|`);
@@ -121,5 +121,5 @@ try {
 } finally {
   for (const member of etcd.members) member.kill();
   await cluster.end();
-  rmSync(home, { recursive: true, force: true });
+  rmSync(tempDir, { recursive: true, force: true });
 }

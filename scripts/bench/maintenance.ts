@@ -94,20 +94,18 @@ function unlessGone<T>(look: () => T): T | undefined {
 }
 
 /** Returns the disk space of a directory, including the temporary files that a process has unlinked but still holds open. */
-function diskBytes(folder: string, pid: number): number {
+function diskBytes(dir: string, pid: number): number {
   const pathsIn = (parent: string, recursive: boolean): readonly string[] =>
     (unlessGone(() => readdirSync(parent, { recursive, encoding: "utf8" })) ?? []).map((name) => join(parent, name));
-  const open = pathsIn(`/proc/${pid}/fd`, false).filter((link) =>
-    unlessGone(() => readlinkSync(link).startsWith(folder)),
-  );
-  const files = [...pathsIn(folder, true), ...open].flatMap((path) => unlessGone(() => statSync(path)) ?? []);
+  const open = pathsIn(`/proc/${pid}/fd`, false).filter((link) => unlessGone(() => readlinkSync(link).startsWith(dir)));
+  const files = [...pathsIn(dir, true), ...open].flatMap((path) => unlessGone(() => statSync(path)) ?? []);
   return [...new Map(files.map(({ ino, blocks }) => [ino, blocks * 512])).values()].reduce((sum, one) => sum + one, 0);
 }
 
-async function withPeak(folder: string, pid: number, work: () => Promise<Omit<Cost, "peakBytes">>): Promise<Cost> {
+async function withPeak(dir: string, pid: number, work: () => Promise<Omit<Cost, "peakBytes">>): Promise<Cost> {
   let peakBytes = 0;
   const sample = (): void => {
-    peakBytes = Math.max(peakBytes, diskBytes(folder, pid));
+    peakBytes = Math.max(peakBytes, diskBytes(dir, pid));
   };
   const timer = setInterval(sample, sampleMs);
   const times = await work().finally(() => clearInterval(timer));
@@ -115,20 +113,20 @@ async function withPeak(folder: string, pid: number, work: () => Promise<Omit<Co
   return { ...times, peakBytes };
 }
 
-async function runInShell(file: string, folder: string, { sql }: Statement): Promise<Cost> {
-  const database = join(folder, "db.sqlite");
-  mkdirSync(folder);
+async function runInShell(file: string, dir: string, { sql }: Statement): Promise<Cost> {
+  const database = join(dir, "db.sqlite");
+  mkdirSync(dir);
   copyFileSync(file, database);
   // Otherwise the statement's sync would pay for writing the copy.
   execFileSync("sync", [database]);
   const script = `TIMEFORMAT="%R %U %S"; time sh -c 'echo $$; exec sqlite3 "$@"' - "$@"`;
-  const env = { ...process.env, LC_ALL: "C", SQLITE_TMPDIR: folder };
+  const env = { ...process.env, LC_ALL: "C", SQLITE_TMPDIR: dir };
   const shell = spawn("bash", ["-c", script, "-", database, sql], { env });
   const [pid] = await once(shell.stdout, "data");
-  return withPeak(folder, Number(pid), async () => {
-    const said = await text(shell.stderr);
-    const [wallMs = 0, userMs = 0, systemMs = 0] = said.split(" ").map((seconds) => Number(seconds) * 1000);
-    if (!(wallMs > 0)) throw new Error(`expected three times from sqlite3, found ${said}`);
+  return withPeak(dir, Number(pid), async () => {
+    const output = await text(shell.stderr);
+    const [wallMs = 0, userMs = 0, systemMs = 0] = output.split(" ").map((seconds) => Number(seconds) * 1000);
+    if (!(wallMs > 0)) throw new Error(`expected three times from sqlite3, found ${output}`);
     return { cpuMs: userMs + systemMs, wallMs };
   });
 }
@@ -152,12 +150,12 @@ async function settledCpuMs(server: ServerProcess): Promise<number> {
   }
 }
 
-async function runOnNode(file: string, folder: string, { sql, check }: Statement): Promise<Cost> {
-  const server = await ServerProcess.start({ runtime: runtimeNamed(values.runtime), folder, binary: values.program });
+async function runOnNode(file: string, dir: string, { sql, check }: Statement): Promise<Cost> {
+  const server = await ServerProcess.start({ runtime: runtimeNamed(values.runtime), dir, binary: values.program });
   try {
     await postFile(`${server.url}/boot`, file);
     const beforeMs = await settledCpuMs(server);
-    const cost = await withPeak(folder, server.pid, async () => {
+    const cost = await withPeak(dir, server.pid, async () => {
       const startMs = performance.now();
       await post(`${server.url}/db/execute`, JSON.stringify([sql]));
       return { wallMs: performance.now() - startMs, cpuMs: (await settledCpuMs(server)) - beforeMs };
@@ -177,15 +175,15 @@ function compare(pairs: readonly Pair[], key: keyof Cost, divisor: number, unit:
   return `quolite ${node}${unit}, sqlite3 ${shell}${unit} (ratio ${ratio.toFixed(2)})`;
 }
 
-const home = mkdtempSync(join(tmpdir(), "quolite-maintenance-"));
+const tempDir = mkdtempSync(join(tmpdir(), "quolite-maintenance-"));
 try {
-  const [file, folder] = [join(home, "rows.sqlite"), join(home, "data")];
+  const [file, dir] = [join(tempDir, "rows.sqlite"), join(tempDir, "data")];
   execFileSync("sqlite3", [file, fill]);
   const dataBytes = statSync(file).size;
   console.log(`${rowCount} rows in ${short(dataBytes / 1e6)} MB`);
   for (const statement of chosen) {
     const measure = (run: typeof runOnNode): Promise<Cost> =>
-      run(file, folder, statement).finally(() => rmSync(folder, { recursive: true, force: true }));
+      run(file, dir, statement).finally(() => rmSync(dir, { recursive: true, force: true }));
     const pairs: Pair[] = [];
     while (pairs.length < Number(values.turns)) pairs.push([await measure(runOnNode), await measure(runInShell)]);
     console.log(statement.sql);
@@ -194,5 +192,5 @@ try {
     console.log(`  wall clock: ${compare(pairs, "wallMs", 1000, " s")}`);
   }
 } finally {
-  rmSync(home, { recursive: true, force: true });
+  rmSync(tempDir, { recursive: true, force: true });
 }

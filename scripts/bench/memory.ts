@@ -76,10 +76,10 @@ function bodyOf([start, item, end]: Case["body"], bytes: number): Buffer<ArrayBu
 
 /** Returns the growth of a new node, and the length of its answer, in MB. */
 async function measure({ path, body }: Case, megabytes: number): Promise<{ grown: number; answer: number }> {
-  const home = mkdtempSync(join(tmpdir(), "quolite-memory-"));
+  const tempDir = mkdtempSync(join(tmpdir(), "quolite-memory-"));
   const server = await ServerProcess.start({
     runtime: runtimeNamed(values.runtime),
-    folder: join(home, "data"),
+    dir: join(tempDir, "data"),
     binary: values.program,
     checkout: values.checkout,
   });
@@ -100,7 +100,7 @@ async function measure({ path, body }: Case, megabytes: number): Promise<{ grown
     return { grown: (server.usage().peakResidentBytes - residentBytes) / 1e6, answer: answerBytes / 1e6 };
   } finally {
     await server.end("SIGKILL");
-    rmSync(home, { recursive: true, force: true });
+    rmSync(tempDir, { recursive: true, force: true });
   }
 }
 

@@ -37,13 +37,13 @@ await using stack = new AsyncDisposableStack();
 const group = positionals[0] === "memory" ? MemoryGroup.create(Number(values.memory) * 2 ** 20) : undefined;
 if (group === null) skip("the memory of a process group can't be limited here, so nothing was measured");
 stack.defer(() => group?.remove());
-const home = stack.adopt(mkdtempSync(join(tmpdir(), "quolite-bench-")), (made) => rmSync(made, { recursive: true }));
-writeFileSync(join(home, "users"), JSON.stringify(users));
+const tempDir = stack.adopt(mkdtempSync(join(tmpdir(), "quolite-bench-")), (made) => rmSync(made, { recursive: true }));
+writeFileSync(join(tempDir, "users"), JSON.stringify(users));
 const server = await ServerProcess.start({
   runtime: runtimeNamed(values.runtime),
   binary: values.program,
-  folder: join(home, "data"),
-  flags: ["-cluster-key", keyFile, "-auth", join(home, "users")],
+  dir: join(tempDir, "data"),
+  flags: ["-cluster-key", keyFile, "-auth", join(tempDir, "users")],
   under: group?.under ?? [],
 });
 stack.defer(async () => void (await server.end("SIGKILL")));

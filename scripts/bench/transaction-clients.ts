@@ -9,7 +9,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { Database, TransactionMode } from "../../src/core/client/mod.ts";
 import { npmInstall } from "../../test/e2e/clients/packages.ts";
 import { freePort } from "../../test/support/free-port.ts";
-import { cachedFolder } from "../../test/support/package-cache.ts";
+import { cachedDir } from "../../test/support/package-cache.ts";
 import type { Run, Work } from "./transaction-workloads.ts";
 
 export interface Client {
@@ -45,10 +45,10 @@ interface Libsql {
   };
 }
 
-/** Loads a module of a package that is installed once into the user's cache folder. */
+/** Loads a module of a package that is installed once into the user's cache directory. */
 async function load<T>(packageName: string, module: string): Promise<T> {
-  const folder = await cachedFolder(`bench-${packageName}`, (empty) => npmInstall(empty, [packageName]));
-  return createRequire(join(folder, "index.js"))(module);
+  const dir = await cachedDir(`bench-${packageName}`, (empty) => npmInstall(empty, [packageName]));
+  return createRequire(join(dir, "index.js"))(module);
 }
 
 const firstValue = (rows: readonly object[]): unknown => Object.values(rows[0] ?? {})[0];
@@ -84,8 +84,8 @@ export async function libsqlClient(url: string): Promise<Client> {
   };
 }
 
-export function sqliteClient(folder: string): Client {
-  const db = new DatabaseSync(join(folder, "sqlite.db"));
+export function sqliteClient(dir: string): Client {
+  const db = new DatabaseSync(join(dir, "sqlite.db"));
   db.exec("PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL");
   const prepared: Record<string, StatementSync> = {};
   const run: Run = async (sql, ...values) => {
@@ -151,17 +151,17 @@ function familyCpuMs(pid: string): number {
 }
 
 /** Starts a private PostgreSQL with its default settings, which sync every commit. */
-export async function startPostgres(folder: string): Promise<Server> {
+export async function startPostgres(dir: string): Promise<Server> {
   const debian = "/usr/lib/postgresql";
   const bin = existsSync(debian) ? join(debian, String(Math.max(...readdirSync(debian).map(Number))), "bin") : "";
   const id = (flag: string): number => Number(execFileSync("id", [flag, "postgres"]));
   // PostgreSQL refuses to run as root.
   const user = process.getuid?.() === 0 ? { uid: id("-u"), gid: id("-g") } : null;
-  if (user !== null) chownSync(folder, user.uid, user.gid);
-  const how = { ...user, cwd: folder };
-  execFileSync(join(bin, "initdb"), ["-D", folder, "-U", "bench", "-A", "trust", "--no-sync", "--no-locale"], how);
+  if (user !== null) chownSync(dir, user.uid, user.gid);
+  const how = { ...user, cwd: dir };
+  execFileSync(join(bin, "initdb"), ["-D", dir, "-U", "bench", "-A", "trust", "--no-sync", "--no-locale"], how);
   const port = String(await freePort());
-  const flags = ["-D", folder, "-h", "127.0.0.1", "-p", port, "-k", ""];
+  const flags = ["-D", dir, "-h", "127.0.0.1", "-p", port, "-k", ""];
   const child = spawn(join(bin, "postgres"), flags, { ...how, stdio: "ignore" });
   const ended = once(child, "exit");
   const stop = (): Promise<unknown> => {

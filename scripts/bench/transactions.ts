@@ -29,7 +29,7 @@ const usage = `npm run bench -- transactions OPTIONS
   --runtime NAME     package (on Node, the default), executable, or source (on Node, without a build)
   --nodes N          size of quolite's cluster (1)
   --flag=FLAG        pass a flag to quolite's nodes; may be repeated
-  --folder FOLDER    keep the data on the disk of this folder (the temporary folder)
+  --dir DIR          keep the data on the disk of this directory (the temporary one)
 `;
 
 interface Row {
@@ -46,8 +46,8 @@ interface Contestant {
   readonly name: string;
   /** The contestant that it is compared with. */
   readonly rival?: string;
-  readonly start?: (folder: string) => Promise<Server>;
-  /** `place` is the server's URL, or a folder if there is no server. */
+  readonly start?: (directory: string) => Promise<Server>;
+  /** `place` is the server's URL, or a directory if there is no server. */
   readonly connect: (place: string) => Client | Promise<Client>;
   /** True if each caller needs a client of its own. */
   readonly isPerCaller?: boolean;
@@ -106,7 +106,7 @@ const { values } = parseArgs({
     runtime: { type: "string", default: "package" },
     nodes: { type: "string", default: "1" },
     flag: { type: "string", multiple: true, default: [] },
-    folder: { type: "string", default: tmpdir() },
+    dir: { type: "string", default: tmpdir() },
     help: { type: "boolean", default: false },
   },
 });
@@ -130,11 +130,11 @@ const [turns, turnMs, warmUpTurns, nodes] = [count("turns"), count("turn-ms"), c
 const [rows, contestants] = [matching("only", allRows), matching("clients", allContestants)];
 if (!["package", "executable", "source"].includes(values.runtime))
   throw new Error(`--runtime: expected package, executable or source, found "${values.runtime}"`);
-const home = mkdtempSync(join(values.folder, "quolite-bench-"));
+const tempDir = mkdtempSync(join(values.dir, "quolite-bench-"));
 process.setUncaughtExceptionCaptureCallback(null);
 // PostgreSQL may run as another user.
-chmodSync(home, 0o711);
-process.once("exit", () => rmSync(home, { recursive: true, force: true, maxRetries: 5 }));
+chmodSync(tempDir, 0o711);
+process.once("exit", () => rmSync(tempDir, { recursive: true, force: true, maxRetries: 5 }));
 process.once("SIGINT", () => process.exit(130));
 process.once("SIGTERM", () => process.exit(143));
 
@@ -148,9 +148,9 @@ const library: typeof import("../../src/runtime/node/library.ts") = await import
   join(root, values.runtime === "source" ? "src/runtime/node/library.ts" : "dist/npm/library.js")
 );
 
-async function startCluster(folder: string): Promise<Server> {
+async function startCluster(directory: string): Promise<Server> {
   const runtimes = Array.from({ length: nodes }, () => (values.runtime === "executable" ? "compiled" : "node"));
-  const cluster = await ClusterProcess.form({ runtimes, home: folder, flags: values.flag });
+  const cluster = await ClusterProcess.form({ runtimes, tempDir: directory, flags: values.flag });
   return {
     url: (await cluster.leader()).url,
     cpuMs: () => cluster.up.reduce((sum, { server }) => sum + server.usage().cpuMs, 0),
@@ -163,9 +163,9 @@ const sides = new Set<Side>();
 
 async function openSide(contestant: Contestant, workload: Workload): Promise<void> {
   if ([...sides].some((side) => side.contestant === contestant && side.workload === workload)) return;
-  const folder = mkdtempSync(join(home, "data-"));
-  const server = await contestant.start?.(folder);
-  const place = server?.url ?? folder;
+  const directory = mkdtempSync(join(tempDir, "data-"));
+  const server = await contestant.start?.(directory);
+  const place = server?.url ?? directory;
   const clients: [Client, ...Client[]] = [await contestant.connect(place)];
   while (contestant.isPerCaller && rows.some(({ callers }) => callers > clients.length))
     clients.push(await contestant.connect(place));

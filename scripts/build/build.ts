@@ -39,7 +39,7 @@ if (/^\\W?(quolite|rqlited)\\b/.test(process.env.npm_lifecycle_script)) {
 `;
 }
 
-/** Builds the package in a new folder. */
+/** Builds the package in a new directory. */
 export async function buildPackage(out: string): Promise<void> {
   // The package's root is `dist/npm`.
   const manifest = readFileSync(join(root, "package.json"), "utf8").replaceAll('"./dist/npm/', '"./');
@@ -60,12 +60,12 @@ export async function buildPackage(out: string): Promise<void> {
   copyFileSync(join(root, "scripts/build/package-readme.md"), join(out, "README.md"));
   writeFileSync(join(out, "third-party-licenses.txt"), licenceTexts(thirdParties(root, bundles)));
   writeFileSync(join(out, "package.json"), `${JSON.stringify(published, null, 2)}\n`);
-  for (const [runtime, folder] of [
+  for (const [runtime, dir] of [
     ["node", out],
     ["bun", join(out, "bun")],
     ["deno", join(out, "deno")],
   ] as const)
-    writeFileSync(join(folder, "version.js"), versionCheck(runtime, published.engines));
+    writeFileSync(join(dir, "version.js"), versionCheck(runtime, published.engines));
   writeFileSync(join(out, "start.js"), startProgram(published.engines));
   for (const file of Object.values(published.bin)) {
     writeFileSync(join(out, file), `#!/usr/bin/env node\nimport "./start.js";\n`);

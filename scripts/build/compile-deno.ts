@@ -38,17 +38,17 @@ function checkGraph(program: string): number {
   return graph.modules.length;
 }
 
-/** Starts a program in an empty folder, waits until it serves, and stops it. Returns its start time in ms. */
-async function tryOut(command: (folder: string) => readonly string[]): Promise<number> {
-  const home = mkdtempSync(join(tmpdir(), "quolite-deno-"));
+/** Starts a program in an empty directory, waits until it serves, and stops it. Returns its start time in ms. */
+async function tryOut(command: (dir: string) => readonly string[]): Promise<number> {
+  const tempDir = mkdtempSync(join(tmpdir(), "quolite-deno-"));
   try {
     const raft = await freePort();
     const server = await ServerProcess.start({
       runtime: "deno",
-      folder: "",
-      workingFolder: home,
+      dir: "",
+      workingDir: tempDir,
       command: (port) => [
-        ...command(home),
+        ...command(tempDir),
         "-http-addr",
         `localhost:${port}`,
         "-raft-addr",
@@ -58,11 +58,11 @@ async function tryOut(command: (folder: string) => readonly string[]): Promise<n
     });
     const code = await server.end("SIGTERM");
     // Windows has no SIGTERM, so the process was killed there.
-    if (code !== 0 && !isWindows) throw new Error(`ended with ${code}:\n${server.said}`);
-    if (!existsSync(join(home, "data/db.sqlite"))) throw new Error("it left no database behind");
+    if (code !== 0 && !isWindows) throw new Error(`ended with ${code}:\n${server.output}`);
+    if (!existsSync(join(tempDir, "data/db.sqlite"))) throw new Error("it left no database behind");
     return Math.round(server.readyMs);
   } finally {
-    rmSync(home, { recursive: true, force: true });
+    rmSync(tempDir, { recursive: true, force: true });
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * Builds one executable with Bun, which contains SQLite's WASM file, the program of the worker threads and the console.
- * `node scripts/build/compile.ts` builds `dist/quolite` for this machine and tests it from another folder.
+ * `node scripts/build/compile.ts` builds `dist/quolite` for this machine and tests it from another directory.
  * Executables for Windows end in `.exe`.
  * `node scripts/build/compile.ts --target linux-arm64` builds `dist/quolite-linux-arm64`. `scripts/check/smoke-arm64.ts` tests it.
  */
@@ -36,7 +36,7 @@ const options = [
   "--format=esm",
   // Native code that ssh2 does without.
   "--external=cpu-features",
-  // A server must not load the `bunfig.toml` or `.env` of its working folder.
+  // A server must not load the `bunfig.toml` or `.env` of its working directory.
   "--no-compile-autoload-dotenv",
   "--no-compile-autoload-bunfig",
 ];
@@ -59,20 +59,20 @@ function run(command: string, args: readonly string[], cwd: string): string {
   return ran.stdout;
 }
 
-/** Installs the target's Bun, in the version of this project's, into `folder`. Returns the path of its binary. */
-function fetchBun(packageName: string, folder: string): string {
+/** Installs the target's Bun, in the version of this project's, into `dir`. Returns the path of its binary. */
+function fetchBun(packageName: string, dir: string): string {
   const version = run(bun, ["--version"], root).trim();
   // On Windows npm is a batch file, which needs a shell.
-  execSync(`npm pack ${packageName}@${version} --pack-destination .`, { cwd: folder, stdio: "pipe" });
-  const [archive] = readdirSync(folder).filter((name) => name.endsWith(".tgz"));
+  execSync(`npm pack ${packageName}@${version} --pack-destination .`, { cwd: dir, stdio: "pipe" });
+  const [archive] = readdirSync(dir).filter((name) => name.endsWith(".tgz"));
   if (archive === undefined) throw new Error(`npm pack left no archive of ${packageName}`);
-  run("tar", ["-xzf", archive], folder);
-  return join(folder, `package/bin/bun${extension}`);
+  run("tar", ["-xzf", archive], dir);
+  return join(dir, `package/bin/bun${extension}`);
 }
 
 /** Returns the option with which Bun embeds `sqliteWasm` in place of the package's file. */
-function embedWasm(folder: string): string {
-  const [wasm, config] = [join(folder, "sqlite3.wasm"), join(folder, "tsconfig.json")];
+function embedWasm(dir: string): string {
+  const [wasm, config] = [join(dir, "sqlite3.wasm"), join(dir, "tsconfig.json")];
   const paths = { "@sqlite.org/sqlite-wasm/sqlite3.wasm": [wasm] };
   writeFileSync(wasm, sqliteWasm());
   writeFileSync(config, JSON.stringify({ extends: join(root, "tsconfig.json"), compilerOptions: { paths } }));
@@ -80,31 +80,31 @@ function embedWasm(folder: string): string {
 }
 
 /**
- * Starts the executable in a folder that contains only a trap, and stops it. Returns the median of three start times in
+ * Starts the executable in a directory that contains only a trap, and stops it. Returns the median of three start times in
  * ms.
  */
 async function tryOut(): Promise<number> {
-  const home = mkdtempSync(join(tmpdir(), "quolite-compiled-"));
+  const tempDir = mkdtempSync(join(tmpdir(), "quolite-compiled-"));
   // A program that reads this file fails to start.
-  writeFileSync(join(home, "bunfig.toml"), `preload = ["./missing.ts"]\n`);
+  writeFileSync(join(tempDir, "bunfig.toml"), `preload = ["./missing.ts"]\n`);
   try {
     const tookMs: number[] = [];
     for (let round = 0; round < 3; round++) {
-      const folder = join(home, `data-${round}`);
+      const dir = join(tempDir, `data-${round}`);
       const server = await ServerProcess.start({
         runtime: "compiled",
-        folder,
-        workingFolder: home,
+        dir,
+        workingDir: tempDir,
         binary: out,
       });
       tookMs.push(server.readyMs);
       const code = await server.end("SIGTERM");
       // Windows has no SIGTERM, so the process was killed there.
-      if (code !== 0 && process.platform !== "win32") throw new Error(`${out} ended with ${code}:\n${server.said}`);
+      if (code !== 0 && process.platform !== "win32") throw new Error(`${out} ended with ${code}:\n${server.output}`);
     }
     return tookMs.sort((a, b) => a - b)[1] ?? Number.NaN;
   } finally {
-    rmSync(home, { recursive: true, force: true });
+    rmSync(tempDir, { recursive: true, force: true });
   }
 }
 

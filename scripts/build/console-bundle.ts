@@ -11,7 +11,7 @@ import { build, type Metafile } from "esbuild";
 import type { BuiltFile } from "../../src/core/api/console/built-file.ts";
 
 const root = join(import.meta.dirname, "../..");
-const folder = join(root, "dist/console");
+const dir = join(root, "dist/console");
 
 const types: Readonly<Record<string, string>> = {
   "": "text/html; charset=utf-8",
@@ -39,7 +39,7 @@ export async function bundleConsole(): Promise<Metafile> {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
     entryPoints: { "static/js/app": "src/console/main.tsx", "static/css/style": "src/console/style/style.css" },
-    outdir: folder,
+    outdir: dir,
     chunkNames: "static/js/[name]-[hash]",
     assetNames: "static/fonts/[name]-[hash]",
     loader: { ".woff2": "file" },
@@ -57,11 +57,11 @@ export async function bundleConsole(): Promise<Metafile> {
   const contents: readonly (readonly [path: string, bytes: Uint8Array])[] = [
     ["", readFileSync(join(root, "src/console/index.html"))],
     ["static/favicon.ico", readFileSync(join(root, "src/console/icon.svg"))],
-    ...outputFiles.map(({ path, contents }) => [relative(folder, path).replaceAll("\\", "/"), contents] as const),
+    ...outputFiles.map(({ path, contents }) => [relative(dir, path).replaceAll("\\", "/"), contents] as const),
   ];
   const files = contents.map(([path, bytes]) => [path, builtFile(path, bytes)]);
-  const out = join(folder, "files.js");
-  mkdirSync(folder, { recursive: true });
+  const out = join(dir, "files.js");
+  mkdirSync(dir, { recursive: true });
   // Other builds and nodes may read it meanwhile.
   writeFileSync(`${out}.${process.pid}`, `export const files = new Map(${JSON.stringify(files, null, 2)});\n`);
   renameSync(`${out}.${process.pid}`, out);

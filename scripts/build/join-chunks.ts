@@ -62,7 +62,7 @@ export async function joinChunks(
 ): Promise<Outputs> {
   const root = options.absWorkingDir;
   const [first = ""] = group;
-  const folder = join(root, dirname(first));
+  const dir = join(root, dirname(first));
   // The exports of entries keep their names, which `import()` returns.
   const entriesFirst = group.toSorted((a, b) => Number(isEntry(outputs, b)) - Number(isEntry(outputs, a)));
   const members = new Map(entriesFirst.map((path) => [basename(path), path]));
@@ -82,8 +82,8 @@ export async function joinChunks(
   });
   await build({
     ...options,
-    stdin: { contents: lines.join("\n"), resolveDir: folder },
-    outfile: join(folder, name),
+    stdin: { contents: lines.join("\n"), resolveDir: dir },
+    outfile: join(dir, name),
     bundle: true,
     format: "esm",
     plugins: [
@@ -101,7 +101,7 @@ export async function joinChunks(
   const rest = Object.entries(outputs).filter(([path]) => !group.includes(path));
   for (const [path] of rest) {
     const file = join(root, path);
-    const target = relative(dirname(file), join(folder, name)).replaceAll("\\", "/");
+    const target = relative(dirname(file), join(dir, name)).replaceAll("\\", "/");
     const text = readFileSync(file, "utf8");
     writeFileSync(file, redirected(text, `"${target.startsWith(".") ? target : `./${target}`}"`, members, renamed));
   }
@@ -120,7 +120,7 @@ export async function joinChunks(
       ]),
     ),
     [joinedPath]: {
-      bytes: readFileSync(join(folder, name)).length,
+      bytes: readFileSync(join(dir, name)).length,
       inputs: Object.assign({}, ...group.map((path) => outputs[path]?.inputs)),
       imports,
       exports: [...taken],

@@ -288,13 +288,13 @@ const programOptions = {
 const programPlugins = [wasmFile, builtins, prefixedBuiltins, bytesInText, ownDenoPorts, directImports];
 
 /**
- * Bundles the package's code into a folder, with SQLite's WASM file beside it. `main.js` is the program for Node. Returns lists
+ * Bundles the package's code into a directory, with SQLite's WASM file beside it. `main.js` is the program for Node. Returns lists
  * of all files in the bundles.
  */
-export async function bundlePackage(folder: string): Promise<readonly [programs: Metafile, console: Metafile]> {
-  writeFileSync(join(folder, "quolite.wasm"), sqliteWasm());
+export async function bundlePackage(dir: string): Promise<readonly [programs: Metafile, console: Metafile]> {
+  writeFileSync(join(dir, "quolite.wasm"), sqliteWasm());
   const forBrowsers = await bundleConsole();
-  const bundled = await build({ ...programOptions, outdir: folder, plugins: [packedModule, ...programPlugins] });
+  const bundled = await build({ ...programOptions, outdir: dir, plugins: [packedModule, ...programPlugins] });
   const metafile = await joinFiles(bundled.metafile);
   for (const path of Object.keys(metafile.outputs)) {
     const file = join(root, path);
@@ -314,7 +314,7 @@ export async function shippedPackages(): Promise<readonly ThirdParty[]> {
 }
 
 /** Bundles the exports that need no engine, and so run in browsers, too. Each is one file. */
-export async function bundleClient(folder: string): Promise<void> {
+export async function bundleClient(dir: string): Promise<void> {
   const { external, define, ...common } = options;
   await build({
     ...common,
@@ -328,7 +328,7 @@ export async function bundleClient(folder: string): Promise<void> {
       ...["drizzle", "kysely", "prisma"].map((name) => ({ in: `src/core/client/adapters/${name}.ts`, out: name })),
     ],
     external: ["drizzle-orm", "kysely"],
-    outdir: folder,
+    outdir: dir,
     plugins: [directImports],
   });
 }

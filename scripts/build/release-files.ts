@@ -24,22 +24,19 @@ const run = (script: string, ...args: readonly string[]): void => {
 
 /** Packs an executable as `quolite`, with the licences: in a zip file for Windows, and otherwise in a tar file. */
 function pack(binary: string, name: string): void {
-  const folder = mkdtempSync(join(tmpdir(), "quolite-release-"));
+  const dir = mkdtempSync(join(tmpdir(), "quolite-release-"));
   try {
     const program = `quolite${extension}`;
-    copyFileSync(join(root, "dist", binary + extension), join(folder, program));
-    for (const file of licences) copyFileSync(join(root, "dist/npm", file), join(folder, file));
+    copyFileSync(join(root, "dist", binary + extension), join(dir, program));
+    for (const file of licences) copyFileSync(join(root, "dist/npm", file), join(dir, file));
     const archive = join(out, `quolite-v${version}-${name}.${isWindows ? "zip" : "tar.gz"}`);
     const files = [program, ...licences];
     if (isWindows)
-      writeFileSync(
-        archive,
-        zipSync(Object.fromEntries(files.map((file) => [file, readFileSync(join(folder, file))]))),
-      );
-    else execFileSync("tar", ["-czf", archive, "-C", folder, ...files]);
+      writeFileSync(archive, zipSync(Object.fromEntries(files.map((file) => [file, readFileSync(join(dir, file))]))));
+    else execFileSync("tar", ["-czf", archive, "-C", dir, ...files]);
     console.log(archive.slice(root.length + 1));
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(dir, { recursive: true, force: true });
   }
 }
 

@@ -26,21 +26,21 @@ const sqlite = "node_modules/@sqlite.org/sqlite-wasm";
 
 /** Returns the packages in bundles, sorted by name. */
 export function thirdParties(root: string, bundles: readonly Metafile[]): readonly ThirdParty[] {
-  const folders = new Set([sqlite]);
+  const dirs = new Set([sqlite]);
   for (const { inputs } of bundles.flatMap(({ outputs }) => Object.values(outputs))) {
     for (const path of Object.keys(inputs)) {
-      const [folder] = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [];
-      if (folder !== undefined) folders.add(folder);
+      const [dir] = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [];
+      if (dir !== undefined) dirs.add(dir);
     }
   }
-  return Array.from(folders, (folder) => read(join(root, folder))).sort((a, b) => (a.name < b.name ? -1 : 1));
+  return Array.from(dirs, (dir) => read(join(root, dir))).sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-function read(folder: string): ThirdParty {
-  const manifest = Manifest.parse(JSON.parse(readFileSync(join(folder, "package.json"), "utf8")));
+function read(dir: string): ThirdParty {
+  const manifest = Manifest.parse(JSON.parse(readFileSync(join(dir, "package.json"), "utf8")));
   const license = manifest.license ?? manifest.licenses.map(({ type }) => type).join(" OR ");
-  const file = readdirSync(folder).find((name) => /^licen[cs]e(?:\.\w+)?$/i.test(name));
-  const text = file === undefined ? null : readFileSync(join(folder, file), "utf8").replaceAll("\r\n", "\n").trim();
+  const file = readdirSync(dir).find((name) => /^licen[cs]e(?:\.\w+)?$/i.test(name));
+  const text = file === undefined ? null : readFileSync(join(dir, file), "utf8").replaceAll("\r\n", "\n").trim();
   return { name: manifest.name, version: manifest.version, license, text };
 }
 

@@ -3,15 +3,15 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import startWabt from "wabt";
 
-const folder = join(import.meta.dirname, "../../src/core/sql/extensions");
+const dir = join(import.meta.dirname, "../../src/core/sql/extensions");
 const source = "distances.wat";
 
-export const vectorWasmPath = join(folder, "distances-wasm.ts");
+export const vectorWasmPath = join(dir, "distances-wasm.ts");
 
 /** Returns the content of `vectorWasmPath`. */
 export async function vectorWasm(): Promise<string> {
   const wabt = await startWabt();
-  const module = wabt.parseWat(source, readFileSync(join(folder, source), "utf8"));
+  const module = wabt.parseWat(source, readFileSync(join(dir, source), "utf8"));
   const base64 = Buffer.from(module.toBinary({}).buffer).toString("base64");
   module.destroy();
   return `/** \`${source}\` as base64, compiled by \`npm run build\`. */\nexport const distancesWasm =\n  "${base64}";\n`;

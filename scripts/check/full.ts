@@ -89,8 +89,8 @@ const steps: readonly Step[] = [
   lint,
   ...buildChecks,
   files("quick tests", ["node", ...quick, "--coverage"]),
-  ...["runtimes", "node", "cluster", "upgrade", "browser", "clients"].map((folder) =>
-    files(`${folder} tests`, slow, `test/e2e/${folder}/`),
+  ...["runtimes", "node", "cluster", "upgrade", "browser", "clients"].map((dir) =>
+    files(`${dir} tests`, slow, `test/e2e/${dir}/`),
   ),
   files("simulation tests", slow, "test/simulation/"),
   ...["default", "named"].map((kind) =>

@@ -22,7 +22,7 @@ const shared = ["runtime/shared", "runtime/http"];
 /** The console runs in a browser and knows a node only through its HTTP API. */
 const browser = "src/console/";
 
-const folderOf = (module: string): string => (shared.includes(module) ? `src/${module}` : `src/core/${module}`);
+const dirOf = (module: string): string => (shared.includes(module) ? `src/${module}` : `src/core/${module}`);
 
 /** The top-level directory of a module. */
 const topOf = (module: string): string => module.split("/")[0] ?? module;
@@ -33,13 +33,13 @@ type Place =
   | { readonly kind: "elsewhere" };
 
 function placeOf(path: string): Place {
-  const [top, kind, ...folders] = path.split("/").slice(0, -1);
-  if (top !== "src" || folders.length === 0) return { kind: "elsewhere" };
-  const name = folders.join("/");
+  const [top, kind, ...dirs] = path.split("/").slice(0, -1);
+  if (top !== "src" || dirs.length === 0) return { kind: "elsewhere" };
+  const name = dirs.join("/");
   if (kind === "core") return { kind: "module", name };
   if (kind !== "runtime") return { kind: "elsewhere" };
   const module = `runtime/${name}`;
-  return shared.includes(module) ? { kind: "module", name: module } : { kind: "runtime", name: folders[0] ?? "" };
+  return shared.includes(module) ? { kind: "module", name: module } : { kind: "runtime", name: dirs[0] ?? "" };
 }
 
 const packageOf = (specifier: string): string =>
@@ -144,7 +144,7 @@ export function checkModules(sources: readonly SourceFile[]): readonly Finding[]
     const place = placeOf(source.path);
     if (place.kind === "module") {
       if (!seen.has(place.name)) seen.set(place.name, null);
-      if (source.path === `${folderOf(place.name)}/mod.ts`) seen.set(place.name, source);
+      if (source.path === `${dirOf(place.name)}/mod.ts`) seen.set(place.name, source);
     }
     if (place.kind === "runtime" && !runtimes.includes(place.name)) {
       findings.push({ path: source.path, line: 1, message: `the runtimes are ${runtimes.join(", ")}` });
@@ -158,7 +158,7 @@ export function checkModules(sources: readonly SourceFile[]): readonly Finding[]
     edges.set(source.path, files);
   }
   for (const [name, entry] of seen) {
-    const path = `${folderOf(name)}/mod.ts`;
+    const path = `${dirOf(name)}/mod.ts`;
     if (table[name] === undefined) {
       findings.push({
         path,
@@ -168,7 +168,7 @@ export function checkModules(sources: readonly SourceFile[]): readonly Finding[]
     }
     if (name.split("/").length > 2)
       findings.push({ path, line: 1, message: `modules have two levels at most: ${name}` });
-    const files = sources.filter((source) => dirname(source.path) === folderOf(name)).length;
+    const files = sources.filter((source) => dirname(source.path) === dirOf(name)).length;
     if (files > filesMax)
       findings.push({ path, line: 1, message: `module ${name} has ${files} files: split it by purpose` });
     if (entry === null)
@@ -195,7 +195,7 @@ export function drawModules(sources: readonly SourceFile[]): string {
   const names = Object.keys(table);
   const lines: string[] = [];
   for (const name of names) {
-    const own = sources.filter(({ path }) => dirname(path) === folderOf(name));
+    const own = sources.filter(({ path }) => dirname(path) === dirOf(name));
     if (own.length === 0) continue;
     const used = new Set<string>();
     for (const source of own) {

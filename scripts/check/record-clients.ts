@@ -9,10 +9,10 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { corpusFolder } from "../../test/e2e/upgrade/corpus/answers.ts";
+import { corpusDir } from "../../test/e2e/upgrade/corpus/answers.ts";
 import { freePort } from "../../test/support/free-port.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "quolite-clients-"));
+const dir = mkdtempSync(join(tmpdir(), "quolite-clients-"));
 const [port, proxyPort] = [await freePort(), await freePort()];
 const url = `http://localhost:${port}`;
 const read = "/db/query?q=SELECT+'Köln'";
@@ -39,8 +39,8 @@ const recorder = createServer((socket) => {
 }).listen(port, "127.0.0.1");
 
 function file(name: string, text: string): string {
-  writeFileSync(join(folder, name), text);
-  return join(folder, name);
+  writeFileSync(join(dir, name), text);
+  return join(dir, name);
 }
 
 async function record(name: string, program: string, ...args: readonly string[]): Promise<void> {
@@ -129,14 +129,14 @@ try {
   await record("Python", "python3", "-c", python, url, read, body);
   await record("Node", process.execPath, "--input-type=module", "-e", node, url, read, body);
   for (const [name, settings] of Object.entries({ nginx: "", "nginx with the client's Host": keepHost })) {
-    await recordProxy(name, "nginx", "-p", folder, "-e", "stderr", "-c", file("nginx.conf", nginx(settings)));
+    await recordProxy(name, "nginx", "-p", dir, "-e", "stderr", "-c", file("nginx.conf", nginx(settings)));
   }
   const forwarding = "option forwardfor\n  option httpchk GET /readyz";
   for (const [name, settings] of Object.entries({ HAProxy: "option httpchk", "HAProxy with forwardfor": forwarding })) {
     await recordProxy(name, "haproxy", "-db", "-f", file("haproxy.cfg", haproxy(settings)));
   }
-  writeFileSync(join(corpusFolder, "client-requests.json"), `${JSON.stringify(requests, null, 2)}\n`);
+  writeFileSync(join(corpusDir, "client-requests.json"), `${JSON.stringify(requests, null, 2)}\n`);
 } finally {
   recorder.close();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(dir, { recursive: true, force: true });
 }

@@ -1,6 +1,6 @@
 /**
  * Records the answers of a release to the corpus (`test/e2e/upgrade/corpus`), or to some of its parts.
- * `node scripts/check/record-corpus.ts PACKAGE [PART…]`, where PACKAGE is the folder `dist/npm` that the release has built.
+ * `node scripts/check/record-corpus.ts PACKAGE [PART…]`, where PACKAGE is the directory `dist/npm` that the release has built.
  */
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -8,14 +8,14 @@ import { writeAnswers } from "../../test/e2e/upgrade/corpus/answers.ts";
 import { answersOf, partNames } from "../../test/e2e/upgrade/corpus/parts.ts";
 import { versions } from "../../test/e2e/upgrade/releases.ts";
 
-const [folder, ...chosen] = process.argv.slice(2);
-if (folder === undefined) throw new Error("usage: node scripts/check/record-corpus.ts PACKAGE [PART…]");
-const packageFolder = resolve(folder);
-const manifest = JSON.parse(readFileSync(join(packageFolder, "package.json"), "utf8"));
+const [dir, ...chosen] = process.argv.slice(2);
+if (dir === undefined) throw new Error("usage: node scripts/check/record-corpus.ts PACKAGE [PART…]");
+const packageDir = resolve(dir);
+const manifest = JSON.parse(readFileSync(join(packageDir, "package.json"), "utf8"));
 const version = versions.find((known) => known === manifest.version);
 if (version === undefined) throw new Error(`expected a release (${versions.join(", ")}), found ${manifest.version}`);
 const runtime = [process.execPath];
-const subject = { packageFolder, runtime, program: [...runtime, join(packageFolder, "quolite.js")] };
+const subject = { packageDir, runtime, program: [...runtime, join(packageDir, "quolite.js")] };
 for (const part of chosen.length > 0 ? chosen : partNames) {
   const answers = await answersOf(part, subject);
   writeAnswers(version, part, answers);

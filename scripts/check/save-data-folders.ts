@@ -1,5 +1,5 @@
 /**
- * Saves the data folders that a release writes. Later releases must open them (`test/e2e/upgrade`).
+ * Saves the data directories that a release writes. Later releases must open them (`test/e2e/upgrade`).
  * `node scripts/check/save-data-folders.ts test/fixtures/data-folders/NAME [CHECKOUT]`, where CHECKOUT is a clone of the release
  * with its dependencies, by default this one.
  *
@@ -92,7 +92,7 @@ interface Held {
 
 /**
  * Returns an automatic key as `KeySlots` makes it, but by a clock that is a year behind. Its receipt is therefore long past its hour
- * when it is saved, and a test of the folders can't pass at first and fail once they have aged.
+ * when it is saved, and a test of the directories can't pass at first and fail once they have aged.
  */
 const automaticKey = (): readonly [string, number] => [
   `quolite-at-${randomBytes(16).toString("hex")}`,
@@ -174,22 +174,27 @@ async function killBusy(node: MemberProcess): Promise<void> {
   await Promise.allSettled(writes);
 }
 
-function save(folder: string, target: string): void {
-  for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {
+function save(dir: string, target: string): void {
+  for (const entry of readdirSync(dir, { recursive: true, withFileTypes: true })) {
     // The reserve is 16 MiB of noise, which a node makes anew.
     if (!entry.isFile() || entry.name === "reserve") continue;
     const path = join(entry.parentPath, entry.name);
-    const saved = `${join(target, path.slice(folder.length))}.gz`;
+    const saved = `${join(target, path.slice(dir.length))}.gz`;
     mkdirSync(dirname(saved), { recursive: true });
     writeFileSync(saved, gzipSync(readFileSync(path), { level: 9 }));
   }
 }
 
 async function main(target: string, checkout: string | undefined): Promise<void> {
-  const home = mkdtempSync(join(tmpdir(), "quolite-folders-"));
+  const tempDir = mkdtempSync(join(tmpdir(), "quolite-folders-"));
   const nodes: MemberProcess[] = [];
   const create = async (id: string, ports = clusterPorts[0]): Promise<MemberProcess> => {
-    const node = await MemberProcess.create({ id, runtime: "node", home, ...(ports === undefined ? {} : { ports }) });
+    const node = await MemberProcess.create({
+      id,
+      runtime: "node",
+      tempDir,
+      ...(ports === undefined ? {} : { ports }),
+    });
     node.checkout = checkout;
     nodes.push(node);
     return node;
@@ -211,8 +216,8 @@ async function main(target: string, checkout: string | undefined): Promise<void>
     await killBusy(killed);
 
     const secured = await create("secured");
-    writeFileSync(join(home, "cluster.key"), clusterKey);
-    await secured.start(["-cluster-key", join(home, "cluster.key")]);
+    writeFileSync(join(tempDir, "cluster.key"), clusterKey);
+    await secured.start(["-cluster-key", join(tempDir, "cluster.key")]);
     const tokens = await createTokens(secured);
     await secured.kill();
 
@@ -221,7 +226,7 @@ async function main(target: string, checkout: string | undefined): Promise<void>
     if (first === undefined) throw new Error("a cluster has a first member");
     await first.start();
     for (const node of others) await node.start(["-join", first.raftAddress]);
-    while (!members.every(({ server }) => server.said.includes("the log keeps differences of pages")))
+    while (!members.every(({ server }) => server.output.includes("the log keeps differences of pages")))
       await setTimeout(100);
     held.cluster = await fill(first);
     content.cluster = await contentOf(first);
@@ -232,14 +237,14 @@ async function main(target: string, checkout: string | undefined): Promise<void>
     await others[1]?.stop();
 
     rmSync(target, { recursive: true, force: true });
-    for (const node of nodes) save(node.folder, join(target, node.id));
+    for (const node of nodes) save(node.dir, join(target, node.id));
     writeFileSync(
       join(target, "content.json"),
       `${JSON.stringify({ contentSql, content, databases, held, tokens }, null, 2)}\n`,
     );
   } finally {
     await Promise.all(nodes.map((node) => node.kill()));
-    rmSync(home, { recursive: true, force: true });
+    rmSync(tempDir, { recursive: true, force: true });
   }
 }
 

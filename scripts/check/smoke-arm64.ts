@@ -26,14 +26,14 @@ if (status !== 0 && stderr.includes("npm pack"))
   skip(`arm64: nothing was tested, because Bun for arm64 can't be had here:\n${stderr}`);
 assert.equal(status, 0, stderr);
 console.log(stdout.trimEnd());
-const home = mkdtempSync(join(tmpdir(), "quolite-arm64-"));
+const tempDir = mkdtempSync(join(tmpdir(), "quolite-arm64-"));
 const binary = join(import.meta.dirname, "../../dist/quolite-linux-arm64");
 const ports = { http: await freePort(), raft: await freePort() };
 const common = { runtime: "compiled", binary, emulator, readyTimeoutMs: 100_000 } as const;
 /** An emulated node may be silent for a second. */
-const patience = ["-raft-heartbeat-timeout", "10s", "-raft-election-timeout", "10s"];
+const timeouts = ["-raft-heartbeat-timeout", "10s", "-raft-election-timeout", "10s"];
 const start = (): Promise<ServerProcess> =>
-  ServerProcess.start({ ...common, folder: join(home, "one"), flags: patience, ports });
+  ServerProcess.start({ ...common, dir: join(tempDir, "one"), flags: timeouts, ports });
 const servers: ServerProcess[] = [];
 try {
   const first = await start();
@@ -45,13 +45,13 @@ try {
   servers.push(again);
   assert.equal(await queryNumber(again.url, "SELECT count(*) FROM foo"), 1);
   console.log("arm64: its row is there after SIGKILL and a restart");
-  const flags = [...patience, "-join", `localhost:${ports.raft}`];
-  const second = await ServerProcess.start({ ...common, folder: join(home, "two"), flags });
+  const flags = [...timeouts, "-join", `localhost:${ports.raft}`];
+  const second = await ServerProcess.start({ ...common, dir: join(tempDir, "two"), flags });
   servers.push(second);
   await execute(second.url, ["INSERT INTO foo VALUES('declan')"]);
   assert.equal(await queryNumber(second.url, "SELECT count(*) FROM foo", "?level=linearizable"), 2);
   console.log("arm64: a second node has joined, and both rows are there");
 } finally {
   for (const server of servers) await server.end("SIGKILL");
-  rmSync(home, { recursive: true, force: true });
+  rmSync(tempDir, { recursive: true, force: true });
 }

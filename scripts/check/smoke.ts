@@ -1,5 +1,5 @@
 /**
- * Tests a newcomer's first minute: start a node in an empty folder, send SQL, kill it, start it again, find everything,
+ * Tests a newcomer's first minute: start a node in an empty directory, send SQL, kill it, start it again, find everything,
  * stop it. On Windows it only kills the node, because no signal stops a process gracefully there.
  * `node scripts/check/smoke.ts [--runtime node|bun|deno|compiled] [--binary FILE]` FILE: an executable other than `dist/quolite`.
  */
@@ -16,11 +16,11 @@ const { values } = parseArgs({
 });
 const runtime = runtimeNamed(values.runtime);
 const binary = values.binary === undefined ? {} : { binary: resolve(values.binary) };
-const home = mkdtempSync(join(tmpdir(), "quolite-smoke-"));
-const folder = join(home, "data");
+const tempDir = mkdtempSync(join(tmpdir(), "quolite-smoke-"));
+const dir = join(tempDir, "data");
 let server: ServerProcess | null = null;
 try {
-  server = await ServerProcess.start({ runtime, folder, workingFolder: home, ...binary });
+  server = await ServerProcess.start({ runtime, dir, workingDir: tempDir, ...binary });
   console.log(`${runtime}: ready ${Math.round(server.readyMs)} ms after the start`);
   await execute(server.url, ["CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)"]);
   for (let i = 0; i < 20; i++) await execute(server.url, [`INSERT INTO foo(name) VALUES("fiona ${i}")`]);
@@ -29,17 +29,17 @@ try {
     `{"results":[{"columns":["id","name"],"types":["integer","text"],"values":[[7,"fiona 6"]]}]}`,
   );
   await server.end("SIGKILL");
-  server = await ServerProcess.start({ runtime, folder, workingFolder: home, ...binary });
+  server = await ServerProcess.start({ runtime, dir, workingDir: tempDir, ...binary });
   console.log(`${runtime}: ready again ${Math.round(server.readyMs)} ms after its plug was pulled`);
   assert.equal(await queryNumber(server.url, "SELECT count(*) FROM foo"), 20);
   assert.match(await query(server.url, "PRAGMA integrity_check"), /"values":\[\["ok"\]\]/);
   assert.ok((await countBytes(`${server.url}/db/backup`)) >= 8192);
   console.log(`${runtime}: every row there`);
   if (!isWindows) {
-    assert.equal(await server.end("SIGTERM"), 0, `SIGTERM must end it with 0; it said:\n${server.said}`);
+    assert.equal(await server.end("SIGTERM"), 0, `SIGTERM must end it with 0; it said:\n${server.output}`);
     console.log(`${runtime}: stopped cleanly`);
   }
 } finally {
   await server?.end("SIGKILL");
-  rmSync(home, { recursive: true, force: true, maxRetries: 10 });
+  rmSync(tempDir, { recursive: true, force: true, maxRetries: 10 });
 }

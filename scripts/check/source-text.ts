@@ -8,12 +8,12 @@ export interface SourceFile {
   readonly text: string;
 }
 
-/** Returns all `.ts` and `.tsx` files of the folders, sorted by path. A missing folder has none. */
-export function readSources(root: string, folders: readonly string[]): readonly SourceFile[] {
+/** Returns all `.ts` and `.tsx` files of the directories, sorted by path. A missing directory has none. */
+export function readSources(root: string, dirs: readonly string[]): readonly SourceFile[] {
   const files: SourceFile[] = [];
-  const walk = (folder: string): void => {
-    for (const entry of readdirSync(join(root, folder), { withFileTypes: true })) {
-      const path = `${folder}/${entry.name}`;
+  const walk = (dir: string): void => {
+    for (const entry of readdirSync(join(root, dir), { withFileTypes: true })) {
+      const path = `${dir}/${entry.name}`;
       if (entry.isDirectory()) {
         if (entry.name !== "node_modules") walk(path);
       } else if (/\.tsx?$/.test(entry.name)) {
@@ -22,7 +22,7 @@ export function readSources(root: string, folders: readonly string[]): readonly 
     }
   };
   const present = new Set(readdirSync(root));
-  for (const folder of folders) if (present.has(folder.split("/")[0] ?? "")) walk(folder);
+  for (const dir of dirs) if (present.has(dir.split("/")[0] ?? "")) walk(dir);
   return files.sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 

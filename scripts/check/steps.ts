@@ -89,13 +89,13 @@ interface TestOptions {
 export const tests = (name: string, words: readonly string[], options: TestOptions = {}): Step => ({
   name,
   async run(output) {
-    const folder = mkdtempSync(join(tmpdir(), "quolite-check-"));
-    const file = join(folder, "report.json");
+    const dir = mkdtempSync(join(tmpdir(), "quolite-check-"));
+    const file = join(dir, "report.json");
     const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${file}`];
     const filter = options.tag === undefined ? [] : [`--tagsFilter=${options.tag}`];
     const [code, end] = await run(output, [...words, ...reporters, ...filter]);
     const report = existsSync(file) ? readReport(readFileSync(file, "utf8"), options) : null;
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
     if (report === null) return withFailure(`vitest has written no report\n${end}`);
     // The report lacks errors outside of tests, such as unhandled rejections.
     const hasOtherFailure = report.failed === 0 || /^ *Errors +\d+ error/m.test(end);
@@ -171,7 +171,7 @@ export const sourceChecks: readonly Step[] = [
   script("flags", "build/flags-table", "--check"),
 ];
 
-/** The linter comes first, because it reads the folder in which the builds work. */
+/** The linter comes first, because it reads the directory in which the builds work. */
 export const lint: Step = command("lint", "biome", "check", "--error-on-warnings", ".");
 
 /** The package and the executable, which later steps run. */

@@ -18,7 +18,7 @@ import { type Cases, judge, readVerdicts } from "../../test/e2e/runtimes/verdict
 import { ClusterProcess, MemberProcess } from "../../test/support/cluster-process.ts";
 import { execute, postFile, query, queryNumber } from "../../test/support/http-calls.ts";
 import { replicas } from "../../test/support/ltx-fixtures.ts";
-import { patient } from "../../test/support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../test/support/raft-timeouts.ts";
 import { ServerProcess } from "../../test/support/server-process.ts";
 import { installWindowsNode, Wine, windowsPath } from "../../test/support/wine.ts";
 import { chosenNames, root, skip } from "./steps.ts";
@@ -52,8 +52,8 @@ async function contract(place: "embedded" | "remote"): Promise<void> {
   console.log(`${verdicts.length} cases have passed`);
 }
 
-async function withServer(folder: string, use: (server: ServerProcess) => Promise<void>): Promise<void> {
-  const server = await ServerProcess.start({ ...onWindows, folder, workingFolder: wine.driveC });
+async function withServer(dir: string, use: (server: ServerProcess) => Promise<void>): Promise<void> {
+  const server = await ServerProcess.start({ ...onWindows, dir, workingDir: wine.driveC });
   try {
     await use(server);
   } finally {
@@ -68,7 +68,7 @@ async function checkPaths(): Promise<void> {
     const second = withServer("c:/ZOË'S FILES/данные 数据 #1", async () => undefined);
     await assert.rejects(second, /ended before it was ready.*each node needs its own data directory/s);
     await execute(server.url, ["INSERT INTO foo VALUES('declan')"]);
-    assert.equal(await server.end("SIGINT"), 0, `Ctrl-C must end it with 0; it said:\n${server.said}`);
+    assert.equal(await server.end("SIGINT"), 0, `Ctrl-C must end it with 0; it said:\n${server.output}`);
   });
   await withServer(".\\Zoë's files\\other\\..\\данные 数据 #1", async ({ url }) => {
     assert.equal(await queryNumber(url, "SELECT count(*) FROM foo"), 2);
@@ -130,9 +130,9 @@ async function backUp({ url }: MemberProcess, parameters = ""): Promise<Uint8Arr
 
 /** Two members run on Windows and one on Linux. */
 async function checkCluster(): Promise<void> {
-  const flags = [...patient, "-raft-log-segment", String(1024 * 1024)];
-  const cluster = await ClusterProcess.create({ ...onWindows, runtimes: ["compiled", "compiled"], home, flags });
-  const linux = await MemberProcess.create({ id: "n3", runtime: "node", home, flags });
+  const flags = [...longRaftTimeouts, "-raft-log-segment", String(1024 * 1024)];
+  const cluster = await ClusterProcess.create({ ...onWindows, runtimes: ["compiled", "compiled"], tempDir, flags });
+  const linux = await MemberProcess.create({ id: "n3", runtime: "node", tempDir, flags });
   cluster.nodes.push(linux);
   const [first, second] = [cluster.node(1), cluster.node(2)];
   const insert = `INSERT INTO foo SELECT randomblob(1000) FROM (WITH RECURSIVE t(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM t WHERE n < 1000) SELECT n FROM t)`;
@@ -152,9 +152,9 @@ async function checkCluster(): Promise<void> {
     await post(`${first.url}/snapshot`);
     for (const joiner of [second, linux]) await joiner.start(["-join", first.raftAddress]);
     await expectRows(10_000);
-    for (const joiner of [second, linux]) assert.match(joiner.server.said, /snapshot at index \d+ fetched/);
+    for (const joiner of [second, linux]) assert.match(joiner.server.output, /snapshot at index \d+ fetched/);
 
-    const backup = join(home, "backup.sqlite");
+    const backup = join(tempDir, "backup.sqlite");
     writeFileSync(backup, await backUp(first));
     assert.equal(await cluster.leader(), first);
     await first.kill();
@@ -169,9 +169,9 @@ async function checkCluster(): Promise<void> {
     for (const { url } of cluster.nodes) await post(`${url}/snapshot`);
     const copies = await Promise.all(cluster.nodes.map((member) => backUp(member, "?noleader")));
     for (const copy of copies) assert.ok(Buffer.from(copy).equals(copies[0] ?? Buffer.alloc(0)), "backups differ");
-    for (const { server } of cluster.nodes) assert.equal(await server.end("SIGINT"), 0, server.said);
+    for (const { server } of cluster.nodes) assert.equal(await server.end("SIGINT"), 0, server.output);
   } catch (error) {
-    console.log(cluster.said);
+    console.log(cluster.output);
     throw error;
   } finally {
     await cluster.end();
@@ -184,7 +184,7 @@ const checks: Cases = {
   "embedded library": () => contract("embedded"),
   "remote library": () => contract("remote"),
   async kills() {
-    const kept = await killUnderLoad({ ...onWindows, folder: "C:\\kills" }, 5, "SIGINT");
+    const kept = await killUnderLoad({ ...onWindows, dir: "C:\\kills" }, 5, "SIGINT");
     console.log(`${kept} writes have survived 5 kills`);
   },
   cluster: checkCluster,
@@ -198,9 +198,9 @@ const chosen = chosenNames(
   values.only,
 );
 
-const home = mkdtempSync(join(tmpdir(), "quolite-wine-"));
-process.on("exit", () => rmSync(home, { recursive: true, force: true }));
-const wine = await Wine.start(values.wine, join(home, "prefix"));
+const tempDir = mkdtempSync(join(tmpdir(), "quolite-wine-"));
+process.on("exit", () => rmSync(tempDir, { recursive: true, force: true }));
+const wine = await Wine.start(values.wine, join(tempDir, "prefix"));
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => wine.end().then(() => process.exit(1)));
 const onWindows = { runtime: "compiled", binary, under: [...wine.under, ...launcher] } as const;
 try {

@@ -39,8 +39,8 @@ const group = values.memory === undefined ? null : MemoryGroup.create(Number(val
 if (values.memory !== undefined && group === null) throw new Error("this machine can't limit a group's memory");
 
 async function measure(runtime: RuntimeName): Promise<boolean> {
-  const home = mkdtempSync(join(tmpdir(), "quolite-crowd-"));
-  const server = await ServerProcess.start({ runtime, folder: join(home, "data"), under: group?.under ?? [] });
+  const tempDir = mkdtempSync(join(tmpdir(), "quolite-crowd-"));
+  const server = await ServerProcess.start({ runtime, dir: join(tempDir, "data"), under: group?.under ?? [] });
   let mostMb = 0;
   const weigh = (): number => {
     const megabytes = server.usage().residentBytes / 1e6;
@@ -72,7 +72,7 @@ async function measure(runtime: RuntimeName): Promise<boolean> {
     clearInterval(watch);
     for (const crowd of crowds) crowd.leave();
     await server.end("SIGKILL");
-    rmSync(home, { recursive: true, force: true });
+    rmSync(tempDir, { recursive: true, force: true });
   }
 }
 

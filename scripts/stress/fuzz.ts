@@ -14,7 +14,7 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { dataFolders } from "../../test/stress/fuzz/data-directories.ts";
+import { dataDirs } from "../../test/stress/fuzz/data-directories.ts";
 import { databaseTargets } from "../../test/stress/fuzz/database-targets.ts";
 import { type FuzzTarget, faultOf } from "../../test/stress/fuzz/fuzz-target.ts";
 import { nodeTargets } from "../../test/stress/fuzz/node-targets.ts";
@@ -64,7 +64,7 @@ async function turn(target: FuzzTarget, seed: number, budgetMs: number, runtime:
   return inputs;
 }
 
-const here = [...parserTargets, dataFolders, ...(await databaseTargets())];
+const here = [...parserTargets, dataDirs, ...(await databaseTargets())];
 
 async function replay(path: string): Promise<void> {
   const bytes = readFileSync(path);

@@ -31,10 +31,10 @@ const only = values.only?.split(",");
 
 const group = MemoryGroup.create(memoryBytes);
 if (group === null) skip("this machine can't limit a group's memory, so nothing was tried");
-const home = mkdtempSync(join(tmpdir(), "quolite-greedy-"));
+const tempDir = mkdtempSync(join(tmpdir(), "quolite-greedy-"));
 const server = await ServerProcess.start({
   runtime,
-  folder: join(home, "data"),
+  dir: join(tempDir, "data"),
   flags: values.flag,
   binary: values.program,
   under: group.under,
@@ -261,11 +261,11 @@ try {
   console.log(`failed: ${error instanceof Error ? error.message : error}`);
   // The system may still be ending it.
   await pause(500);
-  console.log(server.isOver ? `the node has ended:\n${server.said}` : "the node lives");
+  console.log(server.isOver ? `the node has ended:\n${server.output}` : "the node lives");
   process.exitCode = 1;
 } finally {
   clearInterval(watch);
   await server.end("SIGKILL");
-  rmSync(home, { recursive: true, force: true });
+  rmSync(tempDir, { recursive: true, force: true });
   group.remove();
 }

@@ -10,7 +10,7 @@
  *   --clients C            (5)
  *   --thinkers T           further clients, which pause between the statements of their transactions (1)
  *   --pause MS             mean pause of a client between two operations (40)
- *   --home FOLDER          folder for data, logs and the history (a temporary one, deleted after a good run)
+ *   --home FOLDER          directory for data, logs and the history (a temporary one, deleted after a good run)
  *   --judge FILE           checks a recorded history again and starts nothing
  */
 import { mkdtempSync, rmSync } from "node:fs";
@@ -32,15 +32,15 @@ const { values } = parseArgs({
     clients: { type: "string", default: "5" },
     thinkers: { type: "string", default: "1" },
     pause: { type: "string", default: "40" },
-    home: { type: "string" },
+    tempDir: { type: "string" },
     judge: { type: "string" },
   },
 });
 
-const ownHome = values.judge === undefined && values.home === undefined;
-const home = values.home ?? (ownHome ? mkdtempSync(join(tmpdir(), "quolite-nemesis-")) : "");
+const ownTempDir = values.judge === undefined && values.tempDir === undefined;
+const tempDir = values.tempDir ?? (ownTempDir ? mkdtempSync(join(tmpdir(), "quolite-nemesis-")) : "");
 const isRight = judged(values.judge ?? (await run()));
-if (isRight && ownHome) rmSync(home, { recursive: true, force: true });
+if (isRight && ownTempDir) rmSync(tempDir, { recursive: true, force: true });
 process.exitCode = isRight ? 0 : 1;
 
 async function run(): Promise<string> {
@@ -50,9 +50,9 @@ async function run(): Promise<string> {
   const faults = allFaults.filter(({ name }) => names === undefined || names.includes(name));
   if (faults.length < (names?.length ?? 1))
     throw new Error(`faults are: ${allFaults.map(({ name }) => name).join(", ")}`);
-  console.log(`seed ${seed}, ${values.minutes} minutes on ${values.runtime}, in ${home}`);
+  console.log(`seed ${seed}, ${values.minutes} minutes on ${values.runtime}, in ${tempDir}`);
   const options = {
-    home,
+    tempDir,
     runtimes: Array.from({ length: residents + 1 }, (_, at) => runtimeOf(values.runtime, at)),
     residents,
     durationMs: Number(values.minutes) * 60_000,

@@ -59,7 +59,7 @@ const { values, positionals } = parseArgs({
 });
 const jobs = Number(values.jobs ?? 1);
 const numberOrNull = (text: string | undefined): number | null => (text === undefined ? null : Number(text));
-const wishes = {
+const overrides = {
   voters: numberOrNull(values.voters),
   replicas: numberOrNull(values.replicas),
   replacesOften: values["replace-often"],
@@ -109,7 +109,7 @@ async function runRange(): Promise<boolean> {
     msMax: Math.min(minutes * 60_000, Number.MAX_SAFE_INTEGER),
     shows,
     checksDeterminism: values["check-determinism"],
-    wishes,
+    overrides,
   });
   // Nodes start faster from a single file.
   const program = await buildSimulator(null);

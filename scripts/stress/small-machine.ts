@@ -32,21 +32,21 @@ const insertRows = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM
 
 const group = MemoryGroup.create(Number(values.memory) * 1024 * 1024);
 if (group === null) skip("this machine can't limit a group's memory, so nothing was tried");
-const home = mkdtempSync(join(tmpdir(), "quolite-small-"));
-const [replica, plan, identity] = [`file://${home}/replica`, join(home, "backup.json"), join(home, "key.txt")];
+const tempDir = mkdtempSync(join(tmpdir(), "quolite-small-"));
+const [replica, plan, identity] = [`file://${tempDir}/replica`, join(tempDir, "backup.json"), join(tempDir, "key.txt")];
 
 async function encryptionFlags(): Promise<string[]> {
-  const [key, recipients] = [await generateIdentity(), join(home, "recipients.txt")];
+  const [key, recipients] = [await generateIdentity(), join(tempDir, "recipients.txt")];
   writeFileSync(identity, key);
   writeFileSync(recipients, await identityToRecipient(key));
-  writeFileSync(plan, JSON.stringify({ type: "file", interval: "5s", sub: { dir: home, name: "db.age" } }));
+  writeFileSync(plan, JSON.stringify({ type: "file", interval: "5s", sub: { dir: tempDir, name: "db.age" } }));
   const snapshots = "-replicate-snapshot-interval=10s";
   return ["-replicate", replica, snapshots, "-auto-backup", plan, "-backup-recipients", recipients];
 }
 
 const server = await ServerProcess.start({
   runtime,
-  folder: join(home, "data"),
+  dir: join(tempDir, "data"),
   binary: values.program,
   under: group.under,
   flags: values.encrypted ? await encryptionFlags() : [],
@@ -83,7 +83,7 @@ async function encryptMore(): Promise<string> {
   for (let batch = 0; batch < 150; batch++)
     await execute(url, ["INSERT INTO small(text) SELECT randomblob(10000) FROM small LIMIT 100"]);
   for (let waitedSeconds = 0; waitedSeconds < 300 && !server.isOver; waitedSeconds++) {
-    const upload = /completed auto upload of 1[5-9]\d[\d.]* MB/.exec(server.said);
+    const upload = /completed auto upload of 1[5-9]\d[\d.]* MB/.exec(server.output);
     if (upload !== null) return upload[0];
     await new Promise((resolve) => setTimeout(resolve, 1_000));
   }
@@ -119,10 +119,10 @@ try {
   console.log(`failed: ${error instanceof Error ? error.message : error}`);
   // The system may still be ending it.
   await new Promise((resolve) => setTimeout(resolve, 500));
-  console.log(server.isOver ? `the node has ended:\n${server.said}` : "the node lives");
+  console.log(server.isOver ? `the node has ended:\n${server.output}` : "the node lives");
   process.exitCode = 1;
 } finally {
   await server.end("SIGKILL");
-  rmSync(home, { recursive: true, force: true });
+  rmSync(tempDir, { recursive: true, force: true });
   group.remove();
 }

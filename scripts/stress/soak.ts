@@ -18,9 +18,9 @@ const { values } = parseArgs({
     without: { type: "string", default: "" },
   },
 });
-const home = mkdtempSync(join(tmpdir(), "quolite-soak-"));
+const tempDir = mkdtempSync(join(tmpdir(), "quolite-soak-"));
 const runtime = values.runtime as RuntimeName;
-const cluster = await ClusterProcess.form({ runtimes: [runtime, runtime, runtime], home });
+const cluster = await ClusterProcess.form({ runtimes: [runtime, runtime, runtime], tempDir });
 const { url } = await cluster.leader();
 
 /** Sends a request over a connection of its own, and drops the answer. Leaves after `leaveMs`. */
@@ -71,7 +71,7 @@ try {
   await Promise.all(clients);
 } finally {
   await cluster.end();
-  rmSync(home, { recursive: true, force: true });
+  rmSync(tempDir, { recursive: true, force: true });
 }
 const third = Math.max(1, Math.floor(residentMb.length / 3));
 const [middleMb, lastMb] = [mean(residentMb.slice(-2 * third, -third)), mean(residentMb.slice(-third))];

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { dataFolders } from "../stress/fuzz/data-directories.ts";
+import { dataDirs } from "../stress/fuzz/data-directories.ts";
 import { databaseTargets } from "../stress/fuzz/database-targets.ts";
 import { parserTargets } from "../stress/fuzz/parser-targets.ts";
 import { cutDown, fuzz } from "../stress/fuzz/run.ts";
@@ -8,7 +8,7 @@ import { cutDown, fuzz } from "../stress/fuzz/run.ts";
 const sample = { inputs: 300, budgetMs: 20_000 };
 
 describe("fuzzing", () => {
-  const targets = [...parserTargets, dataFolders];
+  const targets = [...parserTargets, dataDirs];
   test.each(targets.map((target) => [target.name, target] as const))(
     "fuzzing the target %s with malformed input finds no failure",
     async (_name, target) => {
@@ -23,7 +23,7 @@ describe("fuzzing", () => {
   test("the fuzzer finds a planted bug, and shrinks the input to the bytes that trigger it", async () => {
     const target = {
       name: "fragile",
-      make: (dice: { below(limit: number): number }) => Uint8Array.from({ length: 100 }, () => dice.below(256)),
+      make: (rng: { below(limit: number): number }) => Uint8Array.from({ length: 100 }, () => rng.below(256)),
       judge: (input: Uint8Array) => (input.includes(7) && input.includes(9) ? "7 and 9" : null),
     };
     const { failure } = await fuzz(target, 1, { inputs: 1000, budgetMs: 20_000 });

@@ -6,10 +6,10 @@ import { expect, onTestFinished, test } from "vitest";
 import { bundleClient } from "../../scripts/build/package-bundle.ts";
 
 test("quolite/client is one file of under 30 kB with gzip, which needs nothing of a runtime", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "quolite-client-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  await bundleClient(folder);
-  const text = readFileSync(join(folder, "client.js"), "utf8");
+  const dir = mkdtempSync(join(tmpdir(), "quolite-client-"));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  await bundleClient(dir);
+  const text = readFileSync(join(dir, "client.js"), "utf8");
   expect(gzipSync(text).length).toBeLessThan(30_000);
   expect(text).not.toMatch(/\bimport\s*["{*]|\brequire\(|\bprocess\.|\bBuffer\b|WebAssembly/);
 });

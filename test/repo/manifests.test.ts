@@ -70,5 +70,5 @@ test("each module of the core is type-checked either with the web's types or wit
     project.parse(JSON.parse(read(`src/core/${name}`))),
   );
   expect(core?.exclude).toEqual(web?.include);
-  for (const folder of web?.include ?? []) expect(existsSync(join(root, "src/core", folder)), folder).toBe(true);
+  for (const dir of web?.include ?? []) expect(existsSync(join(root, "src/core", dir)), dir).toBe(true);
 });

@@ -27,9 +27,9 @@ test.each([
 ])("sets the limit and reads the usage in cgroup %s", (_, groups, chosen, parent, limit, usage) => {
   const root = machine(groups);
   const group = MemoryGroup.create(4096, root, chosen);
-  const folder = join(root, "sys/fs/cgroup", parent, `quolite-${process.pid}`);
-  expect(readFileSync(`${folder}/memory.${limit}`, "utf8")).toBe("4096");
-  writeFileSync(`${folder}/memory.stat`, `active_anon 1\n${usage} 7\n`);
+  const dir = join(root, "sys/fs/cgroup", parent, `quolite-${process.pid}`);
+  expect(readFileSync(`${dir}/memory.${limit}`, "utf8")).toBe("4096");
+  writeFileSync(`${dir}/memory.stat`, `active_anon 1\n${usage} 7\n`);
   expect(group?.privateBytes).toBe(7);
 });
 

@@ -1,19 +1,19 @@
 import { present } from "../../src/core/base/mod.ts";
-import type { Dice } from "../support/rng.ts";
+import type { Rng } from "../support/rng.ts";
 import type { Inspector } from "./checks/inspector.ts";
 import { ResumedStream } from "./checks/resumed-stream.ts";
 import type { DisasterName } from "./disaster-names.ts";
 import { watchNodes } from "./harness/node-watch.ts";
 import type { HttpRequest } from "./harness/simulated-http.ts";
 import type { SimulatedNetwork } from "./harness/simulated-network.ts";
-import { Violation, type World } from "./harness/simulation.ts";
+import { type Simulation, Violation } from "./harness/simulation.ts";
 import type { Machine } from "./machine.ts";
 import type { Payments } from "./workload/payments.ts";
-import { Client, type Lab } from "./workload/workload-context.ts";
+import { Client, type WorkloadContext } from "./workload/workload-context.ts";
 
 /** The parts of a run that go on after its ordinary faults. */
 interface DisasterSite {
-  readonly lab: Lab;
+  readonly context: WorkloadContext;
   readonly network: SimulatedNetwork;
   readonly inspector: Inspector;
   readonly machines: readonly Machine[];
@@ -35,8 +35,8 @@ const encoder = new TextEncoder();
  */
 export class Disasters {
   readonly #site: DisasterSite;
-  readonly #world: World;
-  readonly #dice: Dice;
+  readonly #sim: Simulation;
+  readonly #rng: Rng;
   readonly #client: Client;
   readonly #payers: readonly Client[];
   readonly #stream: ResumedStream;
@@ -52,22 +52,22 @@ export class Disasters {
   #busyClients = 0;
 
   constructor(site: DisasterSite) {
-    const { lab, machines } = site;
+    const { context, machines } = site;
     this.#site = site;
-    this.#world = lab.world;
-    this.#dice = lab.world.dice("disasters");
-    this.#client = new Client(lab, operatorNumber);
-    this.#payers = [0, 1, 2, 3].map((nth) => new Client(lab, payingFrom + nth));
-    this.#stream = new ResumedStream(new Client(lab, operatorNumber + 1));
-    this.#electionMs = 2 * lab.options.leaseMs;
+    this.#sim = context.sim;
+    this.#rng = context.sim.rng("disasters");
+    this.#client = new Client(context, operatorNumber);
+    this.#payers = [0, 1, 2, 3].map((nth) => new Client(context, payingFrom + nth));
+    this.#stream = new ResumedStream(new Client(context, operatorNumber + 1));
+    this.#electionMs = 2 * context.options.leaseMs;
     this.#members = machines;
   }
 
-  /** Runs the disasters that the caller wishes for, or else one to three that the seed draws. */
-  async run(wished?: readonly DisasterName[]): Promise<void> {
-    const dice = this.#dice;
-    const draw = () => dice.pick(["recovery", "recovery", "recovery", "restore", "load", "lost receipts"]);
-    const names = wished ?? Array.from({ length: dice.pick([1, 1, 2, 3]) }, draw);
+  /** Runs the disasters that the caller asks for, or else one to three that the seed draws. */
+  async run(overridden?: readonly DisasterName[]): Promise<void> {
+    const rng = this.#rng;
+    const draw = () => rng.pick(["recovery", "recovery", "recovery", "restore", "load", "lost receipts"]);
+    const names = overridden ?? Array.from({ length: rng.pick([1, 1, 2, 3]) }, draw);
     for (const machine of this.#members) {
       // The earlier checks have subscribed to the running processes.
       machine.node.kill();
@@ -82,7 +82,7 @@ export class Disasters {
       await this.#pause(1_500);
       this.#site.payments.proxy.hold();
       await this.#pause(1_000);
-      this.#world.line("world", `disaster: ${name}`);
+      this.#sim.line("sim", `disaster: ${name}`);
       const check = await this.#suffer(name);
       await this.#settle();
       const numbers = await this.#compare();
@@ -93,7 +93,7 @@ export class Disasters {
 
   /** Returns a further check of the payments that the cluster has afterwards. */
   async #suffer(name: DisasterName): Promise<((numbers: readonly number[]) => void) | undefined> {
-    this.#world.coverage.hit(`disaster: ${name}`);
+    this.#sim.coverage.hit(`disaster: ${name}`);
     switch (name) {
       case "recovery":
         return this.#recover();
@@ -109,16 +109,16 @@ export class Disasters {
   // Recoveries with raft/peers.json
 
   async #recover(): Promise<(numbers: readonly number[]) => void> {
-    const dice = this.#dice;
+    const rng = this.#rng;
     const held = await this.#diverge();
     // A stream that resumes at once is ahead of the recovered log, which alone causes a reset.
-    this.#isStreamAway = dice.chance(0.7);
-    for (let isAgain = false; !isAgain || dice.chance(0.2); isAgain = true) {
-      if (isAgain) this.#world.coverage.hit("recovery repeated before its end");
+    this.#isStreamAway = rng.chance(0.7);
+    for (let isAgain = false; !isAgain || rng.chance(0.2); isAgain = true) {
+      if (isAgain) this.#sim.coverage.hit("recovery repeated before its end");
       this.#stop(this.#members);
       this.#site.network.heal();
       this.#force(held);
-      for (let left = dice.pick([0, 1, 1, 1, 2, 4]); left > 0; left--) await this.#interrupt();
+      for (let left = rng.pick([0, 1, 1, 1, 2, 4]); left > 0; left--) await this.#interrupt();
     }
     await this.#startOneLate();
     return (numbers) => {
@@ -126,7 +126,7 @@ export class Disasters {
         const kept = new Set([...numbers, ...this.#savedBy(machine)]);
         const lost = own.find((number) => !kept.has(number));
         const property = "what a survivor held is in the cluster or in a saved copy";
-        this.#site.lab.check(lost === undefined, property, `${machine.name} had the payment ${lost}`);
+        this.#site.context.check(lost === undefined, property, `${machine.name} had the payment ${lost}`);
       }
     };
   }
@@ -134,101 +134,101 @@ export class Disasters {
   /** Stops the nodes at different times, after a leader may have been cut off with writes. Returns the payments that each has shown. */
   async #diverge(): Promise<Map<Machine, readonly number[]>> {
     const { network, payments } = this.#site;
-    const [dice, leader] = [this.#dice, this.#leader];
-    if (leader !== null && this.#members.length > 2 && dice.chance(0.4)) {
-      this.#world.line("world", `network: ${leader.name} is alone`);
+    const [rng, leader] = [this.#rng, this.#leader];
+    if (leader !== null && this.#members.length > 2 && rng.chance(0.4)) {
+      this.#sim.line("sim", `network: ${leader.name} is alone`);
       for (const { name } of this.#members) {
         network.block(leader.name, name);
         network.block(name, leader.name);
       }
-      for (let left = dice.pick([1, 30]); left > 0; left--) {
+      for (let left = rng.pick([1, 30]); left > 0; left--) {
         void this.#post(leader, "/db/execute", touch);
-        await this.#world.sleep(this.#electionMs / 100);
+        await this.#sim.sleep(this.#electionMs / 100);
       }
-      await this.#world.sleep(3 * this.#electionMs);
+      await this.#sim.sleep(3 * this.#electionMs);
     }
     const held = new Map<Machine, readonly number[]>();
-    const last = dice.chance(0.6) ? this.#members.filter((machine) => machine === this.#leader) : [];
-    for (const machine of [...dice.shuffled(this.#members.filter((one) => !last.includes(one))), ...last]) {
+    const last = rng.chance(0.6) ? this.#members.filter((machine) => machine === this.#leader) : [];
+    for (const machine of [...rng.shuffled(this.#members.filter((one) => !last.includes(one))), ...last]) {
       // A leader that outlives the others has the only copy of its last entries.
       if (last.includes(machine)) void this.#post(machine, "/db/execute", touch);
-      await this.#world.sleep(30);
+      await this.#sim.sleep(30);
       held.set(machine, (await payments.read(this.#client, machine.name, "none")) ?? []);
       this.#stop([machine]);
-      await this.#pause(dice.pick([0, 0, 2_000]));
+      await this.#pause(rng.pick([0, 0, 2_000]));
     }
     return held;
   }
 
   /** Chooses the survivors, and writes the same list to them and to any empty replacements. Removes all others from `held`. */
   #force(held: Map<Machine, readonly number[]>): void {
-    const dice = this.#dice;
-    const keepsList = dice.chance(0.6);
-    const survivorChance = dice.pick([0.3, 0.7, 1]);
+    const rng = this.#rng;
+    const keepsList = rng.chance(0.6);
+    const survivorChance = rng.pick([0.3, 0.7, 1]);
     // An empty node that was listed by an interrupted recovery is no survivor.
-    const survivors = dice.shuffled([...held.keys()]).filter((_, at) => at === 0 || dice.chance(survivorChance));
-    this.#members = this.#members.filter((machine) => survivors.includes(machine) || keepsList || dice.chance(0.3));
+    const survivors = rng.shuffled([...held.keys()]).filter((_, at) => at === 0 || rng.chance(survivorChance));
+    this.#members = this.#members.filter((machine) => survivors.includes(machine) || keepsList || rng.chance(0.3));
     const list = this.#members.map(({ name, node }) => ({ id: name, address: node.raftAddress }));
     for (const machine of held.keys()) if (!survivors.includes(machine)) held.delete(machine);
     for (const machine of this.#members) {
       const { node } = machine;
       if (!survivors.includes(machine)) node.wipe();
       node.moreFlags = [];
-      node.disk.put(`${node.folder}/raft/peers.json`, encoder.encode(JSON.stringify(list)));
+      node.disk.put(`${node.dir}/raft/peers.json`, encoder.encode(JSON.stringify(list)));
     }
     this.#site.payments.mayLoseAll();
     const names = (machines: readonly Machine[]): string => machines.map(({ name }) => name).join(" ");
-    this.#world.line("operator", `recovers ${names(this.#members)} from ${names(survivors)}`);
+    this.#sim.line("operator", `recovers ${names(this.#members)} from ${names(survivors)}`);
   }
 
   /** Starts some nodes, and stops all of them in the middle of a disk access, at any time, or soon after an election. */
   async #interrupt(): Promise<void> {
-    const [dice, elections] = [this.#dice, this.#elections];
-    const startChance = dice.pick([0.6, 1, 1]);
-    for (const machine of this.#members.filter(() => dice.chance(startChance))) {
+    const [rng, elections] = [this.#rng, this.#elections];
+    const startChance = rng.pick([0.6, 1, 1]);
+    for (const machine of this.#members.filter(() => rng.chance(startChance))) {
       this.#start(machine);
       const faults = present(machine.node.process, "it was started").faults;
-      if (dice.chance(0.2)) Object.assign(faults, { callsUntilStop: dice.below(60), stopLosesPower: dice.chance(0.5) });
+      if (rng.chance(0.2)) Object.assign(faults, { callsUntilStop: rng.below(60), stopLosesPower: rng.chance(0.5) });
     }
-    await this.#waitFor(() => this.#elections > elections, dice.pick([1, 5, 15, 15]) * this.#electionMs, 1);
-    if (this.#elections > elections) this.#world.coverage.hit("recovery interrupted after an election");
-    await this.#pause(dice.pick([2, 2, 10, 50, 500]));
+    await this.#waitFor(() => this.#elections > elections, rng.pick([1, 5, 15, 15]) * this.#electionMs, 1);
+    if (this.#elections > elections) this.#sim.coverage.hit("recovery interrupted after an election");
+    await this.#pause(rng.pick([2, 2, 10, 50, 500]));
     this.#stop(this.#members);
   }
 
   /** Starts all nodes. One of them, preferably the last leader, may come only after the others have stopped waiting for it. */
   async #startOneLate(): Promise<void> {
-    const [dice, members, elections] = [this.#dice, this.#members, this.#elections];
-    const chosen = members.find((machine) => machine === this.#leader && dice.chance(0.85));
-    const late = members.length > 2 && dice.chance(0.75) ? (chosen ?? this.#someone()) : null;
+    const [rng, members, elections] = [this.#rng, this.#members, this.#elections];
+    const chosen = members.find((machine) => machine === this.#leader && rng.chance(0.85));
+    const late = members.length > 2 && rng.chance(0.75) ? (chosen ?? this.#someone()) : null;
     for (const machine of members) if (machine !== late) this.#start(machine);
     if (late === null) return;
     await this.#waitFor(() => this.#elections > elections, (graceTimeouts + 5) * this.#electionMs);
-    if (this.#elections > elections) this.#world.coverage.hit("survivor late for a recovery");
-    await this.#pause(dice.pick([0, 4_000]));
+    if (this.#elections > elections) this.#sim.coverage.hit("survivor late for a recovery");
+    await this.#pause(rng.pick([0, 4_000]));
     // Without a leader, the late node can stand for election itself.
-    if (dice.chance(0.3)) this.#stop(members);
+    if (rng.chance(0.3)) this.#stop(members);
     for (const machine of members) this.#start(machine);
   }
 
-  #savedBy({ node: { disk, folder } }: Machine): readonly number[] {
-    const files = disk.list(folder).filter((name) => /^before-recovery-.*\.sqlite$/.test(name));
-    if (files.length > 0) this.#world.coverage.hit("survivor saved a copy");
+  #savedBy({ node: { disk, dir } }: Machine): readonly number[] {
+    const files = disk.list(dir).filter((name) => /^before-recovery-.*\.sqlite$/.test(name));
+    if (files.length > 0) this.#sim.coverage.hit("survivor saved a copy");
     const sql = "SELECT json_group_array(number) FROM paid_rows";
-    return files.flatMap((name) => JSON.parse(this.#site.inspector.valueIn(disk.bytes(`${folder}/${name}`), sql)));
+    return files.flatMap((name) => JSON.parse(this.#site.inspector.valueIn(disk.bytes(`${dir}/${name}`), sql)));
   }
 
   // Restores
 
   /** Loses all nodes, and makes a new cluster from the backup replica, or with `/boot` from a backup. */
   async #restore(): Promise<void> {
-    const backup = this.#site.lab.options.isShipping ? null : await this.#backup();
+    const backup = this.#site.context.options.isShipping ? null : await this.#backup();
     await this.#pause(1_500);
     this.#stop(this.#members);
     this.#site.payments.mayLoseAll();
     for (const { node } of this.#members) node.wipe();
     // Calls that outlast their retries end with an unknown outcome.
-    await this.#world.sleep(this.#dice.pick([0, 12_000]));
+    await this.#sim.sleep(this.#rng.pick([0, 12_000]));
     const first = this.#someone();
     const others = this.#members.filter((machine) => machine !== first).slice(0, 2);
     this.#members = [first, ...others];
@@ -266,7 +266,7 @@ export class Disasters {
     await Promise.all(this.#members.map((machine) => this.#post(machine, "/snapshot", "")));
     this.#stop(this.#members);
     for (const machine of this.#members) {
-      machine.node.disk.remove(`${machine.node.folder}/receipts`);
+      machine.node.disk.remove(`${machine.node.dir}/receipts`);
       this.#start(machine);
     }
   }
@@ -274,18 +274,18 @@ export class Disasters {
   // Clients, and the checks after each disaster
 
   #startClients(): void {
-    const { lab, payments } = this.#site;
+    const { context, payments } = this.#site;
     [this.#isBusy, this.#isStreamAway] = [true, false];
     const repeat = async (client: Client, pauseMsMax: number, act: (client: Client) => Promise<unknown>) => {
       this.#busyClients++;
       while (this.#isBusy) {
         await act(client);
-        await this.#world.sleep(client.dice.random() * pauseMsMax);
+        await this.#sim.sleep(client.rng.random() * pauseMsMax);
       }
       this.#busyClients--;
     };
     for (const payer of this.#payers) void repeat(payer, 1_000, (client) => payments.pay(client));
-    const reader = new Client(lab, operatorNumber + 2);
+    const reader = new Client(context, operatorNumber + 2);
     void repeat(reader, 1_000, () => payments.read(reader, reader.anyNode(), "linearizable"));
     void repeat(reader, 200, async () => this.#isStreamAway || this.#stream.follow(reader.anyNode(), 1_500));
   }
@@ -295,7 +295,7 @@ export class Disasters {
     const { payments } = this.#site;
     await this.#readAll();
     payments.proxy.release();
-    await this.#world.sleep(2_000);
+    await this.#sim.sleep(2_000);
     this.#isBusy = false;
     const isQuiet = (): boolean => this.#busyClients === 0 && payments.proxy.inFlight === 0;
     await this.#insist("all calls end", async () => isQuiet());
@@ -303,12 +303,12 @@ export class Disasters {
 
   /** Returns the payments, which must be the same on all members and agree with the change stream. */
   async #compare(): Promise<readonly number[]> {
-    const { lab } = this.#site;
+    const { context } = this.#site;
     // A write that its node has given up may still be committed, but not after a later one.
     await this.#insist("a write succeeds", () => this.#post(this.#someone(), "/db/execute", '["DELETE FROM limbo"]'));
     const [numbers = [], ...others] = await this.#readAll();
     const other = others.find((own) => String(own) !== String(numbers));
-    lab.check(other === undefined, "nodes that serve together have one history", `found ${numbers} and ${other}`);
+    context.check(other === undefined, "nodes that serve together have one history", `found ${numbers} and ${other}`);
     await this.#insist("the stream resumes", () => this.#stream.follow(this.#someone().name, 1_000));
     this.#stream.judge(numbers);
     return numbers;
@@ -333,7 +333,7 @@ export class Disasters {
       for (const effect of effects) {
         if (effect.type !== "tell-role" || effect.role !== "leader" || lastTerms.get(node) === effect.term) continue;
         lastTerms.set(node, effect.term);
-        this.#leader = this.#members.find(({ name }) => this.#world.running?.name === `${name}/main`) ?? null;
+        this.#leader = this.#members.find(({ name }) => this.#sim.running?.name === `${name}/main`) ?? null;
         this.#elections++;
       }
     });
@@ -341,7 +341,7 @@ export class Disasters {
 
   #supervise(): void {
     for (const { node } of this.#supervised) if (!node.isUp) node.start();
-    this.#world.after(200, () => this.#supervise());
+    this.#sim.after(200, () => this.#supervise());
   }
 
   #start(machine: Machine): void {
@@ -352,7 +352,7 @@ export class Disasters {
   #stop(machines: readonly Machine[]): void {
     for (const machine of machines) {
       this.#supervised.delete(machine);
-      if (machine.node.isUp && this.#dice.chance(0.5)) machine.node.kill();
+      if (machine.node.isUp && this.#rng.chance(0.5)) machine.node.kill();
       else if (machine.node.isUp) machine.node.powerOff();
     }
   }
@@ -369,21 +369,20 @@ export class Disasters {
   /** Repeats an attempt until it succeeds, which it must while all members run. */
   async #insist(what: string, attempt: () => Promise<boolean>): Promise<void> {
     const limitMs = progressMsMax + graceTimeouts * this.#electionMs;
-    for (const endMs = this.#world.nowMs + limitMs; !(await attempt()); await this.#world.sleep(100))
-      if (this.#world.nowMs > endMs)
+    for (const endMs = this.#sim.nowMs + limitMs; !(await attempt()); await this.#sim.sleep(100))
+      if (this.#sim.nowMs > endMs)
         throw new Violation("a healthy majority makes progress", `${what} within ${limitMs} ms: it was not`);
   }
 
   async #waitFor(isSo: () => boolean, msMax: number, stepMs = 50): Promise<void> {
-    for (const endMs = this.#world.nowMs + msMax; !isSo() && this.#world.nowMs < endMs; )
-      await this.#world.sleep(stepMs);
+    for (const endMs = this.#sim.nowMs + msMax; !isSo() && this.#sim.nowMs < endMs; ) await this.#sim.sleep(stepMs);
   }
 
   #pause(msMax: number): Promise<void> {
-    return this.#world.sleep(this.#dice.random() * msMax);
+    return this.#sim.sleep(this.#rng.random() * msMax);
   }
 
   #someone(): Machine {
-    return present(this.#members[this.#dice.below(this.#members.length)], "a cluster has members");
+    return present(this.#members[this.#rng.below(this.#members.length)], "a cluster has members");
   }
 }

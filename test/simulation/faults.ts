@@ -1,9 +1,9 @@
-import type { Dice } from "../support/rng.ts";
+import type { Rng } from "../support/rng.ts";
 import type { SimulatedNode } from "./harness/simulated-node.ts";
-import type { World } from "./harness/simulation.ts";
-import type { Tides } from "./load-phases.ts";
+import type { Simulation } from "./harness/simulation.ts";
+import type { LoadPhases } from "./load-phases.ts";
 import type { FaultRates } from "./swarm.ts";
-import { type AmbushStep, ambushes } from "./targeted-faults.ts";
+import { type TargetedFaultStep, targetedFaults } from "./targeted-faults.ts";
 
 /** The reason for which a node may refuse its files. */
 export const rotReason = "of bit rot";
@@ -13,44 +13,44 @@ const slotBytes = 4096;
 const slotUsedBytes = 200;
 /** Every slot of the hard state holds at least so many. */
 const hardStateUsedBytes = 40;
-/** Mean time between the end of an ambush and the next one. */
-const ambushMs = 500;
+/** Mean time between the end of a targeted fault and the next one. */
+const targetedFaultMs = 500;
 /** Mean times between two hangs of a disk. Null means never. */
 const hangMeansMs = [null, null, null, 10_000, 40_000] as const;
 
 /** The faults of one machine, and the restarts of its node. */
 export class Faults {
-  readonly #world: World;
-  readonly #tides: Tides;
+  readonly #sim: Simulation;
+  readonly #loadPhases: LoadPhases;
   readonly #node: SimulatedNode;
   readonly #rates: FaultRates;
-  readonly #dice: Dice;
+  readonly #rng: Rng;
   /** The longest pause of a thread so far. */
   pauseMostMs = 0;
   /** Set when the main thread waits for a hung disk, which pauses the whole node. */
   isFrozen = false;
   #isOver = false;
   #stopsAtCommit = false;
-  /** The remaining steps of the current ambush. */
-  #ambush: readonly AmbushStep[] = [];
+  /** The remaining steps of the current targeted fault. */
+  #targetedFault: readonly TargetedFaultStep[] = [];
   /** Whether an operator is handling the machine. Its node is not restarted then. */
   isHeld = false;
   /** Reasons for which the node may stop by itself or refuse to start. */
   readonly #excuses = new Set<string>();
   #rotten: { readonly path: string; readonly position: number; readonly bits: number; readonly byte: number }[] = [];
 
-  constructor(world: World, tides: Tides, node: SimulatedNode, rates: FaultRates) {
-    this.#world = world;
-    this.#tides = tides;
+  constructor(sim: Simulation, loadPhases: LoadPhases, node: SimulatedNode, rates: FaultRates) {
+    this.#sim = sim;
+    this.#loadPhases = loadPhases;
     this.#node = node;
     this.#rates = rates;
-    this.#dice = world.dice(`faults ${node.name}`);
+    this.#rng = sim.rng(`faults ${node.name}`);
   }
 
   /** Starts the faults. */
   start(): void {
     const node = this.#node;
-    const dice = this.#dice;
+    const rng = this.#rng;
     const { killMs, powerMs, midCallMs, terminateMs, ioErrorMs, fullDiskMs, slowDiskMs, clockMs, pauseMs, stopMs } =
       this.#rates;
     this.#every(killMs, () => {
@@ -66,18 +66,18 @@ export class Faults {
       this.restartLater();
     });
     this.#every(midCallMs, () => {
-      this.#stopInCall(dice.pick([3, 30, 100]));
+      this.#stopInCall(rng.pick([3, 30, 100]));
     });
     this.#every(terminateMs, () => {
       if (!node.isUp) return;
       this.#hit("process terminated");
       node.terminate();
     });
-    this.#every(ioErrorMs, () => this.#failInCall(dice.pick([3, 30, 300])));
+    this.#every(ioErrorMs, () => this.#failInCall(rng.pick([3, 30, 300])));
     this.#every(fullDiskMs, () => this.#fillDisk());
     this.#every(slowDiskMs, () => this.#slowDown());
-    this.#every(dice.pick(hangMeansMs), () => this.hang(dice.random() * dice.pick([500, 3_000, 12_000])));
-    this.#every(clockMs, () => node.shiftClock((dice.random() - 0.5) * dice.pick([100, 10_000, 10_000_000])));
+    this.#every(rng.pick(hangMeansMs), () => this.hang(rng.random() * rng.pick([500, 3_000, 12_000])));
+    this.#every(clockMs, () => node.shiftClock((rng.random() - 0.5) * rng.pick([100, 10_000, 10_000_000])));
     this.#every(stopMs, () => {
       if (!node.isUp) return;
       node.pause(this.#pauseOf([100, 2_000, 10_000]));
@@ -85,28 +85,28 @@ export class Faults {
     });
     this.#every(pauseMs, () => {
       const threads = node.process?.threads ?? [];
-      const thread = threads[dice.below(threads.length)];
+      const thread = threads[rng.below(threads.length)];
       thread?.pause(this.#pauseOf([5, 200, 3_000]));
       this.#hit("thread paused");
-      if (thread?.name.includes("serving") !== true || thread.isDead || dice.chance(0.5)) return;
-      thread.at(this.#world.nowMs, () => {
+      if (thread?.name.includes("serving") !== true || thread.isDead || rng.chance(0.5)) return;
+      thread.at(this.#sim.nowMs, () => {
         throw new Error("a crash");
       });
       this.#hit("serving thread crashed");
     });
-    const { ambush } = this.#rates;
-    if (ambush !== undefined)
-      this.#every(ambushMs, () => {
-        if (this.#ambush.length === 0) this.#ambush = ambushes[ambush];
+    const { targetedFault } = this.#rates;
+    if (targetedFault !== undefined)
+      this.#every(targetedFaultMs, () => {
+        if (this.#targetedFault.length === 0) this.#targetedFault = targetedFaults[targetedFault];
       });
   }
 
-  /** Handles a call that is about to change the disk. If the ambush waits for this call, its fault happens in it. */
+  /** Handles a call that is about to change the disk. If a targeted fault waits for this call, it is injected here. */
   changing(call: string): void {
-    const [step] = this.#ambush;
+    const [step] = this.#targetedFault;
     const faults = this.#node.process?.faults;
     if (this.#isOver || faults === undefined || step?.call.test(call) !== true) return;
-    this.#ambush = this.#ambush.slice(1);
+    this.#targetedFault = this.#targetedFault.slice(1);
     if (step.fault === "I/O error") faults.callsUntilFault = 0;
     else if (step.fault !== null)
       Object.assign(faults, { callsUntilStop: 0, stopsAtSyncs: false, stopLosesPower: step.fault === "power loss" });
@@ -114,10 +114,10 @@ export class Faults {
 
   /** Raises the chance of a fault, because something delicate is about to happen. */
   tempt(): void {
-    const dice = this.#dice;
-    if (this.#isOver || !dice.chance(0.5)) return;
+    const rng = this.#rng;
+    if (this.#isOver || !rng.chance(0.5)) return;
     const { midCallMs, ioErrorMs } = this.#rates;
-    if (midCallMs !== null && dice.chance(0.5)) this.#stopInCall(30);
+    if (midCallMs !== null && rng.chance(0.5)) this.#stopInCall(30);
     else if (ioErrorMs !== null) this.#failInCall(30);
   }
 
@@ -139,9 +139,9 @@ export class Faults {
   /** Makes the syncs of the current process hang until `ms` from now. */
   hang(ms: number): void {
     const { process, name } = this.#node;
-    if (process === null || process.faults.hangsUntilMs > this.#world.nowMs) return;
-    this.#world.line(name, `disk hangs for ${Math.round(ms)} ms`);
-    process.faults.hangsUntilMs = this.#world.nowMs + ms;
+    if (process === null || process.faults.hangsUntilMs > this.#sim.nowMs) return;
+    this.#sim.line(name, `disk hangs for ${Math.round(ms)} ms`);
+    process.faults.hangsUntilMs = this.#sim.nowMs + ms;
     process.onHang = (thread, hungMs) => {
       this.#hit("disk hangs");
       if (!thread.name.endsWith("/main")) return;
@@ -153,7 +153,7 @@ export class Faults {
 
   /** Whether a sync that begins now would hang. */
   get isHanging(): boolean {
-    return (this.#node.process?.faults.hangsUntilMs ?? 0) > this.#world.nowMs;
+    return (this.#node.process?.faults.hangsUntilMs ?? 0) > this.#sim.nowMs;
   }
 
   /** Pauses all reader threads, so that their messages pile up while the other threads go on. */
@@ -172,10 +172,10 @@ export class Faults {
     if (!this.#stopsAtCommit) return;
     this.#stopsAtCommit = false;
     // The node's own thread runs now.
-    this.#world.after(0, () => {
+    this.#sim.after(0, () => {
       if (this.#isOver || !this.#node.isUp) return;
       this.#hit("leader stopped between a commit and its answer");
-      if (this.#dice.chance(0.5)) this.#node.kill();
+      if (this.#rng.chance(0.5)) this.#node.kill();
       else this.#node.powerOff();
       this.restartLater();
     });
@@ -227,15 +227,15 @@ export class Faults {
   restartLater(): void {
     const node = this.#node;
     if (this.isHeld) return;
-    this.#world.after(this.#dice.random() * this.#dice.pick([5, 100, 1_500]), () => {
+    this.#sim.after(this.#rng.random() * this.#rng.pick([5, 100, 1_500]), () => {
       if (node.isUp || this.isHeld) return;
       this.#forget();
       // A dead process has already reported data that the disk may not hold yet.
-      if (!this.#isOver && this.#rates.powerMs !== null && this.#dice.chance(0.2)) node.powerOff();
-      if (!this.#isOver && this.#dice.chance(this.#rates.rotChance)) this.#rot();
+      if (!this.#isOver && this.#rates.powerMs !== null && this.#rng.chance(0.2)) node.powerOff();
+      if (!this.#isOver && this.#rng.chance(this.#rates.rotChance)) this.#rot();
       node.start();
       // The next fault often comes during the recovery from the last one.
-      if (!this.#isOver && this.#rates.midCallMs !== null && this.#dice.chance(0.3)) this.#stopInCall(10);
+      if (!this.#isOver && this.#rates.midCallMs !== null && this.#rng.chance(0.3)) this.#stopInCall(10);
     });
   }
 
@@ -251,78 +251,76 @@ export class Faults {
    * from an unfinished write. Slots have copies, so their damage is no excuse.
    */
   #rot(): void {
-    const { disk, folder, name } = this.#node;
-    const dice = this.#dice;
-    const segments = disk.list(`${folder}/log`).filter((file) => file.endsWith(".log"));
+    const { disk, dir, name } = this.#node;
+    const rng = this.#rng;
+    const segments = disk.list(`${dir}/log`).filter((file) => file.endsWith(".log"));
     const { rotsHardState = false } = this.#rates;
-    const isLog = !rotsHardState && dice.chance(0.5);
+    const isLog = !rotsHardState && rng.chance(0.5);
     const file = isLog
-      ? `log/${segments[dice.below(segments.length)]}`
-      : dice.pick(
-          rotsHardState ? ["hard-state"] : ["hard-state", "hard-state", "checkpoint", "snapshot", "truncation"],
-        );
-    const path = `${folder}/${file}`;
+      ? `log/${segments[rng.below(segments.length)]}`
+      : rng.pick(rotsHardState ? ["hard-state"] : ["hard-state", "hard-state", "checkpoint", "snapshot", "truncation"]);
+    const path = `${dir}/${file}`;
     if (!disk.exists(path)) return;
     const settled = disk.settledBytes(path);
     if (settled === 0 && isLog) return;
     const usedBytes = rotsHardState ? hardStateUsedBytes : slotUsedBytes;
-    const position = isLog ? dice.below(settled) : dice.below(4) * slotBytes + dice.below(usedBytes);
-    const rotten = { path, position, bits: 1 << dice.below(8) };
+    const position = isLog ? rng.below(settled) : rng.below(4) * slotBytes + rng.below(usedBytes);
+    const rotten = { path, position, bits: 1 << rng.below(8) };
     if (position >= disk.bytes(path).length) return;
     disk.flip(rotten.path, rotten.position, rotten.bits);
     this.#rotten = [{ ...rotten, byte: disk.bytes(path)[rotten.position] ?? 0 }];
     if (isLog) this.excuse(rotReason);
     this.#hit("bit rot");
-    this.#world.line(name, `bit rot at byte ${rotten.position} of ${path}`);
+    this.#sim.line(name, `bit rot at byte ${rotten.position} of ${path}`);
   }
 
   #stopInCall(callsMax: number): void {
     const faults = this.#node.process?.faults;
     if (faults === undefined) return;
-    faults.stopLosesPower = this.#dice.chance(0.5);
-    faults.stopsAtSyncs = this.#dice.chance(0.6);
-    faults.callsUntilStop = this.#dice.below(callsMax);
+    faults.stopLosesPower = this.#rng.chance(0.5);
+    faults.stopsAtSyncs = this.#rng.chance(0.6);
+    faults.callsUntilStop = this.#rng.below(callsMax);
   }
 
   #failInCall(callsMax: number): void {
     const faults = this.#node.process?.faults;
-    if (faults !== undefined) faults.callsUntilFault = this.#dice.below(callsMax);
+    if (faults !== undefined) faults.callsUntilFault = this.#rng.below(callsMax);
   }
 
   #fillDisk(): void {
     const { disk } = this.#node;
-    const dice = this.#dice;
-    disk.copiesOnWrite = dice.pick(["never", "never", "at-write", "at-sync"]);
-    disk.roomBytes = disk.usedBytes() + dice.below(dice.pick([1_000, 100_000, 1_000_000]));
+    const rng = this.#rng;
+    disk.copiesOnWrite = rng.pick(["never", "never", "at-write", "at-sync"]);
+    disk.roomBytes = disk.usedBytes() + rng.below(rng.pick([1_000, 100_000, 1_000_000]));
     this.excuse("the disk was full");
     this.#hit("disk full");
-    this.#world.line(this.#node.name, "disk is full");
-    this.#world.after(dice.random() * 2_000, () => {
+    this.#sim.line(this.#node.name, "disk is full");
+    this.#sim.after(rng.random() * 2_000, () => {
       disk.roomBytes = Number.POSITIVE_INFINITY;
       disk.copiesOnWrite = "never";
-      this.#world.line(this.#node.name, "disk has room again");
+      this.#sim.line(this.#node.name, "disk has room again");
     });
   }
 
   #slowDown(): void {
     const { process } = this.#node;
     if (process === null) return;
-    process.faults.slowness = this.#dice.pick([10, 100]);
+    process.faults.slowness = this.#rng.pick([10, 100]);
     this.#hit("disk slow");
-    this.#world.after(this.#dice.random() * 1_000, () => {
+    this.#sim.after(this.#rng.random() * 1_000, () => {
       process.faults.slowness = 1;
     });
   }
 
   #pauseOf(choices: readonly [number, ...number[]]): number {
-    const ms = this.#dice.random() * this.#dice.pick(choices);
+    const ms = this.#rng.random() * this.#rng.pick(choices);
     this.pauseMostMs = Math.max(this.pauseMostMs, ms);
     return ms;
   }
 
   #every(meanMs: number | null, run: () => void): void {
     if (meanMs === null) return;
-    this.#tides.after(this.#dice.wait(meanMs), () => {
+    this.#loadPhases.after(this.#rng.wait(meanMs), () => {
       if (this.#isOver) return;
       run();
       this.#every(meanMs, run);
@@ -330,6 +328,6 @@ export class Faults {
   }
 
   #hit(name: string): void {
-    this.#world.coverage.hit(name);
+    this.#sim.coverage.hit(name);
   }
 }

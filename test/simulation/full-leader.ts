@@ -1,6 +1,6 @@
 import type { RaftSafety } from "./checks/raft-safety.ts";
 import type { Machine } from "./machine.ts";
-import { Client, type Lab } from "./workload/workload-context.ts";
+import { Client, type WorkloadContext } from "./workload/workload-context.ts";
 
 /** A transaction that leaves no rows, and makes the database larger by 64 KiB. */
 const growth = [
@@ -24,9 +24,13 @@ const squeezeMs = 20;
  * Fills the disks of a calm cluster of three voters or more. First all are full: no leader may hand over. Then only the
  * leader's is: the database must grow again. Then only the followers' are: a write must still get its answer.
  */
-export async function fillLeader(lab: Lab, safety: RaftSafety, machines: readonly Machine[]): Promise<void> {
-  const { world } = lab;
-  const client = new Client(lab, 0);
+export async function fillLeader(
+  context: WorkloadContext,
+  safety: RaftSafety,
+  machines: readonly Machine[],
+): Promise<void> {
+  const { sim } = context;
+  const client = new Client(context, 0);
   const isRefused = async (): Promise<boolean> => {
     const reply = await client.statements("execute", growth, "transaction");
     return reply.outcome === "refused" && reply.reason.includes("the disk is full");
@@ -34,7 +38,7 @@ export async function fillLeader(lab: Lab, safety: RaftSafety, machines: readonl
   /** Returns false if the write was accepted in time. */
   const staysRefused = async (): Promise<boolean> => {
     for (let left = refusalsMax; left > 0; left--) {
-      await world.sleep(pauseMs);
+      await sim.sleep(pauseMs);
       if (!(await isRefused())) return false;
     }
     return true;
@@ -46,35 +50,35 @@ export async function fillLeader(lab: Lab, safety: RaftSafety, machines: readonl
       const { disk } = machine.node;
       disk.roomBytes = tight.includes(machine) ? Math.ceil(disk.usedBytes() * tightShare) : Number.POSITIVE_INFINITY;
     }
-    if (tight.length > 0) world.after(squeezeMs, squeeze);
+    if (tight.length > 0) sim.after(squeezeMs, squeeze);
   };
   for (const { faults } of machines) faults.excuse("the disk was full");
   squeeze();
-  world.line("world", "all disks are nearly full");
-  world.coverage.hit("disks nearly full");
+  sim.line("sim", "all disks are nearly full");
+  sim.coverage.hit("disks nearly full");
   const fillFollowers = async (): Promise<void> => {
     const roomy = safety.leader;
     tight = machines.filter(({ name }) => name !== roomy);
-    world.line("world", `only the disk of ${roomy} has room`);
+    sim.line("sim", `only the disk of ${roomy} has room`);
     // The leader asks again only after a commit.
-    await world.sleep(pauseMs);
+    await sim.sleep(pauseMs);
     await client.statements("execute", [["DELETE FROM limbo"]]);
-    await world.sleep(noticeMs);
+    await sim.sleep(noticeMs);
     const isStopped = await isRefused();
-    if (isStopped) world.coverage.hit("growth stopped for the followers' disks");
+    if (isStopped) sim.coverage.hit("growth stopped for the followers' disks");
   };
-  const transfers = (): number => world.coverage.count("heir told to stand for election");
+  const transfers = (): number => sim.coverage.count("heir told to stand for election");
   let isFull = false;
   for (let left = writesMax; left > 0 && !isFull; left--) isFull = await isRefused();
   const before = transfers();
   if (isFull && (await staysRefused())) {
-    lab.check(transfers() === before, "leadership stays while all disks are full", `now ${safety.leader} leads`);
-    world.coverage.hit("all disks full");
+    context.check(transfers() === before, "leadership stays while all disks are full", `now ${safety.leader} leads`);
+    sim.coverage.hit("all disks full");
     const full = safety.leader;
     tight = machines.filter(({ name }) => name === full);
-    world.line("world", `all disks but that of ${full} have room`);
-    lab.check(!(await staysRefused()), "a leader with a full disk hands over", `${safety.leader} refuses to grow`);
-    if (transfers() > before) world.coverage.hit("leader with a full disk hands over");
+    sim.line("sim", `all disks but that of ${full} have room`);
+    context.check(!(await staysRefused()), "a leader with a full disk hands over", `${safety.leader} refuses to grow`);
+    if (transfers() > before) sim.coverage.hit("leader with a full disk hands over");
   }
   await fillFollowers();
   tight = [];

@@ -1,6 +1,6 @@
 import type { RaftSafety } from "./checks/raft-safety.ts";
 import type { Machine } from "./machine.ts";
-import { Client, type Lab } from "./workload/workload-context.ts";
+import { Client, type WorkloadContext } from "./workload/workload-context.ts";
 
 /** Time within which a healthy majority must commit again. */
 const resumeMsMax = 15_000;
@@ -21,14 +21,14 @@ const scenarios = [null, null, null, null, "leader", "leader", "transfer", "foll
  * is not calm yet. With `isAfterSmallWrites`, all disks hang when a node is most likely to have the write lease.
  */
 export async function hangDisks(
-  lab: Lab,
+  context: WorkloadContext,
   safety: RaftSafety,
   machines: readonly Machine[],
   hasConverged: () => boolean,
   isAfterSmallWrites = false,
 ): Promise<boolean> {
-  const dice = lab.world.dice("hung disks");
-  const scenario = isAfterSmallWrites ? "all" : dice.pick(scenarios);
+  const rng = context.sim.rng("hung disks");
+  const scenario = isAfterSmallWrites ? "all" : rng.pick(scenarios);
   if (scenario === null) return true;
   const leader = machines.find(({ name }) => name === safety.leader);
   const isBusy = machines.some(({ node, faults }) => node.isStopping || faults.isHanging);
@@ -36,58 +36,58 @@ export async function hangDisks(
   const voters = safety.membersOf(leader.name).filter(({ voter }) => voter);
   const others = machines.filter((machine) => machine !== leader && voters.some(({ id }) => id === machine.name));
   // A small write is fit for the write lease, and a large one often needs a new segment before it can be replicated.
-  const isSmall = isAfterSmallWrites || dice.chance(0.5);
-  const cluster = new HungCluster(lab, safety, leader, isSmall ? 10 : 70_000);
+  const isSmall = isAfterSmallWrites || rng.chance(0.5);
+  const cluster = new HungCluster(context, safety, leader, isSmall ? 10 : 70_000);
   for (let left = isSmall ? leaseWrites : 0; left > 0; left--) await cluster.write(leader);
   if (safety.leader !== leader.name) return false;
   for (const { faults } of machines) faults.isFrozen = false;
-  const follower = others[dice.below(others.length)];
+  const follower = others[rng.below(others.length)];
   if (scenario === "statement") await cluster.runLongStatement();
   else if (scenario === "all") await cluster.hangWithoutSuccessor(machines);
   else if (follower === undefined || others.length < 2) await cluster.hangWithoutSuccessor([leader]);
   else if (scenario === "leader") await cluster.hangLeader(follower);
-  else if (scenario === "transfer") await cluster.transfer(dice.pick([leader, follower]));
+  else if (scenario === "transfer") await cluster.transfer(rng.pick([leader, follower]));
   else await cluster.hangFollower(follower);
   // Late heartbeats could have other causes, so this checks for the cause instead of the election.
   const frozen = [leader, ...others].find(({ faults }) => faults.isFrozen);
-  lab.check(
+  context.check(
     others.length === 0 || frozen === undefined,
     "a voter's main thread never waits for a sync",
     `${frozen?.name}`,
   );
-  while (machines.some(({ faults }) => faults.isHanging)) await lab.world.sleep(pollMs);
+  while (machines.some(({ faults }) => faults.isHanging)) await context.sim.sleep(pollMs);
   return true;
 }
 
 class HungCluster {
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   readonly #safety: RaftSafety;
   readonly #leader: Machine;
   readonly #client: Client;
   readonly #body: Uint8Array<ArrayBuffer>;
 
-  constructor(lab: Lab, safety: RaftSafety, leader: Machine, writeBytes: number) {
-    this.#lab = lab;
+  constructor(context: WorkloadContext, safety: RaftSafety, leader: Machine, writeBytes: number) {
+    this.#context = context;
     this.#safety = safety;
     this.#leader = leader;
-    this.#client = new Client(lab, 0);
+    this.#client = new Client(context, 0);
     const statements = [`INSERT INTO limbo VALUES(randomblob(${writeBytes}))`, "DELETE FROM limbo"];
     this.#body = new TextEncoder().encode(JSON.stringify(statements));
   }
 
   async hangLeader(follower: Machine): Promise<void> {
-    const { world } = this.#lab;
+    const { sim } = this.#context;
     const leader = this.#leader;
-    const sinceMs = world.nowMs;
+    const sinceMs = sim.nowMs;
     leader.faults.hang(resumeMsMax + pollMs);
     await this.#expectProgress(follower, resumeMsMax);
-    await world.sleep(Math.max(0, sinceMs + noticeMs - world.nowMs));
+    await sim.sleep(Math.max(0, sinceMs + noticeMs - sim.nowMs));
     await this.#expectReason(leader, sinceMs);
-    world.coverage.hit("leader with a hung disk replaced");
+    sim.coverage.hit("leader with a hung disk replaced");
   }
 
   async hangFollower(follower: Machine): Promise<void> {
-    const sinceMs = this.#lab.world.nowMs;
+    const sinceMs = this.#context.sim.nowMs;
     follower.faults.hang(noticeMs + 4 * pollMs);
     await this.#keepingLeader(noticeMs, () => this.#expectProgress(this.#leader, noticeMs));
     await this.#expectReason(follower, sinceMs);
@@ -97,7 +97,7 @@ class HungCluster {
   async hangWithoutSuccessor(machines: readonly Machine[]): Promise<void> {
     for (const { faults } of machines) faults.hang(noticeMs);
     await this.#keepingLeader(noticeMs, () => this.write(this.#leader));
-    this.#lab.world.coverage.hit("leader with a hung disk has no successor");
+    this.#context.sim.coverage.hit("leader with a hung disk has no successor");
   }
 
   /** To the other threads, a paused engine looks like one that runs a statement, and it takes no real time. */
@@ -107,18 +107,18 @@ class HungCluster {
   }
 
   async transfer(asked: Machine): Promise<void> {
-    const { world } = this.#lab;
+    const { sim } = this.#context;
     const { faults, name } = this.#leader;
     faults.hang(transferMs);
     const writing = this.write(asked);
-    await world.sleep(pollMs);
+    await sim.sleep(pollMs);
     // The successor's first election can fail on a stale connection, and the next one may come after the hang.
     while (faults.isHanging && this.#safety.isLeader(name)) {
       await this.#client.send({ method: "POST", target: "/leader", waitMsMax: pollMs }, asked.name);
-      await world.sleep(pollMs);
+      await sim.sleep(pollMs);
     }
-    this.#lab.check(faults.isHanging, "a transfer does not wait for a hung disk", `${name} has waited`);
-    world.coverage.hit("leadership transferred from a hung disk");
+    this.#context.check(faults.isHanging, "a transfer does not wait for a hung disk", `${name} has waited`);
+    sim.coverage.hit("leadership transferred from a hung disk");
     await Promise.all([writing, this.#expectProgress(asked, resumeMsMax)]);
   }
 
@@ -130,11 +130,11 @@ class HungCluster {
   }
 
   async #expectProgress(through: Machine, msMax: number): Promise<void> {
-    const { world } = this.#lab;
-    const endMs = world.nowMs + msMax;
-    while (!(await this.write(through)) && world.nowMs < endMs) await world.sleep(pollMs);
+    const { sim } = this.#context;
+    const endMs = sim.nowMs + msMax;
+    while (!(await this.write(through)) && sim.nowMs < endMs) await sim.sleep(pollMs);
     const standing = this.#safety.describe(through.name);
-    this.#lab.check(world.nowMs < endMs, "a healthy majority makes progress", `no write in ${msMax} ms: ${standing}`);
+    this.#context.check(sim.nowMs < endMs, "a healthy majority makes progress", `no write in ${msMax} ms: ${standing}`);
   }
 
   /** Checks `/readyz` of a node whose disk has hung since `sinceMs`. */
@@ -142,16 +142,16 @@ class HungCluster {
     if (!faults.isHanging) return;
     const reply = await this.#client.send({ method: "GET", target: "/readyz", waitMsMax: 5_000 }, name);
     const text = reply.type === "answer" ? `${reply.status} ${new TextDecoder().decode(reply.body)}` : reply.type;
-    const message = `${name} says after ${Math.round(this.#lab.world.nowMs - sinceMs)} ms: ${text}`;
-    this.#lab.check(/^503 .*disk stalled/s.test(text), "a node with a hung disk says so", message);
+    const message = `${name} says after ${Math.round(this.#context.sim.nowMs - sinceMs)} ms: ${text}`;
+    this.#context.check(/^503 .*disk stalled/s.test(text), "a node with a hung disk says so", message);
   }
 
   /** Runs `work`, and checks that no leader hands over within `ms`. Late heartbeats may still cause ordinary elections. */
   async #keepingLeader(ms: number, work: () => Promise<unknown>): Promise<void> {
-    const { world } = this.#lab;
-    const handOvers = (): number => world.coverage.count("heir told to stand for election");
+    const { sim } = this.#context;
+    const handOvers = (): number => sim.coverage.count("heir told to stand for election");
     const before = handOvers();
-    await Promise.all([work(), world.sleep(ms)]);
-    this.#lab.check(handOvers() === before, "a leader stays unless another would do better", this.#leader.name);
+    await Promise.all([work(), sim.sleep(ms)]);
+    this.#context.check(handOvers() === before, "a leader stays unless another would do better", this.#leader.name);
   }
 }

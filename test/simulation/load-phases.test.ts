@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
-import { World } from "./harness/simulation.ts";
+import { Simulation } from "./harness/simulation.ts";
 import { Trace } from "./harness/trace.ts";
-import { Tides } from "./load-phases.ts";
+import { LoadPhases } from "./load-phases.ts";
 
 /** Returns the duration of this much busy time from a moment on. */
 async function delayAt(nowMs: number, busyMs: number): Promise<number> {
-  const world = new World(1, new Trace());
-  const tides = new Tides(world, { busyMs: 10, calmMs: 90 });
-  tides.start();
-  await world.run(() => false, nowMs);
-  return tides.delay(busyMs);
+  const sim = new Simulation(1, new Trace());
+  const loadPhases = new LoadPhases(sim, { busyMs: 10, calmMs: 90 });
+  loadPhases.start();
+  await sim.run(() => false, nowMs);
+  return loadPhases.delay(busyMs);
 }
 
 test("a workload delay counts only busy phases, and is extended by the idle phases between them", async () => {
@@ -23,6 +23,6 @@ test("a workload delay counts only busy phases, and is extended by the idle phas
 });
 
 test("a workload delay is unchanged if there are no idle phases", () => {
-  const world = new World(1, new Trace());
-  expect(new Tides(world, { busyMs: 10, calmMs: 0 }).delay(1_234)).toBe(1_234);
+  const sim = new Simulation(1, new Trace());
+  expect(new LoadPhases(sim, { busyMs: 10, calmMs: 0 }).delay(1_234)).toBe(1_234);
 });

@@ -1,4 +1,4 @@
-import type { World } from "./harness/simulation.ts";
+import type { Simulation } from "./harness/simulation.ts";
 
 /** The rhythm of busy and calm times. */
 export interface TickTiming {
@@ -12,32 +12,32 @@ export interface TickTiming {
  * Alternates busy and calm times for clients and faults. Faults are to coincide with requests, and some things happen
  * only when all is quiet.
  */
-export class Tides {
-  readonly #world: World;
+export class LoadPhases {
+  readonly #sim: Simulation;
   readonly #tempo: TickTiming;
   #startMs = 0;
 
-  constructor(world: World, tempo: TickTiming) {
-    this.#world = world;
+  constructor(sim: Simulation, tempo: TickTiming) {
+    this.#sim = sim;
     this.#tempo = tempo;
   }
 
   /** Starts the first busy time. */
   start(): void {
-    this.#startMs = this.#world.nowMs;
+    this.#startMs = this.#sim.nowMs;
   }
 
   /** Returns the time until this much busy time has passed. */
   delay(busyMs: number): number {
-    const { busyMs: tideMs, calmMs } = this.#tempo;
+    const { busyMs: phaseMs, calmMs } = this.#tempo;
     if (calmMs === 0) return busyMs;
-    const at = (this.#world.nowMs - this.#startMs) % (tideMs + calmMs);
+    const at = (this.#sim.nowMs - this.#startMs) % (phaseMs + calmMs);
     // During a calm time, nothing of the next busy time has passed.
-    const passedMs = Math.min(at, tideMs) + busyMs;
-    return passedMs + Math.floor(passedMs / tideMs) * calmMs - at;
+    const passedMs = Math.min(at, phaseMs) + busyMs;
+    return passedMs + Math.floor(passedMs / phaseMs) * calmMs - at;
   }
 
   after(busyMs: number, run: () => void): void {
-    this.#world.after(this.delay(busyMs), run);
+    this.#sim.after(this.delay(busyMs), run);
   }
 }

@@ -4,16 +4,16 @@ import { Faults, rotReason } from "./faults.ts";
 import type { SimulatedNetwork } from "./harness/simulated-network.ts";
 import { type NodeOptions, SimulatedNode } from "./harness/simulated-node.ts";
 import type { SimulatedStore } from "./harness/simulated-store.ts";
-import { Violation, type World } from "./harness/simulation.ts";
-import type { Tides } from "./load-phases.ts";
+import { type Simulation, Violation } from "./harness/simulation.ts";
+import type { LoadPhases } from "./load-phases.ts";
 import type { FaultRates } from "./swarm.ts";
 
 /** Objects that all machines share. */
 export interface MachineSite {
-  readonly world: World;
+  readonly sim: Simulation;
   readonly network: SimulatedNetwork;
   readonly store: SimulatedStore;
-  readonly tides: Tides;
+  readonly loadPhases: LoadPhases;
   readonly inspector: Inspector;
   readonly safety: RaftSafety;
   /** Returns SQL that gives 0 in every database. */
@@ -34,25 +34,25 @@ export class Machine {
   isWatched = true;
 
   constructor(site: MachineSite, options: NodeOptions, rates: FaultRates) {
-    const { world, network, store } = site;
+    const { sim, network, store } = site;
     const safety = (): RaftSafety | null => (this.isWatched ? site.safety : null);
     const { name } = options;
     this.#site = site;
-    this.node = new SimulatedNode(world, network, store, options, {
+    this.node = new SimulatedNode(sim, network, store, options, {
       exited: (code, words) => this.#exited(code, words),
       stopped: () => this.faults.restartLater(),
       ended: () => safety()?.ended(name),
       changing: (what) => this.faults.changing(what),
       faulted: (what) => {
-        world.coverage.hit("I/O error");
+        sim.coverage.hit("I/O error");
         this.faults.excuse(`I/O error: ${what}`);
       },
       written: (path, bytes, position) =>
         safety()?.written(name, path, bytes, position, (from, length) => this.node.disk.part(path, from, length)),
       synced: (path) => safety()?.synced(name, path),
-      engineSaid: (message) => safety()?.engineSaid(name, message),
+      engineOutput: (message) => safety()?.engineOutput(name, message),
     });
-    this.faults = new Faults(world, site.tides, this.node, rates);
+    this.faults = new Faults(sim, site.loadPhases, this.node, rates);
   }
 
   get name(): string {
@@ -63,19 +63,19 @@ export class Machine {
   wipe(): void {
     this.node.wipe();
     this.#site.safety.wiped(this.name);
-    this.#site.world.coverage.hit("disk replaced");
+    this.#site.sim.coverage.hit("disk replaced");
   }
 
   #exited(code: number, words: string): void {
-    const { world } = this.#site;
+    const { sim } = this.#site;
     if (code === 0) {
-      if (this.node.hasOpened) this.#checkFolder();
-      world.coverage.hit(this.node.hasOpened ? "clean stop" : "stop before the start was over");
+      if (this.node.hasOpened) this.#checkDir();
+      sim.coverage.hit(this.node.hasOpened ? "clean stop" : "stop before the start was over");
       this.faults.restartLater();
       return;
     }
     if (joinFailure.test(words)) {
-      world.coverage.hit("gave up joining");
+      sim.coverage.hit("gave up joining");
       // All others have been removed, so there is no node to join.
       if (words.includes("the only node in a single-node cluster")) this.node.moreFlags = [];
       this.faults.restartLater();
@@ -83,23 +83,23 @@ export class Machine {
     }
     const excuse = this.faults.takeExcuse();
     if (excuse === null) {
-      world.fail(new Violation("a node stops only for a reason", `${this.name}: ${words}`));
+      sim.fail(new Violation("a node stops only for a reason", `${this.name}: ${words}`));
       return;
     }
-    world.line("world", `that is because ${excuse}`);
+    sim.line("sim", `that is because ${excuse}`);
     // After an I/O error the content of the disk is unknown.
     if (excuse.startsWith("I/O error")) this.node.powerOff();
-    if (excuse === rotReason) world.coverage.hit("bit rot refused");
+    if (excuse === rotReason) sim.coverage.hit("bit rot refused");
     this.faults.restartLater();
   }
 
-  #checkFolder(): void {
-    const { inspector, world } = this.#site;
-    const { disk, folder } = this.node;
+  #checkDir(): void {
+    const { inspector, sim } = this.#site;
+    const { disk, dir } = this.node;
     try {
-      this.stored = inspector.checkFolder(disk, folder, this.#site.audits(), !this.faults.hasExcuse);
+      this.stored = inspector.checkDir(disk, dir, this.#site.audits(), !this.faults.hasExcuse);
     } catch (error) {
-      world.fail(error);
+      sim.fail(error);
     }
   }
 }

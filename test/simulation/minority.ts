@@ -1,5 +1,5 @@
 import type { RaftSafety } from "./checks/raft-safety.ts";
-import { Violation, type World } from "./harness/simulation.ts";
+import { type Simulation, Violation } from "./harness/simulation.ts";
 import type { Machine } from "./machine.ts";
 
 /** A condition that holds until its end. */
@@ -17,7 +17,7 @@ const waitMsMax = 60_000;
  * write changes nothing.
  */
 export async function askMinority(
-  world: World,
+  sim: Simulation,
   safety: RaftSafety,
   machine: Machine,
   isolation: Disturbance,
@@ -26,7 +26,7 @@ export async function askMinority(
   const isMinority = (): boolean => safety.membersOf(name).filter(({ voter }) => voter).length > 1;
   if (!isMinority()) return;
   const { processName } = node;
-  const askedMs = world.nowMs;
+  const askedMs = sim.nowMs;
   const reply = await node.request({
     method: "POST",
     target: `/db/execute?timeout=${timeoutMs}ms`,
@@ -37,9 +37,9 @@ export async function askMinority(
   if (reply.type === "refused" || isolation.isOver || processName !== node.processName || !isMinority()) return;
   const text = reply.type === "answer" ? new TextDecoder().decode(reply.body) : "nothing";
   const isDone = reply.type === "answer" && reply.status === 200 && !text.includes('"error"');
-  if (isDone) world.fail(new Violation("a minority carries no write out", `${name}, alone, answers ${text}`));
-  const tookMs = world.nowMs - askedMs;
+  if (isDone) sim.fail(new Violation("a minority carries no write out", `${name}, alone, answers ${text}`));
+  const tookMs = sim.nowMs - askedMs;
   if (tookMs > answerMsMax + 3 * faults.pauseMostMs)
-    world.fail(new Violation("a minority refuses in time", `${name}, alone, took ${Math.round(tookMs)} ms: ${text}`));
-  world.coverage.hit("write refused by a minority");
+    sim.fail(new Violation("a minority refuses in time", `${name}, alone, took ${Math.round(tookMs)} ms: ${text}`));
+  sim.coverage.hit("write refused by a minority");
 }

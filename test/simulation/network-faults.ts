@@ -1,15 +1,15 @@
 import { present } from "../../src/core/base/mod.ts";
-import type { Dice } from "../support/rng.ts";
+import type { Rng } from "../support/rng.ts";
 import type { RaftSafety } from "./checks/raft-safety.ts";
 import type { FrameFaultRates } from "./harness/frame-faults.ts";
 import type { SimulatedNetwork } from "./harness/simulated-network.ts";
-import type { World } from "./harness/simulation.ts";
-import type { Tides } from "./load-phases.ts";
+import type { Simulation } from "./harness/simulation.ts";
+import type { LoadPhases } from "./load-phases.ts";
 import type { Machine } from "./machine.ts";
 import { askMinority, type Disturbance } from "./minority.ts";
 
 /** Mean time between two disturbances of a kind. Null if this seed has none. */
-export interface WeatherRates {
+export interface NetworkFaultRates {
   /** The network is split into two halves. */
   readonly splitMs: number | null;
   /** One node, preferably the leader, is cut off. */
@@ -32,61 +32,61 @@ export interface WeatherRates {
 }
 
 /** Faults of the network and of several machines at once. */
-export class Weather {
-  readonly #world: World;
-  readonly #tides: Tides;
+export class NetworkFaults {
+  readonly #sim: Simulation;
+  readonly #loadPhases: LoadPhases;
   readonly #network: SimulatedNetwork;
   readonly #machines: readonly Machine[];
   readonly #safety: RaftSafety;
-  readonly #rates: WeatherRates;
-  readonly #dice: Dice;
+  readonly #rates: NetworkFaultRates;
+  readonly #rng: Rng;
   readonly #leaderAlone: (name: string) => void;
   #isOver = false;
   readonly #disturbances: Disturbance[] = [];
 
   /** Calls `leaderAlone` with a leader that has just been cut off. */
   constructor(
-    world: World,
-    tides: Tides,
+    sim: Simulation,
+    loadPhases: LoadPhases,
     network: SimulatedNetwork,
     machines: readonly Machine[],
     safety: RaftSafety,
-    rates: WeatherRates,
+    rates: NetworkFaultRates,
     leaderAlone: (name: string) => void,
   ) {
     this.#leaderAlone = leaderAlone;
-    this.#world = world;
-    this.#tides = tides;
+    this.#sim = sim;
+    this.#loadPhases = loadPhases;
     this.#network = network;
     this.#machines = machines;
     this.#safety = safety;
     this.#rates = rates;
-    this.#dice = world.dice("weather");
+    this.#rng = sim.rng("weather");
     if (rates.frames !== null) network.loseMessages(rates.frames);
   }
 
   start(): void {
-    const dice = this.#dice;
+    const rng = this.#rng;
     const { splitMs, isolationMs, oneWayMs, rupturesMs, slowMs, burstMs, cutMs } = this.#rates;
     const names = this.#machines.map(({ name }) => name);
     this.#every(splitMs, () => {
-      const side = new Set(names.filter(() => dice.chance(0.5)));
+      const side = new Set(names.filter(() => rng.chance(0.5)));
       const others = names.filter((name) => !side.has(name));
       const [pairs, back] = [pairsOf([...side], others), pairsOf(others, [...side])];
       if (pairs.length === 0) return;
       this.#block([...pairs, ...back], "network split", `network: ${[...side].join(" ")} | ${others.join(" ")}`);
     });
     this.#every(isolationMs, () => {
-      const name = dice.chance(0.6) ? (this.#safety.leader ?? this.#someone()) : this.#someone();
+      const name = rng.chance(0.6) ? (this.#safety.leader ?? this.#someone()) : this.#someone();
       const isolation = this.#isolate(name);
       const alone = this.#machines.find((machine) => machine.name === name);
-      if (alone !== undefined) void askMinority(this.#world, this.#safety, alone, isolation);
+      if (alone !== undefined) void askMinority(this.#sim, this.#safety, alone, isolation);
       if (name === this.#safety.leader) this.#leaderAlone(name);
     });
     this.#every(oneWayMs, () => {
-      const name = dice.chance(0.5) ? (this.#safety.leader ?? this.#someone()) : this.#someone();
-      const others = names.filter((other) => other !== name && dice.chance(0.7));
-      const isOut = dice.chance(0.5);
+      const name = rng.chance(0.5) ? (this.#safety.leader ?? this.#someone()) : this.#someone();
+      const others = names.filter((other) => other !== name && rng.chance(0.7));
+      const isOut = rng.chance(0.5);
       const pairs = isOut ? pairsOf([name], others) : pairsOf(others, [name]);
       if (pairs.length > 0)
         this.#block(pairs, "link one-way", `network: ${isOut ? "from" : "to"} ${name} nothing gets through`);
@@ -105,7 +105,7 @@ export class Weather {
     this.#every(slowMs, () => {
       const [one, other] = this.#two();
       const link = this.#network.link(one, other);
-      link.slowness = dice.pick([10, 100]);
+      link.slowness = rng.pick([10, 100]);
       this.#hit("link slow");
       this.#later(() => {
         link.slowness = 1;
@@ -113,7 +113,7 @@ export class Weather {
     });
     this.#every(burstMs, () => {
       const [one, other] = this.#two();
-      this.#network.link(one, other).heldUntilMs = this.#world.nowMs + dice.random() * dice.pick([50, 500, 3_000]);
+      this.#network.link(one, other).heldUntilMs = this.#sim.nowMs + rng.random() * rng.pick([50, 500, 3_000]);
       this.#hit("messages in a burst");
     });
     this.#every(cutMs, () => {
@@ -124,17 +124,17 @@ export class Weather {
 
   /** Adds that many crashes and cut links to the first seconds of a cluster. */
   disturbForming(count: number): void {
-    const dice = this.#dice;
-    const span = dice.pick([100, 1_000, 5_000]);
+    const rng = this.#rng;
+    const span = rng.pick([100, 1_000, 5_000]);
     for (let nth = 0; nth < count; nth++)
-      this.#world.after(dice.random() * span, () => {
+      this.#sim.after(rng.random() * span, () => {
         if (this.#isOver) return;
         this.#hit("disaster while the cluster forms");
-        if (this.#machines.length > 1 && dice.chance(0.4)) {
+        if (this.#machines.length > 1 && rng.chance(0.4)) {
           const [one, other] = this.#two();
           this.#network.block(one, other);
-          this.#world.after(dice.random() * span, () => this.#network.unblock(one, other));
-        } else this.#stop(this.#dice.shuffled(this.#machines).slice(0, 1));
+          this.#sim.after(rng.random() * span, () => this.#network.unblock(one, other));
+        } else this.#stop(this.#rng.shuffled(this.#machines).slice(0, 1));
       });
   }
 
@@ -175,7 +175,7 @@ export class Weather {
     this.#every(majorityMs, () => {
       const most = Math.floor(machines.length / 2) + 1;
       this.#hit("majority killed");
-      this.#stop(this.#dice.shuffled(machines).slice(0, most));
+      this.#stop(this.#rng.shuffled(machines).slice(0, most));
     });
     this.#every(allMs, () => {
       this.#hit("all killed");
@@ -186,7 +186,7 @@ export class Weather {
   #stop(machines: readonly Machine[]): void {
     for (const { node, faults } of machines) {
       if (!node.isUp) continue;
-      if (this.#dice.chance(0.5)) node.kill();
+      if (this.#rng.chance(0.5)) node.kill();
       else node.powerOff();
       faults.restartLater();
     }
@@ -196,34 +196,34 @@ export class Weather {
     const disturbance = { isOver: false };
     this.#disturbances.push(disturbance);
     this.#hit(name);
-    this.#world.line("world", text);
+    this.#sim.line("sim", text);
     for (const [from, to] of pairs) this.#network.block(from, to);
     this.#later(() => {
-      this.#world.line("world", `network: no more: ${text.replace("network: ", "")}`);
+      this.#sim.line("sim", `network: no more: ${text.replace("network: ", "")}`);
       for (const [from, to] of pairs) this.#network.unblock(from, to);
       disturbance.isOver = true;
     }, lastsMs);
     return disturbance;
   }
 
-  #later(run: () => void, afterMs = this.#dice.random() * this.#rates.lastsMs): void {
-    this.#world.after(afterMs, () => {
+  #later(run: () => void, afterMs = this.#rng.random() * this.#rates.lastsMs): void {
+    this.#sim.after(afterMs, () => {
       if (!this.#isOver) run();
     });
   }
 
   #someone(): string {
-    return present(this.#machines[this.#dice.below(this.#machines.length)], "there are machines").name;
+    return present(this.#machines[this.#rng.below(this.#machines.length)], "there are machines").name;
   }
 
   #two(): readonly [string, string] {
-    const [one, other] = this.#dice.shuffled(this.#machines);
+    const [one, other] = this.#rng.shuffled(this.#machines);
     return [present(one, "there are two").name, present(other, "there are two").name];
   }
 
   #every(meanMs: number | null, run: () => void): void {
     if (meanMs === null || this.#machines.length < 2) return;
-    this.#tides.after(this.#dice.wait(meanMs), () => {
+    this.#loadPhases.after(this.#rng.wait(meanMs), () => {
       if (this.#isOver) return;
       run();
       this.#every(meanMs, run);
@@ -231,7 +231,7 @@ export class Weather {
   }
 
   #hit(name: string): void {
-    this.#world.coverage.hit(name);
+    this.#sim.coverage.hit(name);
   }
 }
 

@@ -1,9 +1,9 @@
 import { present } from "../../src/core/base/mod.ts";
-import type { Dice } from "../support/rng.ts";
+import type { Rng } from "../support/rng.ts";
 import type { RaftSafety } from "./checks/raft-safety.ts";
 import type { HttpReply, HttpRequest } from "./harness/simulated-http.ts";
-import { Violation, type World } from "./harness/simulation.ts";
-import type { Tides } from "./load-phases.ts";
+import { type Simulation, Violation } from "./harness/simulation.ts";
+import type { LoadPhases } from "./load-phases.ts";
 import type { Machine } from "./machine.ts";
 import type { Topology } from "./swarm.ts";
 
@@ -36,15 +36,15 @@ const settledMs = 5_000;
 
 /** Forms the cluster and changes it during the faults. */
 export class Operator {
-  readonly #world: World;
-  readonly #tides: Tides;
+  readonly #sim: Simulation;
+  readonly #loadPhases: LoadPhases;
   readonly #machines: readonly Machine[];
   readonly #safety: RaftSafety;
   readonly #topology: Topology;
   readonly #rates: OperatorRates;
-  readonly #dice: Dice;
-  readonly #diskDice: Dice;
-  readonly #moveDice: Dice;
+  readonly #rng: Rng;
+  readonly #diskRng: Rng;
+  readonly #moveRng: Rng;
   /** Nodes that have a vote or will have one. */
   readonly #voters: Set<Machine>;
   /** Nodes that are not in the cluster at the moment. */
@@ -53,28 +53,28 @@ export class Operator {
   #busy = 0;
 
   constructor(
-    world: World,
-    tides: Tides,
+    sim: Simulation,
+    loadPhases: LoadPhases,
     machines: readonly Machine[],
     safety: RaftSafety,
     topology: Topology,
     rates: OperatorRates,
   ) {
-    this.#world = world;
-    this.#tides = tides;
+    this.#sim = sim;
+    this.#loadPhases = loadPhases;
     this.#machines = machines;
     this.#safety = safety;
     this.#topology = topology;
     this.#rates = rates;
-    this.#dice = world.dice("operator");
-    this.#diskDice = world.dice("disks");
-    this.#moveDice = world.dice("moves");
+    this.#rng = sim.rng("operator");
+    this.#diskRng = sim.rng("disks");
+    this.#moveRng = sim.rng("moves");
     this.#voters = new Set(machines.slice(0, topology.voters));
   }
 
   /** Starts all nodes for the first time. */
   form(): void {
-    const dice = this.#dice;
+    const rng = this.#rng;
     const { voters, formation } = this.#topology;
     const first = present(this.#machines[0], "there is a node");
     for (const machine of this.#machines) {
@@ -83,8 +83,8 @@ export class Operator {
         const all = [...this.#voters].map(({ node }) => node.raftAddress);
         machine.node.moreFlags = [`-bootstrap-expect=${voters}`, `-join=${all.join(",")}`];
       } else if (!isFirst) machine.node.moreFlags = this.#joinFlags(machine, this.#machines.slice(0, 1));
-      const waitMs = isFirst ? 0 : dice.random() * dice.pick([0, 100, 2_000]);
-      this.#world.after(waitMs, () => machine.node.start());
+      const waitMs = isFirst ? 0 : rng.random() * rng.pick([0, 100, 2_000]);
+      this.#sim.after(waitMs, () => machine.node.start());
     }
   }
 
@@ -141,7 +141,7 @@ export class Operator {
 
   /** `needsVoter`: a read replica can't help. */
   #joinFlags(machine: Machine, members: readonly Machine[], needsVoter = false): readonly string[] {
-    const through = members.filter((other) => other !== machine && (this.#dice.chance(0.7) || needsVoter));
+    const through = members.filter((other) => other !== machine && (this.#rng.chance(0.7) || needsVoter));
     const addresses = (through.length > 0 ? through : members.filter((other) => other !== machine)).map(
       ({ node }) => node.raftAddress,
     );
@@ -151,16 +151,16 @@ export class Operator {
 
   async #replace(): Promise<void> {
     const { wipeChance } = this.#rates;
-    const dice = this.#dice;
+    const rng = this.#rng;
     const inside = this.#machines.filter((machine) => !this.#outside.has(machine));
-    const machine = inside[dice.below(inside.length)];
+    const machine = inside[rng.below(inside.length)];
     const votersIn = inside.filter((one) => this.#voters.has(one)).length;
     // Nodes that search for each other at old addresses would need the operator's help.
     const mayMove = this.#outside.size === 0 && this.#machines.every((one) => this.#knowsAll(one));
     if (
       machine !== undefined &&
       mayMove &&
-      this.#moveDice.chance(this.#voters.size === 2 ? moveOfTwoChance : moveChance)
+      this.#moveRng.chance(this.#voters.size === 2 ? moveOfTwoChance : moveChance)
     ) {
       this.#outside.add(machine);
       await this.#move(machine);
@@ -172,9 +172,9 @@ export class Operator {
     const others = inside.filter((one) => one !== machine);
     // The others need a majority to remove it.
     const isDisposable = !this.#voters.has(machine) || votersIn > 2;
-    if (isDisposable && this.#diskDice.chance(wipeChance / 2)) await this.#loseDisk(machine);
+    if (isDisposable && this.#diskRng.chance(wipeChance / 2)) await this.#loseDisk(machine);
     else await this.#takeOut(machine, others, inside);
-    await this.#world.sleep(dice.random() * dice.pick([0, 500, 5_000]));
+    await this.#sim.sleep(rng.random() * rng.pick([0, 500, 5_000]));
     await this.#bringBack(machine, false);
     this.#outside.delete(machine);
   }
@@ -182,25 +182,25 @@ export class Operator {
   /** Stops a node and starts it at another address, as documented. */
   async #move(machine: Machine): Promise<void> {
     const { node, faults, name } = machine;
-    this.#world.line("operator", `moves ${name}`);
+    this.#sim.line("operator", `moves ${name}`);
     faults.isHeld = true;
-    if (node.isUp && this.#moveDice.chance(0.5)) node.terminate();
+    if (node.isUp && this.#moveRng.chance(0.5)) node.terminate();
     else if (node.isUp) node.kill();
-    while (node.isUp) await this.#world.sleep(50);
+    while (node.isUp) await this.#sim.sleep(50);
     node.raftPort++;
     node.moreFlags = this.#joinFlags(machine, this.#machines, true);
     await this.#bringBack(machine, true);
-    this.#world.coverage.hit(this.#voters.size === 2 ? "node of two voters moved" : "node moved");
+    this.#sim.coverage.hit(this.#voters.size === 2 ? "node of two voters moved" : "node moved");
   }
 
   /** Deletes a member's data. The others must notice by themselves that it has forgotten its promises. */
   async #loseDisk(machine: Machine): Promise<void> {
     const { node, faults, name } = machine;
     const members = this.#machines.filter((one) => one !== machine);
-    this.#world.line("operator", `${name} loses its disk`);
+    this.#sim.line("operator", `${name} loses its disk`);
     faults.isHeld = true;
     node.kill();
-    while (node.isUp) await this.#world.sleep(50);
+    while (node.isUp) await this.#sim.sleep(50);
     machine.wipe();
     const { moreFlags } = node;
     const isFounder = moreFlags.some((flag) => flag.startsWith("-bootstrap-expect"));
@@ -208,16 +208,16 @@ export class Operator {
     const findsOthers = members.some(({ node: { raftAddress } }) =>
       moreFlags.some((flag) => flag.includes(raftAddress)),
     );
-    if (!isFounder || this.#diskDice.chance(0.5) || !findsOthers) node.moreFlags = this.#joinFlags(machine, members);
-    this.#world.coverage.hit("member lost its disk");
+    if (!isFounder || this.#diskRng.chance(0.5) || !findsOthers) node.moreFlags = this.#joinFlags(machine, members);
+    this.#sim.coverage.hit("member lost its disk");
   }
 
   /** Removes, stops and restarts a node, as documented. */
   async #takeOut(machine: Machine, others: readonly Machine[], inside: readonly Machine[]): Promise<void> {
     const { wipeChance, turnChance } = this.#rates;
-    const dice = this.#dice;
+    const rng = this.#rng;
     const { node, faults, name } = machine;
-    this.#world.line("operator", `removes ${name}`);
+    this.#sim.line("operator", `removes ${name}`);
     // A start in progress may have added it again. Its data is needed until it is removed for good.
     do {
       // It counts for the majority, so it must run.
@@ -226,20 +226,20 @@ export class Operator {
       const { processName } = node;
       const isSettled = node.ageMs >= settledMs && this.#isIn(machine);
       await this.#remove(machine, [others, inside]);
-      await this.#world.sleep(dice.random() * dice.pick([0, 500, 15_000]));
+      await this.#sim.sleep(rng.random() * rng.pick([0, 500, 15_000]));
       if (isSettled && node.processName === processName) this.#checkRemoved(machine);
       faults.isHeld = true;
-      if (node.isUp && dice.chance(0.5)) node.terminate();
+      if (node.isUp && rng.chance(0.5)) node.terminate();
       else if (node.isUp) node.kill();
-      while (node.isUp) await this.#world.sleep(50);
-      await this.#world.sleep(lateJoinMs);
+      while (node.isUp) await this.#sim.sleep(50);
+      await this.#sim.sleep(lateJoinMs);
     } while (this.#mayBeMember(machine));
-    if (dice.chance(wipeChance)) machine.wipe();
-    if (dice.chance(turnChance)) {
-      if (this.#voters.delete(machine)) this.#world.coverage.hit("voter becomes replica");
+    if (rng.chance(wipeChance)) machine.wipe();
+    if (rng.chance(turnChance)) {
+      if (this.#voters.delete(machine)) this.#sim.coverage.hit("voter becomes replica");
       else {
         this.#voters.add(machine);
-        this.#world.coverage.hit("replica becomes voter");
+        this.#sim.coverage.hit("replica becomes voter");
       }
     }
     node.moreFlags = this.#joinFlags(machine, others);
@@ -259,24 +259,24 @@ export class Operator {
         if (node.isUp) node.kill();
         node.start();
       }
-      await this.#world.sleep(50);
+      await this.#sim.sleep(50);
     }
-    this.#world.line("operator", `has ${name} back`);
-    this.#world.coverage.hit("node joined again");
+    this.#sim.line("operator", `has ${name} back`);
+    this.#sim.coverage.hit("node joined again");
   }
 
   async #remove({ name }: Machine, through: readonly [readonly Machine[], readonly Machine[]]): Promise<void> {
     for (;;) {
-      const reply = await this.#ask(this.#dice.pick(through), {
+      const reply = await this.#ask(this.#rng.pick(through), {
         method: "DELETE",
         target: "/remove",
         body: new TextEncoder().encode(JSON.stringify({ id: name })),
       });
       if (reply.type === "answer" && reply.status === 200) break;
-      await this.#world.sleep(100 + this.#dice.random() * 1_000);
+      await this.#sim.sleep(100 + this.#rng.random() * 1_000);
     }
-    this.#world.line("operator", `has removed ${name}`);
-    this.#world.coverage.hit("node removed");
+    this.#sim.line("operator", `has removed ${name}`);
+    this.#sim.coverage.hit("node removed");
   }
 
   /** Only a start with `-join` brings a node back. */
@@ -284,8 +284,8 @@ export class Operator {
     const { leader } = this.#safety;
     if (leader === null) return;
     const isMember = this.#safety.membersOf(leader).some(({ id }) => id === name);
-    if (isMember) this.#world.fail(new Violation("a removed node stays removed", `${leader} has ${name} as a member`));
-    this.#world.coverage.hit("removed node stays removed");
+    if (isMember) this.#sim.fail(new Violation("a removed node stays removed", `${leader} has ${name} as a member`));
+    this.#sim.coverage.hit("removed node stays removed");
   }
 
   #mayBeMember({ name }: Machine): boolean {
@@ -294,32 +294,32 @@ export class Operator {
   }
 
   async #transfer(): Promise<void> {
-    const dice = this.#dice;
-    const target = dice.chance(0.5) ? this.#machines[dice.below(this.#machines.length)]?.name : undefined;
+    const rng = this.#rng;
+    const target = rng.chance(0.5) ? this.#machines[rng.below(this.#machines.length)]?.name : undefined;
     const named = target === undefined ? {} : { body: new TextEncoder().encode(JSON.stringify({ id: target })) };
     const reply = await this.#ask(this.#machines, {
       method: "POST",
-      target: dice.chance(0.5) ? "/leader" : "/leader?wait",
+      target: rng.chance(0.5) ? "/leader" : "/leader?wait",
       headers: { "content-type": "application/json" },
       ...named,
     });
-    if (reply.type === "answer" && reply.status === 200) this.#world.coverage.hit("leadership transferred");
+    if (reply.type === "answer" && reply.status === 200) this.#sim.coverage.hit("leadership transferred");
   }
 
   #ask(machines: readonly Machine[], request: Omit<HttpRequest, "waitMsMax">): Promise<HttpReply> {
-    const machine = machines[this.#dice.below(machines.length)];
+    const machine = machines[this.#rng.below(machines.length)];
     return machine?.node.request({ waitMsMax, ...request }) ?? Promise.resolve({ type: "refused" });
   }
 
   #every(meanMs: number | null, run: () => Promise<void>): void {
     if (meanMs === null) return;
-    this.#tides.after(this.#dice.wait(meanMs), async () => {
+    this.#loadPhases.after(this.#rng.wait(meanMs), async () => {
       if (this.#isOver) return;
       this.#busy++;
       try {
         await run();
       } catch (error) {
-        this.#world.fail(error);
+        this.#sim.fail(error);
       }
       this.#busy--;
       this.#every(meanMs, run);

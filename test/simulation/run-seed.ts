@@ -19,14 +19,21 @@ import { watchNodes } from "./harness/node-watch.ts";
 import { watchServers } from "./harness/server-watch.ts";
 import { SimulatedNetwork } from "./harness/simulated-network.ts";
 import { SimulatedStore } from "./harness/simulated-store.ts";
-import { Violation, World } from "./harness/simulation.ts";
+import { Simulation, Violation } from "./harness/simulation.ts";
 import type { Trace } from "./harness/trace.ts";
 import { hangDisks } from "./hung-disks.ts";
-import { Tides } from "./load-phases.ts";
+import { LoadPhases } from "./load-phases.ts";
 import { Machine } from "./machine.ts";
-import { Weather } from "./network-faults.ts";
+import { NetworkFaults } from "./network-faults.ts";
 import { Operator } from "./operator.ts";
-import { drawAction, drawOptions, drawWeights, type SwarmOptions, type Wishes, withDrawnWorkloads } from "./swarm.ts";
+import {
+  drawAction,
+  drawOptions,
+  drawWeights,
+  type Overrides,
+  type SwarmOptions,
+  withDrawnWorkloads,
+} from "./swarm.ts";
 import { Bank } from "./workload/bank.ts";
 import { Bulk } from "./workload/bulk.ts";
 import { CaptureRequests } from "./workload/capture-requests.ts";
@@ -43,7 +50,7 @@ import { Registers } from "./workload/registers.ts";
 import { Retries } from "./workload/retries.ts";
 import { Serving } from "./workload/serving.ts";
 import { Tenants } from "./workload/tenants.ts";
-import { type Action, Client, Lab, type Workload } from "./workload/workload-context.ts";
+import { type Action, Client, type Workload, WorkloadContext } from "./workload/workload-context.ts";
 
 /** The result of a run. */
 export interface SeedReport {
@@ -85,10 +92,10 @@ export async function runSeed(
   seed: number,
   trace: Trace,
   inspector: Inspector,
-  wishes: Wishes = { voters: null, replicas: null },
+  overrides: Overrides = { voters: null, replicas: null },
 ): Promise<SeedReport> {
-  const world = new World(seed, trace);
-  const run = new Run(world, inspector, withDrawnWorkloads(world.dice("workloads"), wishes));
+  const sim = new Simulation(seed, trace);
+  const run = new Run(sim, inspector, withDrawnWorkloads(sim.rng("workloads"), overrides));
   let violation: SeedReport["violation"] = null;
   try {
     await run.live();
@@ -101,31 +108,31 @@ export async function runSeed(
             message: error instanceof Error ? (error.stack ?? "") : `${error}`,
           };
     violation = { property, message };
-    world.line("checker", `VIOLATION: ${property}: ${message}`);
+    sim.line("checker", `VIOLATION: ${property}: ${message}`);
   }
   run.close();
-  const { nowMs: simulatedMs, coverage } = world;
+  const { nowMs: simulatedMs, coverage } = sim;
   const { operations, entries } = run;
   return { seed, violation, simulatedMs, operations, entries, digest: trace.digest(), coverage };
 }
 
 class Run {
-  readonly #world: World;
+  readonly #sim: Simulation;
   readonly #options: SwarmOptions;
   readonly #network: SimulatedNetwork;
   readonly #store: SimulatedStore;
   /** Null: nothing is shipped. */
   readonly #replica: ReplicaCheck | null;
-  readonly #tides: Tides;
+  readonly #loadPhases: LoadPhases;
   readonly #copies: RowCopies;
   readonly #safety: RaftSafety;
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   readonly #machines: readonly Machine[];
   readonly #followers: ReadonlyMap<string, LogFollower>;
   readonly #captureRequests: CaptureRequests;
   readonly #rowsReader: RowsReader;
   readonly #operator: Operator;
-  readonly #weather: Weather;
+  readonly #networkFaults: NetworkFaults;
   readonly #epochs = new EpochHistory();
   readonly #registers: Registers;
   readonly #marks: Marks;
@@ -133,7 +140,7 @@ class Run {
   readonly #tenants: Tenants;
   readonly #payments: Payments;
   readonly #inspector: Inspector;
-  readonly #wishes: Wishes;
+  readonly #overrides: Overrides;
   readonly #workloads: readonly Workload[];
   readonly #streamClients: StreamClients;
   readonly #watchClients: WatchClients;
@@ -152,28 +159,28 @@ class Run {
   #clientsLeft = 0;
   #clientsRushed = 0;
 
-  constructor(world: World, inspector: Inspector, wishes: Wishes) {
-    this.#world = world;
+  constructor(sim: Simulation, inspector: Inspector, overrides: Overrides) {
+    this.#sim = sim;
     this.#inspector = inspector;
-    this.#wishes = wishes;
-    const dice = world.dice("options");
+    this.#overrides = overrides;
+    const rng = sim.rng("options");
     const others = {
-      shipping: world.dice("shipping options"),
-      transactions: world.dice("transaction options"),
-      serving: world.dice("serving options"),
+      shipping: sim.rng("shipping options"),
+      transactions: sim.rng("transaction options"),
+      serving: sim.rng("serving options"),
     };
-    const options = drawOptions(dice, others, wishes);
+    const options = drawOptions(rng, others, overrides);
     this.#options = options;
-    this.#network = new SimulatedNetwork(world, options.link);
+    this.#network = new SimulatedNetwork(sim, options.link);
     const queries = new QueryHistory(inspector.sqlite, watchedQueries);
-    this.#copies = new RowCopies(inspector.sqlite, world, queries);
-    this.#safety = new RaftSafety(world, inspector.hasher, this.#copies);
-    const tides = new Tides(world, options.tempo);
-    this.#tides = tides;
-    this.#store = new SimulatedStore(world, options.store);
+    this.#copies = new RowCopies(inspector.sqlite, sim, queries);
+    this.#safety = new RaftSafety(sim, inspector.hasher, this.#copies);
+    const loadPhases = new LoadPhases(sim, options.tempo);
+    this.#loadPhases = loadPhases;
+    this.#store = new SimulatedStore(sim, options.store);
     const site = {
-      world,
-      tides,
+      sim,
+      loadPhases,
       network: this.#network,
       store: this.#store,
       inspector,
@@ -184,12 +191,18 @@ class Run {
       const hasRightClock = options.hasOneWrongClock && at > 0;
       return new Machine(site, node, hasRightClock ? { ...options.faults, clockMs: null } : options.faults);
     });
-    this.#operator = new Operator(world, tides, this.#machines, this.#safety, options.topology, options.operator);
-    this.#weather = new Weather(world, tides, this.#network, this.#machines, this.#safety, options.weather, (name) =>
-      this.#rush(name),
+    this.#operator = new Operator(sim, loadPhases, this.#machines, this.#safety, options.topology, options.operator);
+    this.#networkFaults = new NetworkFaults(
+      sim,
+      loadPhases,
+      this.#network,
+      this.#machines,
+      this.#safety,
+      options.networkFaults,
+      (name) => this.#rush(name),
     );
     watchNodes((node, event, effects) => {
-      const name = present(world.running, "a node's machine runs in a thread").name.replace("/main", "");
+      const name = present(sim.running, "a node's machine runs in a thread").name.replace("/main", "");
       this.#safety.stepped(name, node, event, effects);
       if (this.#safety.isLeader(name) && effects.some(({ type }) => type === "commit"))
         this.#machines.find((machine) => machine.name === name)?.faults.committed();
@@ -197,59 +210,59 @@ class Run {
     const received = this.#received;
     this.#replica = options.isShipping ? new ReplicaCheck(this.#store, inspector.hasher, received) : null;
     this.#followers = new Map(
-      this.#machines.map(({ name }) => [name, new LogFollower(world, inspector.hasher, this.#safety, name, received)]),
+      this.#machines.map(({ name }) => [name, new LogFollower(sim, inspector.hasher, this.#safety, name, received)]),
     );
-    this.#captureRequests = new CaptureRequests(world, (since) => this.#safety.changesRecorded(since));
+    this.#captureRequests = new CaptureRequests(sim, (since) => this.#safety.changesRecorded(since));
     const processes = new Map<string, RowsNode>();
-    this.#rowsReader = new RowsReader(world, this.#safety, processes, (name) => this.#tenants.doomed.has(name));
+    this.#rowsReader = new RowsReader(sim, this.#safety, processes, (name) => this.#tenants.doomed.has(name));
     watchServers((server) => {
-      const thread = present(world.running, "a node starts in a thread");
+      const thread = present(sim.running, "a node starts in a thread");
       const name = thread.name.replace("/main", "");
       this.#followers.get(name)?.follow(server, thread);
       this.#captureRequests.started(server.settings, thread);
       processes.set(name, { name, thread, rowChanges: server.rowChanges, settings: server.settings });
     });
-    const lab = this.#makeLab();
-    this.#lab = lab;
-    this.#streamClients = new StreamClients(lab);
-    this.#watchClients = new WatchClients(lab, queries);
-    const { uses = [] } = wishes;
-    this.#watchers = world.dice("clients of live queries").pick(uses.includes("live queries") ? [3] : [0, 0, 1, 3]);
-    this.#streamers = world.dice("clients of streams").pick(uses.includes("streams") ? [3] : [0, 0, 1, 3]);
-    this.#webhook = new WebhookReceiver(lab);
+    const context = this.#makeContext();
+    this.#context = context;
+    this.#streamClients = new StreamClients(context);
+    this.#watchClients = new WatchClients(context, queries);
+    const { uses = [] } = overrides;
+    this.#watchers = sim.rng("clients of live queries").pick(uses.includes("live queries") ? [3] : [0, 0, 1, 3]);
+    this.#streamers = sim.rng("clients of streams").pick(uses.includes("streams") ? [3] : [0, 0, 1, 3]);
+    this.#webhook = new WebhookReceiver(context);
     this.#store.hook = (body) => this.#webhook.received(body);
-    this.#marks = new Marks(lab, this.#epochs);
-    this.#registers = new Registers(lab);
-    this.#payments = new Payments(lab);
+    this.#marks = new Marks(context, this.#epochs);
+    this.#registers = new Registers(context);
+    this.#payments = new Payments(context);
     const content: Workload[] = [
       this.#marks,
       this.#registers,
-      new Lists(lab),
-      new Bank(lab, this.#marks),
-      new Families(lab, this.#marks),
-      new Bulk(lab, this.#marks),
-      new Queue(lab),
+      new Lists(context),
+      new Bank(context, this.#marks),
+      new Families(context, this.#marks),
+      new Bulk(context, this.#marks),
+      new Queue(context),
       this.#payments,
-      ...interactiveWorkloads(lab),
-      ...(this.#options.nodes.every(({ flags }) => flags.includes("-http-threads=0")) ? [] : [new Serving(lab)]),
+      ...interactiveWorkloads(context),
+      ...(this.#options.nodes.every(({ flags }) => flags.includes("-http-threads=0")) ? [] : [new Serving(context)]),
     ];
     this.#audits = content.flatMap(({ audits }) => audits);
-    this.#images = new Images(lab, inspector, this.#epochs, {
+    this.#images = new Images(context, inspector, this.#epochs, {
       setup: (epoch) => content.flatMap((workload) => workload.setup(epoch)),
       audits: this.#audits,
       loaded: (epoch, span, by) => this.#registers.loaded(epoch, span, by),
     });
     const tenantCounts = uses.includes("named databases") ? ([2, 3, 5] as const) : ([0, 0, 0, 2, 3, 5] as const);
-    const tenantCount = world.dice("named databases").pick<number>(tenantCounts);
-    this.#tenants = new Tenants(lab, inspector, tenantCount);
-    const wished = [
-      ...(uses.includes("overtaken reads") ? [new OvertakenReads(lab)] : []),
-      ...(uses.includes("idempotency keys") ? [new Retries(lab, tenantCount > 0)] : []),
-      ...(uses.includes("leases") ? [new Locks(lab)] : []),
+    const tenantCount = sim.rng("named databases").pick<number>(tenantCounts);
+    this.#tenants = new Tenants(context, inspector, tenantCount);
+    const overridden = [
+      ...(uses.includes("overtaken reads") ? [new OvertakenReads(context)] : []),
+      ...(uses.includes("idempotency keys") ? [new Retries(context, tenantCount > 0)] : []),
+      ...(uses.includes("leases") ? [new Locks(context)] : []),
     ];
-    this.#workloads = [...content, this.#images, this.#tenants, ...wished];
+    this.#workloads = [...content, this.#images, this.#tenants, ...overridden];
     this.#actions = this.#workloads.flatMap(({ actions }) => actions);
-    this.#weights = drawWeights(dice, this.#actions, wishes);
+    this.#weights = drawWeights(rng, this.#actions, overrides);
   }
 
   get entries(): number {
@@ -259,7 +272,7 @@ class Run {
   async live(): Promise<void> {
     this.#tellOptions();
     this.#operator.form();
-    this.#weather.disturbForming(this.#options.formingFaults);
+    this.#networkFaults.disturbForming(this.#options.formingFaults);
     await this.#until("the cluster is formed", setupMsMax, () => this.#operator.isFormed());
     await this.#do("the database is set up", setupMsMax, null, (client) => this.#setUp(client));
     for (const workload of this.#workloads)
@@ -271,11 +284,11 @@ class Run {
     await this.#fillDisks();
     await this.#do("hung disks are dealt with", watchMsMax, null, () =>
       hangDisks(
-        this.#lab,
+        this.#context,
         this.#safety,
         this.#machines,
         () => this.#hasConverged(),
-        this.#wishes.hangsAfterSmallWrites,
+        this.#overrides.hangsAfterSmallWrites,
       ),
     );
     this.#captureRequests.end();
@@ -291,7 +304,7 @@ class Run {
     this.#webhook.judge(this.#streamClients.commits, lostBefore);
     const { faults, hasOneWrongClock, retentionMs } = this.#options;
     this.#replica?.judge(faults.clockMs === null);
-    await this.#replica?.judgeTimes(this.#world, retentionMs, faults.clockMs !== null && !hasOneWrongClock);
+    await this.#replica?.judgeTimes(this.#sim, retentionMs, faults.clockMs !== null && !hasOneWrongClock);
     this.#judgeBounds();
     await this.#sufferDisasters();
   }
@@ -299,10 +312,15 @@ class Run {
   async #sufferDisasters(): Promise<void> {
     watchServers(null);
     this.#store.hook = () => undefined;
-    const parts = { lab: this.#lab, network: this.#network, machines: this.#machines, payments: this.#payments };
+    const parts = {
+      context: this.#context,
+      network: this.#network,
+      machines: this.#machines,
+      payments: this.#payments,
+    };
     const disasters = new Disasters({ ...parts, inspector: this.#inspector });
     await this.#do("the disasters are over", disastersMsMax, null, async () => {
-      await disasters.run(this.#wishes.disasters);
+      await disasters.run(this.#overrides.disasters);
       return true;
     });
   }
@@ -321,11 +339,11 @@ class Run {
     const { nodes, ...rest } = this.#options;
     const weights = Object.fromEntries(this.#weights);
     for (const { name, flags, ...node } of nodes)
-      this.#world.line("world", `${name}: ${flags.join(" ")} ${JSON.stringify(node)}`);
-    this.#world.line("world", `seed ${this.#world.seed}: ${JSON.stringify({ ...rest, weights })}`);
+      this.#sim.line("sim", `${name}: ${flags.join(" ")} ${JSON.stringify(node)}`);
+    this.#sim.line("sim", `seed ${this.#sim.seed}: ${JSON.stringify({ ...rest, weights })}`);
   }
 
-  #makeLab(): Lab {
+  #makeContext(): WorkloadContext {
     const byName = new Map(this.#machines.map((machine) => [machine.name, machine]));
     const machineOf = (name: string): Machine => present(byName.get(name), "clients ask nodes that there are");
     const site = {
@@ -336,12 +354,12 @@ class Run {
       isNewestAt: (name: string, calledMs: number, returnedMs: number) => this.#isNewestAt(name, calledMs, returnedMs),
       leader: () => this.#lastElectionOf(this.#safety.leader),
       leadsAgain: (election: Election) => this.#lastElectionOf(election.name) !== election,
-      isolateLeader: () => this.#weather.isolateLeader(),
-      isolateFor: (name: string, ms: number) => this.#weather.isolateFor(name, ms),
+      isolateLeader: () => this.#networkFaults.isolateLeader(),
+      isolateFor: (name: string, ms: number) => this.#networkFaults.isolateFor(name, ms),
     };
     const leaderFaults = (): Faults =>
       (this.#machines.find(({ name }) => name === this.#safety.leader) ?? machineOf("n1")).faults;
-    return new Lab(this.#world, site, this.#options, leaderFaults);
+    return new WorkloadContext(this.#sim, site, this.#options, leaderFaults);
   }
 
   #lastElectionOf(leader: string | null): Election | null {
@@ -363,7 +381,7 @@ class Run {
     if (newer === undefined) return lastOther === undefined || lastOther.timeMs < calledMs;
     const pauseMs = Math.max(...this.#machines.map(({ faults }) => faults.pauseMostMs));
     const boundMs = this.#options.leaseMs * 1.5 + 200 + pauseMs + this.#network.delayMostMs;
-    this.#lab.check(
+    this.#context.check(
       !this.#machines.some((machine) => machine.name === name) ||
         calledMs - newer.timeMs <= boundMs ||
         lastOwn === undefined,
@@ -375,7 +393,7 @@ class Run {
 
   /** Waits until all nodes run, agree and show all data. Returns the commit index on which they agreed. */
   async #settle(): Promise<number> {
-    const client = new Client(this.#lab, 0);
+    const client = new Client(this.#context, 0);
     await this.#do("the cluster takes requests again", answerMsMax, client, (asking) => this.#setRight(asking));
     for (const { name } of this.#machines)
       await this.#do(`what ${name} has queued is written`, answerMsMax, client, (asking) =>
@@ -400,14 +418,14 @@ class Run {
     );
     if (this.#options.hasWebhook)
       await this.#do("the webhook has everything", convergeMsMax, client, (asking) => this.#hasWebhookAll(asking));
-    this.#lab.isQuiet = true;
+    this.#context.isQuiet = true;
     for (const { name } of this.#machines) {
       await this.#do(`${name} takes requests again`, answerMsMax, client, (asking) => {
-        asking.home = name;
+        asking.tempDir = name;
         return this.#look(asking);
       });
     }
-    this.#lab.isQuiet = false;
+    this.#context.isQuiet = false;
     return commitIndex;
   }
 
@@ -422,24 +440,24 @@ class Run {
 
   async #fillDisks(): Promise<void> {
     const voters = this.#machines.filter((machine) => this.#operator.isVoter(machine));
-    if (voters.length < 3 || !this.#world.dice("full leader").chance(fullLeaderChance)) return;
+    if (voters.length < 3 || !this.#sim.rng("full leader").chance(fullLeaderChance)) return;
     // A leader that is still stopping would hand over, whatever the disks do.
     const isCalm = (): boolean => this.#hasConverged() && !this.#machines.some(({ node }) => node.isStopping);
     await this.#until("all nodes have everything that is committed", convergeMsMax, isCalm);
     await this.#do("full disks are dealt with", watchMsMax, null, async () => {
-      await fillLeader(this.#lab, this.#safety, this.#machines);
+      await fillLeader(this.#context, this.#safety, this.#machines);
       return true;
     });
   }
 
   async #readInARow(): Promise<void> {
-    const client = new Client(this.#lab, 0);
+    const client = new Client(this.#context, 0);
     for (let left = strongReads; left > 0; left--) await client.statements("query", [["SELECT 1"]], "level=strong");
   }
 
   /** Writes once, so that there is a leader and the end of the log is committed. */
   async #setRight(client: Client): Promise<boolean> {
-    client.home = null;
+    client.tempDir = null;
     const reply = await client.statements("execute", [["DELETE FROM limbo"]]);
     return reply.outcome === "done";
   }
@@ -471,13 +489,13 @@ class Run {
 
   #judgeBounds(): void {
     const waiting = Math.max(...this.#machines.map(({ node }) => node.waitingMost));
-    this.#lab.check(waiting <= messagesMax, "queues are bounded", `${waiting} messages waited`);
+    this.#context.check(waiting <= messagesMax, "queues are bounded", `${waiting} messages waited`);
     const { unsentMost } = this.#network;
-    this.#lab.check(unsentMost <= unsentBytesMax, "queues are bounded", `${unsentMost} bytes waited to be sent`);
+    this.#context.check(unsentMost <= unsentBytesMax, "queues are bounded", `${unsentMost} bytes waited to be sent`);
   }
 
   #endFaults(): void {
-    this.#weather.end();
+    this.#networkFaults.end();
     this.#operator.end();
     this.#store.endFaults();
     for (const { faults, node } of this.#machines) {
@@ -489,22 +507,22 @@ class Run {
   /** Runs clients during the faults. */
   async #sufferFaults(): Promise<void> {
     const { clients, durationMs } = this.#options;
-    this.#tides.start();
+    this.#loadPhases.start();
     for (const { faults } of this.#machines) faults.start();
-    this.#weather.start();
+    this.#networkFaults.start();
     this.#operator.start();
     this.#disturbStore();
-    const endMs = this.#world.nowMs + this.#tides.delay(durationMs);
+    const endMs = this.#sim.nowMs + this.#loadPhases.delay(durationMs);
     this.#clientsLeft = clients;
-    for (let number = 1; number <= clients; number++) this.#work(new Client(this.#lab, number), endMs);
+    for (let number = 1; number <= clients; number++) this.#work(new Client(this.#context, number), endMs);
     for (const [at, round] of this.#workloads.flatMap(({ loops = [] }) => loops).entries())
-      void this.#loop(new Client(this.#lab, loopingFrom + at), round, endMs);
+      void this.#loop(new Client(this.#context, loopingFrom + at), round, endMs);
     const isOver = (): boolean => this.#clientsLeft === 0;
     this.#streamClients.start(this.#streamers, () => this.#isAllWritten);
     this.#watchClients.start(this.#watchers, isOver);
-    if (await this.#world.run(() => isOver() || this.#world.nowMs >= endMs, endMs + drainMsMax)) {
+    if (await this.#sim.run(() => isOver() || this.#sim.nowMs >= endMs, endMs + drainMsMax)) {
       this.#endFaults();
-      if (await this.#world.run(isOver, endMs + drainMsMax)) return;
+      if (await this.#sim.run(isOver, endMs + drainMsMax)) return;
     }
     throw new Violation("every request is answered", `after ${drainMsMax} ms some of ${clients} clients still wait`);
   }
@@ -512,38 +530,38 @@ class Run {
   /** Lets the store be away from time to time, until the faults end. */
   async #disturbStore(): Promise<void> {
     const { storeAwayMs, isShipping } = this.#options;
-    const dice = this.#world.dice("absences of the store");
+    const rng = this.#sim.rng("absences of the store");
     while (isShipping && storeAwayMs !== null) {
-      await this.#world.sleep(this.#tides.delay(2 * dice.random() * storeAwayMs));
+      await this.#sim.sleep(this.#loadPhases.delay(2 * rng.random() * storeAwayMs));
       if (this.#store.areFaultsOver) return;
-      this.#store.leave(dice.random() * storeAwayMs);
+      this.#store.leave(rng.random() * storeAwayMs);
     }
   }
 
   async #work(client: Client, endMs: number): Promise<void> {
     const { thinkMs, operationsMax, restChance, restMs } = this.#options;
-    while (this.#world.nowMs < endMs && this.operations < operationsMax) {
+    while (this.#sim.nowMs < endMs && this.operations < operationsMax) {
       // Usually a client waits while every node is down. Sometimes it tries and must get an error.
-      if (!this.#machines.some(({ node }) => node.isUp && node.hasOpened) && !client.dice.chance(0.05)) {
-        await this.#world.sleep(10 + client.dice.random() * 50);
+      if (!this.#machines.some(({ node }) => node.isUp && node.hasOpened) && !client.rng.chance(0.05)) {
+        await this.#sim.sleep(10 + client.rng.random() * 50);
         continue;
       }
       this.operations++;
-      const action = drawAction(client.dice, this.#actions, this.#weights);
-      this.#world.detail(client.name, action.name);
+      const action = drawAction(client.rng, this.#actions, this.#weights);
+      this.#sim.detail(client.name, action.name);
       await action.run(client);
-      const restsMs = client.dice.chance(restChance) ? client.dice.random() * restMs : 0;
-      const leftMs = Math.max(0, endMs - this.#world.nowMs);
-      await this.#world.sleep(Math.min(leftMs, this.#tides.delay(client.dice.random() * thinkMs + restsMs)));
+      const restsMs = client.rng.chance(restChance) ? client.rng.random() * restMs : 0;
+      const leftMs = Math.max(0, endMs - this.#sim.nowMs);
+      await this.#sim.sleep(Math.min(leftMs, this.#loadPhases.delay(client.rng.random() * thinkMs + restsMs)));
     }
     this.#clientsLeft--;
   }
 
   async #loop(client: Client, round: (client: Client) => Promise<void>, endMs: number): Promise<void> {
     this.#clientsLeft++;
-    while (this.#world.nowMs < endMs) {
+    while (this.#sim.nowMs < endMs) {
       await round(client);
-      await this.#world.sleep(Math.min(Math.max(0, endMs - this.#world.nowMs), this.#tides.delay(1)));
+      await this.#sim.sleep(Math.min(Math.max(0, endMs - this.#sim.nowMs), this.#loadPhases.delay(1)));
     }
     this.#clientsLeft--;
   }
@@ -551,13 +569,13 @@ class Run {
   /** Sends requests to a leader that is cut off and has not noticed. The others decide about its entries. */
   #rush(name: string): void {
     for (let nth = 0; nth < rushClients; nth++) {
-      const client = new Client(this.#lab, rushedFrom + this.#clientsRushed++);
-      client.home = name;
+      const client = new Client(this.#context, rushedFrom + this.#clientsRushed++);
+      client.tempDir = name;
       this.#clientsLeft++;
       const act = async (): Promise<void> => {
-        await this.#world.sleep(client.dice.random() * this.#options.leaseMs);
+        await this.#sim.sleep(client.rng.random() * this.#options.leaseMs);
         this.operations++;
-        await drawAction(client.dice, this.#actions, this.#weights).run(client);
+        await drawAction(client.rng, this.#actions, this.#weights).run(client);
         this.#clientsLeft--;
       };
       void act();
@@ -565,7 +583,7 @@ class Run {
   }
 
   async #setUp(client: Client): Promise<boolean> {
-    const calledAt = this.#lab.tick();
+    const calledAt = this.#context.tick();
     const sql = this.#workloads.flatMap((workload) => workload.setup(0));
     const reply = await client.statements(
       "execute",
@@ -576,8 +594,8 @@ class Run {
     const wrong = reply.results.find(({ error }) => error !== undefined)?.error ?? null;
     // An earlier attempt with an unknown outcome has succeeded.
     const isDone = wrong === null || wrong.includes("already exists");
-    this.#lab.check(isDone, "statements that can work do", wrong ?? "");
-    this.#epochs.loaded(0, { calledAt, returnedAt: this.#lab.tick() });
+    this.#context.check(isDone, "statements that can work do", wrong ?? "");
+    this.#epochs.loaded(0, { calledAt, returnedAt: this.#context.tick() });
     return true;
   }
 
@@ -600,12 +618,12 @@ class Run {
     by: Client | null,
     attempt: (client: Client) => Promise<boolean>,
   ): Promise<void> {
-    const client = by ?? new Client(this.#lab, 0);
+    const client = by ?? new Client(this.#context, 0);
     let isDone = false;
     const work = async (): Promise<void> => {
       while (!isDone) {
         isDone = await attempt(client);
-        if (!isDone) await this.#world.sleep(50);
+        if (!isDone) await this.#sim.sleep(50);
       }
     };
     void work();
@@ -614,12 +632,12 @@ class Run {
 
   /** Waits for a condition that must soon become true by itself. */
   async #until(what: string, msMax: number, isSo: () => boolean): Promise<void> {
-    if (!(await this.#world.run(isSo, this.#world.nowMs + msMax)))
+    if (!(await this.#sim.run(isSo, this.#sim.nowMs + msMax)))
       throw new Violation(
         "once faults stop there is progress",
         `${what} within ${msMax} ms: it was not. ${this.#standings()}`,
       );
-    this.#world.line("world", what);
+    this.#sim.line("sim", what);
   }
 
   /**
@@ -646,11 +664,11 @@ class Run {
       machine.faults.isHeld = true;
       machine.stored = null;
       machine.node.terminate();
-      if (this.#world.dice(`stop ${machine.name}`).chance(0.3))
-        await this.#world.run(() => !machine.node.isUp, this.#world.nowMs + stopMsMax);
+      if (this.#sim.rng(`stop ${machine.name}`).chance(0.3))
+        await this.#sim.run(() => !machine.node.isUp, this.#sim.nowMs + stopMsMax);
     }
     const areDown = (): boolean => this.#machines.every(({ node }) => !node.isUp);
-    if (!(await this.#world.run(areDown, this.#world.nowMs + stopMsMax)))
+    if (!(await this.#sim.run(areDown, this.#sim.nowMs + stopMsMax)))
       throw new Violation("a stop comes to an end", `SIGTERM, and after ${stopMsMax} ms it still runs`);
     const difference = this.#copies.compare();
     if (difference !== null) throw new Violation(sameRows, difference);

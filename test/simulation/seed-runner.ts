@@ -3,7 +3,7 @@ import { releaseCombinedSignals } from "./harness/combined-signals.ts";
 import { formatLine, Trace } from "./harness/trace.ts";
 import { forgetSqliteUsers, startWasmAtOnce } from "./harness/wasm.ts";
 import { runSeed, type SeedReport } from "./run-seed.ts";
-import type { Wishes } from "./swarm.ts";
+import type { Overrides } from "./swarm.ts";
 
 /** The seeds to run, and options. */
 export interface SeedRange {
@@ -17,7 +17,7 @@ export interface SeedRange {
   readonly shows: "nothing" | "lines" | "all";
   /** Whether each seed runs twice. */
   readonly checksDeterminism: boolean;
-  readonly wishes: Wishes;
+  readonly overrides: Overrides;
 }
 
 /** The result of a seed in a form that can be sent between processes. */
@@ -62,17 +62,17 @@ function usedBytes(): number {
 
 async function runOne(
   seed: number,
-  { shows, checksDeterminism, wishes }: SeedRange,
+  { shows, checksDeterminism, overrides }: SeedRange,
   inspector: Inspector,
 ): Promise<SeedResult> {
   const show = shows === "nothing" ? null : (line: Parameters<typeof formatLine>[0]) => console.log(formatLine(line));
   const trace = new Trace(show, shows === "all");
   const cpu = process.cpuUsage();
-  const { coverage, ...result } = await runSeed(seed, trace, inspector, wishes);
+  const { coverage, ...result } = await runSeed(seed, trace, inspector, overrides);
   const cpuMs = process.cpuUsage(cpu).user / 1000;
   let { violation } = result;
   if (checksDeterminism) {
-    const { digest } = await runSeed(seed, new Trace(), inspector, wishes);
+    const { digest } = await runSeed(seed, new Trace(), inspector, overrides);
     const message = `the digests of two runs are ${result.digest} and ${digest}`;
     if (digest !== result.digest) violation ??= { property: "a seed decides everything", message };
   }

@@ -8,17 +8,17 @@ import { mutants } from "./mutants/mutants.ts";
 import type { SeedRange, SeedResult } from "./seed-runner.ts";
 import { runInProcess } from "./sim-process.ts";
 import { sometimes } from "./sometimes.ts";
-import type { Wishes } from "./swarm.ts";
+import type { Overrides } from "./swarm.ts";
 
 /** Number of seeds that run without overrides. */
 const freeSeeds = isFullTier ? 24 : 4;
 /** In the full tier, later seeds run until every state of `sometimes.ts` was reached, but no more than these. */
 const seedsMax = 240;
 /** Overrides for the later seeds, one for each process. Nodes that move and members that lose their disks are rare otherwise. */
-const rareClusters: readonly Wishes[] = [2, 3].map((voters) => ({ voters, replicas: 0, replacesOften: true }));
+const rareClusters: readonly Overrides[] = [2, 3].map((voters) => ({ voters, replicas: 0, replacesOften: true }));
 /** The watchdog only aborts a statement if every node has a coarse clock, which is rare in a cluster. */
-const runaways: Wishes = { voters: 1, replicas: 0, favors: ["runaway"] };
-const flagsOf = ({ voters, replacesOften, favors = [] }: Wishes): string =>
+const runaways: Overrides = { voters: 1, replicas: 0, favors: ["runaway"] };
+const flagsOf = ({ voters, replacesOften, favors = [] }: Overrides): string =>
   ` --voters ${voters} --replicas 0${replacesOften ? " --replace-often" : ""}${favors.map((name) => ` --favor ${name}`).join("")}`;
 /** Bugs that are found within seconds. The full tier runs all mutants in separate steps. */
 const sought = ["log-never-synced", "vote-not-persisted"];
@@ -27,7 +27,7 @@ const quietly = {
   msMax: Number.MAX_SAFE_INTEGER,
   shows: "nothing",
   checksDeterminism: false,
-  wishes: { voters: null, replicas: null },
+  overrides: { voters: null, replicas: null },
 } as const;
 
 let program = "";
@@ -41,14 +41,14 @@ test("simulated clusters violate no invariant under injected faults, and the see
   const coverage = new Coverage();
   const failed: string[] = [];
   const missed = (): readonly string[] => sometimes.filter((name) => coverage.count(name) === 0);
-  const runSeeds = (seeds: Pick<SeedRange, "first" | "count" | "stride">, wishes: Wishes | null): Promise<void> =>
-    runInProcess(program, { ...quietly, ...seeds, wishes: wishes ?? quietly.wishes }, (result) => {
-      const flags = wishes === null ? "" : flagsOf(wishes);
+  const runSeeds = (seeds: Pick<SeedRange, "first" | "count" | "stride">, overrides: Overrides | null): Promise<void> =>
+    runInProcess(program, { ...quietly, ...seeds, overrides: overrides ?? quietly.overrides }, (result) => {
+      const flags = overrides === null ? "" : flagsOf(overrides);
       coverage.add(result.coverage);
       if (result.violation !== null)
         failed.push(`npm run sim -- --seed ${result.seed}${flags} --trace: ${result.violation.property}`);
-      const isDone = wishes === runaways ? coverage.count("statement aborted") > 0 : missed().length === 0;
-      return wishes !== null && isDone ? "stop" : "go on";
+      const isDone = overrides === runaways ? coverage.count("statement aborted") > 0 : missed().length === 0;
+      return overrides !== null && isDone ? "stop" : "go on";
     });
   await runSeeds({ first: 1, count: freeSeeds, stride: 1 }, null);
   if (isFullTier) await runSeeds({ first: 1, count: 40, stride: 1 }, runaways);
@@ -56,7 +56,7 @@ test("simulated clusters violate no invariant under injected faults, and the see
   const count = (seedsMax - freeSeeds) / stride;
   if (isFullTier)
     await Promise.all(
-      rareClusters.map((wishes, job) => runSeeds({ first: freeSeeds + 1 + job, count, stride }, wishes)),
+      rareClusters.map((overrides, job) => runSeeds({ first: freeSeeds + 1 + job, count, stride }, overrides)),
     );
   expect(failed).toEqual([]);
   expect(missed().length, missed().join(", ")).toBeLessThanOrEqual(isFullTier ? 0 : sometimes.length / 2);
@@ -67,12 +67,12 @@ test("in a simulated cluster, retried writes apply once and a lock has one holde
 }, async () => {
   const coverage = new Coverage();
   const failed: string[] = [];
-  const wishes: Wishes = { voters: 3, replicas: 0, uses: ["idempotency keys", "leases"] };
-  const range: SeedRange = { ...quietly, first: 9, count: isFullTier ? 12 : 1, stride: 1, wishes };
+  const overrides: Overrides = { voters: 3, replicas: 0, uses: ["idempotency keys", "leases"] };
+  const range: SeedRange = { ...quietly, first: 9, count: isFullTier ? 12 : 1, stride: 1, overrides };
   await runInProcess(program, range, ({ seed, violation, coverage: reached }) => {
     coverage.add(reached);
     if (violation !== null)
-      failed.push(`npm run sim -- --seed ${seed}${flagsOf(wishes)} --keys --leases --trace: ${violation.property}`);
+      failed.push(`npm run sim -- --seed ${seed}${flagsOf(overrides)} --keys --leases --trace: ${violation.property}`);
     return "go on";
   });
   expect(failed).toEqual([]);

@@ -1,15 +1,15 @@
 import { present } from "../../src/core/base/mod.ts";
 import type { NodeSizes } from "../../src/core/cluster/host/mod.ts";
-import type { Dice } from "../support/rng.ts";
+import type { Rng } from "../support/rng.ts";
 import { webhookFlag } from "./checks/webhook-receiver.ts";
 import type { DisasterName } from "./disaster-names.ts";
 import type { LinkTempo } from "./harness/simulated-network.ts";
 import type { NodeOptions } from "./harness/simulated-node.ts";
 import type { StoreRates } from "./harness/simulated-store.ts";
 import type { TickTiming } from "./load-phases.ts";
-import type { WeatherRates } from "./network-faults.ts";
+import type { NetworkFaultRates } from "./network-faults.ts";
 import type { OperatorRates } from "./operator.ts";
-import type { AmbushName } from "./targeted-faults.ts";
+import type { TargetedFaultName } from "./targeted-faults.ts";
 import type { Action } from "./workload/workload-context.ts";
 
 /** Mean virtual time between two faults of a kind. Null if this seed has none. */
@@ -31,7 +31,7 @@ export interface FaultRates {
   /** Whether all bit rot hits the used bytes of the hard state. */
   readonly rotsHardState?: boolean;
   /** A sequence of faults at chosen disk accesses, which repeats as long as the faults last. */
-  readonly ambush?: AmbushName | undefined;
+  readonly targetedFault?: TargetedFaultName | undefined;
 }
 
 /** The members of the cluster, and how they form it. */
@@ -69,7 +69,7 @@ export interface SwarmOptions {
   readonly restMs: number;
   readonly waitMsMax: number;
   readonly faults: FaultRates;
-  readonly weather: WeatherRates;
+  readonly networkFaults: NetworkFaultRates;
   readonly operator: OperatorRates;
   readonly store: StoreRates;
   /** Mean time between two absences of the store. */
@@ -94,7 +94,7 @@ export interface SwarmOptions {
 }
 
 /** Options that the caller sets, whatever the seed says. */
-export interface Wishes {
+export interface Overrides {
   readonly voters: number | null;
   readonly replicas: number | null;
   /** Whether the operator replaces a member every few seconds, often with an empty disk. */
@@ -121,7 +121,7 @@ export interface Wishes {
   /** A kind of fault that every seed has, and often. */
   readonly suffers?: keyof typeof frequentFaults;
   /** Faults at chosen disk accesses. No seed has them otherwise. */
-  readonly ambush?: AmbushName;
+  readonly targetedFault?: TargetedFaultName;
   /** Whether all disks hang after a run of small writes, once the faults are over. */
   readonly hangsAfterSmallWrites?: boolean;
   /** The disasters that end every run. */
@@ -129,9 +129,9 @@ export interface Wishes {
 }
 
 /** Adds the workloads of idempotency keys and of leases to three seeds in ten each, unless the caller favors loads. */
-export function withDrawnWorkloads(dice: Dice, wishes: Wishes): Wishes {
-  const drawn = (["idempotency keys", "leases"] as const).filter(() => dice.chance(0.3));
-  return wishes.favors?.includes("load") ? wishes : { ...wishes, uses: [...(wishes.uses ?? []), ...drawn] };
+export function withDrawnWorkloads(rng: Rng, overrides: Overrides): Overrides {
+  const drawn = (["idempotency keys", "leases"] as const).filter(() => rng.chance(0.3));
+  return overrides.favors?.includes("load") ? overrides : { ...overrides, uses: [...(overrides.uses ?? []), ...drawn] };
 }
 
 const frequentFaults = {
@@ -139,12 +139,12 @@ const frequentFaults = {
   "bit rot in the hard state": { faults: { killMs: 500, rotChance: 0.8, rotsHardState: true } },
   "full disks": { faults: { fullDiskMs: 500 } },
   "denied uploads": { store: { deniedChance: 0.3 } },
-  isolation: { weather: { isolationMs: 4_000, lastsMs: 6_000 } },
+  isolation: { networkFaults: { isolationMs: 4_000, lastsMs: 6_000 } },
 } satisfies Record<string, FrequentFault>;
 
 interface FrequentFault {
   readonly faults?: Partial<FaultRates>;
-  readonly weather?: Partial<WeatherRates>;
+  readonly networkFaults?: Partial<NetworkFaultRates>;
   readonly store?: Partial<StoreRates>;
 }
 
@@ -162,12 +162,12 @@ const longCalmMs = 32_000;
 
 /** Draws the weight of each action by name. Actions that a seed does without have no weight. */
 export function drawWeights(
-  dice: Dice,
+  rng: Rng,
   actions: readonly { readonly name: string; readonly weight: number }[],
-  { favors = [], uses = [] }: Wishes,
+  { favors = [], uses = [] }: Overrides,
 ): ReadonlyMap<string, number> {
   const weights = new Map<string, number>();
-  for (const { name, weight } of actions) weights.set(name, weight * dice.pick([0, 0.3, 1, 1, 3]));
+  for (const { name, weight } of actions) weights.set(name, weight * rng.pick([0, 0.3, 1, 1, 3]));
   // A load replaces keys and leases along with the data, which ends their guarantees.
   if (uses.includes("idempotency keys") || uses.includes("leases")) weights.set("load", 0);
   for (const name of favors) {
@@ -178,9 +178,9 @@ export function drawWeights(
 }
 
 /** Draws a client's next action by the weights of `drawWeights`. */
-export function drawAction(dice: Dice, actions: readonly Action[], weights: ReadonlyMap<string, number>): Action {
+export function drawAction(rng: Rng, actions: readonly Action[], weights: ReadonlyMap<string, number>): Action {
   const total = actions.reduce((sum, { name }) => sum + (weights.get(name) ?? 0), 0);
-  let left = dice.random() * total;
+  let left = rng.random() * total;
   for (const action of actions) {
     left -= weights.get(action.name) ?? 0;
     if (left < 0) return action;
@@ -188,13 +188,17 @@ export function drawAction(dice: Dice, actions: readonly Action[], weights: Read
   return present(actions.at(-1), "there is something to do");
 }
 
-function drawTopology(dice: Dice, wishes: Wishes): Topology {
+function drawTopology(rng: Rng, overrides: Overrides): Topology {
   const topology = {
-    voters: dice.pick([1, 1, 2, 3, 3, 3, 3, 4, 5, 7]),
-    replicas: dice.pick([0, 0, 0, 1, 2]),
-    formation: dice.pick(["join", "expect"]),
+    voters: rng.pick([1, 1, 2, 3, 3, 3, 3, 4, 5, 7]),
+    replicas: rng.pick([0, 0, 0, 1, 2]),
+    formation: rng.pick(["join", "expect"]),
   };
-  return { ...topology, voters: wishes.voters ?? topology.voters, replicas: wishes.replicas ?? topology.replicas };
+  return {
+    ...topology,
+    voters: overrides.voters ?? topology.voters,
+    replicas: overrides.replicas ?? topology.replicas,
+  };
 }
 
 type ShippingOptions = Pick<
@@ -203,68 +207,68 @@ type ShippingOptions = Pick<
 >;
 
 /** Draws whether the log is shipped, the flags for that, and the store's faults. */
-function drawShipping(dice: Dice, { uses = [] }: Wishes): ShippingOptions & { readonly flags: readonly string[] } {
-  const isShipping = dice.chance(0.5) || uses.includes("shipping");
+function drawShipping(rng: Rng, { uses = [] }: Overrides): ShippingOptions & { readonly flags: readonly string[] } {
+  const isShipping = rng.chance(0.5) || uses.includes("shipping");
   const flags = [
     "-replicate=gs://replica/db",
-    `-replicate-interval=${dice.pick(["100ms", "1s"])}`,
-    `-replicate-snapshot-interval=${dice.pick(["2s", "20s", "24h"])}`,
+    `-replicate-interval=${rng.pick(["100ms", "1s"])}`,
+    `-replicate-snapshot-interval=${rng.pick(["2s", "20s", "24h"])}`,
   ];
-  const retentionMs = dice.pick([0, 10_000, 600_000]);
+  const retentionMs = rng.pick([0, 10_000, 600_000]);
   flags.push(`-replicate-retention=${retentionMs}ms`);
   const store = {
-    delayMs: dice.pick([1, 50, 500]),
-    refusedChance: dice.pick([0, 0, 0.02, 0.2]),
-    lostChance: dice.pick([0, 0, 0.02, 0.2]),
+    delayMs: rng.pick([1, 50, 500]),
+    refusedChance: rng.pick([0, 0, 0.02, 0.2]),
+    lostChance: rng.pick([0, 0, 0.02, 0.2]),
   };
-  const storeAwayMs = dice.pick([null, null, 6_000, 30_000]);
-  const hasWebhook = dice.chance(0.3) || uses.includes("webhook");
-  const hasOneWrongClock = isShipping && (dice.chance(0.4) || uses.includes("one wrong clock"));
+  const storeAwayMs = rng.pick([null, null, 6_000, 30_000]);
+  const hasWebhook = rng.chance(0.3) || uses.includes("webhook");
+  const hasOneWrongClock = isShipping && (rng.chance(0.4) || uses.includes("one wrong clock"));
   return { isShipping, retentionMs, hasOneWrongClock, flags: isShipping ? flags : [], store, storeAwayMs, hasWebhook };
 }
 
-/** Draws the options. Those of shipping, transactions and serving threads have dice of their own, so they leave the others alone. */
+/** Draws the options. Those of shipping, transactions and serving threads have their own random generators, so they leave the others alone. */
 export function drawOptions(
-  dice: Dice,
-  others: { readonly shipping: Dice; readonly transactions: Dice; readonly serving: Dice },
-  wishes: Wishes,
+  rng: Rng,
+  others: { readonly shipping: Rng; readonly transactions: Rng; readonly serving: Rng },
+  overrides: Overrides,
 ): SwarmOptions {
-  const { flags: shippingFlags, ...shipping } = drawShipping(others.shipping, wishes);
-  const opensOften = others.transactions.chance(0.25) || wishes.opensOften === true;
-  const isInteractive = others.transactions.chance(0.4) || wishes.uses?.includes("interactive workloads") === true;
+  const { flags: shippingFlags, ...shipping } = drawShipping(others.shipping, overrides);
+  const opensOften = others.transactions.chance(0.25) || overrides.opensOften === true;
+  const isInteractive = others.transactions.chance(0.4) || overrides.uses?.includes("interactive workloads") === true;
   const isParallel = others.transactions.chance(0.3);
-  const topology = drawTopology(dice, wishes);
+  const topology = drawTopology(rng, overrides);
   const count = topology.voters + topology.replicas;
   const isCluster = count > 1;
-  const foreignKeys = dice.chance(0.5);
+  const foreignKeys = rng.chance(0.5);
   const sizes: NodeSizes = {
-    segmentBytes: dice.pick([128, 160, 256, 1024]) * kibibyte,
-    logBytesMax: dice.pick([16, 128, 1024, 16 * 1024]) * kibibyte,
-    groupsInFlightMax: dice.within(1, 3),
+    segmentBytes: rng.pick([128, 160, 256, 1024]) * kibibyte,
+    logBytesMax: rng.pick([16, 128, 1024, 16 * 1024]) * kibibyte,
+    groupsInFlightMax: rng.within(1, 3),
     earlyGroupRequestsMin: 2,
-    groupRequestsMax: dice.pick([1, 3, 512]),
-    groupBytesMax: dice.pick([256, 64 * kibibyte, 4 * 1024 * kibibyte]),
-    keptBytesMax: dice.pick([1, 64 * kibibyte, 4 * 1024 * kibibyte]),
-    leaseAfterWrites: dice.pick([1, 1, 3, 8]),
+    groupRequestsMax: rng.pick([1, 3, 512]),
+    groupBytesMax: rng.pick([256, 64 * kibibyte, 4 * 1024 * kibibyte]),
+    keptBytesMax: rng.pick([1, 64 * kibibyte, 4 * 1024 * kibibyte]),
+    leaseAfterWrites: rng.pick([1, 1, 3, 8]),
     followerBytesMax: 8 * kibibyte,
     captureIdleMsMax: 10_000,
     webhookIdleMsMax: 20_000,
     idleCheckMs: 500,
   };
   const flags = [
-    `-readers=${dice.within(1, 2)}`,
+    `-readers=${rng.within(1, 2)}`,
     `-fk=${foreignKeys}`,
     `-tx-parallel=${isParallel}`,
-    `-raft-snap=${dice.pick([2, 10, 50, 8192])}`,
-    `-raft-snap-wal-size=${dice.pick([0, 32, 256, 4096]) * kibibyte}`,
-    `-raft-snap-int=${dice.pick(["50ms", "300ms", "2s", "30s"])}`,
+    `-raft-snap=${rng.pick([2, 10, 50, 8192])}`,
+    `-raft-snap-wal-size=${rng.pick([0, 32, 256, 4096]) * kibibyte}`,
+    `-raft-snap-int=${rng.pick(["50ms", "300ms", "2s", "30s"])}`,
   ];
-  flags.push(`-write-queue-batch-size=${dice.pick([1, 3, 128])}`, `-write-queue-tx=${dice.chance(0.5)}`);
+  flags.push(`-write-queue-batch-size=${rng.pick([1, 3, 128])}`, `-write-queue-tx=${rng.chance(0.5)}`);
   flags.push(
-    `-write-queue-timeout=${dice.pick(["-1ms", "50ms", "1s"])}`,
-    `-write-queue-capacity=${dice.pick([1, 1024])}`,
+    `-write-queue-timeout=${rng.pick(["-1ms", "50ms", "1s"])}`,
+    `-write-queue-capacity=${rng.pick([1, 1024])}`,
   );
-  const electionMs = dice.pick([200, 1_000, 1_000, 3_000]);
+  const electionMs = rng.pick([200, 1_000, 1_000, 3_000]);
   const leaseMs = electionMs / 2;
   if (electionMs !== 1_000)
     flags.push(
@@ -276,63 +280,63 @@ export function drawOptions(
   const pace = isCluster ? paces[electionMs] : 1;
   // A cluster has faults on each of its machines, and needs time for an election between them.
   const rate = (chance: number, means: readonly [number, ...number[]]): number | null =>
-    dice.chance(chance) ? dice.pick(means) * pace * (isCluster ? 1.5 : 1) : null;
-  const durationMs = dice.pick(isCluster ? [6_000, 12_000, 24_000] : [3_000, 6_000, 15_000]) * pace;
-  const busyMs = durationMs / dice.pick([1, 1, 2]);
-  const skew = dice.pick([0, 0, 0.001, 0.05]);
+    rng.chance(chance) ? rng.pick(means) * pace * (isCluster ? 1.5 : 1) : null;
+  const durationMs = rng.pick(isCluster ? [6_000, 12_000, 24_000] : [3_000, 6_000, 15_000]) * pace;
+  const busyMs = durationMs / rng.pick([1, 1, 2]);
+  const skew = rng.pick([0, 0, 0.001, 0.05]);
   const common = {
     diskTempo: {
-      callMs: dice.pick([0.001, 0.01]),
-      syncMs: dice.pick([0.05, 0.5, 5]),
-      stallChance: dice.pick([0, 0, 0.01, 0.1]),
-      bytesPerMs: dice.pick([50, 1000]) * kibibyte,
+      callMs: rng.pick([0.001, 0.01]),
+      syncMs: rng.pick([0.05, 0.5, 5]),
+      stallChance: rng.pick([0, 0, 0.01, 0.1]),
+      bytesPerMs: rng.pick([50, 1000]) * kibibyte,
     },
-    networkTempo: { delayMs: dice.pick([0.05, 1, 20]) },
+    networkTempo: { delayMs: rng.pick([0.05, 1, 20]) },
     messages: {
-      usualMs: dice.pick([0.02, 0.2, 2]),
-      longMs: dice.pick([5, 100]),
-      longChance: dice.pick([0, 0.01, 0.1]),
+      usualMs: rng.pick([0.02, 0.2, 2]),
+      longMs: rng.pick([5, 100]),
+      longChance: rng.pick([0, 0.01, 0.1]),
     },
-    clockMs: dice.pick([0.0005, 0.01]),
+    clockMs: rng.pick([0.0005, 0.01]),
   };
   const hasThreads = others.serving.chance(0.3);
   const nodes = Array.from({ length: count }, (_, at): NodeOptions => {
     const name = `n${at + 1}`;
     const own = [`-node-id=${name}`, `-http-addr=${name}:4001`];
-    own.push(`-http-threads=${wishes.httpThreads ?? (hasThreads ? others.serving.within(0, 3) : 0)}`);
+    own.push(`-http-threads=${overrides.httpThreads ?? (hasThreads ? others.serving.within(0, 3) : 0)}`);
     // Nodes may have different settings.
-    const segmentBytes = dice.chance(0.2) ? dice.pick([128, 1024]) * kibibyte : sizes.segmentBytes;
+    const segmentBytes = rng.chance(0.2) ? rng.pick([128, 1024]) * kibibyte : sizes.segmentBytes;
     return {
       ...common,
       name,
       flags: [...flags, ...shippingFlags, ...own],
       voterFlags: shipping.hasWebhook ? [webhookFlag] : [],
       sizes: { ...sizes, segmentBytes },
-      sectorBytes: dice.pick([512, 4096]),
-      clockRate: 1 + (dice.random() - 0.5) * skew,
+      sectorBytes: rng.pick([512, 4096]),
+      clockRate: 1 + (rng.random() - 0.5) * skew,
     };
   });
-  const frequent: FrequentFault = wishes.suffers === undefined ? {} : frequentFaults[wishes.suffers];
-  const clients = dice.pick([1, 2, 4, 8, 12]);
-  const operationsMax = dice.pick(isCluster ? [50, 100, 160] : [80, 150, 300]);
+  const frequent: FrequentFault = overrides.suffers === undefined ? {} : frequentFaults[overrides.suffers];
+  const clients = rng.pick([1, 2, 4, 8, 12]);
+  const operationsMax = rng.pick(isCluster ? [50, 100, 160] : [80, 150, 300]);
   return {
     topology,
     nodes,
     link: {
-      delayMs: dice.pick([0.1, 1, 20]),
-      bytesPerMs: dice.pick([100, 1000, 100_000]) * kibibyte,
-      bufferBytes: dice.pick([16, 256, 4096]) * kibibyte,
-      givesUpMs: dice.pick([5_000, 20_000, 60_000]),
-      splitChance: dice.pick([0, 0.02, 0.3]),
+      delayMs: rng.pick([0.1, 1, 20]),
+      bytesPerMs: rng.pick([100, 1000, 100_000]) * kibibyte,
+      bufferBytes: rng.pick([16, 256, 4096]) * kibibyte,
+      givesUpMs: rng.pick([5_000, 20_000, 60_000]),
+      splitChance: rng.pick([0, 0.02, 0.3]),
     },
     foreignKeys,
     clients,
     transactions: { oneClientOf: opensOften ? 1 : 3, openChance: opensOften ? 0.95 : 0.6, isInteractive, isParallel },
-    thinkMs: dice.pick([0, 3, 30, 200]),
+    thinkMs: rng.pick([0, 3, 30, 200]),
     // Clients work in bursts during the whole time of the faults.
     restChance: isCluster ? 0.2 : 0,
     restMs: (durationMs * clients * 8) / operationsMax,
-    waitMsMax: dice.pick(isCluster ? [500, 5_000, 20_000, patienceMsMax] : [50, 500, 5_000, 20_000]),
+    waitMsMax: rng.pick(isCluster ? [500, 5_000, 20_000, timeoutMsMax] : [50, 500, 5_000, 20_000]),
     faults: {
       killMs: rate(0.5, [300, 2_000, 10_000].map((ms) => ms * (isCluster ? 5 : 1)) as [number, ...number[]]),
       powerMs: rate(0.5, isCluster ? [5_000, 20_000] : [300, 2_000, 10_000]),
@@ -344,11 +348,11 @@ export function drawOptions(
       clockMs: rate(0.3, [500, 5_000]) ?? (shipping.hasOneWrongClock ? 5_000 : null),
       pauseMs: rate(0.3, [200, 2_000]),
       stopMs: rate(0.3, [2_000, 10_000]),
-      rotChance: dice.pick([0, 0, 0.3]),
-      ambush: wishes.ambush,
+      rotChance: rng.pick([0, 0, 0.3]),
+      targetedFault: overrides.targetedFault,
       ...frequent.faults,
     },
-    weather: {
+    networkFaults: {
       splitMs: rate(0.4, [2_000, 10_000]),
       isolationMs: rate(0.4, [2_000, 10_000]),
       oneWayMs: rate(0.3, [2_000, 10_000]),
@@ -356,43 +360,43 @@ export function drawOptions(
       slowMs: rate(0.3, [1_000, 5_000]),
       burstMs: rate(0.4, [500, 3_000]),
       cutMs: rate(0.4, [500, 3_000]),
-      frames: dice.chance(0.5)
+      frames: rng.chance(0.5)
         ? {
-            lossChance: dice.pick([0, 0.02, 0.2]),
-            duplicateChance: dice.pick([0, 0.02, 0.2]),
-            delayChance: dice.pick([0, 0.02, 0.2]),
-            delayMs: dice.pick([20, 500]),
+            lossChance: rng.pick([0, 0.02, 0.2]),
+            duplicateChance: rng.pick([0, 0.02, 0.2]),
+            delayChance: rng.pick([0, 0.02, 0.2]),
+            delayMs: rng.pick([20, 500]),
           }
         : null,
-      lastsMs: dice.pick([500, 3_000, 15_000]),
+      lastsMs: rng.pick([500, 3_000, 15_000]),
       leaderMs: rate(0.4, [3_000, 10_000]),
       majorityMs: rate(0.2, [10_000, 30_000]),
       allMs: rate(0.2, [10_000, 30_000]),
-      ...frequent.weather,
+      ...frequent.networkFaults,
     },
     operator: {
       // Clusters of two voters are rare, and their nodes move.
       replaceMs: rate(topology.voters === 2 ? 1 : 0.4, [3_000, 10_000]),
       transferMs: rate(0.4, [1_000, 5_000]),
-      joinIntervalMs: dice.pick([200, 1_000, 3_000]),
-      wipeChance: dice.pick([0, 0.5, 1]),
-      turnChance: dice.pick([0, 0.3]),
-      ...(wishes.replacesOften ? oftenReplaced : {}),
+      joinIntervalMs: rng.pick([200, 1_000, 3_000]),
+      wipeChance: rng.pick([0, 0.5, 1]),
+      turnChance: rng.pick([0, 0.3]),
+      ...(overrides.replacesOften ? oftenReplaced : {}),
     },
     ...shipping,
     store: { ...shipping.store, ...frequent.store },
     tempo: {
       busyMs,
-      calmMs: isCluster ? dice.pick([0, 0, 3 * electionMs, 3 * electionMs, longCalmMs * Math.min(1, pace)]) : 0,
+      calmMs: isCluster ? rng.pick([0, 0, 3 * electionMs, 3 * electionMs, longCalmMs * Math.min(1, pace)]) : 0,
     },
-    formingFaults: dice.pick([0, 0, 1, 3, 8]),
+    formingFaults: rng.pick([0, 0, 1, 3, 8]),
     durationMs,
     operationsMax,
-    registers: dice.within(1, 4),
-    lists: dice.within(1, 4),
+    registers: rng.within(1, 4),
+    lists: rng.within(1, 4),
     leaseMs,
   };
 }
 
 /** After this time, any running node has answered, whatever else goes wrong. */
-export const patienceMsMax = 60_000;
+export const timeoutMsMax = 60_000;

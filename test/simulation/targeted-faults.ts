@@ -1,14 +1,14 @@
-/** One step of an ambush: it waits for a disk access, and then injects a fault into it or only lets the next step begin. */
-export interface AmbushStep {
+/** One step of a targeted fault: it waits for a disk access, and then injects a fault into it or only lets the next step begin. */
+export interface TargetedFaultStep {
   readonly call: RegExp;
   readonly fault: "kill" | "power loss" | "I/O error" | null;
 }
 
 const logSync = /^sync \S+\.log$/;
-const folderSync = /^sync folder /;
+const dirSync = /^sync folder /;
 
 /** Faults in windows of one or two disk accesses, which random faults hit only once in hundreds of seeds. */
-export const ambushes = {
+export const targetedFaults = {
   /** The killed process leaves entries in the operating system's cache, and its successor writes behind them. */
   "power loss after a kill": [
     { call: logSync, fault: "kill" },
@@ -19,12 +19,12 @@ export const ambushes = {
     { call: /^sync \S+\/image-\d+\.sqlite$/, fault: null },
     { call: /^sync \S+\/checkpoint$/, fault: "kill" },
     { call: /^rename \S+\/image-\d+\.sqlite \S+\/db\.sqlite$/, fault: null },
-    { call: folderSync, fault: "power loss" },
+    { call: dirSync, fault: "power loss" },
   ],
   /** A recycled segment has its new name, but still its old header. */
   "kill in a new segment": [
     { call: /^rename \S+ \S+\.log$/, fault: null },
-    { call: folderSync, fault: "kill" },
+    { call: dirSync, fault: "kill" },
   ],
   /** The node restarts before new entries or a checkpoint can hide what the truncation has left behind. */
   "kill after a truncation": [
@@ -36,6 +36,6 @@ export const ambushes = {
     { call: /^rename \S+\/upload-\d+\.tmp /, fault: null },
     { call: logSync, fault: "I/O error" },
   ],
-} as const satisfies Record<string, readonly AmbushStep[]>;
+} as const satisfies Record<string, readonly TargetedFaultStep[]>;
 
-export type AmbushName = keyof typeof ambushes;
+export type TargetedFaultName = keyof typeof targetedFaults;

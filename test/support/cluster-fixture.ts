@@ -11,13 +11,13 @@ import type { RuntimeName } from "./server-process.ts";
 /** Two runtimes, so that each leads the other at times. */
 export const threeNodes: readonly RuntimeName[] = ["node", "bun", "bun"];
 
-function newHome(): string {
+function newTempDir(): string {
   return mkdtempSync(join(tmpdir(), "quolite-cluster-"));
 }
 
-async function clear(cluster: ClusterProcess, home: string): Promise<void> {
+async function clear(cluster: ClusterProcess, tempDir: string): Promise<void> {
   await cluster.end();
-  rmSync(home, { recursive: true, force: true });
+  rmSync(tempDir, { recursive: true, force: true });
 }
 
 /** Creates nodes for the current test without starting them. */
@@ -26,9 +26,9 @@ export async function idleCluster(
   flags: readonly string[] = [],
   under: readonly string[] = [],
 ): Promise<ClusterProcess> {
-  const home = newHome();
-  const cluster = await ClusterProcess.create({ runtimes, home, flags, under });
-  onTestFinished(() => clear(cluster, home));
+  const tempDir = newTempDir();
+  const cluster = await ClusterProcess.create({ runtimes, tempDir, flags, under });
+  onTestFinished(() => clear(cluster, tempDir));
   return cluster;
 }
 
@@ -48,13 +48,13 @@ export function sharedCluster(
   flags: readonly string[] = [],
 ): { readonly cluster: ClusterProcess } {
   const shared: { cluster: ClusterProcess | null } = { cluster: null };
-  const home = newHome();
+  const tempDir = newTempDir();
   beforeAll(async () => {
-    shared.cluster = await ClusterProcess.create({ runtimes, home, flags });
+    shared.cluster = await ClusterProcess.create({ runtimes, tempDir, flags });
     await shared.cluster.formUp();
   });
   afterAll(async () => {
-    if (shared.cluster !== null) await clear(shared.cluster, home);
+    if (shared.cluster !== null) await clear(shared.cluster, tempDir);
   });
   return {
     get cluster() {
@@ -172,10 +172,10 @@ export async function handOver(cluster: ClusterProcess, to: MemberProcess): Prom
 export async function refusedStart(
   node: MemberProcess,
   flags: readonly string[],
-): Promise<{ readonly code: number | null; readonly said: string }> {
+): Promise<{ readonly code: number | null; readonly output: string }> {
   const server = await node.launch(flags);
   const tooLong = setTimeout(() => server.end("SIGKILL"), 60_000);
   const code = await server.ended;
   clearTimeout(tooLong);
-  return { code, said: server.said };
+  return { code, output: server.output };
 }

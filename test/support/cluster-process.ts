@@ -23,8 +23,8 @@ export interface NodeView {
 export interface MemberOptions {
   readonly id: string;
   readonly runtime: RuntimeName;
-  /** Folder that contains the node's data folder. */
-  readonly home: string;
+  /** Directory that contains the node's data directory. */
+  readonly tempDir: string;
   /** Flags for every start. */
   readonly flags?: readonly string[];
   readonly ports?: ServerPorts;
@@ -34,11 +34,11 @@ export interface MemberOptions {
   readonly under?: readonly string[];
 }
 
-/** One node with its data folder and its ports, running or not. */
+/** One node with its data directory and its ports, running or not. */
 export class MemberProcess {
   readonly id: string;
   readonly runtime: RuntimeName;
-  readonly folder: string;
+  readonly dir: string;
   ports: ServerPorts;
   /** See `ServerOptions`. A change counts from the next start on. */
   checkout: string | undefined;
@@ -48,10 +48,10 @@ export class MemberProcess {
   #server: ServerProcess | null = null;
   #isPaused = false;
 
-  private constructor({ id, runtime, home, flags = [], binary, under = [] }: MemberOptions, ports: ServerPorts) {
+  private constructor({ id, runtime, tempDir, flags = [], binary, under = [] }: MemberOptions, ports: ServerPorts) {
     this.id = id;
     this.runtime = runtime;
-    this.folder = join(home, id);
+    this.dir = join(tempDir, id);
     this.#flags = flags;
     this.#binary = binary;
     this.#under = under;
@@ -87,11 +87,11 @@ export class MemberProcess {
 
   /** Starts the node without waiting. */
   async launch(flags: readonly string[] = []): Promise<ServerProcess> {
-    const { runtime, checkout, folder, ports } = this;
+    const { runtime, checkout, dir, ports } = this;
     const under = this.#under;
     const all = ["-node-id", this.id, ...this.#flags, ...flags];
     const binary = this.#binary === undefined ? {} : { binary: this.#binary };
-    this.#server = await ServerProcess.launch({ runtime, checkout, folder, ports, flags: all, under, ...binary });
+    this.#server = await ServerProcess.launch({ runtime, checkout, dir, ports, flags: all, under, ...binary });
     this.#isPaused = false;
     return this.#server;
   }
@@ -102,7 +102,7 @@ export class MemberProcess {
     try {
       await server.ready("/readyz", timeoutMs);
     } catch (error) {
-      if (!server.isOver || !server.said.includes("address already in use")) throw error;
+      if (!server.isOver || !server.output.includes("address already in use")) throw error;
       // Another program had the port for a moment.
       await pause(1_000);
       await (await this.launch(flags)).ready("/readyz", timeoutMs);
@@ -130,7 +130,7 @@ export class MemberProcess {
 
   /** Deletes the node's data. The node must not run. */
   wipe(): void {
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.dir, { recursive: true, force: true });
   }
 
   /** Returns null if the node does not answer or its store is not open yet. */
@@ -151,8 +151,8 @@ export class MemberProcess {
 export interface ClusterOptions {
   /** One runtime for each node. */
   readonly runtimes: readonly RuntimeName[];
-  /** Folder that contains the data folders. */
-  readonly home: string;
+  /** Directory that contains the data directories. */
+  readonly tempDir: string;
   /** Flags for every start of every node. */
   readonly flags?: readonly string[];
   /** Program for all nodes with the runtime `compiled`. */
@@ -164,14 +164,14 @@ export interface ClusterOptions {
 /** Nodes `n1`, `n2`, … that are to form one cluster. */
 export class ClusterProcess {
   readonly nodes: MemberProcess[] = [];
-  /** Folder that contains the data folders. */
-  readonly home: string;
+  /** Directory that contains the data directories. */
+  readonly tempDir: string;
   readonly #flags: readonly string[];
   readonly #binary: string | undefined;
   readonly #under: readonly string[];
 
-  private constructor({ home, flags = [], binary, under = [] }: ClusterOptions) {
-    this.home = home;
+  private constructor({ tempDir, flags = [], binary, under = [] }: ClusterOptions) {
+    this.tempDir = tempDir;
     this.#flags = flags;
     this.#binary = binary;
     this.#under = under;
@@ -208,7 +208,7 @@ export class ClusterProcess {
     const node = await MemberProcess.create({
       id: `n${this.nodes.length + 1}`,
       runtime,
-      home: this.home,
+      tempDir: this.tempDir,
       flags: [...this.#flags, ...flags],
       binary: this.#binary,
       under: this.#under,
@@ -235,7 +235,7 @@ export class ClusterProcess {
         return leader;
       await pauseBetweenPolls(sinceMs, pollMs);
     }
-    throw new Error(`no leader that all agree about: ${JSON.stringify(views)}\n${this.said}`);
+    throw new Error(`no leader that all agree about: ${JSON.stringify(views)}\n${this.output}`);
   }
 
   /** Returns a node by its number, beginning with 1. Throws if there is none. */
@@ -259,8 +259,8 @@ export class ClusterProcess {
   }
 
   /** The last log lines of all nodes. */
-  get said(): string {
-    return this.nodes.map((node) => `--- ${node.id}\n${node.isUp ? node.server.said : "(down)"}`).join("\n");
+  get output(): string {
+    return this.nodes.map((node) => `--- ${node.id}\n${node.isUp ? node.server.output : "(down)"}`).join("\n");
   }
 
   /** Kills all running nodes. */

@@ -10,8 +10,8 @@ export const compiledProgram = join(root, "dist/quolite");
 
 /** Returns whether a built file exists, and is newer than the source and the scripts that build it. */
 export function isFresh(built: string): boolean {
-  const sources = ["src", "scripts"].flatMap((folder) =>
-    readdirSync(join(root, folder), { recursive: true, encoding: "utf8" }).map((path) => join(folder, path)),
+  const sources = ["src", "scripts"].flatMap((dir) =>
+    readdirSync(join(root, dir), { recursive: true, encoding: "utf8" }).map((path) => join(dir, path)),
   );
   const newestMs = Math.max(...[...sources, "package.json"].map((path) => statSync(join(root, path)).mtimeMs));
   return existsSync(built) && statSync(built).mtimeMs > newestMs;

@@ -1,8 +1,8 @@
 import { type Config, parseCommandLine } from "../../src/core/config/mod.ts";
 
 /** Returns the configuration of a node with these flags. */
-export function configOf(flags: readonly string[], dataFolder = "/data"): Config {
-  const line = parseCommandLine([...flags, dataFolder], "quolite", {
+export function configOf(flags: readonly string[], dataDir = "/data"): Config {
+  const line = parseCommandLine([...flags, dataDir], "quolite", {
     version: "v0",
     commit: "",
     compiler: "",

@@ -97,26 +97,26 @@ class Inode {
   }
 }
 
-/** An unsynced change of the names in a folder. `to` is null for a removed file, `from` for a new one. */
+/** An unsynced change of the names in a directory. `to` is null for a removed file, `from` for a new one. */
 interface NameChange {
-  readonly folder: string;
+  readonly dir: string;
   readonly from: string | null;
   readonly to: string | null;
   readonly inode: Inode;
 }
 
-const folderOf = (path: string): string => (path.includes("/") ? parentOf(path) : "");
+const dirOf = (path: string): string => (path.includes("/") ? parentOf(path) : "");
 
 /**
  * Files in memory that fail like disks. `crash` loses unsynced data: each write is kept, lost or torn between sectors,
- * independently of the others. Changes of names survive up to some moment, folder by folder. `failAt` makes a call
+ * independently of the others. Changes of names survive up to some moment, directory by directory. `failAt` makes a call
  * fail, and `roomBytes` fills the disk. Like Windows, it refuses to rename over an open file and to sync a read-only handle.
  */
 export class FaultyFiles implements Files {
   #names = new Map<string, Inode>();
   #durableNames = new Map<string, Inode>();
   #nameChanges: NameChange[] = [];
-  #folders = new Set<string>();
+  #dirs = new Set<string>();
   #calls = 0;
   /** Number of calls so far that changed the disk. */
   get calls(): number {
@@ -148,11 +148,11 @@ export class FaultyFiles implements Files {
   }
 
   exists(path: string): boolean {
-    return this.#names.has(path) || this.#folders.has(path);
+    return this.#names.has(path) || this.#dirs.has(path);
   }
 
   modifiedMs(path: string): number {
-    return this.#names.get(path)?.modifiedMs ?? (this.#folders.has(path) ? 1 : 0);
+    return this.#names.get(path)?.modifiedMs ?? (this.#dirs.has(path) ? 1 : 0);
   }
 
   setModified(path: string, timeMs: number): void {
@@ -162,10 +162,9 @@ export class FaultyFiles implements Files {
     inode.modifiedMs = timeMs;
   }
 
-  list(folder: string): readonly string[] {
+  list(dir: string): readonly string[] {
     const names: string[] = [];
-    for (const path of this.#names.keys())
-      if (folderOf(path) === folder) names.push(path.slice(path.lastIndexOf("/") + 1));
+    for (const path of this.#names.keys()) if (dirOf(path) === dir) names.push(path.slice(path.lastIndexOf("/") + 1));
     return names.sort();
   }
 
@@ -194,17 +193,17 @@ export class FaultyFiles implements Files {
     return true;
   }
 
-  makeFolder(path: string): void {
-    this.#folders.add(path);
+  makeDir(path: string): void {
+    this.#dirs.add(path);
   }
 
   space(): DiskSpace {
     return { freeBytes: Math.max(0, this.roomBytes - this.usedBytes()), totalBytes: this.roomBytes };
   }
 
-  syncFolder(path: string): void {
-    this.#changing(`syncFolder ${path}`);
-    this.#settle((change) => change.folder === path);
+  syncDir(path: string): void {
+    this.#changing(`syncDir ${path}`);
+    this.#settle((change) => change.dir === path);
   }
 
   /**
@@ -214,13 +213,13 @@ export class FaultyFiles implements Files {
   crash(random: () => number): void {
     const kept = new Map<string, number>();
     const left = this.#nameChanges;
-    for (const { folder } of left) {
-      const ofFolder = left.filter((change) => change.folder === folder).length;
-      if (!kept.has(folder)) kept.set(folder, Math.floor(random() * (ofFolder + 1)));
+    for (const { dir } of left) {
+      const ofDir = left.filter((change) => change.dir === dir).length;
+      if (!kept.has(dir)) kept.set(dir, Math.floor(random() * (ofDir + 1)));
     }
     this.#settle((change) => {
-      const more = kept.get(change.folder) ?? 0;
-      kept.set(change.folder, more - 1);
+      const more = kept.get(change.dir) ?? 0;
+      kept.set(change.dir, more - 1);
       return more > 0;
     });
     this.#nameChanges = [];
@@ -237,7 +236,7 @@ export class FaultyFiles implements Files {
   clone(): FaultyFiles {
     const copy = new FaultyFiles();
     for (const [path, inode] of this.#names) copy.put(path, inode.bytes.subarray(0, inode.size));
-    for (const folder of this.#folders) copy.#folders.add(folder);
+    for (const dir of this.#dirs) copy.#dirs.add(dir);
     return copy;
   }
 
@@ -328,7 +327,7 @@ export class FaultyFiles implements Files {
   }
 
   #rename(from: string | null, to: string | null, inode: Inode): void {
-    this.#nameChanges.push({ folder: folderOf(from ?? to ?? ""), from, to, inode });
+    this.#nameChanges.push({ dir: dirOf(from ?? to ?? ""), from, to, inode });
     applyName(this.#names, from, to, inode);
   }
 

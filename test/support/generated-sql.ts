@@ -4,7 +4,7 @@
  */
 
 /** A random number generator of its own (mulberry32), so that a seed decides everything. */
-export class Dice {
+export class Rng {
   #state: number;
 
   constructor(seed: number) {
@@ -72,128 +72,128 @@ const integers = [
 const reals = ["0.5", "-0.0", "1e21", "1e-7", "3.0", "123456789.125", "0.1"];
 const blobs = ["x''", "x'00'", "x'deadbeef'", "x'666f6f'", "x'ff'", "zeroblob(5)"];
 
-function value(dice: Dice): string {
-  switch (dice.below(6)) {
+function value(rng: Rng): string {
+  switch (rng.below(6)) {
     case 0:
-      return dice.pick(integers);
+      return rng.pick(integers);
     case 1:
-      return dice.pick(reals);
+      return rng.pick(reals);
     case 2:
-      return `'${dice.pick(words)}'`;
+      return `'${rng.pick(words)}'`;
     case 3:
-      return dice.pick(blobs);
+      return rng.pick(blobs);
     case 4:
-      return dice.pick(times);
+      return rng.pick(times);
     default:
       return "NULL";
   }
 }
 
-const column = (dice: Dice): string => dice.pick(["id", "a", "b", "c"]);
-const id = (dice: Dice): number => 1 + dice.below(40);
+const column = (rng: Rng): string => rng.pick(["id", "a", "b", "c"]);
+const id = (rng: Rng): number => 1 + rng.below(40);
 
-function expression(dice: Dice, depth = 0): string {
-  const deeper = (): string => expression(dice, depth + 1);
-  if (depth > 2) return dice.below(2) === 0 ? value(dice) : column(dice);
-  switch (dice.below(14)) {
+function expression(rng: Rng, depth = 0): string {
+  const deeper = (): string => expression(rng, depth + 1);
+  if (depth > 2) return rng.below(2) === 0 ? value(rng) : column(rng);
+  switch (rng.below(14)) {
     case 0:
-      return `(${deeper()} ${dice.pick(["+", "-", "*", "/", "%", "||", "&", "<<"])} ${deeper()})`;
+      return `(${deeper()} ${rng.pick(["+", "-", "*", "/", "%", "||", "&", "<<"])} ${deeper()})`;
     case 1:
       return `typeof(${deeper()})`;
     case 2:
       return `coalesce(${deeper()}, ${deeper()})`;
     case 3:
-      return `CAST(${deeper()} AS ${dice.pick(["INTEGER", "TEXT", "REAL", "BLOB", "NUMERIC"])})`;
+      return `CAST(${deeper()} AS ${rng.pick(["INTEGER", "TEXT", "REAL", "BLOB", "NUMERIC"])})`;
     case 4:
       return `CASE WHEN ${deeper()} THEN ${deeper()} ELSE ${deeper()} END`;
     case 5:
-      return `(${deeper()} ${dice.pick(["=", "<", ">=", "IS", "IS NOT", "LIKE", "GLOB"])} ${deeper()})`;
+      return `(${deeper()} ${rng.pick(["=", "<", ">=", "IS", "IS NOT", "LIKE", "GLOB"])} ${deeper()})`;
     case 6:
-      return `${dice.pick(["length", "upper", "lower", "abs", "hex", "quote", "trim", "unicode", "round"])}(${deeper()})`;
+      return `${rng.pick(["length", "upper", "lower", "abs", "hex", "quote", "trim", "unicode", "round"])}(${deeper()})`;
     case 7:
-      return `substr(${deeper()}, ${1 + dice.below(3)}, ${dice.below(4)})`;
+      return `substr(${deeper()}, ${1 + rng.below(3)}, ${rng.below(4)})`;
     case 8:
-      return `json_array(${deeper()}, ${dice.below(9)})`;
+      return `json_array(${deeper()}, ${rng.below(9)})`;
     case 9:
-      return `json_extract('{"a":[1,2.5,"x",null,{"b":true}]}', '$.a[${dice.below(6)}]')`;
+      return `json_extract('{"a":[1,2.5,"x",null,{"b":true}]}', '$.a[${rng.below(6)}]')`;
     case 10:
-      return `(${deeper()} COLLATE ${dice.pick(["NOCASE", "BINARY", "RTRIM"])})`;
+      return `(${deeper()} COLLATE ${rng.pick(["NOCASE", "BINARY", "RTRIM"])})`;
     case 11:
-      return `${dice.pick(["date", "datetime", "julianday", "unixepoch"])}(${dice.pick(times)})`;
+      return `${rng.pick(["date", "datetime", "julianday", "unixepoch"])}(${rng.pick(times)})`;
     default:
-      return dice.below(2) === 0 ? value(dice) : column(dice);
+      return rng.below(2) === 0 ? value(rng) : column(rng);
   }
 }
 
-function select(dice: Dice): string {
-  const table = dice.pick(plainTables);
-  switch (dice.below(11)) {
+function select(rng: Rng): string {
+  const table = rng.pick(plainTables);
+  switch (rng.below(11)) {
     case 0:
       return `SELECT * FROM ${table} ORDER BY id`;
     case 1:
-      return `SELECT ${expression(dice)}, ${expression(dice)} AS x FROM ${table} WHERE ${expression(dice)} ORDER BY id`;
+      return `SELECT ${expression(rng)}, ${expression(rng)} AS x FROM ${table} WHERE ${expression(rng)} ORDER BY id`;
     case 2:
-      return `SELECT ${column(dice)}, count(*), sum(id), min(a), group_concat(id) FROM ${table} GROUP BY 1 ORDER BY 1, 3`;
+      return `SELECT ${column(rng)}, count(*), sum(id), min(a), group_concat(id) FROM ${table} GROUP BY 1 ORDER BY 1, 3`;
     case 3:
-      return `SELECT id, a, row_number() OVER (ORDER BY id), sum(id) OVER (PARTITION BY ${column(dice)} ORDER BY id), lag(a, 1, 'none') OVER (ORDER BY id) FROM ${table} ORDER BY id`;
+      return `SELECT id, a, row_number() OVER (ORDER BY id), sum(id) OVER (PARTITION BY ${column(rng)} ORDER BY id), lag(a, 1, 'none') OVER (ORDER BY id) FROM ${table} ORDER BY id`;
     case 4:
-      return `WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < ${dice.below(30)}) SELECT n, n * n, ${value(dice)} FROM r`;
+      return `WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < ${rng.below(30)}) SELECT n, n * n, ${value(rng)} FROM r`;
     case 5:
-      return `SELECT l.id, r.id, l.a FROM ${table} l JOIN ${dice.pick(plainTables)} r ON l.id = r.id ORDER BY l.id`;
+      return `SELECT l.id, r.id, l.a FROM ${table} l JOIN ${rng.pick(plainTables)} r ON l.id = r.id ORDER BY l.id`;
     case 6:
       return "SELECT * FROM v_join ORDER BY id";
     case 7:
-      return `SELECT ${expression(dice)}`;
+      return `SELECT ${expression(rng)}`;
     case 8:
-      return `SELECT rowid, title, highlight(docs, 1, '[', ']') FROM docs WHERE docs MATCH '${dice.pick(["alpha", "beta", "gamma OR delta", "al*"])}' ORDER BY rowid`;
+      return `SELECT rowid, title, highlight(docs, 1, '[', ']') FROM docs WHERE docs MATCH '${rng.pick(["alpha", "beta", "gamma OR delta", "al*"])}' ORDER BY rowid`;
     case 9:
-      return `SELECT id, minx FROM boxes WHERE maxx > ${dice.below(50)} AND miny < ${dice.below(50)} ORDER BY id`;
+      return `SELECT id, minx FROM boxes WHERE maxx > ${rng.below(50)} AND miny < ${rng.below(50)} ORDER BY id`;
     default:
-      return `SELECT key, value, type FROM json_each('[1, "two", ${dice.below(9)}.5, null, {"k": []}]')`;
+      return `SELECT key, value, type FROM json_each('[1, "two", ${rng.below(9)}.5, null, {"k": []}]')`;
   }
 }
 
-function write(dice: Dice): string {
-  const table = dice.pick(plainTables);
+function write(rng: Rng): string {
+  const table = rng.pick(plainTables);
   const columns = table === "t_generated" ? "id, a" : "id, a, b, c";
   const row = (): string =>
     table === "t_generated"
-      ? `(${id(dice)}, ${value(dice)})`
-      : `(${id(dice)}, ${value(dice)}, ${value(dice)}, ${value(dice)})`;
-  const returning = dice.below(4) === 0 ? ` RETURNING ${dice.pick(["*", "id, a", "id AS x, typeof(a)"])}` : "";
-  switch (dice.below(12)) {
+      ? `(${id(rng)}, ${value(rng)})`
+      : `(${id(rng)}, ${value(rng)}, ${value(rng)}, ${value(rng)})`;
+  const returning = rng.below(4) === 0 ? ` RETURNING ${rng.pick(["*", "id, a", "id AS x, typeof(a)"])}` : "";
+  switch (rng.below(12)) {
     case 0:
       return `INSERT INTO ${table}(${columns}) VALUES${row()}${returning}`;
     case 1:
-      return `INSERT OR ${dice.pick(["IGNORE", "REPLACE", "ABORT", "FAIL", "ROLLBACK"])} INTO ${table}(${columns}) VALUES${row()}, ${row()}${returning}`;
+      return `INSERT OR ${rng.pick(["IGNORE", "REPLACE", "ABORT", "FAIL", "ROLLBACK"])} INTO ${table}(${columns}) VALUES${row()}, ${row()}${returning}`;
     case 2:
-      return `INSERT INTO ${table}(${columns}) VALUES${row()} ON CONFLICT(id) DO UPDATE SET a = ${table === "t_strict" ? dice.below(99) : "excluded.a"}${returning}`;
+      return `INSERT INTO ${table}(${columns}) VALUES${row()} ON CONFLICT(id) DO UPDATE SET a = ${table === "t_strict" ? rng.below(99) : "excluded.a"}${returning}`;
     case 3:
-      return `UPDATE ${table} SET a = ${expression(dice)} WHERE id = ${id(dice)}${returning}`;
+      return `UPDATE ${table} SET a = ${expression(rng)} WHERE id = ${id(rng)}${returning}`;
     case 4:
-      return `DELETE FROM ${table} WHERE id = ${id(dice)}${returning}`;
+      return `DELETE FROM ${table} WHERE id = ${id(rng)}${returning}`;
     case 5:
-      return `INSERT INTO t_rowless VALUES('${dice.pick(words)}', ${value(dice)}, ${value(dice)})${returning === "" ? "" : " RETURNING *"}`;
+      return `INSERT INTO t_rowless VALUES('${rng.pick(words)}', ${value(rng)}, ${value(rng)})${returning === "" ? "" : " RETURNING *"}`;
     case 6:
-      return `INSERT INTO docs(title, body) VALUES('${dice.pick(words)}', '${dice.pick(words)} ${dice.pick(words)} ${dice.pick(words)}')`;
+      return `INSERT INTO docs(title, body) VALUES('${rng.pick(words)}', '${rng.pick(words)} ${rng.pick(words)} ${rng.pick(words)}')`;
     case 7:
-      return `INSERT OR REPLACE INTO boxes VALUES(${id(dice)}, ${dice.below(50)}, ${dice.below(80)}, ${dice.below(50)}, ${dice.below(80)})`;
+      return `INSERT OR REPLACE INTO boxes VALUES(${id(rng)}, ${rng.below(50)}, ${rng.below(80)}, ${rng.below(50)}, ${rng.below(80)})`;
     case 8:
-      return `UPDATE ${table} SET a = ${value(dice)} WHERE id % ${2 + dice.below(5)} = 0`;
+      return `UPDATE ${table} SET a = ${value(rng)} WHERE id % ${2 + rng.below(5)} = 0`;
     case 9:
-      return `INSERT INTO ${table}(${columns}) SELECT * FROM (VALUES${row()}) WHERE ${dice.below(2)}`;
+      return `INSERT INTO ${table}(${columns}) SELECT * FROM (VALUES${row()}) WHERE ${rng.below(2)}`;
     case 10:
-      return `DELETE FROM t_rowless WHERE a = '${dice.pick(words)}'`;
+      return `DELETE FROM t_rowless WHERE a = '${rng.pick(words)}'`;
     default:
-      return `UPDATE t_rowless SET b = ${value(dice)}, c = ${dice.pick(reals)} WHERE a > '${dice.pick(words)}'`;
+      return `UPDATE t_rowless SET b = ${value(rng)}, c = ${rng.pick(reals)} WHERE a > '${rng.pick(words)}'`;
   }
 }
 
 /** Returns one statement. Some are wrong on purpose. */
-export function generateStatement(dice: Dice): string {
-  switch (dice.below(20)) {
+export function generateStatement(rng: Rng): string {
+  switch (rng.below(20)) {
     case 0:
-      return dice.pick([
+      return rng.pick([
         "SELEC 1",
         "SELECT * FROM nowhere",
         "INSERT INTO t_int VALUES(1)",
@@ -210,8 +210,8 @@ export function generateStatement(dice: Dice): string {
     case 7:
     case 8:
     case 9:
-      return select(dice);
+      return select(rng);
     default:
-      return write(dice);
+      return write(rng);
   }
 }

@@ -22,6 +22,6 @@ export async function hangSyncs(pid: number): Promise<(() => void) | null> {
   const tracer = spawn(program, [...args, `--attach=${pid}`], { stdio: ["ignore", "ignore", "pipe"] });
   leash(tracer);
   const failed = once(tracer, "error").then(() => "");
-  const said = await Promise.race([once(tracer.stderr, "data").then(String), failed]);
-  return said.includes("attached") ? () => void tracer.kill("SIGKILL") : null;
+  const output = await Promise.race([once(tracer.stderr, "data").then(String), failed]);
+  return output.includes("attached") ? () => void tracer.kill("SIGKILL") : null;
 }

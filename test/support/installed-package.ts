@@ -3,14 +3,14 @@ import { mkdtempSync, readdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 
-/** Folder with the npm package of this checkout. `test/support/node-program.ts` builds it before all tests. */
-export const packageFolder = dirname(process.env.QUOLITE_NODE_PROGRAM ?? "");
+/** Directory with the npm package of this checkout. `test/support/node-program.ts` builds it before all tests. */
+export const packageDir = dirname(process.env.QUOLITE_NODE_PROGRAM ?? "");
 
-/** Packs a folder as npm does, and installs the archive into a new one. Returns the new folder, which the caller deletes. */
-export function installed(folder: string): string {
-  const home = mkdtempSync(join(tmpdir(), "quolite-installed-"));
-  execFileSync("npm", ["pack", "--ignore-scripts", "--pack-destination", home, folder], { stdio: "pipe" });
-  const [archive = ""] = readdirSync(home);
-  execFileSync("npm", ["install", "--offline", "--prefix", home, join(home, archive)], { stdio: "pipe" });
-  return home;
+/** Packs a directory as npm does, and installs the archive into a new one. Returns the new directory, which the caller deletes. */
+export function installed(dir: string): string {
+  const tempDir = mkdtempSync(join(tmpdir(), "quolite-installed-"));
+  execFileSync("npm", ["pack", "--ignore-scripts", "--pack-destination", tempDir, dir], { stdio: "pipe" });
+  const [archive = ""] = readdirSync(tempDir);
+  execFileSync("npm", ["install", "--offline", "--prefix", tempDir, join(tempDir, archive)], { stdio: "pipe" });
+  return tempDir;
 }

@@ -5,14 +5,14 @@ import { type LtxHeader, LtxReader, LtxWriter } from "../../src/core/storage/ltx
 
 const hasher = await createHasher();
 
-/** The folder with replicas that Litestream has written. */
+/** The directory with replicas that Litestream has written. */
 export const replicas: string = join(import.meta.dirname, "../fixtures/litestream");
 
-/** Paths of all LTX files in a folder: an absolute path, or a name in `replicas`. */
-export const ltxFiles = (folder: string): readonly string[] =>
-  readdirSync(resolve(replicas, folder), { recursive: true, encoding: "utf8" })
+/** Paths of all LTX files in a directory: an absolute path, or a name in `replicas`. */
+export const ltxFiles = (dir: string): readonly string[] =>
+  readdirSync(resolve(replicas, dir), { recursive: true, encoding: "utf8" })
     .filter((path) => path.endsWith(".ltx"))
-    .map((path) => resolve(replicas, folder, path))
+    .map((path) => resolve(replicas, dir, path))
     .sort();
 
 export const readFixture = (path: string): Uint8Array<ArrayBuffer> => Uint8Array.from(readFileSync(path));

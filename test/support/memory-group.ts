@@ -6,10 +6,10 @@ import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "n
 import { join } from "node:path";
 
 export class MemoryGroup {
-  readonly #folder: string;
+  readonly #dir: string;
 
-  private constructor(folder: string) {
-    this.#folder = folder;
+  private constructor(dir: string) {
+    this.#dir = dir;
   }
 
   /** Returns null if this machine can't make such groups. */
@@ -19,40 +19,40 @@ export class MemoryGroup {
     const path = v1 === undefined ? (parentV2 ?? groups.match(/^0::(.*)$/m)?.[1]) : `memory${v1}`;
     if (path === undefined) return null;
     const parent = join(`${root}/sys/fs/cgroup`, path);
-    const folder = join(parent, `quolite-${process.pid}`);
+    const dir = join(parent, `quolite-${process.pid}`);
     try {
       const canLimit =
         v1 === undefined
           ? readFileSync(`${parent}/cgroup.subtree_control`, "utf8").includes("memory")
           : existsSync(`${parent}/memory.limit_in_bytes`);
       if (!canLimit) return null;
-      mkdirSync(folder);
-      writeFileSync(`${folder}/memory.${v1 === undefined ? "max" : "limit_in_bytes"}`, String(limitBytes));
+      mkdirSync(dir);
+      writeFileSync(`${dir}/memory.${v1 === undefined ? "max" : "limit_in_bytes"}`, String(limitBytes));
       // With swap, a process would survive above its limit.
-      if (existsSync(`${folder}/memory.swap.max`)) writeFileSync(`${folder}/memory.swap.max`, "0");
+      if (existsSync(`${dir}/memory.swap.max`)) writeFileSync(`${dir}/memory.swap.max`, "0");
     } catch {
       return null;
     }
-    return new MemoryGroup(folder);
+    return new MemoryGroup(dir);
   }
 
   /** Prefix of a command that runs in this group: see `ServerOptions.under`. */
   get under(): readonly string[] {
-    return ["sh", "-c", `echo $$ > ${this.#folder}/cgroup.procs && exec "$0" "$@"`];
+    return ["sh", "-c", `echo $$ > ${this.#dir}/cgroup.procs && exec "$0" "$@"`];
   }
 
   /** Memory that the system can't take back: without the pages of files. */
   get privateBytes(): number {
-    const stat = readFileSync(`${this.#folder}/memory.stat`, "utf8");
+    const stat = readFileSync(`${this.#dir}/memory.stat`, "utf8");
     return Number(stat.match(/^(?:total_rss|anon) (\d+)$/m)?.[1] ?? 0);
   }
 
-  /** Its processes must have ended. The system may hold the folder for a moment longer, and then it stays. */
+  /** Its processes must have ended. The system may hold the directory for a moment longer, and then it stays. */
   remove(): void {
     try {
-      rmdirSync(this.#folder);
+      rmdirSync(this.#dir);
     } catch (error) {
-      console.log(`${this.#folder} stays: ${error instanceof Error ? error.message : error}`);
+      console.log(`${this.#dir} stays: ${error instanceof Error ? error.message : error}`);
     }
   }
 }

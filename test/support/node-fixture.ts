@@ -1,24 +1,24 @@
-/** A node for one test, with its own data folder. It is stopped and deleted afterwards. */
+/** A node for one test, with its own data directory. It is stopped and deleted afterwards. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { type RuntimeName, ServerProcess } from "./server-process.ts";
 
-/** Creates an empty folder that is deleted after the test. */
+/** Creates an empty directory that is deleted after the test. */
 export function workspace(): string {
-  const home = mkdtempSync(join(tmpdir(), "quolite-test-"));
-  onTestFinished(() => rmSync(home, { recursive: true, force: true }));
-  return home;
+  const tempDir = mkdtempSync(join(tmpdir(), "quolite-test-"));
+  onTestFinished(() => rmSync(tempDir, { recursive: true, force: true }));
+  return tempDir;
 }
 
-/** Starts a node, by default with a folder of its own. */
+/** Starts a node, by default with a directory of its own. */
 export async function startNode(
   runtime: RuntimeName,
-  folder = join(workspace(), "data"),
+  dir = join(workspace(), "data"),
   flags: readonly string[] = [],
 ): Promise<ServerProcess> {
-  const server = await ServerProcess.start({ runtime, folder, flags });
+  const server = await ServerProcess.start({ runtime, dir, flags });
   onTestFinished(async () => {
     await server.end("SIGKILL");
   });

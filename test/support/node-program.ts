@@ -15,18 +15,18 @@ import { usesOldestRuntimes } from "./tier.ts";
 export async function setup(): Promise<() => void> {
   // Two groups of tests need it.
   if (process.env.QUOLITE_NODE_PROGRAM !== undefined) return () => undefined;
-  const folder = mkdtempSync(join(tmpdir(), "quolite-program-"));
-  // Tests also pack this folder, so nothing else may be in it.
-  const packageFolder = join(folder, "package");
+  const dir = mkdtempSync(join(tmpdir(), "quolite-program-"));
+  // Tests also pack this directory, so nothing else may be in it.
+  const packageDir = join(dir, "package");
   // The build writes this file near its end.
-  if (isFresh("dist/npm/start.js")) cpSync("dist/npm", packageFolder, { recursive: true });
-  else await buildPackage(packageFolder);
-  process.env.QUOLITE_NODE_PROGRAM = join(packageFolder, "main.js");
-  process.env.NODE_COMPILE_CACHE = join(folder, "compiled");
+  if (isFresh("dist/npm/start.js")) cpSync("dist/npm", packageDir, { recursive: true });
+  else await buildPackage(packageDir);
+  process.env.QUOLITE_NODE_PROGRAM = join(packageDir, "main.js");
+  process.env.NODE_COMPILE_CACHE = join(dir, "compiled");
   compileIfOld();
   // The executable contains the current Bun, so an older one runs the source.
-  if (usesOldestRuntimes) process.env.QUOLITE_RUNTIMES_FOLDER = await installOldestRuntimes();
+  if (usesOldestRuntimes) process.env.QUOLITE_RUNTIMES_DIR = await installOldestRuntimes();
   else process.env.QUOLITE_BUN_PROGRAM = compiledProgram;
-  process.env.QUOLITE_DENO_PROGRAM = await bundleProgram(join(import.meta.dirname, "../.."), "deno", folder);
-  return () => rmSync(folder, { recursive: true, force: true });
+  process.env.QUOLITE_DENO_PROGRAM = await bundleProgram(join(import.meta.dirname, "../.."), "deno", dir);
+  return () => rmSync(dir, { recursive: true, force: true });
 }

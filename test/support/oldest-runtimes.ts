@@ -2,17 +2,17 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
-import { cachedFolder, run } from "./package-cache.ts";
+import { cachedDir, run } from "./package-cache.ts";
 
-/** Installs them from npm, and returns the folder that has their `node_modules`. */
+/** Installs them from npm, and returns the directory that has their `node_modules`. */
 export function installOldestRuntimes(): Promise<string> {
   const versions = Object.entries(manifest.engines).map(([name, range]) => [name, `${range.slice(2)}.0`]);
-  return cachedFolder(versions.flat().join("-"), async (folder) => {
+  return cachedDir(versions.flat().join("-"), async (dir) => {
     const { allowScripts } = manifest;
     writeFileSync(
-      join(folder, "package.json"),
+      join(dir, "package.json"),
       JSON.stringify({ dependencies: Object.fromEntries(versions), allowScripts }),
     );
-    await run(["npm", "install", "--no-audit", "--no-fund"], {}, folder);
+    await run(["npm", "install", "--no-audit", "--no-fund"], {}, dir);
   });
 }

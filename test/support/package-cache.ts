@@ -1,4 +1,4 @@
-/** Programs for tests that come from package registries. They are installed once into the user's cache folder. */
+/** Programs for tests that come from package registries. They are installed once into the user's cache directory. */
 import { execFile } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
@@ -20,20 +20,20 @@ export async function run(
   await promisify(execFile)(program, args, how);
 }
 
-/** Returns the folder of this name from the cache. If it is missing, `bring` fills it. */
-export async function cachedFolder(name: string, bring: (folder: string) => Promise<void>): Promise<string> {
-  const folder = join(cache, name.replaceAll("/", "+"));
-  if (existsSync(folder)) return folder;
+/** Returns the directory of this name from the cache. If it is missing, `bring` fills it. */
+export async function cachedDir(name: string, bring: (dir: string) => Promise<void>): Promise<string> {
+  const dir = join(cache, name.replaceAll("/", "+"));
+  if (existsSync(dir)) return dir;
   mkdirSync(cache, { recursive: true });
   const scratch = mkdtempSync(join(cache, "bringing-"));
   try {
     await bring(scratch);
-    renameSync(scratch, folder);
+    renameSync(scratch, dir);
   } catch (error) {
     // Another test file may have been quicker.
-    if (!existsSync(folder)) throw error;
+    if (!existsSync(dir)) throw error;
   } finally {
     rmSync(scratch, { recursive: true, force: true });
   }
-  return folder;
+  return dir;
 }

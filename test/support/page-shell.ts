@@ -1,4 +1,4 @@
-/** Runs the commands of a documentation page, as a reader would, in a folder and on ports of the test's own. */
+/** Runs the commands of a documentation page, as a reader would, in a directory and on ports of the test's own. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,8 +13,8 @@ export class PageShell {
   readonly #process: ChildProcess;
   #output = "";
 
-  constructor(folder: string) {
-    const shell = spawn("sh", [], { cwd: folder, detached: true, stdio: ["pipe", "pipe", "pipe"] });
+  constructor(dir: string) {
+    const shell = spawn("sh", [], { cwd: dir, detached: true, stdio: ["pipe", "pipe", "pipe"] });
     for (const stream of [shell.stdout, shell.stderr])
       stream?.on("data", (bytes: Buffer) => {
         this.#output += bytes.toString();

@@ -18,11 +18,11 @@ export const nodeBundleOptions = {
   logLevel: "warning",
 } satisfies BuildOptions;
 
-/** Bundles a checkout's program for a runtime into a folder. Returns its path. It starts in a fraction of the source's time. */
-export async function bundleProgram(checkout: string, runtime: "node" | "deno", folder: string): Promise<string> {
+/** Bundles a checkout's program for a runtime into a directory. Returns its path. It starts in a fraction of the source's time. */
+export async function bundleProgram(checkout: string, runtime: "node" | "deno", dir: string): Promise<string> {
   const entries = ["main", "worker", "serving"].map((name) => join(checkout, `src/runtime/${runtime}/${name}.ts`));
-  // The package has the files for Deno in a folder of their own.
-  const outdir = runtime === "node" ? folder : join(folder, runtime);
+  // The package has the files for Deno in a directory of their own.
+  const outdir = runtime === "node" ? dir : join(dir, runtime);
   await build({
     ...nodeBundleOptions,
     entryPoints: entries.filter((path) => existsSync(path)),
@@ -32,6 +32,6 @@ export async function bundleProgram(checkout: string, runtime: "node" | "deno", 
     external: ["cpu-features", ...(existsSync(join(checkout, "dist/console")) ? [] : ["*/dist/console/files.js"])],
   });
   // The package of this checkout has SQLite with the watchdog's checks, which earlier releases don't know.
-  writeFileSync(join(folder, "quolite.wasm"), checkout === root ? sqliteWasm() : readFileSync(wasm));
+  writeFileSync(join(dir, "quolite.wasm"), checkout === root ? sqliteWasm() : readFileSync(wasm));
   return join(outdir, "main.js");
 }

@@ -6,4 +6,4 @@ export const raftTimeouts = (time: string): readonly string[] =>
  * For clusters whose leader is to stay until it ends. By default, half a second of silence ends its term, and a busy machine may
  * pause a node for longer. The end of a leader's process is noticed at once, whatever the flags are.
  */
-export const patient = raftTimeouts("10s");
+export const longRaftTimeouts = raftTimeouts("10s");

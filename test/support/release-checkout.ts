@@ -16,36 +16,36 @@ const releases = { first: "9da362d", second: "8fa2261", ...releaseCommits, last:
 const root = join(import.meta.dirname, "../..");
 
 /**
- * Returns a function that gives a test the folder of a release, or skips the test if this clone lacks the commit. The first test
+ * Returns a function that gives a test the directory of a release, or skips the test if this clone lacks the commit. The first test
  * of the file that calls it checks the release out.
  */
 export function releaseCheckout(release: keyof typeof releases): (context: TestContext) => Promise<string> {
-  let checkout: { readonly folder: string; readonly fault: Promise<string | null> } | null = null;
+  let checkout: { readonly dir: string; readonly fault: Promise<string | null> } | null = null;
   afterAll(() => {
-    if (checkout !== null) rmSync(checkout.folder, { recursive: true, force: true });
+    if (checkout !== null) rmSync(checkout.dir, { recursive: true, force: true });
   });
   return async ({ skip }) => {
     if (checkout === null) {
-      const folder = mkdtempSync(join(tmpdir(), "quolite-release-"));
-      checkout = { folder, fault: checkOut(releases[release], folder) };
+      const dir = mkdtempSync(join(tmpdir(), "quolite-release-"));
+      checkout = { dir, fault: checkOut(releases[release], dir) };
     }
     const fault = await checkout.fault;
-    return fault === null ? checkout.folder : skip(fault);
+    return fault === null ? checkout.dir : skip(fault);
   };
 }
 
 /** Returns why there is no such commit. */
-async function checkOut(commit: string, folder: string): Promise<string | null> {
+async function checkOut(commit: string, dir: string): Promise<string | null> {
   const archive = spawnSync("git", ["archive", commit, "src", "package.json"], {
     cwd: root,
     maxBuffer: 64 * 1024 * 1024,
   });
   if (archive.status !== 0) return `this clone has no commit ${commit}: ${archive.error ?? archive.stderr}`;
-  const tar = spawnSync("tar", ["-x", "-C", folder], { input: archive.stdout });
+  const tar = spawnSync("tar", ["-x", "-C", dir], { input: archive.stdout });
   if (tar.status !== 0) throw new Error(`tar: ${tar.error ?? tar.stderr}`);
   // Releases share this checkout's packages, so package.json keeps "read-excel-file", which only 0.1.0 imports.
-  symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
-  const program = await bundleProgram(folder, "node", join(folder, "bundle"));
-  writeFileSync(join(folder, "src/runtime/node/main.ts"), `import ${JSON.stringify(program)};\n`);
+  symlinkSync(join(root, "node_modules"), join(dir, "node_modules"));
+  const program = await bundleProgram(dir, "node", join(dir, "bundle"));
+  writeFileSync(join(dir, "src/runtime/node/main.ts"), `import ${JSON.stringify(program)};\n`);
   return null;
 }

@@ -1,7 +1,7 @@
 import { Prng } from "../../src/core/base/mod.ts";
 
 /** The simulator's random numbers. */
-export class Dice {
+export class Rng {
   readonly #prng: Prng;
 
   /** Generators with the same seed and name give the same numbers, independently of other generators. */

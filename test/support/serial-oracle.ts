@@ -1,6 +1,6 @@
 /** Draws transactions whose results depend on the order of row IDs, and checks their histories against plain SQLite. */
 import { DatabaseSync } from "node:sqlite";
-import type { Dice } from "./rng.ts";
+import type { Rng } from "./rng.ts";
 
 /** One run of a transaction. In `statements`, `$id` stands for the last ID that the client was told. */
 export interface Run {
@@ -43,7 +43,7 @@ export class Ledger {
   readonly schema: readonly string[];
   /** Queries that return all data, with tags in place of IDs. */
   readonly dump: readonly string[];
-  readonly #dice: Dice;
+  readonly #rng: Rng;
   readonly #suffix: string;
   readonly #isOrdered: boolean;
   readonly #isAutoincrement: boolean;
@@ -51,12 +51,12 @@ export class Ledger {
   #tags = 0;
 
   /** `suffix` is appended to the names of the tables. */
-  constructor(dice: Dice, suffix = "", isOrdered = dice.chance(0.75)) {
-    this.#dice = dice;
+  constructor(rng: Rng, suffix = "", isOrdered = rng.chance(0.75)) {
+    this.#rng = rng;
     this.#suffix = suffix;
     this.#isOrdered = isOrdered;
-    this.#isAutoincrement = dice.chance(0.5);
-    this.#hasVirtualTables = dice.chance(0.5);
+    this.#isAutoincrement = rng.chance(0.5);
+    this.#hasVirtualTables = rng.chance(0.5);
     const key = `id INTEGER PRIMARY KEY${this.#isAutoincrement ? " AUTOINCREMENT" : ""}`;
     const before = `CREATE TRIGGER guard# BEFORE INSERT ON entry# BEGIN
       INSERT INTO note# SELECT new.tag, new.id WHERE new.kind = 'watched';
@@ -92,7 +92,7 @@ export class Ledger {
         INSERT INTO audit#(tag) SELECT new.tag WHERE new.kind = 'audited'; END`,
       `CREATE TRIGGER chained# INSTEAD OF INSERT ON newest# BEGIN
         INSERT INTO note# SELECT new.tag, tag FROM entry# WHERE id = (SELECT max(id) FROM entry#); END`,
-      ...(dice.chance(0.5) ? [before] : []),
+      ...(rng.chance(0.5) ? [before] : []),
       ...(this.#hasVirtualTables ? virtual : []),
       "INSERT INTO shop#(id, orders) VALUES(1, 0)",
       "INSERT INTO cell# VALUES('entries', 0), ('hits', 0), ('from', 10.5), ('to', 0), ('stock', 100), ('last', '')",
@@ -126,12 +126,12 @@ export class Ledger {
 
   /** Draws a transaction's statements. */
   draw(): readonly string[] {
-    const dice = this.#dice;
-    const parts = Array.from({ length: dice.below(3) }, () => this.#other());
-    for (let left = dice.chance(0.85) ? dice.within(1, this.#isOrdered ? 1 : 3) : 0; left > 0; left--)
-      parts.splice(dice.below(parts.length + 1), 0, this.#insert());
+    const rng = this.#rng;
+    const parts = Array.from({ length: rng.below(3) }, () => this.#other());
+    for (let left = rng.chance(0.85) ? rng.within(1, this.#isOrdered ? 1 : 3) : 0; left > 0; left--)
+      parts.splice(rng.below(parts.length + 1), 0, this.#insert());
     const guarded = (part: readonly string[]) =>
-      dice.chance(0.85) ? part : ["SAVEPOINT s", ...part, ...(dice.chance(0.7) ? ["ROLLBACK TO s"] : []), "RELEASE s"];
+      rng.chance(0.85) ? part : ["SAVEPOINT s", ...part, ...(rng.chance(0.7) ? ["ROLLBACK TO s"] : []), "RELEASE s"];
     return this.#named((parts.length > 0 ? parts : [this.#words()]).flatMap(guarded));
   }
 
@@ -149,7 +149,7 @@ export class Ledger {
   drawIndependent(): readonly string[] {
     return this.#named([
       ...this.#blind(),
-      `INSERT INTO entry#(tag, kind) VALUES(${this.#tag()}, '${this.#dice.pick(["a", "audited"])}') RETURNING id`,
+      `INSERT INTO entry#(tag, kind) VALUES(${this.#tag()}, '${this.#rng.pick(["a", "audited"])}') RETURNING id`,
       "SELECT tag FROM entry# WHERE id = $id LIMIT 1",
       `INSERT INTO line# VALUES(${this.#tag()}, $id)`,
       "SELECT tag FROM line# WHERE entry = $id",
@@ -159,14 +159,14 @@ export class Ledger {
 
   #kind(): string {
     const virtual = this.#hasVirtualTables ? ["quoted", "quoted", "placed", "placed"] : [];
-    return `'${this.#dice.pick(["a", "a", "b", "audited", "watched", ...virtual])}'`;
+    return `'${this.#rng.pick(["a", "a", "b", "audited", "watched", ...virtual])}'`;
   }
 
   #insert(): readonly string[] {
-    const dice = this.#dice;
+    const rng = this.#rng;
     const tag = this.#tag();
     const kind = this.#kind();
-    const into = `${dice.pick(["INSERT", "INSERT", "REPLACE"])} INTO entry#(tag, kind, value)`;
+    const into = `${rng.pick(["INSERT", "INSERT", "REPLACE"])} INTO entry#(tag, kind, value)`;
     const row = (value: string): string => `${into} VALUES(${tag}, ${kind}, ${value}) RETURNING id`;
     const line = (id: string): string => `INSERT INTO line# VALUES(${tag}, ${id})`;
     const stock = "UPDATE cell# SET value = value - 1 WHERE name = 'stock'";
@@ -175,10 +175,10 @@ export class Ledger {
       [row("0"), line("(SELECT max(id) FROM entry#)")],
       ...(this.#isAutoincrement ? [[row("0"), line("(SELECT seq FROM sqlite_sequence WHERE name = 'entry#')")]] : []),
     ];
-    return dice.pick([
+    return rng.pick([
       [row("0")],
       [row("0")],
-      [row("0"), line(dice.pick(["$id", "last_insert_rowid()"]))],
+      [row("0"), line(rng.pick(["$id", "last_insert_rowid()"]))],
       [row("'too much'")],
       [`${into} VALUES(${tag}, ${kind}, 1), (${this.#tag()}, 'a', 2)`],
       [`${into} SELECT ${tag}, ${kind}, 3`],
@@ -189,9 +189,9 @@ export class Ledger {
   }
 
   #other(): readonly string[] {
-    const dice = this.#dice;
+    const rng = this.#rng;
     const tag = this.#tag();
-    const end = `(SELECT ${dice.pick(["max", "min"])}(id) FROM entry#)`;
+    const end = `(SELECT ${rng.pick(["max", "min"])}(id) FROM entry#)`;
     const ordered = [
       [this.#byOrder()],
       this.drawMark(),
@@ -203,17 +203,17 @@ export class Ledger {
       ["SELECT value FROM cell# WHERE name IN ('hits', 'entries') ORDER BY name"],
       [`INSERT INTO note# SELECT ${tag}, count(*) FROM entry#`],
       ["UPDATE cell# SET value = value * 2 WHERE name = 'hits'"],
-      [`DELETE FROM entry# WHERE kind = '${dice.pick(["b", "watched"])}'`],
+      [`DELETE FROM entry# WHERE kind = '${rng.pick(["b", "watched"])}'`],
     ];
-    if (dice.chance(0.6)) return dice.chance(0.7) ? this.#blind() : this.#words();
-    return dice.pick([this.#words(), ...(this.#isOrdered ? ordered : unordered)]);
+    if (rng.chance(0.6)) return rng.chance(0.7) ? this.#blind() : this.#words();
+    return rng.pick([this.#words(), ...(this.#isOrdered ? ordered : unordered)]);
   }
 
   #blind(): readonly string[] {
     const add = (name: string, amount: string): string =>
       `UPDATE cell# SET value = value ${amount} WHERE name = '${name}'`;
     const stamps = `updated_at = datetime(${++this.#tags}, 'unixepoch'), clerk = ${this.#tag()}`;
-    return this.#dice.pick<readonly string[]>([
+    return this.#rng.pick<readonly string[]>([
       [`UPDATE shop# SET orders = orders + 1, ${stamps} WHERE id = 1`],
       [add("hits", "+ 1000")],
       [add("from", "- 0.1"), add("to", "+ 0.1")],
@@ -223,13 +223,13 @@ export class Ledger {
 
   /** A repeated word fails, and leaves the words before it. */
   #words(): readonly string[] {
-    const word = this.#tags + this.#dice.below(3);
-    return [`INSERT INTO words# VALUES('[${word}, ${word + this.#dice.below(2)}]')`];
+    const word = this.#tags + this.#rng.below(3);
+    return [`INSERT INTO words# VALUES('[${word}, ${word + this.#rng.below(2)}]')`];
   }
 
   /** Draws a query for one value that depends on the order of the entries. */
   #byOrder(): string {
-    const query = this.#dice.pick([
+    const query = this.#rng.pick([
       "SELECT tag FROM entry# ORDER BY id DESC LIMIT 1",
       "SELECT tag FROM entry# WHERE kind = 'a' ORDER BY id DESC LIMIT 1",
       "SELECT tag FROM entry# WHERE id = (SELECT max(id) FROM entry#)",
@@ -240,7 +240,7 @@ export class Ledger {
       ...(this.#hasVirtualTables ? ["SELECT tag FROM search# ORDER BY rowid DESC LIMIT 1"] : []),
     ]);
     // A statement over 128 KiB is not examined.
-    return this.#dice.chance(0.1) ? `/*${" ".repeat(132_000)}*/ ${query}` : query;
+    return this.#rng.chance(0.1) ? `/*${" ".repeat(132_000)}*/ ${query}` : query;
   }
 
   #tag(): string {

@@ -27,8 +27,8 @@ export function runtimeNamed(name: string): RuntimeName {
 
 /**
  * Returns the command that runs a TypeScript file. It starts the runtime's binary itself, so that signals reach it. `checkout`:
- * folder of the repository that has the file. Tests build this checkout's program for each runtime, and name it in
- * `QUOLITE_NODE_PROGRAM`, `QUOLITE_BUN_PROGRAM` (an executable) and `QUOLITE_DENO_PROGRAM`. `QUOLITE_RUNTIMES_FOLDER` has other
+ * directory of the repository that has the file. Tests build this checkout's program for each runtime, and name it in
+ * `QUOLITE_NODE_PROGRAM`, `QUOLITE_BUN_PROGRAM` (an executable) and `QUOLITE_DENO_PROGRAM`. `QUOLITE_RUNTIMES_DIR` has other
  * versions of the runtimes.
  */
 export function commandFor(
@@ -39,7 +39,7 @@ export function commandFor(
   const isNode = file === `src/runtime/${runtime}/main.ts` && checkout === root;
   const built = isNode ? process.env[`QUOLITE_${runtime.toUpperCase()}_PROGRAM`] : undefined;
   const path = built ?? join(checkout, file);
-  const modules = join(process.env.QUOLITE_RUNTIMES_FOLDER ?? root, "node_modules");
+  const modules = join(process.env.QUOLITE_RUNTIMES_DIR ?? root, "node_modules");
   const needsFlag = usesOldestRuntimes && path.endsWith(".ts");
   const flags = needsFlag ? ["--experimental-strip-types", "--disable-warning=ExperimentalWarning"] : [];
   if (runtime === "node") return [join(modules, isWindows ? "node/bin/node.exe" : ".bin/node"), ...flags, path];
@@ -91,13 +91,13 @@ export interface Emulator {
 
 export interface ServerOptions {
   readonly runtime: RuntimeName;
-  /** Folder of the repository whose source runs. Ignored for `compiled`. */
+  /** Directory of the repository whose source runs. Ignored for `compiled`. */
   readonly checkout?: string | undefined;
-  /** The node's data folder. The node creates it if it is missing. */
-  readonly folder: string;
+  /** The node's data directory. The node creates it if it is missing. */
+  readonly dir: string;
   readonly flags?: readonly string[];
-  /** By default the working folder of this process. */
-  readonly workingFolder?: string;
+  /** By default the working directory of this process. */
+  readonly workingDir?: string;
   /** The executable, if it is not `dist/quolite`, and its emulator. */
   readonly binary?: string | undefined;
   readonly emulator?: Emulator | null;
@@ -132,14 +132,14 @@ export class ServerProcess {
   readonly ended: Promise<number | null>;
   readonly #line: string;
   readonly #child: ChildProcess;
-  readonly #said: string[] = [];
+  readonly #output: string[] = [];
   readonly #startedMs = performance.now();
   #readyMs = 0;
   #isOver = false;
 
-  private constructor(port: number, command: readonly string[], workingFolder: string | undefined) {
+  private constructor(port: number, command: readonly string[], workingDir: string | undefined) {
     const [program = "", ...args] = command;
-    const cwd = workingFolder === undefined ? {} : { cwd: workingFolder };
+    const cwd = workingDir === undefined ? {} : { cwd: workingDir };
     const child = spawn(program, args, { stdio: ["ignore", "ignore", "pipe"], ...cwd });
     this.port = port;
     this.#line = command.join(" ");
@@ -148,8 +148,8 @@ export class ServerProcess {
     if (ServerProcess.latest.length > 8) ServerProcess.latest.shift();
     leash(child);
     child.stderr?.on("data", (bytes: Buffer) => {
-      this.#said.push(bytes.toString());
-      if (this.#said.length > 200) this.#said.shift();
+      this.#output.push(bytes.toString());
+      if (this.#output.length > 200) this.#output.shift();
     });
     this.ended = new Promise((resolve) => {
       const over = (code: number | null): void => {
@@ -157,7 +157,7 @@ export class ServerProcess {
         resolve(code);
       };
       child.once("error", (error) => {
-        this.#said.push(String(error));
+        this.#output.push(String(error));
         over(null);
       });
       // `exit` may come before the last output.
@@ -182,19 +182,19 @@ export class ServerProcess {
       ...addresses,
       ...threadFlags(options.checkout),
       ...(options.flags ?? []),
-      options.folder,
+      options.dir,
     ];
-    return new ServerProcess(ports.http, command, options.workingFolder);
+    return new ServerProcess(ports.http, command, options.workingDir);
   }
 
   /** Waits until a GET is answered with 200. Throws the process's output if it ends first or takes too long. */
   async ready(path: string, timeoutMs = 60_000): Promise<void> {
     const sinceMs = performance.now();
     while ((await probe(this.port, path)) !== 200) {
-      if (this.#isOver) throw new Error(`${this.#line} ended before it was ready:\n${this.said}`);
+      if (this.#isOver) throw new Error(`${this.#line} ended before it was ready:\n${this.output}`);
       if (performance.now() - this.#startedMs > timeoutMs) {
         this.#child.kill("SIGKILL");
-        throw new Error(`${this.#line} was not ready in time:\n${this.said}`);
+        throw new Error(`${this.#line} was not ready in time:\n${this.output}`);
       }
       await pauseBetweenPolls(sinceMs, pollMs);
     }
@@ -220,13 +220,13 @@ export class ServerProcess {
   }
 
   /** The last lines of its stderr. */
-  get said(): string {
-    return this.#said.join("");
+  get output(): string {
+    return this.#output.join("");
   }
 
   /** The command and the end of its log. */
   get report(): string {
-    return `--- ${this.#line}\n${this.said.slice(-1_500)}`;
+    return `--- ${this.#line}\n${this.output.slice(-1_500)}`;
   }
 
   /** Sends a signal and resolves to the exit code when the process has ended. Null means that the signal ended it. */

@@ -13,20 +13,20 @@ const works = (command: string, ...parameters: readonly string[]): boolean =>
 
 /** A small file system for one node, which can be filled. Only for root on Linux. */
 export class SmallDisk {
-  readonly #folder: string;
+  readonly #dir: string;
 
-  private constructor(folder: string) {
-    this.#folder = folder;
+  private constructor(dir: string) {
+    this.#dir = dir;
   }
 
   /** Returns null if the system does not allow it, or lacks `mkfs.btrfs`. */
-  static mount(folder: string, kind: SmallDiskKind = "tmpfs"): SmallDisk | null {
-    mkdirSync(folder, { recursive: true });
+  static mount(dir: string, kind: SmallDiskKind = "tmpfs"): SmallDisk | null {
+    mkdirSync(dir, { recursive: true });
     const isMounted =
       kind === "tmpfs"
-        ? works("mount", "-t", "tmpfs", "-o", `size=${sizeMiB}m`, "quolite-nemesis", folder)
-        : mountImage(folder);
-    return isMounted ? new SmallDisk(folder) : null;
+        ? works("mount", "-t", "tmpfs", "-o", `size=${sizeMiB}m`, "quolite-nemesis", dir)
+        : mountImage(dir);
+    return isMounted ? new SmallDisk(dir) : null;
   }
 
   /** Leaves no byte free. */
@@ -51,23 +51,23 @@ export class SmallDisk {
   }
 
   unmount(): void {
-    works("umount", "-l", this.#folder);
-    rmSync(imageOf(this.#folder), { force: true });
+    works("umount", "-l", this.#dir);
+    rmSync(imageOf(this.#dir), { force: true });
   }
 
   get #ballast(): string {
-    return join(this.#folder, "ballast");
+    return join(this.#dir, "ballast");
   }
 }
 
-const imageOf = (folder: string): string => `${folder}.image`;
+const imageOf = (dir: string): string => `${dir}.image`;
 
-/** Mounts a btrfs file system in a file beside the folder. */
-function mountImage(folder: string): boolean {
-  const image = imageOf(folder);
+/** Mounts a btrfs file system in a file beside the directory. */
+function mountImage(dir: string): boolean {
+  const image = imageOf(dir);
   closeSync(openSync(image, "w"));
   truncateSync(image, sizeMiB * 1024 * 1024);
-  if (works("mkfs.btrfs", "--mixed", image) && works("mount", "-o", "loop", image, folder)) return true;
+  if (works("mkfs.btrfs", "--mixed", image) && works("mount", "-o", "loop", image, dir)) return true;
   rmSync(image);
   return false;
 }

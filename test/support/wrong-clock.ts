@@ -4,8 +4,8 @@ import { renameSync, writeFileSync } from "node:fs";
 export class WrongClock {
   readonly #file: string;
 
-  constructor(home: string) {
-    this.#file = `${home}/clock-error`;
+  constructor(tempDir: string) {
+    this.#file = `${tempDir}/clock-error`;
     this.set(0);
   }
 

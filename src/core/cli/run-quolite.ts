@@ -10,7 +10,7 @@ interface ChosenCommand {
   readonly args: readonly string[];
 }
 
-/** Commands of other programs, and what to write instead. Otherwise these words would become data folders. */
+/** Commands of other programs, and what to write instead. Otherwise these words would become data directories. */
 const foreign: Readonly<Record<string, string>> = {
   run: "quolite alone runs a node",
   serve: "quolite alone runs a node",
@@ -34,10 +34,10 @@ export function chooseCommand(
   if (fixed !== undefined || program !== "quolite") return done({ name: fixed ?? null, args: words });
   const [first = "", ...args] = words;
   const name = commandNames.find((one) => one === first);
-  // A word alone starts the node whose data folder has that name.
+  // A word alone starts the node whose data directory has that name.
   if (name !== undefined && (args.length > 0 || !exists(`${name}/lock`))) return done({ name, args });
   if (name !== undefined || !/^\w+$/.test(first) || exists(first)) return done({ name: null, args: words });
-  // Folders such as `keys` were accepted before there was a command `key`, and must stay so.
+  // Directories such as `keys` were accepted before there was a command `key`, and must stay so.
   const similar = nearest(
     first,
     commandNames.filter((one) => one !== "key"),

@@ -80,8 +80,8 @@ const shippingFlags = [
   "replicate-takeover",
 ] as const;
 
-/** Data folder of a node that is told none. */
-export const defaultFolder = "./quolite-data";
+/** Data directory of a node that is told none. */
+export const defaultDir = "./quolite-data";
 /** Flags for limits, with their lowest and highest values. */
 const flagRanges = [
   ["http-body-max", 1024n, 1_073_741_824n],
@@ -133,16 +133,16 @@ export function parseCommandLine(
   for (const name of ["raft-reap-node-timeout", "raft-reap-read-only-node-timeout"] as const) {
     if (given.has(name) && values[name] <= 0n) return fatal(`-${name} must be greater than 0`);
   }
-  const [folder = program === "quolite" ? defaultFolder : "", ...excess] = rest;
+  const [dir = program === "quolite" ? defaultDir : "", ...excess] = rest;
   const [next] = excess;
   if (next !== undefined) {
-    const refusal = `arguments after data directory (${folder}) are not accepted ([${excess.join(" ")}])`;
-    const advice = next.startsWith("-") ? `write the flags before ${folder}` : "quolite help lists the commands";
+    const refusal = `arguments after data directory (${dir}) are not accepted ([${excess.join(" ")}])`;
+    const advice = next.startsWith("-") ? `write the flags before ${dir}` : "quolite help lists the commands";
     return exit(1, `${refusal}${hint(`; ${advice}`)}\n`);
   }
-  if (program === "quolite" && /^(?:true|false|yes|no|on|off)$/i.test(folder) && !environment.exists(folder))
-    return fatal(`a flag takes its value as -flag=${folder}; for a data directory of this name write ./${folder}`);
-  const identity = validate(values, folder.trim(), environment.exists);
+  if (program === "quolite" && /^(?:true|false|yes|no|on|off)$/i.test(dir) && !environment.exists(dir))
+    return fatal(`a flag takes its value as -flag=${dir}; for a data directory of this name write ./${dir}`);
+  const identity = validate(values, dir.trim(), environment.exists);
   if ("error" in identity) {
     const isAddress = /address not valid$/.test(identity.error);
     return fatal(`${identity.error}${hint(isAddress ? ": write HOST:PORT, such as localhost:4001" : "")}`);
@@ -153,7 +153,7 @@ export function parseCommandLine(
   const timingError = raftTimingError(timing);
   if (timingError !== null)
     return exit(1, `failed to open store: creating the raft system failed: ${timingError}`, true);
-  const dataFolder = environment.resolvePath(folder.trim());
+  const dataDir = environment.resolvePath(dir.trim());
   const processBytesMax = Number(values["memory-max"]) || environment.memoryBytes;
   const machine = {
     os: environment.os,
@@ -164,7 +164,7 @@ export function parseCommandLine(
     memoryPlan: planMemory(environment.memoryBytes, processBytesMax, environment.runtimeBytes),
   };
   const fitted = { ...values, ...sharesOf(machine, parsed.value) };
-  return { type: "run", config: buildConfig({ values: fitted, given, rest }, identity, timing, dataFolder, machine) };
+  return { type: "run", config: buildConfig({ values: fitted, given, rest }, identity, timing, dataDir, machine) };
 }
 
 /** Returns the limits that follow from the node's memory. Flags on the command line keep their values. */
@@ -256,13 +256,13 @@ function buildConfig(
   { values, given }: NodeFlags,
   identity: Identity,
   timing: RaftTiming,
-  dataFolder: string,
+  dataDir: string,
   machine: Machine,
 ): Config {
   const { cpus, systemBytesMax, processBytesMax, memoryBytesMax, memoryPlan } = machine;
   const logLevel = logLevels.find((level) => level === values["raft-log-level"].toUpperCase());
   return Object.freeze<Config>({
-    dataFolder,
+    dataDir,
     nodeId: nodeId(identity.nodeId),
     httpAddress: Object.freeze(identity.httpAddress),
     httpAdvertised: Object.freeze(identity.httpAdvertised),

@@ -88,9 +88,9 @@ export interface TransactionLimits {
 
 /** The configuration of a node: checked, complete and frozen. Times may have fractions of a millisecond. */
 export interface Config {
-  /** Absolute path of the data folder. */
-  readonly dataFolder: string;
-  /** Name of this node. It must not change for a data folder. */
+  /** Absolute path of the data directory. */
+  readonly dataDir: string;
+  /** Name of this node. It must not change for a data directory. */
   readonly nodeId: NodeId;
 
   readonly httpAddress: Address;

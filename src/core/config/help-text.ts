@@ -26,11 +26,11 @@ const column = "        ";
 
 /** Returns the text of `-help`. */
 export function helpText(program: Program): string {
-  const folder = program === "rqlited" ? "DIR" : "[DIR]";
+  const dir = program === "rqlited" ? "DIR" : "[DIR]";
   const byDefault = program === "rqlited" ? "" : ", by default ./quolite-data";
   return `${program}: a fault-tolerant SQL database on SQLite, served over HTTP.
 
-Usage: ${program} [flags] ${folder}
+Usage: ${program} [flags] ${dir}
 ${program === "rqlited" ? "" : "       quolite help   (lists the commands)\n"}
 DIR holds all data of the node${byDefault}. Flags come before it, as
 -name VALUE or -name=VALUE; a flag without a value is switched off by -name=false.

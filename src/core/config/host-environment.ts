@@ -21,7 +21,7 @@ export interface HostEnvironment {
   readonly sqliteVersion: string;
   /** Makes a path absolute. */
   resolvePath(path: string): string;
-  /** Returns whether a file or folder exists. */
+  /** Returns whether a file or directory exists. */
   exists(path: string): boolean;
 }
 

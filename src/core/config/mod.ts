@@ -1,6 +1,6 @@
 /** config: option table, flags, help; files that flags name. */
 export { type Address, isUnspecifiedIp, parseAddress } from "./address.ts";
-export { type CommandLine, defaultFolder, exposedKeyError, parseCommandLine, versionLine } from "./command-line.ts";
+export { type CommandLine, defaultDir, exposedKeyError, parseCommandLine, versionLine } from "./command-line.ts";
 export type {
   Config,
   DiscoveryConfig,

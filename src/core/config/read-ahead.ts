@@ -8,7 +8,7 @@ const readAheadKbMax = 1024;
 
 /**
  * Returns a warning if the disk with the program's file reads ahead so much that a node with little memory would do little
- * else. `root` is the folder that stands for `/`.
+ * else. `root` is the directory that stands for `/`.
  */
 export function readAheadWarning(
   files: Pick<Files, "exists" | "open">,

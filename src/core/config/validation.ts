@@ -16,11 +16,11 @@ export interface Identity {
  */
 export function validate(
   values: OptionValues,
-  dataFolder: string,
+  dataDir: string,
   exists: (path: string) => boolean,
 ): Identity | { readonly error: string } {
   const early =
-    dataFolder === "" ? "data directory path is required" : (extensionError(values, exists) ?? pairFault(values));
+    dataDir === "" ? "data directory path is required" : (extensionError(values, exists) ?? pairFault(values));
   if (early !== null) return { error: early };
   const identity = identify(values);
   if ("error" in identity) return identity;

@@ -41,6 +41,6 @@ export type {
   SqlValue,
 } from "../sql/extensions/mod.ts";
 export type { NodeOptions } from "./node-options.ts";
-export { createOpen, type FolderCalls, type Open } from "./open-database.ts";
+export { createOpen, type DirCalls, type Open } from "./open-database.ts";
 export type { OpenOptions } from "./open-options.ts";
 export { optionName } from "./option-flags.ts";

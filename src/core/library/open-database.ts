@@ -25,7 +25,7 @@ type Remote = RemoteOptions<string | AuthFunction>;
 export type Open = (options: OpenOptions | Remote) => Promise<Database>;
 
 /** The functions of `node:fs` and `node:os` for temporary directories. */
-export interface FolderCalls {
+export interface DirCalls {
   tmpdir(): string;
   mkdtempSync(prefix: string): string;
   rmSync(path: string, options: { readonly recursive: true; readonly force: true }): void;
@@ -38,14 +38,14 @@ const memoryDirectoryBytesMin = 256 * 1024 * 1024;
 const memoryOptions = { raftLogSegment: 1_048_576, readers: 1 };
 
 /** Creates the `open` function of the published package. */
-export function createOpen(runtime: RuntimePorts | Promise<RuntimePorts>, folders: FolderCalls, fetch: Fetch): Open {
+export function createOpen(runtime: RuntimePorts | Promise<RuntimePorts>, dirs: DirCalls, fetch: Fetch): Open {
   // Bun's `captureStackTrace` doesn't find arrow functions in the stack.
   async function open(options: OpenOptions | Remote): Promise<Database> {
     try {
       const ports = await runtime;
       if (isRemote(options))
         return await connect({ clock: ports.clock, timers: ports.timers, entropy: ports.entropy, fetch }, options);
-      return await asOpened(await openDatabase(ports, folders, options), options);
+      return await asOpened(await openDatabase(ports, dirs, options), options);
     } catch (error) {
       throw fromCall(open, error);
     }
@@ -55,7 +55,7 @@ export function createOpen(runtime: RuntimePorts | Promise<RuntimePorts>, folder
 
 const isRemote = (options: OpenOptions | Remote): options is Remote => Object(options).url !== undefined;
 
-async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: OpenOptions): Promise<Database> {
+async function openDatabase(runtime: RuntimePorts, dirs: DirCalls, given: OpenOptions): Promise<Database> {
   // The application's name and command line must not affect the node.
   const ports: RuntimePorts = { ...runtime, process: { ...runtime.process, program: "quolite", commandLine: [] } };
   const environment = hostEnvironmentOf(ports);
@@ -68,11 +68,11 @@ async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: 
   const { raftAddr, httpAddr, join, bootstrapExpect, discoMode } = options;
   const isMember = (raftAddr ?? join ?? bootstrapExpect ?? discoMode) !== undefined;
   const closedPorts = [...(isMember ? [] : ["raft" as const]), ...(httpAddr === undefined ? ["http" as const] : [])];
-  const folder = dir ?? folders.mkdtempSync(`${temporaryDirectory(ports, folders)}/quolite-`);
-  const removeFiles = (): void => (memory ? folders.rmSync(folder, { recursive: true, force: true }) : undefined);
+  const directory = dir ?? dirs.mkdtempSync(`${temporaryDirectory(ports, dirs)}/quolite-`);
+  const removeFiles = (): void => (memory ? dirs.rmSync(directory, { recursive: true, force: true }) : undefined);
   try {
     const flags = flagsOf({ ...(memory && memoryOptions), ...options });
-    const commandLine = parseCommandLine([...flags, environment.resolvePath(folder)], "quolite", environment);
+    const commandLine = parseCommandLine([...flags, environment.resolvePath(directory)], "quolite", environment);
     if (commandLine.type === "exit") throw failure("OPEN_FAILED", optionError(commandLine.error));
     const { config } = commandLine;
     const start = async (): Promise<Started> => {
@@ -89,7 +89,7 @@ async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: 
           new ClientDatabase(new NodeTransport(used, removeFiles, { ...ports, log }), queue(), new HeldLeases(ports)),
       };
     };
-    if (!memory) return await openShared(config.dataFolder, flags, start);
+    if (!memory) return await openShared(config.dataDir, flags, start);
     const { node, databaseOf } = await start();
     return databaseOf(node);
   } catch (error) {
@@ -98,8 +98,8 @@ async function openDatabase(runtime: RuntimePorts, folders: FolderCalls, given: 
   }
 }
 
-function temporaryDirectory({ files, process: system }: RuntimePorts, folders: FolderCalls): string {
-  if (system.os !== "linux") return folders.tmpdir();
+function temporaryDirectory({ files, process: system }: RuntimePorts, dirs: DirCalls): string {
+  if (system.os !== "linux") return dirs.tmpdir();
   const hasSpace = files.exists(memoryDirectory) && files.space(memoryDirectory).freeBytes >= memoryDirectoryBytesMin;
-  return hasSpace ? memoryDirectory : folders.tmpdir();
+  return hasSpace ? memoryDirectory : dirs.tmpdir();
 }

@@ -9,37 +9,37 @@ export interface Started {
 }
 
 /** A data directory that this process has open. Other versions of the package share it, so its shape must not change. */
-interface SharedFolder {
+interface SharedDir {
   readonly flags: string;
   /** Returns another database on the same node, or null if the node has stopped. */
   share(): Promise<Database | null>;
 }
 
 /** The registry is global, because bundlers and hot reloading may evaluate this module several times in one process. */
-const foldersKey = Symbol.for("quolite.folders");
+const dirsKey = Symbol.for("quolite.folders");
 
 /** Opens a data directory, or shares the node that this process already runs on it. The last `close` stops the node. */
 export async function openShared(
-  folder: string,
+  dir: string,
   flags: readonly string[],
   start: () => Promise<Started>,
 ): Promise<Database> {
-  const scope = globalThis as { [foldersKey]?: Map<string, SharedFolder> };
-  scope[foldersKey] ??= new Map();
-  const folders = scope[foldersKey];
+  const scope = globalThis as { [dirsKey]?: Map<string, SharedDir> };
+  scope[dirsKey] ??= new Map();
+  const dirs = scope[dirsKey];
   const flagsText = JSON.stringify(flags.toSorted());
   for (;;) {
-    const shared = folders.get(folder) ?? sharedFolder(flagsText, start(), () => folders.delete(folder));
-    folders.set(folder, shared);
+    const shared = dirs.get(dir) ?? sharedDir(flagsText, start(), () => dirs.delete(dir));
+    dirs.set(dir, shared);
     const database = await shared.share();
     if (database === null) continue;
     if (shared.flags === flagsText) return database;
     await database.close();
-    throw failure("OPEN_FAILED", `${folder} is already in use with other options in this process: close it first`);
+    throw failure("OPEN_FAILED", `${dir} is already in use with other options in this process: close it first`);
   }
 }
 
-function sharedFolder(flags: string, starting: Promise<Started>, forget: () => void): SharedFolder {
+function sharedDir(flags: string, starting: Promise<Started>, forget: () => void): SharedDir {
   let users = 0;
   let isEnding = false;
   const forgotten = starting.then(({ node }) => node.ended).then(forget, forget);

@@ -76,7 +76,7 @@ const [zip, gzip] = [
 ];
 
 /** Returns the names of a directory's non-hidden files, or null if the path is not a directory. */
-function listFolder(files: Files, path: string): readonly string[] | null {
+function listDir(files: Files, path: string): readonly string[] | null {
   try {
     return files.list(path).filter((name) => !name.startsWith("."));
   } catch (error) {
@@ -85,7 +85,7 @@ function listFolder(files: Files, path: string): readonly string[] | null {
   }
 }
 
-const fromFolder = "extensions from directory";
+const fromDir = "extensions from directory";
 
 /** Returns whether a file in a directory may be an extension, as opposed to a README or `package.json`. */
 const mayBeExtension = ([name, content]: readonly [string, Uint8Array | string]): boolean =>
@@ -93,11 +93,11 @@ const mayBeExtension = ([name, content]: readonly [string, Uint8Array | string])
 
 /** Returns the files at a path, and the path's kind for error messages. The content decides the kind, not the name. */
 function open(files: Files, path: string): readonly [string, () => ReadonlyMap<string, Uint8Array | string>] {
-  const names = listFolder(files, path);
+  const names = listDir(files, path);
   if (names !== null) {
     const read = () =>
       new Map(names.map((name) => [name, contentOf(files, `${path}/${name}`)] as const).filter(mayBeExtension));
-    return [fromFolder, read];
+    return [fromDir, read];
   }
   const bytes = contentOf(files, path);
   if (typeof bytes === "string") return ["extension from file", () => new Map([[baseName(path), bytes]])];
@@ -128,7 +128,7 @@ export async function readExtensionFiles(
         if (typeof content === "string") {
           const module = await importScript(content);
           if (module !== null) found.set(name, module);
-          else if (kind !== fromFolder) throw new TypeError("the module must export a function `register`");
+          else if (kind !== fromDir) throw new TypeError("the module must export a function `register`");
         } else if (script.test(name)) throw new TypeError("JavaScript can't be in an archive");
         else found.set(name, await compileExtension(content));
       }

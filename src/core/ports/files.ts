@@ -39,7 +39,7 @@ export interface Files {
   /** Sets the time of the last change, to the millisecond. */
   setModified(path: string, timeMs: number): void;
   /** Returns the sorted names of the files in a directory, or none if it is missing. */
-  list(folder: string): readonly string[];
+  list(dir: string): readonly string[];
   /** Removes a file if it exists. Open handles stay usable, and the name is free at once. */
   remove(path: string): void;
   /** Replaces `to` atomically. `from` may be open, but Windows refuses with `EPERM` while any thread has `to` open. */
@@ -47,11 +47,11 @@ export interface Files {
   /** Creates a hard link. Returns false if `to` exists. */
   link(from: string, to: string): boolean;
   /** Durably creates a directory and any missing parents, for their owner only. */
-  makeFolder(path: string): void;
+  makeDir(path: string): void;
   /** Returns the size of an existing directory's file system. */
-  space(folder: string): DiskSpace;
+  space(dir: string): DiskSpace;
   /** Syncs the directory itself, so that creations, renames and removals survive a power loss. */
-  syncFolder(path: string): void;
+  syncDir(path: string): void;
 }
 
 /** An error of the operating system, with its code: `ENOSPC`, `EIO`, `ENOENT`. */
@@ -139,7 +139,7 @@ export function replaceText(files: Files, path: string, text: string, durability
     file.close();
   }
   files.rename(scratch, path);
-  if (isSynced) files.syncFolder(parentOf(path));
+  if (isSynced) files.syncDir(parentOf(path));
 }
 
 /** Returns the memory of this process that the system can't reclaim, or 0 if the system doesn't tell. */

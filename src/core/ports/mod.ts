@@ -76,7 +76,7 @@ export type {
   ServerTls,
 } from "./peers.ts";
 export {
-  folderInUse,
+  dirInUse,
   goName,
   interfacesOf,
   type Process,

@@ -17,17 +17,17 @@ export interface NetworkInterface {
 const programs = ["quolite", "rqlited", "rqlite", "rqbench"] as const;
 export type Program = (typeof programs)[number];
 
-/** The error that `lockFolder` returns if another node holds the lock. */
-export const folderInUse = "already in use";
+/** The error that `lockDir` returns if another node holds the lock. */
+export const dirInUse = "already in use";
 
 /**
  * Takes a lock that a node has created. Returns a function that releases it, or null if the node is running. A lock that is missing or can't
  * be taken, as on a read-only disk, counts as free, because no node can hold it either.
  */
-export function tryNodeLock(files: Files, system: Process, folder: string): (() => void) | null {
-  const lock = files.exists(`${folder}/held`) ? system.lockFolder(folder) : null;
+export function tryNodeLock(files: Files, system: Process, dir: string): (() => void) | null {
+  const lock = files.exists(`${dir}/held`) ? system.lockDir(dir) : null;
   if (lock?.ok) return lock.value;
-  return lock?.error === folderInUse ? null : () => undefined;
+  return lock?.error === dirInUse ? null : () => undefined;
 }
 
 /** This process, its machine and its runtime. */
@@ -65,7 +65,7 @@ export interface Process {
    * Locks an existing directory against other nodes, in this process and in others. Returns a function that unlocks it. The lock is also
    * released when the process exits.
    */
-  lockFolder(folder: string): Outcome<() => void>;
+  lockDir(dir: string): Outcome<() => void>;
   /**
    * Locks a name against all processes in this network namespace. Resolves to a function that unlocks it, or to null if it is taken. Only
    * Linux has such locks; elsewhere every name is free.

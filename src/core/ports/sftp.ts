@@ -43,8 +43,8 @@ export interface SftpSession {
   /** Resolves to null if there is no such file. */
   describe(path: string): Promise<SftpEntry | null>;
   /** Resolves to the entries of a directory, in any order. Empty if it is missing. */
-  list(folder: string): Promise<readonly SftpEntry[]>;
-  makeFolder(path: string): Promise<void>;
+  list(dir: string): Promise<readonly SftpEntry[]>;
+  makeDir(path: string): Promise<void>;
   remove(path: string): Promise<void>;
   /** Gives a file a second name. Fails if that name is taken. */
   link(from: string, to: string): Promise<void>;
@@ -70,7 +70,7 @@ export interface SftpFile {
 /** A file or directory on the server. */
 export interface SftpEntry {
   readonly name: string;
-  readonly isFolder: boolean;
+  readonly isDir: boolean;
   readonly sizeBytes: number;
   readonly modifiedMs: number;
 }

@@ -10,7 +10,7 @@ import { storeSources } from "./store-sources.ts";
 
 const retryMs = 5_000;
 
-type RestoreConfig = Pick<Config, "autoRestoreFile" | "restoreFrom" | "backupIdentityFiles" | "dataFolder">;
+type RestoreConfig = Pick<Config, "autoRestoreFile" | "restoreFrom" | "backupIdentityFiles" | "dataDir">;
 
 /** Restores a new node's initial database from `-auto-restore` or `-restore-from`. The code is loaded only with those flags. */
 export class AutoRestore {
@@ -41,7 +41,7 @@ export class AutoRestore {
   }
 
   /** Finds out what to restore. An error is fatal. */
-  async load({ autoRestoreFile, restoreFrom, dataFolder, ...config }: RestoreConfig): Promise<Outcome<null>> {
+  async load({ autoRestoreFile, restoreFrom, dataDir, ...config }: RestoreConfig): Promise<Outcome<null>> {
     this.#identityPaths = config.backupIdentityFiles;
     if (autoRestoreFile !== null) {
       const source = await this.#readFile(autoRestoreFile);
@@ -49,7 +49,7 @@ export class AutoRestore {
       this.#source = source.value;
     }
     if (restoreFrom !== null) {
-      const source = await this.#openReplica(restoreFrom, dataFolder);
+      const source = await this.#openReplica(restoreFrom, dataDir);
       if (!source.ok) return failed(`failed to open the replica of -restore-from: ${source.error}`);
       this.#isContinuation = restoreFrom.at === null;
       this.#source = source.value;
@@ -65,14 +65,14 @@ export class AutoRestore {
     return plan.ok ? done(new BackupSource(plan.value)) : failed(`failed to parse auto-restore file: ${plan.error}`);
   }
 
-  async #openReplica({ url, at }: NonNullable<Config["restoreFrom"]>, folder: string): Promise<Outcome<RestoreSource>> {
+  async #openReplica({ url, at }: NonNullable<Config["restoreFrom"]>, dir: string): Promise<Outcome<RestoreSource>> {
     const { ReplicaSource, parseRestoreTarget } = await import("../backup/log/mod.ts");
     const { openStoreUrl } = await import("../backup/objects/mod.ts");
     const place = openStoreUrl(url, storeSources(this.#ports));
     if (!place.ok) return place;
     const target = at === null ? done({ type: "newest" } as const) : parseRestoreTarget(at);
     if (!target.ok) return target;
-    const openTemporary = (): FileHandle => openNameless(this.#ports, folder);
+    const openTemporary = (): FileHandle => openNameless(this.#ports, dir);
     return done(new ReplicaSource(place.value, target.value, { ...this.#ports, openTemporary }));
   }
 

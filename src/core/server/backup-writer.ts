@@ -14,7 +14,7 @@ interface BackupTarget {
   readonly flag: "replicate" | "auto-backup";
   /** The location as shown in log lines. */
   readonly name: string;
-  readonly dataFolder: string;
+  readonly dataDir: string;
 }
 
 /** Returns the node as its backups see it. Throws FileError. */
@@ -22,10 +22,10 @@ export function backupWriter(
   host: NodeHost,
   local: LocalOperations,
   { files, clock }: Pick<RuntimePorts, "files" | "clock">,
-  { flag, name, dataFolder }: BackupTarget,
+  { flag, name, dataDir }: BackupTarget,
 ): ShippedNode {
-  const recovery = readRecovery(files, dataFolder);
-  const conflictPath = `${dataFolder}/raft/${flag}.conflict`;
+  const recovery = readRecovery(files, dataDir);
+  const conflictPath = `${dataDir}/raft/${flag}.conflict`;
   let isInConflict = readText(files, conflictPath) === name;
   return {
     committedLog: host.committedLog,

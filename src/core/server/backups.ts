@@ -50,7 +50,7 @@ class AutoBackup {
     host: NodeHost,
     local: LocalOperations,
     service: Service,
-    { dataFolder, isRestored }: { readonly dataFolder: string; readonly isRestored: boolean },
+    { dataDir, isRestored }: { readonly dataDir: string; readonly isRestored: boolean },
     signal: AbortSignal,
   ): Promise<void> {
     if (this.#plan === null) return;
@@ -60,7 +60,7 @@ class AutoBackup {
     const writer = backupWriter(host, local, this.#ports, {
       flag: "auto-backup",
       name: this.#plan.place.name,
-      dataFolder,
+      dataDir,
     });
     const lineage = new Lineage(writer, historyBytesMax, this.#ports);
     const time = new BackupClock(clock, writer.readClocks, (text) => this.#log.log("uploader", text));
@@ -114,7 +114,7 @@ export class Backups {
   readonly #restore: AutoRestore;
   readonly #ports: RuntimePorts;
   readonly #log: Logger;
-  #dataFolder = "";
+  #dataDir = "";
   /** Whether a restored node is still finding out if its writes can reach the backup replica. */
   #isSettling = false;
 
@@ -129,7 +129,7 @@ export class Backups {
   /** Validates the configuration. An error is fatal. */
   async load(config: Config): Promise<Outcome<null>> {
     const { autoBackupFile } = config;
-    this.#dataFolder = config.dataFolder;
+    this.#dataDir = config.dataDir;
     const recipients = await readRecipients(this.#ports.files, config.backupRecipientsFile);
     if (!recipients.ok) return failed(`failed to read the file of -backup-recipients: ${recipients.error}`);
     // Post-quantum keys have about 2,000 characters.
@@ -165,9 +165,9 @@ export class Backups {
     if (signal.aborted) return;
     const isRestored = this.#restore.restoredFrom !== null;
     this.#isSettling = isRestored;
-    await this.#shipping.start(host, local, this.#dataFolder, this.#restore.restoredFrom);
+    await this.#shipping.start(host, local, this.#dataDir, this.#restore.restoredFrom);
     this.#isSettling = false;
-    await this.#scheduled.start(host, local, service, { dataFolder: this.#dataFolder, isRestored }, signal);
+    await this.#scheduled.start(host, local, service, { dataDir: this.#dataDir, isRestored }, signal);
   }
 
   /** Ships the last changes. Call once no client can write any more. Returns an error if they may be lost. */

@@ -1,5 +1,5 @@
 import { messageOf } from "../base/mod.ts";
-import { type FileError, folderInUse, heldFileHint } from "../ports/mod.ts";
+import { dirInUse, type FileError, heldFileHint } from "../ports/mod.ts";
 
 /** Returns the listen error with a hint on how to fix it. `flag` is the flag that sets the address. */
 export function listenError(error: unknown, flag: string, os: string): string {
@@ -14,7 +14,7 @@ export function listenError(error: unknown, flag: string, os: string): string {
   return reason;
 }
 
-const folderHints: Readonly<Record<string, string>> = {
+const dirHints: Readonly<Record<string, string>> = {
   EACCES: "choose a directory that this user can write to",
   EPERM: "choose a directory that this user can write to",
   EROFS: "choose a directory on a writable disk",
@@ -29,11 +29,11 @@ const windowsHints: Readonly<Record<string, string>> = {
 };
 
 /** Returns the data directory's error with a hint on how to fix it. */
-export function folderError(error: FileError, os: string): string {
-  const hint = (os === "windows" ? windowsHints[error.code] : undefined) ?? folderHints[error.code];
+export function dirError(error: FileError, os: string): string {
+  const hint = (os === "windows" ? windowsHints[error.code] : undefined) ?? dirHints[error.code];
   return hint === undefined || error.message.endsWith(hint) ? error.message : `${error.message}; ${hint}`;
 }
 
 /** Returns the locking error with a hint on how to fix it. */
 export const lockError = (reason: string): string =>
-  reason === folderInUse ? `${reason}; each node needs its own data directory` : reason;
+  reason === dirInUse ? `${reason}; each node needs its own data directory` : reason;

@@ -122,8 +122,8 @@ function httpConfig(options: HttpApiOptions): HttpConfig {
     revocations: new Revocations(credentials.isRevoked, timers),
     entropy,
     temporaryFiles: {
-      open: () => openNameless(options.ports, config.dataFolder),
-      freeBytes: () => files.space(config.dataFolder).freeBytes,
+      open: () => openNameless(options.ports, config.dataDir),
+      freeBytes: () => files.space(config.dataDir).freeBytes,
     },
     clock,
     timers,

@@ -94,7 +94,7 @@ export class Maintenance {
     this.#node = node;
     this.#ports = ports;
     this.#store = store;
-    this.#path = `${config.dataFolder}/${fileName}`;
+    this.#path = `${config.dataDir}/${fileName}`;
     const all = [
       [vacuum, config.autoVacuumIntervalMs],
       [optimize, config.autoOptimizeIntervalMs],

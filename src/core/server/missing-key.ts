@@ -6,7 +6,7 @@ import { type LocalOperations, localSql } from "../requests/local/mod.ts";
 import { internalOptions } from "../service/mod.ts";
 
 /** A file of its own, which earlier releases ignore. */
-const markOf = ({ dataFolder }: Config): string => `${dataFolder}/raft/secured`;
+const markOf = ({ dataDir }: Config): string => `${dataDir}/raft/secured`;
 
 const cure = "give the node its key with -cluster-key or QUOLITE_CLUSTER_KEY";
 
@@ -22,7 +22,7 @@ export function markSecured(files: Files, config: Config, log: Logger): void {
 
 export const isMarkedSecured = (files: Files, config: Config): boolean => files.exists(markOf(config));
 
-/** Calls `found` once the log shows that the cluster has tokens. That covers folders without the mark, such as those of 0.2.0. */
+/** Calls `found` once the log shows that the cluster has tokens. That covers directories without the mark, such as those of 0.2.0. */
 export function watchForTokens({ store: { settings } }: NodeHost, found: () => void): void {
   const check = (): void => {
     if (!settings.mayHaveTokens) return;
@@ -35,7 +35,7 @@ export function watchForTokens({ store: { settings } }: NodeHost, found: () => v
 
 /** For secured data without its key: returns why it must not be served, or null after a warning if it is still protected or meant to be open. */
 export function missingKeyError(config: Config, log: Logger): string | null {
-  const problem = `${config.dataFolder} is secured with a cluster key, but this node has none`;
+  const problem = `${config.dataDir} is secured with a cluster key, but this node has none`;
   if (config.authFile === null && !config.httpTls?.verifyClient && !config.isKeyWaived)
     return `${problem}, so it would be open to everyone: ${cure}, or override this with -without-cluster-key`;
   log.log("auth", `warning: ${problem}, so the cluster's tokens neither work nor protect it`);

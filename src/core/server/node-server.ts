@@ -39,7 +39,7 @@ import { IdleMemory } from "./idle-memory.ts";
 import { isMarkedSecured, markSecured, missingKeyError, watchForTokens } from "./missing-key.ts";
 import { Monitoring, Profiles } from "./monitoring/mod.ts";
 import { NodeServices } from "./node-services.ts";
-import { type DataFolder, openDataFolder } from "./open-data-folder.ts";
+import { type DataDir, openDataDir } from "./open-data-folder.ts";
 import { OwnedPorts } from "./owned-ports.ts";
 import { exposureWarning, type PeerSecurity, securePeers } from "./peer-security.ts";
 
@@ -139,7 +139,7 @@ export class NodeServer {
   /** Set once a node without a key knows that its data is secured. `error` is why it must not serve others, or null. */
   #missingKey: { readonly error: string | null } | null = null;
   #directReads: DirectReads | null = null;
-  #folder: DataFolder | null = null;
+  #dir: DataDir | null = null;
   #host: NodeHost | null = null;
   #services: NodeServices | null = null;
   /** Null until the flags are checked. */
@@ -308,13 +308,13 @@ export class NodeServer {
     const extensions = await this.#readExtensions();
     if (this.#state !== "running") return null;
     if (!extensions.ok) return { type: "configuration", message: extensions.error };
-    const folder = openDataFolder(ports, config, hasher, this.#log);
-    if (!folder.ok) return { type: "data-folder", message: folder.error };
-    this.#folder = folder.value;
+    const dir = openDataDir(ports, config, hasher, this.#log);
+    if (!dir.ok) return { type: "data-folder", message: dir.error };
+    this.#dir = dir.value;
     if (keys !== null) markSecured(ports.files, config, this.#log);
     const module = await wasm;
     const code = { wasm: module, extensionFiles: extensions.value };
-    if (this.#state === "running") this.#startHost(folder.value.identity, credentials.value, network, hasher, code);
+    if (this.#state === "running") this.#startHost(dir.value.identity, credentials.value, network, hasher, code);
     return null;
   }
 
@@ -367,7 +367,7 @@ export class NodeServer {
     const log = (text: string): void => this.#log.log("mux", text);
     const { createNetwork } = await import("./network.ts");
     const network = createNetwork(this.#ports, this.#config, hasher, security, {
-      identity: () => this.#folder?.identity ?? null,
+      identity: () => this.#dir?.identity ?? null,
       clusterId: () => this.#host?.clusterId ?? null,
       events: {
         raft: (message, batch) => this.#host?.receive(message, batch),
@@ -394,7 +394,7 @@ export class NodeServer {
     const ports = this.#ports;
     const config = this.#config;
     const log = this.#log;
-    const usualSizes = nodeSizes(config, ports.files.space(config.dataFolder).freeBytes);
+    const usualSizes = nodeSizes(config, ports.files.space(config.dataDir).freeBytes);
     // An application blocks on its embedded database anyway, so running its writes inline pays off sooner.
     const sizes = this.#sizes ?? (this.#threads === "onDemand" ? { ...usualSizes, leaseAfterWrites: 4 } : usualSizes);
     const host = new NodeHost(identity, {
@@ -411,7 +411,7 @@ export class NodeServer {
       opened: () => {
         const recovery = { timeMs: ports.clock.nowMs(), clusterId: identity.clusterId };
         if (identity.forced !== null)
-          recordRecovery(ports.files, config.dataFolder, recovery, host.store.recovered.log.memberships);
+          recordRecovery(ports.files, config.dataDir, recovery, host.store.recovered.log.memberships);
         this.#form().catch((error) => this.#breakOff(error));
       },
       failed: (reason, inOpening) =>
@@ -573,7 +573,7 @@ export class NodeServer {
   /** Unlocks the data directory only once the threads have exited, since they may still write. A busy one may outlive the node. */
   async #release(end: NodeExit): Promise<void> {
     this.#closing.abort();
-    const unlock = (): void => this.#folder?.unlock();
+    const unlock = (): void => this.#dir?.unlock();
     try {
       await this.#owned.release(unlock);
     } catch (error) {

@@ -116,7 +116,7 @@ export class NodeServices {
     this.forwarder = new Forwarder(client, this.local);
     this.statementForwarder = new StatementForwarder({ client, local: this.local, idempotentWrites }, ports);
     this.settings = new SharedSettings(this, { clock, timers, log, closing }, options.sizes);
-    this.erasure = new NodeErasure(host, { timers, files: ports.files, log, folder: config.dataFolder, stopping });
+    this.erasure = new NodeErasure(host, { timers, files: ports.files, log, dir: config.dataDir, stopping });
     this.identities = new DatabaseIdentities(host, this.local);
     const leasing = { host, local: this.local, forwarder: this.forwarder, closing, readDirectly: options.readDirectly };
     this.leases = new Leases(leasing, options.service, { clock, timers }, stopping);

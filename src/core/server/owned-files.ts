@@ -36,8 +36,8 @@ export class OwnedFiles implements Files {
     this.#files.setModified(path, timeMs);
   }
 
-  list(folder: string): readonly string[] {
-    return this.#files.list(folder);
+  list(dir: string): readonly string[] {
+    return this.#files.list(dir);
   }
 
   remove(path: string): void {
@@ -52,16 +52,16 @@ export class OwnedFiles implements Files {
     return this.#files.link(from, to);
   }
 
-  makeFolder(path: string): void {
-    this.#files.makeFolder(path);
+  makeDir(path: string): void {
+    this.#files.makeDir(path);
   }
 
-  space(folder: string): DiskSpace {
-    return this.#files.space(folder);
+  space(dir: string): DiskSpace {
+    return this.#files.space(dir);
   }
 
-  syncFolder(path: string): void {
-    this.#files.syncFolder(path);
+  syncDir(path: string): void {
+    this.#files.syncDir(path);
   }
 }
 

@@ -4,7 +4,7 @@ import { removeFromOutside, setAside } from "../cluster/membership/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { FileError, type Logger, type RuntimePorts } from "../ports/mod.ts";
 import { createNetwork } from "./network.ts";
-import { openDataFolder } from "./open-data-folder.ts";
+import { openDataDir } from "./open-data-folder.ts";
 import { securePeers } from "./peer-security.ts";
 
 /**
@@ -18,7 +18,7 @@ export async function repairNode(
   signal: AbortSignal,
 ): Promise<Outcome<null>> {
   const { files, process: system } = ports;
-  const { dataFolder, join } = config;
+  const { dataDir, join } = config;
   const hasher = await createHasher();
   const keys = await openClusterKeys(ports, config, log);
   if (!keys.ok) return keys;
@@ -26,10 +26,10 @@ export async function repairNode(
   if (!security.ok) return security;
   const credentials = await openCredentials(ports, config, log, undefined, keys.value);
   if (!credentials.ok) return credentials;
-  const folder = openDataFolder(ports, config, hasher, log);
-  if (!folder.ok) return folder;
-  if (files.list(dataFolder).length === 0) return failed(`there is nothing to repair in ${dataFolder}`);
-  const { identity } = folder.value;
+  const dir = openDataDir(ports, config, hasher, log);
+  if (!dir.ok) return dir;
+  if (files.list(dataDir).length === 0) return failed(`there is nothing to repair in ${dataDir}`);
+  const { identity } = dir.value;
   const { id, clusterId } = identity;
   const network = createNetwork(ports, config, hasher, security.value, {
     identity: () => identity,
@@ -47,12 +47,12 @@ export async function repairNode(
   network.close();
   if (fault !== null) return failed(`failed to remove ${id} from its cluster, so nothing was changed: ${fault}`);
   try {
-    const place = setAside(files, dataFolder);
+    const place = setAside(files, dataDir);
     log.log(system.program, `${id} has left its cluster, and its old data is in ${place}`);
     log.log(system.program, `start it with -node-id ${id} and -join to rejoin the cluster`);
     return done(null);
   } catch (error) {
     if (!(error instanceof FileError)) throw error;
-    return failed(`failed to empty ${dataFolder}: ${error.message}`);
+    return failed(`failed to empty ${dataDir}: ${error.message}`);
   }
 }

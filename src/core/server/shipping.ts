@@ -52,13 +52,13 @@ export class Shipping {
   }
 
   /** Ships whenever this node leads. Call once it is in its cluster. `restoredFrom` names the backup just restored, if any. */
-  async start(host: NodeHost, local: LocalOperations, dataFolder: string, restoredFrom: string | null): Promise<void> {
+  async start(host: NodeHost, local: LocalOperations, dataDir: string, restoredFrom: string | null): Promise<void> {
     if (this.#plan === null) return;
     const { replica, options } = this.#plan;
     const isRestored = restoredFrom === replica.name;
     const { LogShipper } = await import("../backup/log/mod.ts");
     const { clock, timers } = this.#ports;
-    const node = backupWriter(host, local, this.#ports, { flag: "replicate", name: replica.name, dataFolder });
+    const node = backupWriter(host, local, this.#ports, { flag: "replicate", name: replica.name, dataDir });
     const ports = { clock, timers, log: this.#log };
     this.#shipper = new LogShipper(replica, node, { ...options, isRestored }, ports);
     this.#shipper.start();

@@ -16,15 +16,15 @@ function googleAddresses({ process: system }: Pick<RuntimePorts, "process">): Go
   return { tokens: "https://oauth2.googleapis.com/token", metadata: `http://${host}` };
 }
 
-/** Returns the dependencies of backup stores. `folders` is the file API for stores that are local directories. */
-export function storeSources(ports: RuntimePorts, folders = new ThreadFiles(ports).files): StoreSources {
+/** Returns the dependencies of backup stores. `dirs` is the file API for stores that are local directories. */
+export function storeSources(ports: RuntimePorts, dirs = new ThreadFiles(ports).files): StoreSources {
   const { files, sftp, process: system } = ports;
   const env = (name: string): string | undefined => system.env(name);
   return {
     ports,
     os: system.os,
     files,
-    folders,
+    dirs,
     sftp,
     aws: awsEnvironment(ports),
     google: googleAddresses(ports),

@@ -9,7 +9,7 @@ import { type Fs, forWindows } from "./windows-files.ts";
 
 const sharedFileMode = 0o644;
 const privateFileMode = 0o600;
-const privateFolderMode = 0o700;
+const privateDirMode = 0o700;
 const isWindows = process.platform === "win32";
 /** Each thread keeps descriptors in reserve, since a checkpoint opens several files in a row. On Windows, sockets don't use them up. */
 const sparesMax = isWindows ? 0 : 8;
@@ -89,13 +89,13 @@ export class PosixFiles implements Files {
     }
   }
 
-  makeFolder(path: string): void {
+  makeDir(path: string): void {
     if (unlessMissing(false, () => this.#fs.statSync(path).isDirectory())) return;
     const parent = dirname(path);
     // With the option `recursive`, Node's call never returns in a directory that accepts no children, such as /proc.
-    if (parent !== path && !this.exists(parent)) this.makeFolder(parent);
-    attempt(() => this.#fs.mkdirSync(path, privateFolderMode));
-    this.syncFolder(parent);
+    if (parent !== path && !this.exists(parent)) this.makeDir(parent);
+    attempt(() => this.#fs.mkdirSync(path, privateDirMode));
+    this.syncDir(parent);
   }
 
   space(directory: string): DiskSpace {
@@ -103,14 +103,14 @@ export class PosixFiles implements Files {
     return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
   }
 
-  syncFolder(path: string): void {
+  syncDir(path: string): void {
     try {
       // Windows only flushes handles that may write. Without the slash, `C:` would mean the drive's working directory.
-      const folder = isWindows ? this.open(`${path}/`, "write") : this.open(path, "read");
+      const dir = isWindows ? this.open(`${path}/`, "write") : this.open(path, "read");
       try {
-        folder.fullSync();
+        dir.fullSync();
       } finally {
-        folder.close();
+        dir.close();
       }
     } catch (error) {
       if (!isWindows || !unflushableCodes.includes(codeOf(error))) throw error;

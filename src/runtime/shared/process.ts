@@ -3,7 +3,7 @@ import fs from "node:fs";
 import process from "node:process";
 import type { DatabaseSync } from "node:sqlite";
 import { codeOf, done, failed, messageOf, type Outcome, withSlashes } from "../../core/base/mod.ts";
-import { folderInUse, goName, interfacesOf, openFilesMax, type Process, programNamed } from "../../core/ports/mod.ts";
+import { dirInUse, goName, interfacesOf, openFilesMax, type Process, programNamed } from "../../core/ports/mod.ts";
 import { withSqliteChecks } from "../../core/sql/wasm/mod.ts";
 import { sleep } from "./clock.ts";
 import { files } from "./files.ts";
@@ -40,7 +40,7 @@ export function createProcess({ wasmFile, ...quirks }: ProcessQuirks): Process {
     ...(process.platform === "linux" && { openFilesMax: () => openFilesMax(files) }),
     env: (name) => process.env[name],
     resolvePath: (name) => withSlashes(process.getBuiltinModule("node:path").resolve(name), goName(process.platform)),
-    lockFolder: lockDirectory,
+    lockDir: lockDirectory,
     // An abstract socket needs no file, and disappears with its process.
     lockName: (name) =>
       new Promise((resolve) => {
@@ -134,7 +134,7 @@ function lockDirectory(directory: string): Outcome<() => void> {
   } catch (error) {
     database?.close();
     const message = messageOf(error);
-    return failed(message === "database is locked" ? folderInUse : message);
+    return failed(message === "database is locked" ? dirInUse : message);
   }
   const lock = database;
   locks.add(lock);

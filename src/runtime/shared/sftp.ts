@@ -165,7 +165,7 @@ class Session implements SftpSession {
     return (await names.catch(nullIfMissing))?.map(({ filename, attrs }) => entryOf(filename, attrs)) ?? [];
   }
 
-  makeFolder(path: string): Promise<void> {
+  makeDir(path: string): Promise<void> {
     return this.#command((done) => this.#files.mkdir(path, done));
   }
 
@@ -268,7 +268,7 @@ const packetsOf = ({ length }: Uint8Array): readonly number[] =>
 
 const entryOf = (name: string, attributes: ssh2.Stats): SftpEntry => ({
   name,
-  isFolder: attributes.isDirectory(),
+  isDir: attributes.isDirectory(),
   sizeBytes: attributes.size,
   modifiedMs: attributes.mtime * 1000,
 });

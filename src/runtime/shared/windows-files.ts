@@ -5,7 +5,7 @@ import { FileError, heldFileHint } from "../../core/ports/mod.ts";
 
 /** `node:fs`, with the one form of `readdirSync` that the port uses. */
 export type Fs = Omit<typeof fs, "readdirSync"> & {
-  readdirSync(folder: string, options: { withFileTypes: true }): fs.Dirent[];
+  readdirSync(dir: string, options: { withFileTypes: true }): fs.Dirent[];
 };
 
 /** Virus scanners and indexers open new files for a moment, and keep others from using them. These waits add up to 3 s. */
@@ -52,9 +52,9 @@ export function forWindows(system: Fs, sleep: (ms: number) => void): Fs {
       if (!["ENOENT", "EPERM"].includes(codeOf(error))) throw error;
     }
   };
-  const readdirSync: Fs["readdirSync"] = (folder, options) => {
-    const entries = system.readdirSync(folder, options);
-    for (const { name } of entries) if (removedName.test(name)) discard(join(folder, name));
+  const readdirSync: Fs["readdirSync"] = (dir, options) => {
+    const entries = system.readdirSync(dir, options);
+    for (const { name } of entries) if (removedName.test(name)) discard(join(dir, name));
     return entries.filter(({ name }) => !removedName.test(name));
   };
   return {

@@ -31,10 +31,10 @@ describe.skipIf(!hasChromium)("the console", () => {
     const file = join(workspace(), "users");
     writeFileSync(file, JSON.stringify([{ username: "*", perms }, users[0]]));
     const cluster = await startCluster(["bun", "bun"], ["-auth", file]);
-    const [home, other] = [cluster.node(1), cluster.node(2)];
-    await rowsOf(home.url, ...music);
+    const [tempDir, other] = [cluster.node(1), cluster.node(2)];
+    await rowsOf(tempDir.url, ...music);
     await other.kill();
-    const tab = await open(`${home.url}/console/#data/artist`);
+    const tab = await open(`${tempDir.url}/console/#data/artist`);
     tab.expected.push(connectionLost);
     await tab.shows(".outage", "The cluster has no majority.");
     await tab.page.reload();
@@ -76,12 +76,12 @@ describe.skipIf(!hasChromium)("the console", () => {
   test("the console logs in by password or token, hides editing from read-only users, and links to a live node", {
     tags: "gate",
   }, async () => {
-    const [home, issuer] = [workspace(), new TokenIssuer()];
-    writeFileSync(join(home, "users"), JSON.stringify(users));
-    writeFileSync(join(home, "key"), issuer.publicKey);
+    const [tempDir, issuer] = [workspace(), new TokenIssuer()];
+    writeFileSync(join(tempDir, "users"), JSON.stringify(users));
+    writeFileSync(join(tempDir, "key"), issuer.publicKey);
     const cluster = await startCluster(
       ["bun", "bun"],
-      ["-auth", join(home, "users"), "-auth-jwt-key", join(home, "key")],
+      ["-auth", join(tempDir, "users"), "-auth-jwt-key", join(tempDir, "key")],
     );
     const { url } = cluster.node(1);
     await fetch(`${url}/db/execute`, {

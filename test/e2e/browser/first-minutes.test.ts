@@ -74,8 +74,8 @@ describe.skipIf(!hasChromium)("the console", () => {
     { tags: "gate" },
     async (_, hands, runtimes) => {
       const cluster = await startCluster(runtimes);
-      const home = await cluster.leader();
-      const tab = await open(home.url);
+      const tempDir = await cluster.leader();
+      const tab = await open(tempDir.url);
 
       await hands.push(tab, "Open the shop");
       await tab.shows(tab.cell(1, 1), /^\d{3}$/);
@@ -95,7 +95,7 @@ describe.skipIf(!hasChromium)("the console", () => {
       await hands.push(tab, "Stop purchases", "Shift+Tab");
       await hands.save(tab);
       await expect.poll(() => tab.page.evaluate("strips.join()")).toMatch(/customer 3 +name Chen Diaz Chen Li/);
-      expect(await rowsOf(home.url, "SELECT name FROM customer WHERE id = 3")).toEqual([["Chen Li"]]);
+      expect(await rowsOf(tempDir.url, "SELECT name FROM customer WHERE id = 3")).toEqual([["Chen Li"]]);
       await hands.push(tab, "Start purchases");
 
       await hands.follow(tab, "Edit as query");
@@ -129,9 +129,9 @@ describe.skipIf(!hasChromium)("the console", () => {
       await tab.shows(".count", "3 of 3 nodes answer. 1 may fail.");
       await tab.shows(".try code", /^kill -9 \d+$/);
       tab.expected.push(connectionLost);
-      await home.kill();
+      await tempDir.kill();
       await tab.shows(".count", "2 of 3 nodes answer. No other may fail.");
-      await tab.shows(".members .bad", new RegExp(`${home.id}.*no answer`));
+      await tab.shows(".members .bad", new RegExp(`${tempDir.id}.*no answer`));
       await tab.shows(".events", `${(await cluster.leader()).id} became the leader`);
       await changes(tab, ".latest");
 

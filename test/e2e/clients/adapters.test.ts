@@ -20,16 +20,16 @@ test.for(orms)(
   "the $name adapter works with the real ORM, and its types compile",
   { tags: "gate" },
   async ({ name, packages }, { skip }) => {
-    const home = await application(packages, "links").catch((error) =>
+    const tempDir = await application(packages, "links").catch((error) =>
       skip(`${name} can't be had here: ${messageOf(error)}`),
     );
-    onTestFinished(() => rmSync(home, { recursive: true, force: true }));
-    cpSync(join(import.meta.dirname, "adapters"), home, { recursive: true });
+    onTestFinished(() => rmSync(tempDir, { recursive: true, force: true }));
+    cpSync(join(import.meta.dirname, "adapters"), tempDir, { recursive: true });
     // With these, Prisma asks no server for news or for its engine of migrations.
     const env = { ...process.env, CHECKPOINT_DISABLE: "1", PRISMA_SCHEMA_ENGINE_BINARY: process.execPath };
     const run = (program: string, ...args: readonly string[]): string => {
       const { status, stdout, stderr } = spawnSync(program, args, {
-        cwd: home,
+        cwd: tempDir,
         env,
         encoding: "utf8",
         timeout: 200_000,

@@ -3,8 +3,8 @@ import { createHash } from "node:crypto";
 import { cpSync, mkdtempSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { installed, packageFolder } from "../../support/installed-package.ts";
-import { cachedFolder } from "../../support/package-cache.ts";
+import { installed, packageDir } from "../../support/installed-package.ts";
+import { cachedDir } from "../../support/package-cache.ts";
 import { npmInstall } from "./packages.ts";
 
 /**
@@ -13,16 +13,16 @@ import { npmInstall } from "./packages.ts";
  */
 export async function application(packages: readonly string[], how: "links" | "copies"): Promise<string> {
   const digest = createHash("sha256").update(packages.join()).digest("hex").slice(0, 8);
-  const install = (folder: string) => npmInstall(folder, packages, "2026-12-25", how === "links" ? 240_000 : 900_000);
-  const cached = join(await cachedFolder(`${packages[0]}-${digest}`, install), "node_modules");
+  const install = (dir: string) => npmInstall(dir, packages, "2026-12-25", how === "links" ? 240_000 : 900_000);
+  const cached = join(await cachedDir(`${packages[0]}-${digest}`, install), "node_modules");
   if (how === "copies") {
-    const home = installed(packageFolder);
-    cpSync(cached, join(home, "node_modules"), { recursive: true, verbatimSymlinks: true });
-    return home;
+    const tempDir = installed(packageDir);
+    cpSync(cached, join(tempDir, "node_modules"), { recursive: true, verbatimSymlinks: true });
+    return tempDir;
   }
-  const home = mkdtempSync(join(tmpdir(), "quolite-application-"));
-  cpSync(packageFolder, join(home, "node_modules/quolite"), { recursive: true });
-  writeFileSync(join(home, "package.json"), '{"type":"module"}');
-  for (const name of readdirSync(cached)) symlinkSync(join(cached, name), join(home, "node_modules", name));
-  return home;
+  const tempDir = mkdtempSync(join(tmpdir(), "quolite-application-"));
+  cpSync(packageDir, join(tempDir, "node_modules/quolite"), { recursive: true });
+  writeFileSync(join(tempDir, "package.json"), '{"type":"module"}');
+  for (const name of readdirSync(cached)) symlinkSync(join(cached, name), join(tempDir, "node_modules", name));
+  return tempDir;
 }

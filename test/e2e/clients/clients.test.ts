@@ -6,7 +6,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { messageOf } from "../../../src/core/base/mod.ts";
 import { sharedCluster, threeNodes } from "../../support/cluster-fixture.ts";
 import { adminSecret, keyFile } from "../../support/fixed-key.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { isFullTier } from "../../support/tier.ts";
 import { broughtPackage, clientPackages } from "./packages.ts";
 
@@ -59,16 +59,16 @@ const logins = isFullTier ? ["no login", "a token"] : ["no login"];
 
 describe.each(logins)("published clients with %s, on three nodes", (login) => {
   const hasToken = login === "a token";
-  const shared = sharedCluster(threeNodes, [...patient, ...(hasToken ? keyed : [])]);
+  const shared = sharedCluster(threeNodes, [...longRaftTimeouts, ...(hasToken ? keyed : [])]);
   const tried = clients.filter(({ name }) => !hasToken || /rqlite|^@libsql\/client/.test(name));
 
   test.for(tried)(
     "the client $name keeps working over $scheme when the leader is killed",
     { tags: "gate", timeout: 3 * limitMs },
     async (client, { skip }) => {
-      let folder = "";
+      let dir = "";
       try {
-        folder = await broughtPackage(client);
+        dir = await broughtPackage(client);
       } catch (error) {
         const [command, ...why] = messageOf(error).split("\n");
         const reason = `${client.name} can't be had here: ${[command, ...why.slice(0, 3)].join("; ")}`;
@@ -78,7 +78,7 @@ describe.each(logins)("published clients with %s, on three nodes", (login) => {
       const { cluster } = shared;
       const leader = await cluster.leader();
       const urls = [leader, ...(await cluster.followers())].map(({ url }) => url.replace(/^http:/, client.scheme));
-      const plain = [...client.command(folder), ...urls];
+      const plain = [...client.command(dir), ...urls];
       const command = hasToken ? await withToken(client.name, leader.url, plain) : plain;
       let death = Promise.resolve();
       const { code, errors, lines } = await runProgram(command, (line) => {

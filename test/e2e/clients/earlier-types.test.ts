@@ -65,17 +65,17 @@ const mistakes = [
 test("programs written against each earlier release still pass the type checker", { tags: "gate" }, async ({
   skip,
 }) => {
-  const home = await application(["drizzle-orm@0.45.4"], "links").catch((error) =>
+  const tempDir = await application(["drizzle-orm@0.45.4"], "links").catch((error) =>
     skip(`Drizzle can't be had here: ${messageOf(error)}`),
   );
-  onTestFinished(() => rmSync(home, { recursive: true, force: true }));
-  for (const [release, text] of Object.entries(programs)) writeFileSync(join(home, `${release}.ts`), head + text);
+  onTestFinished(() => rmSync(tempDir, { recursive: true, force: true }));
+  for (const [release, text] of Object.entries(programs)) writeFileSync(join(tempDir, `${release}.ts`), head + text);
   const strict = "--noEmit --strict --exactOptionalPropertyTypes --noUncheckedIndexedAccess --skipLibCheck";
-  for (const [at, text] of mistakes.entries()) writeFileSync(join(home, `mistake-${at}.ts`), head + text);
+  for (const [at, text] of mistakes.entries()) writeFileSync(join(tempDir, `mistake-${at}.ts`), head + text);
   const wrong = mistakes.map((_, at) => `mistake-${at}.ts`);
   const files = [...Object.keys(programs).map((release) => `${release}.ts`), ...wrong];
   const tsc = join(import.meta.dirname, "../../../node_modules/.bin/tsc");
   const options = ["--singleThreaded", ...strict.split(" "), "--target", "es2024", "--module", "nodenext", ...files];
-  const { stdout } = spawnSync(tsc, options, { cwd: home, encoding: "utf8" });
+  const { stdout } = spawnSync(tsc, options, { cwd: tempDir, encoding: "utf8" });
   expect([...new Set(stdout.match(/^\S.*?(?=\(|$)/gm))], stdout).toEqual(wrong);
 });

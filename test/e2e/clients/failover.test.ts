@@ -20,9 +20,9 @@ import {
 } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { freePort } from "../../support/free-port.ts";
-import { installed, packageFolder } from "../../support/installed-package.ts";
+import { installed, packageDir } from "../../support/installed-package.ts";
 import { workspace } from "../../support/node-fixture.ts";
-import { patient, raftTimeouts } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
 import { commandFor } from "../../support/server-process.ts";
 import { application } from "./application.ts";
@@ -96,17 +96,17 @@ test.for([
 ] as const)(
   "a %s client program on %s writes each row exactly once while its node is killed or paused",
   async ([kind, runtime, packages], { skip }) => {
-    const home =
+    const tempDir =
       kind === "plain"
-        ? installed(packageFolder)
+        ? installed(packageDir)
         : await application(packages, "links").catch((error) => skip(messageOf(error)));
-    onTestFinished(() => rmSync(home, { recursive: true, force: true }));
-    cpSync(join(import.meta.dirname, "adapters"), home, { recursive: true });
+    onTestFinished(() => rmSync(tempDir, { recursive: true, force: true }));
+    cpSync(join(import.meta.dirname, "adapters"), tempDir, { recursive: true });
     const env = { ...process.env, CHECKPOINT_DISABLE: "1", PRISMA_SCHEMA_ENGINE_BINARY: process.execPath };
     if (kind === "prisma")
-      await run(process.execPath, ["node_modules/prisma/build/index.js", "generate"], { cwd: home, env });
+      await run(process.execPath, ["node_modules/prisma/build/index.js", "generate"], { cwd: tempDir, env });
     await expectUnnoticed(async (urls, end) => {
-      const running = start([...commandFor(runtime, "writers.mjs", home), kind, urls.join()]);
+      const running = start([...commandFor(runtime, "writers.mjs", tempDir), kind, urls.join()]);
       void end.then(() => running.child.stdin?.end());
       return Number((await running).stdout);
     });
@@ -118,7 +118,7 @@ test.skipIf(!hasChromium)(
   async () => {
     const browser = await launchChromium();
     onTestFinished(() => browser.close());
-    const client = `data:text/javascript;base64,${readFileSync(join(packageFolder, "client.js"), "base64")}`;
+    const client = `data:text/javascript;base64,${readFileSync(join(packageDir, "client.js"), "base64")}`;
     await expectUnnoticed(async (urls, end) => {
       const page = await browser.newPage({ bypassCSP: true });
       await page.goto(`${urls[1]}/readyz`);
@@ -185,7 +185,7 @@ describe("a rolling upgrade from 0.1.0, which has no idempotency keys", () => {
   const oldRelease = releaseCheckout("0.1.0");
 
   test("a rolling upgrade from 0.1.0 neither duplicates nor loses a client's write, even if nodes are killed", async (context) => {
-    const cluster = await idleCluster(["node", "node", "node"], patient);
+    const cluster = await idleCluster(["node", "node", "node"], longRaftTimeouts);
     for (const node of cluster.nodes) node.checkout = await oldRelease(context);
     await cluster.formUp();
     const schema = "CREATE TABLE IF NOT EXISTS foo(n)";

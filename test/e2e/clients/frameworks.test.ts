@@ -19,7 +19,7 @@ const packages = [
 ];
 const root = join(import.meta.dirname, "../../..");
 const page = readFileSync(join(root, "docs/frameworks.md"), "utf8");
-const patience = { timeout: 200_000, interval: 500 };
+const timeouts = { timeout: 200_000, interval: 500 };
 
 /** Returns the path and the code of the recipe below a heading. */
 function recipeOf(heading: string): { readonly path: string; readonly code: string } {
@@ -37,24 +37,24 @@ test.for(page.match(/(?<=^## ).*/gm) ?? [])(
 
 /** A project with a recipe. Its commands are those of a shell. */
 class Project {
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #env: NodeJS.ProcessEnv;
   readonly #recipePath: string;
   output = "";
 
-  constructor(home: string, heading: string, files: Readonly<Record<string, string>>, env: NodeJS.ProcessEnv) {
-    this.#folder = join(home, heading);
-    rmSync(this.#folder, { recursive: true, force: true });
+  constructor(tempDir: string, heading: string, files: Readonly<Record<string, string>>, env: NodeJS.ProcessEnv) {
+    this.#dir = join(tempDir, heading);
+    rmSync(this.#dir, { recursive: true, force: true });
     const { path, code } = recipeOf(heading);
     this.#recipePath = path;
     const manifest = JSON.stringify({ type: "module", dependencies: { quolite: "*" } });
     for (const [name, text] of Object.entries({ "package.json": manifest, [path]: code, ...files })) {
-      mkdirSync(dirname(join(this.#folder, name)), { recursive: true });
-      writeFileSync(join(this.#folder, name), text);
+      mkdirSync(dirname(join(this.#dir, name)), { recursive: true });
+      writeFileSync(join(this.#dir, name), text);
     }
     this.#env = {
       HOME: process.env.HOME,
-      PATH: [join(home, "node_modules/.bin"), join(root, "node_modules/.bin"), process.env.PATH].join(":"),
+      PATH: [join(tempDir, "node_modules/.bin"), join(root, "node_modules/.bin"), process.env.PATH].join(":"),
       NODE_OPTIONS: `--import=${join(import.meta.dirname, "loopback-only.mjs")}`,
       NEXT_TELEMETRY_DISABLED: "1",
       NO_COLOR: "1",
@@ -64,17 +64,17 @@ class Project {
 
   /** Changes the recipe, and the other files that have the same text. */
   edit(old: string | RegExp, now: string, ...others: readonly string[]): void {
-    for (const path of [this.#recipePath, ...others].map((name) => join(this.#folder, name)))
+    for (const path of [this.#recipePath, ...others].map((name) => join(this.#dir, name)))
       writeFileSync(path, `${readFileSync(path, "utf8").replace(old, now)}// Edited.\n`);
   }
 
   async run(command: string): Promise<void> {
-    await promisify(execFile)("sh", ["-c", command], { cwd: this.#folder, env: this.#env });
+    await promisify(execFile)("sh", ["-c", command], { cwd: this.#dir, env: this.#env });
   }
 
   /** Runs `use` beside a command. Then the command must end by Ctrl-C. */
   async beside(command: string, use: () => Promise<void>): Promise<void> {
-    const child = spawn("sh", ["-c", `exec ${command}`], { cwd: this.#folder, env: this.#env, detached: true });
+    const child = spawn("sh", ["-c", `exec ${command}`], { cwd: this.#dir, env: this.#env, detached: true });
     const ended = once(child, "close");
     let isOver = false;
     const signal = (name: NodeJS.Signals): void => void (isOver || process.kill(-Number(child.pid), name));
@@ -136,23 +136,23 @@ export default { plugins: [sveltekit({ adapter: adapter() })] };`,
 ];
 
 describe.runIf(isFullTier)("the framework recipes of the manual", { timeout: 900_000 }, () => {
-  let home = "";
+  let tempDir = "";
   beforeAll(async () => {
-    home = await application(packages, "copies");
-    return () => rmSync(home, { recursive: true, force: true });
+    tempDir = await application(packages, "copies");
+    return () => rmSync(tempDir, { recursive: true, force: true });
   }, 1_200_000);
 
   test.for(servers)(
     "the $heading recipe keeps its data across a reload under $commands.0, and in a production build",
     async ({ heading, files = {}, lastLine, commands }) => {
       const port = await freePort();
-      const project = new Project(home, heading, files, { PORT: String(port) });
+      const project = new Project(tempDir, heading, files, { PORT: String(port) });
       if (lastLine !== undefined) project.edit(/^serve\(.*/m, lastLine);
       let last = 0;
       /** Expects a page with this word, and all visits before it. */
       const expectPage = async (word: string): Promise<void> => {
         const load = async (): Promise<string> => (await fetch(`http://127.0.0.1:${port}/`)).text();
-        await expect.poll(load, patience).toContain(`${word}: `);
+        await expect.poll(load, timeouts).toContain(`${word}: `);
         const count = Number(new RegExp(`${word}: (\\d+)`).exec(await load())?.[1]);
         expect(count).toBeGreaterThan(last + 1);
         last = count;
@@ -177,10 +177,10 @@ describe.runIf(isFullTier)("the framework recipes of the manual", { timeout: 900
     onTestFinished(() => browser.close());
     const tab = await browser.newPage();
     const files = { "index.html": `<script type="module" src="/main.js"></script>` };
-    const project = new Project(home, "Vite, in", files, { VITE_DATABASE: `http://${httpAddr}` });
-    const expectText = (text: string) => expect.poll(() => tab.textContent("body"), patience).toBe(text);
+    const project = new Project(tempDir, "Vite, in", files, { VITE_DATABASE: `http://${httpAddr}` });
+    const expectText = (text: string) => expect.poll(() => tab.textContent("body"), timeouts).toBe(text);
     const address = `--host 127.0.0.1 --port ${port}`;
-    const visitPage = () => expect.poll(async () => (await tab.goto(origin))?.status(), patience).toBe(200);
+    const visitPage = () => expect.poll(async () => (await tab.goto(origin))?.status(), timeouts).toBe(200);
     await project.beside(`vite ${address}`, async () => {
       await visitPage();
       await expectText("Visits: 0");
@@ -198,12 +198,12 @@ describe.runIf(isFullTier)("the framework recipes of the manual", { timeout: 900
   });
 
   test("the Vitest recipe passes in watch mode and in a single run", async () => {
-    const project = new Project(home, "Vitest", { "schema.sql": "CREATE TABLE visit(id INTEGER PRIMARY KEY);" }, {});
+    const project = new Project(tempDir, "Vitest", { "schema.sql": "CREATE TABLE visit(id INTEGER PRIMARY KEY);" }, {});
     const passes = (): number => project.output.match(/Tests +1 passed/g)?.length ?? 0;
     await project.beside("vitest --watch", async () => {
-      await expect.poll(passes, patience).toBe(1);
+      await expect.poll(passes, timeouts).toBe(1);
       project.edit(/^(.*)schema: "[^"]*"/s, 'import schema from "./schema.sql?raw";\n$1schema');
-      await expect.poll(passes, patience).toBe(2);
+      await expect.poll(passes, timeouts).toBe(2);
     });
     await project.run("vitest run");
   });

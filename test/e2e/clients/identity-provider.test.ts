@@ -8,8 +8,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { messageOf } from "../../../src/core/base/mod.ts";
 import { eventually, later, startCluster } from "../../support/cluster-fixture.ts";
 import { freePort } from "../../support/free-port.ts";
-import { cachedFolder } from "../../support/package-cache.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { cachedDir } from "../../support/package-cache.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { runtimesFor } from "../../support/tier.ts";
 import { admin, callWith, createToken, keyedFlags } from "../cluster/keyed-calls.ts";
 import { npmInstall } from "./packages.ts";
@@ -23,8 +23,8 @@ async function newKey(alg: string): Promise<object> {
 }
 
 /** Returns a function that stops the provider. */
-async function startProvider(folder: string, port: number, keys: readonly object[]): Promise<() => Promise<void>> {
-  const program = join(folder, "oidc-provider.mjs");
+async function startProvider(dir: string, port: number, keys: readonly object[]): Promise<() => Promise<void>> {
+  const program = join(dir, "oidc-provider.mjs");
   cpSync(join(import.meta.dirname, "programs/oidc-provider.mjs"), program);
   const child = fork(program, [String(port), JSON.stringify(keys)], { execArgv: [], silent: true });
   const ended = once(child, "exit");
@@ -40,7 +40,7 @@ async function startProvider(folder: string, port: number, keys: readonly object
 test.for(runtimesFor("node"))(
   "a cluster on %s accepts an OpenID provider's tokens through a key rotation and an outage",
   async (runtime, { skip }) => {
-    const folder = await cachedFolder(provider, (into) => npmInstall(into, [provider])).catch((error) =>
+    const dir = await cachedDir(provider, (into) => npmInstall(into, [provider])).catch((error) =>
       skip(`${provider} can't be installed: ${messageOf(error)}`),
     );
     const [port, rsa, ec, ed] = await Promise.all([freePort(), newKey("RS256"), newKey("ES256"), newKey("EdDSA")]);
@@ -55,11 +55,11 @@ test.for(runtimesFor("node"))(
       expect(response.status, text).toBe(200);
       return JSON.parse(text).access_token;
     }
-    let stop = await startProvider(folder, port, [rsa]);
+    let stop = await startProvider(dir, port, [rsa]);
     const cluster = await startCluster(
       [runtime, runtime],
       [
-        ...patient,
+        ...longRaftTimeouts,
         ...keyedFlags({ username: "reports", password: "unused", perms: ["query"] }),
         ...["-auth-jwks", `${issuer}/jwks`, "-auth-issuer", issuer, "-auth-audience", audience, "-tx-idle-max", "1m"],
       ],
@@ -98,7 +98,7 @@ test.for(runtimesFor("node"))(
     // The provider replaces its key.
     const ofOldKey = await watch(reports);
     await stop();
-    stop = await startProvider(folder, port, [ec]);
+    stop = await startProvider(dir, port, [ec]);
     expect(await answer(await tokenFor("reports"))).toContain(rows);
     expect(await answer(reports)).toMatch(/^401.*-auth-jwks/);
     expect(await ofOldKey.text()).toContain(denied);
@@ -111,7 +111,7 @@ test.for(runtimesFor("node"))(
     await Promise.all(cluster.nodes.map((one) => one.start()));
     expect(await answer(unseen)).toMatch(/^503.*issuer/);
     expect(await answer(admin)).toContain(rows);
-    await startProvider(folder, port, [ed, ec]);
+    await startProvider(dir, port, [ed, ec]);
     await eventually(async () => expect(await answer(unseen)).toContain(rows));
     expect(await answer(await tokenFor("reports"))).toContain(rows);
   },

@@ -6,7 +6,7 @@ import type { Database } from "../../../src/core/client/mod.ts";
 import { open } from "../../../src/runtime/node/library.ts";
 import { startCluster } from "../../support/cluster-fixture.ts";
 import { workspace } from "../../support/node-fixture.ts";
-import { cachedFolder, run } from "../../support/package-cache.ts";
+import { cachedDir, run } from "../../support/package-cache.ts";
 import { broughtPackage, npmInstall, rebuildingTools } from "./packages.ts";
 
 const page = readFileSync(join(import.meta.dirname, "../../../docs/schema-tools.md"), "utf8");
@@ -27,9 +27,9 @@ interface Tool {
 }
 
 const fromGo = (path: string, tags: string) => (): Promise<string> =>
-  cachedFolder(path, (folder) => {
-    const env = { CGO_ENABLED: "0", GOBIN: join(folder, "bin") };
-    return run(["nice", "go", "install", "-tags", tags, path], env, folder, installMs);
+  cachedDir(path, (dir) => {
+    const env = { CGO_ENABLED: "0", GOBIN: join(dir, "bin") };
+    return run(["nice", "go", "install", "-tags", tags, path], env, dir, installMs);
   });
 
 const drizzle = ["drizzle-kit@0.31", "drizzle-orm@0.45", "@libsql/client@0.17"];
@@ -52,10 +52,10 @@ const tools: readonly Tool[] = [
   {
     name: "Atlas 1.1",
     install: () =>
-      cachedFolder("atlasgo=1.1.0", async (folder) => {
-        const prefix = join(folder, "environment");
+      cachedDir("atlasgo=1.1.0", async (dir) => {
+        const prefix = join(dir, "environment");
         await run(["micromamba", "create", "-y", "-p", prefix, "-c", "conda-forge", "atlasgo=1.1.0"]);
-        cpSync(join(prefix, "bin"), join(folder, "bin"), { recursive: true });
+        cpSync(join(prefix, "bin"), join(dir, "bin"), { recursive: true });
         rmSync(prefix, { recursive: true });
       }),
     file: (step) => [
@@ -65,7 +65,7 @@ const tools: readonly Tool[] = [
   },
   {
     name: "drizzle-kit 0.31",
-    install: () => cachedFolder(drizzle.join(), (folder) => npmInstall(folder, drizzle)),
+    install: () => cachedDir(drizzle.join(), (dir) => npmInstall(dir, drizzle)),
     file: (step) => [
       "schema.ts",
       `import { integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
@@ -86,23 +86,23 @@ test.for(tools)(
   "the migration tool $name creates and alters a schema without losing rows",
   slow,
   async (tool, { skip }) => {
-    const folder = await tool.install().catch((error) => skip(String(error)));
+    const dir = await tool.install().catch((error) => skip(String(error)));
     const { url, db } = await startNode();
-    const home = workspace();
-    mkdirSync(join(home, "migrations"));
-    symlinkSync(join(folder, "node_modules"), join(home, "node_modules"));
+    const tempDir = workspace();
+    mkdirSync(join(tempDir, "migrations"));
+    symlinkSync(join(dir, "node_modules"), join(tempDir, "node_modules"));
     const line = page.split("\n").find((text) => text.endsWith(`# ${tool.name}`)) ?? "false";
     const command = line.replace("localhost:4001", new URL(url).host).replace("schema apply", "$& --auto-approve");
     const env = {
-      PATH: `${folder}/bin:${process.env.PATH}`,
+      PATH: `${dir}/bin:${process.env.PATH}`,
       ATLAS_NO_UPDATE_NOTIFIER: "true",
       ATLAS_NO_ANON_TELEMETRY: "true",
       npm_config_update_notifier: "false",
     };
     const migrate = (step: number): Promise<void> => {
       const [path, text] = tool.file(step);
-      writeFileSync(join(home, path), text);
-      return run(["sh", "-c", command], env, home);
+      writeFileSync(join(tempDir, path), text);
+      return run(["sh", "-c", command], env, tempDir);
     };
 
     await migrate(0);
@@ -117,11 +117,11 @@ test.for(rebuildingTools)(
   "a table rebuild by $name keeps or deletes child rows as docs/schema-tools.md describes",
   slow,
   async (tool, { skip }) => {
-    const folder = await broughtPackage(tool).catch((error) => skip(String(error)));
+    const dir = await broughtPackage(tool).catch((error) => skip(String(error)));
     const booksAfter = async (...statements: readonly string[]): Promise<unknown> => {
       const { url, db } = await startNode();
       await db.exec(author + book + rows);
-      await run([...tool.command(folder), url.replace("http:", tool.scheme), ...statements]);
+      await run([...tool.command(dir), url.replace("http:", tool.scheme), ...statements]);
       await expect(db.execute("UPDATE author SET name = NULL")).rejects.toThrow("NOT NULL");
       return db.query("SELECT * FROM book");
     };

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { cachedFolder, run } from "../../support/package-cache.ts";
+import { cachedDir, run } from "../../support/package-cache.ts";
 
 const programs = join(import.meta.dirname, "programs");
 
@@ -15,9 +15,9 @@ export interface ClientPackage {
   /** Changes with what `bring` installs. */
   readonly contents: string;
   /** Installs the package into a directory. */
-  readonly bring: (folder: string) => Promise<void>;
+  readonly bring: (dir: string) => Promise<void>;
   /** Returns the command for the program, given that directory. The nodes' URLs are appended. */
-  readonly command: (folder: string) => readonly string[];
+  readonly command: (dir: string) => readonly string[];
   /** Scheme of the URLs. */
   readonly scheme: "http:" | "ws:";
 }
@@ -27,14 +27,14 @@ const overWebSockets = (client: ClientPackage): ClientPackage => ({ ...client, s
 
 /** Installs from npm with the dependencies of a fixed date. */
 export async function npmInstall(
-  folder: string,
+  dir: string,
   packages: readonly string[],
   before = "2026-12-01",
   timeoutMs?: number,
 ): Promise<void> {
   const quick = ["--fetch-retries=1", "--fetch-retry-mintimeout=1000", "--fetch-timeout=20000"];
   const plain = ["--no-package-lock", "--no-audit", "--ignore-scripts", `--before=${before}`, ...quick];
-  await run(["npm", "install", "--prefix", folder, ...plain, ...packages], {}, folder, timeoutMs);
+  await run(["npm", "install", "--prefix", dir, ...plain, ...packages], {}, dir, timeoutMs);
 }
 
 /** A client from npm. The program must lie beside the package to find it. */
@@ -42,10 +42,10 @@ const fromNpm = (name: string, program: string, ...undeclared: readonly string[]
   name,
   contents: undeclared.join(),
   scheme: "http:",
-  bring: (folder) => npmInstall(folder, [name, ...undeclared]),
-  command(folder) {
-    cpSync(join(programs, program), join(folder, program));
-    return [process.execPath, join(folder, program)];
+  bring: (dir) => npmInstall(dir, [name, ...undeclared]),
+  command(dir) {
+    cpSync(join(programs, program), join(dir, program));
+    return [process.execPath, join(dir, program)];
   },
 });
 
@@ -54,11 +54,11 @@ const fromPip = (name: string, program: string, ...options: readonly string[]): 
   name,
   contents: options.join(),
   scheme: "http:",
-  async bring(folder) {
+  async bring(dir) {
     const quick = [...options, "--retries", "1", "--timeout", "20"];
-    await run(["python3", "-m", "pip", "install", "--target", folder, ...quick, name]);
+    await run(["python3", "-m", "pip", "install", "--target", dir, ...quick, name]);
   },
-  command: (folder) => ["env", `PYTHONPATH=${folder}`, "python3", join(programs, program)],
+  command: (dir) => ["env", `PYTHONPATH=${dir}`, "python3", join(programs, program)],
 });
 
 /** The part of `libsql-client`'s dependencies that it uses, in fixed versions. */
@@ -75,11 +75,11 @@ const bigPackages: readonly ClientPackage[] = [
   {
     ...prisma,
     contents: prisma.contents + readFileSync(join(programs, "schema.prisma"), "utf8"),
-    async bring(folder) {
-      await prisma.bring(folder);
-      cpSync(join(programs, "schema.prisma"), join(folder, "schema.prisma"));
-      const generate = [process.execPath, join(folder, "node_modules/prisma/build/index.js"), "generate"];
-      await run(generate, { CHECKPOINT_DISABLE: "1" }, folder);
+    async bring(dir) {
+      await prisma.bring(dir);
+      cpSync(join(programs, "schema.prisma"), join(dir, "schema.prisma"));
+      const generate = [process.execPath, join(dir, "node_modules/prisma/build/index.js"), "generate"];
+      await run(generate, { CHECKPOINT_DISABLE: "1" }, dir);
     },
   },
 ];
@@ -100,17 +100,17 @@ export const clientPackages: readonly ClientPackage[] = [
     name: "gorqlite@7224ce2bd419",
     contents: readFileSync(join(programs, "gorqlite/main.go"), "utf8"),
     scheme: "http:",
-    async bring(folder) {
-      await run(["go", "build", "-o", folder, "."], { CGO_ENABLED: "0" }, join(programs, "gorqlite"));
+    async bring(dir) {
+      await run(["go", "build", "-o", dir, "."], { CGO_ENABLED: "0" }, join(programs, "gorqlite"));
     },
-    command: (folder) => [join(folder, "gorqlite")],
+    command: (dir) => [join(dir, "gorqlite")],
   },
 ];
 
 /** Returns the directory with the package. Throws the reason if it can't be installed. */
 export function broughtPackage({ name, contents, bring }: ClientPackage): Promise<string> {
   const digest = createHash("sha256").update(contents);
-  return cachedFolder(`${name}-${digest.digest("hex").slice(0, 8)}`, bring);
+  return cachedDir(`${name}-${digest.digest("hex").slice(0, 8)}`, bring);
 }
 
 /** Schema tools that change a column by dropping its table. */

@@ -8,7 +8,7 @@ import { messageOf } from "../../../src/core/base/mod.ts";
 import { open } from "../../../src/runtime/node/library.ts";
 import { sharedCluster } from "../../support/cluster-fixture.ts";
 import { adminSecret, keyFile } from "../../support/fixed-key.ts";
-import { cachedFolder } from "../../support/package-cache.ts";
+import { cachedDir } from "../../support/package-cache.ts";
 import { npmInstall } from "./packages.ts";
 
 const packages = [
@@ -22,10 +22,10 @@ const shared = sharedCluster(["node", "bun", "deno"], ["-cluster-key", keyFile, 
 
 /** Each tool's arguments for a table with these columns. */
 const tools = {
-  Prisma(home: string, columns: readonly string[]) {
+  Prisma(tempDir: string, columns: readonly string[]) {
     const model = `model Author {\n id Int @id\n${columns.map((name) => `${name} String?\n`).join("")}}`;
     writeFileSync(
-      join(home, "pushed.prisma"),
+      join(tempDir, "pushed.prisma"),
       `datasource db {\n provider = "sqlite"\n url = "file:unused"\n}\n${model}`,
     );
     return ["node_modules/prisma/build/index.js", "db", "push", "--skip-generate"];
@@ -42,11 +42,11 @@ test.for([
 ] as const)(
   "%s migrates a schema (named database: %s) without dropping quolite's internal tables",
   async ([tool, name], { skip }) => {
-    const home = await cachedFolder(packages.join(), (folder) =>
-      npmInstall(folder, packages, undefined, 280_000),
-    ).catch((error) => skip(`the tools can't be had here: ${messageOf(error)}`));
+    const tempDir = await cachedDir(packages.join(), (dir) => npmInstall(dir, packages, undefined, 280_000)).catch(
+      (error) => skip(`the tools can't be had here: ${messageOf(error)}`),
+    );
     for (const file of ["prisma.config.mjs", "mikro-orm.mjs"])
-      cpSync(join(import.meta.dirname, "programs", file), join(home, file));
+      cpSync(join(import.meta.dirname, "programs", file), join(tempDir, file));
     const { url } = await shared.cluster.follower();
     const admin = await open({ url, auth: adminSecret });
     onTestFinished(() => admin.close());
@@ -63,7 +63,7 @@ test.for([
       PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
     };
     const update = async (...columns: readonly string[]) =>
-      (await promisify(execFile)(process.execPath, tools[tool](home, columns), { cwd: home, env })).stdout;
+      (await promisify(execFile)(process.execPath, tools[tool](tempDir, columns), { cwd: tempDir, env })).stdout;
 
     await update("name");
     await db.execute("INSERT INTO author(id, name) VALUES(1, 'Ada')");

@@ -13,12 +13,12 @@ function blocksIn(language: string, name = "api.md"): readonly string[] {
 
 test("the commands of docs/api.md work", async () => {
   const { port } = await startNode("node");
-  const folder = workspace();
+  const dir = workspace();
   // `test/e2e/clients/openapi.test.ts` runs the generator, in a fixed version.
   const commands = blocksIn("sh").filter((block) => !block.includes("openapi-typescript"));
   const outputs = commands.map((block) =>
     execFileSync("sh", ["-ec", block.replaceAll("localhost:4001", `localhost:${port}`)], {
-      cwd: folder,
+      cwd: dir,
       encoding: "utf8",
       stdio: ["ignore", "pipe", "ignore"],
     }),
@@ -27,7 +27,7 @@ test("the commands of docs/api.md work", async () => {
   expect(outputs[0]).toContain(answer.trim());
   expect(outputs.join("")).not.toContain('"error"');
   const [example = ""] = blocksIn("js");
-  const program = join(folder, "example.mjs");
+  const program = join(dir, "example.mjs");
   writeFileSync(program, `${example.replace("localhost:4001", `localhost:${port}`)}\nexport { results };\n`);
   const { results } = await import(/* @vite-ignore */ pathToFileURL(program).href);
   expect(results).toEqual([{ columns: ["name"], types: ["text"], values: [["fiona"]] }]);

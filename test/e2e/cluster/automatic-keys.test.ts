@@ -184,7 +184,7 @@ describe("the client's automatic idempotency keys", () => {
       await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?level=none")).toBe(before);
       await ask(node, "/snapshot", { method: "POST" });
       await node.kill();
-      rmSync(join(node.folder, "receipts"));
+      rmSync(join(node.dir, "receipts"));
       await node.start();
       await handOver(cluster, node);
       expect(await send(node, once)).toMatchObject({ status: 409 });
@@ -233,7 +233,7 @@ describe("duplicate delivery of a client's write", () => {
         await ask(first, "/snapshot", { method: "POST" });
         proxy.target = await cluster.add("bun");
         await proxy.target.start(["-join", first.raftAddress]);
-        expect(proxy.target.server.said).toContain("fetching snapshot");
+        expect(proxy.target.server.output).toContain("fetching snapshot");
         await handOver(cluster, proxy.target);
       };
       expect(await db.query(bump)).toEqual([{ n: 1 }]);

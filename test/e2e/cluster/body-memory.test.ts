@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { ask, eventually, execute, idleCluster, numberOf, startCluster } from "../../support/cluster-fixture.ts";
 import type { ClusterProcess } from "../../support/cluster-process.ts";
 import { postOf } from "../../support/node-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { isFullTier, runtimesFor } from "../../support/tier.ts";
 
 const mebibyte = 1024 * 1024;
@@ -78,7 +78,7 @@ async function send(cluster: ClusterProcess, path: string, file: Buffer, route: 
 describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 MiB body", (runtime) => {
   async function start(): Promise<ClusterProcess> {
     const under = runtime === "bun" ? [] : returningFreedMemory;
-    const cluster = await idleCluster([runtime, runtime, runtime], patient, under);
+    const cluster = await idleCluster([runtime, runtime, runtime], longRaftTimeouts, under);
     await cluster.formUp();
     return cluster;
   }
@@ -100,7 +100,7 @@ describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 Mi
 
   if (runtime !== "bun")
     test("with glibc's default settings, loading a 200 MiB SQL script keeps only one copy plus freed memory", async () => {
-      const [cluster, file] = [await startCluster([runtime, runtime, runtime], patient), script()];
+      const [cluster, file] = [await startCluster([runtime, runtime, runtime], longRaftTimeouts), script()];
       for (const route of routes) await send(cluster, "/db/load?", file, route, file.length + keptBytesMax);
     });
 

@@ -41,7 +41,8 @@ async function beginEndlessQuery({ url, server }: MemberProcess): Promise<() => 
 const finish = (body: ReadableStream<Uint8Array>): Promise<void> => body.pipeTo(new WritableStream());
 
 function expectOutcomes({ server }: MemberProcess, ...outcomes: readonly string[]): Promise<void> {
-  const found = () => [...server.said.matchAll(/^\[audit\] .*backup .*db=acme outcome=(\w+)/gm)].map(([, one]) => one);
+  const found = () =>
+    [...server.output.matchAll(/^\[audit\] .*backup .*db=acme outcome=(\w+)/gm)].map(([, one]) => one);
   return eventually(() => expect(found()).toEqual(outcomes));
 }
 
@@ -71,7 +72,7 @@ test("a forwarded backup is aborted on both nodes when an endless query starves 
   await expect(finish(body)).rejects.toThrow();
   for (const node of [leader, follower]) {
     await expectOutcomes(node, "started", "error");
-    expect(node.server.said).toContain("a backup is incomplete: no progress for 60 s");
+    expect(node.server.output).toContain("a backup is incomplete: no progress for 60 s");
   }
   stop();
   await finish(await beginBackup(follower));

@@ -13,10 +13,10 @@ import {
   write,
 } from "../../support/cluster-fixture.ts";
 import type { ClusterProcess, MemberProcess } from "../../support/cluster-process.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 
 /** The log keeps four segments for slow followers. */
-const smallLog = [...patient, "-raft-log-segment", String(4 * 1024 * 1024)];
+const smallLog = [...longRaftTimeouts, "-raft-log-segment", String(4 * 1024 * 1024)];
 /** More than that. Otherwise the new node would get entries instead of a snapshot. */
 const megabytes = 30;
 const clientCount = 4;
@@ -46,7 +46,7 @@ describe("catching up with the leader", () => {
     } while (Math.min(...extraMs) > 1_000 && extraMs.length < 3);
     expect(Math.min(...extraMs)).toBeLessThan(1_000);
     await expectSame(cluster, idsOf(cluster));
-    expect(joiner.server.said).toMatch(/snapshot at index \d+ fetched/);
+    expect(joiner.server.output).toMatch(/snapshot at index \d+ fetched/);
     expect(await numberOf(joiner, "SELECT count(*) FROM big", "?level=none")).toBe(megabytes * 1000);
     expect((await query(joiner, "PRAGMA integrity_check", "?level=none")).text).toContain(`[["ok"]]`);
   });
@@ -59,7 +59,7 @@ describe("catching up with the leader", () => {
     await addBig(leader, fetchedMegabytes - megabytes);
     const joiner = await cluster.add("node");
     const half = (fetchedMegabytes / 2) * 1e6;
-    const fetched = join(joiner.folder, "fetch.tmp");
+    const fetched = join(joiner.dir, "fetch.tmp");
     let sentAfterBytes = 0;
     // Without clients, whose writes would count as sent bytes, too.
     await catchUp(cluster, joiner, 0, async (flags) => {
@@ -68,7 +68,7 @@ describe("catching up with the leader", () => {
       await joiner.kill();
       const beforeBytes = await sentBytes(leader);
       await joiner.start(flags);
-      await eventually(() => expect(joiner.server.said).toMatch(/snapshot at index \d+ fetched/));
+      await eventually(() => expect(joiner.server.output).toMatch(/snapshot at index \d+ fetched/));
       sentAfterBytes = (await sentBytes(leader)) - beforeBytes;
     });
     expect(sentAfterBytes).toBeLessThan(0.75 * fetchedMegabytes * 1e6);
@@ -84,7 +84,7 @@ describe("catching up with the leader", () => {
     await write(await cluster.leader(), "INSERT INTO foo DEFAULT VALUES");
     await away.start();
     await expectSame(cluster, idsOf(cluster));
-    expect(away.server.said).not.toMatch(/fetching snapshot/);
+    expect(away.server.output).not.toMatch(/fetching snapshot/);
   });
 });
 
@@ -107,7 +107,7 @@ describe("a follower that is behind the start of the leader's log", () => {
     expect((await ask(leader, "/snapshot", { method: "POST" })).status).toBeLessThan(300);
     const beforeBytes = await sentBytes(leader);
     await away.start();
-    await eventually(() => expect(away.server.said).toMatch(/snapshot at index \d+ fetched/));
+    await eventually(() => expect(away.server.output).toMatch(/snapshot at index \d+ fetched/));
     const sentAfterBytes = (await sentBytes(leader)) - beforeBytes;
     expect(sentAfterBytes).toBeGreaterThan(0.95 * megabytes * 1e6);
     expect(sentAfterBytes).toBeLessThan((megabytes + heldMegabytes / 2) * 1e6);
@@ -120,7 +120,7 @@ describe("a follower that is behind the start of the leader's log", () => {
 });
 
 test("-compress-snap-transport compresses a database that is sent between nodes", async () => {
-  const cluster = await startCluster(["node", "node"], ["-compress-snap-transport", ...patient]);
+  const cluster = await startCluster(["node", "node"], ["-compress-snap-transport", ...longRaftTimeouts]);
   const leader = await cluster.leader();
   await write(leader, "CREATE TABLE foo(a)", "INSERT INTO foo VALUES(zeroblob(4000000))");
   const database = await (await fetch(`${leader.url}/db/backup?vacuum`)).arrayBuffer();

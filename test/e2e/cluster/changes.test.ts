@@ -6,7 +6,7 @@ import { hasChromium, launchChromium } from "../../support/chromium.ts";
 import { eventually, execute, idleCluster, refusedStart, startCluster, write } from "../../support/cluster-fixture.ts";
 import type { ClusterProcess, MemberProcess } from "../../support/cluster-process.ts";
 import { workspace } from "../../support/node-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { commandFor } from "../../support/server-process.ts";
 import { ChangeFollower } from "./change-follower.ts";
 import { WebhookReceiver } from "./webhook-receiver.ts";
@@ -34,7 +34,7 @@ test("a change stream and a webhook miss no change when nodes die or the webhook
     transmit_min_backoff: "50ms",
     max_batch_delay: "10ms",
   });
-  const cluster = await startCluster(["node", "bun", "deno"], ["-cdc-config", config, ...patient]);
+  const cluster = await startCluster(["node", "bun", "deno"], ["-cdc-config", config, ...longRaftTimeouts]);
   await write(await cluster.leader(), "CREATE TABLE foo(id INTEGER PRIMARY KEY)");
   const follower = new ChangeFollower(() => cluster.up);
   onTestFinished(() => follower.end());
@@ -70,9 +70,9 @@ test("a newly configured webhook receives every change that is written after the
 test("a node with an invalid -cdc-config exits with the reason", async () => {
   const { nodes } = await idleCluster(["node"]);
   for (const node of nodes) {
-    const { code, said } = await refusedStart(node, ["-cdc-config", "cdc.json"]);
+    const { code, output: printed } = await refusedStart(node, ["-cdc-config", "cdc.json"]);
     expect(code).toBe(1);
-    expect(said).toContain(
+    expect(printed).toContain(
       "failed to create CDC Service: failed to create CDC config: open cdc.json: no such file or directory",
     );
   }

@@ -18,7 +18,7 @@ import {
 } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { freePort } from "../../support/free-port.ts";
-import { patient, raftTimeouts } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
@@ -96,7 +96,7 @@ describe("read replicas", () => {
 });
 
 describe("leadership", () => {
-  const shared = sharedCluster(threeNodes, patient);
+  const shared = sharedCluster(threeNodes, longRaftTimeouts);
 
   test("any node accepts a request to transfer leadership, with or without a named target", async () => {
     const { cluster } = shared;
@@ -178,7 +178,7 @@ describe("shrinking a cluster", () => {
     await eventually(async () => expect((await execute(second, [insert])).status).toBe(503));
     expect((await query(second, count, "?level=none")).text).toContain("values");
     // The other nodes no longer contact it, so it polls them for its membership.
-    await eventually(() => expect(second.server.said).toContain("this node has been removed from its cluster"));
+    await eventually(() => expect(second.server.output).toContain("this node has been removed from its cluster"));
     // Removing a node twice or an unknown one is no error.
     expect((await remove(first, "n9")).status).toBe(200);
     // The removed node may join again, with or without its data.
@@ -211,7 +211,7 @@ describe("shrinking a cluster", () => {
     await eventually(async () => expect((await leader.view())?.state).not.toBe("Leader"));
     const told = ["-join", leader.raftAddress, "-join-attempts", "2", "-join-interval", "100ms"];
     const server = await removed.launch(told);
-    await eventually(() => expect(server.said).toContain("waits for a leader"));
+    await eventually(() => expect(server.output).toContain("waits for a leader"));
     await other.start();
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
@@ -225,7 +225,7 @@ describe("shrinking a cluster", () => {
     expect((await remove(other, removed.id)).status).toBe(200);
     await Promise.all([leader.kill(), other.kill()]);
     const server = await removed.launch(["-join", leader.raftAddress, "-join-attempts", "1"]);
-    await eventually(() => expect(server.said).toContain("waits for a leader"));
+    await eventually(() => expect(server.output).toContain("waits for a leader"));
     await Promise.all([leader.start(), other.start()]);
     await expectMembers(leader, ["n1", "n2", "n3"]);
   });
@@ -245,7 +245,7 @@ describe("shrinking a cluster", () => {
     await lost.launch(["-join", `${leader.raftAddress},${behind.raftAddress}`, "-join-attempts", "60"]);
     await behind.launch();
     await eventually(
-      () => expect(behind.server.said).toMatch(new RegExp(`node ${lost.id}.* has a different data directory`)),
+      () => expect(behind.server.output).toMatch(new RegExp(`node ${lost.id}.* has a different data directory`)),
       30_000,
     );
     expect((await behind.view())?.leader).toBe("");
@@ -274,12 +274,12 @@ describe("shrinking a cluster", () => {
     await (await kept.launch()).ready("/readyz?noleader");
     await Promise.all([first.launch(flags), second.launch(flags)]);
     for (const { server } of [first, second])
-      await eventually(() => expect(server.said).toContain(`n3 at ${kept.raftAddress} belongs to a cluster already`));
+      await eventually(() => expect(server.output).toContain(`n3 at ${kept.raftAddress} belongs to a cluster already`));
     for (const node of nodes) expect((await node.view())?.leader).toBe("");
   });
 
   test("-raft-cluster-remove-shutdown removes each node that stops, except the last one", async () => {
-    const cluster = await startCluster(threeNodes, [...patient, "-raft-cluster-remove-shutdown"]);
+    const cluster = await startCluster(threeNodes, [...longRaftTimeouts, "-raft-cluster-remove-shutdown"]);
     await write(await cluster.leader(), table, insert);
     const follower = await cluster.follower();
     expect(await follower.stop()).toBe(0);
@@ -297,7 +297,7 @@ describe("shrinking a cluster", () => {
   });
 
   test("a node that left the cluster on shutdown is ready only after it has rejoined and caught up", async () => {
-    const cluster = await startCluster(threeNodes, [...patient, "-raft-cluster-remove-shutdown"]);
+    const cluster = await startCluster(threeNodes, [...longRaftTimeouts, "-raft-cluster-remove-shutdown"]);
     const leader = await cluster.leader();
     const follower = await cluster.follower();
     await write(leader, table);
@@ -309,7 +309,7 @@ describe("shrinking a cluster", () => {
   });
 
   test("-raft-reap-node-timeout removes unreachable nodes automatically", async () => {
-    const flags = [...patient, "-raft-reap-node-timeout", "4s", "-raft-reap-read-only-node-timeout", "4s"];
+    const flags = [...longRaftTimeouts, "-raft-reap-node-timeout", "4s", "-raft-reap-read-only-node-timeout", "4s"];
     const cluster = await startCluster(threeNodes, flags);
     const leader = await cluster.leader();
     await write(leader, table, insert);
@@ -333,7 +333,7 @@ describe("shrinking a cluster", () => {
 
 describe("advertised addresses", () => {
   test("peers, /nodes and redirects use a node's advertised addresses", async () => {
-    const cluster = await startCluster(["bun"], patient);
+    const cluster = await startCluster(["bun"], longRaftTimeouts);
     const first = cluster.node(1);
     await write(first, table, insert);
     const second = await cluster.add("bun");
@@ -355,11 +355,11 @@ describe("advertised addresses", () => {
   });
 
   test("a node refuses to start if its advertised Raft address is 0.0.0.0", async () => {
-    const cluster = await startCluster(["bun"], patient);
+    const cluster = await startCluster(["bun"], longRaftTimeouts);
     const second = await cluster.add("bun");
     const server = await second.launch(["-raft-addr", `0.0.0.0:${await freePort()}`]);
     expect(await server.ended).toBe(1);
-    expect(server.said).toContain("fatal: advertised Raft address is not routable (0.0.0.0)");
+    expect(server.output).toContain("fatal: advertised Raft address is not routable (0.0.0.0)");
   });
 });
 

@@ -7,9 +7,9 @@ import type { Transaction } from "../../../src/core/client/mod.ts";
 import { open } from "../../../src/runtime/web/client.ts";
 import { later, sharedCluster, threeNodes } from "../../support/cluster-fixture.ts";
 import { freePort } from "../../support/free-port.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 
-const shared = sharedCluster(threeNodes, patient);
+const shared = sharedCluster(threeNodes, longRaftTimeouts);
 const schema = "DROP TABLE IF EXISTS foo; CREATE TABLE foo(n); INSERT INTO foo VALUES(0)";
 const increment = "UPDATE foo SET n = n + 1 RETURNING n";
 

@@ -10,8 +10,8 @@ import { open } from "../../../src/runtime/web/client.ts";
 import { idleCluster, sharedCluster, startCluster, threeNodes } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { freePort } from "../../support/free-port.ts";
-import { packageFolder } from "../../support/installed-package.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { packageDir } from "../../support/installed-package.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
 import { commandFor } from "../../support/server-process.ts";
 
@@ -178,7 +178,7 @@ test.for(["node", "deno"] as const)(
   async (runtime) => {
     const cluster = await idleCluster([runtime]);
     const users = ["all", "query"].map((name) => ({ username: name, password: "ö", perms: [name] }));
-    const file = join(cluster.home, "users.json");
+    const file = join(cluster.tempDir, "users.json");
     writeFileSync(file, JSON.stringify([...users, { username: "*", perms: ["ready"] }]));
     await cluster.node(1).start(["-auth", file, "-http-body-max", "2000"]);
     const proxy = await proxyTo(cluster.node(1));
@@ -198,7 +198,7 @@ test.for(["node", "deno"] as const)(
 test.for(["kill", "stop", "pause"] as const)(
   "a client transaction continues on another node after a %s of the node that holds its WebSocket",
   async (end) => {
-    const cluster = await startCluster(threeNodes, [...patient, "-tx-idle-max", "60s"]);
+    const cluster = await startCluster(threeNodes, [...longRaftTimeouts, "-tx-idle-max", "60s"]);
     const follower = await cluster.follower();
     const proxy = await proxyTo(follower);
     const db = await opened({ url: [proxy.url, (await cluster.leader()).url] });
@@ -216,14 +216,14 @@ test.for(["node", "bun", "deno"] as const)(
   async (runtime) => {
     const node = shared.cluster.node(1);
     const proxy = await proxyTo(node);
-    const client = `file://${packageFolder}/client.js`;
+    const client = `file://${packageDir}/client.js`;
     writeFileSync(
-      join(shared.cluster.home, "program.mjs"),
+      join(shared.cluster.tempDir, "program.mjs"),
       `const db = await (await import("${client}")).open({ url: "${proxy.url}" });
     for (let count = 0; count < 100; count++) await db.transaction((tx) => tx.query("SELECT 1"));
     console.log("done");`,
     );
-    const [program = "", ...args] = commandFor(runtime, "program.mjs", shared.cluster.home);
+    const [program = "", ...args] = commandFor(runtime, "program.mjs", shared.cluster.tempDir);
     const child = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"], timeout: 60_000 });
     let hasFinished = false;
     child.stdout.once("data", () => {

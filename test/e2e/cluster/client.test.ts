@@ -1,12 +1,12 @@
 import { expect, onTestFinished, test } from "vitest";
 import { open } from "../../../src/runtime/web/client.ts";
 import { startCluster, threeNodes } from "../../support/cluster-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 
 test("a client that knows only the leader's URL survives its death without errors, duplicates or missed changes", {
   tags: "gate",
 }, async () => {
-  const cluster = await startCluster(threeNodes, patient);
+  const cluster = await startCluster(threeNodes, longRaftTimeouts);
   const leader = await cluster.leader();
   const db = await open({ url: leader.url, schema: "CREATE TABLE foo(n, place)" });
   onTestFinished(() => db.close());
@@ -49,7 +49,7 @@ test("a client that knows only the leader's URL survives its death without error
 });
 
 test("a graceful stop of the leader fails none of the transactions that compete for the write lock", async () => {
-  const cluster = await startCluster(threeNodes, patient);
+  const cluster = await startCluster(threeNodes, longRaftTimeouts);
   const leader = await cluster.leader();
   const urls = (await cluster.followers()).map(({ url }) => url);
   const clients = await Promise.all([...urls, ...urls].map((url) => open({ url })));

@@ -10,7 +10,7 @@ import { type Answer, ask, eventually, idleCluster, later, refusedStart } from "
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { freePort } from "../../support/free-port.ts";
 import { workspace } from "../../support/node-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { commandFor, runtimeNames } from "../../support/server-process.ts";
 
 function newKey() {
@@ -24,14 +24,14 @@ const [oldKey, nextKey] = [newKey(), newKey()];
 const anySecret = /ql[kan]_[0-9a-f]{8}/;
 
 /** Writes a node's file of keys, and returns the flag for it. */
-function giveKeys({ folder }: MemberProcess, ...keys: readonly Pick<Key, "text">[]): string {
-  writeFileSync(`${folder}.new`, keys.map(({ text }) => `${text}\n`).join(""));
-  renameSync(`${folder}.new`, `${folder}.key`);
-  return `-cluster-key=${folder}.key`;
+function giveKeys({ dir }: MemberProcess, ...keys: readonly Pick<Key, "text">[]): string {
+  writeFileSync(`${dir}.new`, keys.map(({ text }) => `${text}\n`).join(""));
+  renameSync(`${dir}.new`, `${dir}.key`);
+  return `-cluster-key=${dir}.key`;
 }
 
 const logs = (node: MemberProcess, text: string | RegExp): Promise<void> =>
-  eventually(() => expect(node.server.said).toMatch(text), 20_000);
+  eventually(() => expect(node.server.output).toMatch(text), 20_000);
 
 /** Changes the keys of one node after another. */
 async function changeKeys(nodes: readonly MemberProcess[], ...keys: readonly Key[]): Promise<void> {
@@ -52,7 +52,10 @@ function send(node: MemberProcess, secret: string, path: string, body?: unknown)
 test.each(runtimeNames)(
   "the cluster key rotates under load with a leader on %s, and a node with only the old key is disconnected",
   async (runtime) => {
-    const cluster = await idleCluster([runtime, ...runtimeNames.filter((other) => other !== runtime)], patient);
+    const cluster = await idleCluster(
+      [runtime, ...runtimeNames.filter((other) => other !== runtime)],
+      longRaftTimeouts,
+    );
     const [leader, stale] = [cluster.node(1), cluster.node(4)];
     const voters = cluster.nodes.slice(0, 3);
     await leader.start([giveKeys(leader, oldKey)]);
@@ -82,7 +85,8 @@ test.each(runtimeNames)(
     load.isOn = false;
     await Promise.all(writers);
     expect(load.answers.filter((text) => !text.includes('"rows_affected":1'))).toEqual([]);
-    for (const { raftAddress } of voters) expect(cluster.said).not.toContain(`${raftAddress} closed: its cluster key`);
+    for (const { raftAddress } of voters)
+      expect(cluster.output).not.toContain(`${raftAddress} closed: its cluster key`);
 
     const count = async (node: MemberProcess, key: Key): Promise<number> =>
       JSON.parse((await asAdmin(node, key, "/db/query?level=none", ["SELECT count(*) FROM foo"])).text).results[0]
@@ -94,7 +98,7 @@ test.each(runtimeNames)(
     );
     await changeKeys([stale], nextKey);
     await eventually(async () => expect(await count(stale, nextKey)).toBe(load.answers.length), 20_000);
-    expect(cluster.said).not.toMatch(anySecret);
+    expect(cluster.output).not.toMatch(anySecret);
     expect((await asAdmin(leader, oldKey, "/status")).status).toBe(401);
   },
 );
@@ -107,14 +111,14 @@ test.each(runtimeNames)(
     await member.start([giveKeys(member, oldKey)]);
     const joining = ["-join", member.raftAddress, "-join-attempts=1"];
     const reason = "may have a different cluster key, or none; this node has";
-    const { code, said } = await refusedStart(stranger, [giveKeys(stranger, nextKey), ...joining]);
-    expect([code, said]).toEqual([1, expect.stringContaining(`${reason} ${nextKey.fingerprint}`)]);
+    const { code, output } = await refusedStart(stranger, [giveKeys(stranger, nextKey), ...joining]);
+    expect([code, output]).toEqual([1, expect.stringContaining(`${reason} ${nextKey.fingerprint}`)]);
     await logs(member, `${reason} ${oldKey.fingerprint}`);
     // This one trusts the member, so it is the member that has to refuse.
     expect((await refusedStart(stranger, [giveKeys(stranger, nextKey, oldKey), ...joining])).code).toBe(1);
     await logs(member, /refused: .*certificate/);
     stranger.wipe();
-    expect(await refusedStart(stranger, joining)).toEqual({ code: 1, said: expect.stringContaining("-cluster-key") });
+    expect(await refusedStart(stranger, joining)).toEqual({ code: 1, output: expect.stringContaining("-cluster-key") });
 
     giveKeys(member, { text: oldKey.text.slice(0, -1) });
     await logs(member, /so the previous one remains in use: .* key 1 is malformed/);
@@ -124,7 +128,7 @@ test.each(runtimeNames)(
       mux: { tls: "enabled" },
       store: { nodes: [{ id: "n1" }] },
     });
-    expect(status + (await asAdmin(member, oldKey, "/debug/vars")).text + member.server.said).not.toMatch(anySecret);
+    expect(status + (await asAdmin(member, oldKey, "/debug/vars")).text + member.server.output).not.toMatch(anySecret);
   },
 );
 
@@ -133,7 +137,7 @@ test.each(runtimeNames.flatMap((runtime) => [0, 1].map((threads) => [runtime, th
   async (runtime, threads) => {
     const node = (await idleCluster([runtime])).node(1);
     await node.launch([giveKeys(node, oldKey), "-http-cert=auto", `-http-threads=${threads}`]);
-    const ca = `${node.folder}.pem`;
+    const ca = `${node.dir}.pem`;
     const curl = (): number | null =>
       spawnSync("curl", ["-f", "--cacert", ca, `https://${node.httpAddress}/readyz`]).status;
     writeFileSync(ca, await authorityCertificates([oldKey], "https"));
@@ -200,7 +204,7 @@ test("quolite repair authenticates with the cluster key", async () => {
   const flags = [giveKeys(damaged, oldKey), "-join", leader.raftAddress];
   await damaged.start([...flags, "-raft-non-voter"]);
   await damaged.stop();
-  expect(quolite(["repair", ...flags, "-node-id=n2", damaged.folder]).stderr).toContain("n2 has left its cluster");
+  expect(quolite(["repair", ...flags, "-node-id=n2", damaged.dir]).stderr).toContain("n2 has left its cluster");
 });
 
 test("an embedded node joins with the cluster key from its options or the environment, and needs no token", async () => {
@@ -213,7 +217,7 @@ test("an embedded node joins with the cluster key from its options or the enviro
     raftNonVoter: true,
   };
   await expect(open({ ...options, clusterKey: oldKey.text })).rejects.toThrow(/^expected the path of a file/);
-  const first = await open({ ...options, clusterKey: `${leader.folder}.key` });
+  const first = await open({ ...options, clusterKey: `${leader.dir}.key` });
   await first.execute("CREATE TABLE foo(id INTEGER PRIMARY KEY)").finally(() => first.close());
   vi.stubEnv("QUOLITE_CLUSTER_KEY", oldKey.text);
   const second = await open(options).finally(() => vi.unstubAllEnvs());

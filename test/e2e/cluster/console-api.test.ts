@@ -119,19 +119,19 @@ describe("the console's HTTP endpoints", () => {
 });
 
 test("a console login exchanges a password or a token for a session cookie, and logout invalidates it", async () => {
-  const [home, issuer] = [workspace(), new TokenIssuer()];
+  const [tempDir, issuer] = [workspace(), new TokenIssuer()];
   const users = [
     { username: "ada", password: "ä:1", perms: ["ui", "query"] },
     { username: "app", password: "2", perms: ["query"] },
     { username: "*", perms: ["ready"] },
   ];
-  writeFileSync(join(home, "users"), JSON.stringify(users));
-  writeFileSync(join(home, "key"), issuer.publicKey);
+  writeFileSync(join(tempDir, "users"), JSON.stringify(users));
+  writeFileSync(join(tempDir, "key"), issuer.publicKey);
   const { url } = await startNode("node", undefined, [
     "-auth",
-    join(home, "users"),
+    join(tempDir, "users"),
     "-auth-jwt-key",
-    join(home, "key"),
+    join(tempDir, "key"),
   ]);
   const session = `${url}/console/session`;
   const logIn = (body: object): Promise<Response> => fetch(session, { method: "POST", body: JSON.stringify(body) });

@@ -9,7 +9,7 @@ import { ports as nodePorts } from "../../../src/runtime/node/ports.ts";
 import { clock, timers } from "../../../src/runtime/shared/mod.ts";
 import { ask, expectMembers, later, refusedStart, sharedCluster } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import type { RuntimeName } from "../../support/server-process.ts";
 
 const { peers } = nodePorts;
@@ -26,7 +26,7 @@ const users = [
 ];
 
 describe("a cluster with credentials", () => {
-  const shared = sharedCluster([], patient);
+  const shared = sharedCluster([], longRaftTimeouts);
   const nodeOf = (number: number): MemberProcess => shared.cluster.node(number);
 
   /**
@@ -34,7 +34,7 @@ describe("a cluster with credentials", () => {
    */
   async function add(runtime: RuntimeName, joinAs: string): Promise<MemberProcess> {
     const { cluster } = shared;
-    const file = join(cluster.home, `users-${cluster.nodes.length + 1}.json`);
+    const file = join(cluster.tempDir, `users-${cluster.nodes.length + 1}.json`);
     const known = cluster.nodes.length === 0 ? users : [...users, userOf("guest", "all")];
     writeFileSync(file, JSON.stringify(known));
     return cluster.add(runtime, ["-auth", file, ...(joinAs === "" ? [] : ["-join-as", joinAs])]);
@@ -49,12 +49,12 @@ describe("a cluster with credentials", () => {
     const first = nodeOf(1);
     const through = ["-join", first.raftAddress, "-join-attempts", "1"];
     const nobody = await refusedStart(await add("node", ""), through);
-    expect([nobody.code, nobody.said]).toEqual([
+    expect([nobody.code, nobody.output]).toEqual([
       1,
       expect.stringMatching(/failed to join via node at .*: unauthorized \(did you forget to set -join-as\?\)\n/),
     ]);
     const voter = await refusedStart(await add("node", "replica"), through);
-    expect([voter.code, voter.said]).toEqual([
+    expect([voter.code, voter.output]).toEqual([
       1,
       expect.stringMatching(/failed to join via node at .*: unauthorized\n/),
     ]);

@@ -48,31 +48,31 @@ async function stoppedFollower() {
 }
 
 /** Runs `quolite repair` for a node. */
-function repair(node: MemberProcess, join: string): { readonly code: number | null; readonly said: string } {
+function repair(node: MemberProcess, join: string): { readonly code: number | null; readonly output: string } {
   const [program = "", ...args] = commandFor("node", "src/runtime/node/main.ts");
   const flags = ["-node-id", node.id, "-raft-addr", node.raftAddress, "-join", join];
-  const { status, stderr } = spawnSync(program, [...args, "repair", ...flags, node.folder], { encoding: "utf8" });
-  return { code: status, said: stderr };
+  const { status, stderr } = spawnSync(program, [...args, "repair", ...flags, node.dir], { encoding: "utf8" });
+  return { code: status, output: stderr };
 }
 
 async function replace(leader: MemberProcess, damaged: MemberProcess): Promise<void> {
-  const { code, said } = repair(damaged, leader.raftAddress);
-  expect([code, said]).toEqual([0, expect.stringMatching(/has left its cluster.*damaged-1/)]);
-  expect(readdirSync(damaged.folder).sort()).toEqual(["damaged-1", "lock", "log", "raft"]);
+  const { code, output } = repair(damaged, leader.raftAddress);
+  expect([code, output]).toEqual([0, expect.stringMatching(/has left its cluster.*damaged-1/)]);
+  expect(readdirSync(damaged.dir).sort()).toEqual(["damaged-1", "lock", "log", "raft"]);
   await damaged.start(["-join", leader.raftAddress]);
 }
 
 /** Damages an entry that is in no checkpoint and is not the last. */
-function harmLog({ folder }: MemberProcess): void {
-  const name = readdirSync(join(folder, "log")).findLast((one) => one.endsWith(".log")) ?? "";
-  const path = join(folder, "log", name);
+function harmLog({ dir }: MemberProcess): void {
+  const name = readdirSync(join(dir, "log")).findLast((one) => one.endsWith(".log")) ?? "";
+  const path = join(dir, "log", name);
   const bytes = readFileSync(path);
   flip(path, bytes.findLastIndex((byte) => byte !== 0) - 12_000);
 }
 
 /** Damages all copies. */
-function harmVotes({ folder }: MemberProcess): void {
-  const path = join(folder, "hard-state");
+function harmVotes({ dir }: MemberProcess): void {
+  const path = join(dir, "hard-state");
   for (let at = 20; at < statSync(path).size; at += 512) flip(path, at);
 }
 
@@ -83,14 +83,14 @@ describe("replacing a damaged node", () => {
     if (other === undefined) throw new Error("three nodes");
     await leader.kill();
     await eventually(async () => expect((await other.view())?.leader).toBe(""));
-    const before = readdirSync(follower.folder);
+    const before = readdirSync(follower.dir);
     const refused = repair(follower, other.raftAddress);
-    expect([refused.code, refused.said]).toEqual([1, expect.stringMatching(/nothing was changed: .*no leader/)]);
-    expect(readdirSync(follower.folder)).toEqual(before);
+    expect([refused.code, refused.output]).toEqual([1, expect.stringMatching(/nothing was changed: .*no leader/)]);
+    expect(readdirSync(follower.dir)).toEqual(before);
     await leader.start();
     await cluster.leader();
     expect(repair(follower, other.raftAddress).code).toBe(0);
-    expect(repair(follower, other.raftAddress).said).toMatch("there is nothing to repair");
+    expect(repair(follower, other.raftAddress).output).toMatch("there is nothing to repair");
     await follower.start(["-join", other.raftAddress]);
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
@@ -103,7 +103,7 @@ describe("replacing a damaged node", () => {
     harm(follower);
     const server = await follower.launch();
     expect(await server.ended).toBe(1);
-    expect(server.said).toMatch(reason);
+    expect(server.output).toMatch(reason);
     await replace(leader, follower);
     await expectSame(cluster, ["n1", "n2", "n3"]);
     expect(await numberOf(follower, count, "?level=none")).toBe(25);
@@ -111,7 +111,7 @@ describe("replacing a damaged node", () => {
 
   test("a node with corrupt database pages serves none of them and exits, and quolite repair lets it rejoin", async () => {
     const { cluster, leader, follower } = await stoppedFollower();
-    const path = join(follower.folder, "db.sqlite");
+    const path = join(follower.dir, "db.sqlite");
     for (let page = 2; page <= statSync(path).size / 4096; page++) flip(path, (page - 1) * 4096 + 2_000);
     const server = await follower.launch();
     // It may end before.
@@ -122,7 +122,7 @@ describe("replacing a damaged node", () => {
     );
     expect(shown).toMatch(/^nothing$|^500/);
     expect(await server.ended).toBe(1);
-    expect(server.said).toMatch(/page \d+ of db.sqlite is corrupt/);
+    expect(server.output).toMatch(/page \d+ of db.sqlite is corrupt/);
     await replace(leader, follower);
     await expectSame(cluster, ["n1", "n2", "n3"]);
     expect(await numberOf(follower, count, "?level=none")).toBe(25);
@@ -134,7 +134,7 @@ test.each(["tmpfs", "btrfs"] as const)(
   async (kind) => {
     const cluster = await idleCluster(threeNodes, rather);
     const follower = cluster.node(3);
-    const disk = SmallDisk.mount(follower.folder, kind);
+    const disk = SmallDisk.mount(follower.dir, kind);
     if (disk === null) return;
     onTestFinished(() => disk.unmount());
     await cluster.formUp();
@@ -160,7 +160,7 @@ test.each(["tmpfs", "btrfs"] as const)(
 
 test("when all disks fill up, the cluster rejects growth but accepts deletes and inserts into the freed space", async () => {
   const cluster = await idleCluster(threeNodes, rather);
-  const disks = [1, 2, 3].map((number) => SmallDisk.mount(cluster.node(number).folder));
+  const disks = [1, 2, 3].map((number) => SmallDisk.mount(cluster.node(number).dir));
   onTestFinished(() => {
     for (const disk of disks) disk?.unmount();
   });
@@ -177,7 +177,7 @@ test("when all disks fill up, the cluster rejects growth but accepts deletes and
     if (isRefused) await new Promise((resolve) => setTimeout(resolve, 1_000));
   }
   expect(await ask(leader, "/readyz")).toMatchObject({ status: 503, text: expect.stringContaining("disk full") });
-  expect(cluster.said).not.toContain("hands leadership");
+  expect(cluster.output).not.toContain("hands leadership");
   expect(await send("DELETE FROM foo WHERE id % 2 = 0")).toContain("rows_affected");
   for (let row = 0; row < 10; row++) expect(await send(insert)).toContain("rows_affected");
   await expectSame(cluster, ["n1", "n2", "n3"]);
@@ -186,7 +186,7 @@ test("when all disks fill up, the cluster rejects growth but accepts deletes and
 test("a leader with a full disk transfers leadership, so that the database can keep growing", async () => {
   const cluster = await idleCluster(threeNodes, rather);
   const full = cluster.node(1);
-  const disk = SmallDisk.mount(full.folder);
+  const disk = SmallDisk.mount(full.dir);
   if (disk === null) return;
   onTestFinished(() => disk.unmount());
   await cluster.formUp();
@@ -195,6 +195,6 @@ test("a leader with a full disk transfers leadership, so that the database can k
   // The rows are larger than the small disk.
   for (let row = 0; row < 50; row++)
     await eventually(() => write(cluster.node(2), "INSERT INTO foo(data) VALUES(randomblob(4000000))"), 20_000);
-  expect(full.server.said).toContain("hands leadership");
+  expect(full.server.output).toContain("hands leadership");
   expect((await ask(cluster.node(2), "/readyz")).status).toBe(200);
 });

@@ -7,12 +7,12 @@ import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { type Answer, ask, eventually, sharedCluster, startCluster } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { postOf, workspace } from "../../support/node-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { restore } from "../node/restore-command.ts";
 import { WebhookReceiver } from "./webhook-receiver.ts";
 
 // A request that waits for the wrong lock ends that lock's transaction after -tx-lock-max.
-const shared = sharedCluster(["node", "node"], [...patient, "-tx-idle-max=100s", "-tx-max=12"]);
+const shared = sharedCluster(["node", "node"], [...longRaftTimeouts, "-tx-idle-max=100s", "-tx-max=12"]);
 let node: MemberProcess;
 beforeAll(async () => {
   [node = await shared.cluster.leader()] = await shared.cluster.followers();
@@ -263,13 +263,13 @@ test("a backup of a named database is a plain SQLite file, and a load leaves the
 
 test("a full backup restores all named databases to a new cluster, whose webhook and replica include them", async () => {
   await create("moved");
-  const [receiver, home] = [await WebhookReceiver.start(), workspace()];
-  const flags = ["-cdc-config", receiver.url, "-replicate", `file://${home}/replica`, "-replicate-interval=100ms"];
+  const [receiver, tempDir] = [await WebhookReceiver.start(), workspace()];
+  const flags = ["-cdc-config", receiver.url, "-replicate", `file://${tempDir}/replica`, "-replicate-interval=100ms"];
   const cluster = await startCluster(["node"], flags);
   const fresh = await cluster.leader();
   const booted = await ask(fresh, "/boot", { method: "POST", body: Buffer.from(await download("vacuum")) });
   expect(booted.status, booted.text).toBe(200);
-  expect(cluster.said).toContain("named databases are in use");
+  expect(cluster.output).toContain("named databases are in use");
   expect((await ask(fresh, "/boot", { method: "POST", body: Buffer.from(fileOf(table)) })).status).toBe(409);
   const deleted = ["CREATE TABLE gone AS SELECT replace(hex(zeroblob(9000)), '00', 'SECRET')", "DROP TABLE gone"];
   for (const sql of deleted) await ask(fresh, "/db/execute?db=moved", postOf([sql]));
@@ -277,9 +277,9 @@ test("a full backup restores all named databases to a new cluster, whose webhook
   await eventually(() =>
     expect(receiver.items.at(-1)?.events).toMatchObject([{ database: "moved", after: { v: 101 } }]),
   );
-  const output = join(home, "moved.sqlite");
+  const output = join(tempDir, "moved.sqlite");
   const restored = (...more: readonly string[]) =>
-    restore("node", "-force", "-o", output, ...more, `file://${home}/replica`);
+    restore("node", "-force", "-o", output, ...more, `file://${tempDir}/replica`);
   const value = (): unknown[] => inFile(readFileSync(output), "SELECT v FROM t", "PRAGMA integrity_check");
   const txid = await eventually(() => {
     const { stdout } = restored("-d", "moved");

@@ -5,7 +5,7 @@ import { ask, eventually, startCluster } from "../../support/cluster-fixture.ts"
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { commandsOf, PageShell } from "../../support/page-shell.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { commandFor } from "../../support/server-process.ts";
 
 const users = [
@@ -26,7 +26,7 @@ test("named databases work through followers, confine a user to one database, an
 }, async () => {
   const file = join(workspace(), "users");
   writeFileSync(file, JSON.stringify(users));
-  const cluster = await startCluster(["bun", "bun", "bun"], ["-auth", file, ...patient]);
+  const cluster = await startCluster(["bun", "bun", "bun"], ["-auth", file, ...longRaftTimeouts]);
   const [leader, follower] = [await cluster.leader(), await cluster.follower()];
   const notes = "GET /db/query?fmt=csv&q=SELECT+text+FROM+notes";
   expect(await as("ada", follower, notes)).toBe("404 no such database: acme");

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ask, eventually, idleCluster, write } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 
 const statusOf = async (node: MemberProcess) => JSON.parse((await ask(node, "/status?key=store")).text);
 const varsOf = async (node: MemberProcess, map: string) =>
@@ -17,7 +17,7 @@ async function samplesOf(node: MemberProcess, start: string): Promise<Readonly<R
 test("/status, /nodes, /readyz and /metrics report each node's role, and the loss of the leader", {
   tags: "gate",
 }, async () => {
-  const cluster = await idleCluster(["node", "bun", "deno"], patient);
+  const cluster = await idleCluster(["node", "bun", "deno"], longRaftTimeouts);
   const [leader, follower, replica] = cluster.nodes;
   if (leader === undefined || follower === undefined || replica === undefined) throw new Error("three nodes");
   await leader.start();

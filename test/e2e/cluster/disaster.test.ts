@@ -12,7 +12,7 @@ import {
   write,
 } from "../../support/cluster-fixture.ts";
 import { workspace } from "../../support/node-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 
 const writers = 4;
 const loadMs = 6_000;
@@ -24,7 +24,7 @@ test("after all nodes and disks are lost under load, -restore-from recovers all 
   tags: "gate",
 }, async () => {
   const url = `file://${join(workspace(), "replica")}`;
-  const old = await startCluster(threeNodes, ["-replicate", url, ...patient]);
+  const old = await startCluster(threeNodes, ["-replicate", url, ...longRaftTimeouts]);
   const leader = await old.leader();
   await write(leader, "CREATE TABLE t (id INTEGER PRIMARY KEY, body BLOB)");
   const answeredMs = new Map<number, number>();

@@ -15,7 +15,7 @@ import {
 } from "../../support/cluster-fixture.ts";
 import { freePort } from "../../support/free-port.ts";
 import { workspace } from "../../support/node-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { DnsServer } from "./dns-server.ts";
 
 /** Prefix of a command that asks this name server only. */
@@ -89,7 +89,7 @@ describe("automatic node discovery, through a registered leader", () => {
       const settings = JSON.stringify(await start());
       const cluster = await idleCluster(
         ["node", "bun", "deno"],
-        [...patient, "-disco-mode", mode, "-disco-key", "a/b", "-disco-config", settings],
+        [...longRaftTimeouts, "-disco-mode", mode, "-disco-key", "a/b", "-disco-config", settings],
       );
       const [first, second, third] = cluster.nodes;
       if (first === undefined || second === undefined || third === undefined) throw new Error("there are three nodes");

@@ -113,9 +113,9 @@ test("a joining read replica is not ready before its membership is on its disk",
   if (spawnSync("strace", ["--trace=none", "true"]).status !== 0) skip("strace can't trace a node");
   const cluster = await startCluster(["bun"]);
   const leader = cluster.node(1);
-  const segment = join(cluster.home, "replica/log/0000000000000001.log");
+  const segment = join(cluster.tempDir, "replica/log/0000000000000001.log");
   const under = [...delayingSyncs(1_000), "--daemonize", "--seccomp-bpf", `--trace-path=${segment}`];
-  const replica = await MemberProcess.create({ id: "replica", runtime: "bun", home: cluster.home, under });
+  const replica = await MemberProcess.create({ id: "replica", runtime: "bun", tempDir: cluster.tempDir, under });
   onTestFinished(() => replica.kill());
   const before = await metric(leader, "quolite_raft_last_index");
   await replica.start(["-raft-non-voter", "-join", leader.raftAddress]);
@@ -127,7 +127,7 @@ test("a follower without disk space for the leader's snapshot is not ready until
 }, async ({ skip }) => {
   const cluster = await idleCluster(["bun", "bun"], ["-raft-log-segment", "1048576"]);
   const [leader, replica] = [cluster.node(1), cluster.node(2)];
-  const disk = SmallDisk.mount(replica.folder) ?? skip("only root can mount a small disk");
+  const disk = SmallDisk.mount(replica.dir) ?? skip("only root can mount a small disk");
   onTestFinished(() => disk.unmount());
   await leader.start();
   await replica.start(["-raft-non-voter", "-join", leader.raftAddress]);

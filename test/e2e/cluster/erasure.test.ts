@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { ask, eventually, startCluster } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 
 const post = async (node: MemberProcess, path: string, body?: unknown, method = "POST"): Promise<string> => {
   const headers = { "content-type": "application/json" };
@@ -12,8 +12,8 @@ const post = async (node: MemberProcess, path: string, body?: unknown, method = 
 };
 
 /** Returns the files in a data directory that contain the text. */
-const filesWith = ({ folder }: MemberProcess, text: string): string[] =>
-  readdirSync(folder, { recursive: true, withFileTypes: true })
+const filesWith = ({ dir }: MemberProcess, text: string): string[] =>
+  readdirSync(dir, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && readFileSync(join(entry.parentPath, entry.name)).includes(text))
     .map(({ name }) => name);
 
@@ -31,7 +31,7 @@ async function changesUntil(node: MemberProcess, search: string, text: string): 
 test("/erase removes a dropped database from every node's files, and other databases keep their change history", {
   tags: "gate",
 }, async () => {
-  const cluster = await startCluster(["bun", "node", "deno"], patient);
+  const cluster = await startCluster(["bun", "node", "deno"], longRaftTimeouts);
   const [leader, absent] = [await cluster.leader(), await cluster.follower()];
   const write = (name: string, word: string, bytes = 10): Promise<string> =>
     post(leader, `/db/execute?db=${name}`, [

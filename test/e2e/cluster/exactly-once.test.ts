@@ -14,7 +14,7 @@ import {
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { freePort } from "../../support/free-port.ts";
 import { postOf } from "../../support/node-fixture.ts";
-import { patient, raftTimeouts } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
 
 const table = "CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT)";
 /** Parameters of requests that wait for the next leader, also on a busy machine. */
@@ -79,7 +79,7 @@ async function expectOnce(node: MemberProcess, { answers }: Writers): Promise<vo
 test("writes through followers succeed exactly once while the leader is killed repeatedly", {
   tags: "gate",
 }, async () => {
-  const cluster = await startCluster(threeNodes, patient);
+  const cluster = await startCluster(threeNodes, longRaftTimeouts);
   await write(await cluster.leader(), table);
   for (let round = 0; round < 3; round++) {
     const leader = await cluster.leader();
@@ -197,7 +197,7 @@ test("dropped connections between nodes neither lose nor duplicate a forwarded w
   const roads: CutRoad[] = [];
   for (let nth = 0; nth < 3; nth++) {
     const road = await CutRoad.open();
-    const node = await cluster.add("bun", [...patient, "-raft-adv-addr", `localhost:${road.port}`]);
+    const node = await cluster.add("bun", [...longRaftTimeouts, "-raft-adv-addr", `localhost:${road.port}`]);
     road.targetPort = node.ports.raft;
     roads.push(road);
   }
@@ -217,7 +217,7 @@ test("dropped connections between nodes neither lose nor duplicate a forwarded w
 });
 
 test("a write guarded by the application's own unique key can be resent to any node after the leader dies", async () => {
-  const cluster = await startCluster(threeNodes, patient);
+  const cluster = await startCluster(threeNodes, longRaftTimeouts);
   const leader = await cluster.leader();
   await write(leader, "CREATE TABLE done(key TEXT PRIMARY KEY)", "CREATE TABLE stock(id INTEGER PRIMARY KEY, left)");
   await write(leader, "INSERT INTO stock VALUES(3, 10)");

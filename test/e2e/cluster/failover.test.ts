@@ -1,14 +1,14 @@
 import { describe, expect, test } from "vitest";
 import { eventually, numberOf, sharedCluster, threeNodes } from "../../support/cluster-fixture.ts";
 import { failoverGap, type Gap, type LeaderEnd, prepareFailover } from "../../support/failover-gap.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 
 const runs = 3;
 /** Half of the timeout after which followers would detect the failure from missing heartbeats. */
 const gapMsMax = 5_000;
 
 describe("leader failover under write load", () => {
-  const shared = sharedCluster(threeNodes, patient);
+  const shared = sharedCluster(threeNodes, longRaftTimeouts);
 
   async function gaps(how: LeaderEnd): Promise<readonly Gap[]> {
     const { cluster } = shared;

@@ -17,7 +17,7 @@ import {
 } from "../../support/cluster-fixture.ts";
 import { MemberProcess } from "../../support/cluster-process.ts";
 import { freePort } from "../../support/free-port.ts";
-import { patient, raftTimeouts } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
@@ -55,8 +55,8 @@ describe("forming a cluster", () => {
     const join = [first.raftAddress, second.raftAddress, absent].join(",");
     const flags = ["-bootstrap-expect", "3", "-bootstrap-expect-timeout", "2s", "-join", join];
     const ends = await Promise.all([refusedStart(first, flags), refusedStart(second, flags)]);
-    for (const { code, said } of ends) {
-      expect(said).toMatch(/clustering failure: boot timeout/);
+    for (const { code, output } of ends) {
+      expect(output).toMatch(/clustering failure: boot timeout/);
       expect(code).toBe(1);
     }
   });
@@ -81,7 +81,7 @@ describe("growing a cluster", () => {
     for (let time = 0; time < 2; time++) {
       expect(await second.stop()).toBe(0);
       await second.start(["-join", first.raftAddress]);
-      await eventually(() => expect(second.server.said).toMatch(/successfully joined cluster at/));
+      await eventually(() => expect(second.server.output).toMatch(/successfully joined cluster at/));
     }
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
@@ -213,7 +213,7 @@ describe("growing a cluster", () => {
     const wrong = `localhost:${await freePort()}`;
     second.ports = { ...ports, raft: await freePort() };
     await second.launch(["-join", first.raftAddress, "-raft-adv-addr", wrong]);
-    await eventually(async () => expect(first.server.said).toContain(`can't reach node n2 at ${wrong}`));
+    await eventually(async () => expect(first.server.output).toContain(`can't reach node n2 at ${wrong}`));
     await second.kill();
     second.ports = ports;
     await second.start(["-join", first.raftAddress]);
@@ -237,8 +237,8 @@ describe("growing a cluster", () => {
     const { cluster } = shared;
     const fourth = cluster.node(4);
     await fourth.stop();
-    const { code, said } = await refusedStart(fourth, ["-node-id", "other"]);
-    expect(said).toMatch(/node ID is other, but this data directory belongs to node n4: use -node-id n4/);
+    const { code, output } = await refusedStart(fourth, ["-node-id", "other"]);
+    expect(output).toMatch(/node ID is other, but this data directory belongs to node n4: use -node-id n4/);
     expect(code).toBe(1);
     await fourth.start();
   });
@@ -252,9 +252,9 @@ describe("rejected joins", () => {
     const { cluster } = shared;
     const third = await cluster.add("bun");
     const leader = await cluster.leader();
-    const { code, said } = await refusedStart(third, ["-join", leader.httpAddress]);
+    const { code, output } = await refusedStart(third, ["-join", leader.httpAddress]);
     const reason = `clustering failure: join address ${leader.httpAddress} appears to be serving HTTP when it should be Raft`;
-    expect(said).toContain(reason);
+    expect(output).toContain(reason);
     expect(code).toBe(1);
   });
 
@@ -262,10 +262,10 @@ describe("rejected joins", () => {
     const { cluster } = shared;
     const third = await cluster.add("bun");
     const port = await freePort();
-    const { code, said } = await refusedStart(third, ["-join", `localhost:${port}`, ...attempts]);
+    const { code, output } = await refusedStart(third, ["-join", `localhost:${port}`, ...attempts]);
     const fault = `failed to join via node at localhost:${port}: dial tcp 127.0.0.1:${port}: connect: connection refused`;
-    expect(said.split(fault)).toHaveLength(3);
-    expect(said).toMatch(/clustering failure: failed to join cluster: failed to join cluster\n/);
+    expect(output.split(fault)).toHaveLength(3);
+    expect(output).toMatch(/clustering failure: failed to join cluster: failed to join cluster\n/);
     expect(code).toBe(1);
   });
 
@@ -275,8 +275,8 @@ describe("rejected joins", () => {
     const second = others.node(2);
     await second.stop();
     const leader = await cluster.leader();
-    const { code, said } = await refusedStart(second, ["-join", leader.raftAddress, ...attempts]);
-    expect(said).toContain(`clustering failure: this node belongs to another cluster than ${leader.raftAddress}`);
+    const { code, output } = await refusedStart(second, ["-join", leader.raftAddress, ...attempts]);
+    expect(output).toContain(`clustering failure: this node belongs to another cluster than ${leader.raftAddress}`);
     expect(code).toBe(1);
     await expectMembers(leader, ["n1", "n2"]);
     await second.start();
@@ -290,8 +290,8 @@ describe("rejected joins", () => {
     await write(only, table, insert);
     await only.stop();
     const leader = await cluster.leader();
-    const { code, said } = await refusedStart(only, ["-join", leader.raftAddress]);
-    expect(said).toContain(
+    const { code, output } = await refusedStart(only, ["-join", leader.raftAddress]);
+    expect(output).toContain(
       "clustering failure: node is the only node in a single-node cluster, joining other clusters not supported",
     );
     expect(code).toBe(1);
@@ -303,10 +303,10 @@ describe("rejected joins", () => {
     const { cluster } = shared;
     const third = await cluster.add("bun");
     const itself = await refusedStart(third, ["-join", third.raftAddress]);
-    expect(itself.said).toContain("fatal: node cannot join with itself unless bootstrapping");
+    expect(itself.output).toContain("fatal: node cannot join with itself unless bootstrapping");
     expect(itself.code).toBe(1);
     const alone = await refusedStart(third, ["-raft-non-voter"]);
-    expect(alone.said).toContain("cannot create a new non-voting node without joining it to an existing cluster");
+    expect(alone.output).toContain("cannot create a new non-voting node without joining it to an existing cluster");
     expect(alone.code).toBe(1);
   });
 
@@ -314,9 +314,9 @@ describe("rejected joins", () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     const { id, raftAddress } = await cluster.follower();
-    const other = await MemberProcess.create({ id, runtime: "bun", home: `${cluster.home}/other` });
-    const { code, said } = await refusedStart(other, ["-join", leader.raftAddress, ...attempts]);
-    expect(said).toContain(
+    const other = await MemberProcess.create({ id, runtime: "bun", tempDir: `${cluster.tempDir}/other` });
+    const { code, output } = await refusedStart(other, ["-join", leader.raftAddress, ...attempts]);
+    expect(output).toContain(
       `node ${id} is running at ${raftAddress} with a different data directory: choose another -node-id`,
     );
     expect(code).toBe(1);
@@ -329,8 +329,8 @@ describe("rejected joins", () => {
     const third = await cluster.add("bun");
     const leader = await cluster.leader();
     const flags = ["-raft-adv-addr", "nowhere.invalid:4002", "-join", leader.raftAddress, ...attempts];
-    const { code, said } = await refusedStart(third, flags);
-    expect(said).toMatch(/failed to resolve nowhere\.invalid:4002: /);
+    const { code, output } = await refusedStart(third, flags);
+    expect(output).toMatch(/failed to resolve nowhere\.invalid:4002: /);
     expect(code).toBe(1);
   });
 
@@ -359,9 +359,9 @@ describe("rejected joins", () => {
       expect((await execute(lone, [insert], "?timeout=5s")).text).toContain(`"rows_affected":1`);
       written++;
     }
-    expect(isRefused, server.said).toBe(true);
+    expect(isRefused, server.output).toBe(true);
     expect(await server.ended).toBe(1);
-    expect(server.said).toMatch(/failed to join via node at .*: /);
+    expect(server.output).toMatch(/failed to join via node at .*: /);
     await expectMembers(lone, ["n1"]);
     expect(await numberOf(lone, "SELECT count(*) FROM foo", "?level=strong")).toBe(written);
   });
@@ -380,7 +380,7 @@ test("a joining node reports a leader only once it is ready", async () => {
 });
 
 test("a leader that crashed while removing itself stays up after a failed join, so that its peer can be elected", async () => {
-  const cluster = await startCluster(["node", "node"], patient);
+  const cluster = await startCluster(["node", "node"], longRaftTimeouts);
   const [other, leaver] = [cluster.node(1), cluster.node(2)];
   await handOver(cluster, leaver);
   await write(leaver, table, insert);
@@ -393,8 +393,8 @@ test("a leader that crashed while removing itself stays up after a failed join, 
   await removal;
 
   await leaver.launch([...raftTimeouts("1s"), "-join", other.raftAddress, "-join-attempts", "1"]);
-  await eventually(() => expect(leaver.server.said).toMatch(/may need its vote|clustering failure/));
-  expect(leaver.server.said).not.toContain("clustering failure");
+  await eventually(() => expect(leaver.server.output).toMatch(/may need its vote|clustering failure/));
+  expect(leaver.server.output).not.toContain("clustering failure");
   await other.start(raftTimeouts("1s"));
   await eventually(async () => expect(await numberOf(other, "SELECT count(*) FROM foo", "?level=strong")).toBe(1));
 });

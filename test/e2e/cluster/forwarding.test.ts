@@ -13,7 +13,7 @@ import {
   write,
 } from "../../support/cluster-fixture.ts";
 import { postOf } from "../../support/node-fixture.ts";
-import { patient, raftTimeouts } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
 import { fileWithNull } from "../node/application-files.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
@@ -21,7 +21,7 @@ const insert = "INSERT INTO foo(name) VALUES('fiona')";
 const count = "SELECT count(*) FROM foo";
 
 describe("requests that need the leader", () => {
-  const shared = sharedCluster(threeNodes, patient);
+  const shared = sharedCluster(threeNodes, longRaftTimeouts);
 
   test("a follower forwards a request to the leader, and the response names the node that served it", {
     tags: "gate",
@@ -254,7 +254,7 @@ describe("forwarding across a leader change", () => {
   });
 
   test("a write that could not reach a dead leader is forwarded to the new leader without an error", async () => {
-    const cluster = await startCluster(threeNodes, patient);
+    const cluster = await startCluster(threeNodes, longRaftTimeouts);
     const before = await cluster.leader();
     const one = await cluster.follower();
     await write(before, table);

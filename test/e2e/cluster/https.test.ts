@@ -6,7 +6,7 @@ import { describe, expect, test } from "vitest";
 import { eventually, idleCluster, refusedStart } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { workspace } from "../../support/node-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { runtimesFor, usesOldestRuntimes } from "../../support/tier.ts";
 
 const pem = (name: string): string => join(import.meta.dirname, "../../fixtures/tls", `${name}.pem`);
@@ -56,8 +56,8 @@ describe.each(runtimesFor("bun"))("HTTPS for clients on %s", (runtime) => {
     // Deno before 2.8 refuses -http-verify-client, which old-deno.test.ts checks.
     skip: runtime === "deno" && usesOldestRuntimes,
   }, async () => {
-    const folder = workspace();
-    const [cert, key] = [join(folder, "cert.pem"), join(folder, "key.pem")];
+    const dir = workspace();
+    const [cert, key] = [join(dir, "cert.pem"), join(dir, "key.pem")];
     const install = (name: string): void => {
       copyFileSync(pem(name), cert);
       copyFileSync(pem(`${name}-key`), key);
@@ -66,7 +66,7 @@ describe.each(runtimesFor("bun"))("HTTPS for clients on %s", (runtime) => {
     const judging = ["-http-ca-cert", pem("authority"), "-http-verify-client", "-http-verify-common-name", "node-1"];
     const cluster = await idleCluster(
       [runtime, runtime],
-      [...patient, "-http-cert", cert, "-http-key", key, ...judging],
+      [...longRaftTimeouts, "-http-cert", cert, "-http-key", key, ...judging],
     );
     const [first, second] = [cluster.node(1), cluster.node(2)];
     const isReady = (node: MemberProcess) =>
@@ -96,13 +96,13 @@ describe.each(runtimesFor("bun"))("HTTPS for clients on %s", (runtime) => {
         next_protos: ["h2", "http/1.1"],
       },
     ]);
-    expect(first.server.said).toContain(`node HTTP API available at https://${first.httpAddress}\n`);
+    expect(first.server.output).toContain(`node HTTP API available at https://${first.httpAddress}\n`);
 
     for (const stranger of [null, "stranger", "expired", "renewed"]) {
       await expect(ask(first, "/readyz", stranger), String(stranger)).rejects.toThrow();
     }
     await eventually(() =>
-      expect(first.server.said).toMatch(
+      expect(first.server.output).toMatch(
         /\[http\] .* TLS handshake error from 127\.0\.0\.1:\d+: client did not provide any valid certificate that matches CN "node-1"/,
       ),
     );
@@ -115,7 +115,7 @@ describe.each(runtimesFor("bun"))("HTTPS for clients on %s", (runtime) => {
     };
     copyFileSync(pem("renewed"), cert);
     dated(3_000);
-    await eventually(() => expect(first.server.said).toMatch(/\[http\] .* failed to reload certificates: /));
+    await eventually(() => expect(first.server.output).toMatch(/\[http\] .* failed to reload certificates: /));
     expect(await shownBy(first)).toEqual(["node-1", "h2"]);
     install("renewed");
     dated(60_000);
@@ -140,7 +140,7 @@ test("a node exits with the reason if its HTTPS certificate files are missing, m
       "failed to load CA certificate(s) for verification in ",
     ],
   ] as const) {
-    const { code, said } = await refusedStart(node, flags);
-    expect([code, said]).toEqual([1, expect.stringContaining(`failed to start HTTP server: ${reason}`)]);
+    const { code, output } = await refusedStart(node, flags);
+    expect([code, output]).toEqual([1, expect.stringContaining(`failed to start HTTP server: ${reason}`)]);
   }
 });

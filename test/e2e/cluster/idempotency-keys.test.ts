@@ -120,7 +120,7 @@ describe("Idempotency-Key", () => {
         ];
         for (const answer of answers) expect(answer).toMatchObject({ status: 200, key: null });
         expect(await count()).toBe(before + answers.length);
-        expect(node.server.said).toContain("an idempotency key is ignored with queue");
+        expect(node.server.output).toContain("an idempotency key is ignored with queue");
       }
     },
   );

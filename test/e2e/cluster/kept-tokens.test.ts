@@ -9,11 +9,11 @@ import { parseClusterKeys } from "../../../src/core/auth/key-derivation.ts";
 import { eventually, sharedCluster, startCluster } from "../../support/cluster-fixture.ts";
 import { open } from "../../support/packaged-library.ts";
 
-const home = mkdtempSync(join(tmpdir(), "quolite-tokens-"));
-afterAll(() => rmSync(home, { recursive: true }));
+const tempDir = mkdtempSync(join(tmpdir(), "quolite-tokens-"));
+afterAll(() => rmSync(tempDir, { recursive: true }));
 const [oldKey = "", newKey = ""] = ["1a", "2b"].map((byte) => `qlk_${byte.repeat(32)}`);
 const admin: string = Object(parseClusterKeys(oldKey)).value[0].adminSecret;
-const [keyFile, usersFile] = [join(home, "cluster.key"), join(home, "users.json")];
+const [keyFile, usersFile] = [join(tempDir, "cluster.key"), join(tempDir, "users.json")];
 writeFileSync(keyFile, oldKey);
 writeFileSync(
   usersFile,
@@ -49,7 +49,7 @@ const statusOf = async (node: Node, secret: string, query = "") =>
 
 /** Returns a database file after `sql` has changed it. */
 function edited(bytes: Uint8Array, sql: string): Buffer {
-  const path = join(home, `${crypto.randomUUID()}.sqlite`);
+  const path = join(tempDir, `${crypto.randomUUID()}.sqlite`);
   writeFileSync(path, bytes);
   const file = new DatabaseSync(path, { defensive: false });
   file.exec(sql);
@@ -79,8 +79,8 @@ describe("access tokens", () => {
       );
       expect((await call(node, "GET /tokens", undefined, secret)).status).toBe(401);
       expect((await call(node, "GET /db/backup?fmt=sql")).text).toMatch(/^(?!.*sqlite_tokens).*TABLE t/s);
-      const { folder } = await shared.cluster.leader();
-      for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true }))
+      const { dir } = await shared.cluster.leader();
+      for (const entry of readdirSync(dir, { recursive: true, withFileTypes: true }))
         if (entry.isFile())
           expect(readFileSync(join(entry.parentPath, entry.name)).includes(secret.slice(4))).toBe(false);
       expect((await call(node, "DELETE /tokens/app")).status).toBe(200);
@@ -88,7 +88,7 @@ describe("access tokens", () => {
       const query = await call(node, "POST /db/query", ["SELECT 1"], secret);
       const hrana = await call(node, "POST /v1/execute", { stmt: { sql: "SELECT 1" } }, secret);
       for (const { text } of [query, hrana]) expect(text).toContain("the token is unknown, expired or withdrawn");
-      expect(shared.cluster.said).not.toMatch(/ql[atnk]_[0-9a-f]{8}/);
+      expect(shared.cluster.output).not.toMatch(/ql[atnk]_[0-9a-f]{8}/);
     },
   );
 
@@ -263,7 +263,7 @@ describe("access tokens", () => {
     const fresh = (await startCluster(["node"], flags)).node(1);
     expect((await call(fresh, "POST /boot", file)).status).toBe(200);
     expect([await statusOf(fresh, honest), await statusOf(fresh, forged)]).toEqual([200, 401]);
-    await expect.poll(() => fresh.server.said).toMatch(/tokens restored from a backup: \d+/);
+    await expect.poll(() => fresh.server.output).toMatch(/tokens restored from a backup: \d+/);
     const { tokens } = JSON.parse((await call(fresh, "GET /tokens")).text);
     expect(tokens.filter((token: object) => "invalid" in token)).toMatchObject([{ name: "forged", invalid: true }]);
   });
@@ -272,7 +272,7 @@ describe("access tokens", () => {
     "access tokens are rejected and listed as invalid once the cluster key that sealed them is replaced",
     gate,
     async () => {
-      const file = join(home, "replaced.key");
+      const file = join(tempDir, "replaced.key");
       writeFileSync(file, oldKey);
       const node = (await startCluster(["bun"], ["-cluster-key", file])).node(1);
       const secret = await create(node, "orphan");
@@ -288,9 +288,9 @@ describe("access tokens", () => {
 
   test("an embedded node that has the cluster key needs no access token", async () => {
     const { cluster } = shared;
-    const { raftAddress, httpAddress, folder } = await cluster.add("node");
+    const { raftAddress, httpAddress, dir } = await cluster.add("node");
     const place = { raftAddr: raftAddress, httpAddr: httpAddress, join: (await cluster.leader()).raftAddress };
-    const db = await open({ dir: folder, clusterKey: keyFile, raftClusterRemoveShutdown: true, ...place });
+    const db = await open({ dir: dir, clusterKey: keyFile, raftClusterRemoveShutdown: true, ...place });
     onTestFinished(() => db.close());
     await db.exec("CREATE TABLE embedded AS SELECT 1 AS x");
     expect(await db.query("SELECT x FROM embedded")).toEqual([{ x: 1 }]);
@@ -300,7 +300,7 @@ describe("access tokens", () => {
     const { cluster } = shared;
     const node = await follower();
     const secrets = await Promise.all(Array.from({ length: 450 }, (_, at) => create(node, `many${at}`)));
-    const count = (text: string) => cluster.said.split(text).length;
+    const count = (text: string) => cluster.output.split(text).length;
     for (const keys of [[oldKey, newKey], [newKey, oldKey], [newKey]]) {
       const [loads, sealings] = [count("using cluster key"), count("all tokens are sealed")];
       writeFileSync(keyFile, keys.join("\n"));

@@ -10,8 +10,8 @@ export const admin = "admin:pw";
 
 /** Returns the flags for a cluster key and a file with these users. `/status` is open, because the fixtures read it. */
 export function keyedFlags(...users: readonly object[]): string[] {
-  const home = workspace();
-  const [key, file] = [join(home, "key"), join(home, "users")];
+  const tempDir = workspace();
+  const [key, file] = [join(tempDir, "key"), join(tempDir, "users")];
   const usual = [
     { username: "admin", password: "pw", perms: ["all"] },
     { username: "*", perms: ["status", "ready"] },

@@ -7,7 +7,7 @@ import { ask, eventually, later, numberOf, startCluster, write } from "../../sup
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { PageShell } from "../../support/page-shell.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { commandFor } from "../../support/server-process.ts";
 import { application } from "../clients/application.ts";
 
@@ -26,7 +26,7 @@ test("leases are granted, renewed and released through a follower, and still exp
 }, async () => {
   const file = join(workspace(), "users");
   writeFileSync(file, JSON.stringify(users));
-  const cluster = await startCluster(["bun", "bun", "bun"], ["-auth", file, ...patient]);
+  const cluster = await startCluster(["bun", "bun", "bun"], ["-auth", file, ...longRaftTimeouts]);
   const follower = await cluster.follower();
   const by =
     (user: string) =>
@@ -109,13 +109,13 @@ test.each([
   ["-auto-restore", 404],
   ["-restore-from", 200],
 ])("after %s, renewing a lock from the backup returns %i, and the lock is free one TTL later", async (flag, status) => {
-  const folder = workspace();
-  const [replica, plan] = [`file://${folder}/replica`, join(folder, "plan.json")];
+  const dir = workspace();
+  const [replica, plan] = [`file://${dir}/replica`, join(dir, "plan.json")];
   const lost = (await startCluster(["bun"], ["-replicate", replica])).node(1);
   await ask(lost, "/databases/acme", { method: "POST" });
   const ids = await Promise.all(everyDatabase.map((query) => lockAt(lost, query).grant("10s")));
-  writeFileSync(join(folder, "db.sqlite"), await backupOf(lost));
-  writeFileSync(plan, JSON.stringify({ version: 1, type: "file", sub: { dir: folder, name: "db.sqlite" } }));
+  writeFileSync(join(dir, "db.sqlite"), await backupOf(lost));
+  writeFileSync(plan, JSON.stringify({ version: 1, type: "file", sub: { dir: dir, name: "db.sqlite" } }));
   await lost.stop();
   const node = (await startCluster(["node"], [flag, flag === "-auto-restore" ? plan : replica])).node(1);
   const locks = everyDatabase.map((query) => lockAt(node, query));
@@ -232,8 +232,8 @@ test("drizzle-kit push and Prisma work with the manual's definitions of the leas
     "@prisma/client@7.10.1",
     "prisma@7.10.1",
   ];
-  const home = await application(packages, "links").catch((error) => skip(String(error)));
-  onTestFinished(() => rmSync(home, { recursive: true, force: true }));
+  const tempDir = await application(packages, "links").catch((error) => skip(String(error)));
+  onTestFinished(() => rmSync(tempDir, { recursive: true, force: true }));
   const { url } = (await startCluster(["bun"])).node(1);
   const db = await open({ url });
   onTestFinished(() => db.close());
@@ -253,8 +253,8 @@ test("drizzle-kit push and Prisma work with the manual's definitions of the leas
       console.log(String((await new PrismaClient({ adapter: adapter(db) }).lease.findMany()).map(({ id }) => id)));
       await db.close();`,
   };
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(home, name), text);
-  const shell = new PageShell(home);
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(tempDir, name), text);
+  const shell = new PageShell(tempDir);
   // With these variables, Prisma asks no server for news or for its engine of migrations.
   const run = (args: string) =>
     shell.run(`CHECKPOINT_DISABLE=1 PRISMA_SCHEMA_ENGINE_BINARY=/bin/true ${process.execPath} ${args} </dev/null`);

@@ -13,7 +13,7 @@ import {
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { postOf, workspace } from "../../support/node-fixture.ts";
 import { commandsOf, PageShell } from "../../support/page-shell.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 
 const table = "CREATE TABLE t(x)";
 const insert = "INSERT INTO t VALUES(1)";
@@ -89,7 +89,7 @@ describe("writes that wait behind a long statement fail without effect", () => {
   ] as const)(
     "forwarded writes queued behind a long statement fail without effect within %s",
     async ([, applyTimeout, parameters]) => {
-      const cluster = await startCluster(threeNodes, [...patient, "-raft-apply-timeout", applyTimeout]);
+      const cluster = await startCluster(threeNodes, [...longRaftTimeouts, "-raft-apply-timeout", applyTimeout]);
       const follower = await cluster.follower();
       await eventually(() => write(follower, table));
       const release = await occupy(await cluster.leader());
@@ -117,7 +117,7 @@ describe("a COMMIT behind a long statement", () => {
   test.for([1, 3])(
     "a queued COMMIT waits beyond -raft-apply-timeout in every transaction mode and database (%i nodes)",
     async (count) => {
-      const flags = [...patient, "-raft-apply-timeout", "1s", "-tx-idle-max", "1m", "-tx-lock-max", "1m"];
+      const flags = [...longRaftTimeouts, "-raft-apply-timeout", "1s", "-tx-idle-max", "1m", "-tx-lock-max", "1m"];
       const cluster = await startCluster(threeNodes.slice(0, count), flags);
       const leader = await cluster.leader();
       const node = count === 1 ? leader : await cluster.follower();
@@ -147,7 +147,7 @@ describe("a COMMIT behind a long statement", () => {
   );
 
   test("a forwarded COMMIT that times out behind a long statement is rolled back, and returns 503", async () => {
-    const cluster = await startCluster(threeNodes, patient);
+    const cluster = await startCluster(threeNodes, longRaftTimeouts);
     const follower = await cluster.follower();
     await eventually(() => write(follower, table));
     const commits = [await begin(follower, "parallel"), await begin(follower, "parallel")];
@@ -174,7 +174,7 @@ describe("a COMMIT behind a long statement", () => {
 test.for([1, 3])(
   "writes don't wait for a long statement that follows them in the same group commit (%i nodes)",
   async (count) => {
-    const cluster = await startCluster(threeNodes.slice(0, count), [...patient, "-raft-apply-timeout", "1m"]);
+    const cluster = await startCluster(threeNodes.slice(0, count), [...longRaftTimeouts, "-raft-apply-timeout", "1m"]);
     const leader = await cluster.leader();
     const node = count === 1 ? leader : await cluster.follower();
     await eventually(() => write(node, table));

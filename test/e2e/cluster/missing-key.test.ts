@@ -18,7 +18,7 @@ function fileWith(text: string): string {
 }
 const keyFile = (): string => fileWith(`qlk_${"3c".repeat(32)}`);
 
-async function securedFolder(hasToken: boolean): Promise<string> {
+async function securedDir(hasToken: boolean): Promise<string> {
   const dir = join(workspace(), "data");
   const db = await open({ dir, clusterKey: keyFile() });
   await db.execute("CREATE TABLE t(x)");
@@ -37,7 +37,7 @@ async function served(options: OpenOptions): Promise<readonly [number, string]> 
 }
 
 test("a secured data directory is served without its cluster key only with -auth or withoutClusterKey", async () => {
-  const dir = await securedFolder(false);
+  const dir = await securedDir(false);
   await expect(served({ dir })).rejects.toThrow(refusal);
   await expect(open({ dir, raftAddr: await address() })).rejects.toThrow(refusal);
   const warning = expect.stringContaining("secured with a cluster key");
@@ -47,13 +47,13 @@ test("a secured data directory is served without its cluster key only with -auth
 });
 
 test("a data directory from 0.2.0 without the marker file is recognized as secured by its tokens", async () => {
-  const dir = await securedFolder(true);
+  const dir = await securedDir(true);
   rmSync(join(dir, "raft/secured"));
   await expect(served({ dir })).rejects.toThrow(refusal);
 });
 
 test("an embedded node without ports can query a secured directory without the key, but fetch() returns 403", async () => {
-  const db = await open({ dir: await securedFolder(false) });
+  const db = await open({ dir: await securedDir(false) });
   expect(await db.query("SELECT count(*) AS n FROM t")).toEqual([{ n: 0 }]);
   const response = await db.fetch("/db/query?q=SELECT+1");
   expect([response.status, await response.text()]).toEqual([403, expect.stringContaining("-without-cluster-key")]);
@@ -61,7 +61,7 @@ test("an embedded node without ports can query a secured directory without the k
 });
 
 test("a secured node's backup loads into a node without a key with a warning, and its files are owner-only", async () => {
-  const source = await open({ dir: await securedFolder(true), clusterKey: keyFile() });
+  const source = await open({ dir: await securedDir(true), clusterKey: keyFile() });
   const admin = await source.tokens.create("backup", { perms: ["backup"] });
   const backup = await source.fetch("/db/backup", { headers: { authorization: `Bearer ${admin.secret}` } });
   const body = await backup.arrayBuffer();

@@ -2,9 +2,14 @@
 // @module-tag gate
 import { describe, expect, test } from "vitest";
 import { ask, sharedCluster, threeNodes } from "../../support/cluster-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 
-const started = sharedCluster(threeNodes, [...patient, "-tx-parallel", "-tx-idle-max=100s", "-extensions=uuid"]);
+const started = sharedCluster(threeNodes, [
+  ...longRaftTimeouts,
+  "-tx-parallel",
+  "-tx-idle-max=100s",
+  "-extensions=uuid",
+]);
 const conflict = "SQLITE_BUSY_SNAPSHOT";
 
 describe.each(["", "?db=acme"])("/v3/pipeline%s", (choice) => {

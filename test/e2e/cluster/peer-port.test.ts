@@ -14,7 +14,7 @@ import {
 } from "../../../src/core/peers/wire/mod.ts";
 import { eventually, later, numberOf, sharedCluster, threeNodes, write } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 
 const hasher = await createHasher();
 
@@ -79,14 +79,14 @@ async function answerTo(node: MemberProcess, hello: Uint8Array): Promise<unknown
   return headOf((await say(node, [preamble, hello], (bytes) => headOf(bytes) !== null)).bytes);
 }
 
-const dice = (count: number): Uint8Array => {
+const rng = (count: number): Uint8Array => {
   const bytes = new Uint8Array(count);
   for (let at = 0; at < count; at += 65_536) crypto.getRandomValues(bytes.subarray(at, at + 65_536));
   return bytes;
 };
 
 describe("the Raft port", () => {
-  const shared = sharedCluster(threeNodes, patient);
+  const shared = sharedCluster(threeNodes, longRaftTimeouts);
 
   test("the Raft port closes connections that send malformed data, and the cluster keeps accepting writes", {
     tags: "gate",
@@ -108,11 +108,11 @@ describe("the Raft port", () => {
     })();
     const strange: readonly (readonly [string, readonly (string | Uint8Array)[]])[] = [
       ["HTTP", ["GET /status HTTP/1.1\r\nHost: localhost\r\n\r\n"]],
-      ["a TLS hello", [Uint8Array.of(0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3), dice(502)]],
+      ["a TLS hello", [Uint8Array.of(0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3), rng(502)]],
       ["Go's Raft", [Uint8Array.of(1)]],
-      ["garbage", [dice(100_000)]],
-      ["much garbage", [dice(5_000_000)]],
-      ["the preamble, then garbage", [preamble, dice(10_000)]],
+      ["garbage", [rng(100_000)]],
+      ["much garbage", [rng(5_000_000)]],
+      ["the preamble, then garbage", [preamble, rng(10_000)]],
       ["the preamble of another version", ["QUOLITE/2\r\n\r\n"]],
       ["an oversized hello", [preamble, frameOf(["x".repeat(100_000)])]],
       ["a hello that is none", [preamble, frameOf([])]],

@@ -35,7 +35,7 @@ const allOrders = "SELECT group_concat(item) AS items FROM orders";
 export class ProductionCluster {
   readonly cluster: ClusterProcess;
   readonly keyFile: string;
-  replicaFolder: string;
+  replicaDir: string;
   admin: string = adminToken;
   readonly secrets: Record<Owner, string> = { app: "", acme: "", globex: "" };
   /** The rows that each database must have. */
@@ -44,8 +44,8 @@ export class ProductionCluster {
 
   private constructor(cluster: ClusterProcess) {
     this.cluster = cluster;
-    this.keyFile = join(cluster.home, "cluster.key");
-    this.replicaFolder = join(cluster.home, "replica");
+    this.keyFile = join(cluster.tempDir, "cluster.key");
+    this.replicaDir = join(cluster.tempDir, "replica");
     writeFileSync(this.keyFile, clusterKey);
   }
 
@@ -62,7 +62,7 @@ export class ProductionCluster {
 
   /** The usual flags, without those that form a cluster. */
   get flags(): readonly string[] {
-    return ["-cluster-key", this.keyFile, "-replicate", `file://${this.replicaFolder}`];
+    return ["-cluster-key", this.keyFile, "-replicate", `file://${this.replicaDir}`];
   }
 
   /** Starts nodes with the same flags each, as a deployment does. */
@@ -135,11 +135,11 @@ export class ProductionCluster {
     const local = commands
       .replaceAll("localhost:4001", node.httpAddress)
       .replace(/host(\d):4002/g, (_, number) => this.cluster.node(Number(number)).raftAddress)
-      .replaceAll("s3://backups/prod", `file://${this.replicaFolder}`)
-      .replace(/ data$/gm, ` ${node.folder}`);
+      .replaceAll("s3://backups/prod", `file://${this.replicaDir}`)
+      .replace(/ data$/gm, ` ${node.dir}`);
     const program = commandFor("bun", "src/runtime/bun/main.ts").join(" ");
     const script = `quolite() { ${program} "$@"; }\n${blockWith("admin()")}${local}`;
-    return (await promisify(execFile)("sh", ["-ec", script], { cwd: this.cluster.home })).stdout;
+    return (await promisify(execFile)("sh", ["-ec", script], { cwd: this.cluster.tempDir })).stdout;
   }
 
   /** Waits until the leader reports that the replica is up to date. A new cluster first waits for a minute. */
@@ -154,7 +154,7 @@ export class ProductionCluster {
   async expectRestored(owner: Owner, items: readonly string[], flags: string): Promise<void> {
     const database = owner === "app" ? "" : `-d ${owner}`;
     await this.shell(`quolite restore ${flags} ${database} -force -o restored.sqlite s3://backups/prod`);
-    const file = new DatabaseSync(join(this.cluster.home, "restored.sqlite"));
+    const file = new DatabaseSync(join(this.cluster.tempDir, "restored.sqlite"));
     const found = file.prepare(allOrders).get()?.items;
     file.close();
     expect(found, owner).toBe(items.join());

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { ask, later, query, startCluster, threeNodes, write } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { postOf } from "../../support/node-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 
 const clientsEach = 8;
 
@@ -57,7 +57,7 @@ async function expectInOrder(reader: MemberProcess, { label, rows, others }: Que
 test("queued writes on any node are applied once and in order, even if the leader is killed or stopped", {
   tags: "gate",
 }, async () => {
-  const cluster = await startCluster(threeNodes, patient);
+  const cluster = await startCluster(threeNodes, longRaftTimeouts);
   const leader = await cluster.leader();
   await write(leader, "CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT)");
   const followers = await cluster.followers();

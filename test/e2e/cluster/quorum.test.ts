@@ -18,7 +18,7 @@ import {
 } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { freePort } from "../../support/free-port.ts";
-import { patient, raftTimeouts } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
@@ -26,9 +26,9 @@ const count = "SELECT count(*) FROM foo";
 /** For tests that also wait for elections after a restart of several nodes. */
 const rather = raftTimeouts("2s");
 
-const recover = ({ folder }: MemberProcess, members: readonly MemberProcess[]): void =>
+const recover = ({ dir }: MemberProcess, members: readonly MemberProcess[]): void =>
   writeFileSync(
-    join(folder, "raft/peers.json"),
+    join(dir, "raft/peers.json"),
     JSON.stringify(members.map(({ id, raftAddress }) => ({ id, address: raftAddress }))),
   );
 
@@ -48,7 +48,7 @@ describe("losing nodes", () => {
       else await ask(leader, "/remove", { method: "DELETE", body: JSON.stringify({ id: follower.id }) });
       await eventually(async () => expect((await ask(follower, "/readyz")).text).toContain("leader does not exist"));
       expect(await follower.stop()).toBe(1);
-      expect(follower.server.said).toMatch(
+      expect(follower.server.output).toMatch(
         /failed to remove this node from cluster before shutdown: timeout waiting for leader\n$/,
       );
     },
@@ -132,14 +132,14 @@ describe("recovering a quorum with raft/peers.json", () => {
     await cluster.end();
     recover(follower, [follower]);
     await follower.start();
-    expect(existsSync(join(follower.folder, "raft/peers.json"))).toBe(false);
-    expect(existsSync(join(follower.folder, "raft/peers.info"))).toBe(true);
+    expect(existsSync(join(follower.dir, "raft/peers.json"))).toBe(false);
+    expect(existsSync(join(follower.dir, "raft/peers.info"))).toBe(true);
     await expectMembers(follower, [follower.id]);
     expect(await numberOf(follower, count, "?level=strong")).toBe(20);
     await write(follower, insert);
     // The lost nodes are no members any more. With their old data directories they belong to another cluster.
-    const { said } = await refusedStart(other, ["-join", follower.raftAddress, "-join-attempts", "1"]);
-    expect(said).toMatch(/belongs to another cluster/);
+    const { output } = await refusedStart(other, ["-join", follower.raftAddress, "-join-attempts", "1"]);
+    expect(output).toMatch(/belongs to another cluster/);
     // With empty data directories they join like new nodes.
     for (const node of [leader, other]) {
       node.wipe();
@@ -179,7 +179,7 @@ describe("recovering a quorum with raft/peers.json", () => {
     await cluster.end();
     for (const node of lost) {
       node.wipe();
-      mkdirSync(join(node.folder, "raft"), { recursive: true });
+      mkdirSync(join(node.dir, "raft"), { recursive: true });
     }
     for (const node of cluster.nodes) recover(node, cluster.nodes);
     for (let starts = 0; starts < 2; starts++) {
@@ -216,13 +216,13 @@ describe("recovering a quorum with raft/peers.json", () => {
     const survivors = [deposed, newest];
     for (const node of survivors) recover(node, survivors);
     // A node that discards its data must not take that for a reason to restore.
-    const restoring = [`-restore-from=file://${join(deposed.folder, "no-replica")}`];
+    const restoring = [`-restore-from=file://${join(deposed.dir, "no-replica")}`];
     await Promise.all(survivors.map((node) => node.start(restoring)));
     await eventually(async () => expect(await numberOf(deposed, count, "?level=linearizable")).toBe(1));
     await write(deposed, insert);
     await expectSame(cluster, survivors.map(({ id }) => id).sort());
-    const copies = readdirSync(deposed.folder).filter((name) => name.startsWith("before-recovery"));
-    const saved = new DatabaseSync(join(deposed.folder, ...copies));
+    const copies = readdirSync(deposed.dir).filter((name) => name.startsWith("before-recovery"));
+    const saved = new DatabaseSync(join(deposed.dir, ...copies));
     expect(saved.prepare("SELECT DISTINCT name FROM foo").all()).toEqual([{ name: "never acknowledged" }]);
     saved.close();
   });
@@ -268,16 +268,16 @@ describe("recovering a quorum with raft/peers.json", () => {
     expect((await ask(leader, "/db/load", { method: "POST", body })).status).toBe(200);
     await write(leader, insert);
     for (const node of early) await ask(node, "/snapshot", { method: "POST" });
-    const obstacle = join(late.folder, "before-recovery.new");
+    const obstacle = join(late.dir, "before-recovery.new");
     mkdirSync(obstacle);
-    expect((await refusedStart(late, [])).said).toContain("failed to save this node's database");
+    expect((await refusedStart(late, [])).output).toContain("failed to save this node's database");
     rmdirSync(obstacle);
     await late.start();
     await expectSame(cluster, ["n1", "n2", "n3"]);
-    const copiesOf = ({ folder }: MemberProcess): readonly string[] =>
-      readdirSync(folder).filter((name) => name.startsWith("before-recovery"));
+    const copiesOf = ({ dir }: MemberProcess): readonly string[] =>
+      readdirSync(dir).filter((name) => name.startsWith("before-recovery"));
     expect(cluster.nodes.map((node) => copiesOf(node).length)).toEqual([1, 0, 0]);
-    const saved = new DatabaseSync(join(late.folder, ...copiesOf(late)));
+    const saved = new DatabaseSync(join(late.dir, ...copiesOf(late)));
     expect(saved.prepare(`SELECT (${count}) AS n, * FROM pragma_integrity_check`).all()).toEqual([
       { n: 21, integrity_check: "ok" },
     ]);
@@ -289,7 +289,7 @@ describe("recovering a quorum with raft/peers.json", () => {
     const node = cluster.node(1);
     await fill(node);
     await node.stop();
-    const path = join(node.folder, "raft/peers.json");
+    const path = join(node.dir, "raft/peers.json");
     const cases = [
       ["not JSON", /failed to open store: failed to read peers file: /],
       [`[{"id":"","address":"localhost:1"}]`, /failed to open store: failed to read peers file: /],
@@ -298,8 +298,8 @@ describe("recovering a quorum with raft/peers.json", () => {
     ] as const;
     for (const [text, reason] of cases) {
       writeFileSync(path, text);
-      const { code, said } = await refusedStart(node, []);
-      expect([said, code]).toEqual([expect.stringMatching(reason), 1]);
+      const { code, output } = await refusedStart(node, []);
+      expect([output, code]).toEqual([expect.stringMatching(reason), 1]);
     }
     recover(node, [node]);
     await node.start();
@@ -309,7 +309,7 @@ describe("recovering a quorum with raft/peers.json", () => {
 
 describe("upgrading", () => {
   test("a rolling restart under load fails no request to a running node", async () => {
-    const cluster = await startCluster(threeNodes, patient);
+    const cluster = await startCluster(threeNodes, longRaftTimeouts);
     await write(await cluster.leader(), table, insert);
     const open = new Set(cluster.nodes);
     const faults: string[] = [];

@@ -9,14 +9,14 @@ import {
   threeNodes,
   write,
 } from "../../support/cluster-fixture.ts";
-import { patient, raftTimeouts } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
 const count = "SELECT count(*) FROM foo";
 
 describe("reading through any node", () => {
-  const shared = sharedCluster(threeNodes, patient);
+  const shared = sharedCluster(threeNodes, longRaftTimeouts);
 
   test("followers serve none and linearizable reads locally, and forward weak, auto and strong reads", {
     tags: "gate",

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { ask, eventually, startCluster } from "../../support/cluster-fixture.ts";
 import { workspace } from "../../support/node-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 
 const users = [
   { username: "*", perms: ["status", "ready", "join"] },
@@ -19,7 +19,7 @@ test("streams, transactions and queued writes don't carry over to a new database
   writeFileSync(file, JSON.stringify(users));
   // Queued writes wait until their batch is full.
   const flags = ["-auth", file, "-write-queue-timeout=0", "-write-queue-batch-size=2", "-tx-lock-max=100s"];
-  const node = await (await startCluster(["bun", "bun"], [...flags, ...patient])).follower();
+  const node = await (await startCluster(["bun", "bun"], [...flags, ...longRaftTimeouts])).follower();
   const headersOf = (user: string) => ({ authorization: `Bearer ${user}:1`, accept: "application/x-ndjson" });
   const as = async (user: string, request: string, body?: unknown): Promise<string> => {
     const [method = "", path = ""] = request.split(" ");

@@ -5,7 +5,7 @@ import { text as textOf } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually, idleCluster, later } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { runtimesFor } from "../../support/tier.ts";
 import { admin, callWith, createToken, keyedFlags } from "./keyed-calls.ts";
 
@@ -85,7 +85,7 @@ async function withdraw(node: MemberProcess, name: string): Promise<void> {
 }
 
 test("revoking a token ends its streams, WebSockets, downloads and transaction", { tags: "gate" }, async () => {
-  const cluster = await idleCluster([], [...patient, ...noTimeouts, ...keyedFlags()]);
+  const cluster = await idleCluster([], [...longRaftTimeouts, ...noTimeouts, ...keyedFlags()]);
   const node = await cluster.add("bun", ["-http-threads", "1"]);
   await cluster.formUp();
   const [token, other] = [await createToken(node, "app", all), await createToken(node, "other", all)];
@@ -120,7 +120,7 @@ test.for(runtimesFor("bun").flatMap((runtime) => [0, 1].map((threads) => [runtim
   "a request whose body arrives after its token was revoked is not executed, on %s with %i serving threads",
   { tags: "gate" },
   async ([runtime, threads]) => {
-    const cluster = await idleCluster([], [...patient, ...keyedFlags()]);
+    const cluster = await idleCluster([], [...longRaftTimeouts, ...keyedFlags()]);
     const node = await cluster.add(runtime, ["-http-threads", `${threads}`]);
     await cluster.formUp();
     const ask = async (request: string, body?: object) => (await callWith(admin, node, request, body)).text();

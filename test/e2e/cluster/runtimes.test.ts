@@ -10,11 +10,11 @@ import {
   write,
 } from "../../support/cluster-fixture.ts";
 import type { ClusterProcess } from "../../support/cluster-process.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT, data BLOB)";
 const insert = "INSERT INTO foo(name, data) VALUES(rot13('svban'), randomblob(3000))";
-const flags = [...patient, "-extensions-path", "test/fixtures/extensions/rot13.wasm"];
+const flags = [...longRaftTimeouts, "-extensions-path", "test/fixtures/extensions/rot13.wasm"];
 const count = "SELECT count(*) FROM foo";
 
 /** Writes and reads through each node while each of them leads. Then each node dies once and returns. */

@@ -14,7 +14,7 @@ import {
   write,
 } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { runtimesFor } from "../../support/tier.ts";
 
 const fixtures = join(import.meta.dirname, "../../fixtures/tls");
@@ -45,16 +45,16 @@ describe.each(runtimesFor("deno"))("TLS between nodes on %s", (runtime) => {
   test("mutual TLS between nodes verifies both sides, and reloads a renewed certificate without a restart", {
     tags: "gate",
   }, async () => {
-    const folder = mkdtempSync(join(tmpdir(), "quolite-tls-"));
-    onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-    const [cert, key] = [join(folder, "cert.pem"), join(folder, "key.pem")];
+    const dir = mkdtempSync(join(tmpdir(), "quolite-tls-"));
+    onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+    const [cert, key] = [join(dir, "cert.pem"), join(dir, "key.pem")];
     const install = (name: string): void => {
       copyFileSync(pem(name), cert);
       copyFileSync(pem(`${name}-key`), key);
     };
     install("node");
     const own = ["-node-cert", cert, "-node-key", key];
-    const cluster = await startCluster([runtime, runtime], [...own, ...mutual, ...patient]);
+    const cluster = await startCluster([runtime, runtime], [...own, ...mutual, ...longRaftTimeouts]);
     const first = cluster.node(1);
     await write(first, table, insert);
     await expectSame(cluster, ["n1", "n2"]);
@@ -64,10 +64,10 @@ describe.each(runtimesFor("deno"))("TLS between nodes on %s", (runtime) => {
     const stranger = await cluster.add(runtime);
     const join1 = ["-join", first.raftAddress, ...attempts];
     const outsider = await refusedStart(stranger, [...shows("stranger"), ...join1]);
-    expect([outsider.code, outsider.said]).toEqual([1, expect.stringMatching(/failed to join via node at /)]);
+    expect([outsider.code, outsider.output]).toEqual([1, expect.stringMatching(/failed to join via node at /)]);
     // The new node trusts another authority, so it refuses the others.
     const wary = await refusedStart(stranger, [...trusts("other-authority"), ...join1]);
-    expect([wary.code, wary.said]).toEqual([1, expect.stringMatching(/certificate signed by unknown authority/)]);
+    expect([wary.code, wary.output]).toEqual([1, expect.stringMatching(/certificate signed by unknown authority/)]);
     await expectMembers(first, ["n1", "n2"]);
 
     // New connections use the renewed certificate without a restart.
@@ -89,13 +89,13 @@ describe.each(runtimesFor("deno"))("TLS between nodes on %s", (runtime) => {
 
 describe("TLS between nodes", () => {
   test("a node verifies a peer's certificate against the dialled host, or against -node-verify-server-name", async () => {
-    const cluster = await startCluster(["node", "bun"], [...shows("node"), ...trusts(), ...patient]);
+    const cluster = await startCluster(["node", "bun"], [...shows("node"), ...trusts(), ...longRaftTimeouts]);
     const first = cluster.node(1);
     await write(first, table);
     const third = await cluster.add("bun");
     const join1 = ["-join", first.raftAddress, ...attempts];
     const wrong = await refusedStart(third, ["-node-verify-server-name", "other.test", ...join1]);
-    expect([wrong.code, wrong.said]).toEqual([1, expect.stringMatching(/tls: failed to verify certificate: x509: /)]);
+    expect([wrong.code, wrong.output]).toEqual([1, expect.stringMatching(/tls: failed to verify certificate: x509: /)]);
     await third.start(["-node-verify-server-name", "node.test", ...join1]);
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
@@ -106,24 +106,24 @@ describe("TLS between nodes", () => {
     await write(first, table);
     const second = await cluster.add("bun");
     const join1 = ["-join", first.raftAddress, ...attempts];
-    const { code, said } = await refusedStart(second, join1);
-    expect([code, said]).toEqual([1, expect.stringMatching(/x509: certificate .*(?:name|SAN)/i)]);
-    const careless = await startCluster(["node", "bun"], [...shows("unnamed"), "-node-no-verify", ...patient]);
+    const { code, output } = await refusedStart(second, join1);
+    expect([code, output]).toEqual([1, expect.stringMatching(/x509: certificate .*(?:name|SAN)/i)]);
+    const careless = await startCluster(["node", "bun"], [...shows("unnamed"), "-node-no-verify", ...longRaftTimeouts]);
     await write(await careless.leader(), table);
     await expectSame(careless, ["n1", "n2"]);
   });
 
   test("a connecting peer's certificate must have the common name in -node-verify-common-name", async () => {
-    const flags = [...shows("node"), ...mutual, "-node-verify-common-name", "node-1", ...patient];
+    const flags = [...shows("node"), ...mutual, "-node-verify-common-name", "node-1", ...longRaftTimeouts];
     const cluster = await startCluster(["node", "bun"], flags);
     const first = cluster.node(1);
     await write(first, table);
     const third = await cluster.add("bun");
     const join1 = ["-join", first.raftAddress, ...attempts];
-    const { code, said } = await refusedStart(third, [...shows("renewed"), ...join1]);
-    expect([code, said]).toEqual([1, expect.stringMatching(/failed to join via node at /)]);
+    const { code, output } = await refusedStart(third, [...shows("renewed"), ...join1]);
+    expect([code, output]).toEqual([1, expect.stringMatching(/failed to join via node at /)]);
     await eventually(() =>
-      expect(first.server.said).toContain('client did not provide any valid certificate that matches CN "node-1"'),
+      expect(first.server.output).toContain('client did not provide any valid certificate that matches CN "node-1"'),
     );
     await third.start(join1);
     await expectSame(cluster, ["n1", "n2", "n3"]);
@@ -135,9 +135,9 @@ describe("TLS between nodes", () => {
     const [safe, open] = [secured.node(1), plain.node(1)];
     const joiner = await plain.add("bun");
     const toSafe = await refusedStart(joiner, ["-join", safe.raftAddress, ...attempts]);
-    expect([toSafe.code, toSafe.said]).toEqual([1, expect.stringMatching(/failed to join via node at .*: /)]);
+    expect([toSafe.code, toSafe.output]).toEqual([1, expect.stringMatching(/failed to join via node at .*: /)]);
     const toOpen = await refusedStart(joiner, ["-join", open.raftAddress, ...shows("node"), ...trusts(), ...attempts]);
-    expect([toOpen.code, toOpen.said]).toEqual([1, expect.stringMatching(/failed to join via node at .*: /)]);
+    expect([toOpen.code, toOpen.output]).toEqual([1, expect.stringMatching(/failed to join via node at .*: /)]);
     await write(safe, table);
     await write(open, table);
   });
@@ -146,12 +146,12 @@ describe("TLS between nodes", () => {
     const cluster = await startCluster([]);
     const node = await cluster.add("bun");
     const missing = await refusedStart(node, ["-node-cert", "nowhere.pem", "-node-key", pem("node-key")]);
-    expect([missing.code, missing.said]).toEqual([
+    expect([missing.code, missing.output]).toEqual([
       1,
       expect.stringContaining("cannot create cert monitor: open nowhere.pem: no such file or directory"),
     ]);
     const empty = await refusedStart(node, [...shows("node"), "-node-ca-cert", pem("node-key")]);
-    expect([empty.code, empty.said]).toEqual([
+    expect([empty.code, empty.output]).toEqual([
       1,
       expect.stringContaining("failed to load CA certificate(s) for verification in "),
     ]);

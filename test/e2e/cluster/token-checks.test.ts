@@ -10,7 +10,7 @@ import { idleCluster, later, startCluster } from "../../support/cluster-fixture.
 import { freePort } from "../../support/free-port.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { pem } from "../../support/pem.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { isFullTier, runtimesFor } from "../../support/tier.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
 import { admin, callWith, createToken, keyedFlags } from "./keyed-calls.ts";
@@ -25,7 +25,7 @@ test.for(oneReader.map((flags) => ({ flags })))(
   "access tokens are verified while a query occupies the only reader thread ($flags)",
   { tags: "gate" },
   async ({ flags }) => {
-    const cluster = await startCluster(["bun", "bun"], [...patient, ...keyedFlags(), ...flags]);
+    const cluster = await startCluster(["bun", "bun"], [...longRaftTimeouts, ...keyedFlags(), ...flags]);
     for (const node of cluster.nodes)
       callWith(admin, node, "POST /db/query?level=none", [endless]).catch(() => undefined);
     await later(500);

@@ -7,7 +7,7 @@ import type { Transaction } from "../../../src/core/client/mod.ts";
 import { open } from "../../../src/runtime/web/client.ts";
 import { later, startCluster } from "../../support/cluster-fixture.ts";
 import { freePort } from "../../support/free-port.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
 import { keyedFlags } from "./keyed-calls.ts";
 
@@ -32,7 +32,7 @@ test("the client renews expiring tokens without interrupting streams, locks, tra
     "-auth-audience",
     claims.aud,
   ];
-  const cluster = await startCluster(["bun", "bun"], [...patient, ...keyedFlags(), ...trust]);
+  const cluster = await startCluster(["bun", "bun"], [...longRaftTimeouts, ...keyedFlags(), ...trust]);
   const { url } = await cluster.follower();
   const sent = vi.spyOn(WebSocket.prototype, "send");
   onTestFinished(() => sent.mockRestore());

@@ -3,21 +3,24 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { ask, eventually, idleCluster } from "../../support/cluster-fixture.ts";
 import { workspace } from "../../support/node-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
 
 test("a libSQL JWT can access only its namespaces, even through a follower's serving thread", {
   tags: "gate",
 }, async () => {
-  const [old, current, home] = [new TokenIssuer(), new TokenIssuer(), workspace()];
+  const [old, current, tempDir] = [new TokenIssuer(), new TokenIssuer(), workspace()];
   const users = [
     { username: "admin", password: "pw", perms: ["all"] },
     { username: "*", perms: ["status", "ready"] },
   ];
-  writeFileSync(join(home, "users"), JSON.stringify(users));
-  writeFileSync(join(home, "keys"), old.publicKey + current.publicKey);
-  const tokenFlags = ["-auth-jwt-key", join(home, "keys"), "-auth-audience", "shop"];
-  const cluster = await idleCluster([], [...patient, "-auth", join(home, "users"), "-join-as", "admin", ...tokenFlags]);
+  writeFileSync(join(tempDir, "users"), JSON.stringify(users));
+  writeFileSync(join(tempDir, "keys"), old.publicKey + current.publicKey);
+  const tokenFlags = ["-auth-jwt-key", join(tempDir, "keys"), "-auth-audience", "shop"];
+  const cluster = await idleCluster(
+    [],
+    [...longRaftTimeouts, "-auth", join(tempDir, "users"), "-join-as", "admin", ...tokenFlags],
+  );
   await cluster.add("node");
   const follower = await cluster.add("bun", ["-http-threads", "2"]);
   await cluster.formUp();

@@ -12,7 +12,7 @@ import {
 } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { postOf } from "../../support/node-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { close, execute, StreamClient, script } from "../../support/stream-client.ts";
 import { ChangeFollower } from "./change-follower.ts";
 
@@ -54,7 +54,7 @@ const paid = "UPDATE account SET balance = balance - 10 WHERE id = 1";
 test("a transaction's requests can go to any node, and a repeated COMMIT applies only once", {
   tags: "gate",
 }, async () => {
-  const cluster = await startCluster(threeNodes, [...patient, "-tx-idle-max=100s"]);
+  const cluster = await startCluster(threeNodes, [...longRaftTimeouts, "-tx-idle-max=100s"]);
   const leader = await cluster.leader();
   const nodes = [...(await cluster.followers()), leader];
   await write(leader, "CREATE TABLE account(id INTEGER PRIMARY KEY, balance)", "INSERT INTO account VALUES(1, 100)");
@@ -120,7 +120,7 @@ test.each([
   ["can't be reached", async (node: MemberProcess) => node.pause()],
 ])("a transaction whose forwarding node %s releases the write lock", async (_, lose) => {
   const limits = ["-tx-idle-max=1h", "-tx-lock-max=1h", "-tx-wait-max=2h"];
-  const cluster = await startCluster(threeNodes, [...patient, ...limits]);
+  const cluster = await startCluster(threeNodes, [...longRaftTimeouts, ...limits]);
   const leader = await cluster.leader();
   const [follower] = await cluster.followers();
   if (follower === undefined) throw new Error("no follower");
@@ -146,7 +146,7 @@ test("a transaction that began before change capture was enabled commits, and it
 });
 
 test("a libSQL script that fails inside its transaction leaves that transaction open, even through a follower", async () => {
-  const cluster = await startCluster(["node", "node"], patient);
+  const cluster = await startCluster(["node", "node"], longRaftTimeouts);
   const leader = await cluster.leader();
   const [follower] = await cluster.followers();
   await write(leader, "CREATE TABLE t(x)");
@@ -164,7 +164,7 @@ test("a libSQL script that fails inside its transaction leaves that transaction 
 });
 
 test("PRAGMA foreign_keys=OFF holds for a DROP TABLE through another node, and after a change of the leader", async () => {
-  const cluster = await startCluster(threeNodes, patient);
+  const cluster = await startCluster(threeNodes, longRaftTimeouts);
   const leader = await cluster.leader();
   const [first = leader, second = leader] = await cluster.followers();
   const send = async ({ url }: MemberProcess, sql: string): Promise<void> =>

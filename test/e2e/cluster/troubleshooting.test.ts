@@ -27,7 +27,7 @@ async function expectBackupError(site: ProductionCluster, error: string): Promis
   const leader = await site.leader();
   await site.shell(blockWith("backup.part"), leader);
   expect(await site.shell(blockWith("key=replication"), leader)).toContain(error);
-  expect(leader.server.said).toContain(quoted("nothing is replicated to"));
+  expect(leader.server.output).toContain(quoted("nothing is replicated to"));
 }
 
 test("runbook: a cluster without a leader is diagnosed and recovers, even if a node returns with the wrong key", async () => {
@@ -42,8 +42,8 @@ test("runbook: a cluster without a leader is diagnosed and recovers, even if a n
   expect((await site.shell(blockWith("/nodes"))).split(quoted('"reachable": false'))).toHaveLength(3);
 
   await site.shell("quolite key > other.key");
-  await second.launch(["-cluster-key", join(site.cluster.home, "other.key")]);
-  await expect.poll(() => left.server.said).toContain(quoted("may have a different cluster key"));
+  await second.launch(["-cluster-key", join(site.cluster.tempDir, "other.key")]);
+  await expect.poll(() => left.server.output).toContain(quoted("may have a different cluster key"));
   await second.stop();
   await site.start([second, third]);
   await site.expectHealthy();
@@ -59,7 +59,7 @@ describe("a lost quorum", () => {
     await survivor.stop();
     await site.shell(`echo '${quoted('[{"id": "n2", "address": "host2:4002"}]')}' > n2/raft/peers.json`);
     await survivor.start(site.flags);
-    expect(existsSync(join(survivor.folder, quoted("raft/peers.info")))).toBe(true);
+    expect(existsSync(join(survivor.dir, quoted("raft/peers.info")))).toBe(true);
     await expectBackupError(site, "within about a minute");
     await Promise.all(lost.map((node) => node.start([...site.flags, "-join", survivor.raftAddress])));
     await site.expectHealthy();
@@ -82,14 +82,14 @@ describe("a lost quorum", () => {
 test("runbook: -restore-from rebuilds a cluster from its replica after all nodes are lost", async () => {
   const site = await ProductionCluster.running();
   await destroy(site.cluster.nodes);
-  await site.start(site.cluster.nodes, quoted("-restore-from"), `file://${site.replicaFolder}`);
+  await site.start(site.cluster.nodes, quoted("-restore-from"), `file://${site.replicaDir}`);
   await expectBackupError(site, "after a minute without uploads");
   await site.expectHealthy();
 });
 
 test("runbook: a cluster recovers after a tenant, and then another program, fills all disks", async ({ skip }) => {
   const site = await ProductionCluster.idle();
-  const disks = site.cluster.nodes.flatMap(({ folder }) => SmallDisk.mount(folder) ?? []);
+  const disks = site.cluster.nodes.flatMap(({ dir }) => SmallDisk.mount(dir) ?? []);
   onTestFinished(() => {
     for (const disk of disks) disk.unmount();
   });
@@ -123,7 +123,7 @@ test("runbook: a cluster recovers after a tenant, and then another program, fill
   for (const node of site.cluster.nodes)
     await eventually(async () => {
       await site.call(node, quoted("POST /snapshot"));
-      expect(statSync(join(node.folder, "db.sqlite")).size).toBeLessThan(10_000_000);
+      expect(statSync(join(node.dir, "db.sqlite")).size).toBeLessThan(10_000_000);
     });
 
   for (const disk of disks) disk.fill();
@@ -153,7 +153,7 @@ test("runbook: a stalled writer recovers when the client disconnects or the forw
     await remedy();
     await expect.poll(readiness).not.toContain("stalled");
   }
-  expect(leader.server.said).toContain(quoted("the writer has made no progress"));
+  expect(leader.server.output).toContain(quoted("the writer has made no progress"));
   await site.expectHealthy();
 });
 
@@ -163,7 +163,7 @@ test("runbook: quolite check detects a corrupt node, and quolite repair lets it 
   await site.expectHealthy();
   expect((await site.call(damaged, "POST /snapshot")).status).toBe(200);
   await damaged.stop();
-  const path = join(damaged.folder, "db.sqlite");
+  const path = join(damaged.dir, "db.sqlite");
   writeFileSync(
     path,
     readFileSync(path).map((byte, at) => (at > 4096 && at % 4096 === 2_000 ? byte ^ 16 : byte)),
@@ -173,10 +173,10 @@ test("runbook: quolite check detects a corrupt node, and quolite repair lets it 
     await site.call(damaged, "GET /db/backup?noleader").catch(() => undefined);
     expect(server.isOver).toBe(true);
   });
-  expect(server.said).toContain(quoted("is corrupt"));
+  expect(server.output).toContain(quoted("is corrupt"));
   await expect(site.shell("quolite check data", damaged)).rejects.toMatchObject({ code: 1 });
   await site.shell(blockWith("quolite repair"), damaged);
-  expect(existsSync(join(damaged.folder, quoted("damaged-1"), "db.sqlite"))).toBe(true);
+  expect(existsSync(join(damaged.dir, quoted("damaged-1"), "db.sqlite"))).toBe(true);
   await site.start([damaged]);
   await site.expectHealthy();
 });
@@ -199,7 +199,7 @@ describe("a lost key", () => {
     rmSync(site.keyFile);
     await Promise.all(site.cluster.nodes.map((node) => node.stop()));
     site.cluster.nodes.pop();
-    expect((await refusedStart(first, [])).said).toContain(
+    expect((await refusedStart(first, [])).output).toContain(
       quoted("is secured with a cluster key, but this node has none"),
     );
     await site.shell(quoted("(umask 077; quolite key > cluster.key)"));
@@ -231,10 +231,10 @@ describe("a lost key", () => {
   }) => {
     skip(spawnSync("age-keygen", ["--version"]).error !== undefined, "age is not installed");
     const site = await ProductionCluster.idle();
-    const { home, nodes } = site.cluster;
+    const { tempDir, nodes } = site.cluster;
     const newIdentity = "age-keygen -o identity.txt; age-keygen -y identity.txt > recipients.txt";
     const verify = quoted("quolite restore -identity identity.txt -verify s3://backups/prod");
-    const encryption = ["-backup-recipients", join(home, "recipients.txt")];
+    const encryption = ["-backup-recipients", join(tempDir, "recipients.txt")];
     await site.shell(newIdentity);
     await site.populate(...encryption);
     await site.shell(`rm identity.txt; ${newIdentity}`);
@@ -249,8 +249,8 @@ describe("a lost key", () => {
     await site.expectHealthy("-identity identity.txt");
 
     await destroy(nodes);
-    const identity = [quoted("-backup-identity"), join(home, "identity.txt")];
-    await site.start(nodes, ...encryption, ...identity, "-restore-from", `file://${site.replicaFolder}`);
+    const identity = [quoted("-backup-identity"), join(tempDir, "identity.txt")];
+    await site.start(nodes, ...encryption, ...identity, "-restore-from", `file://${site.replicaDir}`);
     await site.expectHealthy("-identity identity.txt");
   });
 });
@@ -289,14 +289,14 @@ test("runbook: a dropped tenant that is restored from a backup gets 401 until it
 describe("a stopped backup", () => {
   test("runbook: a failing backup store shows in /status and /metrics, and replication resumes when it returns", async () => {
     const site = await ProductionCluster.running();
-    const away = `${site.replicaFolder}-away`;
-    renameSync(site.replicaFolder, away);
-    writeFileSync(site.replicaFolder, "");
+    const away = `${site.replicaDir}-away`;
+    renameSync(site.replicaDir, away);
+    writeFileSync(site.replicaDir, "");
     await site.placeOrders();
     await expectBackupError(site, "trying again");
     expect(await site.send("GET /metrics")).toMatch(/^quolite_shipping_failures_total\S* [1-9]/m);
-    rmSync(site.replicaFolder);
-    renameSync(away, site.replicaFolder);
+    rmSync(site.replicaDir);
+    renameSync(away, site.replicaDir);
     await site.expectHealthy();
   });
 

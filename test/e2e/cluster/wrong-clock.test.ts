@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { ask, eventually, idleCluster, write } from "../../support/cluster-fixture.ts";
 import { workspace } from "../../support/node-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { WrongClock } from "../../support/wrong-clock.ts";
 import { restore } from "../node/restore-command.ts";
 
@@ -11,9 +11,13 @@ const yearMs = 365 * 86_400_000;
 test("a new leader with a wrong clock timestamps restore points by its peers' clocks", {
   tags: "gate",
 }, async () => {
-  const home = workspace();
-  const [clock, replica] = [new WrongClock(home), `file://${home}/replica`];
-  const cluster = await idleCluster(["node", "node", "node"], [...patient, "-replicate", replica], clock.under);
+  const tempDir = workspace();
+  const [clock, replica] = [new WrongClock(tempDir), `file://${tempDir}/replica`];
+  const cluster = await idleCluster(
+    ["node", "node", "node"],
+    [...longRaftTimeouts, "-replicate", replica],
+    clock.under,
+  );
   await cluster.formUp();
   const [first, second] = [await cluster.leader(), await cluster.follower()];
   const times: string[] = [];
@@ -37,8 +41,8 @@ test("a new leader with a wrong clock timestamps restore points by its peers' cl
   clock.set(0, second.server.pid);
   expect(await createTable(second)).not.toContain("clock_warning");
   for (const [at, time] of times.entries()) {
-    expect(restore("bun", "-force", "-timestamp", time, "-o", `${home}/out.db`, replica).status).toBe(0);
-    expect(Number(execFileSync("sqlite3", [`${home}/out.db`, "SELECT count(*) FROM sqlite_schema"]))).toBe(at + 1);
+    expect(restore("bun", "-force", "-timestamp", time, "-o", `${tempDir}/out.db`, replica).status).toBe(0);
+    expect(Number(execFileSync("sqlite3", [`${tempDir}/out.db`, "SELECT count(*) FROM sqlite_schema"]))).toBe(at + 1);
   }
   expect(restore("bun", "-verify", replica).status).toBe(0);
 });

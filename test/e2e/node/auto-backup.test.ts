@@ -4,21 +4,21 @@ import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { eventually, startCluster, threeNodes } from "../../support/cluster-fixture.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
 import { type StoreServers, StoreServices } from "../runtimes/store-servers.ts";
 
 /** Writes a configuration file for backups into a directory, and returns both. */
-function folderPlan(more: object = {}): { readonly file: string; readonly folder: string } {
-  const home = workspace();
-  const [file, folder] = [join(home, "backup.json"), join(home, "backups")];
-  const plan = { type: "file", interval: "200ms", sub: { dir: folder, name: "db.gz" }, ...more };
+function dirPlan(more: object = {}): { readonly file: string; readonly dir: string } {
+  const tempDir = workspace();
+  const [file, dir] = [join(tempDir, "backup.json"), join(tempDir, "backups")];
+  const plan = { type: "file", interval: "200ms", sub: { dir: dir, name: "db.gz" }, ...more };
   writeFileSync(file, JSON.stringify(plan));
-  return { file, folder };
+  return { file, dir };
 }
 
-const namesIn = (folder: string): readonly string[] => readdirSync(folder).sort();
+const namesIn = (dir: string): readonly string[] => readdirSync(dir).sort();
 
 async function varsOf(url: string): Promise<Readonly<Record<string, number>>> {
   const { uploader } = (await (await fetch(`${url}/debug/vars`)).json()) as { uploader: Record<string, number> };
@@ -29,25 +29,25 @@ test.each(runtimesFor("deno"))(
   "-auto-backup writes a changed database to a directory, on %s",
   { tags: "gate" },
   async (runtime) => {
-    const { file, folder } = folderPlan();
+    const { file, dir } = dirPlan();
     const server = await startNode(runtime, undefined, ["-auto-backup", file]);
     await eventually(async () => expect((await varsOf(server.url)).num_uploads_skipped).toBeGreaterThan(1));
-    expect(namesIn(folder)).toEqual([]);
+    expect(namesIn(dir)).toEqual([]);
     await post(server.url, "/db/execute", ["CREATE TABLE t (a)"]);
-    await eventually(() => expect(namesIn(folder)).toEqual(["METADATA.json", "db.gz"]));
-    const backup = gunzipSync(readFileSync(join(folder, "db.gz")));
+    await eventually(() => expect(namesIn(dir)).toEqual(["METADATA.json", "db.gz"]));
+    const backup = gunzipSync(readFileSync(join(dir, "db.gz")));
     expect(backup.subarray(0, 13).toString()).toBe("SQLite format");
-    expect(statSync(join(folder, "db.gz")).mode & 0o777).toBe(0o600);
+    expect(statSync(join(dir, "db.gz")).mode & 0o777).toBe(0o600);
     await eventually(async () => {
       const status = await (await fetch(`${server.url}/status?key=auto_backups`)).json();
       expect(status).toMatchObject({
-        upload_destination: `dir:${folder}, file:db.gz`,
+        upload_destination: `dir:${dir}, file:db.gz`,
         upload_interval: "200ms",
-        last_index: JSON.parse(readFileSync(join(folder, "METADATA.json"), "utf8")).id,
+        last_index: JSON.parse(readFileSync(join(dir, "METADATA.json"), "utf8")).id,
       });
     });
     expect(await varsOf(server.url)).toMatchObject({ num_uploads_ok: 1, num_uploads_fail: 0 });
-    expect(server.said).toMatch(/\[uploader\] .* completed auto upload of \d+ B to dir:/);
+    expect(server.output).toMatch(/\[uploader\] .* completed auto upload of \d+ B to dir:/);
   },
 );
 
@@ -61,7 +61,7 @@ test("/db/backup returns a complete database that another node can load", async 
 });
 
 test("-auto-backup doesn't upload an unchanged database again, even after a restart", async () => {
-  const { file, folder } = folderPlan({ no_compress: true, vacuum: true });
+  const { file, dir } = dirPlan({ no_compress: true, vacuum: true });
   const data = join(workspace(), "data");
   const flags = ["-auto-backup", file];
   const first = await startNode("bun", data, flags);
@@ -70,17 +70,17 @@ test("-auto-backup doesn't upload an unchanged database again, even after a rest
   await first.end("SIGTERM");
   const second = await startNode("bun", data, flags);
   await eventually(async () => expect((await varsOf(second.url)).num_uploads_skipped_id).toBe(1));
-  writeFileSync(join(folder, "db.gz"), "old");
+  writeFileSync(join(dir, "db.gz"), "old");
   await post(second.url, "/db/execute", ["INSERT INTO t VALUES (1)"]);
   await eventually(async () => expect((await varsOf(second.url)).num_uploads_ok).toBe(1));
-  expect(readFileSync(join(folder, "db.gz")).subarray(0, 13).toString()).toBe("SQLite format");
+  expect(readFileSync(join(dir, "db.gz")).subarray(0, 13).toString()).toBe("SQLite format");
 });
 
 test("a stale copy of a data directory overwrites no backup until it is recovered with peers.json", async () => {
-  const { file, folder } = folderPlan();
-  const home = workspace();
-  const [data, copy] = [join(home, "data"), join(home, "copy")];
-  const flags = ["-node-id", "a", "-auto-backup", file, "-replicate", `file://${home}/replica`];
+  const { file, dir } = dirPlan();
+  const tempDir = workspace();
+  const [data, copy] = [join(tempDir, "data"), join(tempDir, "copy")];
+  const flags = ["-node-id", "a", "-auto-backup", file, "-replicate", `file://${tempDir}/replica`];
   const statusOf = async (url: string, key: string): Promise<unknown> =>
     (await fetch(`${url}/status?key=${key}`)).json();
   for (const table of ["old", "new"]) {
@@ -90,7 +90,7 @@ test("a stale copy of a data directory overwrites no backup until it is recovere
     await server.end("SIGTERM");
     if (table === "old") cpSync(data, copy, { recursive: true });
   }
-  const stored = (): unknown => [readFileSync(join(folder, "db.gz")), namesIn(join(home, "replica/ltx/0"))];
+  const stored = (): unknown => [readFileSync(join(dir, "db.gz")), namesIn(join(tempDir, "replica/ltx/0"))];
   const before = stored();
   for (const reason of ["is behind the backup", "has diverged from the backup"]) {
     const server = await startNode("bun", copy, flags);
@@ -98,7 +98,7 @@ test("a stale copy of a data directory overwrites no backup until it is recovere
       await eventually(async () =>
         expect(await statusOf(server.url, key)).toMatchObject({ error: expect.stringContaining(reason) }),
       );
-    expect(server.said).toContain(reason);
+    expect(server.output).toContain(reason);
     for (let row = 0; row < 9; row++) await post(server.url, "/db/execute", [`INSERT INTO old VALUES (${row})`]);
     await server.end("SIGTERM");
     expect(stored()).toEqual(before);
@@ -112,7 +112,7 @@ test("a stale copy of a data directory overwrites no backup until it is recovere
 });
 
 test("-auto-backup reports failures and the last success as metrics, and replaces a deleted backup", async () => {
-  const { file, folder } = folderPlan();
+  const { file, dir } = dirPlan();
   const { url } = await startNode("bun", undefined, ["-auto-backup", file]);
   const metric = async (name: string): Promise<number> => {
     const text = await (await fetch(`${url}/metrics`)).text();
@@ -121,19 +121,19 @@ test("-auto-backup reports failures and the last success as metrics, and replace
   await post(url, "/db/execute", ["CREATE TABLE t (a)"]);
   await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
   expect([await metric("failures_total"), await metric("interval_seconds")]).toEqual([0, 0.2]);
-  rmSync(join(folder, "db.gz"));
+  rmSync(join(dir, "db.gz"));
   await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(2));
-  rmSync(folder, { recursive: true });
-  writeFileSync(folder, "");
+  rmSync(dir, { recursive: true });
+  writeFileSync(dir, "");
   await eventually(async () => expect(await metric("success_age_seconds")).toBeGreaterThan(1));
   expect(await metric("failures_total")).toBeGreaterThan(0);
-  rmSync(folder);
+  rmSync(dir);
   await eventually(async () => expect(await metric("success_age_seconds")).toBeLessThan(1));
-  expect(namesIn(folder)).toContain("db.gz");
+  expect(namesIn(dir)).toContain("db.gz");
 });
 
 test("a recovered copy of a cluster uploads no backup while the original cluster is still uploading", async () => {
-  const { file } = folderPlan({ interval: "1s" });
+  const { file } = dirPlan({ interval: "1s" });
   const [data, copy] = [join(workspace(), "data"), join(workspace(), "copy")];
   const flags = ["-node-id", "a", "-auto-backup", file];
   const first = await startNode("bun", data, flags);
@@ -145,7 +145,7 @@ test("a recovered copy of a cluster uploads no backup while the original cluster
   const drill = await startNode("bun", copy, flags);
   await eventually(async () => {
     for (const { url } of [production, drill]) await post(url, "/db/execute", ["INSERT INTO t VALUES (random())"]);
-    expect(drill.said).toContain("is still uploading there");
+    expect(drill.output).toContain("is still uploading there");
   });
   const { num_uploads_ok: before = 0 } = await varsOf(drill.url);
   await production.end("SIGTERM");
@@ -156,46 +156,46 @@ describe("scheduled backups on an idle leader", () => {
   async function idle(file: string, table = "production", data?: string): Promise<ServerProcess> {
     const server = await startNode("bun", data, ["-auto-backup", file]);
     await post(server.url, "/db/execute", [`CREATE TABLE ${table} (a)`]);
-    await eventually(() => expect(server.said).toContain("completed auto upload"));
+    await eventually(() => expect(server.output).toContain("completed auto upload"));
     return server;
   }
-  const textIn = (folder: string): string => gunzipSync(readFileSync(join(folder, "db.gz"))).toString();
+  const textIn = (dir: string): string => gunzipSync(readFileSync(join(dir, "db.gz"))).toString();
 
   test("an idle leader replaces an empty backup file, and counts failures when the store is unreadable", async () => {
-    const { file, folder } = folderPlan();
+    const { file, dir } = dirPlan();
     const { url } = await idle(file);
-    writeFileSync(join(folder, "db.gz"), "");
+    writeFileSync(join(dir, "db.gz"), "");
     await eventually(async () => expect(await varsOf(url)).toMatchObject({ num_uploads_ok: 2, num_uploads_fail: 0 }));
-    rmSync(join(folder, "METADATA.json"));
-    mkdirSync(join(folder, "METADATA.json"));
+    rmSync(join(dir, "METADATA.json"));
+    mkdirSync(join(dir, "METADATA.json"));
     await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(1));
   });
 
   test("an idle leader reports that a restored test cluster replaced its backup, and takes over after a write", async () => {
-    const { file, folder } = folderPlan({ interval: "1s" });
+    const { file, dir } = dirPlan({ interval: "1s" });
     const production = await idle(file);
     const drill = await startNode("bun", undefined, ["-auto-backup", file, "-auto-restore", file]);
     await post(drill.url, "/db/execute", ["CREATE TABLE drill (a)"]);
-    await eventually(() => expect(production.said).toContain("has replaced this cluster's backup"));
+    await eventually(() => expect(production.output).toContain("has replaced this cluster's backup"));
     await post(production.url, "/db/execute", ["CREATE TABLE later (a)"]);
     await eventually(async () => expect((await varsOf(drill.url)).num_uploads_fail).toBeGreaterThan(3));
-    expect(drill.said).toContain("is still uploading there");
-    expect(textIn(folder)).not.toContain("drill");
+    expect(drill.output).toContain("is still uploading there");
+    expect(textIn(dir)).not.toContain("drill");
   });
 
   test("an idle leader never overwrites the backup of the cluster that has succeeded it", async () => {
-    const { file, folder } = folderPlan();
+    const { file, dir } = dirPlan();
     const { url } = await idle(file);
     await idle(file, "successor");
     await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(3));
     expect((await varsOf(url)).num_uploads_ok).toBe(1);
-    expect(textIn(folder)).toContain("successor");
+    expect(textIn(dir)).toContain("successor");
   });
 
   test("an idle leader never overwrites a newer backup that an older release has uploaded", async () => {
-    const { file, folder } = folderPlan();
+    const { file, dir } = dirPlan();
     const { url } = await idle(file);
-    const about = join(folder, "METADATA.json");
+    const about = join(dir, "METADATA.json");
     const { cluster: _, ...own } = JSON.parse(readFileSync(about, "utf8"));
     writeFileSync(`${about}.new`, JSON.stringify({ ...own, checksum: "1" }));
     renameSync(`${about}.new`, about);
@@ -204,8 +204,8 @@ describe("scheduled backups on an idle leader", () => {
   });
 
   test("after a restart, -auto-backup derives the backup's age and next due time from the stored backup", async () => {
-    const { file, folder } = folderPlan();
-    const [data, about] = [join(workspace(), "data"), join(folder, "METADATA.json")];
+    const { file, dir } = dirPlan();
+    const [data, about] = [join(workspace(), "data"), join(dir, "METADATA.json")];
     let server = await idle(file, "production", data);
     writeFileSync(file, readFileSync(file, "utf8").replace("200ms", "1h"));
     const restart = async (ageMs: number): Promise<void> => {
@@ -221,33 +221,33 @@ describe("scheduled backups on an idle leader", () => {
     await eventually(async () =>
       expect(await (await fetch(`${server.url}/metrics`)).text()).toMatch(/backup_success_age_seconds 1\d{3}/),
     );
-    expect(textIn(folder)).not.toContain("later");
+    expect(textIn(dir)).not.toContain("later");
     await restart(4_000_000);
-    await eventually(() => expect(textIn(folder)).toContain("later"));
+    await eventually(() => expect(textIn(dir)).toContain("later"));
   });
 });
 
 test("-auto-backup with timestamp and keep retains only the newest backups", async () => {
-  const { file, folder } = folderPlan({ interval: "1s", timestamp: true, keep: 2 });
-  mkdirSync(folder);
-  writeFileSync(join(folder, "20200101000000_other.gz"), "");
-  writeFileSync(join(folder, "20200101000000_db.gz"), "");
+  const { file, dir } = dirPlan({ interval: "1s", timestamp: true, keep: 2 });
+  mkdirSync(dir);
+  writeFileSync(join(dir, "20200101000000_other.gz"), "");
+  writeFileSync(join(dir, "20200101000000_db.gz"), "");
   const { url } = await startNode("bun", undefined, ["-auto-backup", file]);
   for (let uploads = 1; uploads <= 3; uploads++) {
     await post(url, "/db/execute", [`CREATE TABLE t${uploads} (a)`]);
     await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(uploads));
   }
   await eventually(() => {
-    const names = namesIn(folder).filter((name) => /^\d{14}_db\.gz$/.test(name));
+    const names = namesIn(dir).filter((name) => /^\d{14}_db\.gz$/.test(name));
     expect(names.length).toBe(2);
     expect(names).not.toContain("20200101000000_db.gz");
   });
-  expect(namesIn(folder)).toContain("20200101000000_other.gz");
+  expect(namesIn(dir)).toContain("20200101000000_other.gz");
 });
 
 test("only the leader uploads scheduled backups", async () => {
-  const { file } = folderPlan();
-  const cluster = await startCluster(threeNodes, ["-auto-backup", file, ...patient]);
+  const { file } = dirPlan();
+  const cluster = await startCluster(threeNodes, ["-auto-backup", file, ...longRaftTimeouts]);
   const leader = await cluster.leader();
   await post(leader.url, "/db/execute", ["CREATE TABLE t (a)"]);
   await eventually(async () => expect((await varsOf(leader.url)).num_uploads_ok).toBe(1));
@@ -264,12 +264,12 @@ test.each([
   if (text !== "") writeFileSync(file, text);
   const server = await ServerProcess.launch({
     runtime: "bun",
-    folder: join(workspace(), "data"),
+    dir: join(workspace(), "data"),
     flags: ["-auto-backup", file],
   });
   expect(await server.ended).toBe(1);
-  expect(server.said).toMatch(error);
-  expect(server.said).toContain("failed to start auto-backups: ");
+  expect(server.output).toMatch(error);
+  expect(server.output).toContain("failed to start auto-backups: ");
 });
 
 describe("scheduled backups to object storage", () => {
@@ -285,7 +285,7 @@ describe("scheduled backups to object storage", () => {
     if (s3 === null) return skip("no S3 server");
     const sub = { endpoint: s3.url, bucket, path: "a/db", force_path_style: true };
     const keys = { access_key_id: "${PWD}", secret_access_key: "$PWD" };
-    const { file } = folderPlan({ type: "s3", sub: { ...sub, ...keys } });
+    const { file } = dirPlan({ type: "s3", sub: { ...sub, ...keys } });
     const { url } = await startNode("bun", undefined, ["-auto-backup", file]);
     await post(url, "/db/execute", ["CREATE TABLE t (a)"]);
     await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
@@ -300,7 +300,7 @@ describe("scheduled backups to object storage", () => {
     const key = join(workspace(), "key.json");
     writeFileSync(key, gcs.keyFile);
     const sub = { endpoint: gcs.url, bucket, name: "db", credentials_path: key };
-    const { file } = folderPlan({ type: "gcs", sub });
+    const { file } = dirPlan({ type: "gcs", sub });
     const { url } = await startNode("bun", undefined, ["-auto-backup", file]);
     await post(url, "/db/execute", ["CREATE TABLE t (a)"]);
     await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));

@@ -20,11 +20,11 @@ beforeEach(() => {
 
 /** Writes backups into a directory, and a configuration file that names `db`. Returns the flags for it. */
 function restoring(files: Readonly<Record<string, Uint8Array>>, more: object = {}): readonly string[] {
-  const home = workspace();
-  const dir = join(home, "backups");
+  const tempDir = workspace();
+  const dir = join(tempDir, "backups");
   mkdirSync(dir);
   for (const [name, bytes] of Object.entries(files)) writeFileSync(join(dir, name), bytes);
-  const file = join(home, "restore.json");
+  const file = join(tempDir, "restore.json");
   writeFileSync(file, JSON.stringify({ type: "file", sub: { dir, name: "db" }, ...more }));
   return ["-auto-restore", file];
 }
@@ -34,27 +34,27 @@ const countOf = (url: string, table = "t"): Promise<string> =>
 const allRows = '"values":[[5000]]';
 
 /** Starts a node that must not start. Returns its output. */
-async function refusedStart(folder: string, flags: readonly string[]): Promise<string> {
-  const server = await ServerProcess.launch({ runtime: "node", folder, flags });
+async function refusedStart(directory: string, flags: readonly string[]): Promise<string> {
+  const server = await ServerProcess.launch({ runtime: "node", dir: directory, flags });
   expect(await server.ended).toBe(1);
-  return server.said;
+  return server.output;
 }
 
 test.each(runtimesFor("node"))(
   "-auto-restore loads a backup into a new node on %s, and is skipped once the node has data",
   { tags: "gate" },
   async (runtime) => {
-    const folder = join(workspace(), "data");
+    const directory = join(workspace(), "data");
     const flags = restoring({ db: gzipSync(backup) });
-    const server = await startNode(runtime, folder, flags);
+    const server = await startNode(runtime, directory, flags);
     expect(await countOf(server.url)).toContain(allRows);
     const vars = await (await fetch(`${server.url}/debug/vars`)).json();
     expect(vars).toMatchObject({ downloader: { num_downloads_ok: 1 }, store: { num_auto_restores: 1 } });
     await post(server.url, "/db/execute", ["DELETE FROM t WHERE a > 7"]);
     await server.end("SIGKILL");
-    const again = await startNode(runtime, folder, flags);
+    const again = await startNode(runtime, directory, flags);
     expect(await countOf(again.url)).toContain('"values":[[7]]');
-    expect(again.said).toContain("this node has data already: skipped");
+    expect(again.output).toContain("this node has data already: skipped");
   },
 );
 
@@ -76,33 +76,33 @@ test("-auto-restore rejects a corrupt backup before it bootstraps a cluster", as
     [new TextEncoder().encode("no database at all, but long enough to be one"), /failed to preload auto-restore data/],
     [packed.subarray(0, packed.length - 1000), /the gzip data is damaged/],
   ] as const) {
-    const folder = join(workspace(), "data");
-    expect(await refusedStart(folder, restoring({ db }, { continue_on_failure: true }))).toMatch(reason);
-    const server = await startNode("node", folder, restoring({ db: backup }));
+    const directory = join(workspace(), "data");
+    expect(await refusedStart(directory, restoring({ db }, { continue_on_failure: true }))).toMatch(reason);
+    const server = await startNode("node", directory, restoring({ db: backup }));
     expect(await countOf(server.url)).toContain(allRows);
     await server.end("SIGKILL");
   }
 });
 
 test("-auto-restore stops the node if the backup is missing, unless continue_on_failure is set", async () => {
-  const folder = join(workspace(), "data");
-  expect(await refusedStart(folder, restoring({}))).toMatch(
+  const directory = join(workspace(), "data");
+  expect(await refusedStart(directory, restoring({}))).toMatch(
     /failed to download auto-restore file: .*: there is no such/,
   );
-  const server = await startNode("node", folder, restoring({}, { continue_on_failure: true }));
-  expect(server.said).toContain("continuing with node startup anyway");
+  const server = await startNode("node", directory, restoring({}, { continue_on_failure: true }));
+  expect(server.output).toContain("continuing with node startup anyway");
   expect(await post(server.url, "/db/execute", ["CREATE TABLE t (a)"])).not.toContain("error");
 });
 
 test("a node exits with the reason if its -auto-restore file is missing or invalid", async () => {
-  const folder = join(workspace(), "data");
-  expect(await refusedStart(folder, restoring({}, { timeout: "0s" }))).toContain(
+  const directory = join(workspace(), "data");
+  expect(await refusedStart(directory, restoring({}, { timeout: "0s" }))).toContain(
     "failed to download auto-restore file: failed to parse auto-restore file: invalid interval",
   );
-  expect(await refusedStart(folder, ["-auto-restore", "/none"])).toContain(
+  expect(await refusedStart(directory, ["-auto-restore", "/none"])).toContain(
     "failed to download auto-restore file: failed to read auto-restore file: open /none: no such file or directory",
   );
-  expect(existsSync(folder)).toBe(false);
+  expect(existsSync(directory)).toBe(false);
 });
 
 test("three new nodes with -auto-restore bootstrap one cluster from the backup", async () => {
@@ -112,9 +112,9 @@ test("three new nodes with -auto-restore bootstrap one cluster from the backup",
   for (const node of cluster.nodes)
     await eventually(async () => expect(await numberOf(node, "SELECT count(*) FROM t", "?level=none")).toBe(5000));
   // The followers have removed their own copies, and fetched the leader's.
-  for (const { folder } of cluster.nodes)
+  for (const { dir: directory } of cluster.nodes)
     await eventually(() =>
-      expect(readdirSync(folder).filter((name) => /^upload|^image.*sqlite$/.test(name)).length).toBeLessThan(2),
+      expect(readdirSync(directory).filter((name) => /^upload|^image.*sqlite$/.test(name)).length).toBeLessThan(2),
     );
 });
 
@@ -132,7 +132,7 @@ test("a node rejects writes until -auto-restore has finished", async () => {
     secret_access_key: "s",
   };
   const flags = restoring({}, { type: "s3", sub });
-  const server = await ServerProcess.launch({ runtime: "node", folder: join(workspace(), "data"), flags });
+  const server = await ServerProcess.launch({ runtime: "node", dir: join(workspace(), "data"), flags });
   onTestFinished(async () => void (await server.end("SIGKILL")));
   const response = await waiting.promise;
   response.setHeader("content-length", backup.length);
@@ -145,8 +145,8 @@ test("a node rejects writes until -auto-restore has finished", async () => {
 });
 
 test("after a single node and its disk are lost under load, -auto-restore recovers its last backup", async () => {
-  const home = workspace();
-  const [dir, data, plan] = [join(home, "backups"), join(home, "data"), join(home, "backup.json")];
+  const tempDir = workspace();
+  const [dir, data, plan] = [join(tempDir, "backups"), join(tempDir, "data"), join(tempDir, "backup.json")];
   writeFileSync(plan, JSON.stringify({ type: "file", interval: "500ms", sub: { dir, name: "db" } }));
   const first = await startNode("node", data, ["-auto-backup", plan]);
   await post(first.url, "/db/execute", ["CREATE TABLE t (a INTEGER PRIMARY KEY)"]);
@@ -177,16 +177,16 @@ test("after a single node and its disk are lost under load, -auto-restore recove
 });
 
 test("wiped nodes recover their data with their original flags, including -join, plus -auto-restore", async () => {
-  const home = workspace();
-  const plan = join(home, "backup.json");
-  const text = JSON.stringify({ type: "file", interval: "200ms", sub: { dir: home, name: "db" } });
+  const tempDir = workspace();
+  const plan = join(tempDir, "backup.json");
+  const text = JSON.stringify({ type: "file", interval: "200ms", sub: { dir: tempDir, name: "db" } });
   // PowerShell writes files in UTF-16.
   writeFileSync(plan, `\ufeff${text}`, "utf16le");
   const cluster = await idleCluster(["node", "node"], ["-auto-backup", plan]);
   await cluster.formUp();
   const first = cluster.node(1);
   await write(first, "CREATE TABLE t AS SELECT 7 AS a");
-  await eventually(() => expect(existsSync(join(home, "db"))).toBe(true));
+  await eventually(() => expect(existsSync(join(tempDir, "db"))).toBe(true));
   await cluster.end();
   for (const node of cluster.nodes) node.wipe();
   await Promise.all(

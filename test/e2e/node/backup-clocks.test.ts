@@ -14,8 +14,8 @@ const dayMs = 86_400_000;
 
 /** Runs a node whose time of day can be set wrong, and inserts numbered rows. */
 class NodeWithClock {
-  readonly home = workspace();
-  readonly clock = new WrongClock(this.home);
+  readonly tempDir = workspace();
+  readonly clock = new WrongClock(this.tempDir);
   server!: ServerProcess;
   rows = 0;
 
@@ -23,8 +23,8 @@ class NodeWithClock {
     await this.server?.end("SIGTERM");
     this.clock.set(errorMs);
     const { under } = this.clock;
-    const folder = join(this.home, "data");
-    const server = await ServerProcess.start({ runtime: "node", folder, flags: ["-node-id", "a", ...flags], under });
+    const dir = join(this.tempDir, "data");
+    const server = await ServerProcess.start({ runtime: "node", dir, flags: ["-node-id", "a", ...flags], under });
     onTestFinished(async () => void (await server.end("SIGKILL")));
     this.server = server;
   }
@@ -46,7 +46,7 @@ test.each([4 * dayMs, -4 * dayMs])(
   { tags: "gate" },
   async (errorMs) => {
     const node = new NodeWithClock();
-    const replica = `file://${node.home}/replica`;
+    const replica = `file://${node.tempDir}/replica`;
     const schedule = ["-replicate-interval", "100ms", "-replicate-snapshot-interval", "200ms"];
     await node.restart(["-replicate", replica, "-replicate-retention", "72h", ...schedule], 0);
     const times: string[] = [];
@@ -58,8 +58,8 @@ test.each([4 * dayMs, -4 * dayMs])(
       times.push(new Date().toISOString());
       await sleep(300);
     }
-    expect(node.server.said).toMatch(/this node's clock is 96h0m0s (ahead of|behind) the others/);
-    const output = join(node.home, "out.db");
+    expect(node.server.output).toMatch(/this node's clock is 96h0m0s (ahead of|behind) the others/);
+    const output = join(node.tempDir, "out.db");
     for (const at of [0, 1, 3]) {
       expect(restore("bun", "-force", "-timestamp", times[at] ?? "", "-o", output, replica).status).toBe(0);
       expect(rowsIn(output)).toBe(at + 1);
@@ -73,18 +73,18 @@ test.each([dayMs, -dayMs])(
   { tags: "gate" },
   async (errorMs) => {
     const node = new NodeWithClock();
-    const [file, folder] = [join(node.home, "backup.json"), join(node.home, "backups")];
-    const plan = { type: "file", interval: "1s", timestamp: true, keep: 2, sub: { dir: folder, name: "db.gz" } };
+    const [file, dir] = [join(node.tempDir, "backup.json"), join(node.tempDir, "backups")];
+    const plan = { type: "file", interval: "1s", timestamp: true, keep: 2, sub: { dir: dir, name: "db.gz" } };
     writeFileSync(file, JSON.stringify(plan));
     const keptRows = (): readonly number[] =>
-      readdirSync(folder)
+      readdirSync(dir)
         .filter((name) => name.endsWith("_db.gz"))
         .map((name) => {
           // The directory shares the node's clock.
           const dated = new Date(name.replace(/^(....)(..)(..)(..)(..)(..).*/, "$1-$2-$3T$4:$5:$6Z"));
-          utimesSync(join(folder, name), dated, dated);
-          writeFileSync(join(node.home, "kept.db"), gunzipSync(readFileSync(join(folder, name))));
-          return rowsIn(join(node.home, "kept.db"));
+          utimesSync(join(dir, name), dated, dated);
+          writeFileSync(join(node.tempDir, "kept.db"), gunzipSync(readFileSync(join(dir, name))));
+          return rowsIn(join(node.tempDir, "kept.db"));
         })
         .sort();
     for (const phaseMs of [0, errorMs, 0]) {
@@ -109,14 +109,17 @@ test.each([dayMs, -dayMs])(
 test("quolite restore -verify dates a scheduled backup by its last change, not by its upload", {
   tags: "gate",
 }, async () => {
-  const home = workspace();
-  const [file, backup] = [join(home, "backup.json"), join(home, "backups/db.gz")];
-  writeFileSync(file, JSON.stringify({ type: "file", interval: "2s", sub: { dir: `${home}/backups`, name: "db.gz" } }));
+  const tempDir = workspace();
+  const [file, backup] = [join(tempDir, "backup.json"), join(tempDir, "backups/db.gz")];
+  writeFileSync(
+    file,
+    JSON.stringify({ type: "file", interval: "2s", sub: { dir: `${tempDir}/backups`, name: "db.gz" } }),
+  );
   const server = await startNode("bun", undefined, ["-auto-backup", file]);
   const beforeMs = Date.now();
   await post(server.url, "/db/execute", ["CREATE TABLE t (a)"]);
   const afterMs = Date.now();
-  await eventually(() => expect(server.said).toContain("completed auto upload"));
+  await eventually(() => expect(server.output).toContain("completed auto upload"));
   utimesSync(backup, new Date(), new Date());
   const pointMs = Date.parse(/restore point (\S+),/.exec(restore("bun", "-verify", file).stdout)?.[1] ?? "");
   expect(pointMs).toBeGreaterThanOrEqual(beforeMs);
@@ -127,14 +130,14 @@ test.each([0, 9])(
   "quolite restore -verify fails if a new replica's first LTX file at level %i is corrupt",
   { tags: "gate" },
   async (level) => {
-    const folder = join(workspace(), "replica");
-    const server = await startNode("bun", undefined, ["-replicate", `file://${folder}`]);
+    const dir = join(workspace(), "replica");
+    const server = await startNode("bun", undefined, ["-replicate", `file://${dir}`]);
     await post(server.url, "/db/execute", ["CREATE TABLE t (a)"]);
-    await eventually(() => expect(readdirSync(`${folder}/ltx/9`)).toEqual([expect.stringMatching(/\.ltx$/)]));
+    await eventually(() => expect(readdirSync(`${dir}/ltx/9`)).toEqual([expect.stringMatching(/\.ltx$/)]));
     await server.end("SIGTERM");
     const key = `ltx/${level}/0000000000000001-0000000000000001.ltx`;
-    writeFileSync(join(folder, key), readFileSync(join(folder, key)).fill(7, 120, 130));
-    expect(restore("bun", "-verify", `file://${folder}`)).toMatchObject({
+    writeFileSync(join(dir, key), readFileSync(join(dir, key)).fill(7, 120, 130));
+    expect(restore("bun", "-verify", `file://${dir}`)).toMatchObject({
       status: 1,
       stderr: expect.stringContaining(key),
     });

@@ -7,7 +7,7 @@ import { postOf, startNode, workspace } from "../../support/node-fixture.ts";
 import { commandFor } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
 
-interface Said {
+interface Output {
   readonly code: number | null;
   readonly out: string;
   readonly error: string;
@@ -54,29 +54,29 @@ const cases: readonly LineCase[] = [
 
 describe.each(runtimesFor("deno"))("the command line on %s", (runtime) => {
   const [program = "", ...args] = commandFor(runtime, `src/runtime/${runtime}/main.ts`);
-  const say = (line: readonly string[], cwd: string): Said => {
+  const say = (line: readonly string[], cwd: string): Output => {
     const run = spawnSync(program, [...args, ...line], { cwd, encoding: "utf8", timeout: 120_000 });
     return { code: run.status, out: run.stdout, error: run.stderr };
   };
 
   test("invalid flags, -help and -version print the expected message and exit code", { tags: "gate" }, () => {
-    const home = workspace();
+    const tempDir = workspace();
     for (const { line, code, error } of cases) {
-      const said = say(line, home);
-      expect.soft(said.error, line.join(" ")).toMatch(error);
-      expect.soft(said.code, line.join(" ")).toBe(code);
-      expect.soft(said.out, line.join(" ")).toBe("");
+      const output = say(line, tempDir);
+      expect.soft(output.error, line.join(" ")).toMatch(error);
+      expect.soft(output.code, line.join(" ")).toBe(code);
+      expect.soft(output.out, line.join(" ")).toBe("");
     }
-    expect(existsSync(join(home, "data"))).toBe(false);
+    expect(existsSync(join(tempDir, "data"))).toBe(false);
   });
 
   test("a node whose HTTP port is in use logs the error and exits with code 1", async () => {
-    const home = workspace();
+    const tempDir = workspace();
     const server = await startNode(runtime);
     const raft = `localhost:${await freePort()}`;
-    const said = say(["-http-addr", `localhost:${server.port}`, "-raft-addr", raft, join(home, "data")], home);
-    expect(said.error).toMatch(/failed to start HTTP server: .*\n/);
-    expect(said.code).toBe(1);
+    const output = say(["-http-addr", `localhost:${server.port}`, "-raft-addr", raft, join(tempDir, "data")], tempDir);
+    expect(output.error).toMatch(/failed to start HTTP server: .*\n/);
+    expect(output.code).toBe(1);
   });
 
   test("SIGTERM stops a node with exit code 0, even with requests in flight", async () => {
@@ -90,16 +90,16 @@ describe.each(runtimesFor("deno"))("the command line on %s", (runtime) => {
     await Promise.race(requests);
     expect(await server.end("SIGTERM")).toBe(0);
     await Promise.all(requests);
-    expect(server.said).toMatch(/\[\w+\] \d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d received signal "terminated"/);
-    expect(server.said).toMatch(/server stopped/);
+    expect(server.output).toMatch(/\[\w+\] \d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d received signal "terminated"/);
+    expect(server.output).toMatch(/server stopped/);
   });
 });
 
 describe("the name rqlited", () => {
   test("the executable requires a data directory argument when it is invoked as rqlited", () => {
     const [program = "", ...args] = commandFor("node", "test/e2e/node/rqlited.ts");
-    const said = spawnSync(program, args, { encoding: "utf8", timeout: 120_000 });
-    expect(said.stderr).toMatch(/failed to parse command-line flags: missing required argument: DataPath/);
-    expect(said.status).toBe(1);
+    const output = spawnSync(program, args, { encoding: "utf8", timeout: 120_000 });
+    expect(output.stderr).toMatch(/failed to parse command-line flags: missing required argument: DataPath/);
+    expect(output.status).toBe(1);
   });
 });

@@ -86,7 +86,7 @@ test("a snapshot plus the pages changed by later log entries equals the database
   const [httpPort, raftPort] = [await freePort(), await freePort()];
   const address = `127.0.0.1:${httpPort}`;
   const flags = [`-http-addr=${address}`, `-raft-addr=127.0.0.1:${raftPort}`, "-raft-snap=20", "-raft-snap-int=50ms"];
-  const config = { ...configOf(flags), dataFolder: join(workspace(), "data") };
+  const config = { ...configOf(flags), dataDir: join(workspace(), "data") };
   const node = new NodeServer({ ports, config, log: { log: () => undefined } });
   onTestFinished(async () => {
     await node.stop();

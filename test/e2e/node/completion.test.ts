@@ -34,16 +34,16 @@ test("bash completes commands, flags and their values", { tags: "gate" }, () => 
     const words = line.split(" ").map((word) => `'${word}'`);
     return `COMP_WORDS=(${words.join(" ")}); COMP_CWORD=${words.length - 1}; _quolite ${words[0]}; echo "\${COMPREPLY[*]}"`;
   });
-  const said = run("bash", ["-c", `${quolite("completion", "bash")}\n${lines.join("\n")}`]);
-  const completed = said?.trimEnd().split("\n");
+  const output = run("bash", ["-c", `${quolite("completion", "bash")}\n${lines.join("\n")}`]);
+  const completed = output?.trimEnd().split("\n");
   expect(completed?.map((line) => line.split(" ").sort())).toEqual(cases.map(([, words]) => words));
 });
 
 test("fish completes commands, flags and their values", (context) => {
   const lines = cases.map(([line]) => `complete -C '${line}' | string split -f1 \\t | string join ' '`);
-  const said = run("fish", ["--no-config", "-c", `${quolite("completion", "fish")}\n${lines.join("\n")}`]);
-  if (said === null) return context.skip("fish is not installed");
-  expect(said.trimEnd().split("\n")).toEqual(cases.map(([, words]) => words.join(" ")));
+  const output = run("fish", ["--no-config", "-c", `${quolite("completion", "fish")}\n${lines.join("\n")}`]);
+  if (output === null) return context.skip("fish is not installed");
+  expect(output.trimEnd().split("\n")).toEqual(cases.map(([, words]) => words.join(" ")));
 });
 
 test("zsh completes commands, flags and their values", (context) => {
@@ -57,7 +57,7 @@ test("zsh completes commands, flags and their values", (context) => {
     ([line, whole]) => `zpty -w -n z $'${line}\\t'; zpty -r z out '*${whole}*'; echo '${whole}'
 zpty -w -n z $'\\x15'`,
   );
-  const said = run("zsh", [
+  const output = run("zsh", [
     "-fc",
     `zmodload zsh/zpty; zpty z zsh -fi
 zpty -w z 'unsetopt beep; autoload -U compinit; compinit -u -D; source ${script}; echo rea""dy'
@@ -65,15 +65,15 @@ zpty -r z out '*ready*'
 ${steps.join("\n")}
 zpty -d z`,
   ]);
-  if (said === null) return context.skip("zsh is not installed");
-  expect(said).toBe(completed.map(([, whole]) => `${whole}\n`).join(""));
+  if (output === null) return context.skip("zsh is not installed");
+  expect(output).toBe(completed.map(([, whole]) => `${whole}\n`).join(""));
 });
 
 test("the output of quolite man renders in groff without warnings", (context) => {
   const page = quolite("man");
-  const said = run("groff", ["-man", "-ww", "-Tutf8", "-P-cbou"], page);
-  if (said === null) return context.skip("groff is not installed");
-  expect(said).toMatch(/^QUOLITE\(1\)/);
-  expect(said).not.toMatch(/warning|error:/);
-  for (const part of ["quolite check [DIR]", "-http-addr HOST:PORT", "-H, --host HOST"]) expect(said).toContain(part);
+  const output = run("groff", ["-man", "-ww", "-Tutf8", "-P-cbou"], page);
+  if (output === null) return context.skip("groff is not installed");
+  expect(output).toMatch(/^QUOLITE\(1\)/);
+  expect(output).not.toMatch(/warning|error:/);
+  for (const part of ["quolite check [DIR]", "-http-addr HOST:PORT", "-H, --host HOST"]) expect(output).toContain(part);
 });

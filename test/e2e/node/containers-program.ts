@@ -25,9 +25,9 @@ async function run({ url }: Pod, sql: string): Promise<unknown> {
 }
 
 async function assertProtected(pods: readonly Pod[]): Promise<void> {
-  for (const { url, said } of pods) {
+  for (const { url, output } of pods) {
     assert.equal((await fetch(`${url}/status`)).status, 401);
-    assert.doesNotMatch(said, /anyone who can reach|qlk_/);
+    assert.doesNotMatch(output, /anyone who can reach|qlk_/);
   }
 }
 
@@ -39,7 +39,7 @@ async function eventually(pods: readonly Pod[], check: () => Promise<unknown>): 
       return;
     } catch (error) {
       if (performance.now() > endMs || pods.some(({ isOver }) => isOver))
-        throw new Error(pods.map(({ said }) => said).join("\n---\n"), { cause: error });
+        throw new Error(pods.map(({ output }) => output).join("\n---\n"), { cause: error });
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
   }
@@ -89,7 +89,7 @@ async function kubernetes(): Promise<void> {
   await eventually(pods, () => run(first, "INSERT OR IGNORE INTO foo VALUES(1)"));
   console.log("three pods have formed a cluster");
 
-  assert.equal(await second.end("TERM"), 0, second.said);
+  assert.equal(await second.end("TERM"), 0, second.output);
   const before = second.address;
   second.start();
   publish();
@@ -138,7 +138,7 @@ async function single(): Promise<void> {
   pod.start(10_050);
   await allReady([pod]);
   await createTable(pod);
-  assert.match(pod.said, /anyone who can reach 0.0.0.0:4001 or 0.0.0.0:4002 .* -cluster-key/);
+  assert.match(pod.output, /anyone who can reach 0.0.0.0:4001 or 0.0.0.0:4002 .* -cluster-key/);
   assert.equal(await pod.end("TERM"), 0);
   const waiting = network.pod({ host: "late", args: ["run"], env: { START_DELAY: "600" } });
   waiting.start();
@@ -162,7 +162,7 @@ async function held(): Promise<void> {
   pod.start();
   other.start();
   await allReady([other]);
-  await eventually([pod], async () => assert.match(`${pod.runs} ${pod.said}`, /^sleep this node stays stopped/));
+  await eventually([pod], async () => assert.match(`${pod.runs} ${pod.output}`, /^sleep this node stays stopped/));
   assert.equal(await pod.end("TERM"), 143);
   delete env[name];
   pod.start();

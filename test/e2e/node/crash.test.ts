@@ -12,8 +12,8 @@ describe.each(runtimesFor("bun"))("crash recovery on %s", (runtime) => {
     tags: "gate",
     timeout: 300_000,
   }, async () => {
-    const home = mkdtempSync(join(tmpdir(), "quolite-crash-"));
-    onTestFinished(() => rmSync(home, { recursive: true, force: true }));
-    await killUnderLoad({ runtime, folder: join(home, "data") }, rounds, "SIGTERM");
+    const tempDir = mkdtempSync(join(tmpdir(), "quolite-crash-"));
+    onTestFinished(() => rmSync(tempDir, { recursive: true, force: true }));
+    await killUnderLoad({ runtime, dir: join(tempDir, "data") }, rounds, "SIGTERM");
   });
 });

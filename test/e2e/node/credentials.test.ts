@@ -103,18 +103,18 @@ describe.each(runtimesFor("node"))("credentials on %s", (runtime) => {
 
     // A malformed file changes nothing. The next valid one does.
     writeFileSync(file, "[{");
-    const hasSaid = async (text: string): Promise<void> => {
+    const hasLogged = async (text: string): Promise<void> => {
       const endMs = performance.now() + 20_000;
-      while (!server.said.includes(text) && performance.now() < endMs) await new Promise((r) => setTimeout(r, 20));
-      expect(server.said).toContain(text);
+      while (!server.output.includes(text) && performance.now() < endMs) await new Promise((r) => setTimeout(r, 20));
+      expect(server.output).toContain(text);
     };
-    await hasSaid(
+    await hasLogged(
       `failed to reload credentials, so the previous ones remain in use: ${file}: JSON syntax error in line 1, column 3`,
     );
     expect(await statusOf("/db/query", headerOf("query"))).toBe(405);
     write([...users, { username: "bob", perms: ["querry"] }]);
-    await hasSaid(`credentials reloaded from ${file}`);
-    await hasSaid(`${file}: user ${users.length + 1}: unknown permission "querry" has no effect`);
+    await hasLogged(`credentials reloaded from ${file}`);
+    await hasLogged(`${file}: user ${users.length + 1}: unknown permission "querry" has no effect`);
 
     for (const [path, ...needed] of routes) {
       for (const { username, perms } of users) {
@@ -154,16 +154,16 @@ describe("a credentials file", () => {
     ["is missing", null, /failed to get credential store: open .*: no such file or directory/],
     ["is not a JSON array", "null", /failed to get credential store: .*users\.json: expected a JSON array/],
   ])("a node exits with the reason if its credentials file %s", async (_name, text, reason) => {
-    const folder = workspace();
-    const file = join(folder, "users.json");
+    const dir = workspace();
+    const file = join(dir, "users.json");
     if (text !== null) writeFileSync(file, text);
     const server = await ServerProcess.launch({
       runtime: "node",
-      folder: join(folder, "data"),
+      dir: join(dir, "data"),
       flags: ["-auth", file],
     });
     onTestFinished(async () => void (await server.end("SIGKILL")));
     expect(await server.ended).toBe(1);
-    expect(server.said).toMatch(reason);
+    expect(server.output).toMatch(reason);
   });
 });

@@ -58,22 +58,22 @@ test("/boot and /db/load accept a valid SQLite file, and warn about features tha
       await execute(server.url, ["DROP TABLE IF EXISTS plant"]);
       expect(await send(server, route, file)).toMatchObject({ status: 200, warning });
       expect(await query(server.url, "SELECT name FROM plant"), warning ?? "").toContain('["oak"],["elm"]');
-      if (warning !== null) expect(server.said).toContain(warning);
+      if (warning !== null) expect(server.output).toContain(warning);
     }
   }
 });
 
 test("a loaded database with a trigger on its FTS5 content table accepts writes, even after a restart", async () => {
-  const folder = join(workspace(), "data");
+  const dir = join(workspace(), "data");
   const file = fileOf(`CREATE TABLE search_content(id INTEGER PRIMARY KEY, body);
     CREATE TRIGGER ai AFTER INSERT ON search_content BEGIN INSERT INTO search(rowid, body) VALUES(new.id, new.body); END;
     CREATE VIRTUAL TABLE search USING fts5(body, content=search_content, content_rowid=id)`);
   const insert = ["INSERT INTO search_content(body) VALUES('word')"];
-  const first = await startNode("node", folder);
+  const first = await startNode("node", dir);
   expect(await send(first, "/db/load", file)).toMatchObject({ status: 200, warning: null });
   await execute(first.url, insert);
   await first.end("SIGKILL");
-  const second = await startNode("node", folder);
+  const second = await startNode("node", dir);
   await execute(second.url, insert);
   expect(await query(second.url, "SELECT rowid FROM search('word')")).toContain("[[1],[2]]");
 });

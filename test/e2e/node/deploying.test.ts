@@ -22,22 +22,22 @@ test("the executable starts and becomes ready with the command in docs/deploying
 
 test("the systemd unit's ExecStart command starts a node that stops cleanly on SIGTERM", async () => {
   const [, line = ""] = /^ExecStart=(.*)$/m.exec(read("deploy/quolite.service")) ?? [];
-  const folder = join(workspace(), "data");
+  const dir = join(workspace(), "data");
   const raft = await freePort();
   const server = await ServerProcess.start({
     runtime: "compiled",
-    folder,
+    dir,
     command: (port) =>
       line
         .replace("/usr/local/bin/quolite", compiledProgram)
-        .replace("/var/lib/quolite", folder)
+        .replace("/var/lib/quolite", dir)
         .replace("4001", String(port))
         .replace("4002", String(raft))
         .split(" "),
   });
   onTestFinished(async () => void (await server.end("SIGKILL")));
   expect(await server.end("SIGTERM")).toBe(0);
-  expect(existsSync(join(folder, "db.sqlite"))).toBe(true);
+  expect(existsSync(join(dir, "db.sqlite"))).toBe(true);
 });
 
 test("the systemctl commands in docs/troubleshooting.md disable and re-enable the service", ({ skip }) => {
@@ -50,7 +50,7 @@ test("the systemctl commands in docs/troubleshooting.md disable and re-enable th
     const script = `${local}\nsystemctl --root=. is-enabled quolite`;
     return spawnSync("sh", ["-ec", script], { cwd: root, encoding: "utf8" }).stdout;
   };
-  for (const folder of ["etc/systemd/system", "quolite"]) mkdirSync(join(root, folder), { recursive: true });
+  for (const dir of ["etc/systemd/system", "quolite"]) mkdirSync(join(root, dir), { recursive: true });
   writeFileSync(join(root, "etc/systemd/system/quolite.service"), read("deploy/quolite.service"));
   expect([start, stop, start].map(run)).toEqual(["enabled\n", "disabled\n", "enabled\n"]);
 });

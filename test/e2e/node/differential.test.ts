@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { Dice, generateStatement, schema } from "../../support/generated-sql.ts";
+import { generateStatement, Rng, schema } from "../../support/generated-sql.ts";
 import { post, startNode } from "../../support/node-fixture.ts";
 import { firstSeed as seed } from "../../support/tier.ts";
 import { PlainSqlite } from "./plain-sqlite.ts";
@@ -29,11 +29,11 @@ test(`${requests * statementsPerRequest} generated statements (seed ${seed}) ret
     expect(text).toBe(`{"results":[${entries.join(",")}]}`);
   };
   await compare(schema);
-  const dice = new Dice(seed);
+  const rng = new Rng(seed);
   for (let request = 0; request < requests; request++) {
     // The first statement is a write, so that the whole request runs on the writer, like the plain connection.
     const first = `INSERT INTO log VALUES('request', ${request})`;
-    await compare([first, ...Array.from({ length: statementsPerRequest - 1 }, () => generateStatement(dice))]);
+    await compare([first, ...Array.from({ length: statementsPerRequest - 1 }, () => generateStatement(rng))]);
   }
   // Few seeds produce an infinite value.
   await compare(["INSERT INTO log VALUES('infinite', 0) RETURNING -9e999", "SELECT 9e999", "SELECT count(*) FROM log"]);

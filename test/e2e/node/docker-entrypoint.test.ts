@@ -11,7 +11,7 @@ const advertised = ["-http-adv-addr", "db.example:4001"];
 const raft = ["-raft-addr", "0.0.0.0:4002", "-raft-adv-addr", "db.example:4002"];
 const named = ["-node-id", "db"];
 const defaults = [...listening, ...advertised, ...raft, ...named];
-const folder = "/rqlite/file/data";
+const dir = "/rqlite/file/data";
 
 interface EntryCase {
   readonly args: readonly string[];
@@ -23,13 +23,13 @@ interface EntryCase {
 
 /** Variables and arguments of rqlite's image, and the flags that they become. */
 const cases: readonly EntryCase[] = [
-  { args: ["run"], out: [...defaults, folder] },
-  { args: [], out: [...defaults, folder] },
-  { args: ["-fk", "-join", "a:4002,b:4002"], out: [...defaults, "-fk", "-join", "a:4002,b:4002", folder] },
+  { args: ["run"], out: [...defaults, dir] },
+  { args: [], out: [...defaults, dir] },
+  { args: ["-fk", "-join", "a:4002,b:4002"], out: [...defaults, "-fk", "-join", "a:4002,b:4002", dir] },
   { args: ["echo", "a b", "-fk"], out: ["a b -fk"] },
-  { args: ["-http-addr=:80"], out: [...advertised, ...raft, ...named, "-http-addr=:80", folder] },
-  { args: ["--http-addr=:80"], out: [...defaults, "--http-addr=:80", folder] },
-  { args: ["-node-id", "n 1"], out: [...listening, ...advertised, ...raft, "-node-id", "n 1", folder] },
+  { args: ["-http-addr=:80"], out: [...advertised, ...raft, ...named, "-http-addr=:80", dir] },
+  { args: ["--http-addr=:80"], out: [...defaults, "--http-addr=:80", dir] },
+  { args: ["-node-id", "n 1"], out: [...listening, ...advertised, ...raft, "-node-id", "n 1", dir] },
   {
     args: ["run"],
     env: {
@@ -54,24 +54,24 @@ const cases: readonly EntryCase[] = [
       "/f g",
     ],
   },
-  { args: ["run"], env: { ENABLE_FK: "0", START_DELAY: "0" }, out: ["-fk", ...defaults, folder] },
+  { args: ["run"], env: { ENABLE_FK: "0", START_DELAY: "0" }, out: ["-fk", ...defaults, dir] },
   {
     args: ["run"],
     env: { START_DELAY: "abc" },
     out: [`START_DELAY must be a time such as 5 or 2m, not "abc"`],
     code: 1,
   },
-  { args: ["run"], env: { START_DELAY: "0.0s" }, out: [...defaults, folder] },
+  { args: ["run"], env: { START_DELAY: "0.0s" }, out: [...defaults, dir] },
   { args: ["run"], env: { SQLITE_EXTENSIONS: "icu, misc" }, out: ["SQLite extension icu does not exist"], code: 1 },
   {
     args: ["run"],
     env: { SQLITE_EXTENSIONS: "sqlite-vec, sqlean" },
-    out: ["-extensions=vector,crypto,regexp,stats,text,uuid", ...defaults, folder],
+    out: ["-extensions=vector,crypto,regexp,stats,text,uuid", ...defaults, dir],
   },
   {
     args: ["run"],
     env: { CUSTOM_SQLITE_EXTENSIONS_PATH: "/ext" },
-    out: ["-extensions-path=/ext", ...defaults, folder],
+    out: ["-extensions-path=/ext", ...defaults, dir],
   },
   {
     args: ["-extensions-path=/a"],
@@ -90,12 +90,12 @@ test("the Docker entrypoint turns arguments and environment variables into flags
   program("rqlited", `printf '%s\\n' "$@"`);
   program("hostname", `[ "$1" = -f ] && echo db.example || echo db`);
   for (const { args, env, out, code = 0 } of cases) {
-    const said = spawnSync("sh", [script, ...args], {
+    const output = spawnSync("sh", [script, ...args], {
       encoding: "utf8",
       env: { PATH: `${bin}:/usr/bin:/bin`, ...env },
     });
-    expect.soft(said.stderr).toBe("");
-    expect.soft(said.stdout.trimEnd().split("\n"), JSON.stringify({ args, env })).toEqual(out);
-    expect.soft(said.status).toBe(code);
+    expect.soft(output.stderr).toBe("");
+    expect.soft(output.stdout.trimEnd().split("\n"), JSON.stringify({ args, env })).toEqual(out);
+    expect.soft(output.status).toBe(code);
   }
 });

@@ -9,15 +9,15 @@ import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
 import { StoreServices } from "../runtimes/store-servers.ts";
-import { filesOf, restoreFolder } from "./replica-directory.ts";
+import { filesOf, restoreDir } from "./replica-directory.ts";
 import { restore } from "./restore-command.ts";
 
 const secret = "a secret of the database";
 const create = `CREATE TABLE t AS SELECT '${secret}' AS a, randomblob(700000) AS b`;
 
 function newKey() {
-  const home = workspace();
-  const [identity, recipients] = [join(home, "key.txt"), join(home, "recipients.txt")];
+  const tempDir = workspace();
+  const [identity, recipients] = [join(tempDir, "key.txt"), join(tempDir, "recipients.txt")];
   execFileSync("age-keygen", ["-o", identity], { stdio: "ignore" });
   execFileSync("age-keygen", ["-y", "-o", recipients, identity]);
   return { identity, recipients, flags: ["-backup-recipients", recipients] };
@@ -25,12 +25,12 @@ function newKey() {
 
 /** Both kinds of backup in directories. */
 function newBackups() {
-  const home = workspace();
-  const [folder, plan, url] = [join(home, "replica"), join(home, "backup.json"), `file://${home}/replica`];
-  const sub = { dir: home, name: "db.gz.age" };
+  const tempDir = workspace();
+  const [dir, plan, url] = [join(tempDir, "replica"), join(tempDir, "backup.json"), `file://${tempDir}/replica`];
+  const sub = { dir: tempDir, name: "db.gz.age" };
   writeFileSync(plan, JSON.stringify({ type: "file", interval: "200ms", continue_on_failure: true, sub }));
   const flags = ["-replicate", url, "-replicate-interval", "100ms", "-auto-backup", plan];
-  return { folder, url, plan, file: join(home, sub.name), flags };
+  return { dir, url, plan, file: join(tempDir, sub.name), flags };
 }
 
 const statusOf = async ({ url }: { readonly url: string }) => (await fetch(`${url}/status`)).json();
@@ -38,7 +38,7 @@ const statusOf = async ({ url }: { readonly url: string }) => (await fetch(`${ur
 /** Waits until this process has uploaded both a snapshot and a scheduled backup. */
 const uploaded = (server: ServerProcess) =>
   eventually(async () => {
-    expect(server.said).toContain("completed auto upload");
+    expect(server.output).toContain("completed auto upload");
     expect(await (await fetch(`${server.url}/metrics`)).text()).toMatch(/shipping_files_total\{.*level="9"/);
   });
 
@@ -47,7 +47,7 @@ async function backedUp(runtime: "node" | "bun" | "deno") {
   const server = await startNode(runtime, data, [...backups.flags, ...key.flags]);
   await post(server.url, "/db/execute", [create]);
   await uploaded(server);
-  expect(server.said).toContain(`encrypting backups for ${readFileSync(key.recipients)}`);
+  expect(server.output).toContain(`encrypting backups for ${readFileSync(key.recipients)}`);
   await post(server.url, "/db/execute", ["INSERT INTO t(a) VALUES ('the last row')"]);
   await server.end("SIGTERM");
   return { key, backups, data };
@@ -62,15 +62,15 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
       const decrypt = (path: string) => execFileSync("age", ["--decrypt", "-i", key.identity, path]);
       expect(gunzipSync(decrypt(backups.file)).includes(secret)).toBe(true);
       const plain = workspace();
-      for (const file of filesOf(backups.folder)) {
-        expect(readFileSync(join(backups.folder, file.key)).includes(secret)).toBe(false);
+      for (const file of filesOf(backups.dir)) {
+        expect(readFileSync(join(backups.dir, file.key)).includes(secret)).toBe(false);
         mkdirSync(dirname(join(plain, file.key)), { recursive: true });
-        writeFileSync(join(plain, file.key), decrypt(join(backups.folder, file.key)));
+        writeFileSync(join(plain, file.key), decrypt(join(backups.dir, file.key)));
       }
       const output = join(workspace(), "out.db");
       expect(restore(runtime, "-identity", key.identity, "-o", output, backups.url).status).toBe(0);
       expect(readFileSync(output).includes("the last row")).toBe(true);
-      expect(readFileSync(output).equals(await restoreFolder(plain))).toBe(true);
+      expect(readFileSync(output).equals(await restoreDir(plain))).toBe(true);
       expect(restore(runtime, "-identity", key.identity, "-verify", backups.plan).status).toBe(0);
     },
   );
@@ -91,18 +91,18 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     expect(existsSync(output)).toBe(false);
     expect(restore("bun", "-list", backups.url).stdout).toContain("0000000000000002");
     for (const source of [`-restore-from=${backups.url}`, `-auto-restore=${backups.plan}`]) {
-      const folder = join(workspace(), "data");
+      const dir = join(workspace(), "data");
       for (const [path, message] of cases.slice(0, 2)) {
         const server = await ServerProcess.launch({
           runtime: "bun",
-          folder,
+          dir,
           flags: [source, `-backup-identity=${path}`],
         });
         expect(await server.ended).toBe(1);
-        expect(server.said).toMatch(message);
+        expect(server.output).toMatch(message);
       }
       for (const path of [key.identity, "/none"]) {
-        const server = await startNode("bun", folder, [source, "-backup-identity", path]);
+        const server = await startNode("bun", dir, [source, "-backup-identity", path]);
         expect(await post(server.url, "/db/query", ["SELECT a FROM t"])).toContain(secret);
         await server.end("SIGTERM");
       }
@@ -140,7 +140,7 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
 
   test("a node without -backup-recipients refuses to continue encrypted backups in plaintext", async () => {
     const { backups, data } = await backedUp("bun");
-    const stored = () => [filesOf(backups.folder), readFileSync(backups.file, "hex")];
+    const stored = () => [filesOf(backups.dir), readFileSync(backups.file, "hex")];
     const before = stored();
     const server = await startNode("bun", data, backups.flags);
     await post(server.url, "/db/execute", ["DELETE FROM t"]);
@@ -153,10 +153,10 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
   test("a restored cluster resumes its encrypted replica once it is restarted with -backup-recipients", async () => {
     const [{ key, backups }, data] = [await backedUp("bun"), join(workspace(), "data")];
     const past = new Date(Date.now() - 120_000);
-    for (const file of filesOf(backups.folder)) utimesSync(join(backups.folder, file.key), past, past);
+    for (const file of filesOf(backups.dir)) utimesSync(join(backups.dir, file.key), past, past);
     const flags = ["-replicate", backups.url, "-restore-from", backups.url, "-backup-identity", key.identity];
     const server = await startNode("bun", data, flags);
-    await expect.poll(() => server.said).toContain("this node has no -backup-recipients");
+    await expect.poll(() => server.output).toContain("this node has no -backup-recipients");
     await server.end("SIGTERM");
     const again = await startNode("bun", data, [...flags, ...key.flags]);
     await expect.poll(() => statusOf(again)).toMatchObject({ replication: { shipping: true } });
@@ -176,7 +176,7 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
       restore("bun", "-identity", key.identity, "-force", "-o", output, backups.url);
       expect(readFileSync(output).includes("after the failover")).toBe(true);
     });
-    expect(second.server.said).not.toContain("shipping the whole database");
+    expect(second.server.output).not.toContain("shipping the whole database");
   });
 
   test.for(["s3", "gcs", "ssh"] as const)(
@@ -196,12 +196,12 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
       const again = await startNode("node", data, flags);
       const continued = { replication: { last_txid: 1 }, auto_backups: { last_index: expect.stringMatching(/^[^0]/) } };
       await expect.poll(() => statusOf(again)).toMatchObject(continued);
-      expect(again.said).not.toMatch(/completed auto upload|shipping the whole/);
+      expect(again.output).not.toMatch(/completed auto upload|shipping the whole/);
       for (const source of [`-restore-from=${store.url}`, `-auto-restore=${plan}`]) {
-        const folder = join(workspace(), "data");
-        const keyless = await ServerProcess.launch({ runtime: "node", folder, flags: [source] });
-        expect([await keyless.ended, keyless.said]).toEqual([1, expect.stringContaining("the backup is encrypted")]);
-        const restored = await startNode("node", folder, [source, "-backup-identity", key.identity]);
+        const dir = join(workspace(), "data");
+        const keyless = await ServerProcess.launch({ runtime: "node", dir, flags: [source] });
+        expect([await keyless.ended, keyless.output]).toEqual([1, expect.stringContaining("the backup is encrypted")]);
+        const restored = await startNode("node", dir, [source, "-backup-identity", key.identity]);
         expect(await post(restored.url, "/db/query", ["SELECT length(a) FROM t"])).toContain("[[9000000]]");
       }
     },

@@ -17,10 +17,10 @@ async function expectAnswers(
     const typed = type === undefined ? "" : `Content-Type: ${type}\r\n`;
     const length = method === "GET" || method === "HEAD" ? "" : `Content-Length: ${body.length}\r\n`;
     const response = await send(target, method, typed + length, body);
-    const said = response.body.toString("latin1");
-    expect.soft(response.status, `${about}: ${said.slice(0, 200)}`).toBe(status);
-    if (typeof answer === "string") expect.soft(said, about).toBe(answer);
-    else expect.soft(said, about).toMatch(answer);
+    const output = response.body.toString("latin1");
+    expect.soft(response.status, `${about}: ${output.slice(0, 200)}`).toBe(status);
+    if (typeof answer === "string") expect.soft(output, about).toBe(answer);
+    else expect.soft(output, about).toMatch(answer);
     for (const [header, value] of Object.entries(headers)) {
       const found = response.headers[header];
       if (value instanceof RegExp) expect.soft(found, `${about}, ${header}`).toMatch(value);
@@ -48,7 +48,7 @@ test.each(runtimesFor("bun"))("the HTTP endpoints on %s return the same response
     "-node-id",
     node.raftAddress,
   ]);
-  await expect.poll(() => server.said).toContain("HTTP API available");
+  await expect.poll(() => server.output).toContain("HTTP API available");
   const session = connect(`https://${node.httpAddress}`, { rejectUnauthorized: false }).on("error", () => undefined);
   onTestFinished(() => session.destroy());
   await expect.poll(async () => (await askH2(session, "/readyz")).status).toBe(200);

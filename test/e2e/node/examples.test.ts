@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { z } from "zod";
 import { freePort } from "../../support/free-port.ts";
-import { installed, packageFolder } from "../../support/installed-package.ts";
+import { installed, packageDir } from "../../support/installed-package.ts";
 import { postOf } from "../../support/node-fixture.ts";
 import { commandFor, ServerProcess } from "../../support/server-process.ts";
 
@@ -17,26 +17,26 @@ const { scripts } = z
   .parse(JSON.parse(readFileSync(join(examples, "package.json"), "utf8")));
 const [deno = ""] = commandFor("deno", "");
 
-let home = "";
+let tempDir = "";
 let env: NodeJS.ProcessEnv = {};
 
 beforeAll(() => {
-  home = installed(packageFolder);
-  cpSync(examples, home, { recursive: true });
+  tempDir = installed(packageDir);
+  cpSync(examples, tempDir, { recursive: true });
   for (const name of ["hono", "@hono", "@types", "bun-types", "undici-types"])
-    symlinkSync(join(root, "node_modules", name), join(home, "node_modules", name));
-  mkdirSync(join(home, "bin"));
-  symlinkSync(deno, join(home, "bin/deno"));
+    symlinkSync(join(root, "node_modules", name), join(tempDir, "node_modules", name));
+  mkdirSync(join(tempDir, "bin"));
+  symlinkSync(deno, join(tempDir, "bin/deno"));
   env = {
     ...process.env,
-    PATH: [join(home, "bin"), join(root, "node_modules/.bin"), process.env.PATH].join(delimiter),
+    PATH: [join(tempDir, "bin"), join(root, "node_modules/.bin"), process.env.PATH].join(delimiter),
   };
 });
 
-afterAll(() => rmSync(home, { recursive: true, force: true }));
+afterAll(() => rmSync(tempDir, { recursive: true, force: true }));
 
 /** Runs a command to its end. Returns its output. */
-async function run(command: string, cwd = home): Promise<string> {
+async function run(command: string, cwd = tempDir): Promise<string> {
   return (await promisify(execFile)("sh", ["-c", command], { cwd, env })).stdout;
 }
 
@@ -44,15 +44,15 @@ async function run(command: string, cwd = home): Promise<string> {
 async function serve(name: string, path: string, use: (url: string) => Promise<void>): Promise<void> {
   const server = await ServerProcess.launch({
     runtime: "node",
-    folder: "",
-    workingFolder: home,
+    dir: "",
+    workingDir: tempDir,
     command: (port) => ["env", `PATH=${env.PATH}`, `PORT=${port}`, "sh", "-c", `exec ${scripts[name]}`],
   });
   try {
     await server.ready(path);
     await use(server.url);
   } finally {
-    expect(await server.end("SIGTERM"), server.said).toBe(0);
+    expect(await server.end("SIGTERM"), server.output).toBe(0);
   }
 }
 
@@ -62,16 +62,19 @@ describe.concurrent("the examples", () => {
     // Neither the package nor other files are near the programs.
     const alone = async (command: string, made: string, start: string): Promise<string> => {
       await run(command);
-      const folder = mkdtempSync(join(tmpdir(), "quolite-alone-"));
+      const dir = mkdtempSync(join(tmpdir(), "quolite-alone-"));
       try {
-        renameSync(join(home, made), join(folder, basename(made)));
-        return await run(`${start}${basename(made)} milk`, folder);
+        renameSync(join(tempDir, made), join(dir, basename(made)));
+        return await run(`${start}${basename(made)} milk`, dir);
       } finally {
-        rmSync(folder, { recursive: true, force: true });
+        rmSync(dir, { recursive: true, force: true });
       }
     };
-    const said = [alone(`${scripts.esbuild}`, "out/list.mjs", "node "), alone(`${scripts.compile}`, "out/list", "./")];
-    expect(await Promise.all(said)).toEqual(["1. milk\n", "1. milk\n"]);
+    const output = [
+      alone(`${scripts.esbuild}`, "out/list.mjs", "node "),
+      alone(`${scripts.compile}`, "out/list", "./"),
+    ];
+    expect(await Promise.all(output)).toEqual(["1. milk\n", "1. milk\n"]);
   });
 
   test("the visitor counter example counts requests on Bun", () =>
@@ -101,9 +104,9 @@ describe.concurrent("the examples", () => {
 
   test("the cluster example replicates among three embedded nodes, and survives the loss of one", async () => {
     const members = [await freePort(), await freePort(), await freePort()].map((port) => `localhost:${port}`);
-    const said = await run(`MEMBERS="${members.join(" ")}" ${scripts.cluster}`);
-    expect(said).toContain("the third has [ { id: 1, text: 'written on the second member' } ]");
-    expect(said).toContain("written without the first member");
+    const output = await run(`MEMBERS="${members.join(" ")}" ${scripts.cluster}`);
+    expect(output).toContain("the third has [ { id: 1, text: 'written on the second member' } ]");
+    expect(output).toContain("written without the first member");
   });
 
   test("the examples and the package's type declarations pass a strict type check", async () => {

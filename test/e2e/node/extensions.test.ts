@@ -9,8 +9,8 @@ test.each(runtimesFor("deno"))(
   "built-in extensions work in schemas, queries, writes and transactions, on %s",
   { tags: "gate" },
   async (runtime) => {
-    const folder = join(workspace(), "data");
-    const first = await startNode(runtime, folder, ["-extensions", "builtin"]);
+    const dir = join(workspace(), "data");
+    const first = await startNode(runtime, dir, ["-extensions", "builtin"]);
     const { url } = first;
     expect(await (await fetch(`${url}/status?key=extensions`)).json()).toEqual({
       names: ["crypto", "regexp", "stats", "text", "uuid", "vector"],
@@ -39,7 +39,7 @@ test.each(runtimesFor("deno"))(
     expect(await post(url, "/db/query", [zoe])).toBe(seen);
 
     await first.end("SIGTERM");
-    const plain = await startNode(runtime, folder);
+    const plain = await startNode(runtime, dir);
     expect(await post(plain.url, "/db/query", [zoe])).toContain("no such function: reverse");
     expect(await post(plain.url, "/db/query", ["SELECT count(*) FROM t"])).toContain('"values":[[4]]');
   },
@@ -48,20 +48,20 @@ test.each(runtimesFor("deno"))(
 test.each(runtimesFor("node"))(
   "-extensions-path loads Wasm and JavaScript extensions, and isolates their crashes and loops, on %s",
   async (runtime) => {
-    const home = workspace();
+    const tempDir = workspace();
     // URLs have other rules for some of these characters.
-    const folder = join(home, "my #1 100% ext");
-    mkdirSync(folder);
+    const dir = join(tempDir, "my #1 100% ext");
+    mkdirSync(dir);
     for (const name of ["crashes.wasm", "rot13.wasm"])
-      copyFileSync(`test/fixtures/extensions/${name}`, join(folder, name));
+      copyFileSync(`test/fixtures/extensions/${name}`, join(dir, name));
     const [, module = ""] = /```js\n(.*?)```/s.exec(readFileSync("docs/extensions.md", "utf8")) ?? [];
-    writeFileSync(join(folder, "slug.mjs"), module);
+    writeFileSync(join(dir, "slug.mjs"), module);
     const [endless, type] = runtime === "node" && usesOldestRuntimes ? ["endless.mjs", ""] : ["endless.ts", ": any"];
     writeFileSync(
-      join(folder, endless),
+      join(dir, endless),
       `export const register = (db${type}) => db.function('endless', () => { for (;;); });`,
     );
-    const { url } = await startNode(runtime, join(home, "data"), ["-extensions-path", folder]);
+    const { url } = await startNode(runtime, join(tempDir, "data"), ["-extensions-path", dir]);
     expect(await (await fetch(`${url}/status?key=extensions`)).json()).toEqual({
       names: ["crashes.wasm", endless, "rot13.wasm", "slug.mjs"],
     });
@@ -99,30 +99,30 @@ test.each(runtimesFor("node"))(
 );
 
 test("loading a TypeScript extension without type stripping fails with the required Node version", async () => {
-  const home = workspace();
-  const path = join(home, "typed.ts");
+  const tempDir = workspace();
+  const path = join(tempDir, "typed.ts");
   writeFileSync(path, "export const register = (): void => {};");
   const under = ["env", "NODE_OPTIONS=--no-experimental-strip-types"];
   const node = await ServerProcess.launch({
     runtime: "node",
-    folder: join(home, "data"),
+    dir: join(tempDir, "data"),
     flags: ["-extensions-path", path],
     under,
   });
   onTestFinished(async () => void (await node.end("SIGKILL")));
-  expect([await node.ended, node.said]).toEqual([1, expect.stringContaining("TypeScript needs Node 22.18 or newer")]);
+  expect([await node.ended, node.output]).toEqual([1, expect.stringContaining("TypeScript needs Node 22.18 or newer")]);
 });
 
 test.each(runtimesFor("bun"))(
   "SIGTERM stops a node while an extension loops forever during startup, on %s",
   async (runtime) => {
-    const home = workspace();
-    const path = join(home, "endless.mjs");
+    const tempDir = workspace();
+    const path = join(tempDir, "endless.mjs");
     writeFileSync(path, 'import { writeSync } from "node:fs"; writeSync(2, "the loop begins"); for (;;);');
-    const folder = join(home, "data");
-    const node = await ServerProcess.launch({ runtime, folder, flags: ["-extensions-path", path] });
-    await expect.poll(() => node.said, { interval: 10 }).toContain("the loop begins");
+    const dir = join(tempDir, "data");
+    const node = await ServerProcess.launch({ runtime, dir, flags: ["-extensions-path", path] });
+    await expect.poll(() => node.output, { interval: 10 }).toContain("the loop begins");
     expect(await node.end("SIGTERM")).toBe(0);
-    expect(node.said).toContain("server stopped");
+    expect(node.output).toContain("server stopped");
   },
 );

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { idleCluster } from "../../support/cluster-fixture.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import type { ServerProcess } from "../../support/server-process.ts";
 import { SmallDisk } from "../../support/small-disk.ts";
 
@@ -28,9 +28,9 @@ async function fill(node: Pick<ServerProcess, "url">): Promise<string> {
 }
 
 test("the leader stops the database's growth before its followers' smaller disks are full", async () => {
-  const cluster = await idleCluster(["bun", "bun", "bun"], patient);
-  for (const { folder } of cluster.nodes.slice(1)) {
-    const disk = SmallDisk.mount(folder);
+  const cluster = await idleCluster(["bun", "bun", "bun"], longRaftTimeouts);
+  for (const { dir } of cluster.nodes.slice(1)) {
+    const disk = SmallDisk.mount(dir);
     if (disk === null) return;
     onTestFinished(() => disk.unmount());
   }
@@ -46,12 +46,12 @@ test("the leader stops the database's growth before its followers' smaller disks
 test.each(["tmpfs", "btrfs"] as const)(
   "a node with a full %s disk rejects growth, and reuses the space of deleted rows",
   async (kind) => {
-    const home = workspace();
-    const folder = join(home, "disk");
-    const disk = SmallDisk.mount(folder, kind);
+    const tempDir = workspace();
+    const dir = join(tempDir, "disk");
+    const disk = SmallDisk.mount(dir, kind);
     if (disk === null) return;
     onTestFinished(() => disk.unmount());
-    const node = await startNode("node", join(folder, "data"));
+    const node = await startNode("node", join(dir, "data"));
     await write(node, "CREATE TABLE t(id INTEGER PRIMARY KEY, data BLOB)");
     expect(await fill(node)).toContain('"error":"the disk is full: the database can\'t grow');
     const count = await countOf(node);
@@ -70,7 +70,7 @@ test.each(["tmpfs", "btrfs"] as const)(
     const last = await countOf(node);
     await node.end("SIGKILL");
     disk.fill();
-    const again = await startNode("node", join(folder, "data"));
+    const again = await startNode("node", join(dir, "data"));
     expect(await countOf(again)).toBe(last);
     disk.empty();
     await expect.poll(() => write(again, insert)).toMatch(done);

@@ -10,12 +10,12 @@ import { workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 
 test("the executable reads a file that it has inherited as a descriptor", async () => {
-  const home = workspace();
-  const users = join(home, "users.json");
+  const tempDir = workspace();
+  const users = join(tempDir, "users.json");
   writeFileSync(users, "no JSON");
   const addresses = [`-http-addr=localhost:${await freePort()}`, `-raft-addr=localhost:${await freePort()}`];
   const descriptor = openSync(users, "r");
-  const { stderr } = spawnSync(compiledProgram, [...addresses, "-auth=/dev/fd/3", join(home, "data")], {
+  const { stderr } = spawnSync(compiledProgram, [...addresses, "-auth=/dev/fd/3", join(tempDir, "data")], {
     stdio: ["ignore", "ignore", "pipe", descriptor],
     encoding: "utf8",
     timeout: 60_000,
@@ -26,7 +26,7 @@ test("the executable reads a file that it has inherited as a descriptor", async 
 
 /** Starts the executable under a command, and returns its directory in /proc. */
 async function startUnder(under: readonly string[]): Promise<string> {
-  const server = await ServerProcess.start({ runtime: "compiled", folder: join(workspace(), "data"), under });
+  const server = await ServerProcess.start({ runtime: "compiled", dir: join(workspace(), "data"), under });
   onTestFinished(async () => void (await server.end("SIGKILL")));
   const { os }: { os: { pid: number } } = JSON.parse(await (await fetch(`${server.url}/status`)).text());
   return `/proc/${os.pid}`;
@@ -38,9 +38,9 @@ onLinux.for([3, 9])(
   "the executable keeps the inherited file descriptor %i open although no argument refers to it",
   async (number) => {
     const lock = join(workspace(), "lock");
-    const folder = await startUnder(["sh", "-c", `exec "$@" ${number}>"$0"`, lock]);
-    expect(readlinkSync(`${folder}/fd/${number}`)).toBe(lock);
-    expect(readFileSync(`${folder}/environ`, "utf8")).toContain("BUN_JSC_gcMaxHeapSize=");
+    const dir = await startUnder(["sh", "-c", `exec "$@" ${number}>"$0"`, lock]);
+    expect(readlinkSync(`${dir}/fd/${number}`)).toBe(lock);
+    expect(readFileSync(`${dir}/environ`, "utf8")).toContain("BUN_JSC_gcMaxHeapSize=");
   },
 );
 
@@ -49,15 +49,9 @@ onLinux(
   async ({ skip }) => {
     const group = MemoryGroup.create(128 * 1024 * 1024) ?? skip("no memory group can be created");
     onTestFinished(() => group.remove());
-    const folder = await startUnder([
-      ...group.under,
-      "sh",
-      "-c",
-      `LOG=/dev/fd/3 NAME=größe exec "$@" 3>/dev/null`,
-      "sh",
-    ]);
-    expect(readFileSync(`${folder}/environ`, "utf8")).toContain("BUN_JSC_criticalGCMemoryThreshold=1");
-    expect(readFileSync(`${folder}/environ`, "utf8").split("\0")).toContain("NAME=größe");
-    expect(readlinkSync(`${folder}/fd/3`)).toBe("/dev/null");
+    const dir = await startUnder([...group.under, "sh", "-c", `LOG=/dev/fd/3 NAME=größe exec "$@" 3>/dev/null`, "sh"]);
+    expect(readFileSync(`${dir}/environ`, "utf8")).toContain("BUN_JSC_criticalGCMemoryThreshold=1");
+    expect(readFileSync(`${dir}/environ`, "utf8").split("\0")).toContain("NAME=größe");
+    expect(readlinkSync(`${dir}/fd/3`)).toBe("/dev/null");
   },
 );

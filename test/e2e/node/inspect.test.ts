@@ -6,21 +6,21 @@ import { expect, test } from "vitest";
 import { startNode, workspace } from "../../support/node-fixture.ts";
 import { commandFor, type RuntimeName } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
-import { savedFolders, unpack } from "../upgrade/saved-directories.ts";
+import { savedDirs, unpack } from "../upgrade/saved-directories.ts";
 
-const [release = ""] = readdirSync(savedFolders);
+const [release = ""] = readdirSync(savedDirs);
 
 function run(runtime: Exclude<RuntimeName, "compiled">, ...line: string[]) {
   const [program = "", ...args] = commandFor(runtime, `src/runtime/${runtime}/main.ts`);
   const { status, stdout, stderr } = spawnSync(program, [...args, ...line], { encoding: "utf8" });
-  return { status, said: stdout + stderr };
+  return { status, output: stdout + stderr };
 }
 
 /** Returns names, times and contents of all files but the lock, whose journal SQLite may remove. */
-function stateOf(folder: string): readonly string[] {
-  const names = readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) => !name.startsWith("lock"));
+function stateOf(dir: string): readonly string[] {
+  const names = readdirSync(dir, { recursive: true, encoding: "utf8" }).filter((name) => !name.startsWith("lock"));
   return names.map((name) => {
-    const path = join(folder, name);
+    const path = join(dir, name);
     const state = statSync(path);
     const sum = state.isFile() ? createHash("sha256").update(readFileSync(path)).digest("hex") : "";
     return [name, state.mtimeMs, sum].join(" ");
@@ -39,51 +39,54 @@ test.each(runtimesFor("node"))(
   "quolite check on %s accepts an intact data directory without modifying it",
   { tags: "gate" },
   (runtime) => {
-    const folder = unpack(release, "killed", workspace());
-    const before = stateOf(folder);
-    const { status, said } = run(runtime, "check", folder);
-    expect(said).toMatch(/^node: killed\nlog: .*\n(?:log: .*\n)?database: .*\nverdict: sound\n$/);
+    const dir = unpack(release, "killed", workspace());
+    const before = stateOf(dir);
+    const { status, output } = run(runtime, "check", dir);
+    expect(output).toMatch(/^node: killed\nlog: .*\n(?:log: .*\n)?database: .*\nverdict: sound\n$/);
     expect(status).toBe(0);
-    expect(stateOf(folder)).toEqual(before);
+    expect(stateOf(dir)).toEqual(before);
   },
 );
 
 test("quolite check finds damage in the database and in the log", () => {
-  const home = workspace();
-  const folder = unpack(release, "stopped", home);
-  flip(join(folder, "db.sqlite"), 4096 + 2000);
-  flip(join(folder, "db.sqlite"), 4096 * 3 + 100);
-  expect(run("node", "check", folder)).toEqual({
+  const tempDir = workspace();
+  const dir = unpack(release, "stopped", tempDir);
+  flip(join(dir, "db.sqlite"), 4096 + 2000);
+  flip(join(dir, "db.sqlite"), 4096 * 3 + 100);
+  expect(run("node", "check", dir)).toEqual({
     status: 1,
-    said: expect.stringMatching(/verdict: damaged; 2 pages are unusable. The first: page 2 of db\.sqlite is corrupt/),
+    output: expect.stringMatching(/verdict: damaged; 2 pages are unusable. The first: page 2 of db\.sqlite is corrupt/),
   });
-  const member = unpack(release, "n1", home);
+  const member = unpack(release, "n1", tempDir);
   const segment = readdirSync(join(member, "log")).findLast((name) => name.endsWith(".log")) ?? "";
   flip(join(member, "log", segment), -12_000);
   expect(run("node", "check", member)).toMatchObject({
     status: 1,
-    said: expect.stringMatching(/^verdict: damaged; .*the log is damaged at byte/),
+    output: expect.stringMatching(/^verdict: damaged; .*the log is damaged at byte/),
   });
 });
 
 test("quolite peers lists the members, also as peers.json", () => {
-  const folder = unpack(release, "n2", workspace());
-  expect(run("node", "peers", folder)).toEqual({
+  const dir = unpack(release, "n2", workspace());
+  expect(run("node", "peers", dir)).toEqual({
     status: 0,
-    said: expect.stringMatching(/^n1 +\S+:\d+ +voter\nn2 +\S+:\d+ +voter \(this node\)\nn3 +\S+:\d+ +voter\n$/),
+    output: expect.stringMatching(/^n1 +\S+:\d+ +voter\nn2 +\S+:\d+ +voter \(this node\)\nn3 +\S+:\d+ +voter\n$/),
   });
-  const listed = JSON.parse(run("node", "peers", "-json", folder).said);
+  const listed = JSON.parse(run("node", "peers", "-json", dir).output);
   expect(listed).toEqual(["n1", "n2", "n3"].map((id) => ({ id, address: expect.any(String), non_voter: false })));
 });
 
 test("quolite check and quolite peers reject a directory that is in use or is not a data directory", async () => {
-  const folder = join(workspace(), "data");
-  await startNode("node", folder);
-  expect(run("node", "check", folder)).toEqual({
+  const dir = join(workspace(), "data");
+  await startNode("node", dir);
+  expect(run("node", "check", dir)).toEqual({
     status: 2,
-    said: `${folder}: already in use. Stop the node first, or copy the data directory of a stopped one.\n`,
+    output: `${dir}: already in use. Stop the node first, or copy the data directory of a stopped one.\n`,
   });
-  expect(run("node", "peers", workspace())).toMatchObject({ status: 2, said: expect.stringContaining("not the data") });
-  const unreadable = join(folder, "db.sqlite");
-  expect(run("node", "check", unreadable)).toMatchObject({ status: 2, said: expect.stringMatching(/^ENOTDIR: /) });
+  expect(run("node", "peers", workspace())).toMatchObject({
+    status: 2,
+    output: expect.stringContaining("not the data"),
+  });
+  const unreadable = join(dir, "db.sqlite");
+  expect(run("node", "check", unreadable)).toMatchObject({ status: 2, output: expect.stringMatching(/^ENOTDIR: /) });
 });

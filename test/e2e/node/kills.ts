@@ -64,7 +64,7 @@ export async function killUnderLoad(
       assert.match(await query(server.url, "PRAGMA integrity_check"), /"values":\[\["ok"\]\]/);
     }
     assert.ok(owed.size >= rounds);
-    assert.equal(await server.end(stop), 0, server.said);
+    assert.equal(await server.end(stop), 0, server.output);
     return owed.size;
   } finally {
     await server.end("SIGKILL");

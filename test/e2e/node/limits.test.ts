@@ -76,14 +76,14 @@ describe.each(runtimesFor("node"))("the limits of a node on %s", (runtime) => {
   });
 
   test("a node still accepts writes after a flood of connections beyond its file descriptor limit", async () => {
-    const folder = join(workspace(), "data");
+    const dir = join(workspace(), "data");
     const raft = await freePort();
     const server = await ServerProcess.launch({
       runtime,
-      folder,
+      dir,
       command: (port) => [
         ...["sh", "-c", 'ulimit -n 2000 && exec "$@"', "sh", ...commandFor(runtime, `src/runtime/${runtime}/main.ts`)],
-        ...["-http-addr", `localhost:${port}`, "-raft-addr", `localhost:${raft}`, "-raft-snap=5", folder],
+        ...["-http-addr", `localhost:${port}`, "-raft-addr", `localhost:${raft}`, "-raft-snap=5", dir],
       ],
     });
     onTestFinished(async () => void (await server.end("SIGKILL")));

@@ -9,34 +9,34 @@ const insert = (node: ServerProcess, bytes: number): Promise<string> =>
   post(node.url, "/db/execute", [`INSERT INTO t VALUES(randomblob(${bytes}))`]).catch(String);
 
 async function nodeWithTable() {
-  const folder = join(workspace(), "data");
-  const node = await startNode("bun", folder, ["-raft-log-segment", "1048576"]);
+  const dir = join(workspace(), "data");
+  const node = await startNode("bun", dir, ["-raft-log-segment", "1048576"]);
   await post(node.url, "/db/execute", ["CREATE TABLE t(data)"]);
   // It creates its last files shortly after the start, and would notice a missing directory then.
-  await expect.poll(() => readdirSync(folder)).toContain("reserve");
-  return { folder, node };
+  await expect.poll(() => readdirSync(dir)).toContain("reserve");
+  return { dir, node };
 }
 
 test("a node without its newest log segment refuses to start, and fails quolite check", { tags: "gate" }, async () => {
-  const { folder, node } = await nodeWithTable();
+  const { dir, node } = await nodeWithTable();
   for (let row = 0; row < 3; row++) expect(await insert(node, 400_000)).toContain('"rows_affected":1');
   await node.end("SIGKILL");
-  rmSync(join(folder, "log", readdirSync(join(folder, "log")).findLast((name) => name.endsWith(".log")) ?? ""));
+  rmSync(join(dir, "log", readdirSync(join(dir, "log")).findLast((name) => name.endsWith(".log")) ?? ""));
   const reason = "segment 2 of the log, which has its newest entries, is missing or incomplete";
   const [program = "", ...args] = commandFor("bun", "src/runtime/bun/main.ts");
-  const { status, stdout } = spawnSync(program, [...args, "check", folder], { encoding: "utf8" });
+  const { status, stdout } = spawnSync(program, [...args, "check", dir], { encoding: "utf8" });
   expect([status, stdout]).toEqual([1, expect.stringContaining(reason)]);
-  const again = await ServerProcess.launch({ runtime: "bun", folder });
+  const again = await ServerProcess.launch({ runtime: "bun", dir });
   onTestFinished(async () => void (await again.end("SIGKILL")));
-  expect([await again.ended, again.said]).toEqual([1, expect.stringContaining(reason)]);
+  expect([await again.ended, again.output]).toEqual([1, expect.stringContaining(reason)]);
 });
 
 async function expectStop(path: string, writesBefore: number): Promise<void> {
-  const { folder, node } = await nodeWithTable();
+  const { dir, node } = await nodeWithTable();
   for (let row = 0; row < writesBefore; row++) await insert(node, 1);
-  rmSync(join(folder, path), { recursive: true, maxRetries: 5 });
+  rmSync(join(dir, path), { recursive: true, maxRetries: 5 });
   await expect.poll(() => insert(node, 1), { timeout: 20_000 }).not.toContain("rows_affected");
-  expect([await node.ended, node.said]).toEqual([1, expect.stringContaining("ENOENT")]);
+  expect([await node.ended, node.output]).toEqual([1, expect.stringContaining("ENOENT")]);
 }
 
 test("a node whose data directory is deleted stops acknowledging writes", { tags: "gate" }, () => expectStop(".", 0));
@@ -47,8 +47,8 @@ test.each(["log/0000000000000001.log", "db.sqlite", "hard-state"])(
 );
 
 test("an idle node whose data directory is deleted is not ready", async () => {
-  const { folder, node } = await nodeWithTable();
-  rmSync(folder, { recursive: true });
+  const { dir, node } = await nodeWithTable();
+  rmSync(dir, { recursive: true });
   const response = await fetch(`${node.url}/readyz`);
   expect([response.status, await response.text()]).toEqual([503, "[+]node ok\n[+]data directory is missing"]);
 });

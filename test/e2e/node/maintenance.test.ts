@@ -58,5 +58,5 @@ test("-auto-vacuum-int and -auto-optimize-int vacuum and analyze the database pe
   expect(store).toMatchObject({ num_auto_vacuums_failed: 0, num_auto_optimizes_failed: 0 });
   const status = await (await fetch(`${url}/status?key=store.auto_vacuum`)).json();
   expect(status).toEqual({ last_vacuum: expect.any(String), next_vacuum_after: expect.any(String) });
-  expect(server.said).toContain("database vacuumed in ");
+  expect(server.output).toContain("database vacuumed in ");
 });

@@ -18,14 +18,14 @@ const pemPath = (name: string): string => join(import.meta.dirname, `../../fixtu
 const httpsFlags = (key: string): string[] => ["-http-cert", pemPath("node"), "-http-key", pemPath(key)];
 
 async function launch(flags: readonly string[]): Promise<ServerProcess> {
-  const home = workspace();
+  const tempDir = workspace();
   const [current = "", ...words] = commandFor("deno", "src/runtime/deno/main.ts");
-  const preload = join(home, "older.mjs");
+  const preload = join(tempDir, "older.mjs");
   writeFileSync(preload, 'import http from "node:http";\ndelete http.setMaxIdleHTTPParsers;\n');
   const program = [process.env.QUOLITE_OLD_DENO ?? current, ...words.toSpliced(1, 0, "--preload", preload)];
-  const rest = ["-raft-addr", `localhost:${await freePort()}`, ...flags, join(home, "data")];
+  const rest = ["-raft-addr", `localhost:${await freePort()}`, ...flags, join(tempDir, "data")];
   const command = (port: number): string[] => [...program, "-http-addr", `localhost:${port}`, ...rest];
-  const server = await ServerProcess.launch({ runtime: "deno", folder: home, command });
+  const server = await ServerProcess.launch({ runtime: "deno", dir: tempDir, command });
   onTestFinished(async () => void (await server.end("SIGKILL")));
   return server;
 }
@@ -72,5 +72,5 @@ test.each([
   ["-node-cert needs Deno 2.8", ["-node-cert", pemPath("node"), "-node-key", pemPath("node-key")]],
 ])("a node on an old Deno refuses to start with the error: %s", async (message, flags) => {
   const server = await launch(flags);
-  expect([await server.ended, server.said]).toEqual([1, expect.stringContaining(message)]);
+  expect([await server.ended, server.output]).toEqual([1, expect.stringContaining(message)]);
 });

@@ -8,11 +8,11 @@ import { ServerProcess } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
 import { attributesOf, type Export, startCollector } from "./otlp-collector.ts";
 
-const patienceMs = (time: number): unknown => vi.stubEnv("OTEL_EXPORTER_OTLP_TIMEOUT", `${time}`);
+const timeoutMs = (time: number): unknown => vi.stubEnv("OTEL_EXPORTER_OTLP_TIMEOUT", `${time}`);
 
 /** Environment variables that the packages read. */
 beforeAll(() => {
-  patienceMs(30_000);
+  timeoutMs(30_000);
   vi.stubEnv("OTEL_EXPORTER_OTLP_HEADERS", "tenant=blue");
   vi.stubEnv("OTEL_RESOURCE_ATTRIBUTES", "zone=west");
 });
@@ -86,23 +86,23 @@ describe.each(runtimesFor("deno"))("OTLP metrics export on %s", (runtime) => {
     await eventually(() => expect(byAddress.exports.length).toBeGreaterThan(0));
     vi.stubEnv("SSL_CERT_FILE", undefined);
 
-    patienceMs(1_000);
+    timeoutMs(1_000);
     const distrustful = await startNode(runtime, undefined, sendsTo(easy.endpoint));
-    await eventually(() => expect(distrustful.said).toMatch(/\[otlp-metrics\] .* error exporting metrics: /));
-    patienceMs(30_000);
+    await eventually(() => expect(distrustful.output).toMatch(/\[otlp-metrics\] .* error exporting metrics: /));
+    timeoutMs(30_000);
   });
 });
 
 test("a node runs with an unreachable OTLP collector, but refuses to start if -otlp-ca-cert is missing", async () => {
-  patienceMs(1_000);
+  timeoutMs(1_000);
   const server = await startNode("node", undefined, sendsTo("localhost:1", "-otlp-insecure"));
-  await eventually(() => expect(server.said).toContain("error exporting metrics: "));
+  await eventually(() => expect(server.output).toContain("error exporting metrics: "));
   expect(await server.end("SIGTERM")).toBe(0);
 
   const flags = sendsTo("localhost:1", "-otlp-ca-cert", "/nowhere.pem");
-  const refused = await ServerProcess.launch({ runtime: "node", folder: join(workspace(), "data"), flags });
+  const refused = await ServerProcess.launch({ runtime: "node", dir: join(workspace(), "data"), flags });
   expect(await refused.ended).toBe(1);
-  expect(refused.said).toContain(
+  expect(refused.output).toContain(
     "failed to start OTLP metrics reporting: open /nowhere.pem: no such file or directory\n",
   );
 });

@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/free-port.ts";
-import { installed, packageFolder } from "../../support/installed-package.ts";
+import { installed, packageDir } from "../../support/installed-package.ts";
 import { post, workspace } from "../../support/node-fixture.ts";
 import { commandFor, ServerProcess } from "../../support/server-process.ts";
 
@@ -11,39 +11,39 @@ const root = join(import.meta.dirname, "../../..");
 const [node = ""] = commandFor("node", "");
 
 /** Installs a package directory with npm for one test. */
-function installedOnce(folder: string): string {
-  const home = installed(folder);
-  onTestFinished(() => rmSync(home, { recursive: true, force: true }));
-  return home;
+function installedOnce(directory: string): string {
+  const tempDir = installed(directory);
+  onTestFinished(() => rmSync(tempDir, { recursive: true, force: true }));
+  return tempDir;
 }
 
 /** Runs an installed command and returns its output. */
-function say(home: string, command: string, args: readonly string[], input = ""): string {
-  const said = spawnSync(join(home, "node_modules/.bin", command), args, { input, encoding: "utf8" });
-  return said.stdout + said.stderr;
+function say(tempDir: string, command: string, args: readonly string[], input = ""): string {
+  const output = spawnSync(join(tempDir, "node_modules/.bin", command), args, { input, encoding: "utf8" });
+  return output.stdout + output.stderr;
 }
 
 test("the npm package installs the server and the shell without dependencies, and stopping npx stops the node", {
   tags: "gate",
 }, async () => {
-  const home = installedOnce(packageFolder);
-  expect(readdirSync(join(home, "node_modules")).filter((name) => !name.startsWith("."))).toEqual(["quolite"]);
+  const tempDir = installedOnce(packageDir);
+  expect(readdirSync(join(tempDir, "node_modules")).filter((name) => !name.startsWith("."))).toEqual(["quolite"]);
   const raft = await freePort();
   const server = await ServerProcess.start({
     runtime: "node",
-    folder: "",
-    workingFolder: home,
+    dir: "",
+    workingDir: tempDir,
     command: (port) => [
       ...["npx", "--no", "--", "quolite"],
       ...["-http-addr", `localhost:${port}`, "-raft-addr", `localhost:${raft}`],
     ],
   });
   expect(await post(server.url, "/db/execute", ["CREATE TABLE foo(id INTEGER PRIMARY KEY)"])).toContain("results");
-  expect(say(home, "rqlite", ["-p", String(server.port)], ".tables\n")).toContain("foo");
+  expect(say(tempDir, "rqlite", ["-p", String(server.port)], ".tables\n")).toContain("foo");
   // Resolves once the node has closed its output, too.
   await server.end("SIGTERM");
-  expect(server.said).toContain('received signal "terminated"');
-  expect(readdirSync(join(home, "quolite-data"))).toContain("db.sqlite");
+  expect(server.output).toContain('received signal "terminated"');
+  expect(readdirSync(join(tempDir, "quolite-data"))).toContain("db.sqlite");
 });
 
 test("the npm package's server uses Deno's native workers, so a 150 MB load doesn't crash it", {
@@ -53,16 +53,16 @@ test("the npm package's server uses Deno's native workers, so a 150 MB load does
   const [dir, raft] = [workspace(), await freePort()];
   const server = await ServerProcess.start({
     runtime: "deno",
-    folder: "",
+    dir: "",
     command: (port) => [
-      ...[...deno, join(packageFolder, "quolite.js")],
+      ...[...deno, join(packageDir, "quolite.js")],
       ...["-http-addr", `localhost:${port}`, "-raft-addr", `localhost:${raft}`, dir],
     ],
   });
   onTestFinished(() => server.end("SIGKILL").then(() => undefined));
   const body = `CREATE TABLE foo(v);${`INSERT INTO foo VALUES(length('${"x".repeat(100_000)}'));`.repeat(1500)}`;
   expect(await (await fetch(`${server.url}/db/load`, { method: "POST", body })).text()).not.toContain("error");
-  const [program = "", ...args] = [...deno, join(packageFolder, "rqlite.js"), "-p", String(server.port)];
+  const [program = "", ...args] = [...deno, join(packageDir, "rqlite.js"), "-p", String(server.port)];
   expect(spawnSync(program, args, { input: "SELECT count(*) FROM foo;\n", encoding: "utf8" }).stdout).toContain("1500");
 });
 
@@ -70,12 +70,12 @@ test("the npm package's server uses Deno's native workers, so a 150 MB load does
 test("installing from a git clone provides the same commands as the npm package", () => {
   const clone = workspace();
   mkdirSync(join(clone, "dist"));
-  cpSync(packageFolder, join(clone, "dist/npm"), { recursive: true });
+  cpSync(packageDir, join(clone, "dist/npm"), { recursive: true });
   cpSync(join(root, "package.json"), join(clone, "package.json"));
-  const home = installedOnce(clone);
-  expect(say(home, "quolite", ["-version"])).toMatch(/^quolite v/);
-  expect(say(home, "rqlited", [])).toContain("missing required argument");
-  expect(say(home, "rqlite", ["--version"])).toMatch(/^Version v/);
+  const tempDir = installedOnce(clone);
+  expect(say(tempDir, "quolite", ["-version"])).toMatch(/^quolite v/);
+  expect(say(tempDir, "rqlited", [])).toContain("missing required argument");
+  expect(say(tempDir, "rqlite", ["--version"])).toMatch(/^Version v/);
 });
 
 test.each([
@@ -83,25 +83,25 @@ test.each([
   ["library.js", /^Error: quolite needs Node 22\.15 or newer, and this is v20\S+: see \S+\n/m],
 ])("the package's %s reports the required Node version when it runs on Node 20", (file, sentence) => {
   const old = `Object.defineProperty(process.versions, "node", { value: "20.20.2" }); await import("./${file}")`;
-  const options = { cwd: packageFolder, encoding: "utf8" } as const;
+  const options = { cwd: packageDir, encoding: "utf8" } as const;
   const { stderr, status } = spawnSync(node, ["--input-type=module", "--eval", old], options);
   expect(stderr).toMatch(sentence);
   expect(status).toBe(1);
 });
 
 test("the npm package includes the licences of its bundled dependencies", () => {
-  const texts = readFileSync(join(packageFolder, "third-party-licenses.txt"), "utf8");
+  const texts = readFileSync(join(packageDir, "third-party-licenses.txt"), "utf8");
   for (const part of ["@sqlite.org/sqlite-wasm", "hono", "Apache License", "MIT License"])
     expect(texts).toContain(part);
 });
 
 test("the package's worker threads don't import the main thread's bundle", () => {
-  const files = readdirSync(packageFolder);
+  const files = readdirSync(packageDir);
   const loaded = new Set<string>();
   const load = (file: string): void => {
     if (loaded.has(file)) return;
     loaded.add(file);
-    const text = readFileSync(join(packageFolder, file), "utf8");
+    const text = readFileSync(join(packageDir, file), "utf8");
     for (const [, next = ""] of text.matchAll(/\bimport(?:\{[^{}]*\}from)?"\.\/([\w-]+\.js)"/g)) load(next);
   };
   for (const program of ["worker", "threads", "background", "reader-worker"])

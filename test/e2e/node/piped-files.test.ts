@@ -19,54 +19,57 @@ describe.each(runtimesFor("bun"))("files from pipes on %s", (runtime) => {
   const run = (line: string, cwd: string, input = "") =>
     spawnSync("bash", ["-c", line, "bash", ...command], { cwd, input, encoding: "utf8" });
 
-  async function startWith(home: string, line: string, flags: readonly string[]): Promise<ServerProcess> {
+  async function startWith(tempDir: string, line: string, flags: readonly string[]): Promise<ServerProcess> {
     const under = ["bash", "-c", `${line}; exec "$@"`, "bash"];
-    const server = await ServerProcess.start({ runtime, folder: `${home}/data`, workingFolder: home, under, flags });
+    const server = await ServerProcess.start({ runtime, dir: `${tempDir}/data`, workingDir: tempDir, under, flags });
     onTestFinished(async () => void (await server.end("SIGKILL")));
     return server;
   }
 
   test("backups are encrypted and verified with keys that are read from pipes", async () => {
-    const home = workspace();
+    const tempDir = workspace();
     const [identity, other] = [await generateIdentity(), await generateHybridIdentity()];
     const recipients = `${await identityToRecipient(identity)}\n${await identityToRecipient(other)}`;
-    const plan = JSON.stringify({ type: "file", interval: "100ms", sub: { dir: home, name: "db.age" } });
+    const plan = JSON.stringify({ type: "file", interval: "100ms", sub: { dir: tempDir, name: "db.age" } });
     const flags = ["-backup-recipients", "/dev/fd/11", "-auto-backup", "/dev/stdin"];
-    const server = await startWith(home, `exec 11< <(echo '${recipients}') < <(echo '${plan}')`, flags);
-    expect(server.said).toContain("mixes post-quantum and classic keys");
+    const server = await startWith(tempDir, `exec 11< <(echo '${recipients}') < <(echo '${plan}')`, flags);
+    expect(server.output).toContain("mixes post-quantum and classic keys");
     await post(server.url, "/db/execute", ["CREATE TABLE t(a)"]);
-    await expect.poll(() => server.said, { timeout: 30_000 }).toContain("completed auto upload");
+    await expect.poll(() => server.output, { timeout: 30_000 }).toContain("completed auto upload");
     await server.end("SIGTERM");
     const verify = (key: string) => `"$@" restore -verify -identity ${key} <(echo '${plan}')`;
     // The comment is larger than a pipe's buffer, and the key arrives after a pause.
     const slow = `<(printf '#%0200000d\\n' 0; sleep 1; echo ${identity})`;
     for (const line of [verify(slow), verify("/dev/stdin"), `mkfifo f; echo ${identity} > f & ${verify("f")}`])
-      expect(run(line, home, identity), line).toMatchObject({ status: 0, stderr: "" });
-    expect(run(verify("<(false)"), home)).toMatchObject({ status: 1, stderr: expect.stringContaining("found no key") });
+      expect(run(line, tempDir, identity), line).toMatchObject({ status: 0, stderr: "" });
+    expect(run(verify("<(false)"), tempDir)).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining("found no key"),
+    });
   });
 
   test("credentials that were read from a pipe stay in use when another file is reloaded", async () => {
-    const home = workspace();
+    const tempDir = workspace();
     const users = '[{"username": "*", "perms": ["all"]}]';
     writeFileSync(
-      `${home}/token.key`,
+      `${tempDir}/token.key`,
       generateKeyPairSync("ed25519").publicKey.export({ type: "spki", format: "pem" }),
     );
     const flags = ["-auth", "users", "-auth-jwt-key", "token.key"];
-    const server = await startWith(home, `mkfifo users; { echo '${users}' > users & }`, flags);
-    utimesSync(`${home}/token.key`, 1, 1);
-    await expect.poll(() => server.said, { timeout: 30_000 }).toContain("credentials reloaded");
+    const server = await startWith(tempDir, `mkfifo users; { echo '${users}' > users & }`, flags);
+    utimesSync(`${tempDir}/token.key`, 1, 1);
+    await expect.poll(() => server.output, { timeout: 30_000 }).toContain("credentials reloaded");
     expect((await fetch(`${server.url}/status`)).status).toBe(200);
-    writeFileSync(`${home}/file`, "[]");
-    renameSync(`${home}/file`, `${home}/users`);
+    writeFileSync(`${tempDir}/file`, "[]");
+    renameSync(`${tempDir}/file`, `${tempDir}/users`);
     await expect.poll(async () => (await fetch(`${server.url}/status`)).status, { timeout: 30_000 }).toBe(401);
   });
 
   test("a key file that is an endless pipe or device is rejected after 16 MiB", () => {
-    const home = workspace();
-    expect(run(`"$@" key -admin <(cat ${clusterKey})`, home).status).toBe(0);
+    const tempDir = workspace();
+    expect(run(`"$@" key -admin <(cat ${clusterKey})`, tempDir).status).toBe(0);
     for (const path of ["<(yes)", "/dev/zero"])
-      expect(run(`"$@" key -admin ${path}`, home).stderr).toContain("expected less than 16 MiB from a pipe");
+      expect(run(`"$@" key -admin ${path}`, tempDir).stderr).toContain("expected less than 16 MiB from a pipe");
   });
 });
 

@@ -7,7 +7,7 @@ import { chmodSync, cpSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, w
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse } from "yaml";
-import { packageFolder } from "../../support/installed-package.ts";
+import { packageDir } from "../../support/installed-package.ts";
 import { DnsServer } from "../cluster/dns-server.ts";
 
 const root = join(import.meta.dirname, "../../..");
@@ -29,8 +29,8 @@ export const documentsOf = (name: string): readonly unknown[] =>
 function makeImage(): string {
   const image = mkdtempSync(join(tmpdir(), "quolite-image-"));
   chmodSync(image, 0o755);
-  for (const folder of ["bin", "usr", "etc", "proc", "dev", "tmp"]) mkdirSync(join(image, folder));
-  for (const folder of ["lib", "lib64"]) symlinkSync(`usr/${folder}`, join(image, folder));
+  for (const dir of ["bin", "usr", "etc", "proc", "dev", "tmp"]) mkdirSync(join(image, dir));
+  for (const dir of ["lib", "lib64"]) symlinkSync(`usr/${dir}`, join(image, dir));
   symlinkSync("/usr/bin/sh", join(image, "bin/sh"));
   writeFileSync(join(image, "etc/resolv.conf"), `nameserver ${router}\nsearch ${domain}\noptions ndots:5 timeout:1\n`);
   writeFileSync(join(image, "etc/hosts"), "");
@@ -38,10 +38,10 @@ function makeImage(): string {
   for (const [, word, rest = ""] of stage.replaceAll("\\\n", "").matchAll(/^(COPY|RUN) (?:--from=build )?(.*)$/gm)) {
     if (word === "COPY") {
       const paths = rest.split(" ");
-      const folder = join(image, paths.pop() ?? "");
+      const dir = join(image, paths.pop() ?? "");
       for (const path of paths) {
-        const source = path.replace("/quolite/dist/npm", packageFolder).replace("/quolite/", `${root}/`);
-        cpSync(source, join(folder, path.replace(/.*\//, "")));
+        const source = path.replace("/quolite/dist/npm", packageDir).replace("/quolite/", `${root}/`);
+        cpSync(source, join(dir, path.replace(/.*\//, "")));
       }
     } else if (!rest.startsWith("apk ")) {
       run("unshare", "--mount", "sh", "-c", `mount --bind /usr ${image}/usr && chroot ${image} sh -c "$0"`, rest);
@@ -77,9 +77,9 @@ export class PodNetwork {
   }
 
   /** Puts a file into all containers, as a mounted Secret does. */
-  provide(folder: string, name: string, text: string): void {
-    mkdirSync(join(this.#image, folder), { recursive: true });
-    writeFileSync(join(this.#image, folder, name), text);
+  provide(dir: string, name: string, text: string): void {
+    mkdirSync(join(this.#image, dir), { recursive: true });
+    writeFileSync(join(this.#image, dir, name), text);
   }
 
   /** Gives a name new addresses. */
@@ -120,7 +120,7 @@ export class Pod {
   readonly #volume = mkdtempSync(join(tmpdir(), "quolite-volume-"));
   #starts = 0;
   #process: ChildProcess | null = null;
-  #said = "";
+  #output = "";
   address = "";
 
   constructor(network: PodNetwork, options: PodOptions) {
@@ -133,8 +133,8 @@ export class Pod {
     return `http://${this.address}:4001`;
   }
 
-  get said(): string {
-    return this.#said;
+  get output(): string {
+    return this.#output;
   }
 
   /** Whether the container was started and has ended by itself. */
@@ -179,7 +179,7 @@ export class Pod {
     });
     for (const stream of [child.stdout, child.stderr]) {
       stream.on("data", (bytes: Buffer) => {
-        this.#said += bytes.toString();
+        this.#output += bytes.toString();
       });
     }
     this.#process = child;

@@ -13,15 +13,15 @@ test.each(runtimesFor("node"))(
   "a node on %s produces CPU and heap profiles through /debug/pprof and through flags",
   { tags: "gate" },
   async (runtime) => {
-    const home = workspace();
-    const [cpuFile, heapFile] = [join(home, "run.cpuprofile"), join(home, "run.heapsnapshot")];
+    const tempDir = workspace();
+    const [cpuFile, heapFile] = [join(tempDir, "run.cpuprofile"), join(tempDir, "run.heapsnapshot")];
     const quick = await startNode(runtime);
     const pprof = (rest: string): Promise<Response> => fetch(`${quick.url}/debug/pprof/${rest}`);
     expect(await (await pprof("profile?seconds=0.2")).json()).toMatchObject(cpuProfile);
     expect(heapSnapshot.test(await (await pprof("heap")).text())).toBe(true);
     expect(await (await pprof("cmdline")).text()).toContain("\0-http-addr\0");
 
-    const usersFile = join(home, "users.json");
+    const usersFile = join(tempDir, "users.json");
     const users = [
       { username: "ada", password: "ada's secret", perms: ["all"] },
       { username: "*", perms: ["ready", "status"] },
@@ -39,9 +39,9 @@ test.each(runtimesFor("node"))(
 );
 
 test("a node refuses to start if it can't create the -cpu-profile file", async () => {
-  const folder = join(workspace(), "data");
+  const dir = join(workspace(), "data");
   const flags = ["-cpu-profile", "/nowhere/run.cpuprofile"];
-  const server = await ServerProcess.launch({ runtime: "node", folder, flags });
+  const server = await ServerProcess.launch({ runtime: "node", dir, flags });
   expect(await server.ended).toBe(1);
-  expect(server.said).toContain("failed to create CPU profile file at /nowhere/run.cpuprofile: ");
+  expect(server.output).toContain("failed to create CPU profile file at /nowhere/run.cpuprofile: ");
 });

@@ -54,7 +54,7 @@ test("the write queue rejects invalid requests at once, and reports later failur
   expect(answers[0]).toMatch(/^\{"results":\[\],"error":"near \\"nonsense\\": syntax error","sequence_number":\d+\}$/);
   expect(answers.slice(1)).toEqual([expect.stringMatching(queued), expect.stringMatching(queued)]);
   expect([...(await rows(url))].sort()).toEqual([1, 2, 3, 4, 5]);
-  expect(server.said).toContain("failed: near");
+  expect(server.output).toContain("failed: near");
   const vars = (await (await fetch(`${url}/debug/vars`)).json()) as { http: object; queue: object; db: object };
   expect(vars.http).toMatchObject({
     queued_executions: 3,
@@ -74,7 +74,7 @@ test("every waiting request in a queued batch receives its own error", async () 
   const names = Array.from({ length: 64 }, (_, nth) => `a_missing_table_with_a_name_of_its_own_${nth}`);
   const answers = await Promise.all(names.map((name) => enqueue(url, [`INSERT INTO ${name} VALUES (1)`], "&wait")));
   for (const [nth, name] of names.entries()) expect(answers[nth]).toContain(`"error":"no such table: ${name}"`);
-  expect(server.said).toContain("and 63 others failed");
+  expect(server.output).toContain("and 63 others failed");
   const vars = (await (await fetch(`${url}/debug/vars`)).json()) as { http: object };
   expect(vars.http).toMatchObject({ queued_executions_ok: 1, queued_executions_rejected: 64 });
 });
@@ -92,20 +92,20 @@ test("with -write-queue-tx each queued request is atomic", async () => {
 
 describe("the write queue during shutdown", () => {
   test("a stopping node flushes its write queue first", async () => {
-    const folder = `${workspace()}/data`;
+    const dir = `${workspace()}/data`;
     const flags = ["-write-queue-timeout=0"];
-    const first = await startNode("bun", folder, flags);
+    const first = await startNode("bun", dir, flags);
     await post(first.url, "/db/execute", ["CREATE TABLE t (a UNIQUE)"]);
     for (let a = 0; a < 10; a++) await enqueue(first.url, [insert(a)]);
     expect(await rows(first.url)).toEqual([]);
     expect(await first.end("SIGTERM")).toBe(0);
-    const second = await startNode("bun", folder, flags);
+    const second = await startNode("bun", dir, flags);
     expect(await rows(second.url)).toHaveLength(10);
   });
 
   test("a stopping node flushes its write queue even if a client begins a transaction during the shutdown", async () => {
-    const folder = `${workspace()}/data`;
-    const first = await startNode("bun", folder, ["-tx-lock-max=20s", "-tx-wait-max=25s"]);
+    const dir = `${workspace()}/data`;
+    const first = await startNode("bun", dir, ["-tx-lock-max=20s", "-tx-wait-max=25s"]);
     await post(first.url, "/db/execute", ["CREATE TABLE t (a UNIQUE)"]);
     const ended = first.end("SIGTERM");
     await expect.poll(async () => (await fetch(`${first.url}/readyz`)).status, { interval: 10 }).toBe(503);
@@ -113,7 +113,7 @@ describe("the write queue during shutdown", () => {
     await post(first.url, "/db/transaction?mode=immediate", []).catch(() => null);
     const answer = await enqueue(first.url, [insert(1)]).catch(() => null);
     expect(await ended).toBe(0);
-    const second = await startNode("bun", folder);
+    const second = await startNode("bun", dir);
     expect(await rows(second.url)).toEqual(answer === null ? expect.anything() : [1]);
   });
 });

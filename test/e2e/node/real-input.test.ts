@@ -25,7 +25,7 @@ async function download(url: string, path: string): Promise<void> {
 }
 
 /** Queries, changes, backs up and restarts. The backup must open in `sqlite3` and be complete. */
-async function liveWith(server: ServerProcess, source: string, home: string): Promise<void> {
+async function liveWith(server: ServerProcess, source: string, tempDir: string): Promise<void> {
   const { url } = server;
   const expected = sqlite3(source, fingerprintSql);
   expect(await fingerprint(url)).toBe(expected);
@@ -40,7 +40,7 @@ async function liveWith(server: ServerProcess, source: string, home: string): Pr
     ["binary", "", 2],
     ["delete", "?fmt=delete", 1],
   ] as const) {
-    const copy = join(home, `${name}.sqlite`);
+    const copy = join(tempDir, `${name}.sqlite`);
     await download(`${url}/db/backup${parameters}`, copy);
     expect([...readFileSync(copy).subarray(18, 20)]).toEqual([header, header]);
     expect(sqlite3(copy, "PRAGMA integrity_check")).toBe("ok");
@@ -52,23 +52,23 @@ async function liveWith(server: ServerProcess, source: string, home: string): Pr
 
 describe.skipIf(!hasSqlite3)("databases made by sqlite3", () => {
   test(`a WAL-mode sqlite3 file with ${bigRows} rows loads through /boot and /db/load, and survives a crash`, async () => {
-    const home = workspace();
-    const source = join(home, "source.sqlite");
+    const tempDir = workspace();
+    const source = join(tempDir, "source.sqlite");
     makeRichDatabase({ path: source, pageSize: 4096, rows: bigRows, wal: true });
     for (const path of ["/boot", "/db/load"]) {
-      const folder = join(home, `data${path.replaceAll("/", "-")}`);
-      const server = await startNode("bun", folder);
+      const dir = join(tempDir, `data${path.replaceAll("/", "-")}`);
+      const server = await startNode("bun", dir);
       await execute(server.url, ["CREATE TABLE before(a)"]);
       await postFile(server.url + path, source);
-      await liveWith(server, source, home);
+      await liveWith(server, source, tempDir);
       const live = await fingerprint(server.url);
       await server.end("SIGKILL");
-      const crashed = await startNode("bun", folder);
+      const crashed = await startNode("bun", dir);
       expect(await fingerprint(crashed.url)).toBe(live);
       expect(await crashed.end("SIGTERM")).toBe(0);
-      expect(sqlite3(join(folder, "db.sqlite"), "PRAGMA integrity_check")).toBe("ok");
-      expect(sqlite3(join(folder, "db.sqlite"), fingerprintSql)).toBe(live);
-      rmSync(folder, { recursive: true });
+      expect(sqlite3(join(dir, "db.sqlite"), "PRAGMA integrity_check")).toBe("ok");
+      expect(sqlite3(join(dir, "db.sqlite"), fingerprintSql)).toBe(live);
+      rmSync(dir, { recursive: true });
     }
   });
 
@@ -80,29 +80,29 @@ describe.skipIf(!hasSqlite3)("databases made by sqlite3", () => {
   ] as const)(
     "a node on %s loads a sqlite3 file with %i-byte pages, and keeps it through a crash",
     async (runtime, pageSize) => {
-      const home = workspace();
-      const source = join(home, "source.sqlite");
+      const tempDir = workspace();
+      const source = join(tempDir, "source.sqlite");
       makeRichDatabase({ path: source, pageSize, rows: 20_000, wal: false });
-      const server = await startNode(runtime, join(home, "data"));
+      const server = await startNode(runtime, join(tempDir, "data"));
       await postFile(`${server.url}/db/load`, source);
-      await liveWith(server, source, home);
+      await liveWith(server, source, tempDir);
       expect(await query(server.url, "PRAGMA page_size")).toContain(`"values":[[${pageSize}]]`);
       const live = await fingerprint(server.url);
       await server.end("SIGKILL");
-      const again = await startNode(runtime, join(home, "data"));
+      const again = await startNode(runtime, join(tempDir, "data"));
       expect(await fingerprint(again.url)).toBe(live);
     },
   );
 
   test("/boot and /db/load reject corrupt and non-SQLite files with the reason, and change nothing", async () => {
-    const home = workspace();
-    const source = join(home, "source.sqlite");
+    const tempDir = workspace();
+    const source = join(tempDir, "source.sqlite");
     makeRichDatabase({ path: source, pageSize: 4096, rows: 20_000, wal: false });
-    const server = await startNode("bun", join(home, "data"));
+    const server = await startNode("bun", join(tempDir, "data"));
     await execute(server.url, ["CREATE TABLE kept(a)", "INSERT INTO kept VALUES(42)"]);
 
     const variant = (name: string, change: (path: string) => void): string => {
-      const path = join(home, name);
+      const path = join(tempDir, name);
       copyFileSync(source, path);
       change(path);
       return path;
@@ -139,7 +139,7 @@ describe.skipIf(!hasSqlite3)("databases made by sqlite3", () => {
     }
     await execute(server.url, ["INSERT INTO kept VALUES(43)"]);
     await server.end("SIGKILL");
-    const again = await startNode("bun", join(home, "data"));
+    const again = await startNode("bun", join(tempDir, "data"));
     expect(await query(again.url, "SELECT a FROM kept")).toContain(`"values":[[42],[43]]`);
     await postFile(`${again.url}/boot`, source);
     expect(await fingerprint(again.url)).toBe(sqlite3(source, fingerprintSql));

@@ -29,12 +29,12 @@ const refused = [
 const disallowed = ["PRAGMA wal_checkpoint", "pragma MAIN.wal_checkpoint(FULL)", "PRAGMA query_only = 0"] as const;
 
 test("SQL that would access files, load extensions or corrupt the schema is rejected", { tags: "gate" }, async () => {
-  const home = workspace();
-  const server = await startNode("bun", join(home, "data"));
+  const tempDir = workspace();
+  const server = await startNode("bun", join(tempDir, "data"));
   await post(server.url, "/db/execute", ["CREATE TABLE kept(a)", "INSERT INTO kept VALUES(1)"]);
   for (const path of ["/db/execute", "/db/query", "/db/request"]) {
     for (const template of refused) {
-      const sql = template.replaceAll("FOLDER", home);
+      const sql = template.replaceAll("FOLDER", tempDir);
       const answer: { results: { error?: string }[]; error?: string } = JSON.parse(await post(server.url, path, [sql]));
       const error = answer.error ?? answer.results[0]?.error;
       expect.soft(error ?? "", `${path} ${sql}: ${JSON.stringify(answer)}`).toMatch(/\w{4,}/);
@@ -48,7 +48,7 @@ test("SQL that would access files, load extensions or corrupt the schema is reje
       await post(server.url, "/db/request", ["INSERT INTO kept VALUES(2)", "SELECT count(*) > 1 FROM kept"]),
     ).toMatch(/"values":\[\[1\]\]/);
   }
-  expect(readdirSync(home)).toEqual(["data"]);
+  expect(readdirSync(tempDir)).toEqual(["data"]);
   expect(existsSync("other.sqlite")).toBe(false);
   expect(await post(server.url, "/db/query", ["PRAGMA integrity_check"])).toContain("ok");
   expect(await server.end("SIGTERM")).toBe(0);

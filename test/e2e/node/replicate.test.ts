@@ -9,7 +9,7 @@ import { ServerProcess } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
 import { SshServers } from "../runtimes/ssh-servers.ts";
 import { type StoreServers, StoreServices } from "../runtimes/store-servers.ts";
-import { filesOf, restoreFolder } from "./replica-directory.ts";
+import { filesOf, restoreDir } from "./replica-directory.ts";
 import { restore } from "./restore-command.ts";
 
 const fast = ["-replicate-interval", "100ms"];
@@ -31,8 +31,8 @@ test.each(runtimesFor("bun"))(
   "-replicate ships every change to a directory, from which the database can be restored, on %s",
   { tags: "gate" },
   async (runtime) => {
-    const folder = join(workspace(), "replica");
-    const server = await startNode(runtime, undefined, ["-replicate", `file://${folder}`, ...fast]);
+    const dir = join(workspace(), "replica");
+    const server = await startNode(runtime, undefined, ["-replicate", `file://${dir}`, ...fast]);
     const { url } = server;
     await post(url, "/db/execute", ["CREATE TABLE t (id INTEGER PRIMARY KEY, a BLOB)"]);
     await eventually(async () => expect(await statusOf(url)).toMatchObject({ shipping: true }));
@@ -46,8 +46,8 @@ test.each(runtimesFor("bun"))(
     await post(url, "/db/execute", ["VACUUM"]);
     const backup = await backupOf(url);
     await server.end("SIGTERM");
-    expect(asBackup(await restoreFolder(folder)).equals(backup)).toBe(true);
-    expect(filesOf(folder).filter(({ level }) => level === 0).length).toBeGreaterThan(5);
+    expect(asBackup(await restoreDir(dir)).equals(backup)).toBe(true);
+    expect(filesOf(dir).filter(({ level }) => level === 0).length).toBeGreaterThan(5);
   },
 );
 
@@ -55,10 +55,10 @@ test.each([
   ["s3://bucket", "the URL needs a prefix"],
   ["ftp://host/folder", "the URL must be s3://BUCKET/PREFIX"],
 ])("a node refuses to start with the invalid -replicate URL %s", async (url, message) => {
-  const folder = join(workspace(), "data");
-  const server = await ServerProcess.launch({ runtime: "node", folder, flags: ["-replicate", url] });
+  const dir = join(workspace(), "data");
+  const server = await ServerProcess.launch({ runtime: "node", dir, flags: ["-replicate", url] });
   expect(await server.ended).toBe(1);
-  expect(server.said).toContain(`failed to start replicating: ${message}`);
+  expect(server.output).toContain(`failed to start replicating: ${message}`);
 });
 
 test("-replicate ships changes over SFTP, and quolite restore reads them back", async ({ skip, onTestFinished }) => {
@@ -147,32 +147,32 @@ describe("continuous backups to S3", () => {
     const authorization = `AWS4-HMAC-SHA256 Credential=${keys.accessKeyId}/20260101/us-east-1/s3/aws4_request`;
     const ask = (target: string): Promise<Response> =>
       fetch(`${endpoint}/backups${target}`, { headers: { authorization } });
-    const folder = join(workspace(), "replica");
+    const dir = join(workspace(), "replica");
     const listed = await (await ask("?list-type=2&prefix=prod/00")).text();
     for (const [, level, name] of listed.matchAll(/<Key>prod\/000(\d)\/(.*?)<\/Key>/g)) {
       const file = await ask(`/prod/000${level}/${name}`);
       expect(Date.parse(file.headers.get("x-amz-meta-litestream-timestamp") ?? "")).toBeGreaterThan(
         Date.now() - 600_000,
       );
-      mkdirSync(join(folder, `ltx/${level}`), { recursive: true });
-      writeFileSync(join(folder, `ltx/${level}/${name}`), Buffer.from(await file.arrayBuffer()));
+      mkdirSync(join(dir, `ltx/${level}`), { recursive: true });
+      writeFileSync(join(dir, `ltx/${level}/${name}`), Buffer.from(await file.arrayBuffer()));
     }
-    expect(asBackup(await restoreFolder(folder)).equals(backup)).toBe(true);
+    expect(asBackup(await restoreDir(dir)).equals(backup)).toBe(true);
   });
 });
 
 test.each(runtimesFor("deno"))(
   "a replica directory that hangs blocks neither writes nor shutdown, on %s",
   async (runtime) => {
-    const folder = join(workspace(), "replica");
-    mkdirSync(join(folder, "ltx/0"), { recursive: true });
+    const dir = join(workspace(), "replica");
+    mkdirSync(join(dir, "ltx/0"), { recursive: true });
     // Opening it blocks until there is a writer.
-    execFileSync("mkfifo", [join(folder, "ltx/0/0000000000000001-0000000000000001.ltx")]);
-    const server = await startNode(runtime, undefined, ["-replicate", `file://${folder}`, ...fast]);
+    execFileSync("mkfifo", [join(dir, "ltx/0/0000000000000001-0000000000000001.ltx")]);
+    const server = await startNode(runtime, undefined, ["-replicate", `file://${dir}`, ...fast]);
     expect(await post(server.url, "/db/execute", ["CREATE TABLE t (a)"])).toBe('{"results":[{}]}');
     expect(await post(server.url, "/db/execute", ["INSERT INTO t VALUES(1)"])).toContain('"rows_affected":1');
     // Node's process waits for its thread, so the test's end kills it.
     server.end("SIGTERM");
-    await eventually(() => expect(server.said).toContain("quolite server stopped"));
+    await eventually(() => expect(server.output).toContain("quolite server stopped"));
   },
 );

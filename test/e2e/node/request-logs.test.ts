@@ -15,20 +15,20 @@ test("-slow-query logs slow statements without their literals and parameters", {
   await eventually(async () => {
     await post(server.url, "/db/query", [[`${counting} SELECT count(*), ?, 'told' FROM n`, "bound"], "SELECT 1"]);
     await post(server.url, "/db/execute", [`INSERT INTO t ${counting} SELECT count(*) FROM n`]);
-    expect(server.said).toMatch(/\[slow-query\] \S+ \S+ [\d.]+m?s: /);
-    expect(server.said).toContain(`${summary} SELECT count(*), ?, ? FROM n, first of 2 statements\n`);
-    expect(server.said).toContain(`INSERT INTO t ${summary} SELECT count(*) FROM n`);
+    expect(server.output).toMatch(/\[slow-query\] \S+ \S+ [\d.]+m?s: /);
+    expect(server.output).toContain(`${summary} SELECT count(*), ?, ? FROM n, first of 2 statements\n`);
+    expect(server.output).toContain(`INSERT INTO t ${summary} SELECT count(*) FROM n`);
   });
-  expect(server.said).not.toMatch(/bound|told|SELECT 1/);
+  expect(server.output).not.toMatch(/bound|told|SELECT 1/);
 });
 
 test("-http-log logs each request without its query string", async () => {
   const server = await startNode("bun", undefined, ["-http-log"]);
   await fetch(`${server.url}/db/query?q=SELECT+'secret'`);
   await fetch(`${server.url}/no%0Awhere`);
-  await eventually(() => expect(server.said).toMatch(/\[http\] \S+ \S+ \S*127\.0\.0\.1 GET \/no%0Awhere 404 \S+s\n/));
-  expect(server.said).toMatch(/ GET \/db\/query 200 [\d.]+(?:µs|ms|s)\n/);
-  expect(server.said).not.toContain("secret");
+  await eventually(() => expect(server.output).toMatch(/\[http\] \S+ \S+ \S*127\.0\.0\.1 GET \/no%0Awhere 404 \S+s\n/));
+  expect(server.output).toMatch(/ GET \/db\/query 200 [\d.]+(?:µs|ms|s)\n/);
+  expect(server.output).not.toContain("secret");
 });
 
 test("the audit log records who changed databases and members, and contains no secrets", { tags: "gate" }, async () => {
@@ -60,13 +60,13 @@ test("the audit log records who changed databases and members, and contains no s
   await eventually(async () =>
     expect(await ask("GET /db/query?q=SELECT+1", null, "reader", second)).toContain("[[1]]"),
   );
-  await eventually(() => expect(follower.said).toMatch(/ GET \/db\/query 200 \S+ user=reader\n/));
-  await eventually(() => expect(follower.said).toContain("node HTTP API available"));
+  await eventually(() => expect(follower.output).toMatch(/ GET \/db\/query 200 \S+ user=reader\n/));
+  await eventually(() => expect(follower.output).toContain("node HTTP API available"));
   await follower.end("SIGTERM");
   await ask("DELETE /remove", '{"id":"n 9"}');
 
   const audited = (): string[] =>
-    [...leader.said.matchAll(/^\[audit\] \S+ \S+ (?:\S*127\.0\.0\.1 )?(.*)/gm)].map(([, line = ""]) =>
+    [...leader.output.matchAll(/^\[audit\] \S+ \S+ (?:\S*127\.0\.0\.1 )?(.*)/gm)].map(([, line = ""]) =>
       line.replace(/ [\d.]+[µm]?s /, " "),
     );
   await eventually(() => expect(audited().at(-1)).toContain("/remove"));
@@ -84,5 +84,5 @@ test("the audit log records who changed databases and members, and contains no s
     "node n2 remove user=peer node=n2 outcome=ok",
     "DELETE /remove 200 user=ada%0Al node=n%209 outcome=ok",
   ]);
-  expect(leader.said + follower.said + (await ask("GET /status"))).not.toMatch(/5e5e5e|hunter2/);
+  expect(leader.output + follower.output + (await ask("GET /status"))).not.toMatch(/5e5e5e|hunter2/);
 });

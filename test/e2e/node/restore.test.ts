@@ -35,18 +35,18 @@ test.each(runtimesFor("node"))(
 );
 
 test("quolite restore lists restore points, and restores one by -txid or -timestamp", () => {
-  const home = workspace();
+  const tempDir = workspace();
   const { stdout } = restore("node", "-list", url);
   expect(stdout.split("\n").slice(1, -1)).toEqual(states.map(([txid, { timestamp }]) => `${txid}  ${timestamp}`));
   const [txid, state] = states[4] ?? ["", null];
-  expect(restore("node", "-txid", txid, "-o", join(home, "a"), url).status).toBe(0);
-  expect(restore("node", "-timestamp", states[5]?.[1].timestamp ?? "", "-o", join(home, "b"), url).status).toBe(0);
-  expect([sha256(join(home, "a")), sha256(join(home, "b"))]).toEqual([state?.sha256, state?.sha256]);
+  expect(restore("node", "-txid", txid, "-o", join(tempDir, "a"), url).status).toBe(0);
+  expect(restore("node", "-timestamp", states[5]?.[1].timestamp ?? "", "-o", join(tempDir, "b"), url).status).toBe(0);
+  expect([sha256(join(tempDir, "a")), sha256(join(tempDir, "b"))]).toEqual([state?.sha256, state?.sha256]);
 });
 
 test("quolite restore overwrites a database and its -wal and -shm files only with -force", () => {
-  const home = workspace();
-  const output = join(home, "out.db");
+  const tempDir = workspace();
+  const output = join(tempDir, "out.db");
   writeFileSync(`${output}-wal`, "of another database");
   expect(restore("node", "-o", output, url)).toMatchObject({
     status: 1,
@@ -54,32 +54,32 @@ test("quolite restore overwrites a database and its -wal and -shm files only wit
   });
   symlinkSync("missing", `${output}-shm`);
   expect(restore("node", "-force", "-o", output, url).status).toBe(0);
-  expect(readdirSync(home)).toEqual(["out.db"]);
-  expect(restore("node", "-o", join(home, "none/out.db"), url)).toMatchObject({
+  expect(readdirSync(tempDir)).toEqual(["out.db"]);
+  expect(restore("node", "-o", join(tempDir, "none/out.db"), url)).toMatchObject({
     status: 1,
-    stderr: `fatal: there is no directory ${home}/none\n`,
+    stderr: `fatal: there is no directory ${tempDir}/none\n`,
   });
 });
 
 test("quolite restore keeps the write-ahead log of a database that it can't replace", { tags: "gate" }, () => {
-  const home = workspace();
-  const output = join(home, "out.db");
+  const tempDir = workspace();
+  const output = join(tempDir, "out.db");
   // A directory makes the rename fail, as an open file does on Windows.
   mkdirSync(output);
   writeFileSync(`${output}-wal`, "the newest commits");
   const { status, stderr } = restore("node", "-force", "-o", output, url);
   expect([status, stderr]).toEqual([1, expect.stringContaining("rename")]);
-  expect(readdirSync(home)).toEqual(["out.db", "out.db-wal"]);
+  expect(readdirSync(tempDir)).toEqual(["out.db", "out.db-wal"]);
   expect(readFileSync(`${output}-wal`, "utf8")).toBe("the newest commits");
 });
 
 test("quolite restore refuses to replace the database of a running node", async () => {
-  const folder = join(workspace(), "data");
-  const server = await startNode("node", folder);
-  const output = join(folder, "db.sqlite");
+  const dir = join(workspace(), "data");
+  const server = await startNode("node", dir);
+  const output = join(dir, "db.sqlite");
   const { status, stderr } = restore("node", "-force", "-o", output, url);
   expect([status, stderr]).toEqual([1, expect.stringContaining(`${output} belongs to a running node`)]);
-  expect(restore("node", "-o", join(folder, "other.db"), url).status).toBe(0);
+  expect(restore("node", "-o", join(dir, "other.db"), url).status).toBe(0);
   await server.end("SIGKILL");
   expect(restore("node", "-force", "-o", output, url).status).toBe(0);
 });
@@ -101,46 +101,47 @@ test("quolite restore -if-db-not-exists leaves an existing file alone, without o
 test("quolite restore -if-replica-exists ignores a missing replica, but fails on an unusable one", {
   tags: "gate",
 }, () => {
-  const home = workspace();
-  for (const folder of ["empty/ltx/0", "old/generations/1", "gap/ltx/0", "cut/ltx/9"])
-    mkdirSync(join(home, folder), { recursive: true });
-  writeFileSync(join(home, "gap/ltx/0/0000000000000002-0000000000000002.ltx"), "");
-  writeFileSync(join(home, "cut/ltx/9/0000000000000001-0000000000000001.ltx"), "");
-  writeFileSync(join(home, "file"), "");
-  const run = (name: string) => restore("bun", "-if-replica-exists", "-o", `${home}/out.db`, `file://${home}/${name}`);
+  const tempDir = workspace();
+  for (const dir of ["empty/ltx/0", "old/generations/1", "gap/ltx/0", "cut/ltx/9"])
+    mkdirSync(join(tempDir, dir), { recursive: true });
+  writeFileSync(join(tempDir, "gap/ltx/0/0000000000000002-0000000000000002.ltx"), "");
+  writeFileSync(join(tempDir, "cut/ltx/9/0000000000000001-0000000000000001.ltx"), "");
+  writeFileSync(join(tempDir, "file"), "");
+  const run = (name: string) =>
+    restore("bun", "-if-replica-exists", "-o", `${tempDir}/out.db`, `file://${tempDir}/${name}`);
   for (const name of ["none", "empty"])
     expect(run(name)).toMatchObject({ status: 0, stdout: "no matching backups found\n", stderr: "" });
   for (const name of ["old", "gap", "cut", "file"]) expect(run(name), name).toMatchObject({ status: 1, stdout: "" });
-  expect(readdirSync(home)).toEqual(["cut", "empty", "file", "gap", "old"]);
+  expect(readdirSync(tempDir)).toEqual(["cut", "empty", "file", "gap", "old"]);
 });
 
 test("quolite restore creates its output file according to the umask", { tags: "gate" }, () => {
-  const home = workspace();
-  writeFileSync(join(home, "usual"), "", { mode: 0o644 });
-  restore("bun", "-o", join(home, "out.db"), url);
-  expect(statSync(join(home, "out.db")).mode).toBe(statSync(join(home, "usual")).mode);
+  const tempDir = workspace();
+  writeFileSync(join(tempDir, "usual"), "", { mode: 0o644 });
+  restore("bun", "-o", join(tempDir, "out.db"), url);
+  expect(statSync(join(tempDir, "out.db")).mode).toBe(statSync(join(tempDir, "usual")).mode);
 });
 
 test("quolite restore leaves no file behind if the replica is damaged or missing", () => {
-  const home = workspace();
-  const level = join(home, "replica/ltx/9");
+  const tempDir = workspace();
+  const level = join(tempDir, "replica/ltx/9");
   mkdirSync(level, { recursive: true });
   const file = readFileSync(join(replicas, name, "ltx/9", `0000000000000001-${newest}.ltx`));
   file.writeUInt8(file.readUInt8(300) ^ 1, 300);
   writeFileSync(join(level, `0000000000000001-${newest}.ltx`), file);
-  const damaged = restore("node", "-o", join(home, "out.db"), `file://${home}/replica`);
+  const damaged = restore("node", "-o", join(tempDir, "out.db"), `file://${tempDir}/replica`);
   expect(damaged).toMatchObject({
     status: 1,
     stderr: expect.stringMatching(/: the file ltx\/9\/.* has a /),
   });
-  const missing = restore("node", "-o", join(home, "out.db"), `file://${home}/none`);
+  const missing = restore("node", "-o", join(tempDir, "out.db"), `file://${tempDir}/none`);
   expect(missing).toMatchObject({
     status: 1,
-    stderr: `fatal: file://${home}/none: no LTX files were found\n`,
+    stderr: `fatal: file://${tempDir}/none: no LTX files were found\n`,
   });
-  expect(restore("node", "-verify", `file://${home}/replica`)).toMatchObject({ status: 1, stderr: damaged.stderr });
-  expect(restore("node", "-verify", `file://${home}/none`)).toMatchObject({ status: 1, stderr: missing.stderr });
-  expect(readdirSync(home)).toEqual(["replica"]);
+  expect(restore("node", "-verify", `file://${tempDir}/replica`)).toMatchObject({ status: 1, stderr: damaged.stderr });
+  expect(restore("node", "-verify", `file://${tempDir}/none`)).toMatchObject({ status: 1, stderr: missing.stderr });
+  expect(readdirSync(tempDir)).toEqual(["replica"]);
 });
 
 test.each(runtimesFor("bun"))(
@@ -159,9 +160,9 @@ test.each(runtimesFor("bun"))(
 );
 
 test("quolite restore -verify checks the named databases in backups and replicas, and leaves no temporary file", async () => {
-  const [home, scratch] = [workspace(), workspace()];
-  const [plan, folder, replica] = [join(home, "backup.json"), join(home, "backups"), `file://${home}/replica`];
-  const sub = { dir: folder, name: "db.gz" };
+  const [tempDir, scratch] = [workspace(), workspace()];
+  const [plan, dir, replica] = [join(tempDir, "backup.json"), join(tempDir, "backups"), `file://${tempDir}/replica`];
+  const sub = { dir: dir, name: "db.gz" };
   writeFileSync(plan, JSON.stringify({ type: "file", interval: "200ms", timestamp: true, sub }));
   const server = await startNode("bun", undefined, ["-auto-backup", plan, "-replicate", replica]);
   vi.stubEnv("TMPDIR", scratch);
@@ -173,7 +174,7 @@ test("quolite restore -verify checks the named databases in backups and replicas
     await post(server.url, `/db/execute?db=${database}`, ["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]);
   }
   const whole = Buffer.from(await (await fetch(`${server.url}/db/backup`)).arrayBuffer());
-  const newestPath = (): string => join(folder, readdirSync(folder).findLast((one) => one.endsWith("_db.gz")) ?? "");
+  const newestPath = (): string => join(dir, readdirSync(dir).findLast((one) => one.endsWith("_db.gz")) ?? "");
   await eventually(() => expect(gunzipSync(readFileSync(newestPath())).equals(whole)).toBe(true));
   await server.end("SIGTERM");
   for (const source of [plan, replica])
@@ -183,7 +184,7 @@ test("quolite restore -verify checks the named databases in backups and replicas
     });
 
   // The rows that hold a named database's pages are intact for SQLite, whatever they contain.
-  const copy = join(home, "copy.db");
+  const copy = join(tempDir, "copy.db");
   writeFileSync(copy, whole);
   const database = new DatabaseSync(copy, { defensive: false });
   database.exec(`PRAGMA writable_schema=ON;
@@ -195,7 +196,7 @@ test("quolite restore -verify checks the named databases in backups and replicas
     [whole.subarray(0, -100), ""],
     [Buffer.alloc(0), "the file is shorter than a database header"],
   ] as const) {
-    writeFileSync(join(folder, "29990101000000_db.gz"), bytes);
+    writeFileSync(join(dir, "29990101000000_db.gz"), bytes);
     const stderr = expect.stringContaining(`(29990101000000_db.gz) is damaged: ${reason}`);
     expect(verify(plan)).toMatchObject({ status: 1, stdout: "", stderr });
   }
@@ -203,47 +204,49 @@ test("quolite restore -verify checks the named databases in backups and replicas
     status: 1,
     stderr: expect.stringContaining("not a valid configuration file of -auto-backup"),
   });
-  expect(verify(folder)).toMatchObject({ status: 1, stderr: expect.stringContaining("file:///DIR") });
+  expect(verify(dir)).toMatchObject({ status: 1, stderr: expect.stringContaining("file:///DIR") });
   expect(readdirSync(scratch).filter((one) => one.startsWith("quolite"))).toEqual([]);
 });
 
 test("-restore-from with -restore-at initializes a new node, and is skipped once the node has data", async () => {
-  const folder = join(workspace(), "data");
+  const dir = join(workspace(), "data");
   const [, second] = states;
   const flags = ["-restore-from", url, "-restore-at", second?.[0] ?? ""];
-  const server = await startNode("bun", folder, flags);
-  expect(server.said).toContain(`downloaded the state ${second?.[0]}`);
-  expect(server.said).not.toContain("may lack its newest changes");
+  const server = await startNode("bun", dir, flags);
+  expect(server.output).toContain(`downloaded the state ${second?.[0]}`);
+  expect(server.output).not.toContain("may lack its newest changes");
   await post(server.url, "/db/execute", ["CREATE TABLE more (a)"]);
   await server.end("SIGKILL");
-  const again = await startNode("bun", folder, flags);
+  const again = await startNode("bun", dir, flags);
   expect(await post(again.url, "/db/query", ["SELECT count(*) FROM more"])).toContain('"values":[[0]]');
-  expect(again.said).toContain("restore-from requested, but this node has data already: skipped");
+  expect(again.output).toContain("restore-from requested, but this node has data already: skipped");
 });
 
 test("after the loss of all nodes, a new cluster restores every shipped write and continues the same replica", async () => {
-  const home = workspace();
-  const replica = `file://${home}/replica`;
+  const tempDir = workspace();
+  const replica = `file://${tempDir}/replica`;
   const shipping = ["-replicate", replica, "-replicate-interval", "100ms"];
-  const first = await startNode("bun", join(home, "first"), shipping);
+  const first = await startNode("bun", join(tempDir, "first"), shipping);
   await post(first.url, "/db/execute", ["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]);
-  await eventually(() => expect(readdirSync(join(home, "replica/ltx/9"))).toEqual([expect.stringMatching(/\.ltx$/)]));
+  await eventually(() =>
+    expect(readdirSync(join(tempDir, "replica/ltx/9"))).toEqual([expect.stringMatching(/\.ltx$/)]),
+  );
   await first.end("SIGTERM");
   // Otherwise the new cluster waits for a minute, as the first one may still be there.
   const past = new Date(Date.now() - 120_000);
-  for (const path of ltxFiles(join(home, "replica"))) utimesSync(path, past, past);
-  const second = await startNode("bun", join(home, "second"), [...shipping, "-restore-from", replica]);
+  for (const path of ltxFiles(join(tempDir, "replica"))) utimesSync(path, past, past);
+  const second = await startNode("bun", join(tempDir, "second"), [...shipping, "-restore-from", replica]);
   await post(second.url, "/db/execute", ["INSERT INTO t VALUES (2)"]);
   const { stdout: before } = restore("node", "-list", replica);
   await second.end("SIGTERM");
-  const output = join(home, "out.db");
+  const output = join(tempDir, "out.db");
   expect(restore("node", "-o", output, replica).status).toBe(0);
   const database = new DatabaseSync(output);
   expect(database.prepare("SELECT group_concat(a) AS all_rows FROM t").get()).toEqual({ all_rows: "1,2" });
   database.close();
   expect(restore("node", "-list", replica).stdout).toContain(before.trimEnd().split("\n").at(1));
   // The new cluster has shipped its changes alone, and not the whole database.
-  expect(readdirSync(join(home, "replica/ltx/9"))).toHaveLength(1);
+  expect(readdirSync(join(tempDir, "replica/ltx/9"))).toHaveLength(1);
 });
 
 test("three new nodes with -restore-from bootstrap one cluster from a replica", async () => {
@@ -255,14 +258,14 @@ test("three new nodes with -restore-from bootstrap one cluster from a replica", 
 });
 
 test("a node exits with the reason if its -restore-from replica can't be restored", async () => {
-  const folder = join(workspace(), "data");
+  const dir = join(workspace(), "data");
   for (const [flags, reason] of [
     [["-restore-from", "file:///none"], "failed to preload restore-from data: file:///none: no LTX files were found"],
     [["-restore-from", "x://y"], "failed to open the replica of -restore-from: the URL must be "],
     [["-restore-from", url, "-restore-at", "now"], "of -restore-from: expected a time like "],
   ] as const) {
-    const server = await ServerProcess.launch({ runtime: "bun", folder, flags });
+    const server = await ServerProcess.launch({ runtime: "bun", dir, flags });
     expect(await server.ended).toBe(1);
-    expect(server.said).toContain(reason);
+    expect(server.output).toContain(reason);
   }
 });

@@ -115,14 +115,14 @@ test("a stalled write shows in the log, /metrics and /readyz until its client di
   const stuck = fetch(`${url}/db/execute`, postOf([`INSERT INTO t ${stuckQueries.instr}`], leaving.signal));
   await expect.poll(() => textOf("/readyz")).toMatch(/^503 .*writer stalled: no write has finished for \d+s$/s);
   expect(Number(/^quolite_writer_busy_seconds (.*)$/m.exec(await textOf("/metrics"))?.[1])).toBeGreaterThan(6);
-  await expect.poll(() => server.said).toContain("the writer has made no progress for 6s");
+  await expect.poll(() => server.output).toContain("the writer has made no progress for 6s");
   expect(await textOf("/readyz?noleader")).toMatch(/^200 /);
   leaving.abort();
   await expect(stuck).rejects.toThrow();
   expect(await post(url, "/db/request", ["INSERT INTO t VALUES(1)", "SELECT a FROM t"])).toContain(`"values":[[1]]`);
   expect(await textOf("/readyz")).toMatch(/^200 /);
   expect(await textOf("/metrics")).toContain("\nquolite_writer_busy_seconds 0\n");
-  expect(server.said).toContain("the writer is working again after");
+  expect(server.output).toContain("the writer is working again after");
 });
 
 test("dumping a named database and checking a loaded file time out if its schema has a stuck expression", async () => {
@@ -153,7 +153,7 @@ test("SIGTERM stops a node cleanly while a statement is stuck in a single functi
     await new Promise((resolve) => setTimeout(resolve, 500));
     const code = await server.end("SIGTERM");
     await write;
-    return { code, isClean: !server.said.includes("as after a power failure") };
+    return { code, isClean: !server.output.includes("as after a power failure") };
   });
   expect(await Promise.all(runs)).toEqual(runs.map(() => ({ code: 0, isClean: true })));
 });

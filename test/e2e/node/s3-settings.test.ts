@@ -26,13 +26,13 @@ test.each(runtimesFor("bun"))(
     ).listen(0, "127.0.0.1");
     onTestFinished(() => void server.close());
     await once(server, "listening");
-    const home = workspace();
+    const tempDir = workspace();
     const keys = { LITESTREAM_ACCESS_KEY_ID: "mine", LITESTREAM_SECRET_ACCESS_KEY: "secret" };
-    const env = { ...keys, PATH: process.env.PATH, HOME: home, AWS_EC2_METADATA_DISABLED: "true" };
+    const env = { ...keys, PATH: process.env.PATH, HOME: tempDir, AWS_EC2_METADATA_DISABLED: "true" };
     const [program = "", ...before] = commandFor(runtime, `src/runtime/${runtime}/main.ts`);
     const restore = (rest: string) => {
       const url = `s3://b/p?endpoint=https://127.0.0.1:${(server.address() as AddressInfo).port}${rest}`;
-      const args = [...before, "restore", "-if-replica-exists", "-o", `${home}/db`, url];
+      const args = [...before, "restore", "-if-replica-exists", "-o", `${tempDir}/db`, url];
       return new Promise((resolve) => {
         execFile(program, args, { env }, (error, out, errors) => resolve(`${error?.code ?? 0} ${out}${errors}`));
       });

@@ -37,9 +37,9 @@ exit
 `;
 
 /** Returns the command that starts the program under the name `rqlite`. */
-function rqliteIn(home: string, runtime: "node" | "bun" | "deno"): readonly string[] {
+function rqliteIn(tempDir: string, runtime: "node" | "bun" | "deno"): readonly string[] {
   const command = commandFor(runtime, `src/runtime/${runtime}/main.ts`);
-  const [program, link] = [command.at(-1) ?? "", join(home, command.length === 1 ? "rqlite" : "rqlite.mjs")];
+  const [program, link] = [command.at(-1) ?? "", join(tempDir, command.length === 1 ? "rqlite" : "rqlite.mjs")];
   if (command.length === 1) symlinkSync(program, link);
   else writeFileSync(link, `import ${JSON.stringify(program)};\n`);
   return [...command.slice(0, -1), link];
@@ -48,15 +48,17 @@ function rqliteIn(home: string, runtime: "node" | "bun" | "deno"): readonly stri
 describe.each(runtimesFor("node"))("the shell on %s", (runtime) => {
   test("the shell prints the same output for a piped script as rqlite's shell", { tags: "gate" }, async () => {
     const { port } = await startNode("node");
-    const home = workspace();
-    writeFileSync(join(home, "more.sql"), "-- a comment\n\nSELECT 1 AS one\nDELETE FROM foo\nWHERE id = 1;\n");
-    const [program = "", ...args] = rqliteIn(home, runtime);
+    const tempDir = workspace();
+    writeFileSync(join(tempDir, "more.sql"), "-- a comment\n\nSELECT 1 AS one\nDELETE FROM foo\nWHERE id = 1;\n");
+    const [program = "", ...args] = rqliteIn(tempDir, runtime);
     // The first host is down.
     const hosts = ["-p", String(await freePort()), "-a", `127.0.0.1:${port}`];
-    const ran = spawnSync(program, [...args, ...hosts], { cwd: home, input: script, encoding: "utf8" });
-    writeFileSync(join(home, "usual"), "", { mode: 0o644 });
+    const ran = spawnSync(program, [...args, ...hosts], { cwd: tempDir, input: script, encoding: "utf8" });
+    writeFileSync(join(tempDir, "usual"), "", { mode: 0o644 });
     for (const name of ["backup.sqlite", "dump.sql", "out.csv"])
-      expect(statSync(join(home, name)).mode, `${name} follows the umask`).toBe(statSync(join(home, "usual")).mode);
+      expect(statSync(join(tempDir, name)).mode, `${name} follows the umask`).toBe(
+        statSync(join(tempDir, "usual")).mode,
+      );
     const prompt = `127.0.0.1:${port}> `;
     expect(ran.stderr).toMatch(/^\[client\] \S+ host '127\.0\.0\.1:\d+' is unavailable .*\n$/);
     expect(ran.stdout.split(prompt)).toEqual([
@@ -95,8 +97,8 @@ describe.each(runtimesFor("node"))("the shell on %s", (runtime) => {
       "bye~\n",
     ]);
     expect(ran.status).toBe(0);
-    expect(readFileSync(join(home, "out.csv"), "utf8")).toBe("count(*)\n3\n");
-    expect(readFileSync(join(home, "backup.sqlite")).subarray(0, 15).toString()).toBe("SQLite format 3");
+    expect(readFileSync(join(tempDir, "out.csv"), "utf8")).toBe("count(*)\n3\n");
+    expect(readFileSync(join(tempDir, "backup.sqlite")).subarray(0, 15).toString()).toBe("SQLite format 3");
   });
 });
 
@@ -140,10 +142,10 @@ test("the shell's .sysdump writes each node's diagnostics, and the error of each
   await once(server, "listening");
   onTestFinished(() => void server.close());
   const { port } = z.object({ port: z.number() }).parse(server.address());
-  const home = workspace();
+  const tempDir = workspace();
   const [program = "", ...args] = commandFor("node", "src/runtime/node/main.ts");
   const shell = spawn(program, [...args, "sql", "-p", String(port)], {
-    cwd: home,
+    cwd: tempDir,
     stdio: ["pipe", "ignore", "ignore"],
   });
   shell.stdin.end(".sysdump out.txt\n");
@@ -152,7 +154,7 @@ test("the shell's .sysdump writes each node's diagnostics, and the error of each
     `\n${"=".repeat(41)}\nURL: ${url}/${path}\nStatus: ${status}\n\n${text}\n`;
   const paths = ["status?pretty", "nodes?pretty", "readyz", "debug/vars"];
   const refused = `dial tcp ${silent.slice("http://".length)}: connect: connection refused`;
-  expect(readFileSync(join(home, "out.txt"), "utf8")).toBe(
+  expect(readFileSync(join(tempDir, "out.txt"), "utf8")).toBe(
     [
       ...paths.map((path) => part(silent, path, refused, "")),
       ...paths.map((path) => part(`http://127.0.0.1:${port}`, path, "200 OK", `answer to /${path}`)),
@@ -161,8 +163,8 @@ test("the shell's .sysdump writes each node's diagnostics, and the error of each
 });
 
 test("the shell's .read runs dumps and transactions as a single connection would", async () => {
-  const home = workspace();
-  const { port } = await startNode("node", join(home, "data"), ["-fk"]);
+  const tempDir = workspace();
+  const { port } = await startNode("node", join(tempDir, "data"), ["-fk"]);
   const files = {
     "dump.sql": `PRAGMA foreign_keys=OFF;BEGIN TRANSACTION;CREATE TABLE child(
   p NOT NULL REFERENCES parent(id) -- it's a key;
@@ -175,7 +177,7 @@ INSERT INTO parent VALUES(1);
 COMMIT;`,
     "writes.sql": "INSERT INTO child VALUES(9)\nINSERT INTO parent VALUES(2)\nBEGIN;\nDELETE FROM child;\n",
   };
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(home, name), text);
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(tempDir, name), text);
   const undone = "The transaction was rolled back.\n";
   const lines = [
     [".mode csv", ""],
@@ -193,8 +195,8 @@ COMMIT;`,
     ],
     ["SELECT count(*) n FROM child; SELECT count(*) > 0 n FROM words", "n\n3001\nn\n1\n"],
   ];
-  const [program = "", ...args] = rqliteIn(home, "node");
+  const [program = "", ...args] = rqliteIn(tempDir, "node");
   const input = lines.map(([line]) => `${line}\n`).join("");
-  const ran = spawnSync(program, [...args, "-p", String(port)], { cwd: home, input, encoding: "utf8" });
+  const ran = spawnSync(program, [...args, "-p", String(port)], { cwd: tempDir, input, encoding: "utf8" });
   expect(ran.stdout.split(`127.0.0.1:${port}> `).slice(1, -1)).toEqual(lines.map(([, printed]) => printed));
 });

@@ -19,8 +19,8 @@ async function startWith(runtime: RuntimeName, memoryMb: number): Promise<Starte
   const group = MemoryGroup.create(memoryMb * 1024 * 1024);
   if (group === null) return null;
   onTestFinished(() => group.remove());
-  const folder = join(workspace(), "data");
-  const server = await ServerProcess.start({ runtime, folder, under: group.under });
+  const dir = join(workspace(), "data");
+  const server = await ServerProcess.start({ runtime, dir, under: group.under });
   onTestFinished(async () => void (await server.end("SIGKILL")));
   const { os }: { os: { pid: number } } = JSON.parse(await (await fetch(`${server.url}/status`)).text());
   const read = (name: string): string => readFileSync(`/proc/${os.pid}/${name}`, "utf8");
@@ -69,7 +69,7 @@ test("a thousand unfinished requests don't crash a node with 192 MiB on Deno", a
   onTestFinished(() => group.remove());
   const server = await ServerProcess.start({
     runtime: "deno",
-    folder: join(workspace(), "data"),
+    dir: join(workspace(), "data"),
     under: group.under,
   });
   onTestFinished(async () => void (await server.end("SIGKILL")));
@@ -89,7 +89,7 @@ test("the executable keeps 200 small transactions open with 128 MiB", async ({ s
   onTestFinished(() => group.remove());
   const server = await ServerProcess.start({
     runtime: "compiled",
-    folder: join(workspace(), "data"),
+    dir: join(workspace(), "data"),
     flags: ["-tx-idle-max=5m"],
     under: group.under,
   });

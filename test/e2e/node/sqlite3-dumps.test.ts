@@ -4,11 +4,11 @@ import { expect, test } from "vitest";
 import { post, startNode } from "../../support/node-fixture.ts";
 
 /** Dumps of one database (`source.sql`) by several versions of `sqlite3`, each named after its version. */
-const folder = join(import.meta.dirname, "../../fixtures/sqlite3-dumps");
-const dumps = readdirSync(folder).filter((name) => /^\d/.test(name));
+const dir = join(import.meta.dirname, "../../fixtures/sqlite3-dumps");
+const dumps = readdirSync(dir).filter((name) => /^\d/.test(name));
 
 /** Values that plain SQLite returns for `source.sql`, by their query. */
-const content: Readonly<Record<string, unknown>> = JSON.parse(readFileSync(join(folder, "content.json"), "utf8"));
+const content: Readonly<Record<string, unknown>> = JSON.parse(readFileSync(join(dir, "content.json"), "utf8"));
 
 async function contentOf(url: string): Promise<Record<string, unknown>> {
   const queries = Object.keys(content);
@@ -22,7 +22,7 @@ test("dumps from several sqlite3 versions load with the same content as in SQLit
   expect(dumps.length).toBeGreaterThan(3);
   for (const name of dumps) {
     const { url } = await startNode("node");
-    const answer = await fetch(`${url}/db/load`, { method: "POST", body: readFileSync(join(folder, name)) });
+    const answer = await fetch(`${url}/db/load`, { method: "POST", body: readFileSync(join(dir, name)) });
     expect(await answer.text(), name).not.toContain("error");
     expect(await contentOf(url), name).toEqual(content);
     // The virtual tables go on working, with their triggers, and the AUTOINCREMENT goes on counting.

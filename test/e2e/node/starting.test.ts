@@ -10,7 +10,7 @@ import { freePort } from "../../support/free-port.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { commandFor, type RuntimeName, ServerProcess } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
-import { savedFolders, unpack } from "../upgrade/saved-directories.ts";
+import { savedDirs, unpack } from "../upgrade/saved-directories.ts";
 
 const runtimes = runtimesFor("deno");
 
@@ -50,8 +50,8 @@ describe.each(runtimes)("the server process on %s", (runtime) => {
     tags: "gate",
   }, async () => {
     const [http, raft] = [await freePort(), await freePort()];
-    const folder = join(workspace(), "data");
-    const flags = ["-http-addr", `localhost:${http}`, "-raft-addr", `localhost:${raft}`, folder];
+    const dir = join(workspace(), "data");
+    const flags = ["-http-addr", `localhost:${http}`, "-raft-addr", `localhost:${raft}`, dir];
     const node = new Speaker(runtime, flags);
     await node.says(/\/console\/\n/);
     node.signal("SIGINT");
@@ -62,12 +62,12 @@ describe.each(runtimes)("the server process on %s", (runtime) => {
     const stamp = /^\[(\w+)\] \d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d (.*)$/;
     const lines = node.error.trimEnd().split("\n");
     for (const line of lines) expect(line).toMatch(stamp);
-    const said = lines.map((line) => line.replace(stamp, "$1: $2")).filter((line) => !line.includes("terminated"));
-    expect(said).toEqual([
+    const output = lines.map((line) => line.replace(stamp, "$1: $2")).filter((line) => !line.includes("terminated"));
+    expect(output).toEqual([
       expect.stringMatching(/^quolite: quolite starting, version v\d+\.\d+\.\d+, SQLite 3\.\d+\.\d+, commit \w+$/),
       expect.stringMatching(/^quolite: \w+ v?\d.*, target architecture is \w+, operating system target is \w+$/),
       expect.stringMatching(/^quolite: launch command: .*data$/),
-      `quolite: ${folder} has no node state, so this node is new`,
+      `quolite: ${dir} has no node state, so this node is new`,
       expect.stringMatching(`^store: node localhost:${raft} leads in term \\d+$`),
       `quolite: node HTTP API available at http://localhost:${http}`,
       `quolite: connect using the command-line tool via 'quolite sql -H localhost -p ${http}'`,
@@ -79,16 +79,16 @@ describe.each(runtimes)("the server process on %s", (runtime) => {
 });
 
 test("a node without configuration files or tokens loads neither zod nor jose", async () => {
-  const home = workspace();
-  const [preload, list] = [join(home, "preload.mjs"), join(home, "loaded")];
+  const tempDir = workspace();
+  const [preload, list] = [join(tempDir, "preload.mjs"), join(tempDir, "loaded")];
   const hook = `(url, context, next) => (fs.appendFileSync(${JSON.stringify(list)}, url + "\\n"), next(url, context))`;
   writeFileSync(preload, `import fs from "node:fs"; (await import("node:module")).registerHooks({ load: ${hook} });`);
   // The source, because a bundle hides the names of its packages.
   const root = join(import.meta.dirname, "../../..");
   const program = [process.execPath, "--import", preload, join(root, "src/runtime/node/main.ts")];
-  const rest = ["-raft-addr", `localhost:${await freePort()}`, join(home, "data")];
+  const rest = ["-raft-addr", `localhost:${await freePort()}`, join(tempDir, "data")];
   const command = (port: number): string[] => [...program, "-http-addr", `localhost:${port}`, ...rest];
-  const server = await ServerProcess.launch({ runtime: "node", folder: home, command });
+  const server = await ServerProcess.launch({ runtime: "node", dir: tempDir, command });
   onTestFinished(async () => void (await server.end("SIGKILL")));
   await server.ready("/readyz");
   expect(await post(server.url, "/db/execute", ["CREATE TABLE t (a)"])).not.toContain("error");
@@ -99,17 +99,17 @@ test("a node without configuration files or tokens loads neither zod nor jose", 
 });
 
 test("a node warns at startup if the clock is earlier than its data directory's last use", async () => {
-  const folder = unpack(readdirSync(savedFolders)[0] ?? "", "stopped", workspace());
+  const dir = unpack(readdirSync(savedDirs)[0] ?? "", "stopped", workspace());
   const later = new Date(Date.now() + 3 * 3_600_000);
-  utimesSync(join(folder, "db.sqlite"), later, later);
-  const node = await startNode("node", folder);
-  expect(node.said).toMatch(
+  utimesSync(join(dir, "db.sqlite"), later, later);
+  const node = await startNode("node", dir);
+  expect(node.output).toMatch(
     /\[store\] .* the clock is (?:3h0m0s|2h5\dm\d+s) behind the last use of this data directory; correct it/,
   );
 });
 
 /** Errors that end a start with a valid command line. `{free}` and `{taken}` are ports. */
-const ends: readonly (readonly [flags: string, said: RegExp])[] = [
+const ends: readonly (readonly [flags: string, output: RegExp])[] = [
   // The Raft port is checked first.
   [
     "-http-addr localhost:{taken} -raft-addr 127.0.0.1:{taken}",
@@ -130,9 +130,9 @@ const ends: readonly (readonly [flags: string, said: RegExp])[] = [
 
 describe("startup failures", () => {
   test("a node logs the reason and exits with 1 for an unusable port, a missing file or conflicting flags", async () => {
-    const home = workspace();
+    const tempDir = workspace();
     const owner = await startNode("node");
-    const starts = ends.map(async ([flags, said], index) => {
+    const starts = ends.map(async ([flags, output], index) => {
       const line = `-http-addr localhost:{free} -raft-addr localhost:{free} ${flags}`.split(" ");
       const words = await Promise.all(
         line.map(async (word) =>
@@ -141,22 +141,22 @@ describe("startup failures", () => {
             .replace("{free}", word.includes("{free}") ? `${await freePort()}` : ""),
         ),
       );
-      const node = new Speaker("node", [...words, join(home, `${index}`)]);
+      const node = new Speaker("node", [...words, join(tempDir, `${index}`)]);
       const [code] = await node.ended;
-      expect.soft(node.error, flags).toMatch(said);
+      expect.soft(node.error, flags).toMatch(output);
       expect.soft(code, flags).toBe(1);
     });
     await Promise.all(starts);
   });
 
   test("a node exits with 1 if its data directory is a file or is in use by another node", async () => {
-    const folder = join(workspace(), "data");
-    await startNode("node", folder);
+    const dir = join(workspace(), "data");
+    await startNode("node", dir);
     const ports = ["-http-addr", `localhost:${await freePort()}`, "-raft-addr", `localhost:${await freePort()}`];
-    const second = new Speaker("node", [...ports, folder]);
+    const second = new Speaker("node", [...ports, dir]);
     expect(await second.ended).toEqual([1, null]);
     expect(second.error).toMatch(/already in use; each node needs its own data directory/);
-    const onFile = new Speaker("node", [...ports, join(folder, "db.sqlite")]);
+    const onFile = new Speaker("node", [...ports, join(dir, "db.sqlite")]);
     expect(await onFile.ended).toEqual([1, null]);
     expect(onFile.error).toMatch(/not a directory.*; choose a directory, not a file/);
   });

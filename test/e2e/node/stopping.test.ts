@@ -26,6 +26,6 @@ test.each(["node", "bun", "deno"] as const)(
       expect([readiness.status, readiness.body.toString(), liveness.status]).toEqual([503, "[+]node is stopping", 200]);
     await clients.ended;
     expect(clients.lost).toEqual([]);
-    expect(await ended, server.said).toBe(0);
+    expect(await ended, server.output).toBe(0);
   },
 );

@@ -13,9 +13,9 @@ const hasTmux = spawnSync("tmux", ["-V"]).error === undefined;
 class Pane {
   readonly #socket: string;
 
-  constructor(home: string, command: readonly string[]) {
-    this.#socket = join(home, "tmux");
-    const program = [`HOME=${home}`, "TERM=screen", ...command].map((word) => `'${word}'`).join(" ");
+  constructor(tempDir: string, command: readonly string[]) {
+    this.#socket = join(tempDir, "tmux");
+    const program = [`HOME=${tempDir}`, "TERM=screen", ...command].map((word) => `'${word}'`).join(" ");
     this.#tmux("-f", "/dev/null", "new-session", "-d", "-x", "46", "-y", "40", `env ${program}; read -r`);
     onTestFinished(() => void this.#tmux("kill-server"));
   }

@@ -65,9 +65,9 @@ test("the remote client manages tokens, and the audit log names a token that rev
     opened({ url: server.url, auth: (await db.tokens.create(name, { perms: [permission] })).secret });
   await failsWith("UNAUTHORIZED", (await holder("reader", "query")).tokens.drop("reader"));
   await (await holder("ops", "all")).tokens.drop("ops");
-  await expect.poll(() => server.said).toMatch(/\[audit\] .* DELETE \/tokens\/ops 200 \S+ user=ops outcome=ok/);
-  expect(server.said).toMatch(/\[audit\] .* POST \/tokens\/ops 201 \S+ user=admin outcome=ok/);
-  expect(server.said + (await (await db.fetch("/status")).text())).not.toMatch(/ql[a-z]_[0-9a-f]/);
+  await expect.poll(() => server.output).toMatch(/\[audit\] .* DELETE \/tokens\/ops 200 \S+ user=ops outcome=ok/);
+  expect(server.output).toMatch(/\[audit\] .* POST \/tokens\/ops 201 \S+ user=admin outcome=ok/);
+  expect(server.output + (await (await db.fetch("/status")).text())).not.toMatch(/ql[a-z]_[0-9a-f]/);
 });
 
 test("the shell logs in with QUOLITE_TOKEN, and manages tokens", async () => {

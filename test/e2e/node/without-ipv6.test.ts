@@ -17,7 +17,7 @@ test.skipIf(!canFilter).each(["node", "bun", "deno"] as const)(
       ...["-http-addr", `0.0.0.0:${ports.http}`, "-http-adv-addr", `127.0.0.1:${ports.http}`],
       ...["-raft-addr", `0.0.0.0:${ports.raft}`, "-raft-adv-addr", `127.0.0.1:${ports.raft}`],
     ];
-    const server = await ServerProcess.start({ runtime, folder: join(workspace(), "data"), flags, ports, under });
+    const server = await ServerProcess.start({ runtime, dir: join(workspace(), "data"), flags, ports, under });
     onTestFinished(async () => {
       await server.end("SIGKILL");
     });

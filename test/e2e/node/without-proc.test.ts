@@ -14,13 +14,13 @@ const under = ["unshare", "--mount", "sh", "-c", hide];
 const canHide = spawnSync("unshare", [...under.slice(1), "true"]).status === 0;
 
 /** Runs the directory's `app.mjs` on Node. */
-function runHidden(home: string): SpawnSyncReturns<string> {
-  const command = [...under.slice(1), ...commandFor("node", "app.mjs", home)];
-  return spawnSync("unshare", command, { cwd: home, encoding: "utf8", timeout: 60_000 });
+function runHidden(tempDir: string): SpawnSyncReturns<string> {
+  const command = [...under.slice(1), ...commandFor("node", "app.mjs", tempDir)];
+  return spawnSync("unshare", command, { cwd: tempDir, encoding: "utf8", timeout: 60_000 });
 }
 
 test.skipIf(!canHide)("a node works without /proc, /sys and /dev/shm", { tags: "gate" }, async () => {
-  const server = await ServerProcess.start({ runtime: "node", folder: join(workspace(), "data"), under });
+  const server = await ServerProcess.start({ runtime: "node", dir: join(workspace(), "data"), under });
   onTestFinished(async () => {
     await server.end("SIGKILL");
   });
@@ -35,9 +35,9 @@ test.skipIf(!canHide)("a node works without /proc, /sys and /dev/shm", { tags: "
 });
 
 test.skipIf(!canHide)("the embedded library works without /proc, /sys and /dev/shm", { tags: "gate" }, () => {
-  const home = workspace();
+  const tempDir = workspace();
   writeFileSync(
-    join(home, "app.mjs"),
+    join(tempDir, "app.mjs"),
     `import { open } from "${new URL("../../../src/runtime/node/library.ts", import.meta.url)}";
     for (const options of [{ memory: true }, { dir: "data" }]) {
       const db = await open(options);
@@ -46,18 +46,18 @@ test.skipIf(!canHide)("the embedded library works without /proc, /sys and /dev/s
       await db.close();
     }`,
   );
-  const { status, stdout, stderr } = runHidden(home);
+  const { status, stdout, stderr } = runHidden(tempDir);
   expect({ status, stdout }, stderr).toEqual({ status: 0, stdout: '[{"n":7}]\n[{"n":7}]\n' });
 });
 
 test.skipIf(!canHide)("an unknown memory limit does not shrink the heaps of Node's threads", { tags: "gate" }, () => {
-  const home = workspace();
+  const tempDir = workspace();
   writeFileSync(
-    join(home, "app.mjs"),
+    join(tempDir, "app.mjs"),
     `import { threadsOf } from "${new URL("../../../src/runtime/node/workers.ts", import.meta.url)}";
     const report = "const t = require('node:worker_threads'); t.parentPort.postMessage(t.resourceLimits.maxYoungGenerationSizeMb)";
     threadsOf(report)({ message: (size) => console.log(String(size)), error: console.error, ended() {} });`,
   );
-  const { stdout, stderr } = runHidden(home);
+  const { stdout, stderr } = runHidden(tempDir);
   expect(Number(stdout), stderr).toBeGreaterThan(4);
 });

@@ -46,8 +46,8 @@ test.each(runtimesFor("deno"))(
       await server.end(signal);
       server = await startNode(runtime, undefined, flags);
       expect(await statusOf(server)).toMatchObject({ shipping: true });
-      expect(server.said.includes("may still be running")).toBe(signal === "SIGKILL");
-      expect(server.said).not.toContain("without the last changes");
+      expect(server.output.includes("may still be running")).toBe(signal === "SIGKILL");
+      expect(server.output).not.toContain("without the last changes");
       await insert(server, `after ${signal}`);
       await shipped(server);
     }
@@ -79,7 +79,7 @@ test("a second node can't ship to a replica whose owner is running, and exits wi
   expect(await metricsOf(drill)).toMatch(/^quolite_shipping_stopped 1$/m);
   expect(await metricsOf(owner)).toMatch(/^quolite_shipping_stopped 0$/m);
   expect(await Promise.all([reader.end("SIGTERM"), drill.end("SIGTERM")])).toEqual([0, 1]);
-  expect(drill.said).toMatch(/lacks the changes since .*, and this node stops/);
+  expect(drill.output).toMatch(/lacks the changes since .*, and this node stops/);
   await insert(owner, "owner-row");
   await shipped(owner);
   expect([has("owner-row"), has("drill-row")]).toEqual([true, false]);

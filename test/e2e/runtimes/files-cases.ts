@@ -20,9 +20,9 @@ function failsWith(code: string, run: () => unknown): void {
   });
 }
 
-export const filesCases = (files: Files, folder: string): Cases => ({
+export const filesCases = (files: Files, dir: string): Cases => ({
   "readAt returns the bytes that writeAt stored at that position, and zeros for a gap": () => {
-    const handle = files.open(join(folder, "positions"), "create");
+    const handle = files.open(join(dir, "positions"), "create");
     handle.writeAt(pattern(5000, 1), 0);
     handle.writeAt(pattern(100, 2), 4097);
     handle.writeAt(pattern(10, 3), 20_000);
@@ -37,7 +37,7 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     handle.close();
   },
   "readAt returns fewer bytes than requested only at the end of the file": () => {
-    const handle = files.open(join(folder, "short"), "create");
+    const handle = files.open(join(dir, "short"), "create");
     handle.writeAt(pattern(100, 1), 0);
     assert.equal(handle.readAt(new Uint8Array(64), 80), 20);
     assert.equal(handle.readAt(new Uint8Array(64), 100), 0);
@@ -48,7 +48,7 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     handle.close();
   },
   "readAt and writeAt stay within a view of a larger or shared buffer": () => {
-    const handle = files.open(join(folder, "views"), "create");
+    const handle = files.open(join(dir, "views"), "create");
     const whole = pattern(300, 5);
     handle.writeAt(whole.subarray(100, 200), 0);
     assert.equal(handle.sizeBytes(), 100);
@@ -61,7 +61,7 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     handle.close();
   },
   "readAt and writeAt handle 8 MiB in one call, and positions beyond 4 GiB": () => {
-    const handle = files.open(join(folder, "big"), "create");
+    const handle = files.open(join(dir, "big"), "create");
     const bytes = pattern(8 * 1024 * 1024, 9);
     handle.writeAt(bytes, 3);
     assert.ok(Buffer.compare(readBack(handle, bytes.length, 3), bytes) === 0);
@@ -73,7 +73,7 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     handle.close();
   },
   "truncate shrinks a file, or extends it with zeros": () => {
-    const handle = files.open(join(folder, "truncate"), "create");
+    const handle = files.open(join(dir, "truncate"), "create");
     handle.writeAt(pattern(100, 1), 0);
     handle.truncate(40);
     assert.equal(handle.sizeBytes(), 40);
@@ -82,7 +82,7 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     handle.close();
   },
   "opening a file to read or write requires it to exist, and create keeps its existing content": () => {
-    const path = join(folder, "modes");
+    const path = join(dir, "modes");
     failsWith("ENOENT", () => files.open(path, "read"));
     failsWith("ENOENT", () => files.open(path, "write"));
     const made = files.open(path, "create");
@@ -99,10 +99,10 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     writing.writeAt(pattern(5, 2), 5);
     assert.equal(writing.sizeBytes(), 10);
     writing.close();
-    failsWith("ENOENT", () => files.open(join(folder, "no", "such"), "create"));
+    failsWith("ENOENT", () => files.open(join(dir, "no", "such"), "create"));
   },
   "a write through one file handle is visible through another": () => {
-    const path = join(folder, "two");
+    const path = join(dir, "two");
     const writing = files.open(path, "create");
     const reading = files.open(path, "read");
     writing.writeAt(pattern(50, 6), 0);
@@ -112,12 +112,12 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     reading.close();
   },
   "files.space reports the total and free bytes of a directory's file system": () => {
-    const { freeBytes, totalBytes } = files.space(folder);
+    const { freeBytes, totalBytes } = files.space(dir);
     assert.ok(
       freeBytes > 0 && freeBytes <= totalBytes && Number.isInteger(totalBytes),
       `${freeBytes} of ${totalBytes}`,
     );
-    failsWith("ENOENT", () => files.space(join(folder, "none")));
+    failsWith("ENOENT", () => files.space(join(dir, "none")));
   },
   "a write to a full disk fails with ENOSPC": () => {
     if (!files.exists("/dev/full")) return;
@@ -126,50 +126,50 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     handle.close();
   },
   "calls on a closed file handle fail with EBADF": () => {
-    const handle = files.open(join(folder, "closed"), "create");
+    const handle = files.open(join(dir, "closed"), "create");
     handle.close();
     failsWith("EBADF", () => handle.dataSync());
     failsWith("EBADF", () => handle.writeAt(pattern(1, 1), 0));
     failsWith("EBADF", () => handle.readAt(new Uint8Array(1), 0));
   },
   "rename replaces its target, remove is idempotent, and list returns only file names, sorted": () => {
-    const home = join(folder, "home", "deep");
-    files.makeFolder(home);
-    files.makeFolder(home);
-    for (const name of ["b", "a", "c"]) files.open(join(home, name), "create").close();
-    files.makeFolder(join(home, "folder"));
-    assert.deepEqual(files.list(home), ["a", "b", "c"]);
-    files.rename(join(home, "a"), join(home, "c"));
-    files.remove(join(home, "b"));
-    files.remove(join(home, "b"));
-    assert.deepEqual(files.list(home), ["c"]);
-    assert.deepEqual(files.list(join(home, "none")), []);
-    failsWith("ENOENT", () => files.rename(join(home, "none"), join(home, "d")));
-    files.syncFolder(home);
-    failsWith("ENOENT", () => files.syncFolder(join(home, "none")));
-    failsWith("EEXIST", () => files.makeFolder(join(home, "c")));
-    if (files.exists("/proc/self")) failsWith("ENOENT", () => files.makeFolder("/proc/none/deep"));
+    const tempDir = join(dir, "home", "deep");
+    files.makeDir(tempDir);
+    files.makeDir(tempDir);
+    for (const name of ["b", "a", "c"]) files.open(join(tempDir, name), "create").close();
+    files.makeDir(join(tempDir, "folder"));
+    assert.deepEqual(files.list(tempDir), ["a", "b", "c"]);
+    files.rename(join(tempDir, "a"), join(tempDir, "c"));
+    files.remove(join(tempDir, "b"));
+    files.remove(join(tempDir, "b"));
+    assert.deepEqual(files.list(tempDir), ["c"]);
+    assert.deepEqual(files.list(join(tempDir, "none")), []);
+    failsWith("ENOENT", () => files.rename(join(tempDir, "none"), join(tempDir, "d")));
+    files.syncDir(tempDir);
+    failsWith("ENOENT", () => files.syncDir(join(tempDir, "none")));
+    failsWith("EEXIST", () => files.makeDir(join(tempDir, "c")));
+    if (files.exists("/proc/self")) failsWith("ENOENT", () => files.makeDir("/proc/none/deep"));
   },
   "new files and directories are owner-only, unless a file is opened with create-shared": () => {
-    const home = join(folder, "private");
-    files.makeFolder(join(home, "inner"));
-    files.open(join(home, "own"), "create").close();
-    files.open(join(home, "shared"), "create-shared").close();
-    writeFileSync(join(home, "usual"), "", { mode: 0o644 });
-    const modeOf = (name: string): number => statSync(join(home, name)).mode & 0o777;
+    const tempDir = join(dir, "private");
+    files.makeDir(join(tempDir, "inner"));
+    files.open(join(tempDir, "own"), "create").close();
+    files.open(join(tempDir, "shared"), "create-shared").close();
+    writeFileSync(join(tempDir, "usual"), "", { mode: 0o644 });
+    const modeOf = (name: string): number => statSync(join(tempDir, name)).mode & 0o777;
     assert.deepEqual([".", "inner", "own", "shared"].map(modeOf), [0o700, 0o700, 0o600, modeOf("usual")]);
   },
   "files.link creates a hard link, and returns false if the name exists": () => {
-    const [first, second] = [join(folder, "first"), join(folder, "second")];
+    const [first, second] = [join(dir, "first"), join(dir, "second")];
     files.open(first, "create").close();
     assert.equal(files.link(first, second), true);
     assert.equal(files.link(first, second), false);
     files.remove(first);
     assert.ok(files.exists(second));
-    failsWith("ENOENT", () => files.link(first, join(folder, "third")));
+    failsWith("ENOENT", () => files.link(first, join(dir, "third")));
   },
   "a removed file stays usable through its open handles": () => {
-    const path = join(folder, "nameless");
+    const path = join(dir, "nameless");
     const handle = files.open(path, "create");
     files.remove(path);
     assert.equal(files.exists(path), false);
@@ -179,18 +179,18 @@ export const filesCases = (files: Files, folder: string): Cases => ({
     assert.equal(files.exists(path), false);
   },
   "files.exists and files.modifiedMs report a file's presence and modification time": () => {
-    const path = join(folder, "time");
+    const path = join(dir, "time");
     assert.equal(files.exists(path), false);
     assert.equal(files.modifiedMs(path), 0);
     files.open(path, "create").close();
     assert.equal(files.exists(path), true);
-    assert.ok(files.exists(folder));
+    assert.ok(files.exists(dir));
     assert.ok(Math.abs(files.modifiedMs(path) - Date.now()) < 10_000);
     for (let step = 0; step < 50; step++) {
       const timeMs = Date.UTC(2026, 0, 1) + 37 * step;
       files.setModified(path, timeMs);
       assert.equal(Math.floor(files.modifiedMs(path)), timeMs);
     }
-    assert.throws(() => files.setModified(join(folder, "missing"), 0), { code: "ENOENT" });
+    assert.throws(() => files.setModified(join(dir, "missing"), 0), { code: "ENOENT" });
   },
 });

@@ -10,7 +10,7 @@ import { type Cases, judge } from "./verdicts.ts";
 const [runtime = "", port = "", service = ""] = process.argv.slice(2);
 const load = (name: string) => import(`../../../src/runtime/${runtime}/${name}.ts`);
 const { ports }: { ports: RuntimePorts } = await load("ports");
-const folder = mkdtempSync(join(tmpdir(), "quolite-contract-"));
+const dir = mkdtempSync(join(tmpdir(), "quolite-contract-"));
 
 /** Loads only the cases of this port, since there is a process for each. */
 async function casesOf(name: string): Promise<Cases> {
@@ -20,7 +20,7 @@ async function casesOf(name: string): Promise<Cases> {
     case "entropy":
       return (await import("./entropy-cases.ts")).entropyCases(ports.entropy);
     case "files":
-      return (await import("./files-cases.ts")).filesCases(ports.files, folder);
+      return (await import("./files-cases.ts")).filesCases(ports.files, dir);
     case "http client":
       return (await import("./http-client-cases.ts")).httpClientCases(
         ports.httpClient,
@@ -29,7 +29,7 @@ async function casesOf(name: string): Promise<Cases> {
       );
     case "object stores": {
       const packaged = await portsOf(runtime);
-      const cases = (await import("./object-store-cases.ts")).objectStoreCases(packaged, folder, JSON.parse(service));
+      const cases = (await import("./object-store-cases.ts")).objectStoreCases(packaged, dir, JSON.parse(service));
       // The code is the same on all runtimes, and the ports have tests of their own.
       return runtime === "node"
         ? cases
@@ -51,6 +51,6 @@ async function casesOf(name: string): Promise<Cases> {
 }
 
 const verdicts = await judge(await casesOf(port));
-rmSync(folder, { recursive: true, force: true });
+rmSync(dir, { recursive: true, force: true });
 writeSync(1, `${JSON.stringify(verdicts)}\n`);
 process.exit(0);

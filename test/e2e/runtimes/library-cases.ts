@@ -67,7 +67,7 @@ function countedPorts(ports: RuntimePorts): { readonly counted: RuntimePorts; le
   return { counted, left: () => [timers.size, threads.size] };
 }
 
-export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cases => ({
+export const libraryCases = (open: Open, ports: RuntimePorts, tempDir: string): Cases => ({
   "the library returns bound values with their types unchanged": () =>
     withDatabase(open, async (db) => {
       await db.execute("CREATE TABLE foo(id INTEGER PRIMARY KEY, value)");
@@ -103,7 +103,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       assert.deepEqual(rows.flat(), expected);
     }),
   "db.query sees every earlier write, and returns the same rows as a query in a transaction": async () => {
-    const db = await open({ dir: join(home, "reads") });
+    const db = await open({ dir: join(tempDir, "reads") });
     await db.execute("CREATE TABLE foo(id INTEGER PRIMARY KEY, value)");
     for (let id = 1; id <= 40; id++) {
       const inserted = await db.execute("INSERT INTO foo VALUES(:id, :value)", { id, value: `value ${id}` });
@@ -313,7 +313,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       assert.deepEqual(await db.query("PRAGMA foreign_keys"), [{ foreign_keys: 1 }]);
     }),
   "db.iterate streams rows, and stops on an abort signal or when the database closes": async () => {
-    const db = await open({ dir: join(home, "rows") });
+    const db = await open({ dir: join(tempDir, "rows") });
     const numbers = (count: number): string =>
       `WITH RECURSIVE t(n) AS (SELECT ? UNION ALL SELECT n + 1 FROM t WHERE n < ${count}) SELECT n, NULL AS __proto__ FROM t`;
     await db.exec("CREATE TABLE foo(n)");
@@ -366,7 +366,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       assert.equal(rows, 1);
     }),
   "opening a directory twice shares one node until the last handle is closed": async () => {
-    const dir = join(home, "shared");
+    const dir = join(tempDir, "shared");
     const [first, second] = await Promise.all([open({ dir }), open({ dir: `${dir}/../shared` })]);
     await first.execute("CREATE TABLE foo(x)");
     const events = first.changes()[Symbol.asyncIterator]();
@@ -383,7 +383,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
   },
 
   "two embedded databases are independent, and an open directory can't be reopened with other options": async () => {
-    const [one, two] = [join(home, "one"), join(home, "two")];
+    const [one, two] = [join(tempDir, "one"), join(tempDir, "two")];
     const [first, second] = await Promise.all([open({ dir: one }), open({ dir: two })]);
     await first.execute("CREATE TABLE foo(x)");
     await assert.rejects(second.query("SELECT * FROM foo"), { message: "no such table: foo" });
@@ -404,16 +404,16 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
   },
   "db.close releases all timers, threads and files, even with an open transaction": async () => {
     const { counted, left } = countedPorts(ports);
-    const folders: string[] = [];
+    const dirs: string[] = [];
     const openCounted = createOpen(
       counted,
       {
         tmpdir,
         rmSync,
         mkdtempSync(prefix) {
-          const folder = mkdtempSync(prefix);
-          folders.push(folder);
-          return folder;
+          const directory = mkdtempSync(prefix);
+          dirs.push(directory);
+          return directory;
         },
       },
       fetch,
@@ -434,10 +434,10 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       await db.close();
       await assert.rejects(open, { code: "CLOSED" });
       assert.deepEqual(left(), [0, 0]);
-      files.push(await remainingFiles(folders[run] ?? ""));
+      files.push(await remainingFiles(dirs[run] ?? ""));
     }
     assert.deepEqual(files[1], files[0]);
-    assert.deepEqual(folders.map(existsSync), [false, false]);
+    assert.deepEqual(dirs.map(existsSync), [false, false]);
   },
   "three embedded nodes form a cluster, and one of them also serves the HTTP API": async () => {
     const [firstRaft, secondRaft, thirdRaft, http] = await Promise.all([
@@ -447,7 +447,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       freePort(),
     ]);
     const member = (port: number, more: OpenOptions): Promise<Database> =>
-      open({ dir: join(home, `member-${port}`), raftAddr: `127.0.0.1:${port}`, ...more });
+      open({ dir: join(tempDir, `member-${port}`), raftAddr: `127.0.0.1:${port}`, ...more });
     // Without `raftAddr` a member has the address of the flag. Another program may have this port.
     const joining = { join: [`127.0.0.1:${firstRaft}`], joinAttempts: 1, joinInterval: "10ms" };
     await assert.rejects(open({ memory: true, ...joining }), {
@@ -512,7 +512,7 @@ export const libraryCases = (open: Open, ports: RuntimePorts, home: string): Cas
       await assert.rejects(db.changes({ signal: stop.signal })[Symbol.asyncIterator]().next(), { name: "AbortError" });
     }),
   "an abort signal cancels and rolls back a running statement without affecting later ones": async () => {
-    const db = await open({ dir: join(home, "signals") });
+    const db = await open({ dir: join(tempDir, "signals") });
     await db.execute("CREATE TABLE foo(n)");
     // Starts its thread, so that later a statement is already running when it is stopped.
     await db.transaction((tx) => tx.query("SELECT 1"));

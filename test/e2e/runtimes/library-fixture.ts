@@ -12,13 +12,13 @@ import { judge } from "./verdicts.ts";
 
 const [runtime = "", place] = process.argv.slice(2);
 const [{ open }, ports] = await Promise.all([import(packaged(runtime, "library").href), portsOf(runtime)]);
-const home = mkdtempSync(join(tmpdir(), "quolite-library-"));
-const casesOf = (used: typeof open) => ({ ...libraryCases(used, ports, home), ...liveCases(used) });
+const tempDir = mkdtempSync(join(tmpdir(), "quolite-library-"));
+const casesOf = (used: typeof open) => ({ ...libraryCases(used, ports, tempDir), ...liveCases(used) });
 const verdicts = await (place === "remote"
   ? withNode(open, {}, (url) => judge(remoteCases(open, url, casesOf)))
   : judge(casesOf(open)));
 writeSync(1, `${JSON.stringify(verdicts)}\n`);
 // On Windows this throws if a failed case has left a database open, so the verdicts come first.
-rmSync(home, { recursive: true, force: true });
+rmSync(tempDir, { recursive: true, force: true });
 // Databases that a failed case has left open would keep the process.
 if (verdicts.some(({ error }) => error !== null)) process.exit(1);

@@ -38,22 +38,22 @@ async function submit(service: Service, endpoint: StatementEndpoint, sql: string
 
 /** A node's data directory and ports, which stay the same between runs. */
 class Member {
-  readonly folder: string;
+  readonly dir: string;
   readonly http: number;
   readonly raft: number;
   readonly log: string[] = [];
   readonly #ports: RuntimePorts;
   #flags: readonly string[] = [];
 
-  private constructor(ports: RuntimePorts, folder: string, http: number, raft: number) {
+  private constructor(ports: RuntimePorts, dir: string, http: number, raft: number) {
     this.#ports = ports;
-    this.folder = folder;
+    this.dir = dir;
     this.http = http;
     this.raft = raft;
   }
 
-  static async create(ports: RuntimePorts, folder: string, http?: number): Promise<Member> {
-    return new Member(ports, folder, http ?? (await freePort()), await freePort());
+  static async create(ports: RuntimePorts, dir: string, http?: number): Promise<Member> {
+    return new Member(ports, dir, http ?? (await freePort()), await freePort());
   }
 
   joining(others: readonly Member[]): void {
@@ -65,7 +65,7 @@ class Member {
     const addresses = ["-http-addr", `127.0.0.1:${this.http}`, "-raft-addr", `127.0.0.1:${this.raft}`];
     const flags = [...addresses, ...raftTimeouts("3s"), ...this.#flags, ...more];
     const log = { log: (module: string, text: string): void => void this.log.push(`[${module}] ${text}`) };
-    return new NodeServer({ ports, config: configOf(flags, this.folder), log });
+    return new NodeServer({ ports, config: configOf(flags, this.dir), log });
   }
 
   /** Starts the node. On a busy machine, threads of the node before it may still use the directory. */
@@ -107,8 +107,8 @@ const ask = (port: number, path: string, auth: string): Promise<string> =>
 const upgrade = (port: number, origin: string): Promise<number> =>
   new Promise((resolve, reject) => {
     const socket = connect(port, "127.0.0.1").on("error", reject);
-    const wish = `Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: ${"A".repeat(22)}==`;
-    socket.write(`GET / HTTP/1.1\r\nHost: 127.0.0.1:${port}\r\nOrigin: ${origin}\r\n${wish}\r\n\r\n`);
+    const override = `Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: ${"A".repeat(22)}==`;
+    socket.write(`GET / HTTP/1.1\r\nHost: 127.0.0.1:${port}\r\nOrigin: ${origin}\r\n${override}\r\n\r\n`);
     socket.once("data", (bytes) => {
       socket.destroy();
       resolve(Number(bytes.toString().split(" ")[1]));
@@ -120,9 +120,9 @@ async function until(isDone: () => boolean): Promise<void> {
 }
 
 /** Checks what only real serving threads can show. The simulator checks their reads. */
-async function serveInThreads(ports: RuntimePorts, home: string): Promise<void> {
-  const member = await Member.create(ports, join(home, "threads"));
-  const users = join(home, "users.json");
+async function serveInThreads(ports: RuntimePorts, tempDir: string): Promise<void> {
+  const member = await Member.create(ports, join(tempDir, "threads"));
+  const users = join(tempDir, "users.json");
   const setPassword = (password: string): void =>
     writeFileSync(users, JSON.stringify([{ username: "ann", password, perms: ["all"] }]));
   setPassword("old");
@@ -150,7 +150,7 @@ async function serveInThreads(ports: RuntimePorts, home: string): Promise<void> 
   assert.match(await ask(member.http, "/debug/vars?key=db", "ann:old"), /"queries": 30,/);
   assert.match(await ask(member.http, "/status?key=http", "ann:old"), /"threads":2,/);
 
-  const rival = await Member.create(ports, join(home, "threads-rival"), member.http);
+  const rival = await Member.create(ports, join(tempDir, "threads-rival"), member.http);
   assert.equal(failureOf(await rival.create(ports, flags).start()), "address");
 
   setPassword("newer");
@@ -172,9 +172,9 @@ async function serveInThreads(ports: RuntimePorts, home: string): Promise<void> 
 }
 
 /** Checks that one of two nodes gets a port, though the other one starts before its threads listen. */
-async function raceForPort(ports: RuntimePorts, home: string): Promise<void> {
-  const first = await Member.create(ports, join(home, "race-first"));
-  const second = await Member.create(ports, join(home, "race-second"), first.http);
+async function raceForPort(ports: RuntimePorts, tempDir: string): Promise<void> {
+  const first = await Member.create(ports, join(tempDir, "race-first"));
+  const second = await Member.create(ports, join(tempDir, "race-second"), first.http);
   const rival = second.create(ports, ["-http-threads=1"]);
   const rivalStart = Promise.withResolvers<NodeExit>();
   const workers: Workers = {
@@ -196,8 +196,8 @@ async function raceForPort(ports: RuntimePorts, home: string): Promise<void> {
 }
 
 /** Checks that a serving thread learns the members' origins without having relayed a request. */
-async function admitMembersPage(ports: RuntimePorts, home: string): Promise<void> {
-  const members = await Promise.all(["a", "b"].map((name) => Member.create(ports, join(home, `pages-${name}`))));
+async function admitMembersPage(ports: RuntimePorts, tempDir: string): Promise<void> {
+  const members = await Promise.all(["a", "b"].map((name) => Member.create(ports, join(tempDir, `pages-${name}`))));
   for (const member of members) member.joining(members);
   const [threaded, other] = members;
   assert.ok(threaded && other);
@@ -217,10 +217,10 @@ async function admitMembersPage(ports: RuntimePorts, home: string): Promise<void
 }
 
 /** Checks that a leader whose process was suspended does not serve a weak read based on its old role. */
-async function readAfterSuspension(ports: RuntimePorts, home: string): Promise<void> {
+async function readAfterSuspension(ports: RuntimePorts, tempDir: string): Promise<void> {
   let suspendedMs = 0;
   const clock = { nowMs: () => ports.clock.nowMs(), monotonicMs: () => ports.clock.monotonicMs() + suspendedMs };
-  const members = await Promise.all(["a", "b"].map((name) => Member.create(ports, join(home, `suspended-${name}`))));
+  const members = await Promise.all(["a", "b"].map((name) => Member.create(ports, join(tempDir, `suspended-${name}`))));
   for (const member of members) member.joining(members);
   const nodes = members.map((member) => member.create({ ...ports, clock }));
   const answersAtOnce = async ({ service }: NodeServer): Promise<boolean> => {
@@ -246,9 +246,9 @@ async function readAfterSuspension(ports: RuntimePorts, home: string): Promise<v
 const stopped: NodeExit = { ok: true, value: null };
 const failureOf = (outcome: NodeExit): string => (outcome.ok ? "none" : outcome.error.type);
 
-export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
+export const nodesCases = (ports: RuntimePorts, tempDir: string): Cases => ({
   "three nodes in one process form a cluster, and a restarted node catches up on a missed write": async () => {
-    const members = await Promise.all([1, 2, 3].map((number) => Member.create(ports, join(home, `n${number}`))));
+    const members = await Promise.all([1, 2, 3].map((number) => Member.create(ports, join(tempDir, `n${number}`))));
     for (const member of members) member.joining(members);
     const nodes = await Promise.all(members.map((member) => member.start()));
     const [first, second, third] = nodes;
@@ -271,18 +271,18 @@ export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
     for (const member of members) await member.expectPortsFree();
   },
   "serving threads own their port, see new writes and passwords, and restart after a crash": async () => {
-    if (ports.process.os === "linux") await serveInThreads(ports, home);
+    if (ports.process.os === "linux") await serveInThreads(ports, tempDir);
   },
   "when two nodes with serving threads start on one port at once, only the first gets it": async () => {
-    if (ports.process.os === "linux") await raceForPort(ports, home);
+    if (ports.process.os === "linux") await raceForPort(ports, tempDir);
   },
   "a serving thread accepts a WebSocket from another member's origin, but not from a foreign one": async () => {
-    if (ports.process.os === "linux") await admitMembersPage(ports, home);
+    if (ports.process.os === "linux") await admitMembersPage(ports, tempDir);
   },
   "a leader that was suspended doesn't serve a weak read before it confirms its leadership": () =>
-    readAfterSuspension(ports, home),
+    readAfterSuspension(ports, tempDir),
   "a node that fails to start releases its ports, and leaves a running node unaffected": async () => {
-    const owner = await Member.create(ports, join(home, "owner"));
+    const owner = await Member.create(ports, join(tempDir, "owner"));
     const running = await owner.start();
     const fails = async (member: Member, type: string): Promise<void> => {
       const node = member.create();
@@ -290,16 +290,16 @@ export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
       assert.equal(failureOf(await node.ended), type);
       assert.equal(failureOf(await node.stop()), type);
     };
-    const other = await Member.create(ports, owner.folder);
+    const other = await Member.create(ports, owner.dir);
     await fails(other, "data-folder");
     await other.expectPortsFree();
-    const rival = await Member.create(ports, join(home, "rival"), owner.http);
+    const rival = await Member.create(ports, join(tempDir, "rival"), owner.http);
     await fails(rival, "address");
-    assert.ok(!existsSync(rival.folder));
+    assert.ok(!existsSync(rival.dir));
     await expectFree(rival.raft);
     assert.match(await submit(running.service, "query", "SELECT 1", "none"), /\[\[1\]\]/);
     assert.deepEqual(await running.stop(), stopped);
-    const votes = join(owner.folder, "hard-state");
+    const votes = join(owner.dir, "hard-state");
     writeFileSync(
       votes,
       readFileSync(votes).map((byte) => byte ^ 1),
@@ -308,11 +308,11 @@ export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
     await owner.expectPortsFree();
   },
   "a node whose engine thread dies reports the error, and releases its data directory": async () => {
-    const member = await Member.create(ports, join(home, "failing"));
+    const member = await Member.create(ports, join(tempDir, "failing"));
     const node = await member.start();
     assert.match(await submit(node.service, "execute", "CREATE TABLE foo(x)", "weak"), /\{\}/);
     await node.stop();
-    const filesBefore = await remainingFiles(home);
+    const filesBefore = await remainingFiles(tempDir);
     let endEngine = (): void => undefined;
     const workers: Workers = {
       start(role, data, events) {
@@ -329,11 +329,11 @@ export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
     const end = await failing.ended;
     assert.ok(!end.ok);
     assert.deepEqual(end.error, { type: "internal", message: "engine thread ended: terminated" });
-    assert.deepEqual(await remainingFiles(home), filesBefore);
+    assert.deepEqual(await remainingFiles(tempDir), filesBefore);
     await (await member.start()).stop();
   },
   "a data directory stays locked until the last thread of its stopped node has exited": async () => {
-    const member = await Member.create(ports, join(home, "late"));
+    const member = await Member.create(ports, join(tempDir, "late"));
     const end = Promise.withResolvers<void>();
     const workers: Workers = {
       start: (role, data, events) =>
@@ -350,7 +350,7 @@ export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
     await (await member.start()).stop();
   },
   "stopping a node cancels its startup and its pending calls": async () => {
-    const member = await Member.create(ports, join(home, "stopped"));
+    const member = await Member.create(ports, join(tempDir, "stopped"));
     const early = member.create();
     const start = early.start();
     assert.deepEqual(await early.stop(), stopped);
@@ -371,14 +371,14 @@ export const nodesCases = (ports: RuntimePorts, home: string): Cases => ({
     assert.equal(failureOf(await search), "cluster");
   },
   "restarting a node leaks no file descriptors": async () => {
-    const member = await Member.create(ports, join(home, "again"));
+    const member = await Member.create(ports, join(tempDir, "again"));
     const files: (readonly string[])[] = [];
     for (let run = 0; run < 3; run++) {
       const node = await member.start();
       assert.match(await submit(node.service, "execute", `CREATE TABLE t${run}(x)`, "weak"), /\{\}/);
       assert.match(await submit(node.service, "query", "SELECT count(*) FROM t0", "none"), /\[\[0\]\]/);
       assert.deepEqual(await node.stop(), stopped);
-      files.push(await remainingFiles(home));
+      files.push(await remainingFiles(tempDir));
     }
     assert.deepEqual(files[2], files[0]);
   },

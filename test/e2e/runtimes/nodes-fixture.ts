@@ -8,9 +8,9 @@ import { judge } from "./verdicts.ts";
 
 const [runtime = ""] = process.argv.slice(2);
 const ports = await portsOf(runtime);
-const home = mkdtempSync(join(tmpdir(), "quolite-nodes-"));
-const verdicts = await judge(nodesCases(ports, home));
-rmSync(home, { recursive: true, force: true });
+const tempDir = mkdtempSync(join(tmpdir(), "quolite-nodes-"));
+const verdicts = await judge(nodesCases(ports, tempDir));
+rmSync(tempDir, { recursive: true, force: true });
 writeSync(1, `${JSON.stringify(verdicts)}\n`);
 // Nodes that a failed case has left open would keep the process.
 if (verdicts.some(({ error }) => error !== null)) process.exit(1);

@@ -59,10 +59,10 @@ async function listed(objects: AsyncIterable<ObjectInfo>): Promise<readonly Obje
 const keysOf = async (objects: AsyncIterable<ObjectInfo>): Promise<readonly string[]> =>
   (await listed(objects)).map(({ key }) => key);
 
-/** Returns the cases that hold for every store. `folder`: prefix for this run's objects, with a final slash. */
-function casesOf(name: "directory" | "S3" | "GCS" | "SFTP", store: ObjectStore, folder: string): Cases {
+/** Returns the cases that hold for every store. `dir`: prefix for this run's objects, with a final slash. */
+function casesOf(name: "directory" | "S3" | "GCS" | "SFTP", store: ObjectStore, dir: string): Cases {
   const hasMetadata = name === "S3" || name === "GCS";
-  const key = (rest: string): string => `${folder}${rest}`;
+  const key = (rest: string): string => `${dir}${rest}`;
   const cases: Cases = {
     "put stores an object, head describes it, and get reads all of it or a range": async () => {
       const named = key("a b+c&d=ü('!*).txt");
@@ -121,8 +121,8 @@ function casesOf(name: "directory" | "S3" | "GCS" | "SFTP", store: ObjectStore, 
       assert.deepEqual(await keysOf(store.list(key("l/"), null, never)), ["l/1 &<", "l/2", "l/3"].map(key));
       assert.deepEqual(await keysOf(store.list(key("l/"), key("l/2"), never)), [key("l/3")]);
       assert.deepEqual(await keysOf(store.list(key("nothing/"), null, never)), []);
-      assert.equal(await store.hasFolder(key("l"), never), true);
-      assert.equal(await store.hasFolder(key("nothing"), never), false);
+      assert.equal(await store.hasDir(key("l"), never), true);
+      assert.equal(await store.hasDir(key("nothing"), never), false);
       await store.remove([...stored, key("l/missing")], never);
       assert.deepEqual(await keysOf(store.list(key("l/"), null, never)), []);
     },
@@ -131,13 +131,13 @@ function casesOf(name: "directory" | "S3" | "GCS" | "SFTP", store: ObjectStore, 
 }
 
 /** Returns the cases for one runtime's ports, against real servers. */
-export function objectStoreCases(ports: RuntimePorts, folder: string, { bucket, s3, gcs, ssh }: StoreServers): Cases {
+export function objectStoreCases(ports: RuntimePorts, dir: string, { bucket, s3, gcs, ssh }: StoreServers): Cases {
   const prefix = `${Math.random()}/`;
   return {
-    ...casesOf("directory", new FileStore(new ThreadFiles(ports).files, ports, folder), prefix),
+    ...casesOf("directory", new FileStore(new ThreadFiles(ports).files, ports, dir), prefix),
     ...(s3 === null ? {} : s3Cases(ports, bucket, s3, prefix)),
     ...(gcs === null ? {} : gcsCases(ports, bucket, gcs, prefix)),
-    ...(ssh === null ? {} : sftpCases(ports, folder, ssh, prefix)),
+    ...(ssh === null ? {} : sftpCases(ports, dir, ssh, prefix)),
   };
 }
 
@@ -184,18 +184,18 @@ function gcsCases(
   };
 }
 
-/** `home`: directory for the file `known_hosts`. */
-function sftpCases(ports: RuntimePorts, home: string, account: SshAccount, prefix: string): Cases {
+/** `tempDir`: directory for the file `known_hosts`. */
+function sftpCases(ports: RuntimePorts, tempDir: string, account: SshAccount, prefix: string): Cases {
   const { user, address, cutAddress, passwordAddress, keyPath, hostKey } = account;
   const nowhere = "http://127.0.0.1:9";
-  const env = (name: string): string | undefined => (name === "HOME" ? home : undefined);
+  const env = (name: string): string | undefined => (name === "HOME" ? tempDir : undefined);
   const storeAt = (login: string, query: Readonly<Record<string, string>>): ObjectStore => {
     const place = openStoreUrl(`sftp://${login}/replicas?${new URLSearchParams(query)}`, {
       ports,
       os: ports.process.os,
       sftp: ports.sftp,
       files: ports.files,
-      folders: blockingFiles(ports.files),
+      dirs: blockingFiles(ports.files),
       env,
       aws: {
         files: ports.files,
@@ -223,8 +223,8 @@ function sftpCases(ports: RuntimePorts, home: string, account: SshAccount, prefi
       );
     },
     "SFTP: an unknown or changed host key is rejected, and the error gives the line for known_hosts": async () => {
-      const file = `${home}/.ssh/known_hosts`;
-      await mkdir(`${home}/.ssh`);
+      const file = `${tempDir}/.ssh/known_hosts`;
+      await mkdir(`${tempDir}/.ssh`);
       const head = (query: Readonly<Record<string, string>>): Promise<unknown> =>
         storeAt(own, { keyPath, ...query }).head("x", never);
       const refusal = await head({}).catch((error: unknown) => String(error));
@@ -242,10 +242,10 @@ function sftpCases(ports: RuntimePorts, home: string, account: SshAccount, prefi
       await assert.rejects(head("wrong"), /refuses the login of backup$/);
     },
     "SFTP: errors report a rejected private key and a missing key file": async () => {
-      const otherKey = `${home}/other`;
+      const otherKey = `${tempDir}/other`;
       execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", otherKey]);
       await assert.rejects(storeAt(own, { hostKey, keyPath: otherKey }).head("x", never), /refuses the login of/);
-      await assert.rejects(storeAt(own, { hostKey, keyPath: `${home}/none` }).head("x", never), /no such file/);
+      await assert.rejects(storeAt(own, { hostKey, keyPath: `${tempDir}/none` }).head("x", never), /no such file/);
     },
   };
 }

@@ -29,9 +29,9 @@ describe.each(runtimes)("system calls and signals on %s", (runtime) => {
   test.skipIf(!canTrace)(
     "a file write, sync and read each make one system call, and the sync is an fdatasync",
     async () => {
-      const folder = mkdtempSync(join(tmpdir(), "quolite-strace-"));
+      const dir = mkdtempSync(join(tmpdir(), "quolite-strace-"));
       try {
-        const [path, trace] = [join(folder, "file"), join(folder, "trace")];
+        const [path, trace] = [join(dir, "file"), join(dir, "trace")];
         const strace = ["strace", "--follow-forks", "--trace-path", path, "--output", trace, "--seccomp-bpf"];
         const calls = "fdatasync,fsync,sync_file_range,pwrite64,write,pread64,read,lseek,ftruncate";
         const child = new Child(runtime, "file-calls.ts", [runtime, path], [...strace, "--trace", calls]);
@@ -39,7 +39,7 @@ describe.each(runtimes)("system calls and signals on %s", (runtime) => {
         const called = readFileSync(trace, "utf8").matchAll(/^\d+ +(\w+)\(/gm);
         expect([...called].map(([, name]) => name)).toEqual(["pwrite64", "fdatasync", "pread64", "ftruncate"]);
       } finally {
-        rmSync(folder, { recursive: true, force: true });
+        rmSync(dir, { recursive: true, force: true });
       }
     },
   );
@@ -48,9 +48,9 @@ describe.each(runtimes)("system calls and signals on %s", (runtime) => {
     test.skipIf(process.platform !== "linux" || !canTrace)(
       "Bun's FFI call for a full drive flush on macOS makes the system call, and reports its errors",
       async () => {
-        const folder = mkdtempSync(join(tmpdir(), "quolite-strace-"));
+        const dir = mkdtempSync(join(tmpdir(), "quolite-strace-"));
         try {
-          const [path, trace] = [join(folder, "file"), join(folder, "trace")];
+          const [path, trace] = [join(dir, "file"), join(dir, "trace")];
           const strace = ["strace", "--follow-forks", "--output", trace, "--trace", "fdatasync,fsync"];
           const child = new Child("bun", "flush-on-bun.ts", ["bun", path], strace);
           expect(await child.ended, child.error).toBe(0);
@@ -62,7 +62,7 @@ describe.each(runtimes)("system calls and signals on %s", (runtime) => {
             "fsync -1",
           ]);
         } finally {
-          rmSync(folder, { recursive: true, force: true });
+          rmSync(dir, { recursive: true, force: true });
         }
       },
     );
@@ -72,29 +72,29 @@ describe.each(runtimes)("system calls and signals on %s", (runtime) => {
   test.skipIf(!canMount)(
     "random bytes come from the kernel even if /dev/urandom is replaced by a regular file",
     async () => {
-      const folder = mkdtempSync(join(tmpdir(), "quolite-random-"));
+      const dir = mkdtempSync(join(tmpdir(), "quolite-random-"));
       try {
-        const file = join(folder, "file");
+        const file = join(dir, "file");
         writeFileSync(file, "");
         const mount = [...ownMounts, `mount --bind ${file} /dev/urandom && exec "$@"`, "sh"];
         const child = new Child(runtime, "fixture.ts", [runtime, "entropy"], ["timeout", "20", ...mount]);
         expect(await child.ended, child.error).toBe(0);
         for (const { name, error } of readVerdicts(child.out)) expect.soft(error, name).toBeNull();
       } finally {
-        rmSync(folder, { recursive: true, force: true });
+        rmSync(dir, { recursive: true, force: true });
       }
     },
   );
 
   test("a hung file operation doesn't keep the process from exiting", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "quolite-fifo-"));
+    const dir = mkdtempSync(join(tmpdir(), "quolite-fifo-"));
     try {
-      const path = join(folder, "fifo");
+      const path = join(dir, "fifo");
       execFileSync("mkfifo", [path]);
       const child = new Child(runtime, "hung-disk.ts", [runtime, path]);
       expect(await child.ended, child.error).toBe(runtime === "node" ? "SIGTERM" : 0);
     } finally {
-      rmSync(folder, { recursive: true, force: true });
+      rmSync(dir, { recursive: true, force: true });
     }
   });
 

@@ -130,12 +130,12 @@ export const remoteCases = (open: Open, url: string, casesOf: (open: Open) => Ca
     await db.close();
   },
   "the remote client sends its credentials with its own calls, but not with a Request that it proxies": async () => {
-    const home = mkdtempSync(join(tmpdir(), "quolite-users-"));
-    const auth = join(home, "users.json");
+    const tempDir = mkdtempSync(join(tmpdir(), "quolite-users-"));
+    const auth = join(tempDir, "users.json");
     writeFileSync(auth, JSON.stringify([{ username: "zoë", password: bcrypt.hashSync("a:b@c", 4), perms: ["query"] }]));
     await withNode(open, { auth }, async (url) => {
       await assert.rejects(open({ url, auth: "zoë:wrong" }), { code: "OPEN_FAILED", message: /^unauthorized/ });
-      for (const wrong of [{ url: "localhost:4001" }, { url: [] }, { url, dir: home }, { url, auth: Object({}) }])
+      for (const wrong of [{ url: "localhost:4001" }, { url: [] }, { url, dir: tempDir }, { url, auth: Object({}) }])
         await assert.rejects(open(wrong), { code: "OPEN_FAILED" });
       for (const options of [{ url, auth: "zoë:a:b@c" }, { url: url.replace("//", "//zoë:a%3Ab%40c@") }]) {
         const db = await open(options);
@@ -146,6 +146,6 @@ export const remoteCases = (open: Open, url: string, casesOf: (open: Open) => Ca
         assert.match(await (await db.fetch(new Request(`http://localhost${path}`))).text(), /^unauthorized/);
         await db.close();
       }
-    }).finally(() => rmSync(home, { recursive: true }));
+    }).finally(() => rmSync(tempDir, { recursive: true }));
   },
 });

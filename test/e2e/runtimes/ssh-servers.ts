@@ -30,7 +30,7 @@ const cutBytes = [1_000_000, 12_000_000];
 export class SshServers {
   #server: ChildProcess | null = null;
   readonly #others: Server[] = [];
-  readonly #folder = mkdtempSync(join(tmpdir(), "quolite-ssh-"));
+  readonly #dir = mkdtempSync(join(tmpdir(), "quolite-ssh-"));
 
   /** Resolves to null, and logs the reason, if there is no server to start. */
   async open(): Promise<SshAccount | null> {
@@ -38,7 +38,7 @@ export class SshServers {
       console.warn("no tests with SSH servers: install openssh-server");
       return null;
     }
-    const file = (name: string): string => join(this.#folder, name);
+    const file = (name: string): string => join(this.#dir, name);
     for (const name of ["host", "user"])
       execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", file(name)]);
     const port = await freePort();
@@ -50,7 +50,7 @@ export class SshServers {
       StrictModes: "no",
       UsePAM: "no",
       PidFile: "none",
-      Subsystem: `sftp internal-sftp -d ${this.#folder}`,
+      Subsystem: `sftp internal-sftp -d ${this.#dir}`,
     };
     const lines = Object.entries(settings).map(([name, value]) => `${name} ${value}\n`);
     writeFileSync(file("config"), lines.join(""));
@@ -75,7 +75,7 @@ export class SshServers {
   close(): void {
     this.#server?.kill();
     for (const server of this.#others) server.close();
-    rmSync(this.#folder, { recursive: true, force: true });
+    rmSync(this.#dir, { recursive: true, force: true });
   }
 }
 

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { AwsKeys } from "../../../src/core/backup/objects/mod.ts";
 import { messageOf } from "../../../src/core/base/mod.ts";
 import { freePort } from "../../support/free-port.ts";
-import { cachedFolder, run } from "../../support/package-cache.ts";
+import { cachedDir, run } from "../../support/package-cache.ts";
 import { isFullTier } from "../../support/tier.ts";
 import { type SshAccount, SshServers } from "./ssh-servers.ts";
 
@@ -47,12 +47,12 @@ export class StoreServices {
   }
 
   async openGcs(): Promise<StoreServers["gcs"]> {
-    const folder = await orMissing("fake-gcs-server", installedFakeGcs());
-    if (folder === null) return null;
+    const dir = await orMissing("fake-gcs-server", installedFakeGcs());
+    if (dir === null) return null;
     const [port, tokenPort] = [await freePort(), await freePort()];
     const url = `http://127.0.0.1:${port}`;
     const flags = ["-scheme", "http", "-host", "127.0.0.1", "-port", `${port}`, "-backend", "memory"];
-    this.#start(join(folder, "fake-gcs-server"), [...flags, "-external-url", url]);
+    this.#start(join(dir, "fake-gcs-server"), [...flags, "-external-url", url]);
     this.#tokens = await tokenServer(tokenPort);
     await answers(`${url}/storage/v1/b`);
     await post(`${url}/storage/v1/b?project=test`, JSON.stringify({ name: bucket }), "application/json");
@@ -78,22 +78,22 @@ const orMissing = (name: string, installed: Promise<string>): Promise<string | n
   });
 
 const installedMoto = (): Promise<string> =>
-  cachedFolder("moto-5.2.1", async (folder) => {
+  cachedDir("moto-5.2.1", async (dir) => {
     const packages = ["moto[s3]==5.2.1", "flask==3.1.3", "flask-cors==6.0.2", "werkzeug==3.1.9"];
     // The server imports few of the modules. To compile all takes longer than the rest of the install.
-    const options = ["--no-compile", "--retries", "1", "--target", folder];
+    const options = ["--no-compile", "--retries", "1", "--target", dir];
     const command = ["python3", "-m", "pip", "install", ...options, ...packages];
-    await run(command, {}, folder, installMsMax);
+    await run(command, {}, dir, installMsMax);
   });
 
 /** The build takes a minute, so only the full tier makes one. Later runs find it in the cache. */
 const installedFakeGcs = (): Promise<string> =>
-  cachedFolder("fake-gcs-server-1.52.3", async (folder) => {
+  cachedDir("fake-gcs-server-1.52.3", async (dir) => {
     if (!isFullTier) throw new Error("only the full tier builds it");
     // Without optimizations, and without the parts of gRPC that only Google's network needs.
     const options = ["-gcflags=all=-N -l", "-ldflags=-s -w", "-tags=disable_grpc_modules"];
     const command = ["go", "install", ...options, "github.com/fsouza/fake-gcs-server@v1.52.3"];
-    await run(command, { GOBIN: folder, CGO_ENABLED: "0" }, folder, installMsMax);
+    await run(command, { GOBIN: dir, CGO_ENABLED: "0" }, dir, installMsMax);
   });
 
 async function answers(url: string): Promise<void> {

@@ -7,7 +7,7 @@ import type { Cases } from "./verdicts.ts";
 
 /** A thread and its messages, in order. */
 class Thread {
-  readonly said: unknown[] = [];
+  readonly output: unknown[] = [];
   readonly exits: (string | null)[] = [];
   readonly #handle: WorkerHandle;
   #changed = (): void => undefined;
@@ -15,7 +15,7 @@ class Thread {
   constructor(workers: Workers, data: EchoData) {
     this.#handle = workers.start("reader", data, {
       message: (message) => {
-        this.said.push(message);
+        this.output.push(message);
         this.#changed();
       },
       exit: (error) => {
@@ -35,11 +35,11 @@ class Thread {
 
   /** Waits until there are `count` messages. */
   async messages(count: number): Promise<readonly unknown[]> {
-    while (this.said.length < count) {
+    while (this.output.length < count) {
       if (this.exits.length > 0) throw new Error(`the thread ended: ${this.exits[0]}`);
       await this.#change();
     }
-    return this.said;
+    return this.output;
   }
 
   async exit(): Promise<string | null> {
@@ -68,16 +68,16 @@ export function workersCases(workers: Workers): Cases {
     thread.terminate();
     await later(50);
     assert.equal(thread.exits.length, 1);
-    assert.deepEqual(thread.said, [started]);
+    assert.deepEqual(thread.output, [started]);
   };
   return {
     "a worker thread receives its role and data first, and then its messages in order": async () => {
       const thread = new Thread(workers, { name: "one" });
       for (let i = 0; i < 10_000; i++) thread.post({ type: "echo", value: i });
-      const said = await thread.messages(10_001);
-      assert.deepEqual(said[0], started);
+      const output = await thread.messages(10_001);
+      assert.deepEqual(output[0], started);
       assert.deepEqual(
-        said.slice(1),
+        output.slice(1),
         Array.from({ length: 10_000 }, (_, value) => ({ type: "echo", value })),
       );
       thread.terminate();
@@ -88,9 +88,9 @@ export function workersCases(workers: Workers): Cases {
       for (let value = 0; value < 10; value++) thread.post({ type: "echo", value });
       await thread.messages(1);
       thread.post({ type: "echo", value: 10 });
-      const said = await thread.messages(12);
+      const output = await thread.messages(12);
       assert.deepEqual(
-        said.slice(1),
+        output.slice(1),
         Array.from({ length: 11 }, (_, value) => ({ type: "echo", value })),
       );
       thread.terminate();
@@ -155,7 +155,7 @@ export function workersCases(workers: Workers): Cases {
       assert.equal(await thread.exit(), null);
       await later(50);
       assert.deepEqual(thread.exits, [null]);
-      assert.deepEqual(thread.said, [started, { type: "spinning" }]);
+      assert.deepEqual(thread.output, [started, { type: "spinning" }]);
     },
     "starting a worker thread with data that can't be cloned reports an error": async () => {
       const missing = createMissing(workers);

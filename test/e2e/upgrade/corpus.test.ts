@@ -55,7 +55,7 @@ describe.each(runtimesFor("node"))("on %s", (name) => {
     const answers = await answersOf(part, {
       program: commandFor(name, `src/runtime/${name}/main.ts`),
       runtime: commandFor(name, "").slice(0, -1),
-      packageFolder: dirname(process.env.QUOLITE_NODE_PROGRAM ?? ""),
+      packageDir: dirname(process.env.QUOLITE_NODE_PROGRAM ?? ""),
     });
     expect(
       answers.map(({ name }) => name),

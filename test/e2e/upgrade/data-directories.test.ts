@@ -12,7 +12,7 @@ import { workspace } from "../../support/node-fixture.ts";
 import type { RuntimeName } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
 import { releaseCommits } from "./releases.ts";
-import { savedFolders, unpack } from "./saved-directories.ts";
+import { savedDirs, unpack } from "./saved-directories.ts";
 
 const texts = z.record(z.string(), z.string());
 const Databases = z.object({ list: z.array(z.unknown()), ordersSql: z.string(), orders: texts });
@@ -29,13 +29,13 @@ const Content = z.object({
 });
 
 const contentOf = (release: string): z.infer<typeof Content> =>
-  Content.parse(JSON.parse(readFileSync(join(savedFolders, release, "content.json"), "utf8")));
+  Content.parse(JSON.parse(readFileSync(join(savedDirs, release, "content.json"), "utf8")));
 
 const json = { "content-type": "application/json" };
 
 /** Returns the files of a data directory that hold the row of the dropped database. */
-function filesWithSecret({ folder }: MemberProcess): readonly string[] {
-  return readdirSync(folder, { recursive: true, withFileTypes: true })
+function filesWithSecret({ dir }: MemberProcess): readonly string[] {
+  return readdirSync(dir, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && readFileSync(join(entry.parentPath, entry.name)).includes("a dropped secret"))
     .map(({ name }) => name);
 }
@@ -101,20 +101,20 @@ async function expectWhole(node: MemberProcess, release: string, name: string): 
   expect(await numberOf(node, "SELECT count(*) FROM item")).toBe(221);
 }
 
-async function member(id: string, runtime: RuntimeName, home: string, http?: number): Promise<MemberProcess> {
+async function member(id: string, runtime: RuntimeName, tempDir: string, http?: number): Promise<MemberProcess> {
   const ports = http === undefined ? {} : { ports: { http, raft: http + 2 } };
-  const node = await MemberProcess.create({ id, runtime, home, ...ports });
+  const node = await MemberProcess.create({ id, runtime, tempDir, ...ports });
   onTestFinished(() => node.kill());
   return node;
 }
 
-describe.each(readdirSync(savedFolders))("data directories written by release %s", (release) => {
+describe.each(readdirSync(savedDirs))("data directories written by release %s", (release) => {
   test.each(["stopped", "killed"].flatMap((id) => runtimesFor("bun").map((runtime) => [id, runtime] as const)))(
     "a single node's data directory from an earlier release (%s) opens with all its data, on %s",
     async (id, runtime) => {
-      const home = workspace();
-      unpack(release, id, home);
-      const node = await member(id, runtime, home);
+      const tempDir = workspace();
+      unpack(release, id, tempDir);
+      const node = await member(id, runtime, tempDir);
       await node.start();
       await expectWhole(node, release, id);
       await node.stop();
@@ -126,11 +126,11 @@ describe.each(readdirSync(savedFolders))("data directories written by release %s
   const { tokens } = contentOf(release);
   if (tokens !== undefined) {
     test("access tokens in a data directory from an earlier release keep their permissions", async () => {
-      const home = workspace();
-      unpack(release, "secured", home);
-      writeFileSync(join(home, "cluster.key"), clusterKey);
-      const node = await member("secured", "node", home);
-      await node.start(["-cluster-key", join(home, "cluster.key")]);
+      const tempDir = workspace();
+      unpack(release, "secured", tempDir);
+      writeFileSync(join(tempDir, "cluster.key"), clusterKey);
+      const node = await member("secured", "node", tempDir);
+      await node.start(["-cluster-key", join(tempDir, "cluster.key")]);
       const send = (secret: string, path: string, sql: string) =>
         ask(node, path, {
           method: "POST",
@@ -146,11 +146,11 @@ describe.each(readdirSync(savedFolders))("data directories written by release %s
   }
 
   test("a three-node cluster from an earlier release, whose leader was killed, restarts with all its data", async () => {
-    const home = workspace();
+    const tempDir = workspace();
     const nodes: MemberProcess[] = [];
     for (const [id, http] of Object.entries({ n1: 19_411, n2: 19_415, n3: 19_419 })) {
-      unpack(release, id, home);
-      nodes.push(await member(id, "node", home, http));
+      unpack(release, id, tempDir);
+      nodes.push(await member(id, "node", tempDir, http));
     }
     await Promise.all(nodes.map((node) => node.start()));
     const [first] = nodes;
@@ -164,9 +164,9 @@ describe.each(readdirSync(savedFolders))("data directories written by release %s
 });
 
 test("a 0.3.0 data directory without its receipts file recovers receipts from the log, and repeats no write", async () => {
-  const [release, home] = [releaseCommits["0.3.0"], workspace()];
-  rmSync(join(unpack(release, "killed", home), "receipts"));
-  const node = await member("killed", "node", home);
+  const [release, tempDir] = [releaseCommits["0.3.0"], workspace()];
+  rmSync(join(unpack(release, "killed", tempDir), "receipts"));
+  const node = await member("killed", "node", tempDir);
   await node.start();
   const { writes } = Held.parse(contentOf(release).held?.killed);
   const areReplayed: boolean[] = [];

@@ -12,7 +12,7 @@ import {
   refusedStart,
   write,
 } from "../../support/cluster-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
 
 /** Limit for a machine that is busy with other things. */
@@ -25,7 +25,7 @@ test("named databases need all nodes to be upgraded, and afterwards an old relea
   tags: "gate",
 }, async (context) => {
   const checkout = await checkoutFor(context);
-  const cluster = await idleCluster(["node", "node", "node"], patient);
+  const cluster = await idleCluster(["node", "node", "node"], longRaftTimeouts);
   const [node, oldNode, late] = [cluster.node(1), cluster.node(2), cluster.node(3)];
   for (const old of [oldNode, late]) old.checkout = checkout;
   await node.start([], startTimeoutMs);
@@ -43,7 +43,7 @@ test("named databases need all nodes to be upgraded, and afterwards an old relea
   await oldNode.start([], startTimeoutMs);
   await eventually(async () => expect([201, 409]).toContain((await create()).status), startTimeoutMs);
   const joining = await refusedStart(late, ["-join", node.raftAddress, "-join-attempts", "1"]);
-  expect(joining.said).toContain(`node n3 at ${late.raftAddress} runs a version of quolite that is too old for this`);
+  expect(joining.output).toContain(`node n3 at ${late.raftAddress} runs a version of quolite that is too old for this`);
 
   // The settings are in the log after SIGKILL, and in the checkpoint after a stop.
   for (const end of [() => oldNode.kill(), () => oldNode.stop()]) {
@@ -51,7 +51,7 @@ test("named databases need all nodes to be upgraded, and afterwards an old relea
     oldNode.checkout = checkout;
     expect(await refusedStart(oldNode, [])).toEqual({
       code: 1,
-      said: expect.stringMatching(/use a newer quolite|was written by a newer version/),
+      output: expect.stringMatching(/use a newer quolite|was written by a newer version/),
     });
     oldNode.checkout = undefined;
     await oldNode.start([], startTimeoutMs);
@@ -63,8 +63,8 @@ test("access tokens need all nodes to be upgraded, and afterwards 0.1.0 can't jo
   const checkout = await tokenlessCheckoutFor(context);
   const pem = (name: string) => join(import.meta.dirname, `../../fixtures/tls/${name}.pem`);
   const tls = ["-node-cert", pem("node"), "-node-key", pem("node-key"), "-node-ca-cert", pem("authority")];
-  const cluster = await idleCluster(["node", "node", "node"], [...tls, ...patient]);
-  const [key, users] = [join(cluster.home, "key"), join(cluster.home, "users")];
+  const cluster = await idleCluster(["node", "node", "node"], [...tls, ...longRaftTimeouts]);
+  const [key, users] = [join(cluster.tempDir, "key"), join(cluster.tempDir, "users")];
   writeFileSync(key, `qlk_${"1a".repeat(32)}`);
   writeFileSync(users, '[{"username": "*", "perms": ["all"]}]');
   const keyed = ["-cluster-key", key, "-auth", users];
@@ -82,8 +82,8 @@ test("access tokens need all nodes to be upgraded, and afterwards 0.1.0 can't jo
   await oldNode.start(keyed, startTimeoutMs);
   await eventually(async () => expect([201, 409]).toContain((await create()).status), startTimeoutMs);
   const joining = await refusedStart(late, ["-join", node.raftAddress, "-join-attempts", "1"]);
-  expect(joining.said).toContain("too old for this");
+  expect(joining.output).toContain("too old for this");
   await oldNode.stop();
   oldNode.checkout = checkout;
-  expect((await refusedStart(oldNode, [])).said).toContain("newer version");
+  expect((await refusedStart(oldNode, [])).output).toContain("newer version");
 });

@@ -3,14 +3,14 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { ask, handOver, idleCluster, numberOf, write } from "../../support/cluster-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
 
 const checkoutFor = releaseCheckout("0.2.0");
 
 test("a user's PRAGMA foreign_keys=OFF survives leader changes to and from 0.2.0, and doesn't override another's ON", async (context) => {
-  const cluster = await idleCluster(["node", "node"], ["-fk", ...patient]);
-  const [oldNode, node, users] = [cluster.node(1), cluster.node(2), join(cluster.home, "users")];
+  const cluster = await idleCluster(["node", "node"], ["-fk", ...longRaftTimeouts]);
+  const [oldNode, node, users] = [cluster.node(1), cluster.node(2), join(cluster.tempDir, "users")];
   writeFileSync(users, '[{"username": "*", "perms": ["all"]}]');
   oldNode.checkout = await checkoutFor(context);
   await oldNode.start(["-auth", users]);

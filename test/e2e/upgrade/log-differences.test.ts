@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { eventually, idleCluster, numberOf, refusedStart, write } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
 
 /** Limit for a machine that is busy with other things. */
@@ -16,7 +16,7 @@ async function change(node: MemberProcess): Promise<void> {
 
 test("a killed node can be downgraded in a mixed cluster, but not once its log contains page diffs", async (context) => {
   const checkout = await checkoutFor(context);
-  const cluster = await idleCluster(["node", "node"], patient);
+  const cluster = await idleCluster(["node", "node"], longRaftTimeouts);
   const [node, other] = [cluster.node(1), cluster.node(2)];
   const restart = async (one: MemberProcess, from: string | undefined): Promise<void> => {
     await one.kill();
@@ -33,12 +33,12 @@ test("a killed node can be downgraded in a mixed cluster, but not once its log c
 
   await restart(other, undefined);
   await restart(node, undefined);
-  await eventually(() => expect(node.server.said).toContain("the log keeps differences of pages"), startTimeoutMs);
+  await eventually(() => expect(node.server.output).toContain("the log keeps differences of pages"), startTimeoutMs);
   await change(node);
   await node.kill();
   node.checkout = checkout;
-  const { said } = await refusedStart(node, []);
-  expect(said).toMatch(/the log holds a pages entry of a newer version at .*: use a newer quolite/);
+  const { output } = await refusedStart(node, []);
+  expect(output).toMatch(/the log holds a pages entry of a newer version at .*: use a newer quolite/);
   await restart(node, undefined);
   expect(await numberOf(node, "SELECT n FROM a", "?level=strong")).toBe(4);
 });

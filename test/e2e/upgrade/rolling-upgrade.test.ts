@@ -13,7 +13,7 @@ import {
   refusedStart,
 } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
 import { fileOf, fileWithNull, plants } from "../node/application-files.ts";
 import { CheckedClients } from "./checked-clients.ts";
@@ -36,7 +36,7 @@ async function upgrade(node: MemberProcess): Promise<void> {
 
 async function join(node: MemberProcess, through: MemberProcess): Promise<void> {
   await node.start(["-join", through.raftAddress], startTimeoutMs);
-  await eventually(() => expect(node.server.said).toMatch(/snapshot at index \d+ fetched/));
+  await eventually(() => expect(node.server.output).toMatch(/snapshot at index \d+ fetched/));
 }
 
 /** Copies a named database and drops the copy. */
@@ -103,7 +103,7 @@ for (const [version, earlierCheckoutFor] of Object.entries(earlierCheckouts)) {
 }
 
 test("/db/load is forwarded in both directions between nodes of an old and the current release", async (context) => {
-  const cluster = await idleCluster(["node", "node"], patient);
+  const cluster = await idleCluster(["node", "node"], longRaftTimeouts);
   const [oldNode, node] = [cluster.node(1), cluster.node(2)];
   oldNode.checkout = await firstCheckoutFor(context);
   await oldNode.start([], startTimeoutMs);
@@ -120,7 +120,7 @@ test("/db/load is forwarded in both directions between nodes of an old and the c
 });
 
 test("in a mixed-version cluster, libSQL clients can write once the leader is upgraded", async (context) => {
-  const cluster = await idleCluster(["node", "node"], patient);
+  const cluster = await idleCluster(["node", "node"], longRaftTimeouts);
   const [oldNode, node] = [cluster.node(1), cluster.node(2)];
   oldNode.checkout = await firstCheckoutFor(context);
   await oldNode.start([], startTimeoutMs);
@@ -137,7 +137,7 @@ test("in a mixed-version cluster, libSQL clients can write once the leader is up
 });
 
 test("leases are refused until all members are upgraded from 0.1.0", async (context) => {
-  const cluster = await idleCluster(["node", "node"], patient);
+  const cluster = await idleCluster(["node", "node"], longRaftTimeouts);
   const [oldNode, node] = [cluster.node(1), cluster.node(2)];
   oldNode.checkout = await earlierCheckouts["0.1.0"](context);
   await oldNode.start([], startTimeoutMs);
@@ -173,8 +173,8 @@ test("nodes of the last and the current release bootstrap a cluster together, an
   ] as const;
   await Promise.all(
     joins.map(async ([stranger, { raftAddress }]) => {
-      const { said } = await refusedStart(stranger, ["-join", raftAddress]);
-      expect(said).toContain(`clustering failure: this node belongs to another cluster than ${raftAddress}`);
+      const { output } = await refusedStart(stranger, ["-join", raftAddress]);
+      expect(output).toContain(`clustering failure: this node belongs to another cluster than ${raftAddress}`);
     }),
   );
 });

@@ -7,7 +7,7 @@ import { eventually, handOver, idleCluster, numberOf, refusedStart, write } from
 import { MemberProcess } from "../../support/cluster-process.ts";
 import { configOf } from "../../support/config-fixture.ts";
 import { workspace } from "../../support/node-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
 
 /** Limit for a machine that is busy with other things. */
@@ -29,7 +29,7 @@ async function firstChange({ url }: MemberProcess): Promise<{ readonly status: n
 
 test("change capture needs all nodes to be upgraded, and afterwards an old release can't join", async (context) => {
   const checkout = await checkoutFor(context);
-  const cluster = await idleCluster(["node", "node", "node"], patient);
+  const cluster = await idleCluster(["node", "node", "node"], longRaftTimeouts);
   const [node, oldNode, late] = [cluster.node(1), cluster.node(2), cluster.node(3)];
   for (const old of [oldNode, late]) old.checkout = checkout;
   await node.start([], startTimeoutMs);
@@ -47,18 +47,18 @@ test("change capture needs all nodes to be upgraded, and afterwards an old relea
   await eventually(async () => {
     expect(await firstChange(oldNode)).toEqual({ status: 200, text: expect.stringContaining(`"position"`) });
   }, startTimeoutMs);
-  const { said } = await refusedStart(late, ["-join", node.raftAddress, "-join-attempts", "1"]);
-  expect(said).toContain(`node n3 at ${late.raftAddress} runs a version of quolite that is too old for this`);
+  const { output } = await refusedStart(late, ["-join", node.raftAddress, "-join-attempts", "1"]);
+  expect(output).toContain(`node n3 at ${late.raftAddress} runs a version of quolite that is too old for this`);
   await write(node, "INSERT INTO foo VALUES(2)");
   expect(await numberOf(oldNode, "SELECT count(*) FROM foo", "?level=strong")).toBe(2);
 });
 
 test("a node can be downgraded to the first release once change capture has stopped", async (context) => {
   const checkout = await checkoutFor(context);
-  const later = await MemberProcess.create({ id: "n1", runtime: "node", home: workspace() });
+  const later = await MemberProcess.create({ id: "n1", runtime: "node", tempDir: workspace() });
   onTestFinished(() => later.kill());
   const flags = ["-node-id", later.id, "-http-addr", later.httpAddress, "-raft-addr", later.raftAddress];
-  const config = configOf(flags, later.folder);
+  const config = configOf(flags, later.dir);
   const lines: string[] = [];
   const node = new NodeServer({
     ports,

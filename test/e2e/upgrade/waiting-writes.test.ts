@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, type TestContext, test } from "vitest
 import { ask, execute, idleCluster, later, numberOf, write } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { postOf } from "../../support/node-fixture.ts";
-import { patient } from "../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
 
 const checkoutFor = releaseCheckout("0.2.0");
@@ -39,7 +39,7 @@ async function occupy(leader: MemberProcess): Promise<() => void> {
 describe.for(["0.2.0", "this checkout"])("writes that wait for the writer, in %s", (version) => {
   async function start(context: TestContext, count: 1 | 2, applyTimeout: string) {
     const runtimes = Array<"node">(count).fill("node");
-    const cluster = await idleCluster(runtimes, [...patient, "-raft-apply-timeout", applyTimeout]);
+    const cluster = await idleCluster(runtimes, [...longRaftTimeouts, "-raft-apply-timeout", applyTimeout]);
     const [leader, last] = [cluster.node(1), cluster.node(count)];
     if (version === "0.2.0") leader.checkout = last.checkout = await checkoutFor(context);
     await leader.start([]);

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Database, Transaction, TransactionMode } from "../../../src/core/client/mod.ts";
-import { Dice } from "../../support/rng.ts";
+import { Rng } from "../../support/rng.ts";
 import { interpret, Ledger, type Run, SerialOracle } from "../../support/serial-oracle.ts";
 import { open } from "../../support/this-runtime.ts";
 import { firstSeed, isFullTier } from "../../support/tier.ts";
@@ -41,7 +41,7 @@ const rowsOf = async (db: Queries, sql: string): Promise<unknown[][]> => (await 
 async function overlap(
   db: Database,
   plain: Queries,
-  dice: Dice,
+  rng: Rng,
   drawn: readonly (readonly [TransactionMode, readonly string[]])[],
 ) {
   const committed: Run[] = [];
@@ -54,7 +54,7 @@ async function overlap(
     let step = steps.next();
     while (!step.done) {
       // Sometimes the statement is too long for the main thread.
-      const sql = dice.chance(0.05) ? `${step.value} /*${" ".repeat(2_000)}*/` : step.value;
+      const sql = rng.chance(0.05) ? `${step.value} /*${" ".repeat(2_000)}*/` : step.value;
       step = steps.next(await rowsOf(tx, sql).catch((error: Error) => error));
       if (mode !== "immediate") yield;
     }
@@ -62,7 +62,7 @@ async function overlap(
   }
   const running = drawn.map(([mode, statements]) => perform(mode, statements));
   while (running.length > 0) {
-    const at = dice.below(running.length);
+    const at = rng.below(running.length);
     if ((await running[at]?.next())?.done) running.splice(at, 1);
   }
   return committed;
@@ -91,8 +91,8 @@ describe.each([
 ])("parallel transactions (%s)", (place, db, marker) => {
   let tables = 0;
   async function play(seed: number, kind: "random" | "independent" | "overtaking"): Promise<number> {
-    const dice = new Dice(seed, place);
-    const ledger = new Ledger(dice, `${++tables}`, kind === "overtaking" || undefined);
+    const rng = new Rng(seed, place);
+    const ledger = new Ledger(rng, `${++tables}`, kind === "overtaking" || undefined);
     const oracle = new SerialOracle(ledger);
     await db.batch(ledger.schema);
     let commits = 0;
@@ -103,10 +103,10 @@ describe.each([
           if (kind === "independent") return ["parallel", ledger.drawIndependent()];
           if (kind === "overtaking")
             return at < 4 ? ["parallel", ledger.drawInsert()] : ["immediate", ledger.drawMark()];
-          return [dice.pick(["parallel", "parallel", "parallel", "concurrent", "immediate"]), ledger.draw()];
+          return [rng.pick(["parallel", "parallel", "parallel", "concurrent", "immediate"]), ledger.draw()];
         },
       );
-      const runs = await overlap(db, kind === "overtaking" ? marker : db, dice, drawn);
+      const runs = await overlap(db, kind === "overtaking" ? marker : db, rng, drawn);
       const stored = await Promise.all(ledger.dump.map((sql) => rowsOf(db, sql)));
       if (!oracle.explains(runs, stored)) expect.fail(`seed ${seed}: ${JSON.stringify({ runs, stored }, null, 1)}`);
       commits += runs.length / drawn.length;

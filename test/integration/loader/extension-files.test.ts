@@ -8,26 +8,26 @@ import { afterAll, expect, test } from "vitest";
 import { readExtensionFiles } from "../../../src/core/loader/extension-files.ts";
 import { files } from "../../../src/runtime/shared/mod.ts";
 
-const home = mkdtempSync(join(tmpdir(), "quolite-extensions-"));
-afterAll(() => rmSync(home, { recursive: true }));
+const tempDir = mkdtempSync(join(tmpdir(), "quolite-extensions-"));
+afterAll(() => rmSync(tempDir, { recursive: true }));
 
-const folder = join(home, "folder");
-mkdirSync(join(folder, "inner"), { recursive: true });
-copyFileSync("test/fixtures/extensions/rot13.wasm", join(folder, "rot13.wasm"));
-writeFileSync(join(home, "native.so"), "\x7fELF");
-writeFileSync(join(home, "inner.zip"), zipSync({ "a/b.wasm": new Uint8Array(4) }));
-writeFileSync(join(home, "broken.zip"), "PK\x03\x04nonsense");
-writeFileSync(join(home, "broken.tar.gz"), Uint8Array.of(0x1f, 0x8b, 8, 0, 1, 2, 3, 4));
-writeFileSync(join(home, "readme"), "nonsense");
+const dir = join(tempDir, "folder");
+mkdirSync(join(dir, "inner"), { recursive: true });
+copyFileSync("test/fixtures/extensions/rot13.wasm", join(dir, "rot13.wasm"));
+writeFileSync(join(tempDir, "native.so"), "\x7fELF");
+writeFileSync(join(tempDir, "inner.zip"), zipSync({ "a/b.wasm": new Uint8Array(4) }));
+writeFileSync(join(tempDir, "broken.zip"), "PK\x03\x04nonsense");
+writeFileSync(join(tempDir, "broken.tar.gz"), Uint8Array.of(0x1f, 0x8b, 8, 0, 1, 2, 3, 4));
+writeFileSync(join(tempDir, "readme"), "nonsense");
 // GNU tar takes a drive letter for a host, and the tar of macOS would add a file with each file's attributes.
-const inHome = { cwd: home, env: { ...process.env, COPYFILE_DISABLE: "1" } };
-execFileSync("tar", ["-czf", "flat.tar.gz", "-C", "folder", "rot13.wasm"], inHome);
-execFileSync("tar", ["-czf", "deep.tar.gz", "folder"], inHome);
+const inTempDir = { cwd: tempDir, env: { ...process.env, COPYFILE_DISABLE: "1" } };
+execFileSync("tar", ["-czf", "flat.tar.gz", "-C", "folder", "rot13.wasm"], inTempDir);
+execFileSync("tar", ["-czf", "deep.tar.gz", "folder"], inTempDir);
 
-const damaged = join(home, "damaged");
+const damaged = join(tempDir, "damaged");
 
 test("an extension file or archive that is corrupted at any offset is read or rejected with a reason", async () => {
-  const sources = ["folder/rot13.wasm", "flat.tar.gz"].map((name) => readFileSync(join(home, name)));
+  const sources = ["folder/rot13.wasm", "flat.tar.gz"].map((name) => readFileSync(join(tempDir, name)));
   const source = fc.constantFrom(...sources);
   await fc.assert(
     fc.asyncProperty(source, fc.nat(), fc.nat(255), fc.boolean(), async (whole, place, byte, isCut) => {
@@ -45,7 +45,7 @@ test("an extension file or archive that is corrupted at any offset is read or re
 const read = async (...names: readonly string[]) => {
   const found = await readExtensionFiles(
     files,
-    names.map((name) => join(home, name)),
+    names.map((name) => join(tempDir, name)),
     async (path) => path,
   );
   return found.ok ? found.value.map(({ name }) => name) : found.error;

@@ -15,7 +15,7 @@ export interface NodeBefore {
 }
 
 /** Finds rare states of a cluster in the inputs and outputs of the nodes and in the engines' messages. */
-export class ClusterSights {
+export class CoverageProbes {
   readonly #coverage: Coverage;
   /** Nodes that have a part of another node's database on their disks. */
   readonly #fetching = new Set<string>();
@@ -33,7 +33,7 @@ export class ClusterSights {
     if (path.endsWith("/fetch.tmp")) this.#fetching.add(name);
   }
 
-  engineSaid(message: FromEngine): void {
+  engineOutput(message: FromEngine): void {
     if (message.type === "entries")
       this.#hit(
         message.entries === null

@@ -60,12 +60,12 @@ export class Inspector {
   }
 
   /**
-   * Checks the data folder after a clean stop. `db.sqlite` must be the whole database, with the checksum of the last
+   * Checks the data directory after a clean stop. `db.sqlite` must be the whole database, with the checksum of the last
    * entry. `hadRoom` is false if the disk was full, the only reason for an unfinished last checkpoint.
    */
-  checkFolder(files: FaultyFiles, folder: string, audits: readonly string[], hadRoom: boolean): StoredDatabase | null {
+  checkDir(files: FaultyFiles, dir: string, audits: readonly string[], hadRoom: boolean): StoredDatabase | null {
     const property = "a clean stop leaves the whole database in db.sqlite";
-    const slot = decodeSlots(SlotKind.checkpoint, files.bytes(`${folder}/checkpoint`), this.hasher);
+    const slot = decodeSlots(SlotKind.checkpoint, files.bytes(`${dir}/checkpoint`), this.hasher);
     const record = slot.ok && slot.value !== null ? decodeCheckpointRecord(slot.value.payload) : null;
     // The node never received any data, or had no room for it.
     if (record === null) return null;
@@ -73,7 +73,7 @@ export class Inspector {
     const { pageSize, pageCount, checksum, base, index, target } = record.value;
     if (!hadRoom && (index < target || base !== "db.sqlite")) return null;
     if (index < target) throw new Violation(property, `the checkpoint to entry ${target} is not finished`);
-    const bytes = files.bytes(`${folder}/db.sqlite`);
+    const bytes = files.bytes(`${dir}/db.sqlite`);
     if (base !== "db.sqlite" || bytes.length !== pageSize * pageCount)
       throw new Violation(property, `${base} has ${pageCount} pages of ${pageSize}, db.sqlite ${bytes.length} bytes`);
     const store = new MemoryStore(pageSize, bytes);

@@ -1,6 +1,6 @@
 import { Violation } from "../harness/simulation.ts";
 
-/** What a client knows about a lease that it was granted. Times are those of the world. */
+/** What a client knows about a lease that it was granted. Times are those of the simulation. */
 export interface Tenure {
   readonly id: number;
   readonly holder: string;

@@ -6,8 +6,8 @@ import type {
   Snapshot,
   Snapshots,
 } from "../../../src/core/service/mod.ts";
-import type { Dice } from "../../support/rng.ts";
-import { Violation, type World } from "../harness/simulation.ts";
+import type { Rng } from "../../support/rng.ts";
+import { type Simulation, Violation } from "../harness/simulation.ts";
 import type { Thread } from "../harness/thread.ts";
 import { DatabaseCopy } from "./database-copy.ts";
 import type { RaftSafety } from "./raft-safety.ts";
@@ -34,23 +34,23 @@ const retryMs = 50;
  * changed page.
  */
 export class LogFollower {
-  readonly #world: World;
+  readonly #sim: Simulation;
   readonly #safety: RaftSafety;
   readonly #name: string;
   readonly #received: ReceivedEntries;
-  readonly #dice: Dice;
+  readonly #rng: Rng;
   readonly #copy: DatabaseCopy;
   /** Everything up to here was received, or is in the copy. */
   #index = logIndex(0);
   #process: { readonly node: FollowedNode; readonly thread: Thread } | null = null;
   #subscription: LogSubscription | null = null;
 
-  constructor(world: World, hasher: Hasher, safety: RaftSafety, name: string, received: ReceivedEntries) {
-    this.#world = world;
+  constructor(sim: Simulation, hasher: Hasher, safety: RaftSafety, name: string, received: ReceivedEntries) {
+    this.#sim = sim;
     this.#safety = safety;
     this.#name = name;
     this.#received = received;
-    this.#dice = world.dice(`follower of ${name}`);
+    this.#rng = sim.rng(`follower of ${name}`);
     this.#copy = new DatabaseCopy(hasher);
   }
 
@@ -76,7 +76,7 @@ export class LogFollower {
       const subscription = node.committedLog.follow(this.#index, {
         committed: (entry) => this.#committed(entry),
         compacted: () => {
-          this.#world.coverage.hit("slow follower told");
+          this.#sim.coverage.hit("slow follower told");
           this.#checkCompacted();
           return this.follow(node, thread);
         },
@@ -91,15 +91,15 @@ export class LogFollower {
 
   /** Brings the copy up to date if no entry comes any more. */
   finish(): void {
-    this.#process?.thread.at(this.#world.nowMs, () => this.#refresh());
+    this.#process?.thread.at(this.#sim.nowMs, () => this.#refresh());
   }
 
   async #committed(entry: CommittedEntry): Promise<void> {
     this.#check(entry);
     this.#index = entry.index;
     this.#copy.note(entry);
-    if (this.#dice.chance(slowChance)) await this.#sleep(this.#dice.random() * slowMsMax);
-    if (this.#dice.chance(refreshChance)) await this.#refresh();
+    if (this.#rng.chance(slowChance)) await this.#sleep(this.#rng.random() * slowMsMax);
+    if (this.#rng.chance(refreshChance)) await this.#refresh();
   }
 
   #check(entry: CommittedEntry): void {
@@ -134,7 +134,7 @@ export class LogFollower {
       const isCopied = snapshot !== null && (await this.#copy.replace(snapshot));
       snapshot?.release();
       if (isCopied) {
-        this.#world.coverage.hit("follower begins with a snapshot");
+        this.#sim.coverage.hit("follower begins with a snapshot");
         this.#checkCopy(snapshot);
         this.#index = snapshot.index;
         return;
@@ -148,7 +148,7 @@ export class LogFollower {
     const snapshot = this.#process?.node.snapshots.open() ?? null;
     if (snapshot === null) return;
     if (snapshot.checksum === this.#copy.checksumDue && (await this.#copy.refresh(snapshot))) {
-      this.#world.coverage.hit("copy refreshed by changed pages");
+      this.#sim.coverage.hit("copy refreshed by changed pages");
       this.#checkCopy(snapshot);
     }
     snapshot.release();
@@ -168,14 +168,14 @@ export class LogFollower {
   /** In the process: without it nobody wakes up. */
   #sleep(ms: number): Promise<void> {
     return new Promise((resolve) => {
-      this.#process?.thread.at(this.#world.nowMs + ms, resolve);
+      this.#process?.thread.at(this.#sim.nowMs + ms, resolve);
     });
   }
 
   #fail(property: string, message: string): never {
     const violation = new Violation(property, `${this.#name}: ${message}`);
     // An error of a follower ends only its own subscription.
-    this.#world.fail(violation);
+    this.#sim.fail(violation);
     throw violation;
   }
 }

@@ -78,7 +78,7 @@ export class LogMirror {
     return index === this.#base.index ? this.#base : (this.#entries[index - this.#base.index - 1] ?? null);
   }
 
-  /** Handles a write to a file of the data folder. `read` returns the file's current content. */
+  /** Handles a write to a file of the data directory. `read` returns the file's current content. */
   written(path: string, bytes: Uint8Array, position: number, read: ReadFile): void {
     const name = segmentName.exec(path)?.[1];
     if (name === undefined) return;
@@ -135,7 +135,7 @@ export class LogMirror {
   }
 
   /** Handles a message of the engine at once. `chainOf` returns the chain of a committed entry. */
-  engineSaid(message: FromEngine, chainOf: (index: number) => bigint): void {
+  engineOutput(message: FromEngine, chainOf: (index: number) => bigint): void {
     switch (message.type) {
       case "recovered": {
         const { index, term } = message.log.start;

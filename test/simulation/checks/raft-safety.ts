@@ -3,9 +3,9 @@ import type { ClusterNode, NodeEffect, NodeEvent } from "../../../src/core/conse
 import type { Member, Message, RoleName } from "../../../src/core/consensus/raft/mod.ts";
 import { EntryKind, hasDifferences } from "../../../src/core/storage/log/mod.ts";
 import type { FromEngine } from "../../../src/core/storage/work/mod.ts";
-import { Violation, type World } from "../harness/simulation.ts";
+import { type Simulation, Violation } from "../harness/simulation.ts";
 import { CommittedRows } from "./committed-rows.ts";
-import { ClusterSights } from "./coverage-probes.ts";
+import { CoverageProbes } from "./coverage-probes.ts";
 import { type LoggedBody, LogMirror, type ReadFile } from "./log-mirror.ts";
 import { PromiseKeeping } from "./promise-keeping.ts";
 import { RecordedChanges } from "./recorded-changes.ts";
@@ -58,10 +58,10 @@ const committing: ReadonlySet<string> = new Set(["received", "executed", "logged
  * message promises anything that is not on disk yet.
  */
 export class RaftSafety {
-  readonly #world: World;
+  readonly #sim: Simulation;
   readonly #hasher: Hasher;
   readonly #records = new Map<string, NodeRecord>();
-  /** Logs of lost disks, by node and data folder. Their entries were there when they were counted. */
+  /** Logs of lost disks, by node and data directory. Their entries were there when they were counted. */
   readonly #lost = new Map<string, LogMirror>();
   readonly #leaders = new Map<number, string>();
   readonly #chains = new Map<string, bigint>();
@@ -75,14 +75,14 @@ export class RaftSafety {
   readonly #rows = new CommittedRows((index) => this.termOf(index));
   readonly elections: Election[] = [];
   readonly #promises: PromiseKeeping;
-  readonly #sights: ClusterSights;
+  readonly #probes: CoverageProbes;
 
-  constructor(world: World, hasher: Hasher, copies: RowCopies) {
-    this.#world = world;
+  constructor(sim: Simulation, hasher: Hasher, copies: RowCopies) {
+    this.#sim = sim;
     this.#copies = copies;
     this.#hasher = hasher;
     this.#promises = new PromiseKeeping((violation) => this.#end(violation));
-    this.#sights = new ClusterSights(world.coverage);
+    this.#probes = new CoverageProbes(sim.coverage);
   }
 
   /** The highest index that any node knows as committed. */
@@ -160,11 +160,11 @@ export class RaftSafety {
   /** Handles an empty disk. */
   wiped(name: string): void {
     const { mirror, members } = this.#record(name);
-    const folder = members.find(({ id }) => id === name)?.dataDirId;
-    if (folder !== undefined) this.#lost.set(`${name}/${folder}`, mirror);
+    const dir = members.find(({ id }) => id === name)?.dataDirId;
+    if (dir !== undefined) this.#lost.set(`${name}/${dir}`, mirror);
     this.#records.delete(name);
     this.#promises.wiped(name);
-    this.#sights.wiped(name);
+    this.#probes.wiped(name);
   }
 
   /** Handles the end of its process. */
@@ -175,16 +175,16 @@ export class RaftSafety {
 
   written(name: string, path: string, bytes: Uint8Array, position: number, read: ReadFile): void {
     this.#record(name).mirror.written(path, bytes, position, read);
-    this.#sights.written(name, path);
+    this.#probes.written(name, path);
   }
 
   synced(name: string, path: string): void {
     this.#record(name).mirror.synced(path);
   }
 
-  engineSaid(name: string, message: FromEngine): void {
-    this.#sights.engineSaid(message);
-    this.#record(name).mirror.engineSaid(message, (index) => {
+  engineOutput(name: string, message: FromEngine): void {
+    this.#probes.engineOutput(message);
+    this.#record(name).mirror.engineOutput(message, (index) => {
       const known = this.#committed[index];
       if (known === undefined)
         this.#fail("State Machine Safety", `${name} has a snapshot of entry ${index}, which nobody has committed`);
@@ -197,7 +197,7 @@ export class RaftSafety {
     const record = this.#record(name);
     const committedIndex = this.commitIndex;
     const { role, term, members, mirror } = record;
-    this.#sights.stepped(name, { role, term, members, lastIndex: mirror.lastIndex }, event, effects);
+    this.#probes.stepped(name, { role, term, members, lastIndex: mirror.lastIndex }, event, effects);
     record.checkpointIndex = node.checkpointIndex;
     if (event.type === "recovered") this.#recovered(name, record, event);
     else if (event.type === "hard-state-saved") {
@@ -264,9 +264,9 @@ export class RaftSafety {
       this.commitIndex,
       ...this.elections.filter((other) => other.term > term).map((other) => other.commitIndex),
     );
-    this.elections.push({ term, name, timeMs: this.#world.nowMs, commitIndex: this.commitIndex });
-    this.#world.line(name, `leads term ${term}`);
-    this.#world.coverage.hit("election");
+    this.elections.push({ term, name, timeMs: this.#sim.nowMs, commitIndex: this.commitIndex });
+    this.#sim.line(name, `leads term ${term}`);
+    this.#sim.coverage.hit("election");
     const { mirror } = record;
     if (mirror.baseIndex <= index && mirror.entry(index)?.chain !== this.#committed[index]?.chain)
       this.#fail("Leader Completeness", `${name}, leader of term ${term}, lacks entry ${index}, which is committed`);
@@ -337,8 +337,8 @@ export class RaftSafety {
     if (commitIndex <= record.raftCommitIndex) return;
     record.raftCommitIndex = commitIndex;
     const voters = latest.configuration.members.filter(({ voter }) => voter);
-    const holders = voters.filter(({ id, dataDirId: folder }) => {
-      const mirror = this.#lost.get(`${id}/${folder}`) ?? this.#records.get(id)?.mirror;
+    const holders = voters.filter(({ id, dataDirId: dir }) => {
+      const mirror = this.#lost.get(`${id}/${dir}`) ?? this.#records.get(id)?.mirror;
       if (mirror === undefined) return false;
       if (mirror.baseIndex >= commitIndex) return true;
       return mirror.durableIndex >= commitIndex && mirror.entry(commitIndex)?.term === hardState.term;
@@ -357,12 +357,12 @@ export class RaftSafety {
         new LogMirror(this.#hasher, (entry, before, kind, body) => {
           const { index, term, chain } = entry;
           const fault = this.#changes.wrote(entry, before, kind, body.bytes);
-          if (kind === EntryKind.pages && hasDifferences(body.bytes)) this.#world.coverage.hit("differences logged");
+          if (kind === EntryKind.pages && hasDifferences(body.bytes)) this.#sim.coverage.hit("differences logged");
           if (this.#changes.isOnAfter(before) && !this.#changes.isOnAfter(entry))
-            this.#world.coverage.hit("row changes no longer recorded");
+            this.#sim.coverage.hit("row changes no longer recorded");
           if (fault !== null) this.#fail("entries are as the settings before them demand", `${name}: ${fault}`);
           if (kind === EntryKind.part && !this.isLeader(name))
-            this.#world.coverage.hit("part of a transaction replicated");
+            this.#sim.coverage.hit("part of a transaction replicated");
           const key = `${index}/${term}`;
           const known = this.#chains.get(key);
           if (known !== undefined && known !== chain)
@@ -384,7 +384,7 @@ export class RaftSafety {
 
   #end(violation: Violation): never {
     // Running code may catch the error.
-    this.#world.fail(violation);
+    this.#sim.fail(violation);
     throw violation;
   }
 }

@@ -11,7 +11,7 @@ import { type LtxHeader, parseLtxHeader } from "../../../src/core/storage/ltx/mo
 import { pageHash } from "../../../src/core/storage/pages/mod.ts";
 import { replicaFile, restoreDatabase } from "../../support/restored-database.ts";
 import type { SimulatedStore } from "../harness/simulated-store.ts";
-import { Violation, type World } from "../harness/simulation.ts";
+import { type Simulation, Violation } from "../harness/simulation.ts";
 import type { ReceivedEntries } from "./log-follower.ts";
 import { RestorePoints } from "./restore-points.ts";
 
@@ -72,12 +72,12 @@ export class ReplicaCheck {
   }
 
   /** Checks the retention, and unless several clocks may have been wrong, the restores by time. */
-  async judgeTimes(world: World, retentionMs: number, hasSeveralWrongClocks: boolean): Promise<void> {
+  async judgeTimes(sim: Simulation, retentionMs: number, hasSeveralWrongClocks: boolean): Promise<void> {
     const points = new RestorePoints(this.#store);
     points.judgeRetention(retentionMs);
     if (hasSeveralWrongClocks) return;
-    const restores = await points.judgeTimes(this.#files, (key) => this.#headerOf(key), world.nowMs);
-    if (restores > 0) world.coverage.hit("replica restored by time");
+    const restores = await points.judgeTimes(this.#files, (key) => this.#headerOf(key), sim.nowMs);
+    if (restores > 0) sim.coverage.hit("replica restored by time");
   }
 
   #restore(through: number): ReturnType<typeof restoreDatabase> {

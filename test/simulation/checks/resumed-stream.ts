@@ -15,7 +15,7 @@ export class ResumedStream {
 
   /** Reads from a node for a while. Returns whether the stream has begun. */
   async follow(node: string, waitMsMax: number): Promise<boolean> {
-    const { lab } = this.#client;
+    const { context } = this.#client;
     const headers = { accept: "application/x-ndjson", "last-event-id": this.#lastId };
     const reply = await this.#client.send(
       { method: "GET", target: "/db/changes?table=paid", headers, waitMsMax },
@@ -27,11 +27,11 @@ export class ResumedStream {
     const events = lines.map((line) => JSON.parse(line)).filter(({ type }) => type !== "end");
     for (const { type, id, reason, events: changes = [] } of events) {
       this.#lastId = id;
-      if (type === "reset") lab.world.coverage.hit(`stream reset: ${reason}`);
+      if (type === "reset") context.sim.coverage.hit(`stream reset: ${reason}`);
       if (type === "reset") this.#rows = [];
       for (const { after } of changes) {
         const last = this.#rows.at(-1)?.id ?? after.id - 1;
-        lab.check(after.id === last + 1, property, `${node} sent the row ${after.id} after ${last}`);
+        context.check(after.id === last + 1, property, `${node} sent the row ${after.id} after ${last}`);
         this.#rows.push(after);
       }
     }
@@ -41,6 +41,6 @@ export class ResumedStream {
   /** Checks that the database has what the stream has delivered. Call it once the stream has resumed on a node that is up to date. */
   judge(numbers: readonly number[]): void {
     const lost = this.#rows.find(({ number }) => !numbers.includes(number));
-    this.#client.lab.check(lost === undefined, property, `the database has lost the payment ${lost?.number}`);
+    this.#client.context.check(lost === undefined, property, `the database has lost the payment ${lost?.number}`);
   }
 }

@@ -3,11 +3,11 @@ import type { SqlConnection, Sqlite } from "../../../src/core/sql/sqlite/mod.ts"
 import { applyRecord, type DecodedPages, EntryKind, wordsOf } from "../../../src/core/storage/log/mod.ts";
 import { decodeStoredPages } from "../../../src/core/storage/log/stored-differences.ts";
 import { differenceMark, isDifference } from "../../../src/core/storage/pages/mod.ts";
-import type { Dice } from "../../support/rng.ts";
+import type { Rng } from "../../support/rng.ts";
 import { MemorySnapshots, MemoryStore } from "../../unit/sql/sqlite/memory-store.ts";
 import { ChangedCopy, rowsOf } from "../../unit/storage/writer/changed-copy.ts";
 import type { Coverage } from "../harness/coverage.ts";
-import type { World } from "../harness/simulation.ts";
+import type { Simulation } from "../harness/simulation.ts";
 import type { LoggedBody } from "./log-mirror.ts";
 import type { QueryHistory } from "./query-history.ts";
 
@@ -24,7 +24,7 @@ const triggers = "SELECT name FROM sqlite_schema WHERE type = 'trigger'";
 export class RowCopies {
   readonly #sqlite: Sqlite;
   readonly #coverage: Coverage;
-  readonly #dice: Dice;
+  readonly #rng: Rng;
   readonly #queries: QueryHistory;
   /** Null after a load. */
   #pages: MemoryStore | null = new MemoryStore();
@@ -33,11 +33,11 @@ export class RowCopies {
   #parts: LoggedBody[] = [];
 
   /** `queries`: run after each entry. */
-  constructor(sqlite: Sqlite, world: World, queries: QueryHistory) {
+  constructor(sqlite: Sqlite, sim: Simulation, queries: QueryHistory) {
     this.#sqlite = sqlite;
     this.#queries = queries;
-    this.#coverage = world.coverage;
-    this.#dice = world.dice("comparisons of rows");
+    this.#coverage = sim.coverage;
+    this.#rng = sim.rng("comparisons of rows");
   }
 
   /** Handles the next committed entry. Returns the difference between the copies, or null. */
@@ -61,7 +61,7 @@ export class RowCopies {
     }
     this.#pages = changedPages(this.#pages, entries);
     this.#queries.committed(index, this.#pages);
-    return this.#rows !== null && this.#dice.chance(comparisonChance) ? this.compare() : null;
+    return this.#rows !== null && this.#rng.chance(comparisonChance) ? this.compare() : null;
   }
 
   /** Returns the first difference between the copies, or null. */

@@ -1,8 +1,8 @@
 import { equalBytes, logIndex } from "../../../src/core/base/mod.ts";
 import type { RowChanges, RowPosition, RowRead, SettingsService } from "../../../src/core/service/mod.ts";
 import { type IsErased, RowCutter } from "../../../src/core/storage/rows/mod.ts";
-import type { Dice } from "../../support/rng.ts";
-import { Violation, type World } from "../harness/simulation.ts";
+import type { Rng } from "../../support/rng.ts";
+import { type Simulation, Violation } from "../harness/simulation.ts";
 import type { Thread } from "../harness/thread.ts";
 import type { RaftSafety } from "./raft-safety.ts";
 
@@ -26,16 +26,16 @@ const idleMs = 2_000;
 const checkMs = 500;
 
 /** Returns whether anything has happened that may cost recorded changes. */
-export const mayLackChanges = ({ coverage }: World): boolean => losses.some((name) => coverage.count(name) > 0);
+export const mayLackChanges = ({ coverage }: Simulation): boolean => losses.some((name) => coverage.count(name) > 0);
 
 /**
  * Reads the row changes of the cluster, each time through another node. Checks that every committed change comes once, in order
  * and as the log has it.
  */
 export class RowsReader {
-  readonly #world: World;
+  readonly #sim: Simulation;
   readonly #safety: RaftSafety;
-  readonly #dice: Dice;
+  readonly #rng: Rng;
   /** The newest process of each machine. */
   readonly #nodes: ReadonlyMap<string, RowsNode>;
   readonly #mayBeDropped: (database: string) => boolean;
@@ -46,15 +46,15 @@ export class RowsReader {
   #isAwaited = false;
 
   constructor(
-    world: World,
+    sim: Simulation,
     safety: RaftSafety,
     nodes: ReadonlyMap<string, RowsNode>,
     mayBeDropped: (database: string) => boolean,
   ) {
     this.#mayBeDropped = mayBeDropped;
-    this.#world = world;
+    this.#sim = sim;
     this.#safety = safety;
-    this.#dice = world.dice("reader of rows");
+    this.#rng = sim.rng("reader of rows");
     this.#nodes = nodes;
     this.#goOn();
     this.#watch();
@@ -68,12 +68,12 @@ export class RowsReader {
 
   #goOn(): void {
     this.#node = null;
-    const meanMs = this.#dice.chance(longChance) && !this.#isAwaited ? longMs : pauseMs;
-    this.#world.at(this.#world.nowMs + this.#dice.wait(meanMs), () => this.#ask());
+    const meanMs = this.#rng.chance(longChance) && !this.#isAwaited ? longMs : pauseMs;
+    this.#sim.at(this.#sim.nowMs + this.#rng.wait(meanMs), () => this.#ask());
   }
 
   #watch(): void {
-    this.#world.at(this.#world.nowMs + checkMs, () => {
+    this.#sim.at(this.#sim.nowMs + checkMs, () => {
       if (this.#node?.thread.isDead === true) this.#goOn();
       this.#watch();
     });
@@ -81,13 +81,13 @@ export class RowsReader {
 
   #ask(): void {
     const nodes = [...this.#nodes.values()].filter(({ thread }) => !thread.isDead);
-    const node = nodes[this.#dice.below(Math.max(1, nodes.length))];
+    const node = nodes[this.#rng.below(Math.max(1, nodes.length))];
     if (node === undefined) {
       this.#goOn();
       return;
     }
     this.#node = node;
-    node.thread.at(this.#world.nowMs, () => void this.#read(node));
+    node.thread.at(this.#sim.nowMs, () => void this.#read(node));
   }
 
   async #read(node: RowsNode): Promise<void> {
@@ -113,9 +113,9 @@ export class RowsReader {
       cancel();
       if (this.#node === node) goOn();
     };
-    const cancel = this.#world.after(idleMs, () => end(() => this.#goOn()));
+    const cancel = this.#sim.after(idleMs, () => end(() => this.#goOn()));
     const unwatch = node.rowChanges.onCommit(() =>
-      end(() => node.thread.at(this.#world.nowMs, () => void this.#read(node))),
+      end(() => node.thread.at(this.#sim.nowMs, () => void this.#read(node))),
     );
   }
 
@@ -124,10 +124,10 @@ export class RowsReader {
     if (read.type === "missing") {
       // A node that starts may not know yet that the cluster has dropped them.
       const isDropped = capture === null || capture.since > place.index || !this.#safety.hasRecordedSince(place.index);
-      const isExcused = isDropped || mayLackChanges(this.#world);
+      const isExcused = isDropped || mayLackChanges(this.#sim);
       if (!isExcused)
         this.#fail("recorded changes can be had", `${node.name} at ${place.index}: ${JSON.stringify(read)}`);
-      this.#world.coverage.hit("reader of changes told of a gap");
+      this.#sim.coverage.hit("reader of changes told of a gap");
       this.#place = null;
       return;
     }
@@ -157,7 +157,7 @@ export class RowsReader {
         "readers get the changes that the log has",
         `${node.name}: ${read.type} ${index} after ${place.index}`,
       );
-    this.#world.coverage.hit(read.type === "loaded" ? "reader of changes told of a load" : "changes read");
+    this.#sim.coverage.hit(read.type === "loaded" ? "reader of changes told of a load" : "changes read");
     this.#place = read.type === "loaded" ? { index: logIndex(index), row: 0 } : read.next;
   }
 
@@ -175,7 +175,7 @@ export class RowsReader {
 
   #fail(property: string, message: string): never {
     const violation = new Violation(property, message);
-    this.#world.fail(violation);
+    this.#sim.fail(violation);
     throw violation;
   }
 }

@@ -1,4 +1,4 @@
-import { Client, type Lab } from "../workload/workload-context.ts";
+import { Client, type WorkloadContext } from "../workload/workload-context.ts";
 import type { ReceivedEntries } from "./log-follower.ts";
 
 /** One line of a stream of changes. */
@@ -28,18 +28,18 @@ const decoder = new TextDecoder();
  * event. Checks that no commit is missing, twice, or another one on another node.
  */
 export class StreamClients {
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   /** Changes of every commit that a client has received as a whole, as JSON. */
   readonly commits = new Map<number, string>();
   readonly #stretches: Stretch[] = [];
 
-  constructor(lab: Lab) {
-    this.#lab = lab;
+  constructor(context: WorkloadContext) {
+    this.#context = context;
   }
 
   /** Lets so many clients follow the changes until `isOver`. */
   start(count: number, isOver: () => boolean): void {
-    for (let nth = 0; nth < count; nth++) void this.#read(new Client(this.#lab, firstNumber + nth), isOver);
+    for (let nth = 0; nth < count; nth++) void this.#read(new Client(this.#context, firstNumber + nth), isOver);
   }
 
   /** Checks that everybody has received what anybody has. `entries`: those that any node has committed. */
@@ -47,9 +47,13 @@ export class StreamClients {
     const loads = [...entries.values()].filter(({ pages }) => pages === "all");
     for (const { from, to, indexes } of this.#stretches) {
       const load = loads.find(({ index }) => index > from && index <= to);
-      this.#lab.check(load === undefined, "streams tell of loads", `entry ${load?.index} has replaced the database`);
+      this.#context.check(
+        load === undefined,
+        "streams tell of loads",
+        `entry ${load?.index} has replaced the database`,
+      );
       for (const index of this.commits.keys())
-        this.#lab.check(
+        this.#context.check(
           index <= from || index > to || indexes.has(index),
           "streams miss no commit",
           `entry ${index} is missing between ${from} and ${to}`,
@@ -58,7 +62,7 @@ export class StreamClients {
   }
 
   async #read(client: Client, isOver: () => boolean): Promise<void> {
-    const { dice, lab } = client;
+    const { rng, context } = client;
     let stretch: Stretch | null = null;
     let id = "";
     /** Changes of a commit whose last part is missing. */
@@ -69,8 +73,8 @@ export class StreamClients {
         method: "GET",
         target: "/db/changes",
         headers: { accept: "application/x-ndjson", "last-event-id": id },
-        waitMsMax: dice.within(100, 3_000),
-        pauseMs: dice.chance(0.3) ? dice.within(1, 300) : 0,
+        waitMsMax: rng.within(100, 3_000),
+        pauseMs: rng.chance(0.3) ? rng.within(1, 300) : 0,
       });
       const status = reply.type === "answer" ? reply.status : reply.type === "broken" ? reply.heard : null;
       const lines = reply.type === "refused" || status !== 200 ? [] : decoder.decode(reply.body).split("\n");
@@ -81,7 +85,7 @@ export class StreamClients {
         id = event.id;
         const { index, row = 0, events, more = false } = event;
         if (event.type === "reset") {
-          lab.world.coverage.hit(`stream reset: ${event.reason}`);
+          context.sim.coverage.hit(`stream reset: ${event.reason}`);
           stretch = null;
           begun = null;
           nextRow = 0;
@@ -96,7 +100,7 @@ export class StreamClients {
         }
         const isNext = begun === null ? index > stretch.to : index === begun.index;
         const place = `entry ${index}, row ${row}, after ${begun === null ? `entry ${stretch.to}` : `row ${nextRow}`}`;
-        lab.check(isNext && row === nextRow, "streams repeat nothing and keep the order", place);
+        context.check(isNext && row === nextRow, "streams repeat nothing and keep the order", place);
         begun ??= { index, events: [] };
         begun.events.push(...events);
         nextRow = more ? Number(/\.(\d+)-/.exec(id)?.[1]) : 0;
@@ -107,18 +111,18 @@ export class StreamClients {
         stretch.indexes.add(index);
       }
       // Changes are recorded no longer while all are away for so long.
-      await lab.world.sleep(dice.chance(0.12) ? dice.within(10_000, 20_000) : dice.within(1, 500));
+      await context.sim.sleep(rng.chance(0.12) ? rng.within(10_000, 20_000) : rng.within(1, 500));
     }
   }
 
   #received(index: number, text: string): void {
     const known = this.commits.get(index);
     this.commits.set(index, text);
-    this.#lab.check(
+    this.#context.check(
       known === undefined || known === text,
       "streams of all nodes tell the same changes",
       `entry ${index}: ${text.slice(0, 200)}, and before ${known?.slice(0, 200)}`,
     );
-    this.#lab.world.coverage.hit("commit streamed");
+    this.#context.sim.coverage.hit("commit streamed");
   }
 }

@@ -1,4 +1,4 @@
-import { Client, type Lab, rowsOf } from "../workload/workload-context.ts";
+import { Client, rowsOf, type WorkloadContext } from "../workload/workload-context.ts";
 import type { QueryHistory } from "./query-history.ts";
 
 /** One line of a stream of results. */
@@ -32,12 +32,12 @@ const arrivalMsMax = 60_000;
  * index, and that the last one is the final one.
  */
 export class WatchClients {
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   readonly #history: QueryHistory;
   #started = 0;
 
-  constructor(lab: Lab, history: QueryHistory) {
-    this.#lab = lab;
+  constructor(context: WorkloadContext, history: QueryHistory) {
+    this.#context = context;
     this.#history = history;
   }
 
@@ -51,18 +51,18 @@ export class WatchClients {
    * results of each burst. Nobody else may write.
    */
   async settle(client: Client, write: (client: Client) => Promise<unknown>): Promise<true> {
-    const { dice, lab } = client;
+    const { rng, context } = client;
     let isOver = false;
-    const watchers = lab.site.names.map((node): Watcher => ({ node, results: [] }));
+    const watchers = context.site.names.map((node): Watcher => ({ node, results: [] }));
     for (const { node, results } of watchers) void this.#watch(node, results, () => isOver);
     for (let round = 0; round < rounds; round++) {
-      const burst = Array.from({ length: dice.within(1, 4) }, async () => {
-        await lab.world.sleep(dice.random() * 20);
+      const burst = Array.from({ length: rng.within(1, 4) }, async () => {
+        await context.sim.sleep(rng.random() * 20);
         await write(this.#client());
       });
       await Promise.all(burst);
       // Only the first page changes.
-      if (dice.chance(0.5)) await client.statements("execute", [[`PRAGMA user_version = ${lab.fresh()}`]]);
+      if (rng.chance(0.5)) await client.statements("execute", [[`PRAGMA user_version = ${context.fresh()}`]]);
       await this.#arrival(client, watchers);
     }
     isOver = true;
@@ -71,8 +71,8 @@ export class WatchClients {
 
   /** Waits until all have the results that an ordinary read gives. */
   async #arrival(client: Client, watchers: readonly Watcher[]): Promise<void> {
-    const { world } = this.#lab;
-    const untilMs = world.nowMs + arrivalMsMax;
+    const { sim } = this.#context;
+    const untilMs = sim.nowMs + arrivalMsMax;
     let final: string | null = null;
     for (let waits = 0; ; waits++) {
       // A write without an answer may come late.
@@ -80,8 +80,8 @@ export class WatchClients {
       const late = watchers.find(({ results }) => results.join() !== final);
       if (late === undefined) return;
       const message = `${late.node} shows ${late.results.join()} instead of ${final}`;
-      this.#lab.check(world.nowMs < untilMs, "the last live result is the final one", message);
-      await world.sleep(20);
+      this.#context.check(sim.nowMs < untilMs, "the last live result is the final one", message);
+      await sim.sleep(20);
     }
   }
 
@@ -98,7 +98,7 @@ export class WatchClients {
   /** `node`: the only one that is asked, or null. `results`: the newest one of each query. */
   async #watch(node: string | null, results: string[], isOver: () => boolean): Promise<void> {
     const client = this.#client();
-    const { dice, lab } = client;
+    const { rng, context } = client;
     let id = "";
     while (!isOver()) {
       /** A line without its end. */
@@ -110,8 +110,8 @@ export class WatchClients {
         target,
         headers: { accept: "application/x-ndjson", "last-event-id": id },
         // A new stream would have the newest result anyway.
-        waitMsMax: node === null ? dice.within(100, 3_000) : 2 * arrivalMsMax,
-        pauseMs: dice.chance(0.3) ? dice.within(1, 300) : 0,
+        waitMsMax: node === null ? rng.within(100, 3_000) : 2 * arrivalMsMax,
+        pauseMs: rng.chance(0.3) ? rng.within(1, 300) : 0,
         received: (chunk: Uint8Array) => {
           const lines = `${begun}${decoder.decode(chunk, { stream: true })}`.split("\n");
           begun = lines.pop() ?? "";
@@ -120,7 +120,7 @@ export class WatchClients {
             const event: ResultEvent | null = line.startsWith(`{"type":"result"`) ? JSON.parse(line) : null;
             if (event === null) continue;
             const { query, index } = event;
-            lab.check(index >= (indexes[query] ?? 0), "live results never go back", `${client.name}: ${line}`);
+            context.check(index >= (indexes[query] ?? 0), "live results never go back", `${client.name}: ${line}`);
             indexes[query] = index;
             id = event.id;
             results[query] = this.#textOf(event);
@@ -128,25 +128,25 @@ export class WatchClients {
         },
       } as const;
       await (node === null ? client.send(request) : client.send(request, node));
-      client.home = null;
-      await lab.world.sleep(dice.within(1, 500));
+      client.tempDir = null;
+      await context.sim.sleep(rng.within(1, 500));
     }
   }
 
   #client(): Client {
-    return new Client(this.#lab, firstNumber + this.#started++);
+    return new Client(this.#context, firstNumber + this.#started++);
   }
 
   #textOf({ query, index, error, result }: ResultEvent): string {
     const text = error ?? String(result?.values[0]?.[0]);
     const expected = this.#history.resultAt(index, query);
-    this.#lab.check(
+    this.#context.check(
       // A query that ran for too long has failed.
       expected === null || error !== undefined || text === expected,
       "a live result is that of its query at its index",
       `query ${query} at entry ${index}: ${text} instead of ${expected}`,
     );
-    this.#lab.world.coverage.hit(expected === null ? "result watched after a load" : "result watched");
+    this.#context.sim.coverage.hit(expected === null ? "result watched after a load" : "result watched");
     return text;
   }
 }

@@ -1,4 +1,4 @@
-import type { Lab } from "../workload/workload-context.ts";
+import type { WorkloadContext } from "../workload/workload-context.ts";
 import { mayLackChanges } from "./rows-reader.ts";
 
 interface Item {
@@ -19,19 +19,19 @@ export const webhookFlag = `-cdc-config=${JSON.stringify({
 
 /** The receiver of `-cdc-config`. Checks that items come in order, and come again only as they were. */
 export class WebhookReceiver {
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   /** Changes of each entry, as far as they have come. */
   readonly #entries = new Map<number, { readonly events: unknown[]; isWhole: boolean }>();
   #highest = 0;
 
-  constructor(lab: Lab) {
-    this.#lab = lab;
+  constructor(context: WorkloadContext) {
+    this.#context = context;
   }
 
   /** Handles a request, before it is answered. */
   received(body: Uint8Array): void {
     const { payload }: { payload: readonly Item[] } = JSON.parse(new TextDecoder().decode(body));
-    this.#lab.world.coverage.hit("webhook called");
+    this.#context.sim.coverage.hit("webhook called");
     for (const item of payload) this.#take(item);
   }
 
@@ -40,7 +40,7 @@ export class WebhookReceiver {
    * are lost.
    */
   judge(streamed: ReadonlyMap<number, string>, lostBefore: number): void {
-    const excusedBefore = mayLackChanges(this.#lab.world) ? lostBefore : 0;
+    const excusedBefore = mayLackChanges(this.#context.sim) ? lostBefore : 0;
     const [first = Number.POSITIVE_INFINITY] = this.#entries.keys();
     for (const [index, text] of streamed) {
       const received = this.#entries.get(index);
@@ -48,7 +48,7 @@ export class WebhookReceiver {
       const events = JSON.parse(text).filter(({ op }: { op: string }) => op !== "SCHEMA");
       // These streams have only the default database.
       const own = JSON.stringify((received?.events ?? []).filter((event) => !Object.hasOwn(Object(event), "database")));
-      this.#lab.check(own === JSON.stringify(events), "the webhook gets every change", `entry ${index}: ${own}`);
+      this.#context.check(own === JSON.stringify(events), "the webhook gets every change", `entry ${index}: ${own}`);
     }
   }
 
@@ -56,10 +56,10 @@ export class WebhookReceiver {
     const known = this.#entries.get(index);
     if (known === undefined) {
       const place = `entry ${index}, row ${row}, after entry ${this.#highest}`;
-      this.#lab.check(index > this.#highest && row === 0, "the webhook keeps the order", place);
+      this.#context.check(index > this.#highest && row === 0, "the webhook keeps the order", place);
       this.#highest = index;
       this.#entries.set(index, { events: [...events], isWhole: !more });
-    } else if (known.isWhole || row === 0) this.#lab.world.coverage.hit("webhook called again");
+    } else if (known.isWhole || row === 0) this.#context.sim.coverage.hit("webhook called again");
     else {
       known.events.push(...events);
       known.isWhole = !more;

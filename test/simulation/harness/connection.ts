@@ -175,11 +175,11 @@ export class ConnectionEnd implements PeerSocket {
 
   /** Loses some of its messages from now on. */
   loseMessages(): void {
-    const { world, dice } = this.#network;
-    this.#faults = new FrameFaults(dice, {
+    const { sim, rng } = this.#network;
+    this.#faults = new FrameFaults(rng, {
       send: (bytes) => this.#send(bytes),
-      after: (delayMs, run) => void world.after(delayMs, run),
-      hit: (name) => world.coverage.hit(name),
+      after: (delayMs, run) => void sim.after(delayMs, run),
+      hit: (name) => sim.coverage.hit(name),
       rates: () => this.#network.frameFaults,
     });
   }
@@ -194,7 +194,7 @@ export class ConnectionEnd implements PeerSocket {
 
   pause(on: boolean): void {
     this.#isPaused = on;
-    if (!on && this.#kept.length > 0) this.atPlace(this.#network.world.nowMs, () => this.#deliver());
+    if (!on && this.#kept.length > 0) this.atPlace(this.#network.sim.nowMs, () => this.#deliver());
   }
 
   close(): void {
@@ -209,15 +209,15 @@ export class ConnectionEnd implements PeerSocket {
   fail(reason: string | null, isRefused = false): void {
     if (this.#isOver) return;
     this.#over();
-    if (!this.#isDead) this.atPlace(this.#network.world.nowMs, () => this.#events?.closed(reason, isRefused));
+    if (!this.#isDead) this.atPlace(this.#network.sim.nowMs, () => this.#events?.closed(reason, isRefused));
   }
 
   /** Cuts the connection. If more data is due soon, it arrives in part. */
   break(reason: string): void {
     if (this.#isOver) return;
-    const { world, dice } = this.#network;
+    const { sim, rng } = this.#network;
     this.#cutReason = reason;
-    this.atPlace(world.nowMs + dice.random() * dice.pick([0.1, 5, 200]), () => this.fail(reason));
+    this.atPlace(sim.nowMs + rng.random() * rng.pick([0.1, 5, 200]), () => this.fail(reason));
   }
 
   /** Ends with its process. If the machine goes on, its system closes the connection. */
@@ -226,7 +226,7 @@ export class ConnectionEnd implements PeerSocket {
     this.#isDead = true;
     this.#other?.watch();
     if (this.#isOver) return;
-    if (!silently) this.#sendEnd(this.#network.dice.chance(0.5) ? null : "read: connection reset by peer");
+    if (!silently) this.#sendEnd(this.#network.rng.chance(0.5) ? null : "read: connection reset by peer");
     this.#over();
   }
 
@@ -237,12 +237,12 @@ export class ConnectionEnd implements PeerSocket {
   }
 
   unblocked(link: Link): void {
-    const { world, dice } = this.#network;
+    const { sim, rng } = this.#network;
     const other = this.#other;
     if (other === null) return;
     if (this.link === link && this.#held.length > 0) {
       // Systems repeat lost data only at intervals.
-      this.#lastArrivalMs = Math.max(this.#lastArrivalMs, world.nowMs + dice.random() * dice.pick([20, 200, 1_000]));
+      this.#lastArrivalMs = Math.max(this.#lastArrivalMs, sim.nowMs + rng.random() * rng.pick([20, 200, 1_000]));
       for (const piece of this.#held.splice(0)) this.#depart(piece);
     }
     if (other.link === link && this.#unheardBytes > 0) this.#heard(this.#unheardBytes);
@@ -258,14 +258,14 @@ export class ConnectionEnd implements PeerSocket {
   watch(): void {
     if (this.#isWatched || this.#isOver) return;
     this.#isWatched = true;
-    const { world, tempo } = this.#network;
+    const { sim, tempo } = this.#network;
     const look = (): void => {
       this.#isWatched = false;
       if (this.#isOver || this.#inFlightBytes === 0) return;
-      if (world.nowMs - this.#lastProgressMs >= tempo.givesUpMs) this.fail("read: connection timed out");
+      if (sim.nowMs - this.#lastProgressMs >= tempo.givesUpMs) this.fail("read: connection timed out");
       else this.watch();
     };
-    world.at(Math.max(world.nowMs, this.#lastProgressMs) + tempo.givesUpMs, look);
+    sim.at(Math.max(sim.nowMs, this.#lastProgressMs) + tempo.givesUpMs, look);
   }
 
   #over(): void {
@@ -281,37 +281,37 @@ export class ConnectionEnd implements PeerSocket {
   /** Passes as much to the system as it has room for. */
   #pump(): void {
     const { bufferBytes, splitChance } = this.#network.tempo;
-    const { dice, world } = this.#network;
+    const { rng, sim } = this.#network;
     while (this.#isConnected && !this.#isOver) {
       const first = this.#unsent[0];
       const room = bufferBytes - this.#inFlightBytes;
       if (first === undefined || room <= 0) break;
       const whole = Math.min(room, first.length);
-      const length = whole > 1 && splitChance > 0 && dice.chance(splitChance) ? dice.within(1, whole - 1) : whole;
+      const length = whole > 1 && splitChance > 0 && rng.chance(splitChance) ? rng.within(1, whole - 1) : whole;
       if (length === first.length) this.#unsent.shift();
       else this.#unsent[0] = first.subarray(length);
       this.#unsentBytes -= length;
-      if (this.#inFlightBytes === 0) this.#lastProgressMs = world.nowMs;
+      if (this.#inFlightBytes === 0) this.#lastProgressMs = sim.nowMs;
       this.#inFlightBytes += length;
       const bytes = length === first.length ? first : first.slice(0, length);
-      this.#depart({ bytes, reason: null, sentMs: world.nowMs });
+      this.#depart({ bytes, reason: null, sentMs: sim.nowMs });
     }
     if (this.#unsentBytes > 0) this.#isBehind = true;
     else if (this.#isBehind) {
       this.#isBehind = false;
-      this.atPlace(world.nowMs, () => {
+      this.atPlace(sim.nowMs, () => {
         if (!this.#isOver) this.#events?.drained();
       });
     }
   }
 
   #sendEnd(reason: string | null): void {
-    this.#depart({ bytes: null, reason, sentMs: this.#network.world.nowMs });
+    this.#depart({ bytes: null, reason, sentMs: this.#network.sim.nowMs });
   }
 
   #depart(piece: Piece): void {
     const network = this.#network;
-    const { world, tempo } = network;
+    const { sim, tempo } = network;
     const other = this.#other;
     const link = this.link;
     if (other === null || link === null) return;
@@ -320,18 +320,18 @@ export class ConnectionEnd implements PeerSocket {
       return;
     }
     const lineMs = ((piece.bytes?.length ?? 0) * link.slowness) / tempo.bytesPerMs;
-    this.#lineFreeMs = Math.max(this.#lineFreeMs, world.nowMs) + lineMs;
+    this.#lineFreeMs = Math.max(this.#lineFreeMs, sim.nowMs) + lineMs;
     const arrivalMs = Math.max(this.#lastArrivalMs, this.#lineFreeMs + network.delay(link), link.heldUntilMs);
     this.#lastArrivalMs = arrivalMs;
     const arrive = (): void => {
-      network.delayMostMs = Math.max(network.delayMostMs, world.nowMs - piece.sentMs);
+      network.delayMostMs = Math.max(network.delayMostMs, sim.nowMs - piece.sentMs);
       // The data was in transit when the link was cut, so it must be sent again.
       if (link.blocks > 0) this.#hold(piece);
       else other.#arrived(piece);
     };
     if (other.#isDead) {
       this.watch();
-      world.at(arrivalMs, arrive);
+      sim.at(arrivalMs, arrive);
     } else other.atPlace(arrivalMs, arrive);
   }
 
@@ -348,7 +348,7 @@ export class ConnectionEnd implements PeerSocket {
     }
     if (this.#isOver) return;
     if (this.#cutReason !== null && piece.bytes !== null) {
-      const part = piece.bytes.slice(0, this.#network.dice.below(piece.bytes.length));
+      const part = piece.bytes.slice(0, this.#network.rng.below(piece.bytes.length));
       if (part.length > 0 && !this.#isPaused && this.#kept.length === 0) this.#events?.received(part);
       this.fail(this.#cutReason);
       return;
@@ -373,16 +373,16 @@ export class ConnectionEnd implements PeerSocket {
   #heard(bytes: number): void {
     this.#unheardBytes -= bytes;
     this.#inFlightBytes -= bytes;
-    const { world } = this.#network;
-    this.#lastProgressMs = world.nowMs;
+    const { sim } = this.#network;
+    this.#lastProgressMs = sim.nowMs;
     // The rest is sent in an event of its own.
-    if (this.#unsentBytes > 0) this.atPlace(world.nowMs, () => this.#pump());
+    if (this.#unsentBytes > 0) this.atPlace(sim.nowMs, () => this.#pump());
   }
 
   #refuse(sender: ConnectionEnd): void {
-    const { world } = this.#network;
+    const { sim } = this.#network;
     const back = this.link;
     if (back === null || back.blocks > 0) return;
-    sender.atPlace(world.nowMs + this.#network.delay(back), () => sender.fail("read: connection reset by peer"));
+    sender.atPlace(sim.nowMs + this.#network.delay(back), () => sender.fail("read: connection reset by peer"));
   }
 }

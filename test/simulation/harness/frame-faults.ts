@@ -1,5 +1,5 @@
 import { decodeHello, preamble, unpackHead } from "../../../src/core/peers/wire/mod.ts";
-import type { Dice } from "../../support/rng.ts";
+import type { Rng } from "../../support/rng.ts";
 
 /** Probabilities of faults for Raft messages, the only ones that may be lost. */
 export interface FrameFaultRates {
@@ -25,13 +25,13 @@ const prefixBytes = 16;
  * Other bytes only pass.
  */
 export class FrameFaults {
-  readonly #dice: Dice;
+  readonly #rng: Rng;
   readonly #events: FrameFaultEvents;
   #waiting: Uint8Array<ArrayBuffer> = new Uint8Array(0);
   #lane: "unknown" | "raft" | "other" = "unknown";
 
-  constructor(dice: Dice, events: FrameFaultEvents) {
-    this.#dice = dice;
+  constructor(rng: Rng, events: FrameFaultEvents) {
+    this.#rng = rng;
     this.#events = events;
   }
 
@@ -74,18 +74,18 @@ export class FrameFaults {
       this.#events.send(frame);
       return;
     }
-    const dice = this.#dice;
-    if (dice.chance(rates.lossChance)) {
+    const rng = this.#rng;
+    if (rng.chance(rates.lossChance)) {
       this.#events.hit("message lost");
       return;
     }
-    const copies = dice.chance(rates.duplicateChance) ? 2 : 1;
+    const copies = rng.chance(rates.duplicateChance) ? 2 : 1;
     if (copies === 2) this.#events.hit("message doubled");
     for (let copy = 0; copy < copies; copy++) {
       const bytes = copy === 0 ? frame : frame.slice();
-      if (dice.chance(rates.delayChance)) {
+      if (rng.chance(rates.delayChance)) {
         this.#events.hit("message out of order");
-        this.#events.after(dice.random() * rates.delayMs, () => this.#events.send(bytes));
+        this.#events.after(rng.random() * rates.delayMs, () => this.#events.send(bytes));
       } else this.#events.send(bytes);
     }
   }

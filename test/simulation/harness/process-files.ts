@@ -1,6 +1,6 @@
 import { type DiskSpace, FileError, type FileHandle, type Files, type OpenMode } from "../../../src/core/ports/mod.ts";
 import type { FaultyFiles } from "../../support/faulty-files.ts";
-import type { Dice } from "../../support/rng.ts";
+import type { Rng } from "../../support/rng.ts";
 import type { Thread } from "./thread.ts";
 
 /** The speed of a disk, for all processes that use it. */
@@ -54,15 +54,15 @@ export class ProcessFiles implements Files {
   readonly #tempo: DiskTempo;
   readonly #faults: FileFaults;
   readonly #events: FileEvents;
-  readonly #dice: Dice;
+  readonly #rng: Rng;
 
-  constructor(disk: FaultyFiles, thread: Thread, tempo: DiskTempo, faults: FileFaults, events: FileEvents, dice: Dice) {
+  constructor(disk: FaultyFiles, thread: Thread, tempo: DiskTempo, faults: FileFaults, events: FileEvents, rng: Rng) {
     this.#disk = disk;
     this.#thread = thread;
     this.#tempo = tempo;
     this.#faults = faults;
     this.#events = events;
-    this.#dice = dice;
+    this.#rng = rng;
   }
 
   open(path: string, mode: OpenMode): FileHandle {
@@ -86,9 +86,9 @@ export class ProcessFiles implements Files {
     this.#disk.setModified(path, timeMs);
   }
 
-  list(folder: string): readonly string[] {
+  list(dir: string): readonly string[] {
     this.#look(0, true);
-    return this.#disk.list(folder);
+    return this.#disk.list(dir);
   }
 
   remove(path: string): void {
@@ -107,9 +107,9 @@ export class ProcessFiles implements Files {
     return this.#disk.link(from, to);
   }
 
-  makeFolder(path: string): void {
+  makeDir(path: string): void {
     this.#look(0, true);
-    this.#disk.makeFolder(path);
+    this.#disk.makeDir(path);
   }
 
   space(): DiskSpace {
@@ -117,10 +117,10 @@ export class ProcessFiles implements Files {
     return this.#disk.space();
   }
 
-  syncFolder(path: string): void {
+  syncDir(path: string): void {
     this.#change(`sync folder ${path}`, 0);
     this.#sync();
-    this.#disk.syncFolder(path);
+    this.#disk.syncDir(path);
   }
 
   /** Called only by `ProcessFile`. */
@@ -133,7 +133,7 @@ export class ProcessFiles implements Files {
   write(handle: FileHandle, path: string, from: Uint8Array, position: number): void {
     // A failed write may have written a part.
     this.#change(`write ${path} ${position}+${from.length}`, from.length, () => {
-      const part = from.subarray(0, this.#dice.below(from.length + 1));
+      const part = from.subarray(0, this.#rng.below(from.length + 1));
       if (part.length === 0) return;
       handle.writeAt(part, position);
       this.#events.written(path, part, position);
@@ -194,8 +194,8 @@ export class ProcessFiles implements Files {
       this.#events.hanging(this.#thread, hangsUntilMs);
       this.#thread.spend(hangsUntilMs - this.#thread.localMs);
     }
-    const stalledMs = this.#dice.chance(stallChance) ? stallMs : 0;
-    this.#thread.spend(syncMs * this.#faults.slowness * (0.5 + this.#dice.random()) + stalledMs);
+    const stalledMs = this.#rng.chance(stallChance) ? stallMs : 0;
+    this.#thread.spend(syncMs * this.#faults.slowness * (0.5 + this.#rng.random()) + stalledMs);
   }
 }
 

@@ -1,6 +1,6 @@
 import { answerRequest, type ConnectionInfo, type HttpApp, type ServeHttp } from "../../../src/core/ports/mod.ts";
-import type { Dice } from "../../support/rng.ts";
-import { Violation, type World } from "./simulation.ts";
+import type { Rng } from "../../support/rng.ts";
+import { type Simulation, Violation } from "./simulation.ts";
 import type { Thread } from "./thread.ts";
 
 export interface HttpRequest {
@@ -51,16 +51,16 @@ interface Listener {
 
 /** The HTTP side of one process: the port `serveHttp`, and the clients' access to it. */
 export class SimulatedHttp {
-  readonly #world: World;
+  readonly #sim: Simulation;
   readonly #host: string;
-  readonly #dice: Dice;
+  readonly #rng: Rng;
   readonly #tempo: NetworkTempo;
   readonly #listeners = new Set<Listener>();
 
-  constructor(world: World, host: string, dice: Dice, tempo: NetworkTempo) {
-    this.#world = world;
+  constructor(sim: Simulation, host: string, rng: Rng, tempo: NetworkTempo) {
+    this.#sim = sim;
     this.#host = host;
-    this.#dice = dice;
+    this.#rng = rng;
     this.#tempo = tempo;
   }
 
@@ -97,11 +97,11 @@ export class SimulatedHttp {
       // Until the request arrives it has no effect, even if the process ends.
       const refuse = (): void => this.#atClient(() => resolve({ type: "refused" }));
       const listening = this.#listening;
-      const listener = listening[listening.length > 1 ? this.#dice.below(listening.length) : 0];
+      const listener = listening[listening.length > 1 ? this.#rng.below(listening.length) : 0];
       if (listener === undefined) return refuse();
       const arriving = { cut: refuse };
       listener.exchanges.add(arriving);
-      listener.thread.at(this.#world.nowMs + this.#delay(), () => {
+      listener.thread.at(this.#sim.nowMs + this.#delay(), () => {
         listener.exchanges.delete(arriving);
         if (listener.app === null) refuse();
         else this.#begin(listener, listener.app, request, resolve);
@@ -111,7 +111,7 @@ export class SimulatedHttp {
 
   #begin(listener: Listener, app: HttpApp, request: HttpRequest, resolve: (reply: HttpReply) => void): void {
     const { thread, exchanges } = listener;
-    const world = this.#world;
+    const sim = this.#sim;
     let isOver = false;
     let heard: number | null = null;
     let reader: ReadableStreamDefaultReader<Uint8Array> | null = null;
@@ -121,7 +121,7 @@ export class SimulatedHttp {
     const finish = (reply: HttpReply): void => {
       if (isOver) return;
       isOver = true;
-      cancelPatience();
+      cancelTimeout();
       exchanges.delete(exchange);
       this.#atClient(() => resolve(reply));
       if (exchanges.size === 0) listener.closing?.();
@@ -130,11 +130,11 @@ export class SimulatedHttp {
       const open = reader;
       finish({ type: "broken", heard, body: body() });
       // The server notices the lost connection and drops the answer.
-      if (open !== null) thread.at(world.nowMs, () => drop(open.cancel("gone")));
+      if (open !== null) thread.at(sim.nowMs, () => drop(open.cancel("gone")));
     };
     const exchange = { cut };
     exchanges.add(exchange);
-    const cancelPatience = world.after(request.waitMsMax, cut);
+    const cancelTimeout = sim.after(request.waitMsMax, cut);
     const answered = async (response: Response): Promise<void> => {
       heard = response.status;
       reader = response.body?.getReader() ?? null;
@@ -144,7 +144,7 @@ export class SimulatedHttp {
           if (done) break;
           chunks.push(value);
           // An event of its own, because errors here are those of the connection.
-          world.after(0, () => request.received?.(value));
+          sim.after(0, () => request.received?.(value));
           await this.#on(thread, this.#delay() + (request.pauseMs ?? 0));
         }
       } catch {
@@ -156,9 +156,7 @@ export class SimulatedHttp {
       finish({ type: "answer", status: response.status, body: body(), servedBy });
     };
     const failed = (error: unknown): void =>
-      world.fail(
-        new Violation("HTTP handlers never reject", error instanceof Error ? (error.stack ?? "") : `${error}`),
-      );
+      sim.fail(new Violation("HTTP handlers never reject", error instanceof Error ? (error.stack ?? "") : `${error}`));
     const received = requestOf(
       this.#host,
       request,
@@ -174,7 +172,7 @@ export class SimulatedHttp {
     if (exchanges.size > 0) {
       await new Promise<void>((resolve) => {
         listener.closing = resolve;
-        thread.at(this.#world.nowMs + graceMs, resolve);
+        thread.at(this.#sim.nowMs + graceMs, resolve);
       });
     }
     for (const exchange of [...exchanges]) exchange.cut();
@@ -183,16 +181,16 @@ export class SimulatedHttp {
 
   #on(thread: Thread, delayMs: number): Promise<void> {
     return new Promise((resolve) => {
-      thread.at(this.#world.nowMs + delayMs, resolve);
+      thread.at(this.#sim.nowMs + delayMs, resolve);
     });
   }
 
   #atClient(run: () => void): void {
-    this.#world.after(this.#delay(), run);
+    this.#sim.after(this.#delay(), run);
   }
 
   #delay(): number {
-    return this.#tempo.delayMs * this.#dice.random();
+    return this.#tempo.delayMs * this.#rng.random();
   }
 }
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { PeerSocket, PeerSocketEvents } from "../../../src/core/ports/mod.ts";
 import { type LinkTempo, SimulatedNetwork } from "./simulated-network.ts";
-import { World } from "./simulation.ts";
+import { Simulation } from "./simulation.ts";
 import { Thread } from "./thread.ts";
 import { Trace } from "./trace.ts";
 
@@ -9,16 +9,16 @@ const tempo: LinkTempo = { delayMs: 5, bytesPerMs: 1000, bufferBytes: 4096, give
 
 /** Two machines with a process each. `n2` listens on 4002 and keeps what it receives. */
 class Pair {
-  readonly world = new World(1, new Trace());
+  readonly sim = new Simulation(1, new Trace());
   readonly network: SimulatedNetwork;
   readonly places: readonly { readonly host: string; readonly main: Thread }[];
   readonly accepted: { readonly socket: PeerSocket; readonly heard: string[]; text(): string }[] = [];
 
   constructor() {
-    this.network = new SimulatedNetwork(this.world, tempo);
+    this.network = new SimulatedNetwork(this.sim, tempo);
     this.places = ["n1", "n2"].map((host) => {
       this.network.addHost(host);
-      return { host, main: new Thread(this.world, `${host}/main`, (error) => this.world.fail(error)) };
+      return { host, main: new Thread(this.sim, `${host}/main`, (error) => this.sim.fail(error)) };
     });
   }
 
@@ -44,7 +44,7 @@ class Pair {
   }
 
   pass(ms: number): Promise<boolean> {
-    return this.world.run(() => false, this.world.nowMs + ms);
+    return this.sim.run(() => false, this.sim.nowMs + ms);
   }
 }
 

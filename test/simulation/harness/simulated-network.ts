@@ -5,10 +5,10 @@ import type {
   PeerSocketEvents,
   Peers,
 } from "../../../src/core/ports/mod.ts";
-import type { Dice } from "../../support/rng.ts";
+import type { Rng } from "../../support/rng.ts";
 import { Connection } from "./connection.ts";
 import type { FrameFaultRates } from "./frame-faults.ts";
-import type { World } from "./simulation.ts";
+import type { Simulation } from "./simulation.ts";
 import type { Thread } from "./thread.ts";
 
 /** Properties of the network between machines without faults. */
@@ -53,8 +53,8 @@ export interface PeerPlace {
 /** All machines and the links between them. A machine's port belongs to one process at a time. */
 export class SimulatedNetwork {
   readonly tempo: LinkTempo;
-  readonly dice: Dice;
-  readonly world: World;
+  readonly rng: Rng;
+  readonly sim: Simulation;
   readonly #listeners = new Map<string, Listener>();
   readonly #hosts: string[] = [];
   readonly #dark = new Set<string>();
@@ -70,10 +70,10 @@ export class SimulatedNetwork {
   /** The most connections at a time so far. */
   connectionsMost = 0;
 
-  constructor(world: World, tempo: LinkTempo) {
-    this.world = world;
+  constructor(sim: Simulation, tempo: LinkTempo) {
+    this.sim = sim;
     this.tempo = tempo;
-    this.dice = world.dice("network");
+    this.rng = sim.rng("network");
   }
 
   /** Adds a machine with its host name. */
@@ -120,7 +120,7 @@ export class SimulatedNetwork {
   /** Cuts a connection, if there is one. Both ends notice, and data in transit arrives in part. */
   cutOne(): boolean {
     const open = [...this.#connections];
-    const connection = open[this.dice.below(open.length)];
+    const connection = open[this.rng.below(open.length)];
     connection?.cut("read: connection reset by peer");
     return connection !== undefined;
   }
@@ -151,7 +151,7 @@ export class SimulatedNetwork {
       listen: (options, accept) =>
         new Promise((resolve, reject) => {
           const name = `${place.host}:${options.port}`;
-          place.main.at(this.world.nowMs, () => {
+          place.main.at(this.sim.nowMs, () => {
             if (this.#listeners.has(name)) {
               reject(new Error(`listen tcp ${options.host}:${options.port}: bind: address already in use`));
               return;
@@ -181,7 +181,7 @@ export class SimulatedNetwork {
   /** Returns the delay of data on this link, without the time for its length. */
   delay(link: Link): number {
     const local = link.from === link.to ? 0.01 : 1;
-    return this.tempo.delayMs * link.slowness * local * this.dice.random();
+    return this.tempo.delayMs * link.slowness * local * this.rng.random();
   }
 
   /** Returns the number of the machine with this name, or -1. */
@@ -191,7 +191,7 @@ export class SimulatedNetwork {
   }
 
   #dial(place: PeerPlace, options: PeerDialOptions, events: PeerSocketEvents & { opened(): void }): PeerSocket {
-    const { world } = this;
+    const { sim } = this;
     const { host, port, timeoutMs } = options;
     const number = this.#numberOf(host, place);
     const target = this.#hosts[number] ?? host;
@@ -202,22 +202,22 @@ export class SimulatedNetwork {
       if (!connection.isOpened) socket.fail(reason, isRefused);
     };
     if (number < 0) {
-      place.main.at(world.nowMs, () => fail(`dial tcp: lookup ${host}: no such host`));
+      place.main.at(sim.nowMs, () => fail(`dial tcp: lookup ${host}: no such host`));
       return socket;
     }
-    place.main.at(world.nowMs + timeoutMs, () => fail(`dial tcp ${host}:${port}: i/o timeout`));
+    place.main.at(sim.nowMs + timeoutMs, () => fail(`dial tcp ${host}:${port}: i/o timeout`));
     const there = this.link(place.host, target);
     const back = this.link(target, place.host);
     const arriveMs = (link: Link, fromMs: number): number => Math.max(fromMs + this.delay(link), link.heldUntilMs);
-    const startMs = world.nowMs;
+    const startMs = sim.nowMs;
     const knock = (times: number): void => {
       if (socket.isOver || place.main.isDead) return;
       if (there.blocks > 0 || back.blocks > 0 || this.isDark(target)) {
         const againMs = knocksMs[times] ?? timeoutMs;
-        if (againMs < timeoutMs) world.at(arriveMs(there, startMs + againMs), () => knock(times + 1));
+        if (againMs < timeoutMs) sim.at(arriveMs(there, startMs + againMs), () => knock(times + 1));
         return;
       }
-      const answerAtMs = arriveMs(back, world.nowMs);
+      const answerAtMs = arriveMs(back, sim.nowMs);
       const listener = this.#listeners.get(`${target}:${port}`);
       if (listener === undefined) {
         place.main.at(answerAtMs, () => fail(`dial tcp ${host}:${port}: connect: connection refused`, true));
@@ -226,13 +226,13 @@ export class SimulatedNetwork {
       this.#connections.add(connection);
       this.connectionsMost = Math.max(this.connectionsMost, this.#connections.size);
       const from = addressOf(this.#hosts.indexOf(place.host));
-      connection.open(listener.place, `${from}:${this.dice.within(32_768, 60_999)}`, answerAtMs, () => events.opened());
+      connection.open(listener.place, `${from}:${this.rng.within(32_768, 60_999)}`, answerAtMs, () => events.opened());
       const { acceptor } = connection;
-      listener.place.main.at(world.nowMs, () => {
+      listener.place.main.at(sim.nowMs, () => {
         if (!acceptor.isOver) acceptor.listen(listener.accept(acceptor));
       });
     };
-    world.at(arriveMs(there, startMs), () => knock(0));
+    sim.at(arriveMs(there, startMs), () => knock(0));
     return socket;
   }
 }

@@ -1,13 +1,13 @@
 import type { NodeSizes } from "../../../src/core/cluster/host/mod.ts";
 import type { FromEngine } from "../../../src/core/storage/work/mod.ts";
 import { FaultyFiles } from "../../support/faulty-files.ts";
-import type { Dice } from "../../support/rng.ts";
+import type { Rng } from "../../support/rng.ts";
 import type { HttpReply, HttpRequest } from "./simulated-http.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 import { type ProcessOptions, SimulatedProcess } from "./simulated-process.ts";
 import type { SimulatedStore } from "./simulated-store.ts";
-import type { World } from "./simulation.ts";
-import { Standstills } from "./thread-pauses.ts";
+import type { Simulation } from "./simulation.ts";
+import { ThreadPauses } from "./thread-pauses.ts";
 
 /** A machine and the node on it. */
 export interface NodeOptions
@@ -34,7 +34,7 @@ export interface NodeEvents {
   /** A file was written, or its written data is on the disk now. */
   written(path: string, bytes: Uint8Array, position: number): void;
   synced(path: string): void;
-  engineSaid(message: FromEngine): void;
+  engineOutput(message: FromEngine): void;
 }
 
 /** Wall-clock time at the start of every simulation. */
@@ -48,16 +48,16 @@ const lostChanges = /the changes before entry (\d+) are lost/;
 /** One machine: a disk that outlives its processes, and at most one process at a time. */
 export class SimulatedNode {
   readonly name: string;
-  readonly folder = "data";
+  readonly dir = "data";
   /** Flags in addition to its own, such as `-join`. */
   moreFlags: readonly string[] = [];
   /** Port for other nodes. A change counts from the next start on. */
   raftPort = 4002;
-  readonly #world: World;
+  readonly #sim: Simulation;
   readonly #network: SimulatedNetwork;
   readonly #store: SimulatedStore;
-  readonly #dice: Dice;
-  readonly #standstills: Standstills;
+  readonly #rng: Rng;
+  readonly #threadPauses: ThreadPauses;
   readonly #options: NodeOptions;
   readonly #events: NodeEvents;
   #disk = new FaultyFiles();
@@ -73,21 +73,21 @@ export class SimulatedNode {
   changesLostBefore = 0;
 
   constructor(
-    world: World,
+    sim: Simulation,
     network: SimulatedNetwork,
     store: SimulatedStore,
     options: NodeOptions,
     events: NodeEvents,
   ) {
-    this.#world = world;
+    this.#sim = sim;
     this.#network = network;
     this.#store = store;
     network.addHost(options.name);
     this.#options = options;
     this.#events = events;
     this.name = options.name;
-    this.#dice = world.dice(options.name);
-    this.#standstills = new Standstills(world, options.name);
+    this.#rng = sim.rng(options.name);
+    this.#threadPauses = new ThreadPauses(sim, options.name);
     this.#disk.sectorBytes = options.sectorBytes;
   }
 
@@ -102,7 +102,7 @@ export class SimulatedNode {
 
   /** Time since the start of that process. */
   get ageMs(): number {
-    return this.#world.nowMs - this.#startedMs;
+    return this.#sim.nowMs - this.#startedMs;
   }
 
   get raftAddress(): string {
@@ -111,7 +111,7 @@ export class SimulatedNode {
 
   /** Replaces the disk by an empty one. */
   wipe(): void {
-    this.#world.line(this.name, "gets an empty disk");
+    this.#sim.line(this.name, "gets an empty disk");
     this.#disk = new FaultyFiles();
     this.#disk.sectorBytes = this.#options.sectorBytes;
   }
@@ -140,56 +140,56 @@ export class SimulatedNode {
   }
 
   start(): void {
-    const world = this.#world;
-    world.line(this.name, [`starts at ${this.raftAddress}`, ...this.moreFlags].join(" "));
+    const sim = this.#sim;
+    sim.line(this.name, [`starts at ${this.raftAddress}`, ...this.moreFlags].join(" "));
     this.#processes++;
-    this.#startedMs = world.nowMs;
-    world.coverage.hit("process started");
+    this.#startedMs = sim.nowMs;
+    sim.coverage.hit("process started");
     this.#network.lighten(this.name);
     this.#words = [];
     this.#hasOpened = false;
     const { flags, voterFlags } = this.#options;
     const ownFlags = this.moreFlags.includes("-raft-non-voter") ? flags : [...flags, ...voterFlags];
     const process = new SimulatedProcess(
-      world,
-      this.#dice,
+      sim,
+      this.#rng,
       {
         ...this.#options,
-        standstills: this.#standstills,
-        commandLine: [...ownFlags, `-raft-addr=${this.raftAddress}`, ...this.moreFlags, this.folder],
+        threadPauses: this.#threadPauses,
+        commandLine: [...ownFlags, `-raft-addr=${this.raftAddress}`, ...this.moreFlags, this.dir],
         disk: this.#disk,
         network: this.#network,
         store: this.#store,
         wallStartMs: () => wallStartMs + this.#clockOffsetMs,
       },
       {
-        said: (text) => this.#said(text),
+        output: (text) => this.#output(text),
         exited: (code) => {
-          world.line(this.name, `exits with code ${code}`);
+          sim.line(this.name, `exits with code ${code}`);
           this.#ended();
           this.#events.exited(code, this.#words.join("\n"));
         },
         changing: (thread, what) => {
-          world.detail(thread, what);
+          sim.detail(thread, what);
           this.#events.changing(what);
           if (/\/main$/.test(thread) && /^write \S+\/log\//.test(what))
-            world.coverage.hit("main thread writes to the log");
-          if (/^rename \S+\.log /.test(what)) world.coverage.hit("segment recycled");
-          if (/^rename \S+spare-\d+ \S+\.log$/.test(what)) world.coverage.hit("segment begun");
+            sim.coverage.hit("main thread writes to the log");
+          if (/^rename \S+\.log /.test(what)) sim.coverage.hit("segment recycled");
+          if (/^rename \S+spare-\d+ \S+\.log$/.test(what)) sim.coverage.hit("segment begun");
         },
         written: (path, bytes, position) => this.#events.written(path, bytes, position),
         synced: (path) => this.#events.synced(path),
-        engineSaid: (message) => this.#events.engineSaid(message),
+        engineOutput: (message) => this.#events.engineOutput(message),
         faulted: (what) => {
-          world.line(this.name, `I/O error: ${what}`);
+          sim.line(this.name, `I/O error: ${what}`);
           this.#events.faulted(what);
         },
         stopped: (what, losesPower) => {
-          world.line(this.name, `${losesPower ? "loses power" : "is killed"} in the middle of: ${what}`);
-          world.coverage.hit(losesPower ? "power lost in a call" : "process killed in a call");
+          sim.line(this.name, `${losesPower ? "loses power" : "is killed"} in the middle of: ${what}`);
+          sim.coverage.hit(losesPower ? "power lost in a call" : "process killed in a call");
           const stage = stageOf(what);
-          if (stage !== null) world.coverage.hit(`stopped in ${stage}`);
-          if (!this.#hasOpened) world.coverage.hit("stopped in a recovery");
+          if (stage !== null) sim.coverage.hit(`stopped in ${stage}`);
+          if (!this.#hasOpened) sim.coverage.hit("stopped in a recovery");
           this.#ended();
           if (losesPower) this.#losePower();
           this.#events.stopped();
@@ -201,14 +201,14 @@ export class SimulatedNode {
 
   /** Ends the process as SIGKILL does. Its written data stays with the operating system. */
   kill(): void {
-    this.#world.line(this.name, "is killed");
+    this.#sim.line(this.name, "is killed");
     this.#process?.end();
     this.#ended();
   }
 
   /** Turns the machine off. Unsynced data is lost, kept or torn. */
   powerOff(): void {
-    this.#world.line(this.name, "loses power");
+    this.#sim.line(this.name, "loses power");
     this.#process?.end(true);
     this.#ended();
     this.#losePower();
@@ -216,20 +216,20 @@ export class SimulatedNode {
 
   /** Pauses the process as SIGSTOP does, and continues it later. */
   pause(ms: number): void {
-    this.#world.line(this.name, `is stopped for ${Math.round(ms)} ms`);
+    this.#sim.line(this.name, `is stopped for ${Math.round(ms)} ms`);
     for (const thread of this.#process?.threads ?? []) thread.pause(ms);
   }
 
   /** Sends SIGTERM. */
   terminate(): void {
-    this.#world.line(this.name, "gets SIGTERM");
+    this.#sim.line(this.name, "gets SIGTERM");
     this.#isStopping = this.isUp;
     this.#process?.signal("SIGTERM");
   }
 
   /** Changes its wall clock. */
   shiftClock(ms: number): void {
-    this.#world.line(this.name, `clock jumps by ${Math.round(ms)} ms`);
+    this.#sim.line(this.name, `clock jumps by ${Math.round(ms)} ms`);
     this.#clockOffsetMs += ms;
   }
 
@@ -240,7 +240,7 @@ export class SimulatedNode {
 
   #losePower(): void {
     this.#network.darken(this.name);
-    this.#disk.crash(this.#dice.random);
+    this.#disk.crash(this.#rng.random);
   }
 
   #ended(): void {
@@ -251,18 +251,18 @@ export class SimulatedNode {
     this.#events.ended();
   }
 
-  #said(text: string): void {
+  #output(text: string): void {
     for (const line of text.split("\n")) {
       const plain = line.replace(/^\[(\w+)\] \S+ \S+ /, "$1: ");
       if (line === "" || everyStart.test(plain)) continue;
       if (plain.includes("node HTTP API available")) this.#hasOpened = true;
-      if (plain.includes("unfinished write")) this.#world.coverage.hit("torn tail cut");
+      if (plain.includes("unfinished write")) this.#sim.coverage.hit("torn tail cut");
       const [, lostBefore = 0] = lostChanges.exec(plain) ?? [];
       this.changesLostBefore = Math.max(this.changesLostBefore, Number(lostBefore));
       // Other nodes may connect any number of times while this one stops, which would push the reason out.
       if (!plain.startsWith("mux: ")) this.#words.push(plain);
       if (this.#words.length > lastWordsMax) this.#words.shift();
-      this.#world.line(this.name, plain);
+      this.#sim.line(this.name, plain);
     }
   }
 }

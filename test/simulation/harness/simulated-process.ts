@@ -3,16 +3,16 @@ import type { NodeSizes } from "../../../src/core/cluster/host/mod.ts";
 import { type Clock, type Process, type RuntimePorts, SftpError } from "../../../src/core/ports/mod.ts";
 import type { EngineData, FromEngine } from "../../../src/core/storage/work/mod.ts";
 import type { FaultyFiles } from "../../support/faulty-files.ts";
-import type { Dice } from "../../support/rng.ts";
+import type { Rng } from "../../support/rng.ts";
 import { type DiskTempo, type FileEvents, type FileFaults, ProcessFiles } from "./process-files.ts";
 import { timeAfter } from "./scheduler.ts";
 import { type NetworkTempo, SimulatedHttp } from "./simulated-http.ts";
 import type { PeerPlace, SimulatedNetwork } from "./simulated-network.ts";
 import type { SimulatedStore } from "./simulated-store.ts";
-import { MessageDelays, SimulatedWorkers, type ThreadWorld } from "./simulated-workers.ts";
-import type { World } from "./simulation.ts";
+import { MessageDelays, SimulatedWorkers, type ThreadHarness } from "./simulated-workers.ts";
+import type { Simulation } from "./simulation.ts";
 import { Thread } from "./thread.ts";
-import type { Standstills } from "./thread-pauses.ts";
+import type { ThreadPauses } from "./thread-pauses.ts";
 import { borrowSqlite, releaseSqlite } from "./wasm.ts";
 
 const noDns = () => Promise.reject(new Error("there is no DNS here"));
@@ -32,7 +32,7 @@ export interface ProcessOptions {
   readonly messages: ConstructorParameters<typeof MessageDelays>[1];
   /** Time that a look at the clock takes. So time passes in long statements. */
   readonly clockMs: number;
-  readonly standstills: Standstills;
+  readonly threadPauses: ThreadPauses;
   /** Speed of its clocks, including the one for timers. */
   readonly clockRate: number;
   /** Returns the wall-clock time at the start of the simulation. */
@@ -41,12 +41,12 @@ export interface ProcessOptions {
 
 /** Events of a process. */
 export interface ProcessEvents {
-  said(text: string): void;
+  output(text: string): void;
   exited(code: number): void;
   changing(thread: string, what: string): void;
   written(path: string, bytes: Uint8Array, position: number): void;
   synced(path: string): void;
-  engineSaid(message: FromEngine): void;
+  engineOutput(message: FromEngine): void;
   faulted(what: string): void;
   /** The process had to end in the middle of a call. */
   stopped(what: string, losesPower: boolean): void;
@@ -75,22 +75,22 @@ export class SimulatedProcess {
   readonly threads: Thread[] = [];
   readonly #signals: ((signal: "SIGINT" | "SIGTERM") => void)[] = [];
   readonly #main: Thread;
-  readonly #world: World;
+  readonly #sim: Simulation;
   readonly #network: SimulatedNetwork;
   readonly #place: PeerPlace;
   /** For the main thread. The others have their own. */
   readonly #wasm = borrowSqlite();
   #isOver = false;
 
-  constructor(world: World, dice: Dice, options: ProcessOptions, events: ProcessEvents) {
-    this.#world = world;
-    const main = new Thread(world, `${options.name}/main`, (error) => world.fail(error));
+  constructor(sim: Simulation, rng: Rng, options: ProcessOptions, events: ProcessEvents) {
+    this.#sim = sim;
+    const main = new Thread(sim, `${options.name}/main`, (error) => sim.fail(error));
     this.#main = main;
     main.whenEnded(() => releaseSqlite(this.#wasm));
     this.threads.push(main);
     this.#network = options.network;
     this.#place = { host: options.name, main };
-    this.http = new SimulatedHttp(world, options.name, dice, options.networkTempo);
+    this.http = new SimulatedHttp(sim, options.name, rng, options.networkTempo);
     const exit = (code: number): void => {
       if (this.#isOver) return;
       this.end();
@@ -98,8 +98,8 @@ export class SimulatedProcess {
     };
     const fileEvents: FileEvents = {
       calling: (thread, byName) => {
-        // A standstill would last until the end of the hang, and so would any other that it interrupts.
-        if (!this.#hanging.has(thread)) options.standstills.before(thread, byName);
+        // A thread pause would last until the end of the hang, and so would any other that it interrupts.
+        if (!this.#hanging.has(thread)) options.threadPauses.before(thread, byName);
       },
       hanging: (thread, untilMs) => this.#hang(thread, untilMs),
       changing: (thread, what) => events.changing(thread, what),
@@ -112,25 +112,25 @@ export class SimulatedProcess {
       },
     };
     const files = (thread: Thread): ProcessFiles =>
-      new ProcessFiles(options.disk, thread, options.diskTempo, this.faults, fileEvents, dice);
+      new ProcessFiles(options.disk, thread, options.diskTempo, this.faults, fileEvents, rng);
     const clock = (thread: Thread): Clock => ({
       nowMs: () => Math.floor(options.wallStartMs() + this.#look(thread, options)),
       monotonicMs: () => this.#look(thread, options),
     });
-    const place: ThreadWorld = {
-      world,
+    const place: ThreadHarness = {
+      sim,
       main,
-      delays: new MessageDelays(dice, options.messages),
+      delays: new MessageDelays(rng, options.messages),
       files,
       clock,
       timers: (thread) => ({
-        after: (delayMs, run) => thread.at(timeAfter(world.nowMs, delayMs / options.clockRate), run),
+        after: (delayMs, run) => thread.at(timeAfter(sim.nowMs, delayMs / options.clockRate), run),
         soon: (run) => {
-          thread.at(world.nowMs + place.delays.next(), run);
+          thread.at(sim.nowMs + place.delays.next(), run);
         },
       }),
       serveHttp: (thread) => this.http.serveIn(thread),
-      entropy: { fill: (into) => dice.fill(into) },
+      entropy: { fill: (into) => rng.fill(into) },
       started: (thread) => this.threads.push(thread),
       ended: (thread) => this.http.end(thread),
       posted: (role, message, thread) => {
@@ -138,7 +138,7 @@ export class SimulatedProcess {
           thread.pause(this.servingPauseMs);
           this.servingPauseMs = 0;
         }
-        if (role === "engine") events.engineSaid(message as FromEngine);
+        if (role === "engine") events.engineOutput(message as FromEngine);
       },
     };
     const workers = new SimulatedWorkers(place);
@@ -165,8 +165,8 @@ export class SimulatedProcess {
         heapSnapshot: async () => (async function* () {})(),
       },
     };
-    main.at(world.nowMs, () => {
-      runQuolite(ports, options.sizes).catch((error: unknown) => world.fail(error));
+    main.at(sim.nowMs, () => {
+      runQuolite(ports, options.sizes).catch((error: unknown) => sim.fail(error));
     });
   }
 
@@ -184,12 +184,12 @@ export class SimulatedProcess {
   }
 
   signal(signal: "SIGINT" | "SIGTERM"): void {
-    for (const receive of this.#signals) this.#main.at(this.#world.nowMs, () => receive(signal));
+    for (const receive of this.#signals) this.#main.at(this.#sim.nowMs, () => receive(signal));
   }
 
   /** Stops its clocks, as the suspension of a virtual machine does, so that the process can't notice a pause. */
   freezeClocks(ms: number): void {
-    const fromMs = Math.max(this.#world.nowMs, this.#freezes.at(-1)?.toMs ?? 0);
+    const fromMs = Math.max(this.#sim.nowMs, this.#freezes.at(-1)?.toMs ?? 0);
     this.#freezes.push({ fromMs, toMs: fromMs + ms });
   }
 
@@ -197,19 +197,19 @@ export class SimulatedProcess {
   #hang(thread: Thread, untilMs: number): void {
     this.onHang(thread, untilMs - thread.localMs);
     this.#hanging.add(thread);
-    this.#world.at(untilMs, () => this.#hanging.delete(thread));
+    this.#sim.at(untilMs, () => this.#hanging.delete(thread));
     if (!thread.name.includes("/engine")) return;
     const calls = this.#diskCalls;
     const during = Atomics.load(calls, 0);
-    this.#world.at(thread.localMs, () => {
+    this.#sim.at(thread.localMs, () => {
       const after = Atomics.exchange(calls, 0, during);
-      this.#world.at(untilMs, () => Atomics.store(calls, 0, after));
+      this.#sim.at(untilMs, () => Atomics.store(calls, 0, after));
     });
   }
 
   #look(thread: Thread, { clockMs, clockRate }: ProcessOptions): number {
     if (thread !== this.#main) thread.spend(clockMs);
-    const { nowMs } = this.#world;
+    const { nowMs } = this.#sim;
     let frozenMs = 0;
     for (const { fromMs, toMs } of this.#freezes) frozenMs += Math.max(0, Math.min(nowMs, toMs) - fromMs);
     return (nowMs - frozenMs) * clockRate;
@@ -217,7 +217,7 @@ export class SimulatedProcess {
 
   #process(options: ProcessOptions, events: ProcessEvents, exit: (code: number) => void): Process {
     const say = (text: string): void => {
-      if (!this.#isOver) events.said(text);
+      if (!this.#isOver) events.output(text);
     };
     return {
       commandLine: options.commandLine,
@@ -235,9 +235,9 @@ export class SimulatedProcess {
       env: () => undefined,
       resolvePath: (name) => name,
       lockName: async () => () => undefined,
-      lockFolder: () => ({ ok: true, value: () => undefined }),
+      lockDir: () => ({ ok: true, value: () => undefined }),
       writeOut: () => {
-        if (this.#signals.length === 0) this.#world.fail(new Error("it speaks before it can be told to stop"));
+        if (this.#signals.length === 0) this.#sim.fail(new Error("it speaks before it can be told to stop"));
         return true;
       },
       writeError: say,
@@ -246,8 +246,8 @@ export class SimulatedProcess {
         this.#signals.push(receive);
       },
       // The process keeps growing and is busy once in five seconds, so that the node drops its caches in the middle of the workload.
-      memory: () => ({ residentBytes: Math.floor(this.#world.nowMs) * 1e5, heapUsedBytes: 0, heapTotalBytes: 0 }),
-      cpuMs: () => Math.floor(this.#world.nowMs / 5_000) * 100,
+      memory: () => ({ residentBytes: Math.floor(this.#sim.nowMs) * 1e5, heapUsedBytes: 0, heapTotalBytes: 0 }),
+      cpuMs: () => Math.floor(this.#sim.nowMs / 5_000) * 100,
       authorities: async () => "",
       nodeBuffer: (text) => text,
       networkInterfaces: () => [],

@@ -1,7 +1,7 @@
 import type { Fetch } from "../../../src/core/client/http/remote-node.ts";
-import type { Dice } from "../../support/rng.ts";
+import type { Rng } from "../../support/rng.ts";
 import type { HttpReply, HttpRequest } from "./simulated-http.ts";
-import type { World } from "./simulation.ts";
+import type { Simulation } from "./simulation.ts";
 
 /** The nodes behind a proxy. */
 export interface Backends {
@@ -13,9 +13,9 @@ const waitMsMax = 8_000;
 
 /** A load balancer that sends each request to any node, and that resends, delays and duplicates whole requests. */
 export class SimulatedProxy {
-  readonly #world: World;
+  readonly #sim: Simulation;
   readonly #backends: Backends;
-  readonly #dice: Dice;
+  readonly #rng: Rng;
   readonly #faultChance: number;
   #held: PromiseWithResolvers<void> | null = null;
   /** Number of requests that are still on their way. */
@@ -23,11 +23,11 @@ export class SimulatedProxy {
   /** The bodies of the requests that were sent twice, of which the client saw only one response. */
   readonly copied: string[] = [];
 
-  constructor(world: World, backends: Backends) {
-    this.#world = world;
+  constructor(sim: Simulation, backends: Backends) {
+    this.#sim = sim;
     this.#backends = backends;
-    this.#dice = world.dice("proxy");
-    this.#faultChance = this.#dice.pick([0.05, 0.2, 0.5]);
+    this.#rng = sim.rng("proxy");
+    this.#faultChance = this.#rng.pick([0.05, 0.2, 0.5]);
   }
 
   /** Until `release`, a request that is resent or duplicated waits for that second copy, so that a disaster can come between the two. */
@@ -52,10 +52,10 @@ export class SimulatedProxy {
     });
 
   async #disturb(request: HttpRequest): Promise<HttpReply> {
-    const dice = this.#dice;
-    if (!dice.chance(this.#held === null ? this.#faultChance : 0.6)) return this.#forward(request);
-    const fault = dice.pick(["resent", "duplicated", "delayed", "lost"]);
-    this.#world.coverage.hit(`request ${fault} by the proxy`);
+    const rng = this.#rng;
+    if (!rng.chance(this.#held === null ? this.#faultChance : 0.6)) return this.#forward(request);
+    const fault = rng.pick(["resent", "duplicated", "delayed", "lost"]);
+    this.#sim.coverage.hit(`request ${fault} by the proxy`);
     if (fault === "delayed") return this.#forwardLater(request);
     if (fault !== "lost") this.copied.push(new TextDecoder().decode(request.body as Uint8Array));
     if (fault === "duplicated") void this.#forwardLater(request);
@@ -67,14 +67,14 @@ export class SimulatedProxy {
   async #forwardLater(request: HttpRequest): Promise<HttpReply> {
     this.inFlight++;
     await this.#held?.promise;
-    await this.#world.sleep(this.#dice.random() * this.#dice.pick([1, 100, 3_000]));
+    await this.#sim.sleep(this.#rng.random() * this.#rng.pick([1, 100, 3_000]));
     this.inFlight--;
     return this.#forward(request);
   }
 
   async #forward(request: HttpRequest): Promise<HttpReply> {
     const { names } = this.#backends;
-    const first = this.#dice.below(names.length);
+    const first = this.#rng.below(names.length);
     let reply: HttpReply = { type: "refused" };
     this.inFlight++;
     for (let tried = 0; tried < names.length && reply.type === "refused"; tried++)

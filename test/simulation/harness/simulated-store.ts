@@ -5,9 +5,9 @@ import {
   type HttpClientRequest,
   type HttpClientResponse,
 } from "../../../src/core/ports/mod.ts";
-import type { Dice } from "../../support/rng.ts";
+import type { Rng } from "../../support/rng.ts";
 import { wallStartMs } from "./simulated-node.ts";
-import { Violation, type World } from "./simulation.ts";
+import { type Simulation, Violation } from "./simulation.ts";
 import type { Thread } from "./thread.ts";
 
 /** Speed and faults of the store. */
@@ -39,8 +39,8 @@ export class SimulatedStore {
   /** When each object was last stored and removed, in the simulation's time. */
   readonly uploadedMs = new Map<string, number>();
   readonly removedMs = new Map<string, number>();
-  readonly #world: World;
-  readonly #dice: Dice;
+  readonly #sim: Simulation;
+  readonly #rng: Rng;
   readonly #rates: StoreRates;
   /** End of the store's absence. */
   #awayUntilMs = 0;
@@ -48,17 +48,17 @@ export class SimulatedStore {
   /** Receives what is sent to the host `hooks`. */
   hook: (body: Uint8Array) => void = () => undefined;
 
-  constructor(world: World, rates: StoreRates) {
-    this.#world = world;
-    this.#dice = world.dice("store");
+  constructor(sim: Simulation, rates: StoreRates) {
+    this.#sim = sim;
+    this.#rng = sim.rng("store");
     this.#rates = rates;
   }
 
   /** Makes the store unreachable for some time. */
   leave(ms: number): void {
-    this.#world.line("store", `is away for ${Math.round(ms)} ms`);
-    this.#world.coverage.hit("store away");
-    this.#awayUntilMs = this.#world.nowMs + ms;
+    this.#sim.line("store", `is away for ${Math.round(ms)} ms`);
+    this.#sim.coverage.hit("store away");
+    this.#awayUntilMs = this.#sim.nowMs + ms;
   }
 
   endFaults(): void {
@@ -72,18 +72,18 @@ export class SimulatedStore {
       request: (request, signal) =>
         new Promise((resolve, reject) => {
           const sent = { ...request, body: copyOf(request) };
-          const chance = (probability: number): boolean => !this.areFaultsOver && this.#dice.chance(probability);
+          const chance = (probability: number): boolean => !this.areFaultsOver && this.#rng.chance(probability);
           const isRefused = chance(this.#rates.refusedChance);
           const isLost = chance(this.#rates.lostChance);
           const fail = (code: "reset" | "connect-refused" | "aborted"): void =>
             reject(new HttpClientError(code, `the store: ${code}`));
           signal.addEventListener("abort", () => fail("aborted"));
           // A request arrives even if its sender ends.
-          this.#world.after(this.#delay(), () => {
-            const isAway = this.#world.nowMs < this.#awayUntilMs;
+          this.#sim.after(this.#delay(), () => {
+            const isAway = this.#sim.nowMs < this.#awayUntilMs;
             const answer = isAway || isRefused ? null : this.#answer(sent);
-            if (answer !== null && isLost) this.#world.coverage.hit("answer of the store lost");
-            main.at(this.#world.nowMs + this.#delay(), () => {
+            if (answer !== null && isLost) this.#sim.coverage.hit("answer of the store lost");
+            main.at(this.#sim.nowMs + this.#delay(), () => {
               if (answer === null) fail("connect-refused");
               else if (isLost) fail("reset");
               else resolve(responseOf(answer));
@@ -94,7 +94,7 @@ export class SimulatedStore {
   }
 
   #delay(): number {
-    return this.#rates.delayMs * this.#dice.random();
+    return this.#rates.delayMs * this.#rng.random();
   }
 
   #answer({ method, url, headers, body }: Omit<HttpClientRequest, "body"> & { readonly body: Uint8Array }): Answer {
@@ -112,9 +112,9 @@ export class SimulatedStore {
     if (object === undefined) return none;
     if (method === "DELETE") {
       this.objects.delete(name);
-      this.removedMs.set(name, this.#world.nowMs);
-      this.#world.detail("store", `removes ${name}`);
-      this.#world.coverage.hit("file of the replica removed");
+      this.removedMs.set(name, this.#sim.nowMs);
+      this.#sim.detail("store", `removes ${name}`);
+      this.#sim.coverage.hit("file of the replica removed");
       return { status: 204, body: {} };
     }
     if (query.get("alt") !== "media") return { status: 200, body: describe(name, object) };
@@ -132,22 +132,17 @@ export class SimulatedStore {
     if (descriptionAt < 4 || contentAt < 4) throw new Violation("uploads fit into one request", text.slice(0, 200));
     const { name, metadata } = JSON.parse(text.slice(descriptionAt, descriptionEnd));
     const { deniedChance } = this.#rates;
-    if (
-      deniedChance !== undefined &&
-      !this.areFaultsOver &&
-      name.includes("/ltx/0/") &&
-      this.#dice.chance(deniedChance)
-    )
+    if (deniedChance !== undefined && !this.areFaultsOver && name.includes("/ltx/0/") && this.#rng.chance(deniedChance))
       return { status: 403, body: {} };
     if (isNew && this.objects.has(name)) {
-      if (name.includes("/ltx/0/")) this.#world.coverage.hit("name of a file taken");
+      if (name.includes("/ltx/0/")) this.#sim.coverage.hit("name of a file taken");
       return { status: 412, body: {} };
     }
-    this.objects.set(name, { bytes: body.slice(contentAt, contentEnd), updatedMs: this.#world.nowMs, metadata });
-    this.uploadedMs.set(name, this.#world.nowMs);
+    this.objects.set(name, { bytes: body.slice(contentAt, contentEnd), updatedMs: this.#sim.nowMs, metadata });
+    this.uploadedMs.set(name, this.#sim.nowMs);
     const level = /\/ltx\/(\d)\//.exec(name)?.[1];
-    if (level !== undefined) this.#world.coverage.hit(`file of level ${level} shipped`);
-    this.#world.detail("store", `has ${name}`);
+    if (level !== undefined) this.#sim.coverage.hit(`file of level ${level} shipped`);
+    this.#sim.detail("store", `has ${name}`);
     return { status: 200, body: {} };
   }
 

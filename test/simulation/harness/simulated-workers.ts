@@ -11,15 +11,15 @@ import type {
 } from "../../../src/core/ports/mod.ts";
 import { runServing } from "../../../src/core/server/serving/serving-worker.ts";
 import { runWorker } from "../../../src/core/storage/workers/mod.ts";
-import type { Dice } from "../../support/rng.ts";
+import type { Rng } from "../../support/rng.ts";
 import { copied } from "./copied.ts";
-import type { World } from "./simulation.ts";
+import type { Simulation } from "./simulation.ts";
 import { Thread } from "./thread.ts";
 import { borrowSqlite, releaseSqlite } from "./wasm.ts";
 
 /** The surroundings of a process's threads. */
-export interface ThreadWorld {
-  readonly world: World;
+export interface ThreadHarness {
+  readonly sim: Simulation;
   readonly main: Thread;
   /** Delay of messages between threads. */
   readonly delays: MessageDelays;
@@ -38,21 +38,21 @@ export interface ThreadWorld {
 
 /** Delays of messages between threads: usually microseconds, sometimes long. */
 export class MessageDelays {
-  readonly #dice: Dice;
+  readonly #rng: Rng;
   readonly #usualMs: number;
   readonly #longMs: number;
   readonly #longChance: number;
 
-  constructor(dice: Dice, { usualMs, longMs, longChance }: { usualMs: number; longMs: number; longChance: number }) {
-    this.#dice = dice;
+  constructor(rng: Rng, { usualMs, longMs, longChance }: { usualMs: number; longMs: number; longChance: number }) {
+    this.#rng = rng;
     this.#usualMs = usualMs;
     this.#longMs = longMs;
     this.#longChance = longChance;
   }
 
   next(): number {
-    const mostMs = this.#dice.chance(this.#longChance) ? this.#longMs : this.#usualMs;
-    return mostMs * this.#dice.random();
+    const mostMs = this.#rng.chance(this.#longChance) ? this.#longMs : this.#usualMs;
+    return mostMs * this.#rng.random();
   }
 }
 
@@ -61,20 +61,20 @@ const handlingMs = 0.01;
 
 /** One direction between two threads. Messages are copied or moved, and arrive in order. */
 class Channel {
-  readonly #place: ThreadWorld;
+  readonly #place: ThreadHarness;
   readonly #to: Thread;
   #lastArrivalMs = 0;
 
-  constructor(place: ThreadWorld, to: Thread) {
+  constructor(place: ThreadHarness, to: Thread) {
     this.#place = place;
     this.#to = to;
   }
 
   post(message: unknown, transfer: readonly ArrayBuffer[], receive: (message: unknown) => void): void {
     const copy = copied(message, transfer);
-    const { world, delays } = this.#place;
-    world.detail(this.#to.name, `<- ${typeOf(copy)}`);
-    this.#lastArrivalMs = Math.max(this.#lastArrivalMs, world.nowMs + delays.next());
+    const { sim, delays } = this.#place;
+    sim.detail(this.#to.name, `<- ${typeOf(copy)}`);
+    this.#lastArrivalMs = Math.max(this.#lastArrivalMs, sim.nowMs + delays.next());
     this.#to.receive(this.#lastArrivalMs, () => {
       this.#to.spend(handlingMs);
       receive(copy);
@@ -87,15 +87,15 @@ const typeOf = (message: unknown): string =>
 
 /** Threads of a simulated process. Each runs the real worker program. */
 export class SimulatedWorkers implements Workers {
-  readonly #place: ThreadWorld;
+  readonly #place: ThreadHarness;
   readonly #numbers = new Map<WorkerRole, number>();
 
-  constructor(place: ThreadWorld) {
+  constructor(place: ThreadHarness) {
     this.#place = place;
   }
 
   start(role: WorkerRole, data: unknown, events: WorkerEvents): WorkerHandle {
-    const { world, main } = this.#place;
+    const { sim, main } = this.#place;
     const number = (this.#numbers.get(role) ?? 0) + 1;
     this.#numbers.set(role, number);
     const name = `${main.name.replace(/main$/, "")}${role}${number}`;
@@ -105,10 +105,10 @@ export class SimulatedWorkers implements Workers {
       exited = true;
       thread.end();
       this.#place.ended(thread);
-      main.at(world.nowMs, () => events.exit(error));
+      main.at(sim.nowMs, () => events.exit(error));
     };
-    const thread = new Thread(world, name, (error) => {
-      world.line(name, `ends: ${error instanceof Error ? error.message : String(error)}`);
+    const thread = new Thread(sim, name, (error) => {
+      sim.line(name, `ends: ${error instanceof Error ? error.message : String(error)}`);
       exit(error instanceof Error ? (error.stack ?? error.message) : String(error));
     });
     this.#place.started(thread);
@@ -144,7 +144,7 @@ export class SimulatedWorkers implements Workers {
       },
     };
     const run = role === "serving" ? runServing : runWorker;
-    thread.at(world.nowMs + this.#place.delays.next() * 10, () => run(scope, ports));
+    thread.at(sim.nowMs + this.#place.delays.next() * 10, () => run(scope, ports));
     return {
       post: (message, transfer = []) => {
         if (!main.isDead) toThread.post(message, transfer, (copy) => deliver(copy));

@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers";
 import { promiseHooks } from "node:v8";
-import { Dice } from "../../support/rng.ts";
+import { Rng } from "../../support/rng.ts";
 import { Coverage } from "./coverage.ts";
 import { abortMicrotasks, withRealTimeLimit } from "./endless-loops.ts";
 import { Scheduler } from "./scheduler.ts";
@@ -21,7 +21,7 @@ export class Violation extends Error {
  * The state that a whole simulation shares: virtual time, random numbers, the timeline. Events run one at a time. After
  * each, all settled promises run to their end. So the seed alone decides the order.
  */
-export class World {
+export class Simulation {
   readonly seed: number;
   readonly trace: Trace;
   readonly coverage = new Coverage();
@@ -43,8 +43,8 @@ export class World {
     this.trace = trace;
   }
 
-  dice(name: string): Dice {
-    return new Dice(this.seed, name);
+  rng(name: string): Rng {
+    return new Rng(this.seed, name);
   }
 
   /** Virtual time since the start. Inside a thread it includes the duration of its current work. */

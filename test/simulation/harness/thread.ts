@@ -1,4 +1,4 @@
-import type { World } from "./simulation.ts";
+import type { Simulation } from "./simulation.ts";
 
 /**
  * One thread of a simulated process. It does one thing at a time. Its work takes time only for itself, and events that
@@ -6,7 +6,7 @@ import type { World } from "./simulation.ts";
  */
 export class Thread {
   readonly name: string;
-  readonly #world: World;
+  readonly #sim: Simulation;
   readonly #failed: (error: unknown) => void;
   readonly #inbox: (() => void)[] = [];
   #busyUntilMs = 0;
@@ -20,8 +20,8 @@ export class Thread {
   #waitingMost = 0;
 
   /** Passes errors of its work to `failed`. */
-  constructor(world: World, name: string, failed: (error: unknown) => void) {
-    this.#world = world;
+  constructor(sim: Simulation, name: string, failed: (error: unknown) => void) {
+    this.#sim = sim;
     this.name = name;
     this.#failed = failed;
   }
@@ -61,12 +61,12 @@ export class Thread {
 
   /** Pauses the thread. */
   pause(ms: number): void {
-    this.#busyUntilMs = Math.max(this.#busyUntilMs, this.#world.nowMs) + ms;
+    this.#busyUntilMs = Math.max(this.#busyUntilMs, this.#sim.nowMs) + ms;
   }
 
   /** Schedules a message like `at`, and counts the waiting ones. */
   receive(timeMs: number, run: () => void): void {
-    this.#world.at(timeMs, () => {
+    this.#sim.at(timeMs, () => {
       if (this.#isDead) return;
       this.#waiting++;
       this.#waitingMost = Math.max(this.#waitingMost, this.#waiting);
@@ -79,7 +79,7 @@ export class Thread {
 
   /** Runs in the thread as soon after `timeMs` as it is free. Returns a function that cancels it before that. */
   at(timeMs: number, run: () => void): () => void {
-    return this.#world.at(timeMs, () => {
+    return this.#sim.at(timeMs, () => {
       if (!this.#isDead) this.#arrived(run);
     });
   }
@@ -87,11 +87,11 @@ export class Thread {
   #arrived(run: () => void): void {
     this.#inbox.push(run);
     if (this.#wakes || this.#isRunning) return;
-    if (this.#busyUntilMs > this.#world.nowMs) this.#wakeLater();
+    if (this.#busyUntilMs > this.#sim.nowMs) this.#wakeLater();
     else this.#runNext();
   }
 
-  /** Called by the world when the thread's current work has ended. */
+  /** Called by the simulation when the thread's current work has ended. */
   left(): void {
     this.#isRunning = false;
     if (this.#isDead) this.#ended();
@@ -101,9 +101,9 @@ export class Thread {
 
   #wakeLater(): void {
     this.#wakes = true;
-    this.#world.at(this.#busyUntilMs, () => {
+    this.#sim.at(this.#busyUntilMs, () => {
       this.#wakes = false;
-      if (this.#busyUntilMs > this.#world.nowMs) this.#wakeLater();
+      if (this.#busyUntilMs > this.#sim.nowMs) this.#wakeLater();
       else this.#runNext();
     });
   }
@@ -111,9 +111,9 @@ export class Thread {
   #runNext(): void {
     const run = this.#inbox.shift();
     if (run === undefined) return;
-    this.#localMs = this.#world.nowMs;
+    this.#localMs = this.#sim.nowMs;
     this.#isRunning = true;
-    this.#world.enter(this, () => {
+    this.#sim.enter(this, () => {
       try {
         run();
       } catch (error) {

@@ -33,7 +33,7 @@ export async function catchMutant(mutant: Mutant, changes: Partial<SeedRange> = 
     msMax: Number.MAX_SAFE_INTEGER,
     shows: "nothing",
     checksDeterminism: false,
-    wishes: typeof mutant.where === "string" ? { voters: null, replicas: null } : { disasters: [], ...mutant.where },
+    overrides: typeof mutant.where === "string" ? { voters: null, replicas: null } : { disasters: [], ...mutant.where },
     ...changes,
   };
   let hunt: Hunt = { caught: null, seeds: 0, cpuMs: 0 };

@@ -1,6 +1,6 @@
 import { alone, type Mutant, three } from "./mutant.ts";
 
-const folder = "src/core/server/leases";
+const dir = "src/core/server/leases";
 const uses = ["leases"] as const;
 
 /** Bugs in leases. */
@@ -8,7 +8,7 @@ export const leaseMutants: readonly Mutant[] = [
   {
     name: "deposed-leader-renews",
     about: "a leader that wakes from a pause renews a lease whose deadline its successor keeps",
-    file: `${folder}/lease-keeper.ts`,
+    file: `${dir}/lease-keeper.ts`,
     from: 'internalOptions("linearizable", options)',
     to: 'internalOptions("weak", options)',
     where: { ...three, uses },
@@ -17,7 +17,7 @@ export const leaseMutants: readonly Mutant[] = [
   {
     name: "deposed-leader-expires",
     about: "a former leader keeps its deadlines, and forwards the expiry of a lease that was renewed elsewhere",
-    file: `${folder}/leases.ts`,
+    file: `${dir}/leases.ts`,
     from: "this.keeper?.end();\n      this.keeper = leads ? new LeaseKeeper(context, ports) : null;",
     to: `const statements: typeof context.local.statements = (work, caller) =>
         work.endpoint === "execute" && work.format === "single" && cluster.role !== "leader"
@@ -31,7 +31,7 @@ export const leaseMutants: readonly Mutant[] = [
   {
     name: "expiring-lease-renewed",
     about: "a client is told that it holds a lease whose row is being deleted",
-    file: `${folder}/lease-timers.ts`,
+    file: `${dir}/lease-timers.ts`,
     from: "if (timer?.isExpiring) return false;",
     to: "",
     where: { ...alone, uses },
@@ -49,7 +49,7 @@ export const leaseMutants: readonly Mutant[] = [
   {
     name: "new-leader-overlooks-leases",
     about: "after an election, a dead holder's lease in a named database never ends",
-    file: `${folder}/lease-keeper.ts`,
+    file: `${dir}/lease-keeper.ts`,
     from: "followed.isMarked ||= await this.#mark(database, true);",
     to: "followed.isMarked = true;",
     where: { ...three, uses },

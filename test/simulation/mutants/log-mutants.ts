@@ -78,9 +78,14 @@ export const logMutants: readonly Mutant[] = [
     name: "cut-leaves-tail",
     about: "what was cut off comes back after a crash",
     file: "src/core/storage/files/entry-log.ts",
-    from: "clearAfterEnd(files, folder, hasher, last, last, this.#tail(last.segment, last.position));",
+    from: "clearAfterEnd(files, dir, hasher, last, last, this.#tail(last.segment, last.position));",
     to: "",
-    where: { ...three, suffers: "isolation", ambush: "kill after a truncation", favors: ["rewrite all", "mark"] },
+    where: {
+      ...three,
+      suffers: "isolation",
+      targetedFault: "kill after a truncation",
+      favors: ["rewrite all", "mark"],
+    },
     seedsMax: 80,
   },
   {
@@ -170,7 +175,7 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/storage/log/segment-header.ts",
     from: " || view.getUint32(at.id, true) !== id) return",
     to: ") return",
-    where: { ...alone, ambush: "kill in a new segment", favors: ["blob", "snapshot"] },
+    where: { ...alone, targetedFault: "kill in a new segment", favors: ["blob", "snapshot"] },
     seedsMax: 40,
   },
   {

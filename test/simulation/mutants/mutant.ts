@@ -1,4 +1,4 @@
-import type { Wishes } from "../swarm.ts";
+import type { Overrides } from "../swarm.ts";
 
 /** A realistic bug: one place of the product's source, and the same place with the bug. */
 export interface Mutant {
@@ -10,11 +10,11 @@ export interface Mutant {
   readonly from: string;
   readonly to: string;
   /** The place to search for it: whole clusters of these sizes, or models, which run many times faster. */
-  readonly where: Wishes | "Raft alone" | "nodes alone";
+  readonly where: Overrides | "Raft alone" | "nodes alone";
   /** Number of seeds within which it must be found, counted from the one that found it last. */
   readonly seedsMax: number;
 }
 
 /** A single node. */
-export const alone: Wishes = { voters: 1, replicas: 0, httpThreads: 0 };
-export const three: Wishes = { voters: 3, replicas: 0, httpThreads: 0 };
+export const alone: Overrides = { voters: 1, replicas: 0, httpThreads: 0 };
+export const three: Overrides = { voters: 3, replicas: 0, httpThreads: 0 };

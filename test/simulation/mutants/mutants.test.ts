@@ -20,20 +20,20 @@ test("every seed in last-catches.json belongs to an existing mutant", () => {
 
 // A mutant that uses a renamed symbol throws a TypeError, and the simulator would seem to have found its bug.
 test("every mutant passes the type checker", () => {
-  const home = workspace();
-  cpSync(join(root, "src/core"), join(home, "src/core"), { recursive: true });
-  cpSync(join(root, "package.json"), join(home, "package.json"));
-  symlinkSync(join(root, "node_modules"), join(home, "node_modules"), "junction");
+  const tempDir = workspace();
+  cpSync(join(root, "src/core"), join(tempDir, "src/core"), { recursive: true });
+  cpSync(join(root, "package.json"), join(tempDir, "package.json"));
+  symlinkSync(join(root, "node_modules"), join(tempDir, "node_modules"), "junction");
   // Each mutant is written beside its original, so that one run checks them all.
   const files = mutants.map((mutant) => {
-    const path = join(home, mutant.file.replace(/ts$/, `${mutant.name}.ts`));
+    const path = join(tempDir, mutant.file.replace(/ts$/, `${mutant.name}.ts`));
     writeFileSync(path, mutated(mutant, sourceOf(mutant.file)));
     return path;
   });
   const compilerOptions = { noUnusedLocals: false, noUnusedParameters: false };
   const project = { extends: join(root, "src/core/tsconfig.json"), compilerOptions, include: [], files };
-  writeFileSync(join(home, "tsconfig.json"), JSON.stringify(project));
+  writeFileSync(join(tempDir, "tsconfig.json"), JSON.stringify(project));
   const tsc = join(root, "node_modules/typescript/bin/tsc");
-  const { status, stdout } = spawnSync(process.execPath, [tsc], { cwd: home, encoding: "utf8" });
+  const { status, stdout } = spawnSync(process.execPath, [tsc], { cwd: tempDir, encoding: "utf8" });
   expect([status, stdout]).toEqual([0, ""]);
 });

@@ -1,9 +1,9 @@
-import type { Wishes } from "../swarm.ts";
+import type { Overrides } from "../swarm.ts";
 import { alone, type Mutant } from "./mutant.ts";
 
 const executor = "src/core/sql/executor";
 const rowIds = "src/core/sql/sqlite/reserved-row-ids.ts";
-const favoring = (...favors: string[]): Wishes => ({ ...alone, uses: ["interactive workloads"], favors });
+const favoring = (...favors: string[]): Overrides => ({ ...alone, uses: ["interactive workloads"], favors });
 
 /** Bugs in the replay of transactions, in reserved row IDs, and in the pool of session connections. */
 export const replayMutants: readonly Mutant[] = [

@@ -35,7 +35,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/storage/files/recovery.ts",
     from: "  handle.dataSync();\n  markEnd(handle, hasher, marked);\n  handle.dataSync();",
     to: "  markEnd(handle, hasher, marked);",
-    where: { ...alone, ambush: "power loss after a kill" },
+    where: { ...alone, targetedFault: "power loss after a kill" },
     seedsMax: 40,
   },
   {
@@ -105,9 +105,9 @@ export const storageMutants: readonly Mutant[] = [
     name: "image-renamed-without-sync",
     about: "the record calls the loaded file db.sqlite before its name is on the disk",
     file: "src/core/storage/files/checkpoint-file.ts",
-    from: "  files.syncFolder(folder);\n  file.save({ ...record, base: databaseFile });",
+    from: "  files.syncDir(dir);\n  file.save({ ...record, base: databaseFile });",
     to: "  file.save({ ...record, base: databaseFile });",
-    where: { ...alone, ambush: "power loss after an image's rename", favors: ["load"] },
+    where: { ...alone, targetedFault: "power loss after an image's rename", favors: ["load"] },
     seedsMax: 80,
   },
   {
@@ -233,7 +233,7 @@ export const storageMutants: readonly Mutant[] = [
     file: "src/core/requests/local/upload-task.ts",
     from: 'const isInLog = this.#step === "installing";',
     to: "const isInLog = false;",
-    where: { ...alone, ambush: "I/O error after an upload", favors: ["load", "scan"] },
+    where: { ...alone, targetedFault: "I/O error after an upload", favors: ["load", "scan"] },
     seedsMax: 80,
   },
 ];

@@ -7,10 +7,10 @@ import {
   type RaftOutput,
 } from "../../../src/core/consensus/raft/mod.ts";
 
-/** Formats a configuration, such as `n1 n2 n3/1*`. A star means no vote, and n3 has the data folder 1. */
+/** Formats a configuration, such as `n1 n2 n3/1*`. A star means no vote, and n3 has the data directory 1. */
 export function describeConfiguration({ members }: Configuration): string {
   const names = members.map(
-    ({ id, voter, dataDirId: folder }) => `${id}${folder === undefined ? "" : `/${folder}`}${voter ? "" : "*"}`,
+    ({ id, voter, dataDirId }) => `${id}${dataDirId === undefined ? "" : `/${dataDirId}`}${voter ? "" : "*"}`,
   );
   return names.length === 0 ? "nobody" : names.join(" ");
 }

@@ -2,7 +2,7 @@ import type { NodeId, Prng } from "../../../src/core/base/mod.ts";
 import { defaultRaftOptions, type RaftOptions } from "../../../src/core/consensus/raft/mod.ts";
 
 /** The conditions of a run. Each seed draws them, so that runs differ in kind. */
-export interface Weather {
+export interface NetworkFaults {
   readonly servers: number;
   readonly voters: number;
   readonly lost: number;
@@ -35,36 +35,36 @@ export interface Weather {
 }
 
 /** Draws the conditions. They and the later random numbers decide the whole run. */
-export function drawWeather(dice: Prng): Weather {
-  const rough = dice.chance(1, 2);
-  const voters = [1, 2, 3, 3, 3, 4, 5, 5][dice.below(8)] ?? 3;
-  const servers = voters + dice.below(3);
+export function drawNetworkFaults(rng: Prng): NetworkFaults {
+  const rough = rng.chance(1, 2);
+  const voters = [1, 2, 3, 3, 3, 4, 5, 5][rng.below(8)] ?? 3;
+  const servers = voters + rng.below(3);
   return {
     servers,
     voters,
-    lost: rough ? dice.below(30) : 0,
-    doubled: rough ? dice.below(20) : 0,
-    overtaking: dice.chance(1, 2) ? dice.below(60) : 0,
-    crash: dice.below(dice.chance(1, 3) ? 100 : 20),
-    restart: 10 + dice.below(200),
-    cut: dice.below(40),
-    heal: 10 + dice.below(dice.chance(1, 2) ? 30 : 150),
-    change: dice.chance(2, 3) ? dice.below(100) : 0,
-    transfer: dice.chance(1, 2) ? dice.below(60) : 0,
-    compact: dice.chance(2, 3) ? dice.below(100) : 0,
-    diskLoss: dice.chance(1, 3) ? dice.below(60) : 0,
-    eventsPerTick: servers * (3 + dice.below(15)),
-    syncDelay: dice.below(90),
-    workDelay: dice.chance(1, 3) ? dice.below(95) : 0,
-    unrest: dice.chance(1, 2) ? dice.below(100) : 0,
-    amnesia: dice.chance(1, 3) ? dice.below(60) : 0,
-    electionTimeoutTicks: dice.chance(1, 2) ? 10 : 4 + dice.below(4),
-    skewed: dice.chance(1, 2),
+    lost: rough ? rng.below(30) : 0,
+    doubled: rough ? rng.below(20) : 0,
+    overtaking: rng.chance(1, 2) ? rng.below(60) : 0,
+    crash: rng.below(rng.chance(1, 3) ? 100 : 20),
+    restart: 10 + rng.below(200),
+    cut: rng.below(40),
+    heal: 10 + rng.below(rng.chance(1, 2) ? 30 : 150),
+    change: rng.chance(2, 3) ? rng.below(100) : 0,
+    transfer: rng.chance(1, 2) ? rng.below(60) : 0,
+    compact: rng.chance(2, 3) ? rng.below(100) : 0,
+    diskLoss: rng.chance(1, 3) ? rng.below(60) : 0,
+    eventsPerTick: servers * (3 + rng.below(15)),
+    syncDelay: rng.below(90),
+    workDelay: rng.chance(1, 3) ? rng.below(95) : 0,
+    unrest: rng.chance(1, 2) ? rng.below(100) : 0,
+    amnesia: rng.chance(1, 3) ? rng.below(60) : 0,
+    electionTimeoutTicks: rng.chance(1, 2) ? 10 : 4 + rng.below(4),
+    skewed: rng.chance(1, 2),
   };
 }
 
 /** Draws small limits, so that they are reached. */
-export function drawOptions(dice: Prng, id: NodeId, electionTimeoutTicks: number): RaftOptions {
+export function drawOptions(rng: Prng, id: NodeId, electionTimeoutTicks: number): RaftOptions {
   return {
     ...defaultRaftOptions,
     id,
@@ -72,9 +72,9 @@ export function drawOptions(dice: Prng, id: NodeId, electionTimeoutTicks: number
     candidateTimeoutTicks: electionTimeoutTicks,
     leaderLeaseTicks: electionTimeoutTicks,
     heartbeatTicks: 2,
-    messageEntriesMax: 1 + dice.below(5),
-    messageBytesMax: 1 + dice.below(60),
-    windowMessagesMax: 1 + dice.below(4),
+    messageEntriesMax: 1 + rng.below(5),
+    messageBytesMax: 1 + rng.below(60),
+    windowMessagesMax: 1 + rng.below(4),
     windowBytesMax: 100,
     uncommittedBytesMax: 200,
     readsWaitingMax: 5,

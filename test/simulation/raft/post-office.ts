@@ -11,15 +11,15 @@ export interface PostFaults {
 
 /** Holds messages in transit until they are delivered. Without faults, each link keeps their order. */
 export class PostOffice {
-  readonly #dice: Prng;
+  readonly #rng: Prng;
   readonly #lettersMax: number;
   #letters: Letter[] = [];
   /** Blocked links as `from>to`. */
   readonly #cuts = new Set<string>();
   faults: PostFaults = { lost: 0, doubled: 0, overtaking: 0 };
 
-  constructor(dice: Prng, lettersMax: number) {
-    this.#dice = dice;
+  constructor(rng: Prng, lettersMax: number) {
+    this.#rng = rng;
     this.#lettersMax = lettersMax;
   }
 
@@ -28,8 +28,7 @@ export class PostOffice {
   }
 
   post(letter: Letter): void {
-    if (this.#letters.length < this.#lettersMax && !this.#dice.chance(this.faults.lost, 100))
-      this.#letters.push(letter);
+    if (this.#letters.length < this.#lettersMax && !this.#rng.chance(this.faults.lost, 100)) this.#letters.push(letter);
   }
 
   cut(from: NodeId, to: NodeId): void {
@@ -43,10 +42,10 @@ export class PostOffice {
   /** Returns a message whose link is open, or null. */
   take(): Letter | null {
     while (this.#letters.length > 0) {
-      const ahead = this.#dice.chance(this.faults.overtaking, 100) ? this.#dice.below(this.#letters.length) : 0;
+      const ahead = this.#rng.chance(this.faults.overtaking, 100) ? this.#rng.below(this.#letters.length) : 0;
       const [letter] = this.#letters.splice(ahead, 1);
       if (letter === undefined || this.#cuts.has(`${letter.message.from}>${letter.message.to}`)) continue;
-      if (this.#dice.chance(this.faults.doubled, 100)) this.#letters.push(letter);
+      if (this.#rng.chance(this.faults.doubled, 100)) this.#letters.push(letter);
       return letter;
     }
     return null;

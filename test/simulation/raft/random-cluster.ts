@@ -11,7 +11,7 @@ import {
   votersOf,
 } from "../../../src/core/consensus/raft/mod.ts";
 import { configurationAt, lastOfLog } from "./model-log.ts";
-import { drawOptions, drawWeather, type Weather } from "./network-faults.ts";
+import { drawNetworkFaults, drawOptions, type NetworkFaults } from "./network-faults.ts";
 import { PostOffice } from "./post-office.ts";
 import { Safety } from "./safety.ts";
 import { type Letter, SimulatedNode } from "./simulated-node.ts";
@@ -38,8 +38,8 @@ interface Question {
 /** A cluster of Rafts with the events of a seed. `run` throws at the first broken property. */
 export class RandomCluster {
   readonly #seed: number;
-  readonly #dice: Prng;
-  readonly #weather: Weather;
+  readonly #rng: Prng;
+  readonly #networkFaults: NetworkFaults;
   readonly #nodes = new Map<NodeId, SimulatedNode>();
   readonly #post: PostOffice;
   readonly #safety: Safety;
@@ -62,18 +62,18 @@ export class RandomCluster {
   constructor(seed: number, trace: ((line: string) => void) | null = null) {
     this.#seed = seed;
     this.#trace = trace;
-    this.#dice = new Prng(seed);
-    this.#weather = drawWeather(this.#dice);
-    this.#post = new PostOffice(this.#dice, 400);
-    const { lost, doubled, overtaking } = this.#weather;
+    this.#rng = new Prng(seed);
+    this.#networkFaults = drawNetworkFaults(this.#rng);
+    this.#post = new PostOffice(this.#rng, 400);
+    const { lost, doubled, overtaking } = this.#networkFaults;
     this.#post.faults = { lost, doubled, overtaking };
     this.#safety = new Safety(this.#nodes);
     const first = this.#firstConfiguration();
-    for (let number = 1; number <= this.#weather.servers; number++) {
+    for (let number = 1; number <= this.#networkFaults.servers; number++) {
       const id = nodeId(`n${number}`);
       const known = first.members.some((member) => member.id === id);
       const node = new SimulatedNode(
-        drawOptions(this.#dice, id, this.#weather.electionTimeoutTicks),
+        drawOptions(this.#rng, id, this.#networkFaults.electionTimeoutTicks),
         known ? first : noConfiguration,
         {
           chainOf: (index) => this.#safety.chainOf(index),
@@ -84,9 +84,9 @@ export class RandomCluster {
         },
       );
       this.#nodes.set(id, node);
-      this.#slowness.set(id, this.#weather.skewed ? this.#dice.below(90) : 10);
+      this.#slowness.set(id, this.#networkFaults.skewed ? this.#rng.below(90) : 10);
     }
-    for (const node of this.#nodes.values()) node.start(this.#dice.word());
+    for (const node of this.#nodes.values()) node.start(this.#rng.word());
   }
 
   /** Runs for `ticks` ticks, and then without faults until everything has recovered. */
@@ -94,7 +94,7 @@ export class RandomCluster {
     for (let tick = 0; tick < ticks; tick++) {
       this.#tick();
       this.#fate();
-      for (let event = 0; event < this.#weather.eventsPerTick; event++) this.#happen();
+      for (let event = 0; event < this.#networkFaults.eventsPerTick; event++) this.#happen();
     }
     this.#comeRight();
     return { seed: this.#seed, digest: this.#digest.toString(16), counts: this.#safety.counts };
@@ -102,9 +102,9 @@ export class RandomCluster {
 
   /** Decides about faults once a tick. */
   #fate(): void {
-    const { crash, restart, cut, heal, change, transfer, compact, diskLoss } = this.#weather;
+    const { crash, restart, cut, heal, change, transfer, compact, diskLoss } = this.#networkFaults;
     const strokes: readonly (readonly [number, () => void])[] = [
-      [crash, () => this.#crash(this.#victim(), this.#dice.chance(1, 2))],
+      [crash, () => this.#crash(this.#victim(), this.#rng.chance(1, 2))],
       [restart, () => this.#start(this.#any())],
       [cut, () => this.#cut(this.#victim())],
       [heal, () => this.#heal()],
@@ -113,13 +113,13 @@ export class RandomCluster {
       [compact, () => this.#compact()],
       [diskLoss, () => this.#loseDisk()],
     ];
-    for (const [chance, happen] of strokes) if (this.#dice.chance(chance, 1000)) happen();
+    for (const [chance, happen] of strokes) if (this.#rng.chance(chance, 1000)) happen();
   }
 
   #happen(): void {
     this.#events++;
     if (this.#doomed?.event === this.#events) this.#strike(this.#doomed.node);
-    const draw = this.#dice.below(100);
+    const draw = this.#rng.below(100);
     if (draw < 3) this.#read();
     else if (draw < 5) this.#bringQuestion();
     else if (draw < 10) this.#write();
@@ -129,13 +129,13 @@ export class RandomCluster {
 
   /** Runs a normal event of a node or of the network. */
   #work(): void {
-    const what = this.#dice.below(10);
+    const what = this.#rng.below(10);
     const node = this.#any();
     if (what < 5) this.#deliver();
     else if (what >= 8) node.report();
     else if (what < 7) {
-      if (!this.#dice.chance(this.#weather.workDelay, 100)) node.engine.work();
-    } else if (node.engine.dirty && !this.#dice.chance(this.#weather.syncDelay, 100)) node.engine.sync();
+      if (!this.#rng.chance(this.#networkFaults.workDelay, 100)) node.engine.work();
+    } else if (node.engine.dirty && !this.#rng.chance(this.#networkFaults.syncDelay, 100)) node.engine.sync();
   }
 
   #deliver(): void {
@@ -146,28 +146,28 @@ export class RandomCluster {
     if (node === undefined || node.raft === null) return;
     node.receive(letter);
     const chances = letter.message.type === "request-vote" ? 100 : 2000;
-    if (!this.#calm && this.#dice.chance(this.#weather.amnesia, chances)) this.#crash(node, true);
+    if (!this.#calm && this.#rng.chance(this.#networkFaults.amnesia, chances)) this.#crash(node, true);
   }
 
   #tick(): void {
     for (const node of this.#nodes.values()) {
       // Clocks run at different speeds.
       if (node.id === this.#dazed) continue;
-      if (this.#calm || !this.#dice.chance(this.#slowness.get(node.id) ?? 0, 100)) node.step({ type: "tick" });
+      if (this.#calm || !this.#rng.chance(this.#slowness.get(node.id) ?? 0, 100)) node.step({ type: "tick" });
     }
   }
 
   #start(node: SimulatedNode): void {
     if (node.raft !== null) return;
     this.#say(`${node.id} starts`);
-    node.start(this.#dice.word());
+    node.start(this.#rng.word());
   }
 
   #crash(node: SimulatedNode, restart: boolean): void {
     if (node.raft === null) return;
     this.#say(`${node.id} crashes`);
-    node.crash((count) => this.#dice.below(count));
-    if (this.#dice.chance(1, 2)) this.#post.dropFor(node.id);
+    node.crash((count) => this.#rng.below(count));
+    if (this.#rng.chance(1, 2)) this.#post.dropFor(node.id);
     if (restart) this.#start(node);
   }
 
@@ -194,7 +194,7 @@ export class RandomCluster {
   }
 
   #strike(node: SimulatedNode): void {
-    if (this.#dice.chance(1, 2)) this.#crash(node, this.#dice.chance(1, 2));
+    if (this.#rng.chance(1, 2)) this.#crash(node, this.#rng.chance(1, 2));
     else this.#cut(node);
   }
 
@@ -206,12 +206,12 @@ export class RandomCluster {
   /** Cuts the network into two sides, in one or both directions. `node` is on the first side. */
   #cut(node: SimulatedNode): void {
     // Usually one cut at a time. With several, nothing can be done.
-    if (this.#dice.chance(3, 4)) this.#heal();
-    if (this.#dice.chance(1, 2)) this.#dazed = node.id;
-    const kind = this.#dice.below(4);
-    const friends = this.#dice.below(3);
+    if (this.#rng.chance(3, 4)) this.#heal();
+    if (this.#rng.chance(1, 2)) this.#dazed = node.id;
+    const kind = this.#rng.below(4);
+    const friends = this.#rng.below(3);
     const inside = new Set([node.id]);
-    for (const id of this.#nodes.keys()) if (this.#dice.chance(friends, 4)) inside.add(id);
+    for (const id of this.#nodes.keys()) if (this.#rng.chance(friends, 4)) inside.add(id);
     this.#say(`cut ${[...inside].join(" ")} (${["from", "to", "off", "off"][kind]})`);
     for (const from of inside) {
       for (const to of this.#nodes.keys()) {
@@ -224,14 +224,14 @@ export class RandomCluster {
 
   #write(): void {
     const node = this.#believer() ?? this.#any();
-    node.write(`w${++this.#bodies}${"x".repeat(this.#dice.below(30))}`);
+    node.write(`w${++this.#bodies}${"x".repeat(this.#rng.below(30))}`);
   }
 
   #read(): void {
-    const node = this.#dice.chance(1, 4) ? this.#any() : (this.#believer() ?? this.#any());
+    const node = this.#rng.chance(1, 4) ? this.#any() : (this.#believer() ?? this.#any());
     const request = this.#request();
     this.#safety.readBegan(request);
-    if (this.#dice.chance(1, 2)) node.read(request, null);
+    if (this.#rng.chance(1, 2)) node.read(request, null);
     else this.#ask(node, request);
   }
 
@@ -243,7 +243,7 @@ export class RandomCluster {
   }
 
   #bringQuestion(): void {
-    const [question] = this.#questions.splice(this.#dice.below(questionsMax), 1);
+    const [question] = this.#questions.splice(this.#rng.below(questionsMax), 1);
     if (question === undefined) return;
     const { node, request, requester, dataDirId } = question;
     const members = node.raft?.status.latest.configuration.members ?? [];
@@ -253,7 +253,7 @@ export class RandomCluster {
 
   #transfer(): void {
     const node = this.#leader();
-    const target = this.#dice.chance(1, 2) ? null : this.#any().id;
+    const target = this.#rng.chance(1, 2) ? null : this.#any().id;
     const request = this.#request();
     this.#transfers.add(request);
     node?.transfer(request, target);
@@ -262,8 +262,8 @@ export class RandomCluster {
   #change(): void {
     const node = this.#leader();
     const { id, dataDirId } = this.#any();
-    const member: Member = { id, address: "", voter: this.#dice.chance(2, 3), dataDirId };
-    const change: ConfigurationChange = this.#dice.chance(1, 3) ? { type: "remove", id } : { type: "put", member };
+    const member: Member = { id, address: "", voter: this.#rng.chance(2, 3), dataDirId };
+    const change: ConfigurationChange = this.#rng.chance(1, 3) ? { type: "remove", id } : { type: "put", member };
     // Remove a member that can't return first. Otherwise too few may be left for a majority.
     const lost = this.#lost();
     node?.change(this.#request(), lost === null ? change : { type: "remove", id: lost.id });
@@ -272,13 +272,13 @@ export class RandomCluster {
   #compact(): void {
     const node = this.#any();
     const status = node.raft?.status;
-    if (status !== undefined) node.compact(logIndex(Math.max(0, status.commitIndex - this.#dice.below(20))));
+    if (status !== undefined) node.compact(logIndex(Math.max(0, status.commitIndex - this.#rng.below(20))));
   }
 
   #fetch(): void {
     const node = this.#any();
-    if (this.#dice.chance(1, 2)) node.finishFetch(this.#dice.chance(3, 4));
-    else if (this.#dice.chance(1, 10)) node.step({ type: "snapshot-unsent", to: this.#any().id });
+    if (this.#rng.chance(1, 2)) node.finishFetch(this.#rng.chance(3, 4));
+    else if (this.#rng.chance(1, 10)) node.step({ type: "snapshot-unsent", to: this.#any().id });
   }
 
   /**
@@ -290,7 +290,7 @@ export class RandomCluster {
     this.#say("calm");
     this.#heal();
     this.#post.faults = { lost: 0, doubled: 0, overtaking: 0 };
-    for (const node of this.#nodes.values()) if (node.raft === null) node.start(this.#dice.word());
+    for (const node of this.#nodes.values()) if (node.raft === null) node.start(this.#rng.word());
     let body: string | null = null;
     for (let ticks = 0; ticks < progressTicks; ticks++) {
       this.#tick();
@@ -337,8 +337,8 @@ export class RandomCluster {
   #output(node: SimulatedNode, output: RaftOutput): void {
     if (output.type === "became") {
       this.#say(`${node.id} became ${output.role} of ${output.term}`);
-      const struck = output.role === "leader" && this.#dice.chance(this.#weather.unrest, 100);
-      if (struck) this.#doomed = { node, event: this.#events + 1 + this.#dice.below(80) };
+      const struck = output.role === "leader" && this.#rng.chance(this.#networkFaults.unrest, 100);
+      if (struck) this.#doomed = { node, event: this.#events + 1 + this.#rng.below(80) };
     }
     if (output.type === "completed")
       this.#safety.counts[this.#transfers.has(output.request) ? "transfers" : "changes"]++;
@@ -376,17 +376,17 @@ export class RandomCluster {
   /** Returns any node that is leader in its own view. */
   #believer(): SimulatedNode | null {
     const believers = [...this.#nodes.values()].filter((node) => node.raft?.role === "leader");
-    return believers[this.#dice.below(Math.max(1, believers.length))] ?? null;
+    return believers[this.#rng.below(Math.max(1, believers.length))] ?? null;
   }
 
   /** Selects a node for a fault. Leaders are preferred. */
   #victim(): SimulatedNode {
-    return (this.#dice.chance(1, 2) ? this.#leader() : null) ?? this.#any();
+    return (this.#rng.chance(1, 2) ? this.#leader() : null) ?? this.#any();
   }
 
   #any(): SimulatedNode {
     const all = [...this.#nodes.values()];
-    const node = all[this.#dice.below(all.length)];
+    const node = all[this.#rng.below(all.length)];
     assert(node !== undefined, "there are nodes");
     return node;
   }
@@ -397,10 +397,10 @@ export class RandomCluster {
 
   #firstConfiguration(): Configuration {
     const members: Member[] = [];
-    for (let number = 1; number <= this.#weather.servers; number++) {
-      const voter = number <= this.#weather.voters;
+    for (let number = 1; number <= this.#networkFaults.servers; number++) {
+      const voter = number <= this.#networkFaults.voters;
       // Some servers are in no configuration at first.
-      if (voter || this.#dice.chance(1, 2))
+      if (voter || this.#rng.chance(1, 2))
         members.push({ id: nodeId(`n${number}`), address: "", voter, dataDirId: "0" });
     }
     const built = configuration(members);

@@ -23,20 +23,20 @@ export class RecoveringCluster {
   /** Positions of the nodes whose entries the leader lacks. They stop here, whereas a real node saves and discards its data. */
   readonly leftOut = new Set<number>();
   readonly #remains: readonly Remains[];
-  readonly #dice: Prng;
+  readonly #rng: Prng;
   readonly #post: PostOffice;
 
   constructor(seed: number, remains: readonly Remains[]) {
     this.#remains = remains;
-    this.#dice = new Prng(seed);
-    this.#post = new PostOffice(this.#dice, 400);
+    this.#rng = new Prng(seed);
+    this.#post = new PostOffice(this.#rng, 400);
     this.#post.faults = { lost: 5, doubled: 5, overtaking: 5 };
     const forced = configuration(
       remains.map(({ isReplica }, at) => ({ id: nameOf(at), address: "", voter: !isReplica })),
     );
     assert(forced.ok, "a configuration");
     this.nodes = remains.map((left, at) => {
-      const node = new SimulatedNode(drawOptions(this.#dice, nameOf(at), electionTimeoutTicks), forced.value, {
+      const node = new SimulatedNode(drawOptions(this.#rng, nameOf(at), electionTimeoutTicks), forced.value, {
         chainOf: (index) => this.#chainOf(index),
         post: (letter) => this.#post.post(letter),
         output: (_node, output) => {
@@ -59,8 +59,8 @@ export class RecoveringCluster {
   /** Starts a node, after a crash if it is running. */
   start(at: number): void {
     const node = present(this.nodes[at], "a node");
-    node.crash((count) => this.#dice.below(count));
-    node.start(this.#dice.word(), this.#remains[at]?.index);
+    node.crash((count) => this.#rng.below(count));
+    node.start(this.#rng.word(), this.#remains[at]?.index);
   }
 
   /** Lets some election timeouts pass. */

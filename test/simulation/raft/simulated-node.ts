@@ -24,7 +24,7 @@ export interface Letter {
 }
 
 /** The network, the checks and the trace around a node. */
-export interface NodeWorld {
+export interface NodeHarness {
   readonly chainOf: ChainOf;
   post(letter: Letter): void;
   /** Called for each output before it is carried out. */
@@ -43,7 +43,7 @@ export class SimulatedNode {
   readonly id: NodeId;
   readonly engine: ModelEngine;
   readonly #options: RaftOptions;
-  readonly #world: NodeWorld;
+  readonly #sim: NodeHarness;
   /** Null while the process is down. */
   #raft: Raft | null = null;
   #admission: Admission = "closed";
@@ -53,11 +53,11 @@ export class SimulatedNode {
   /** The contents of lost disks. */
   readonly #lost: ModelLog[] = [];
 
-  constructor(options: RaftOptions, configuration: Configuration, world: NodeWorld) {
+  constructor(options: RaftOptions, configuration: Configuration, sim: NodeHarness) {
     this.id = options.id;
     this.#options = options;
-    this.#world = world;
-    this.engine = new ModelEngine(configuration, world.chainOf, (entry) => world.entry(this, entry));
+    this.#sim = sim;
+    this.engine = new ModelEngine(configuration, sim.chainOf, (entry) => sim.entry(this, entry));
   }
 
   get raft(): Raft | null {
@@ -109,7 +109,7 @@ export class SimulatedNode {
     if (raft === null) return;
     const wasLeader = input.type !== "start" && raft.role === "leader";
     for (const output of raft.step(input)) {
-      this.#world.output(this, output);
+      this.#sim.output(this, output);
       this.#carryOut(output, wasLeader && !isFromLeader(input));
     }
   }
@@ -193,8 +193,8 @@ export class SimulatedNode {
       case "commit": {
         const { index } = output;
         // The leader's engine has what it commits. A follower's may still have to write it.
-        if (asLeader) this.#world.committed(this, index, true);
-        else this.engine.push({ type: "then", run: () => this.#world.committed(this, index, false) });
+        if (asLeader) this.#sim.committed(this, index, true);
+        else this.engine.push({ type: "then", run: () => this.#sim.committed(this, index, false) });
         break;
       }
       case "configured":
@@ -214,7 +214,7 @@ export class SimulatedNode {
     const to = this.#known.findLast(({ id }) => id === message.to)?.dataDirId;
     const dataDirIds = { from: this.dataDirId, to };
     if (message.type !== "append-entries") {
-      this.#world.post({ message, bodies: [], dataDirIds });
+      this.#sim.post({ message, bodies: [], dataDirIds });
       return;
     }
     const { first, runs, bytes } = message.entries;
@@ -224,6 +224,6 @@ export class SimulatedNode {
       if (run !== undefined) terms.push(run.term);
     }
     const bodies = this.engine.bodiesOf(first, terms);
-    if (bodies !== null) this.#world.post({ message, bodies, dataDirIds });
+    if (bodies !== null) this.#sim.post({ message, bodies, dataDirIds });
   }
 }

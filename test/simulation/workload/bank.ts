@@ -2,11 +2,11 @@ import type { Marks } from "./marks.ts";
 import {
   type Action,
   type Client,
-  type Lab,
   numberOf,
   rowsOf,
   type Statement,
   type Workload,
+  type WorkloadContext,
 } from "./workload-context.ts";
 
 const accounts = 5;
@@ -14,7 +14,7 @@ const initialBalance = 20;
 
 /** Transfers between accounts that must not become negative. */
 export class Bank implements Workload {
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   readonly #marks: Marks;
   readonly audits = [
     `SELECT sum(balance) - ${accounts * initialBalance} FROM account`,
@@ -24,8 +24,8 @@ export class Bank implements Workload {
        - (SELECT coalesce(sum(amount), 0) FROM transfer WHERE source = account.id)`,
   ];
 
-  constructor(lab: Lab, marks: Marks) {
-    this.#lab = lab;
+  constructor(context: WorkloadContext, marks: Marks) {
+    this.#context = context;
     this.#marks = marks;
   }
 
@@ -46,31 +46,36 @@ export class Bank implements Workload {
   judge(): void {}
 
   async #transfer(client: Client): Promise<void> {
-    const { dice } = client;
-    const source = dice.below(accounts);
-    const target = (source + dice.within(1, accounts - 1)) % accounts;
-    const amount = dice.within(1, 15);
-    const number = this.#lab.fresh();
+    const { rng } = client;
+    const source = rng.below(accounts);
+    const target = (source + rng.within(1, accounts - 1)) % accounts;
+    const amount = rng.within(1, 15);
+    const number = this.#context.fresh();
     const reply = await this.#marks.inTransaction(client, number, [
       this.#marks.statement(number),
       ["INSERT INTO transfer VALUES(?, ?, ?, ?)", number, source, target, amount],
       ["UPDATE account SET balance = balance + ? WHERE id = ?", amount, target],
       ["UPDATE account SET balance = balance - ? WHERE id = ?", amount, source],
     ]);
-    if (reply.outcome === "done" && !reply.committed) this.#lab.world.coverage.hit("transfer refused by a constraint");
+    if (reply.outcome === "done" && !reply.committed)
+      this.#context.sim.coverage.hit("transfer refused by a constraint");
   }
 
   async #balance(client: Client): Promise<void> {
     const statement: Statement = ["SELECT sum(balance), min(balance) FROM account"];
-    const isTransaction = client.dice.chance(0.4);
+    const isTransaction = client.rng.chance(0.4);
     const reply = isTransaction
       ? await client.statements("request", [statement, statement, statement], "transaction")
       : await client.query([statement]);
     if (reply.outcome !== "done") return;
     for (const result of reply.results) {
       const [sum, least] = rowsOf(result, "a sum of balances")[0] ?? [];
-      this.#lab.check(numberOf(sum) === accounts * initialBalance, "money neither comes nor goes", `the sum is ${sum}`);
-      this.#lab.check(numberOf(least) >= 0, "no account is overdrawn", `one has ${least}`);
+      this.#context.check(
+        numberOf(sum) === accounts * initialBalance,
+        "money neither comes nor goes",
+        `the sum is ${sum}`,
+      );
+      this.#context.check(numberOf(least) >= 0, "no account is overdrawn", `one has ${least}`);
     }
   }
 }

@@ -2,12 +2,12 @@ import type { Marks } from "./marks.ts";
 import {
   type Action,
   type Client,
-  type Lab,
   numberOf,
   rowsOf,
   type Statement,
   textOf,
   type Workload,
+  type WorkloadContext,
 } from "./workload-context.ts";
 
 const bigRows = 110;
@@ -20,7 +20,7 @@ const blobText = (count: string, number: string): string =>
 
 /** Transactions that need several entries, results that need several messages, DDL, VACUUM. */
 export class Bulk implements Workload {
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   readonly #marks: Marks;
   readonly audits = [
     `SELECT count(*) FROM blob WHERE data IS NOT ${blobText("n", "number")}`,
@@ -31,8 +31,8 @@ export class Bulk implements Workload {
     "SELECT count(*) FROM limbo",
   ];
 
-  constructor(lab: Lab, marks: Marks) {
-    this.#lab = lab;
+  constructor(context: WorkloadContext, marks: Marks) {
+    this.#context = context;
     this.#marks = marks;
   }
 
@@ -62,21 +62,21 @@ export class Bulk implements Workload {
   judge(): void {}
 
   async #blob(client: Client): Promise<void> {
-    const number = this.#lab.fresh();
-    const count = client.dice.pick([500, 5_000, 30_000]);
+    const number = this.#context.fresh();
+    const count = client.rng.pick([500, 5_000, 30_000]);
     const statements: Statement[] = [
       this.#marks.statement(number),
       [`INSERT INTO blob VALUES(?1, ?2, ${blobText("?2", "?1")})`, number, count],
       [`DELETE FROM blob WHERE number NOT IN (SELECT number FROM blob ORDER BY number DESC LIMIT ${blobsMax})`],
     ];
     const reply = await this.#marks.inTransaction(client, number, statements);
-    if (reply.committed && count * 8 > 160_000) this.#lab.world.coverage.hit("transaction in parts");
+    if (reply.committed && count * 8 > 160_000) this.#context.sim.coverage.hit("transaction in parts");
   }
 
   async #rewrite(client: Client): Promise<void> {
     const reply = await client.statements("execute", [["UPDATE big SET version = version + 1"]]);
     if (reply.outcome === "done")
-      this.#lab.check(
+      this.#context.check(
         reply.results[0]?.rows_affected === bigRows,
         "an update changes every row",
         JSON.stringify(reply),
@@ -86,23 +86,23 @@ export class Bulk implements Workload {
   /** Changes some pages, so that neighbouring pages are partly in the log and partly in the checkpoint. */
   async #touch(client: Client): Promise<void> {
     await client.statements("execute", [
-      ["UPDATE big SET touched = touched + 1 WHERE id % 3 = ?", client.dice.below(3)],
+      ["UPDATE big SET touched = touched + 1 WHERE id % 3 = ?", client.rng.below(3)],
     ]);
   }
 
   /** Reads a long result so slowly that the database changes meanwhile. */
   async #longRead(client: Client): Promise<void> {
-    const pauseMs = client.dice.pick([0, 5, 100]);
+    const pauseMs = client.rng.pick([0, 5, 100]);
     // More data than a reader sends in advance, so that it waits in the middle of the table.
-    const times = client.dice.pick([1, 8]);
+    const times = client.rng.pick([1, 8]);
     const query = `SELECT id, version, ${Array(times).fill("pad").join(" || ")} FROM big`;
     const reply = await client.query([[query]], { pauseMs });
     if (reply.outcome !== "done") return;
     const rows = rowsOf(reply.results[0], "a long read");
-    this.#lab.check(rows.length === bigRows, "a long read is whole", `it had ${rows.length} rows`);
+    this.#context.check(rows.length === bigRows, "a long read is whole", `it had ${rows.length} rows`);
     const [, version] = rows[0] ?? [];
     for (const [id, other, pad] of rows) {
-      this.#lab.check(
+      this.#context.check(
         other === version,
         "a read sees one moment",
         `row ${id} has version ${other}, the first ${version}`,
@@ -110,13 +110,13 @@ export class Bulk implements Workload {
       const text = String(numberOf(id))
         .padStart(8, "0")
         .repeat((bigPadBytes / 8) * times);
-      this.#lab.check(textOf(pad) === text, "what is read is what was written", `row ${id}`);
+      this.#context.check(textOf(pad) === text, "what is read is what was written", `row ${id}`);
     }
-    this.#lab.world.coverage.hit("long read");
+    this.#context.sim.coverage.hit("long read");
   }
 
   async #makeTable(client: Client): Promise<void> {
-    const number = this.#lab.fresh();
+    const number = this.#context.fresh();
     await this.#marks.inTransaction(client, number, [
       [`CREATE TABLE made_${number}(a INTEGER PRIMARY KEY, b TEXT DEFAULT 'b')`],
       this.#marks.statement(number),
@@ -137,13 +137,13 @@ export class Bulk implements Workload {
 
   /** Runs VACUUM alone, or after statements with which it shares an entry. */
   async #vacuum(client: Client): Promise<void> {
-    const before: Statement[] = client.dice.chance(0.5)
+    const before: Statement[] = client.rng.chance(0.5)
       ? []
       : [["INSERT INTO limbo SELECT randomblob(3000) FROM big LIMIT 50"], ["DELETE FROM limbo"]];
     const reply = await client.statements("execute", [...before, ["VACUUM"]]);
     if (reply.outcome !== "done") return;
-    this.#lab.check(reply.results.at(-1)?.error === undefined, "VACUUM works", JSON.stringify(reply.results));
-    this.#lab.world.coverage.hit("vacuum");
+    this.#context.check(reply.results.at(-1)?.error === undefined, "VACUUM works", JSON.stringify(reply.results));
+    this.#context.sim.coverage.hit("vacuum");
   }
 
   /** Leaves settings and an open transaction behind, which must not outlive the request. */
@@ -152,12 +152,12 @@ export class Bulk implements Workload {
       ["PRAGMA foreign_keys = OFF"],
       ["PRAGMA ignore_check_constraints = ON"],
       ["PRAGMA recursive_triggers = ON"],
-      [client.dice.pick(["BEGIN", "SAVEPOINT s"])],
+      [client.rng.pick(["BEGIN", "SAVEPOINT s"])],
       ["INSERT INTO limbo VALUES(1)"],
     ];
-    const reply = await client.statements("execute", statements.slice(client.dice.below(3)));
+    const reply = await client.statements("execute", statements.slice(client.rng.below(3)));
     if (reply.outcome === "refused" && reply.reason.includes("left open"))
-      this.#lab.world.coverage.hit("transaction left open");
+      this.#context.sim.coverage.hit("transaction left open");
   }
 
   /** Runs a statement that never ends. */
@@ -165,15 +165,15 @@ export class Bulk implements Workload {
     const count = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) SELECT";
     // Only the watchdog can end this call. With a fine clock, its grace period would take seconds of real time.
     const stuck = "SELECT instr(printf('%.*c', 400000, 'a'), printf('%.*c', 200000, 'a') || 'b')";
-    const isStuck = this.#lab.options.nodes.every(({ clockMs }) => clockMs >= 0.01) && client.dice.chance(0.3);
-    const [endpoint, sql] = client.dice.pick([
+    const isStuck = this.#context.options.nodes.every(({ clockMs }) => clockMs >= 0.01) && client.rng.chance(0.3);
+    const [endpoint, sql] = client.rng.pick([
       ["query", isStuck ? stuck : `${count} max(i) FROM c`],
       ["execute", `INSERT INTO limbo ${isStuck ? stuck : `${count} i FROM c`}`],
     ]);
     const reply = await client.statements(endpoint, [[sql]], "db_timeout=2ms");
     if (reply.outcome !== "done") return;
     const isStopped = reply.results[0]?.error !== undefined;
-    this.#lab.check(isStopped, "a statement stops when its time is over", JSON.stringify(reply.results));
-    this.#lab.world.coverage.hit(isStuck ? "statement aborted" : "statement stopped at its limit");
+    this.#context.check(isStopped, "a statement stops when its time is over", JSON.stringify(reply.results));
+    this.#context.sim.coverage.hit(isStuck ? "statement aborted" : "statement stopped at its limit");
   }
 }

@@ -1,7 +1,7 @@
 import type { LogIndex } from "../../../src/core/base/mod.ts";
 import type { SettingsService } from "../../../src/core/service/mod.ts";
-import type { Dice } from "../../support/rng.ts";
-import type { World } from "../harness/simulation.ts";
+import type { Rng } from "../../support/rng.ts";
+import type { Simulation } from "../harness/simulation.ts";
 import type { Thread } from "../harness/thread.ts";
 
 /** Mean times between two requests of a node. Some are longer than the leader keeps recording. */
@@ -11,24 +11,24 @@ const noneChance = 0.5;
 
 /** Nodes that need row changes from time to time, so that the leader turns their recording on and off. */
 export class CaptureRequests {
-  readonly #world: World;
-  readonly #dice: Dice;
+  readonly #sim: Simulation;
+  readonly #rng: Rng;
   readonly #meanMs: number | null;
   /** Called with the entry after which a node says that changes can be had. */
   readonly #recorded: (since: LogIndex) => void;
   #isOver = false;
 
-  constructor(world: World, recorded: (since: LogIndex) => void) {
-    this.#world = world;
+  constructor(sim: Simulation, recorded: (since: LogIndex) => void) {
+    this.#sim = sim;
     this.#recorded = recorded;
-    this.#dice = world.dice("requests for capture");
-    this.#meanMs = this.#dice.chance(noneChance) ? null : this.#dice.pick(meansMs);
+    this.#rng = sim.rng("requests for capture");
+    this.#meanMs = this.#rng.chance(noneChance) ? null : this.#rng.pick(meansMs);
   }
 
   /** Handles a node that has started. Its main thread is `thread`. */
   started(settings: SettingsService, thread: Thread): void {
     if (this.#meanMs === null || this.#isOver) return;
-    thread.at(this.#world.nowMs + this.#dice.wait(this.#meanMs), () => {
+    thread.at(this.#sim.nowMs + this.#rng.wait(this.#meanMs), () => {
       void this.#read(settings).finally(() => this.started(settings, thread));
     });
   }
@@ -40,7 +40,7 @@ export class CaptureRequests {
 
   async #read(settings: SettingsService): Promise<void> {
     const reply = await settings.keepCapturing();
-    this.#world.coverage.hit(typeof reply === "string" ? "row changes refused" : "row changes recorded");
+    this.#sim.coverage.hit(typeof reply === "string" ? "row changes refused" : "row changes recorded");
     if (typeof reply !== "string") this.#recorded(reply.since);
   }
 }

@@ -1,16 +1,16 @@
 import type { Marks } from "./marks.ts";
-import type { Action, Client, Lab, Statement, Workload } from "./workload-context.ts";
+import type { Action, Client, Statement, Workload, WorkloadContext } from "./workload-context.ts";
 
 /** Deferred foreign keys: a child may be written before its parent, but not committed without it. */
 export class Families implements Workload {
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   readonly #marks: Marks;
   readonly audits: readonly string[];
 
-  constructor(lab: Lab, marks: Marks) {
-    this.#lab = lab;
+  constructor(context: WorkloadContext, marks: Marks) {
+    this.#context = context;
     this.#marks = marks;
-    this.audits = lab.options.foreignKeys
+    this.audits = context.options.foreignKeys
       ? ["SELECT count(*) FROM child WHERE parent NOT IN (SELECT id FROM parent)"]
       : [];
   }
@@ -31,26 +31,26 @@ export class Families implements Workload {
   judge(): void {}
 
   async #family(client: Client): Promise<void> {
-    const number = this.#lab.fresh();
+    const number = this.#context.fresh();
     const statements: Statement[] = [
       this.#marks.statement(number),
       ["INSERT INTO child VALUES(?, ?)", number, number],
       ["INSERT INTO parent VALUES(?)", number],
     ];
-    const reply = await this.#marks.inTransaction(client, number, statements, client.dice.pick(["execute", "request"]));
+    const reply = await this.#marks.inTransaction(client, number, statements, client.rng.pick(["execute", "request"]));
     if (reply.outcome === "done")
-      this.#lab.check(reply.committed, "a whole family is taken", JSON.stringify(reply.results));
+      this.#context.check(reply.committed, "a whole family is taken", JSON.stringify(reply.results));
   }
 
   async #orphan(client: Client): Promise<void> {
-    const number = this.#lab.fresh();
+    const number = this.#context.fresh();
     const orphan: Statement = ["INSERT INTO child VALUES(?, ?)", number, number];
-    const { foreignKeys } = this.#lab.options;
-    if (client.dice.chance(0.5)) {
+    const { foreignKeys } = this.#context.options;
+    if (client.rng.chance(0.5)) {
       const reply = await client.statements("execute", [orphan]);
       if (reply.outcome !== "done") return;
       const isRefused = reply.results[0]?.error !== undefined;
-      this.#lab.check(
+      this.#context.check(
         isRefused === foreignKeys,
         "an orphan is refused where foreign keys are on",
         JSON.stringify(reply),
@@ -59,9 +59,9 @@ export class Families implements Workload {
     }
     const reply = await this.#marks.inTransaction(client, number, [this.#marks.statement(number), orphan]);
     if (reply.outcome === "refused" && reply.reason.includes("FOREIGN KEY"))
-      this.#lab.world.coverage.hit("deferred foreign key refused at the commit");
+      this.#context.sim.coverage.hit("deferred foreign key refused at the commit");
     if (reply.outcome !== "done") return;
-    this.#lab.check(
+    this.#context.check(
       reply.committed !== foreignKeys,
       "an orphan is refused where foreign keys are on",
       JSON.stringify(reply),

@@ -6,17 +6,17 @@ import { Sales } from "./sales.ts";
 import {
   type Action,
   type Client,
-  type Lab,
   rowsOf,
   type Statement,
   textOf,
   type Workload,
+  type WorkloadContext,
 } from "./workload-context.ts";
 
 /** Returns these workloads for one database, if the seed uses them. */
-export const interactiveWorkloads = (lab: Lab): readonly Workload[] =>
-  lab.options.transactions.isInteractive
-    ? [new Doctors(), new Sales(lab), new Visits(), new Drafts(), new Ledgers()]
+export const interactiveWorkloads = (context: WorkloadContext): readonly Workload[] =>
+  context.options.transactions.isInteractive
+    ? [new Doctors(), new Sales(context), new Visits(), new Drafts(), new Ledgers()]
     : [];
 
 /** Does nothing once nobody is on call, so that a violation stays visible. */
@@ -34,8 +34,8 @@ class Doctors implements Workload {
   judge(): void {}
 
   async #leave(client: Client): Promise<void> {
-    const { dice, lab } = client;
-    const doctor = dice.below(2);
+    const { rng, context } = client;
+    const doctor = rng.below(2);
     const other = 1 - doctor;
     const otherLeaves: Statement = ["DELETE FROM duty WHERE doctor = ? AND (SELECT count(*) FROM duty) = 2", other];
     function* steps(): Steps {
@@ -43,10 +43,10 @@ class Doctors implements Workload {
     }
     const interfere = () => client.statements("execute", [otherLeaves]);
     const reply = await client.interact({ mode: writingMode(client), steps: steps(), interfere });
-    if (isConflict(reply)) lab.world.coverage.hit("write skew prevented");
+    if (isConflict(reply)) context.sim.coverage.hit("write skew prevented");
     const after = await client.statements("request", [["SELECT doctor FROM duty"], goOnCall(0), goOnCall(1)]);
     if (after.outcome === "done")
-      lab.check(
+      context.check(
         rowsOf(after.results[0], "a read of doctors").length > 0,
         "there is no write skew",
         "nobody is on call",
@@ -55,8 +55,8 @@ class Doctors implements Workload {
 }
 
 /** Finds out from a query, a failed statement or an undone one. The COMMIT has to validate all three. */
-function* isOnCall({ dice }: Client, doctor: number): Steps<boolean> {
-  switch (dice.pick(["query", "failed", "undone"])) {
+function* isOnCall({ rng }: Client, doctor: number): Steps<boolean> {
+  switch (rng.pick(["query", "failed", "undone"])) {
     case "query":
       return rowsOf(yield ["SELECT 1 FROM duty WHERE doctor = ?", doctor], "a read of a doctor").length === 1;
     case "failed":
@@ -92,13 +92,13 @@ class Visits implements Workload {
 
   /** During the faults, a load or a paused thread can make any transaction conflict. */
   async afterFaults(client: Client): Promise<void> {
-    const { lab } = client;
+    const { context } = client;
     const run = () => client.interact({ ...this.#script(client), isCalm: true });
     const replies = await Promise.all([run(), run(), run()]);
-    lab.check(!replies.some(isConflict), "blind writes never conflict", JSON.stringify(replies));
+    context.check(!replies.some(isConflict), "blind writes never conflict", JSON.stringify(replies));
     const isStuck = replies.some((reply) => reply.outcome === "refused" && reply.reason.includes("no reader thread"));
-    lab.check(!isStuck, "a session can move to a reader thread", JSON.stringify(replies));
-    if (replies.every(({ outcome }) => outcome === "done")) lab.world.coverage.hit("blind writes overlap");
+    context.check(!isStuck, "a session can move to a reader thread", JSON.stringify(replies));
+    if (replies.every(({ outcome }) => outcome === "done")) context.sim.coverage.hit("blind writes overlap");
   }
 
   judge(): void {}
@@ -128,16 +128,20 @@ class Drafts implements Workload {
   judge(): void {}
 
   #change(client: Client): Promise<unknown> {
-    const { dice, lab } = client;
+    const { rng, context } = client;
     function* steps(): Steps {
       const result = yield ["SELECT number, sql FROM draft, main.sqlite_schema WHERE name = 'draft'"];
       const [number, sql] = rowsOf(result, "a read of a view")[0] ?? [];
-      lab.check(textOf(sql).includes(` ${number} `), "a session has its snapshot's schema", `${sql} gives ${number}`);
-      if (dice.chance(0.3)) rowsOf(yield ["CREATE TEMP VIEW draft AS SELECT -1 AS number"], "a temporary view");
-      else for (const statement of redefine(lab.fresh())) rowsOf(yield statement, "a change of a view");
+      context.check(
+        textOf(sql).includes(` ${number} `),
+        "a session has its snapshot's schema",
+        `${sql} gives ${number}`,
+      );
+      if (rng.chance(0.3)) rowsOf(yield ["CREATE TEMP VIEW draft AS SELECT -1 AS number"], "a temporary view");
+      else for (const statement of redefine(context.fresh())) rowsOf(yield statement, "a change of a view");
     }
     // The competing schema gets the same version number as the one that is refused.
-    const interfere = () => client.statements("execute", redefine(lab.fresh()), "transaction");
+    const interfere = () => client.statements("execute", redefine(context.fresh()), "transaction");
     return client.interact({ mode: writingMode(client), steps: steps(), interfere });
   }
 }

@@ -30,8 +30,8 @@ export class Ledgers implements Workload {
   judge(): void {}
 
   async #round(client: Client): Promise<void> {
-    const { dice, lab } = client;
-    const ledger = new Ledger(dice, `_${lab.fresh()}`);
+    const { rng, context } = client;
+    const ledger = new Ledger(rng, `_${context.fresh()}`);
     if (!hasWorked(await client.statements("execute", statementsOf(ledger.schema), "transaction"))) return;
     const oracle = new SerialOracle(ledger);
     for (let left = wavesPerRound; left > 0 && (await this.#wave(client, ledger, oracle)); left--);
@@ -41,25 +41,25 @@ export class Ledgers implements Workload {
 
   /** Runs and checks some transactions. Returns whether the oracle still knows the data. */
   async #wave(client: Client, ledger: Ledger, oracle: SerialOracle): Promise<boolean> {
-    const { lab } = client;
+    const { context } = client;
     const outcomes = await Promise.all(Array.from({ length: transactionsPerWave }, () => this.#run(client, ledger)));
     const runs = outcomes.filter((run) => run !== null);
     // This fails if a load has replaced the database in the meantime.
     const dump = await client.statements("query", statementsOf(ledger.dump), "level=strong&transaction");
     if (!hasWorked(dump)) return false;
     const stored = dump.results.map(({ values = [] }) => values);
-    lab.check(
+    context.check(
       oracle.explains(runs, stored),
       "transactions do what plain SQLite does",
       JSON.stringify({ runs, stored }),
     );
-    lab.world.coverage.hit("serial order found");
+    context.sim.coverage.hit("serial order found");
     return runs.every(({ returnedAt }) => returnedAt !== never);
   }
 
   /** Returns null if the transaction has certainly not committed. */
   async #run(client: Client, ledger: Ledger): Promise<Run | null> {
-    const { dice, lab } = client;
+    const { rng, context } = client;
     const statements = ledger.draw();
     let told: readonly string[] = [];
     function* steps(): Steps {
@@ -68,10 +68,10 @@ export class Ledgers implements Workload {
       while (!step.done) step = program.next(rowsOrError(yield [step.value]));
       told = step.value;
     }
-    const calledAt = lab.tick();
-    const mode = dice.chance(0.6) ? "PARALLEL" : writingMode(client);
-    const { outcome } = await client.interact({ mode, steps: steps(), isCalm: dice.chance(0.9) });
+    const calledAt = context.tick();
+    const mode = rng.chance(0.6) ? "PARALLEL" : writingMode(client);
+    const { outcome } = await client.interact({ mode, steps: steps(), isCalm: rng.chance(0.9) });
     if (outcome === "refused") return null;
-    return { statements, told, calledAt, returnedAt: outcome === "done" ? lab.tick() : never };
+    return { statements, told, calledAt, returnedAt: outcome === "done" ? context.tick() : never };
   }
 }

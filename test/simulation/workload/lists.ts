@@ -3,24 +3,24 @@ import {
   type Action,
   type Client,
   type Epoch,
-  type Lab,
   never,
   rowsOf,
   type Statement,
   textOf,
   type Workload,
+  type WorkloadContext,
 } from "./workload-context.ts";
 
 /** Lists that transactions append to and read. A list's first item names its database. */
 export class Lists implements Workload {
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   readonly #lists: readonly string[];
   readonly #transactions: ListTransaction[] = [];
   readonly audits = ["SELECT count(*) FROM list WHERE items = ''"];
 
-  constructor(lab: Lab) {
-    this.#lab = lab;
-    this.#lists = Array.from({ length: lab.options.lists }, (_, at) => `l${at}`);
+  constructor(context: WorkloadContext) {
+    this.#context = context;
+    this.#lists = Array.from({ length: context.options.lists }, (_, at) => `l${at}`);
   }
 
   setup(epoch: Epoch): readonly string[] {
@@ -40,10 +40,10 @@ export class Lists implements Workload {
   }
 
   async #transaction(client: Client): Promise<void> {
-    const { dice } = client;
-    const plan = Array.from({ length: dice.within(1, 4) }, () => ({
-      list: this.#lists[dice.below(this.#lists.length)] ?? "l0",
-      item: dice.chance(0.6) ? String(this.#lab.fresh()) : null,
+    const { rng } = client;
+    const plan = Array.from({ length: rng.within(1, 4) }, () => ({
+      list: this.#lists[rng.below(this.#lists.length)] ?? "l0",
+      item: rng.chance(0.6) ? String(this.#context.fresh()) : null,
     }));
     const statements = plan.map(
       ({ list, item }): Statement =>
@@ -51,7 +51,7 @@ export class Lists implements Workload {
           ? ["SELECT items FROM list WHERE k = ?", list]
           : ["UPDATE list SET items = items || ' ' || ? WHERE k = ? RETURNING items", item, list],
     );
-    const calledAt = this.#lab.tick();
+    const calledAt = this.#context.tick();
     const reply = await client.statements("request", statements, "transaction");
     const by = client.name;
     if (reply.outcome !== "done") {
@@ -77,7 +77,7 @@ export class Lists implements Workload {
     this.#transactions.push({
       by,
       calledAt,
-      returnedAt: this.#lab.tick(),
+      returnedAt: this.#context.tick(),
       steps,
       mayHaveHappened: true,
       // A transaction that only reads has the level weak.
@@ -86,16 +86,16 @@ export class Lists implements Workload {
   }
 
   async #read(client: Client): Promise<void> {
-    const calledAt = this.#lab.tick();
+    const calledAt = this.#context.tick();
     const reply = await client.query([["SELECT k, items FROM list"]]);
     if (reply.outcome !== "done") return;
     const steps = rowsOf(reply.results[0], "a read of all lists").map(([list, text]): ListStep => {
       const items = textOf(text).split(" ");
       return { type: "read", list: nameOf(textOf(list), items[0] ?? "?"), items };
     });
-    this.#lab.check(steps.length === this.#lists.length, "every list is there", `there are ${steps.length}`);
+    this.#context.check(steps.length === this.#lists.length, "every list is there", `there are ${steps.length}`);
     const { isNewest } = reply;
-    const returnedAt = this.#lab.tick();
+    const returnedAt = this.#context.tick();
     this.#transactions.push({ by: client.name, calledAt, returnedAt, steps, mayHaveHappened: true, isNewest });
   }
 }

@@ -4,13 +4,13 @@ import {
   type Action,
   type Client,
   type Epoch,
-  type Lab,
   numberOf,
   type Reply,
   type Result,
   rowsOf,
   type Statement,
   type Workload,
+  type WorkloadContext,
 } from "./workload-context.ts";
 
 /** A statement that always fails. */
@@ -29,7 +29,7 @@ const rowLength = 16;
  * too.
  */
 export class Marks implements Workload {
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   readonly #history = new MarkHistory();
   readonly #epochs: EpochHistory;
   readonly audits = [
@@ -38,8 +38,8 @@ export class Marks implements Workload {
     "SELECT (SELECT count(*) FROM mark NOT INDEXED) - (SELECT count(*) FROM mark INDEXED BY mark_by_number WHERE number > 0)",
   ];
 
-  constructor(lab: Lab, epochs: EpochHistory) {
-    this.#lab = lab;
+  constructor(context: WorkloadContext, epochs: EpochHistory) {
+    this.#context = context;
     this.#epochs = epochs;
   }
 
@@ -79,7 +79,7 @@ export class Marks implements Workload {
     statements: readonly Statement[],
     endpoint: "execute" | "request" = "execute",
   ): Promise<Reply & { readonly committed: boolean }> {
-    const calledAt = this.#lab.tick();
+    const calledAt = this.#context.tick();
     const reply = await client.statements(endpoint, statements, "transaction");
     const committed = this.#note(client, reply, calledAt, number, true, (results) =>
       results.length < statements.length
@@ -91,15 +91,15 @@ export class Marks implements Workload {
 
   /** Reads all marks and compares them with the known ones. */
   async scan(client: Client): Promise<boolean> {
-    const calledAt = this.#lab.tick();
+    const calledAt = this.#context.tick();
     // The order of the writes.
     const marks = "SELECT number, (SELECT id FROM epoch) FROM mark NOT INDEXED ORDER BY rowid";
     const reply = await client.query([[`SELECT * FROM (${marks}) UNION ALL SELECT NULL, id FROM epoch`]]);
     if (reply.outcome !== "done") return false;
-    const span = { calledAt, returnedAt: this.#lab.tick() };
+    const span = { calledAt, returnedAt: this.#context.tick() };
     const rows = rowsOf(reply.results[0], "a scan of all marks");
     const epochs = new Set(rows.map(([, epoch]) => numberOf(epoch)));
-    this.#lab.check(epochs.size === 1, "a statement sees one database", `a scan saw ${[...epochs].join(" ")}`);
+    this.#context.check(epochs.size === 1, "a statement sees one database", `a scan saw ${[...epochs].join(" ")}`);
     const epoch = numberOf(rows.at(-1)?.[1]);
     const { isNewest, source } = reply;
     if (isNewest) this.#epochs.saw(epoch, span, client.name);
@@ -110,10 +110,10 @@ export class Marks implements Workload {
 
   /** Writes one mark. */
   async single(client: Client): Promise<void> {
-    const number = this.#lab.fresh();
-    const calledAt = this.#lab.tick();
-    const endpoint = client.dice.pick(["execute", "execute", "request"]);
-    const reply = await client.statements(endpoint, [this.statement(number, client.dice.pick([0, 20, 5_000]))]);
+    const number = this.#context.fresh();
+    const calledAt = this.#context.tick();
+    const endpoint = client.rng.pick(["execute", "execute", "request"]);
+    const reply = await client.statements(endpoint, [this.statement(number, client.rng.pick([0, 20, 5_000]))]);
     this.#note(client, reply, calledAt, number, false, (results) => results[0]);
   }
 
@@ -125,15 +125,15 @@ export class Marks implements Workload {
 
   /** Sends independent statements. */
   async #batch(client: Client): Promise<void> {
-    const { dice } = client;
-    const plan = Array.from({ length: dice.within(2, 8) }, () => (dice.chance(0.3) ? null : this.#lab.fresh()));
+    const { rng } = client;
+    const plan = Array.from({ length: rng.within(2, 8) }, () => (rng.chance(0.3) ? null : this.#context.fresh()));
     const statements = plan.map((number) => (number === null ? this.#failing(client) : this.statement(number)));
-    const calledAt = this.#lab.tick();
-    const reply = await client.statements(dice.pick(["execute", "request"]), statements);
+    const calledAt = this.#context.tick();
+    const reply = await client.statements(rng.pick(["execute", "request"]), statements);
     for (const [at, number] of plan.entries()) {
       if (number !== null) this.#note(client, reply, calledAt, number, false, (results) => results[at]);
       else if (reply.outcome === "done")
-        this.#lab.check(
+        this.#context.check(
           reply.results[at]?.error !== undefined,
           "a wrong statement fails",
           JSON.stringify(statements[at]),
@@ -143,15 +143,15 @@ export class Marks implements Workload {
 
   /** Sends a transaction. */
   async #transaction(client: Client): Promise<void> {
-    const { dice } = client;
-    const numbers = Array.from({ length: dice.within(1, 4) }, () => this.#lab.fresh());
+    const { rng } = client;
+    const numbers = Array.from({ length: rng.within(1, 4) }, () => this.#context.fresh());
     const statements: Statement[] = numbers.map((number) => this.statement(number));
-    const isFailing = dice.chance(0.4);
-    if (isFailing) statements.splice(dice.below(statements.length + 1), 0, this.#failing(client));
-    const calledAt = this.#lab.tick();
-    const reply = await client.statements(dice.pick(["execute", "request"]), statements, "transaction");
+    const isFailing = rng.chance(0.4);
+    if (isFailing) statements.splice(rng.below(statements.length + 1), 0, this.#failing(client));
+    const calledAt = this.#context.tick();
+    const reply = await client.statements(rng.pick(["execute", "request"]), statements, "transaction");
     if (reply.outcome === "done" && isFailing)
-      this.#lab.check(
+      this.#context.check(
         reply.results.some(({ error }) => error !== undefined),
         "a wrong statement fails",
         "none did",
@@ -161,7 +161,7 @@ export class Marks implements Workload {
   }
 
   #failing(client: Client): Statement {
-    return failing[client.dice.below(failing.length)] ?? ["nonsense"];
+    return failing[client.rng.below(failing.length)] ?? ["nonsense"];
   }
 
   /** Records a mark and returns whether it was surely written. */
@@ -173,7 +173,7 @@ export class Marks implements Workload {
     isTransaction: boolean,
     resultOf: (results: readonly Result[]) => Result | undefined,
   ): boolean {
-    const span = { calledAt, returnedAt: this.#lab.tick() };
+    const span = { calledAt, returnedAt: this.#context.tick() };
     if (reply.outcome === "unknown") {
       this.#history.unknown(number, calledAt, client.name);
       return false;

@@ -81,14 +81,14 @@ export interface Script {
 }
 
 /** Draws a mode for a transaction that writes. */
-export const writingMode = ({ dice }: Client): Script["mode"] => dice.pick(writing);
+export const writingMode = ({ rng }: Client): Script["mode"] => rng.pick(writing);
 
-const isParallel = ({ lab }: Client, mode: Script["mode"]): boolean =>
-  mode === "PARALLEL" || (mode === "IMMEDIATE" && lab.options.transactions.isParallel);
+const isParallel = ({ context }: Client, mode: Script["mode"]): boolean =>
+  mode === "PARALLEL" || (mode === "IMMEDIATE" && context.options.transactions.isParallel);
 
 /** Returns the script for a fixed list of statements. */
 export function scriptOf(client: Client, statements: readonly Statement[]): Script {
-  const drawn = client.dice.pick(statements.every(([sql]) => sql.startsWith("SELECT")) ? reading : writing);
+  const drawn = client.rng.pick(statements.every(([sql]) => sql.startsWith("SELECT")) ? reading : writing);
   // Scans take the IDs of marks for the order of commits, which reserved IDs do not follow.
   const needsOrder = statements.some(([sql]) => sql.startsWith("INSERT INTO mark"));
   const trace = traceOf(statements);
@@ -113,7 +113,7 @@ export class OpenTransaction {
   readonly #sent: Uint8Array<ArrayBuffer>[] = [];
   #baton: string | null = null;
   /** The leader that has the transaction. Null: this is uncertain. */
-  #home: Election | null = null;
+  #tempDir: Election | null = null;
 
   constructor(client: Client, to: string, script: Script) {
     this.#client = client;
@@ -122,7 +122,7 @@ export class OpenTransaction {
   }
 
   async run(): Promise<Reply> {
-    const { dice, lab } = this.#client;
+    const { rng, context } = this.#client;
     const { mode, steps, stopsAtError, isCalm } = this.#script;
     const results: Result[] = [];
     for (let step = steps.next(); !step.done; ) {
@@ -131,28 +131,28 @@ export class OpenTransaction {
       results.push(result);
       if (stopsAtError && result.error !== undefined) return { outcome: "done", results };
       step = steps.next(result);
-      if (!isCalm && dice.chance(0.05)) {
-        lab.world.coverage.hit("transaction abandoned");
+      if (!isCalm && rng.chance(0.05)) {
+        context.sim.coverage.hit("transaction abandoned");
         return { outcome: "refused", reason: "abandoned" };
       }
-      if (dice.chance(0.1)) await this.#useOldBaton();
-      if (!isCalm && this.#home !== null && dice.chance(0.05)) await this.#passLeadership(this.#home);
-      await lab.world.sleep(dice.below(dice.pick([2, 50])));
+      if (rng.chance(0.1)) await this.#useOldBaton();
+      if (!isCalm && this.#tempDir !== null && rng.chance(0.05)) await this.#passLeadership(this.#tempDir);
+      await context.sim.sleep(rng.below(rng.pick([2, 50])));
     }
     const isOptimistic = mode === "CONCURRENT" || isParallel(this.#client, mode);
     const end = await (isOptimistic ? this.#commitOptimistic() : this.#commit());
     if (mode === "IMMEDIATE" && end !== null && isConflict(end))
-      lab.world.coverage.hit("BEGIN IMMEDIATE made parallel");
+      context.sim.coverage.hit("BEGIN IMMEDIATE made parallel");
     return end ?? { outcome: "done", results };
   }
 
   /** Returns a statement's result, or the transaction's outcome if it has ended. */
   async #execute(statement: Statement): Promise<Result | Reply> {
-    const { lab } = this.#client;
+    const { context } = this.#client;
     const { mode } = this.#script;
     const begin: readonly Statement[] = this.#baton === null ? [[`BEGIN ${mode}`]] : [];
-    const leader = lab.site.leader();
-    const hasEnded = this.#home !== null && lab.site.leadsAgain(this.#home);
+    const leader = context.site.leader();
+    const hasEnded = this.#tempDir !== null && context.site.leadsAgain(this.#tempDir);
     const reply = await this.#send(requestBody(this.#baton, [...begin, this.#sometimesLong(statement)]));
     if (reply.type === "refused") return { outcome: "refused", reason: "connection refused" };
     // Nothing is written before the COMMIT.
@@ -165,56 +165,60 @@ export class OpenTransaction {
     const answer = requestResults(decoder.decode(reply.body));
     const result = present(answer.results.at(-1), "a statement has a result");
     if (result.error?.includes(locked) === true) {
-      lab.world.coverage.hit(`${mode} transaction kept from writing`);
+      context.sim.coverage.hit(`${mode} transaction kept from writing`);
       return this.#client.fault(result.error);
     }
-    lab.check(!hasEnded, "a transaction ends with its leader's term", `${this.#home?.name} leads again and goes on`);
-    if (this.#baton === null && leader === lab.site.leader()) this.#home = leader;
+    context.check(
+      !hasEnded,
+      "a transaction ends with its leader's term",
+      `${this.#tempDir?.name} leads again and goes on`,
+    );
+    if (this.#baton === null && leader === context.site.leader()) this.#tempDir = leader;
     this.#baton = answer.baton;
     return result;
   }
 
   #sometimesLong([sql, ...parameters]: Statement): Statement {
-    return [this.#client.dice.chance(0.1) ? sql + longComment : sql, ...parameters];
+    return [this.#client.rng.chance(0.1) ? sql + longComment : sql, ...parameters];
   }
 
   /** Like `#commit`, usually after a competing write, and either by replay or by page validation. */
   async #commitOptimistic(): Promise<Reply | null> {
-    const { dice, lab } = this.#client;
+    const { rng, context } = this.#client;
     const { trace, interfere, isCalm } = this.#script;
-    const usesPages = !isCalm && dice.chance(0.3);
-    const extras = [...(usesPages ? [unreplayable] : []), ...(trace && dice.chance(0.5) ? [trace.notice] : [])];
+    const usesPages = !isCalm && rng.chance(0.3);
+    const extras = [...(usesPages ? [unreplayable] : []), ...(trace && rng.chance(0.5) ? [trace.notice] : [])];
     for (const statement of extras) {
       const result = await this.#execute(statement);
       if ("outcome" in result) return result;
     }
-    if (dice.chance(0.6)) await interfere?.();
+    if (rng.chance(0.6)) await interfere?.();
     const end = await this.#commit();
     if (end === null || isConflict(end))
-      lab.world.coverage.hit(`${usesPages ? "page validation" : "replay"} ${end === null ? "commits" : "conflicts"}`);
+      context.sim.coverage.hit(`${usesPages ? "page validation" : "replay"} ${end === null ? "commits" : "conflicts"}`);
     return end;
   }
 
   /** Commits. Returns the outcome unless it has surely happened. */
   async #commit(): Promise<Reply | null> {
-    const { dice, lab } = this.#client;
-    const { world } = lab;
+    const { rng, context } = this.#client;
+    const { sim } = context;
     const { mode, trace, isCalm } = this.#script;
-    const look = trace && dice.chance(0.8) ? [trace.find] : [];
-    const next: readonly Statement[] = look.length === 0 && dice.chance(0.4) ? [["BEGIN IMMEDIATE"], ["ROLLBACK"]] : [];
-    const body = requestBody(this.#baton, [this.#sometimesLong(["COMMIT"]), ...look, ...next], dice.chance(0.5));
-    if (!isCalm && dice.chance(0.2)) lab.leaderFaults().stopAtCommit();
-    if (!isCalm && dice.chance(0.1)) world.after(dice.below(20), () => lab.site.isolateLeader());
+    const look = trace && rng.chance(0.8) ? [trace.find] : [];
+    const next: readonly Statement[] = look.length === 0 && rng.chance(0.4) ? [["BEGIN IMMEDIATE"], ["ROLLBACK"]] : [];
+    const body = requestBody(this.#baton, [this.#sometimesLong(["COMMIT"]), ...look, ...next], rng.chance(0.5));
+    if (!isCalm && rng.chance(0.2)) context.leaderFaults().stopAtCommit();
+    if (!isCalm && rng.chance(0.1)) sim.after(rng.below(20), () => context.site.isolateLeader());
     let reply = await this.#send(body);
     for (let left = repeatsMax; reply.type === "broken" && left > 0; left--) {
       // Any node can tell the outcome of a COMMIT whose answer was lost.
-      await world.sleep(dice.below(500));
-      this.#client.home = null;
+      await sim.sleep(rng.below(500));
+      this.#client.tempDir = null;
       const again = await this.#send(body, null);
       // Other answers say nothing about the transaction.
       if (again.type === "answer" && (again.status === 200 || again.status === 400)) {
         reply = again;
-        world.coverage.hit(`repeated COMMIT: ${again.status}`);
+        sim.coverage.hit(`repeated COMMIT: ${again.status}`);
       }
     }
     if (reply.type === "refused") return { outcome: "refused", reason: "connection refused" };
@@ -223,13 +227,13 @@ export class OpenTransaction {
     if (reply.status !== 200) return this.#client.fault(text);
     const error = requestResults(text).results[0]?.error;
     if (error === undefined) {
-      world.coverage.hit(`${mode} transaction of several requests`);
+      sim.coverage.hit(`${mode} transaction of several requests`);
       return null;
     }
     if (error.includes(locked)) {
-      world.coverage.hit("COMMIT refused, because others have changed what was read");
+      sim.coverage.hit("COMMIT refused, because others have changed what was read");
       // A leader that has lost its majority answers no query after the COMMIT.
-      lab.check(
+      context.check(
         look.length === 0 || ["0", "null"].includes(lastValue(text)),
         "nobody sees what was refused",
         `${look.join()} finds it after its COMMIT has failed`,
@@ -239,17 +243,17 @@ export class OpenTransaction {
   }
 
   /** Makes another node lead, and then this one again. */
-  async #passLeadership(home: Election): Promise<void> {
-    const { dice, lab } = this.#client;
-    const others = lab.site.names.filter((name) => name !== home.name);
-    const other = others[dice.below(others.length)];
+  async #passLeadership(tempDir: Election): Promise<void> {
+    const { rng, context } = this.#client;
+    const others = context.site.names.filter((name) => name !== tempDir.name);
+    const other = others[rng.below(others.length)];
     if (other === undefined) return;
-    for (const id of [other, home.name]) {
+    for (const id of [other, tempDir.name]) {
       const body = new TextEncoder().encode(JSON.stringify({ id }));
       const request = { method: "POST", target: "/leader?wait", headers, body, waitMsMax: transferMsMax } as const;
       await this.#client.send(request, id);
     }
-    if (lab.site.leadsAgain(home)) lab.world.coverage.hit("leader leads again during a transaction");
+    if (context.site.leadsAgain(tempDir)) context.sim.coverage.hit("leader leads again during a transaction");
   }
 
   /** Repeats a request that is not the last one. It must not be carried out again. */
@@ -258,8 +262,8 @@ export class OpenTransaction {
     if (body === undefined) return;
     const reply = await this.#client.send({ method: "POST", target: this.#client.pipeline, headers, body }, this.#to);
     if (reply.type !== "answer") return;
-    this.#client.lab.world.coverage.hit("used baton refused");
-    this.#client.lab.check(reply.status !== 200, "a baton works once", decoder.decode(reply.body));
+    this.#client.context.sim.coverage.hit("used baton refused");
+    this.#client.context.check(reply.status !== 200, "a baton works once", decoder.decode(reply.body));
   }
 
   /** `to`: null means any node. */

@@ -1,4 +1,4 @@
-import { type Client, type Lab, type Result, rowsOf, type Workload } from "./workload-context.ts";
+import { type Client, type Result, rowsOf, type Workload, type WorkloadContext } from "./workload-context.ts";
 
 /** With one page for each row, the table spans several segments of the log. */
 const rowCount = 240;
@@ -14,14 +14,14 @@ const property = "a checkpoint does not disturb a read";
  * is an answer that breaks off a violation.
  */
 export class OvertakenReads implements Workload {
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   /** The letter that fills each row, by its ID. */
   readonly #letters: string[] = [];
   readonly audits = [];
   readonly actions = [];
 
-  constructor(lab: Lab) {
-    this.#lab = lab;
+  constructor(context: WorkloadContext) {
+    this.#context = context;
   }
 
   setup(): readonly string[] {
@@ -31,7 +31,7 @@ export class OvertakenReads implements Workload {
   judge(): void {}
 
   async afterFaults(client: Client): Promise<void> {
-    const leader = this.#lab.site.leader()?.name;
+    const leader = this.#context.site.leader()?.name;
     if (leader === undefined) return;
     await client.statements("execute", [["CREATE TABLE IF NOT EXISTS wide(id INTEGER PRIMARY KEY, pad TEXT)"]]);
     // After a change of every third row, neighbouring pages are partly in the log and partly in the database file.
@@ -53,8 +53,8 @@ export class OvertakenReads implements Workload {
 
   /** Asks for a checkpoint once the answer has begun. With `stallsReaders`, the reader learns of the checkpoint late. */
   async #read(client: Client, node: string, stallsReaders: boolean): Promise<void> {
-    const lab = this.#lab;
-    const process = lab.site.processName(node);
+    const context = this.#context;
+    const process = context.site.processName(node);
     const begun = Promise.withResolvers<unknown>();
     const target = `/db/query?q=${encodeURIComponent(query)}`;
     const request = {
@@ -66,20 +66,20 @@ export class OvertakenReads implements Workload {
     } as const;
     const reading = client.send(request, node);
     await Promise.race([begun.promise, reading]);
-    if (stallsReaders) lab.leaderFaults().stallReaders();
+    if (stallsReaders) context.leaderFaults().stallReaders();
     // Meanwhile the client takes a chunk, so that the reader is asked for another before it hears of the checkpoint.
-    await lab.world.sleep(2 * chunkPauseMs);
+    await context.sim.sleep(2 * chunkPauseMs);
     await client.send({ method: "POST", target: "/snapshot", waitMsMax: 20_000 }, node);
     const reply = await reading;
     // A node may still stop because of the last faults.
-    const isAlive = (await client.outwaitQueue(node)) && lab.site.processName(node) === process;
+    const isAlive = (await client.outwaitQueue(node)) && context.site.processName(node) === process;
     if (!isAlive || reply.type === "refused") return;
-    lab.check(reply.type === "answer", property, `the answer broke off after ${reply.body.length} bytes`);
+    context.check(reply.type === "answer", property, `the answer broke off after ${reply.body.length} bytes`);
     if (reply.type !== "answer" || reply.status !== 200) return;
     const { results }: { readonly results?: readonly Result[] } = JSON.parse(new TextDecoder().decode(reply.body));
     if (results === undefined) return;
     const rows = rowsOf(results[0], "a read during a checkpoint");
     for (const [id, letter] of this.#letters.entries())
-      lab.check(rows[id]?.[1] === letter.repeat(padBytes * padsInRow), property, `row ${id} is wrong or missing`);
+      context.check(rows[id]?.[1] === letter.repeat(padBytes * padsInRow), property, `row ${id} is wrong or missing`);
   }
 }

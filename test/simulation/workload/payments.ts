@@ -2,7 +2,7 @@ import { connect } from "../../../src/core/client/http/mod.ts";
 import type { Database } from "../../../src/core/client/mod.ts";
 import { wallStartMs } from "../harness/simulated-node.ts";
 import { SimulatedProxy } from "../harness/simulated-proxy.ts";
-import { type Client, type Epoch, type Lab, numberOf, rowsOf, type Workload } from "./workload-context.ts";
+import { type Client, type Epoch, numberOf, rowsOf, type Workload, type WorkloadContext } from "./workload-context.ts";
 
 const paySql = "INSERT INTO paid(number) VALUES(?) RETURNING epoch";
 const dayMs = 86_400_000;
@@ -25,7 +25,7 @@ interface Call {
 /** Applications that write through the real `quolite/client`, with its automatic keys and a wrong clock, behind a faulty proxy. */
 export class Payments implements Workload {
   readonly proxy: SimulatedProxy;
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   readonly #calls: Call[] = [];
   readonly #connections = new Map<number, Database>();
   /** True while a load may take effect at any moment, so that a read owes nothing. */
@@ -33,13 +33,13 @@ export class Payments implements Workload {
   readonly audits = [];
   readonly actions = [];
   readonly loops = [0, 1].map(() => async (client: Client) => {
-    await this.#lab.world.sleep((2 * client.dice.random() * this.#lab.options.durationMs) / rounds);
+    await this.#context.sim.sleep((2 * client.rng.random() * this.#context.options.durationMs) / rounds);
     await this.pay(client);
   });
 
-  constructor(lab: Lab) {
-    this.#lab = lab;
-    this.proxy = new SimulatedProxy(lab.world, lab.site);
+  constructor(context: WorkloadContext) {
+    this.#context = context;
+    this.proxy = new SimulatedProxy(context.sim, context.site);
   }
 
   setup(epoch: Epoch): readonly string[] {
@@ -53,29 +53,35 @@ export class Payments implements Workload {
   async pay(client: Client): Promise<void> {
     const db = await this.#connectionOf(client);
     if (db === null) return;
-    const { world } = this.#lab;
-    const repeated = client.dice.chance(0.7) ? this.#calls.find(({ key }) => key !== null) : undefined;
-    const call = repeated ?? { number: this.#lab.fresh(), state: "running", epoch: null, mayBeLost: false, key: null };
+    const { sim } = this.#context;
+    const repeated = client.rng.chance(0.7) ? this.#calls.find(({ key }) => key !== null) : undefined;
+    const call = repeated ?? {
+      number: this.#context.fresh(),
+      state: "running",
+      epoch: null,
+      mayBeLost: false,
+      key: null,
+    };
     if (repeated === undefined) this.#calls.push(call);
     const { key, number } = call;
     call.key = null;
     try {
       const [row] = await (key === null ? db.query(paySql, number) : db.query(paySql, number, { key }));
       Object.assign(call, { state: "succeeded", epoch: row?.epoch });
-      if (key !== null) world.coverage.hit("call settled with error.key");
+      if (key !== null) sim.coverage.hit("call settled with error.key");
     } catch (error) {
       const { code, message, key: given } = Object(error);
       if (typeof code !== "string") throw error;
-      this.#lab.check(!code.startsWith("IDEMPOTENCY_"), "an automatic key is accepted", `${code}: ${message}`);
+      this.#context.check(!code.startsWith("IDEMPOTENCY_"), "an automatic key is accepted", `${code}: ${message}`);
       // After an erasure, a retry learns only that it was applied.
       const isUnknown = key !== null || code === "OUTCOME_UNKNOWN" || code === "ANSWER_TOO_LONG";
       // A refusal of one copy says nothing about another.
       const isCopied = this.proxy.copied.some((body) => new RegExp(`"value":"?${number}\\b`).test(body));
       call.state = isUnknown || isCopied ? "unknown" : "failed";
-      if (key === null || client.dice.chance(0.5)) call.key = given ?? null;
-      world.detail(client.name, `${code}: ${message}`);
+      if (key === null || client.rng.chance(0.5)) call.key = given ?? null;
+      sim.detail(client.name, `${code}: ${message}`);
     }
-    world.line(client.name, `payment ${number}${key === null ? "" : ", repeated"}: ${call.state}`);
+    sim.line(client.name, `payment ${number}${key === null ? "" : ", repeated"}: ${call.state}`);
   }
 
   /** Notes that the calls so far may disappear, because disks are lost or a backup is restored. */
@@ -85,16 +91,16 @@ export class Payments implements Workload {
 
   /** Waits until the proxy has delivered its last copy. */
   async afterFaults(): Promise<void> {
-    while (this.proxy.inFlight > 0) await this.#lab.world.sleep(50);
+    while (this.proxy.inFlight > 0) await this.#context.sim.sleep(50);
   }
 
   async look(client: Client): Promise<boolean> {
-    return (await this.read(client, client.home ?? client.anyNode(), "linearizable")) !== null;
+    return (await this.read(client, client.tempDir ?? client.anyNode(), "linearizable")) !== null;
   }
 
   /** Returns the numbers of the payments that a node shows, or null without an answer. Checks them against the outcomes of the calls. */
   async read(client: Client, node: string, level: "none" | "linearizable"): Promise<readonly number[] | null> {
-    const lab = this.#lab;
+    const context = this.#context;
     const succeeded = this.#calls.filter(({ state }) => state === "succeeded");
     const target = `/db/query?level=${level}&q=SELECT+*+FROM+paid_rows`;
     const reply = await client.send({ method: "GET", target, waitMsMax: 3_000 }, node);
@@ -108,9 +114,9 @@ export class Payments implements Workload {
       const count = numbers.filter((number) => number === call.number).length;
       const found = `${node} has payment ${call.number} ${count} times, its call is ${call.state}`;
       const isElsewhere = call.state === "failed" || (call.epoch !== null && call.epoch !== epoch);
-      lab.check(count <= (isElsewhere && !call.mayBeLost ? 0 : 1), atMostOnce, found);
+      context.check(count <= (isElsewhere && !call.mayBeLost ? 0 : 1), atMostOnce, found);
       const isOwed = level !== "none" && succeeded.includes(call) && call.epoch === epoch && !call.mayBeLost;
-      lab.check(count === 1 || !isOwed || this.isBeingReplaced, "a call that has succeeded is applied", found);
+      context.check(count === 1 || !isOwed || this.isBeingReplaced, "a call that has succeeded is applied", found);
     }
     return numbers;
   }
@@ -118,16 +124,16 @@ export class Payments implements Workload {
   judge(): void {}
 
   /** Returns null while the client can't connect. */
-  async #connectionOf({ number, dice }: Client): Promise<Database | null> {
+  async #connectionOf({ number, rng }: Client): Promise<Database | null> {
     const known = this.#connections.get(number);
     if (known !== undefined) return known;
-    const { world } = this.#lab;
-    const offsetMs = dice.pick([0, 0, -dayMs, -6_000, 4_000, 6_000, dayMs]);
+    const { sim } = this.#context;
+    const offsetMs = rng.pick([0, 0, -dayMs, -6_000, 4_000, 6_000, dayMs]);
     const ports = {
       fetch: () => Promise.reject(new Error("the client has bypassed the proxy")),
-      entropy: { fill: (into: Uint8Array) => dice.fill(into) },
-      clock: { nowMs: () => Math.floor(wallStartMs + world.nowMs + offsetMs), monotonicMs: () => world.nowMs },
-      timers: { after: (delayMs: number, run: () => void) => world.after(delayMs, run) },
+      entropy: { fill: (into: Uint8Array) => rng.fill(into) },
+      clock: { nowMs: () => Math.floor(wallStartMs + sim.nowMs + offsetMs), monotonicMs: () => sim.nowMs },
+      timers: { after: (delayMs: number, run: () => void) => sim.after(delayMs, run) },
     };
     const db = await connect(ports, { url: "http://proxy", fetch: this.proxy.fetch }).catch(() => null);
     if (db !== null) this.#connections.set(number, db);

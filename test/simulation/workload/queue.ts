@@ -1,4 +1,4 @@
-import { type Action, type Client, type Lab, numberOf, rowsOf, type Workload } from "./workload-context.ts";
+import { type Action, type Client, numberOf, rowsOf, type Workload, type WorkloadContext } from "./workload-context.ts";
 
 /** The acknowledgement of a queued write. */
 interface Place {
@@ -12,12 +12,12 @@ interface Place {
  * But no write happens twice, and the writes of one process keep their order.
  */
 export class Queue implements Workload {
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   readonly #places = new Map<number, Place>();
   readonly audits = ["SELECT count(*) - count(DISTINCT number) FROM queued"];
 
-  constructor(lab: Lab) {
-    this.#lab = lab;
+  constructor(context: WorkloadContext) {
+    this.#context = context;
   }
 
   setup(): readonly string[] {
@@ -33,14 +33,14 @@ export class Queue implements Workload {
   judge(): void {}
 
   async #enqueue(client: Client): Promise<void> {
-    for (let left = client.dice.within(1, 4); left > 0; left--) await this.#one(client, "queue");
+    for (let left = client.rng.within(1, 4); left > 0; left--) await this.#one(client, "queue");
   }
 
   /** Queues one write and returns its number if it was acknowledged. */
   async #one(client: Client, query: string): Promise<number | null> {
-    const number = this.#lab.fresh();
+    const number = this.#context.fresh();
     // A failing statement would undo a whole transaction.
-    const failing = query === "queue" && client.dice.chance(0.1) ? [["INSERT INTO nowhere VALUES(1)"] as const] : [];
+    const failing = query === "queue" && client.rng.chance(0.1) ? [["INSERT INTO nowhere VALUES(1)"] as const] : [];
     const { reply, place } = await client.enqueue(
       [["INSERT INTO queued(number) VALUES(?)", number], ...failing],
       query,
@@ -59,8 +59,12 @@ export class Queue implements Workload {
       `SELECT id, (SELECT count(*) FROM queued WHERE number = ${number}) FROM epoch`,
     );
     if (after === null || after[0] !== before[0]) return;
-    this.#lab.check(after[1] === 1, "what was queued and waited for is there", `${number} is there ${after[1]} times`);
-    this.#lab.world.coverage.hit("queued write waited for");
+    this.#context.check(
+      after[1] === 1,
+      "what was queued and waited for is there",
+      `${number} is there ${after[1]} times`,
+    );
+    this.#context.sim.coverage.hit("queued write waited for");
   }
 
   async #strong(client: Client, sql: string): Promise<readonly [epoch: number, count: number] | null> {
@@ -79,9 +83,9 @@ export class Queue implements Workload {
       if (place === undefined) continue;
       const { process, sequenceNumber } = place;
       const isNext = sequenceNumber > (last.get(process) ?? 0n);
-      this.#lab.check(isNext, "what was queued is written in order", `${value}, ${sequenceNumber} of ${process}`);
+      this.#context.check(isNext, "what was queued is written in order", `${value}, ${sequenceNumber} of ${process}`);
       last.set(process, sequenceNumber);
     }
-    if (last.size > 1) this.#lab.world.coverage.hit("queued writes of several nodes");
+    if (last.size > 1) this.#context.sim.coverage.hit("queued writes of several nodes");
   }
 }

@@ -4,13 +4,13 @@ import {
   type Action,
   type Client,
   type Epoch,
-  type Lab,
   never,
   numberOf,
   rowsOf,
   type Span,
   type Statement,
   type Workload,
+  type WorkloadContext,
 } from "./workload-context.ts";
 
 /** Returns the first value of a register in a database. No other write has it. */
@@ -18,7 +18,7 @@ const initialValue = (epoch: Epoch, key: string): number => 1_000_000 * (epoch +
 
 /** Registers by key: written, read at every level, compared and swapped. */
 export class Registers implements Workload {
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   readonly #keys: readonly string[];
   readonly #operations = new Map<string, RegisterOperation[]>();
   readonly #versions = new Map<string, VersionHistory>();
@@ -26,9 +26,9 @@ export class Registers implements Workload {
   readonly #refused = new Set<number>();
   readonly audits = ["SELECT count(*) - count(DISTINCT v) FROM reg"];
 
-  constructor(lab: Lab) {
-    this.#lab = lab;
-    this.#keys = Array.from({ length: lab.options.registers }, (_, at) => `k${at}`);
+  constructor(context: WorkloadContext) {
+    this.#context = context;
+    this.#keys = Array.from({ length: context.options.registers }, (_, at) => `k${at}`);
     for (const key of this.#keys) {
       this.#operations.set(key, []);
       this.#versions.set(key, new VersionHistory());
@@ -61,32 +61,32 @@ export class Registers implements Workload {
 
   async #write(client: Client): Promise<void> {
     const key = this.#key(client);
-    const value = this.#lab.fresh();
-    const calledAt = this.#lab.tick();
-    const pad = "x".repeat(client.dice.pick([0, 10, 3_000]));
+    const value = this.#context.fresh();
+    const calledAt = this.#context.tick();
+    const pad = "x".repeat(client.rng.pick([0, 10, 3_000]));
     const write: Statement = ["UPDATE reg SET v = ?, n = n + 1, pad = ? WHERE k = ?", value, pad, key];
     // It must also work beside a failing statement.
-    const isAmongOthers = client.dice.chance(0.2);
+    const isAmongOthers = client.rng.chance(0.2);
     const statements: Statement[] = isAmongOthers ? [["INSERT INTO nowhere VALUES(1)"], write] : [write];
     const reply = await client.statements("execute", statements);
     if (reply.outcome === "refused") {
       this.#refused.add(value);
       return;
     }
-    const returnedAt = reply.outcome === "done" ? this.#lab.tick() : never;
+    const returnedAt = reply.outcome === "done" ? this.#context.tick() : never;
     if (reply.outcome === "done") {
       const result = reply.results.at(-1);
-      this.#lab.check(result?.rows_affected === 1, "an update of one row says so", JSON.stringify(reply.results));
+      this.#context.check(result?.rows_affected === 1, "an update of one row says so", JSON.stringify(reply.results));
       if (isAmongOthers)
-        this.#lab.check(reply.results[0]?.error !== undefined, "a wrong statement fails", "it did not");
+        this.#context.check(reply.results[0]?.error !== undefined, "a wrong statement fails", "it did not");
     }
     this.#note(key, { type: "write", value, by: client.name, calledAt, returnedAt });
   }
 
   async #read(client: Client): Promise<void> {
     const key = this.#key(client);
-    const calledAt = this.#lab.tick();
-    const endpoint = client.dice.pick(["query", "query", "request"]);
+    const calledAt = this.#context.tick();
+    const endpoint = client.rng.pick(["query", "query", "request"]);
     // Short enough to run on the main thread. All statements of a request see one snapshot.
     const statements: Statement[] = [["SELECT v, n FROM reg WHERE k = ?", key], ["SELECT id FROM epoch"]];
     const reply = await client.query(statements, { endpoint });
@@ -95,8 +95,12 @@ export class Registers implements Workload {
     const [value, version] = [numberOf(row[0]), numberOf(row[1])];
     const epoch = numberOf(rowsOf(reply.results[1], "a read of the epoch")[0]?.[0]);
     const { source, isNewest } = reply;
-    const span = { by: client.name, calledAt, returnedAt: this.#lab.tick() };
-    this.#lab.check(!this.#refused.has(value), "no refused write is visible", `${key} is ${value} for ${client.name}`);
+    const span = { by: client.name, calledAt, returnedAt: this.#context.tick() };
+    this.#context.check(
+      !this.#refused.has(value),
+      "no refused write is visible",
+      `${key} is ${value} for ${client.name}`,
+    );
     this.#versions.get(key)?.saw({ ...span, value, version, epoch, source });
     if (isNewest) this.#note(key, { type: "read", value, ...span });
   }
@@ -104,8 +108,8 @@ export class Registers implements Workload {
   /** Reads and writes in one transaction. */
   async #swap(client: Client): Promise<void> {
     const key = this.#key(client);
-    const value = this.#lab.fresh();
-    const calledAt = this.#lab.tick();
+    const value = this.#context.fresh();
+    const calledAt = this.#context.tick();
     const statements: Statement[] = [
       ["SELECT v FROM reg WHERE k = ?", key],
       ["UPDATE reg SET v = ?, n = n + 1 WHERE k = ?", value, key],
@@ -123,15 +127,15 @@ export class Registers implements Workload {
     }
     const old = numberOf(rowsOf(reply.results[0], "a read of a register")[0]?.[0]);
     const after = numberOf(rowsOf(reply.results[2], "a read of a register")[0]?.[0]);
-    this.#lab.check(after === value, "a transaction sees what it wrote", `${key} was ${after} instead of ${value}`);
-    this.#note(key, { type: "swap", old, value, by, calledAt, returnedAt: this.#lab.tick() });
+    this.#context.check(after === value, "a transaction sees what it wrote", `${key} was ${after} instead of ${value}`);
+    this.#note(key, { type: "swap", old, value, by, calledAt, returnedAt: this.#context.tick() });
   }
 
   async #compare(client: Client): Promise<void> {
     const key = this.#key(client);
-    const value = this.#lab.fresh();
+    const value = this.#context.fresh();
     const old = this.#recent(client, key);
-    const calledAt = this.#lab.tick();
+    const calledAt = this.#context.tick();
     const reply = await client.statements("execute", [
       ["UPDATE reg SET v = ?, n = n + 1 WHERE k = ? AND v = ?", value, key, old],
     ]);
@@ -139,7 +143,7 @@ export class Registers implements Workload {
       this.#refused.add(value);
       return;
     }
-    const span = { by: client.name, calledAt, returnedAt: reply.outcome === "done" ? this.#lab.tick() : never };
+    const span = { by: client.name, calledAt, returnedAt: reply.outcome === "done" ? this.#context.tick() : never };
     // A write without an answer has happened if its value is ever seen.
     if (reply.outcome === "unknown") this.#note(key, { type: "swap", old, value, ...span });
     else if (reply.results[0]?.rows_affected === 1) this.#note(key, { type: "swap", old, value, ...span });
@@ -149,12 +153,12 @@ export class Registers implements Workload {
   /** Returns a value that the register probably has. */
   #recent(client: Client, key: string): number {
     const known = (this.#operations.get(key) ?? []).slice(-4).filter((operation) => "value" in operation);
-    const operation = known[client.dice.below(known.length)];
+    const operation = known[client.rng.below(known.length)];
     return operation !== undefined && "value" in operation ? operation.value : initialValue(0, key);
   }
 
   #key(client: Client): string {
-    return this.#keys[client.dice.below(this.#keys.length)] ?? "k0";
+    return this.#keys[client.rng.below(this.#keys.length)] ?? "k0";
   }
 
   #note(key: string, operation: RegisterOperation): void {

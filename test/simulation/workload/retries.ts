@@ -2,7 +2,14 @@ import { createHash } from "node:crypto";
 import { answerTooLong } from "../../../src/core/sql/results/mod.ts";
 import { wallStartMs } from "../harness/simulated-node.ts";
 import { transactionBody, transactionResults } from "./hrana.ts";
-import { type Client, type Lab, type Reply, rowsOf, type Statement, type Workload } from "./workload-context.ts";
+import {
+  type Client,
+  type Reply,
+  rowsOf,
+  type Statement,
+  type Workload,
+  type WorkloadContext,
+} from "./workload-context.ts";
 
 const tableSql = "CREATE TABLE IF NOT EXISTS keyed(id INTEGER PRIMARY KEY, number INTEGER, token INTEGER NOT NULL)";
 /** A database whose quota the keys exhaust while its own table still has room. */
@@ -46,7 +53,7 @@ interface KeyedWrite {
 
 /** Clients that retry writes with idempotency keys through any node, while copies of the same and of earlier writes arrive. */
 export class Retries implements Workload {
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   readonly #hasErasures: boolean;
   readonly #writes: KeyedWrite[] = [];
   readonly audits = [];
@@ -54,9 +61,9 @@ export class Retries implements Workload {
   readonly loops = Array.from({ length: retryingClients }, () => (client: Client) => this.#round(client));
 
   /** `hasErasures`: whether the seed drops databases. */
-  constructor(lab: Lab, hasErasures: boolean) {
+  constructor(context: WorkloadContext, hasErasures: boolean) {
     this.#hasErasures = hasErasures;
-    this.#lab = lab;
+    this.#context = context;
   }
 
   setup(): readonly string[] {
@@ -75,7 +82,7 @@ export class Retries implements Workload {
 
   /** Replays a write, which must also work after a restart of all nodes, and compares the rows with the answers. */
   async look(client: Client): Promise<boolean> {
-    const replayed = this.#writes[client.dice.below(this.#writes.length)];
+    const replayed = this.#writes[client.rng.below(this.#writes.length)];
     if (replayed?.answer) await this.#send(client, replayed);
     for (const database of databases) {
       const reply = await client.within(database, () => client.query([["SELECT id, token, number FROM keyed"]]));
@@ -84,7 +91,7 @@ export class Retries implements Workload {
       for (const { number, answer, isInDoubt } of this.#writes.filter((write) => write.database === database)) {
         const rows = stored.get(number) ?? [];
         const holds = answer === null ? rows.length <= Number(isInDoubt) : describeRows(rows) === answer.rows;
-        this.#lab.check(holds, onceProperty, `${number} has ${describeRows(rows)}, its answer ${answer?.rows}`);
+        this.#context.check(holds, onceProperty, `${number} has ${describeRows(rows)}, its answer ${answer?.rows}`);
       }
     }
     return true;
@@ -93,75 +100,75 @@ export class Retries implements Workload {
   judge(): void {}
 
   async #round(client: Client): Promise<void> {
-    const { dice, lab } = client;
-    const { world, options } = lab;
+    const { rng, context } = client;
+    const { sim, options } = context;
     // Clients start at the same instants, so that their writes share groups.
     const periodMs = options.durationMs / rounds;
-    await world.sleep(periodMs - (world.nowMs % periodMs));
+    await sim.sleep(periodMs - (sim.nowMs % periodMs));
     const write = this.#draw(client);
     this.#writes.push(write);
-    if (dice.chance(0.03)) lab.leaderFaults().stopAtCommit();
-    if (dice.chance(0.05)) await this.#strand(client, write);
-    const copies = Array.from({ length: dice.below(4) }, async () => {
-      await world.sleep(dice.random() * dice.pick([0, 5, 100]));
-      const age = dice.below(dice.pick([1, 8, this.#writes.length]));
+    if (rng.chance(0.03)) context.leaderFaults().stopAtCommit();
+    if (rng.chance(0.05)) await this.#strand(client, write);
+    const copies = Array.from({ length: rng.below(4) }, async () => {
+      await sim.sleep(rng.random() * rng.pick([0, 5, 100]));
+      const age = rng.below(rng.pick([1, 8, this.#writes.length]));
       await this.#send(client, this.#writes.at(-1 - age) ?? write);
     });
     while (write.answer === null && !write.isAbandoned) {
       await this.#send(client, write);
-      await world.sleep(dice.random() * 200);
+      await sim.sleep(rng.random() * 200);
     }
     await Promise.all(copies);
     if (write.answer?.rows !== describeRows([])) return;
     // The write had no effect, but would have one if it ran again after another client's row.
     for (let copy = 0; copy < 2; copy++) {
-      await world.sleep(periodMs);
+      await sim.sleep(periodMs);
       await this.#send(client, write);
     }
   }
 
   /** Sends a write and its retry to a leader that is cut off, so that the retry finds a key which may never be committed. */
   async #strand(client: Client, write: KeyedWrite): Promise<void> {
-    const { site, world, options } = this.#lab;
+    const { site, sim, options } = this.#context;
     const leader = site.leader()?.name;
     if (leader === undefined) return;
     // Long enough for the others to elect a leader.
     site.isolateFor(leader, 6 * options.leaseMs);
     const first = this.#send(client, write, leader);
-    await world.sleep(options.leaseMs / 4);
+    await sim.sleep(options.leaseMs / 4);
     await Promise.all([first, this.#send(client, write, leader)]);
   }
 
-  #draw({ dice, name }: Client): KeyedWrite {
-    const number = this.#lab.fresh();
-    const database = dice.pick([null, ...databases]);
-    const statement: Statement = [dice.pick([plain, compareAndSwap, mayFail]), number, dice.pick([1, 100, 400])];
-    const { world, options } = this.#lab;
+  #draw({ rng, name }: Client): KeyedWrite {
+    const number = this.#context.fresh();
+    const database = rng.pick([null, ...databases]);
+    const statement: Statement = [rng.pick([plain, compareAndSwap, mayFail]), number, rng.pick([1, 100, 400])];
+    const { sim, options } = this.#context;
     // A node that has lost its receipts relies on its clock, so seeds with jumping clocks have no automatic keys.
-    const automatic = { key: automaticKeyOf(name, database), seq: Math.floor((wallStartMs + world.nowMs) * 1000) };
-    const explicit = dice.chance(0.5) ? { key: name, seq: number } : { key: `write-${number}`, seq: null };
-    const identity = dice.chance(0.5) && options.faults.clockMs === null ? automatic : explicit;
+    const automatic = { key: automaticKeyOf(name, database), seq: Math.floor((wallStartMs + sim.nowMs) * 1000) };
+    const explicit = rng.chance(0.5) ? { key: name, seq: number } : { key: `write-${number}`, seq: null };
+    const identity = rng.chance(0.5) && options.faults.clockMs === null ? automatic : explicit;
     const write = { number, database, ...identity, answer: null, isAbandoned: false, isInDoubt: false };
-    if (dice.chance(0.25)) {
+    if (rng.chance(0.25)) {
       const target = `${database === null ? "" : `/dev/${database}`}/v3/pipeline`;
       return { ...write, isHrana: true, target, body: decoder.decode(transactionBody([statement])) };
     }
     // BEGIN makes a request run alone. If the writer finds it only after a change, it undoes the whole group.
-    const statements = dice.pick([
+    const statements = rng.pick([
       [statement],
       [statement],
       [statement, ["BEGIN"], ["COMMIT"]],
       [["BEGIN"], statement, ["COMMIT"]],
     ]);
     const query = new URLSearchParams(database === null ? {} : { db: database });
-    if (statements.length === 1 && dice.chance(statement[0] === mayFail ? 0.7 : 0.3)) query.set("transaction", "true");
-    const target = `/db/${dice.pick(["execute", "request"])}?${query}`;
+    if (statements.length === 1 && rng.chance(statement[0] === mayFail ? 0.7 : 0.3)) query.set("transaction", "true");
+    const target = `/db/${rng.pick(["execute", "request"])}?${query}`;
     return { ...write, isHrana: false, target, body: JSON.stringify(statements) };
   }
 
   /** Sends one copy, with the key in headers or in the envelope of quolite's own clients. */
   async #send(client: Client, write: KeyedWrite, node = client.anyNode()): Promise<void> {
-    const { dice } = client;
+    const { rng } = client;
     const { key, seq, target } = write;
     // The envelope counts for the request's digest, so all copies have the same form.
     const isWrapped = write.number % 3 === 0;
@@ -169,7 +176,7 @@ export class Retries implements Workload {
     const headers = { "content-type": "application/json", ...(!isWrapped && keyHeaders) };
     const once = JSON.stringify(seq === null ? [key] : [key, seq]);
     const body = encoder.encode(isWrapped ? `{"once":${once},"request":${write.body}}` : write.body);
-    const waitMsMax = dice.pick([dice.random() * 20, 500, 4_000, 4_000]);
+    const waitMsMax = rng.pick([rng.random() * 20, 500, 4_000, 4_000]);
     const reply = await client.send({ method: "POST", target, headers, body, waitMsMax }, node);
     if (reply.type !== "answer") return this.#record(write, client.judge(reply), "");
     const text = decoder.decode(reply.body);
@@ -181,7 +188,7 @@ export class Retries implements Workload {
 
   /** Returns whether an answer refuses the key, and checks that it has reason to. */
   #isKeyRefused(write: KeyedWrite, text: string): boolean {
-    const lab = this.#lab;
+    const context = this.#context;
     const { number, database, key } = write;
     if (text.includes("expected a sequence number close to")) {
       write.isAbandoned = true;
@@ -189,24 +196,24 @@ export class Retries implements Workload {
     }
     if (text.includes("expected a sequence number")) {
       const newest = this.#writes.findLast((other) => other.key === key && other.database === database);
-      lab.check(newest !== write, answerProperty, `${number} is the newest write of its key, but got ${text}`);
-      lab.world.coverage.hit("stale sequence number refused");
+      context.check(newest !== write, answerProperty, `${number} is the newest write of its key, but got ${text}`);
+      context.sim.coverage.hit("stale sequence number refused");
       return true;
     }
     if (!text.includes("the idempotency key can't be stored")) return false;
     write.isAbandoned = true;
-    lab.world.coverage.hit("no room for a key");
+    context.sim.coverage.hit("no room for a key");
     return true;
   }
 
   #record(write: KeyedWrite, reply: Reply, text: string): void {
-    const lab = this.#lab;
+    const context = this.#context;
     // An erasure removes the answers of earlier automatic keys from the nodes' files.
     if (this.#hasErasures && write.key.startsWith("quolite-at-") && text.includes(answerTooLong.message)) {
       write.isInDoubt = write.isAbandoned = true;
       return;
     }
-    lab.check(
+    context.check(
       !text.includes(answerTooLong.message),
       answerProperty,
       `the short answer to ${write.number} was not kept`,
@@ -214,10 +221,10 @@ export class Retries implements Workload {
     write.isInDoubt ||= reply.outcome === "unknown";
     if (reply.outcome !== "done") return;
     const rows = reply.results.flatMap(({ values = [] }) => values);
-    if (write.answer !== null) lab.world.coverage.hit(rows.length > 0 ? "write replayed" : "failed write replayed");
-    else if (write.isInDoubt) lab.world.coverage.hit("unknown outcome settled by a retry");
+    if (write.answer !== null) context.sim.coverage.hit(rows.length > 0 ? "write replayed" : "failed write replayed");
+    else if (write.isInDoubt) context.sim.coverage.hit("unknown outcome settled by a retry");
     write.answer ??= { text, rows: describeRows(rows) };
-    lab.check(text === write.answer.text, answerProperty, `${write.number} got ${write.answer.text}, then ${text}`);
+    context.check(text === write.answer.text, answerProperty, `${write.number} got ${write.answer.text}, then ${text}`);
   }
 }
 

@@ -4,13 +4,13 @@ import {
   type Action,
   type Client,
   type Epoch,
-  type Lab,
   numberOf,
   type Reply,
   type Result,
   rowsOf,
   type Statement,
   type Workload,
+  type WorkloadContext,
 } from "./workload-context.ts";
 
 /** Both tables have these columns. `number` identifies a row in the history. */
@@ -32,7 +32,7 @@ const returning = (sql: string, ...parameters: number[]): Statement => [`${sql} 
 
 /** Sales and their items, with IDs, times and random values from SQLite. Each row must be stored as its client saw it. */
 export class Sales implements Workload {
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   readonly #isAutoincrement: boolean;
   readonly #history = new MarkHistory({ isOrdered: false });
   /** Each row as it was first seen, by its number. */
@@ -46,10 +46,10 @@ export class Sales implements Workload {
     { name: "scan of sales", weight: 2, run: (client) => this.#scan(client) },
   ];
 
-  constructor(lab: Lab) {
-    this.#lab = lab;
+  constructor(context: WorkloadContext) {
+    this.#context = context;
     // This is the same for all databases of a seed, because some are copies of others.
-    this.#isAutoincrement = lab.world.seed % 2 === 0;
+    this.#isAutoincrement = context.sim.seed % 2 === 0;
   }
 
   setup(epoch: Epoch): readonly string[] {
@@ -72,39 +72,39 @@ export class Sales implements Workload {
   }
 
   async #sell(client: Client): Promise<void> {
-    const { dice, lab } = client;
-    const sale = lab.fresh();
-    const items = Array.from({ length: dice.below(3) }, () => lab.fresh());
-    const mode = dice.chance(0.6) ? "PARALLEL" : writingMode(client);
+    const { rng, context } = client;
+    const sale = context.fresh();
+    const items = Array.from({ length: rng.below(3) }, () => context.fresh());
+    const mode = rng.chance(0.6) ? "PARALLEL" : writingMode(client);
     const steps = this.#steps(client, sale, items);
-    const calledAt = lab.tick();
+    const calledAt = context.tick();
     const reply = await client.interact({ mode, steps, interfere: () => this.#single(client) });
     this.#note(client, calledAt, [sale, ...items], reply);
     if (reply.outcome !== "done") return;
     this.#claimId(reply.results[0]);
-    if (mode === "PARALLEL") lab.world.coverage.hit("reserved ID committed");
+    if (mode === "PARALLEL") context.sim.coverage.hit("reserved ID committed");
   }
 
-  *#steps({ dice }: Client, sale: number, items: readonly number[]): Steps {
-    const [inserted] = this.#see(yield returning(dice.pick(inserts), sale));
+  *#steps({ rng }: Client, sale: number, items: readonly number[]): Steps {
+    const [inserted] = this.#see(yield returning(rng.pick(inserts), sale));
     for (const item of items)
       this.#see(yield returning("INSERT INTO item(number, parent) VALUES(?, ?)", item, numberOf(inserted?.id)));
   }
 
   /** Inserts a sale outside of any open transaction. */
   async #single(client: Client): Promise<void> {
-    const { dice, lab } = client;
-    if (this.#isAutoincrement && dice.chance(0.3)) return this.#useUpId(client);
-    const number = lab.fresh();
-    const sql = dice.pick([dice.pick(inserts), insertBySelect, insertByTrigger]);
-    const calledAt = lab.tick();
+    const { rng, context } = client;
+    if (this.#isAutoincrement && rng.chance(0.3)) return this.#useUpId(client);
+    const number = context.fresh();
+    const sql = rng.pick([rng.pick(inserts), insertBySelect, insertByTrigger]);
+    const calledAt = context.tick();
     const reply = await client.statements("request", [returning(sql, number)]);
     this.#note(client, calledAt, sql === insertByTrigger ? [number, -number] : [number], reply);
   }
 
   /** Inserts a sale and deletes it at once. With AUTOINCREMENT, no other sale may get its ID. */
   async #useUpId(client: Client): Promise<void> {
-    const number = this.#lab.fresh();
+    const number = this.#context.fresh();
     const remove: Statement = ["DELETE FROM sale WHERE number = ?", number];
     const reply = await client.statements("request", [returning(insertBySelect, number), remove], "transaction");
     if (reply.outcome === "done") this.#claimId(reply.results[0]);
@@ -112,7 +112,7 @@ export class Sales implements Workload {
 
   /** Returns whether it has seen the newest state. */
   async #scan(client: Client): Promise<boolean> {
-    const calledAt = this.#lab.tick();
+    const calledAt = this.#context.tick();
     const reply = await client.query([
       [
         `SELECT ${columns} FROM sale UNION ALL SELECT ${columns} FROM item
@@ -123,7 +123,7 @@ export class Sales implements Workload {
     const rows = rowsOf(reply.results[0], "a scan of sales");
     const numbers = this.#see({ values: rows.slice(0, -1) }).map(({ number }) => number);
     const { isNewest, source } = reply;
-    const span = { calledAt, returnedAt: this.#lab.tick() };
+    const span = { calledAt, returnedAt: this.#context.tick() };
     this.#history.scanned({ ...span, numbers, by: client.name, epoch: numberOf(rows.at(-1)?.[0]), isNewest, source });
     return isNewest;
   }
@@ -133,7 +133,7 @@ export class Sales implements Workload {
     return rowsOf(result, "a sale or an item").map((row) => {
       const [number, text] = [numberOf(row[1]), JSON.stringify(row)];
       const first = this.#rows.get(number) ?? text;
-      this.#lab.check(text === first, "a row is stored as its client saw it", `${first} became ${text}`);
+      this.#context.check(text === first, "a row is stored as its client saw it", `${first} became ${text}`);
       this.#rows.set(number, text);
       return { epoch: numberOf(row[0]), number, id: numberOf(row[2]) };
     });
@@ -142,13 +142,13 @@ export class Sales implements Workload {
   #claimId(result: Result | undefined): void {
     for (const { epoch, number, id } of this.#see(result)) {
       const owner = this.#owners.get(`${epoch} ${id}`);
-      this.#lab.check(owner === undefined, "no ID is used twice", `sales ${owner} and ${number} have the ID ${id}`);
+      this.#context.check(owner === undefined, "no ID is used twice", `sales ${owner} and ${number} have the ID ${id}`);
       this.#owners.set(`${epoch} ${id}`, number);
     }
   }
 
   #note({ name }: Client, calledAt: number, numbers: readonly number[], reply: Reply): void {
-    const span = { calledAt, returnedAt: this.#lab.tick() };
+    const span = { calledAt, returnedAt: this.#context.tick() };
     for (const number of numbers) {
       if (reply.outcome === "unknown") this.#history.unknown(number, calledAt, name);
       else if (reply.outcome === "refused") this.#history.refused(number, span, name);

@@ -1,16 +1,16 @@
-import { type Client, type Lab, rowsOf, type Statement, type Workload } from "./workload-context.ts";
+import { type Client, rowsOf, type Statement, type Workload, type WorkloadContext } from "./workload-context.ts";
 
 const names = ["elder", "younger"];
 const reads = names.map((name): Statement => [`SELECT n FROM ${name}`]);
 
 /** Moments at which a serving thread has an old view of its node. Two tables always have equal numbers. */
 export class Serving implements Workload {
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   readonly audits = ["SELECT elder.n - younger.n FROM elder, younger"];
   readonly actions = [];
 
-  constructor(lab: Lab) {
-    this.#lab = lab;
+  constructor(context: WorkloadContext) {
+    this.#context = context;
   }
 
   setup(): readonly string[] {
@@ -20,7 +20,7 @@ export class Serving implements Workload {
   judge(): void {}
 
   async afterFaults(client: Client): Promise<void> {
-    client.home = this.#lab.site.leader()?.name ?? null;
+    client.tempDir = this.#context.site.leader()?.name ?? null;
     // A thread reads by itself only after some reads.
     for (let left = 30; left > 0; left--) await client.statements("query", reads, "level=none");
     for (let left = 6; left > 0; left--) await this.#readAcrossCheckpoint(client);
@@ -29,7 +29,7 @@ export class Serving implements Workload {
 
   /** Checks that no thread of a former leader answers weak reads. */
   async #readAfterStepDown(client: Client): Promise<void> {
-    const { site, world } = this.#lab;
+    const { site, sim } = this.#context;
     const election = site.leader();
     if (election === null || site.names.length === 1) return;
     const { name } = election;
@@ -40,22 +40,22 @@ export class Serving implements Workload {
     };
     await isAnsweredThere();
     const handedOver = await client.send({ method: "POST", target: "/leader?wait" }, name);
-    await world.sleep(500);
+    await sim.sleep(500);
     if (handedOver.type !== "answer" || handedOver.status !== 200) return;
     const isWrong = (await isAnsweredThere()) && !site.leadsAgain(election);
-    this.#lab.check(!isWrong, "a node that has handed over answers no weak reads", name);
+    this.#context.check(!isWrong, "a node that has handed over answers no weak reads", name);
   }
 
   /** Pauses a thread that has asked for a view, while both tables change and a checkpoint is due. */
   async #readAcrossCheckpoint(client: Client): Promise<void> {
-    const lab = this.#lab;
-    const checkpoint = () => client.send({ method: "POST", target: "/snapshot" }, client.home ?? undefined);
+    const context = this.#context;
+    const checkpoint = () => client.send({ method: "POST", target: "/snapshot" }, client.tempDir ?? undefined);
     await checkpoint();
     // The read takes one page from the log, and the other from the file that the checkpoint overwrites.
     await client.statements("execute", [["UPDATE elder SET touches = touches + 1"]]);
-    lab.leaderFaults().stallServing();
+    context.leaderFaults().stallServing();
     const stalled = client.statements("query", reads, "level=none");
-    await lab.world.sleep(10 * client.dice.random());
+    await context.sim.sleep(10 * client.rng.random());
     const changes = names.map((name): Statement => [`UPDATE ${name} SET n = n + 1`]);
     await client.statements("execute", changes, "transaction");
     await checkpoint();
@@ -63,6 +63,6 @@ export class Serving implements Workload {
     // A new node has no tables yet.
     if (reply.outcome !== "done" || reply.results[0]?.error?.startsWith("no such table")) return;
     const [elder, younger] = reply.results.map((result) => rowsOf(result, "a read of two tables")[0]?.[0]);
-    lab.check(elder === younger, "every snapshot is consistent", `the tables have ${elder} and ${younger}`);
+    context.check(elder === younger, "every snapshot is consistent", `the tables have ${elder} and ${younger}`);
   }
 }

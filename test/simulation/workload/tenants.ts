@@ -6,12 +6,12 @@ import { Registers } from "./registers.ts";
 import {
   type Action,
   type Client,
-  type Lab,
   numberOf,
   type Reply,
   rowsOf,
   type Statement,
   type Workload,
+  type WorkloadContext,
 } from "./workload-context.ts";
 
 const initialCoins = 50;
@@ -38,7 +38,7 @@ const secretOf = ({ name }: Copy): string => `the secret of ${name}.`;
 
 /** Named databases. Each has the same checks as the first one, and a purse. Copies come and go. */
 export class Tenants implements Workload {
-  readonly #lab: Lab;
+  readonly #context: WorkloadContext;
   readonly #inspector: Inspector;
   readonly #tenants: readonly Tenant[];
   readonly #copies: Copy[] = [];
@@ -50,12 +50,12 @@ export class Tenants implements Workload {
   readonly actions: readonly Action[];
 
   /** `length` is the number of named databases, without their copies. */
-  constructor(lab: Lab, inspector: Inspector, length: number) {
-    this.#lab = lab;
+  constructor(context: WorkloadContext, inspector: Inspector, length: number) {
+    this.#context = context;
     this.#inspector = inspector;
     this.#tenants = Array.from({ length }, (_, at) => ({
       name: `d${at}`,
-      workloads: [new Registers(lab), new Lists(lab), new Queue(lab), ...interactiveWorkloads(lab)],
+      workloads: [new Registers(context), new Lists(context), new Queue(context), ...interactiveWorkloads(context)],
     }));
     this.actions =
       length === 0
@@ -117,21 +117,21 @@ export class Tenants implements Workload {
     for (const { workloads } of this.#tenants) for (const workload of workloads) workload.judge();
   }
 
-  #pick({ dice }: Client): Tenant {
-    return dice.pick(this.#tenants as [Tenant]);
+  #pick({ rng }: Client): Tenant {
+    return rng.pick(this.#tenants as [Tenant]);
   }
 
   #work(client: Client): Promise<unknown> {
     const { name, workloads } = this.#pick(client);
-    const action = client.dice.pick(workloads.flatMap(({ actions }) => actions) as [Action]);
+    const action = client.rng.pick(workloads.flatMap(({ actions }) => actions) as [Action]);
     return client.within(name, () => action.run(client));
   }
 
   /** Sends writes at once. One finds only after its first change that it must run alone, so the writer undoes them all. */
   #undoGroup(client: Client): Promise<void> {
-    const lab = this.#lab;
-    const numbers = Array.from({ length: 6 }, () => lab.fresh());
-    const alone = numbers[client.dice.below(numbers.length)];
+    const context = this.#context;
+    const numbers = Array.from({ length: 6 }, () => context.fresh());
+    const alone = numbers[client.rng.below(numbers.length)];
     const insert = async (number: number): Promise<Reply["outcome"]> => {
       const rest: Statement[] = number === alone ? [["BEGIN"], ["COMMIT"]] : [];
       const reply = await client.statements("execute", [["INSERT INTO once(number) VALUES(?)", number], ...rest]);
@@ -147,7 +147,7 @@ export class Tenants implements Workload {
       for (const [at, outcome] of outcomes.entries()) {
         const count = numberOf(rowsOf(reply.results[at], "a count of writes")[0]?.[0]);
         const isRight = count === (outcome === "done" ? 1 : 0) || (outcome === "unknown" && count === 1);
-        lab.check(isRight, "every write happens once", `${numbers[at]} is ${outcome}, and there ${count} times`);
+        context.check(isRight, "every write happens once", `${numbers[at]} is ${outcome}, and there ${count} times`);
       }
     });
   }
@@ -155,17 +155,17 @@ export class Tenants implements Workload {
   async #transfer(client: Client): Promise<void> {
     const [from, to] = [this.#pick(client).name, this.#pick(client).name];
     if (from === to) return;
-    const { dice } = client;
-    const amount = dice.within(1, 9);
+    const { rng } = client;
+    const amount = rng.within(1, 9);
     const statements: Statement[] = [
       [`ATTACH '${to}' AS other`],
-      ["UPDATE other.purse SET coins = coins + ?, pad = zeroblob(?)", amount, dice.pick([0, 100, 30_000])],
-      ...(dice.chance(0.2) ? [["INSERT INTO nowhere VALUES(1)"] as const] : []),
+      ["UPDATE other.purse SET coins = coins + ?, pad = zeroblob(?)", amount, rng.pick([0, 100, 30_000])],
+      ...(rng.chance(0.2) ? [["INSERT INTO nowhere VALUES(1)"] as const] : []),
       ["UPDATE main.purse SET coins = coins - ?", amount],
     ];
     const reply = await client.within(from, () => client.statements("execute", statements, "transaction"));
     if (reply.outcome === "done" && reply.results.every(({ error }) => error === undefined))
-      this.#lab.world.coverage.hit("transfer between attached databases");
+      this.#context.sim.coverage.hit("transfer between attached databases");
   }
 
   async #sum(client: Client): Promise<boolean> {
@@ -177,7 +177,7 @@ export class Tenants implements Workload {
     if (reply.outcome !== "done" || (!reply.isNewest && reply.results.some(({ error }) => error !== undefined)))
       return false;
     const coins = numberOf(rowsOf(reply.results.at(-1), "a sum of purses")[0]?.[0]);
-    this.#lab.check(
+    this.#context.check(
       coins === this.#tenants.length * initialCoins,
       "money neither comes nor goes",
       `purses have ${coins}`,
@@ -186,17 +186,17 @@ export class Tenants implements Workload {
   }
 
   async #copyOrDrop(client: Client): Promise<void> {
-    const { dice, lab } = client;
+    const { rng, context } = client;
     const copies = this.#copies;
-    const old = copies[dice.below(copiesMax)];
-    lab.leaderFaults().tempt();
+    const old = copies[rng.below(copiesMax)];
+    context.leaderFaults().tempt();
     if (old === undefined) {
-      const name = `c${lab.fresh()}`;
-      const from = copies[dice.below(2 * copiesMax)] ?? this.#pick(client);
+      const name = `c${context.fresh()}`;
+      const from = copies[rng.below(2 * copiesMax)] ?? this.#pick(client);
       if ("isOriginal" in from) from.isOriginal = true;
       if ((await this.#order(client, "POST", `${name}?from=${from.name}`)) !== "done") return;
       copies.push({ name, isBeingDropped: false, isOriginal: false });
-      lab.world.coverage.hit("database copied");
+      context.sim.coverage.hit("database copied");
       return;
     }
     old.isBeingDropped = true;
@@ -205,25 +205,25 @@ export class Tenants implements Workload {
     if (copies.includes(old)) copies.splice(copies.indexOf(old), 1);
     this.#dropped.push(old);
     const reply = await client.within(old.name, () => client.statements("execute", [["DELETE FROM purse"]]));
-    lab.check(reply.outcome !== "done", "a dropped database is gone", old.name);
-    lab.world.coverage.hit("database dropped");
+    context.check(reply.outcome !== "done", "a dropped database is gone", old.name);
+    context.sim.coverage.hit("database dropped");
   }
 
   /** Writes what must never show in the original. Some copies grow so much that their drop takes several sweeps. */
   async #useCopy(client: Client): Promise<void> {
-    const copy = this.#copies[client.dice.below(this.#copies.length)];
+    const copy = this.#copies[client.rng.below(this.#copies.length)];
     if (copy === undefined) return;
     const statements: Statement[] = [
       ["UPDATE reg SET v = v - 1e9"],
-      ["UPDATE purse SET coins = 0, pad = randomblob(?)", client.dice.pick([10, 20_000, 20_000, 1_200_000])],
+      ["UPDATE purse SET coins = 0, pad = randomblob(?)", client.rng.pick([10, 20_000, 20_000, 1_200_000])],
       ["SELECT * FROM pragma_integrity_check"],
       ["INSERT INTO once(number) VALUES(?)", secretOf(copy)],
     ];
     const reply = await client.within(copy.name, () => client.statements("request", statements));
-    this.#lab.check(!isMissing(reply) || copy.isBeingDropped, "a database stays until its drop", copy.name);
+    this.#context.check(!isMissing(reply) || copy.isBeingDropped, "a database stays until its drop", copy.name);
     if (reply.outcome !== "done") return;
-    const said = rowsOf(reply.results[2], "an integrity check")[0]?.[0];
-    this.#lab.check(said === "ok", "databases are sound", `${copy.name}: ${said}`);
+    const output = rowsOf(reply.results[2], "an integrity check")[0]?.[0];
+    this.#context.check(output === "ok", "databases are sound", `${copy.name}: ${output}`);
   }
 
   /** Makes all nodes cut and overwrite their logs in the middle of faults. A later backup has nothing of the dropped copies. */
@@ -231,12 +231,12 @@ export class Tenants implements Workload {
     const dropped = [...this.#dropped];
     const erased = await client.send({ method: "POST", target: "/erase?timeout=5s", waitMsMax: 20_000 });
     if (erased.type !== "answer" || erased.status !== 200) return;
-    this.#lab.world.coverage.hit("erasure complete");
+    this.#context.sim.coverage.hit("erasure complete");
     const backup = await client.send({ method: "GET", target: "/db/backup", waitMsMax: 20_000 });
     if (backup.type !== "answer" || backup.status !== 200) return;
     const text = decoder.decode(backup.body);
     for (const copy of dropped)
-      this.#lab.check(copy.isOriginal || !text.includes(secretOf(copy)), "a dropped database is erased", copy.name);
+      this.#context.check(copy.isOriginal || !text.includes(secretOf(copy)), "a dropped database is erased", copy.name);
   }
 
   async #backup(client: Client, name: string, more = ""): Promise<boolean> {

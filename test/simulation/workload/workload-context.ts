@@ -1,10 +1,10 @@
 import { crc32 } from "node:zlib";
-import type { Dice } from "../../support/rng.ts";
+import type { Rng } from "../../support/rng.ts";
 import type { Election } from "../checks/raft-safety.ts";
 import type { Faults } from "../faults.ts";
 import type { HttpReply, HttpRequest } from "../harness/simulated-http.ts";
-import { Violation, type World } from "../harness/simulation.ts";
-import { patienceMsMax, type SwarmOptions } from "../swarm.ts";
+import { type Simulation, Violation } from "../harness/simulation.ts";
+import { type SwarmOptions, timeoutMsMax } from "../swarm.ts";
 import { transactionBody, transactionResults } from "./hrana.ts";
 import { OpenTransaction, type Script, scriptOf } from "./open-transaction.ts";
 
@@ -62,8 +62,8 @@ export interface Site {
 }
 
 /** The state that all workloads share. */
-export class Lab {
-  readonly world: World;
+export class WorkloadContext {
+  readonly sim: Simulation;
   readonly site: Site;
   readonly options: SwarmOptions;
   /** Whether all writes have ended and every node has all of them. */
@@ -74,8 +74,8 @@ export class Lab {
   #lastNumber = 0;
   #lastEpoch = 0;
 
-  constructor(world: World, site: Site, options: SwarmOptions, leaderFaults: () => Faults) {
-    this.world = world;
+  constructor(sim: Simulation, site: Site, options: SwarmOptions, leaderFaults: () => Faults) {
+    this.sim = sim;
     this.leaderFaults = leaderFaults;
     this.site = site;
     this.options = options;
@@ -155,21 +155,21 @@ const decoder = new TextDecoder();
 
 /** A client with one request at a time. */
 export class Client {
-  readonly lab: Lab;
+  readonly context: WorkloadContext;
   readonly number: number;
-  readonly dice: Dice;
+  readonly rng: Rng;
   /** True if its transactions use libSQL's protocol. Client 0 must not abandon any, so its transactions do not. */
   readonly #speaksHrana: boolean;
   /** The node that it prefers, or null. */
-  home: string | null = null;
+  tempDir: string | null = null;
   /** The named database of its statements, or null. */
   #database: string | null = null;
 
-  constructor(lab: Lab, number: number) {
-    this.lab = lab;
+  constructor(context: WorkloadContext, number: number) {
+    this.context = context;
     this.number = number;
-    this.dice = lab.world.dice(`client ${number}`);
-    this.#speaksHrana = number > 0 && (number - 1) % lab.options.transactions.oneClientOf === 0;
+    this.rng = context.sim.rng(`client ${number}`);
+    this.#speaksHrana = number > 0 && (number - 1) % context.options.transactions.oneClientOf === 0;
   }
 
   get name(): string {
@@ -200,14 +200,14 @@ export class Client {
     request: Omit<HttpRequest, "waitMsMax"> & { readonly waitMsMax?: number },
     to = this.#choose(),
   ): Promise<HttpReply> {
-    const { lab } = this;
-    const { world } = lab;
-    const calledMs = world.nowMs;
-    const reply = await lab.site.request(to, { waitMsMax: lab.options.waitMsMax, ...request });
-    world.detail(this.name, `${to} ${request.target} -> ${describe(reply)}`);
-    world.coverage.hit(`reply ${reply.type === "answer" ? reply.status : reply.type}`);
-    const hasWaited = reply.type === "broken" && reply.heard === null && world.nowMs - calledMs >= patienceMsMax;
-    lab.check(!hasWaited, "every request is answered in time", `${this.name} waited for ${to}: ${request.target}`);
+    const { context } = this;
+    const { sim } = context;
+    const calledMs = sim.nowMs;
+    const reply = await context.site.request(to, { waitMsMax: context.options.waitMsMax, ...request });
+    sim.detail(this.name, `${to} ${request.target} -> ${describe(reply)}`);
+    sim.coverage.hit(`reply ${reply.type === "answer" ? reply.status : reply.type}`);
+    const hasWaited = reply.type === "broken" && reply.heard === null && sim.nowMs - calledMs >= timeoutMsMax;
+    context.check(!hasWaited, "every request is answered in time", `${this.name} waited for ${to}: ${request.target}`);
     return reply;
   }
 
@@ -217,21 +217,21 @@ export class Client {
     how: Pick<HttpRequest, "pauseMs"> & { readonly endpoint?: "query" | "request" } = {},
   ): Promise<ReadReply> {
     const { endpoint = "query", ...rest } = how;
-    const { lab } = this;
-    const { site, world } = lab;
-    const level = this.dice.pick(levels);
-    const calledMs = world.nowMs;
+    const { context } = this;
+    const { site, sim } = context;
+    const level = this.rng.pick(levels);
+    const calledMs = sim.nowMs;
     const to = this.#choose();
     const processBefore = site.processName(to);
-    const fresh = level === "none" && this.dice.chance(0.4) ? this.dice.pick(freshnesses) : "";
+    const fresh = level === "none" && this.rng.chance(0.4) ? this.rng.pick(freshnesses) : "";
     const sent = await this.#statements(to, endpoint, statements, `level=${level}${fresh}`, rest);
-    if (fresh !== "") world.coverage.hit(sent.reply.outcome === "done" ? "fresh read" : "read refused as stale");
+    if (fresh !== "") sim.coverage.hit(sent.reply.outcome === "done" ? "fresh read" : "read refused as stale");
     const isLocal = sent.servedBy === to && site.processName(to) === processBefore;
     const source = isLocal ? processBefore : null;
     const isNewest = this.#isNewest(level, sent.servedBy, calledMs);
     const { reply } = sent;
     const isMissing = reply.outcome === "refused" && reply.reason.startsWith("no such database");
-    lab.check(!isMissing || !isNewest, "a database stays until its drop", `${this.#database} at ${to}`);
+    context.check(!isMissing || !isNewest, "a database stays until its drop", `${this.#database} at ${to}`);
     // A new node without data shows the beginning of the history.
     const isEmpty = reply.outcome === "done" && reply.results.some(({ error }) => error?.startsWith("no such table"));
     if (isEmpty && !isNewest) return { outcome: "refused", reason: "nothing there yet", source, isNewest };
@@ -239,20 +239,20 @@ export class Client {
   }
 
   #isNewest(level: (typeof levels)[number], servedBy: string | null, calledMs: number): boolean {
-    const { site, isQuiet, world } = this.lab;
+    const { site, isQuiet, sim } = this.context;
     if (isQuiet || site.names.length === 1 || level === "strong" || level === "linearizable") return true;
-    return level !== "none" && servedBy !== null && site.isNewestAt(servedBy, calledMs, world.nowMs);
+    return level !== "none" && servedBy !== null && site.isNewestAt(servedBy, calledMs, sim.nowMs);
   }
 
   anyNode(): string {
-    const { names } = this.lab.site;
-    return names[this.dice.below(names.length)] ?? "";
+    const { names } = this.context.site;
+    return names[this.rng.below(names.length)] ?? "";
   }
 
   #choose(): string {
     const any = this.anyNode();
-    if (this.home === null || this.dice.chance(0.1)) this.home = any;
-    return this.home;
+    if (this.tempDir === null || this.rng.chance(0.1)) this.tempDir = any;
+    return this.tempDir;
   }
 
   /** Sends statements to a node's queue. `place` is their position in it, if known. */
@@ -260,7 +260,7 @@ export class Client {
     statements: readonly Statement[],
     query: string,
   ): Promise<{ readonly reply: Reply; readonly place: { process: string; sequenceNumber: bigint } | null }> {
-    const { site } = this.lab;
+    const { site } = this.context;
     const to = this.#choose();
     const process = site.processName(to);
     const answer = await this.#post(to, this.#target("execute", query), statements);
@@ -289,13 +289,13 @@ export class Client {
   ): Promise<Reply> {
     const speaksHrana = query === "transaction" && this.#speaksHrana;
     // A refused request did not happen, so the client may ask another node.
-    for (let attempts = this.lab.site.names.length; ; attempts--) {
+    for (let attempts = this.context.site.names.length; ; attempts--) {
       const to = this.#choose();
       const reply = speaksHrana
         ? await this.#transaction(to, statements, how)
         : (await this.#statements(to, endpoint, statements, query, how)).reply;
       const isRefused = reply.outcome === "refused" && elsewhere.test(reply.reason);
-      if (isRefused) this.home = null;
+      if (isRefused) this.tempDir = null;
       if (!isRefused || attempts <= 1) return reply;
     }
   }
@@ -307,14 +307,14 @@ export class Client {
 
   /** Sends a transaction as libSQL's clients do. */
   async #transaction(to: string, statements: readonly Statement[], how: Pick<HttpRequest, "pauseMs">): Promise<Reply> {
-    if (this.dice.chance(this.lab.options.transactions.openChance))
+    if (this.rng.chance(this.context.options.transactions.openChance))
       return new OpenTransaction(this, to, scriptOf(this, statements)).run();
     const headers = { "content-type": "application/json" };
     const body = transactionBody(statements);
     const reply = await this.send({ method: "POST", target: this.pipeline, headers, body, ...how }, to);
     if (reply.type !== "answer" || reply.status !== 200) return this.judge(reply);
     const results = transactionResults(decoder.decode(reply.body));
-    this.lab.world.coverage.hit(typeof results === "string" ? "Hrana commit failed" : "Hrana transaction");
+    this.context.sim.coverage.hit(typeof results === "string" ? "Hrana commit failed" : "Hrana transaction");
     return typeof results === "string" ? this.fault(results) : { outcome: "done", results };
   }
 
@@ -327,7 +327,7 @@ export class Client {
   ): Promise<{ readonly reply: Reply; readonly servedBy: string | null }> {
     const reply = await this.#post(to, this.#target(endpoint, query), statements, how);
     const servedBy = reply.type === "answer" ? (reply.servedBy?.replace(/:\d+$/, "") ?? null) : null;
-    if (servedBy !== null && servedBy !== to) this.lab.world.coverage.hit(`${endpoint} answered by another node`);
+    if (servedBy !== null && servedBy !== to) this.context.sim.coverage.hit(`${endpoint} answered by another node`);
     return { reply: this.judge(reply), servedBy };
   }
 
@@ -362,13 +362,13 @@ export class Client {
   fault(reason: string): Reply {
     const unknown = unknowns.find((known) => reason.includes(known));
     if (unknown !== undefined) {
-      this.lab.world.coverage.hit(`outcome unknown: ${unknown}`);
+      this.context.sim.coverage.hit(`outcome unknown: ${unknown}`);
       return { outcome: "unknown", reason };
     }
     const known = refusals.find((one) => reason.includes(one));
     const isRefusal = known !== undefined || refusal.test(reason);
-    this.lab.world.coverage.hit(`refused: ${known ?? "the network or the disk"}`);
-    this.lab.check(isRefusal, "every refusal is one of those that are documented", `a client was told: ${reason}`);
+    this.context.sim.coverage.hit(`refused: ${known ?? "the network or the disk"}`);
+    this.context.check(isRefusal, "every refusal is one of those that are documented", `a client was told: ${reason}`);
     return { outcome: "refused", reason };
   }
 }

@@ -1,24 +1,24 @@
 /** Damaged files of a stopped node. */
 import { FileError } from "../../../src/core/ports/mod.ts";
 import type { FaultyFiles } from "../../support/faulty-files.ts";
-import type { Dice } from "../../support/generated-sql.ts";
-import { differenceAtEnd, emptyVersion, folder, openStorage } from "../../unit/storage/files/storage-fixture.ts";
+import type { Rng } from "../../support/generated-sql.ts";
+import { differenceAtEnd, dir, emptyVersion, openStorage } from "../../unit/storage/files/storage-fixture.ts";
 import { recordRun, segmentBytes } from "../../unit/storage/files/storage-recording.ts";
 import type { FuzzTarget } from "./fuzz-target.ts";
 
 const { files, versions } = recordRun();
-const paths = [folder, `${folder}/log`].flatMap((path) => files.list(path).map((name) => `${path}/${name}`));
+const paths = [dir, `${dir}/log`].flatMap((path) => files.list(path).map((name) => `${path}/${name}`));
 const whole = new Uint8Array(Buffer.concat(paths.map((path) => files.bytes(path))));
 
 /** Damages bytes in place: flipped bits, zeros, and blocks from other places. */
-function damaged(dice: Dice): Uint8Array {
+function damaged(rng: Rng): Uint8Array {
   const bytes = whole.slice();
-  for (let wound = 0; wound < 1 + dice.below(3); wound++) {
-    const at = dice.below(bytes.length);
-    const length = dice.pick([8, 512, 4096]);
-    const from = dice.below(bytes.length);
-    dice.pick([
-      () => bytes.set([(bytes[at] ?? 0) ^ (1 << dice.below(8))], at),
+  for (let wound = 0; wound < 1 + rng.below(3); wound++) {
+    const at = rng.below(bytes.length);
+    const length = rng.pick([8, 512, 4096]);
+    const from = rng.below(bytes.length);
+    rng.pick([
+      () => bytes.set([(bytes[at] ?? 0) ^ (1 << rng.below(8))], at),
       () => bytes.fill(0, at, at + length),
       () => bytes.copyWithin(at, from, from + length),
     ])();
@@ -26,8 +26,8 @@ function damaged(dice: Dice): Uint8Array {
   return bytes;
 }
 
-/** Splits an input into the files of a folder. The last file takes the rest. */
-function folderOf(input: Uint8Array): FaultyFiles {
+/** Splits an input into the files of a directory. The last file takes the rest. */
+function dirOf(input: Uint8Array): FaultyFiles {
   const copy = files.clone();
   let at = 0;
   for (const path of paths) {
@@ -39,11 +39,11 @@ function folderOf(input: Uint8Array): FaultyFiles {
 }
 
 /** A node must refuse the files with a reason, or show a state that existed. */
-export const dataFolders: FuzzTarget = {
+export const dataDirs: FuzzTarget = {
   name: "data-folders",
   make: damaged,
   judge(input) {
-    const copy = folderOf(input);
+    const copy = dirOf(input);
     const opened = openStorage(copy, segmentBytes);
     if (!opened.ok) return opened.error === "" ? "a refusal without a reason" : null;
     const storage = opened.value;

@@ -3,7 +3,7 @@ import { createHasher } from "../../../src/core/base/mod.ts";
 import type { FileHandle } from "../../../src/core/ports/mod.ts";
 import { parseBody } from "../../../src/core/sql/request/mod.ts";
 import { checkImage } from "../../../src/core/storage/background/image-check.ts";
-import { type Dice, generateStatement, schema } from "../../support/generated-sql.ts";
+import { generateStatement, type Rng, schema } from "../../support/generated-sql.ts";
 import { startSqlite, TestDatabase } from "../../unit/sql/executor/database.ts";
 import { makeImage } from "../../unit/storage/background/image-fixture.ts";
 import type { FuzzTarget } from "./fuzz-target.ts";
@@ -37,10 +37,10 @@ function fileOf(content: Uint8Array): FileHandle {
 function statements(database: TestDatabase): FuzzTarget {
   return {
     name: "statements",
-    make(dice) {
-      if (dice.below(3) === 0) return hostileJson(dice);
-      const list = Array.from({ length: 1 + dice.below(5) }, () => generateStatement(dice));
-      return encoder.encode(JSON.stringify(list.map((sql) => (dice.below(3) === 0 ? corrupted(dice, sql) : sql))));
+    make(rng) {
+      if (rng.below(3) === 0) return hostileJson(rng);
+      const list = Array.from({ length: 1 + rng.below(5) }, () => generateStatement(rng));
+      return encoder.encode(JSON.stringify(list.map((sql) => (rng.below(3) === 0 ? corrupted(rng, sql) : sql))));
     },
     judge(input) {
       const body = parseBody("json", input);
@@ -55,7 +55,7 @@ function statements(database: TestDatabase): FuzzTarget {
   };
 }
 
-const corrupted = (dice: Dice, sql: string): string => new TextDecoder().decode(mutated(dice, encoder.encode(sql)));
+const corrupted = (rng: Rng, sql: string): string => new TextDecoder().decode(mutated(rng, encoder.encode(sql)));
 
 /** A file that passes the upload check can be read to its end. SQLite survives the others. */
 export async function databaseTargets(): Promise<readonly FuzzTarget[]> {
@@ -66,7 +66,7 @@ export async function databaseTargets(): Promise<readonly FuzzTarget[]> {
   for (const sql of schema) database.execute([sql]);
   const files: FuzzTarget = {
     name: "database-files",
-    make: (dice) => mutated(dice, image),
+    make: (rng) => mutated(rng, image),
     judge(input) {
       let questions = 2000;
       const checked = checkImage(

@@ -1,10 +1,10 @@
-import type { Dice } from "../../support/generated-sql.ts";
+import type { Rng } from "../../support/generated-sql.ts";
 
 /** A part that reads input from outside. An input is always bytes, so that it can be saved, shortened and repeated. */
 export interface FuzzTarget {
   readonly name: string;
   /** Generates an input. Most inputs follow the subject's grammar, with a few mistakes. */
-  make(dice: Dice): Uint8Array;
+  make(rng: Rng): Uint8Array;
   /** Passes the input to the subject. Returns a line about a wrong result, or null. A thrown error is wrong, too. */
   judge(input: Uint8Array): string | null | Promise<string | null>;
 }

@@ -1,4 +1,4 @@
-import { type Dice, generateStatement } from "../../support/generated-sql.ts";
+import { generateStatement, type Rng } from "../../support/generated-sql.ts";
 import { hostileJson } from "./hostile-json.ts";
 import { mutated } from "./mutation.ts";
 
@@ -50,10 +50,10 @@ const values = [
 ];
 
 /** Generates a request target, usually with a query string. */
-export function hostileTarget(dice: Dice): string {
-  const pair = (): string => (dice.below(3) === 0 ? dice.pick(names) : `${dice.pick(names)}=${dice.pick(values)}`);
-  const query = Array.from({ length: dice.below(5) }, pair).join("&");
-  return dice.pick(paths) + (query === "" ? "" : `?${query}`);
+export function hostileTarget(rng: Rng): string {
+  const pair = (): string => (rng.below(3) === 0 ? rng.pick(names) : `${rng.pick(names)}=${rng.pick(values)}`);
+  const query = Array.from({ length: rng.below(5) }, pair).join("&");
+  return rng.pick(paths) + (query === "" ? "" : `?${query}`);
 }
 
 const methods = [
@@ -120,65 +120,65 @@ const oddHeaders = [
 ];
 
 /** Encodes a body in chunks, some of which have a wrong length. */
-function chunked(dice: Dice, body: Uint8Array): Uint8Array {
+function chunked(rng: Rng, body: Uint8Array): Uint8Array {
   const parts: Uint8Array[] = [];
   for (let at = 0; at < body.length; ) {
-    const part = body.subarray(at, at + 1 + dice.below(dice.pick([2, 100, 70_000])));
+    const part = body.subarray(at, at + 1 + rng.below(rng.pick([2, 100, 70_000])));
     at += part.length;
-    const odd = dice.below(60) === 0 ? dice.pick(["-1", "0x5", "fffffffffffffffff", "", " 5", "5 ", "1_0"]) : null;
-    const extension = dice.below(10) === 0 ? `;a=${"b".repeat(dice.pick([1, 20_000]))}` : "";
+    const odd = rng.below(60) === 0 ? rng.pick(["-1", "0x5", "fffffffffffffffff", "", " 5", "5 ", "1_0"]) : null;
+    const extension = rng.below(10) === 0 ? `;a=${"b".repeat(rng.pick([1, 20_000]))}` : "";
     parts.push(
       latin1(`${odd ?? part.length.toString(16)}${extension}\r\n`),
       part,
-      latin1(dice.below(60) === 0 ? "" : "\r\n"),
+      latin1(rng.below(60) === 0 ? "" : "\r\n"),
     );
   }
-  const trailers = dice.below(10) === 0 ? "Content-Length: 9\r\nX: y\r\n" : "";
-  return new Uint8Array(Buffer.concat([...parts, latin1(dice.below(20) === 0 ? "" : `0\r\n${trailers}\r\n`)]));
+  const trailers = rng.below(10) === 0 ? "Content-Length: 9\r\nX: y\r\n" : "";
+  return new Uint8Array(Buffer.concat([...parts, latin1(rng.below(20) === 0 ? "" : `0\r\n${trailers}\r\n`)]));
 }
 
 /** Generates a body. The only statement that writes to `seen` contains `mark`. */
-function body(dice: Dice, mark: string): Uint8Array {
-  switch (dice.below(6)) {
+function body(rng: Rng, mark: string): Uint8Array {
+  switch (rng.below(6)) {
     case 0:
-      return hostileJson(dice);
+      return hostileJson(rng);
     case 1:
-      return encoder.encode(generateStatement(dice));
+      return encoder.encode(generateStatement(rng));
     case 2:
-      return new Uint8Array(dice.pick([0, 1, 5000, 300_000])).fill(dice.below(256));
+      return new Uint8Array(rng.pick([0, 1, 5000, 300_000])).fill(rng.below(256));
     case 3:
-      return mutated(dice, encoder.encode(JSON.stringify([generateStatement(dice)])));
+      return mutated(rng, encoder.encode(JSON.stringify([generateStatement(rng)])));
     default:
       return encoder.encode(JSON.stringify([`INSERT INTO seen VALUES('${mark}')`]));
   }
 }
 
-function request(dice: Dice, mark: string): Uint8Array {
-  const content = body(dice, mark);
-  const isWrite = content.includes(encoder.encode("seen")[0] ?? 0) && dice.below(2) === 0;
-  const target = isWrite ? "/db/execute" : hostileTarget(dice);
-  const method = isWrite ? "POST" : dice.pick(methods);
+function request(rng: Rng, mark: string): Uint8Array {
+  const content = body(rng, mark);
+  const isWrite = content.includes(encoder.encode("seen")[0] ?? 0) && rng.below(2) === 0;
+  const target = isWrite ? "/db/execute" : hostileTarget(rng);
+  const method = isWrite ? "POST" : rng.pick(methods);
   const headers = ["Host: localhost"];
-  const isChunked = dice.below(3) === 0;
+  const isChunked = rng.below(3) === 0;
   if (isChunked) headers.push("Transfer-Encoding: chunked");
-  if (!isChunked || dice.below(10) === 0)
-    headers.push(`Content-Length: ${content.length + (dice.below(15) === 0 ? dice.below(9) - 4 : 0)}`);
-  for (let odd = 0; odd < (dice.below(3) === 0 ? 1 + dice.below(3) : 0); odd++) headers.push(dice.pick(oddHeaders));
-  if (dice.below(40) === 0) for (let nth = 0; nth < 3000; nth++) headers.push(`X-${nth}: ${nth}`);
-  if (dice.below(20) === 0) headers.shift();
-  const lineEnd = dice.below(30) === 0 ? "\n" : "\r\n";
-  const version = dice.below(20) === 0 ? dice.pick(["HTTP/1.0", "HTTP/2.0", "HTTP/9", "", "HTTP/1.1 x"]) : "HTTP/1.1";
+  if (!isChunked || rng.below(10) === 0)
+    headers.push(`Content-Length: ${content.length + (rng.below(15) === 0 ? rng.below(9) - 4 : 0)}`);
+  for (let odd = 0; odd < (rng.below(3) === 0 ? 1 + rng.below(3) : 0); odd++) headers.push(rng.pick(oddHeaders));
+  if (rng.below(40) === 0) for (let nth = 0; nth < 3000; nth++) headers.push(`X-${nth}: ${nth}`);
+  if (rng.below(20) === 0) headers.shift();
+  const lineEnd = rng.below(30) === 0 ? "\n" : "\r\n";
+  const version = rng.below(20) === 0 ? rng.pick(["HTTP/1.0", "HTTP/2.0", "HTTP/9", "", "HTTP/1.1 x"]) : "HTTP/1.1";
   const head = latin1([`${method} ${target} ${version}`, ...headers, "", ""].join(lineEnd));
-  return new Uint8Array(Buffer.concat([head, isChunked ? chunked(dice, content) : content]));
+  return new Uint8Array(Buffer.concat([head, isChunked ? chunked(rng, content) : content]));
 }
 
 /** Generates the bytes of one connection: one or several requests, valid or nearly, at once or in small pieces. */
-export function hostileConnection(dice: Dice): Uint8Array {
-  const mark = `m${dice.below(2 ** 31)}`;
-  const requests = Array.from({ length: dice.pick([1, 1, 1, 2, 4]) }, () => request(dice, mark));
+export function hostileConnection(rng: Rng): Uint8Array {
+  const mark = `m${rng.below(2 ** 31)}`;
+  const requests = Array.from({ length: rng.pick([1, 1, 1, 2, 4]) }, () => request(rng, mark));
   const whole = new Uint8Array(Buffer.concat(requests));
-  const bytes = dice.below(4) === 0 ? mutated(dice, whole, 1 + dice.below(2)) : whole;
-  if (dice.below(6) > 0) return bytes;
-  const at = dice.below(bytes.length + 1);
+  const bytes = rng.below(4) === 0 ? mutated(rng, whole, 1 + rng.below(2)) : whole;
+  if (rng.below(6) > 0) return bytes;
+  const at = rng.below(bytes.length + 1);
   return new Uint8Array(Buffer.concat([bytes.subarray(0, at), latin1(pauseMark), bytes.subarray(at)]));
 }

@@ -1,4 +1,4 @@
-import { type Dice, generateStatement } from "../../support/generated-sql.ts";
+import { generateStatement, type Rng } from "../../support/generated-sql.ts";
 
 const encoder = new TextEncoder();
 
@@ -23,46 +23,46 @@ const strings = [
 ];
 
 /** Generates a value as JSON, or nearly. */
-function value(dice: Dice, depth = 0): string {
-  switch (dice.below(depth > 3 ? 6 : 9)) {
+function value(rng: Rng, depth = 0): string {
+  switch (rng.below(depth > 3 ? 6 : 9)) {
     case 0:
     case 1:
-      return dice.pick(numbers);
+      return rng.pick(numbers);
     case 2:
     case 3:
-      return dice.pick(strings);
+      return rng.pick(strings);
     case 4:
-      return dice.pick(["null", "true", "false", "nul", "undefined", "'x'"]);
+      return rng.pick(["null", "true", "false", "nul", "undefined", "'x'"]);
     case 5:
-      return `[${Array.from({ length: dice.below(5) }, () => dice.below(300)).join(",")}]`;
+      return `[${Array.from({ length: rng.below(5) }, () => rng.below(300)).join(",")}]`;
     case 6:
-      return `[${Array.from({ length: dice.below(4) }, () => value(dice, depth + 1)).join(",")}]`;
+      return `[${Array.from({ length: rng.below(4) }, () => value(rng, depth + 1)).join(",")}]`;
     case 7:
       // A repeated key.
-      return `{"a":${value(dice, depth + 1)},"b":1,"a":${value(dice, depth + 1)}}`;
+      return `{"a":${value(rng, depth + 1)},"b":1,"a":${value(rng, depth + 1)}}`;
     default: {
-      const levels = dice.below(50) === 0 ? 200_000 : dice.pick([3, 50, 1200]);
-      const [open, close] = dice.pick([
+      const levels = rng.below(50) === 0 ? 200_000 : rng.pick([3, 50, 1200]);
+      const [open, close] = rng.pick([
         ["[", "]"],
         ['{"a":', "}"],
       ] as const);
-      return `${open.repeat(levels)}1${dice.below(3) === 0 ? "" : close.repeat(levels)}`;
+      return `${open.repeat(levels)}1${rng.below(3) === 0 ? "" : close.repeat(levels)}`;
     }
   }
 }
 
-const plainSql = (dice: Dice): string =>
-  dice.pick(["SELECT 1", "SELECT ?", "SELECT :a, $a", "INSERT INTO log VALUES(?, ?)", "", ";", "SELECT ?;SELECT ?"]);
+const plainSql = (rng: Rng): string =>
+  rng.pick(["SELECT 1", "SELECT ?", "SELECT :a, $a", "INSERT INTO log VALUES(?, ?)", "", ";", "SELECT ?;SELECT ?"]);
 
 /** Generates a body of statements with parameters. Most follow the API's grammar. */
-export function hostileJson(dice: Dice): Uint8Array {
+export function hostileJson(rng: Rng): Uint8Array {
   const statement = (): string => {
-    const sql = JSON.stringify(dice.below(2) === 0 ? plainSql(dice) : generateStatement(dice));
-    if (dice.below(2) === 0) return sql;
-    const parameters = Array.from({ length: dice.below(4) }, () => value(dice));
-    return dice.below(15) === 0 ? value(dice) : `[${[sql, ...parameters].join(dice.below(20) === 0 ? ",," : ",")}]`;
+    const sql = JSON.stringify(rng.below(2) === 0 ? plainSql(rng) : generateStatement(rng));
+    if (rng.below(2) === 0) return sql;
+    const parameters = Array.from({ length: rng.below(4) }, () => value(rng));
+    return rng.below(15) === 0 ? value(rng) : `[${[sql, ...parameters].join(rng.below(20) === 0 ? ",," : ",")}]`;
   };
-  const count = dice.pick([0, 1, 1, 1, 2, 5, 5, 200]);
+  const count = rng.pick([0, 1, 1, 1, 2, 5, 5, 200]);
   const list = Array.from({ length: count }, statement).join(",");
-  return encoder.encode(dice.below(12) === 0 ? value(dice) : `[${list}]${dice.pick(["", "", "", " ", "x", "]"])}`);
+  return encoder.encode(rng.below(12) === 0 ? value(rng) : `[${list}]${rng.pick(["", "", "", " ", "x", "]"])}`);
 }

@@ -1,4 +1,4 @@
-import type { Dice } from "../../support/generated-sql.ts";
+import type { Rng } from "../../support/generated-sql.ts";
 
 const encoder = new TextEncoder();
 const joined = (...parts: readonly Uint8Array[]): Uint8Array => new Uint8Array(Buffer.concat(parts));
@@ -31,37 +31,37 @@ const nasty: readonly Uint8Array[] = [
 const nastyBytes = [0, 1, 9, 10, 13, 32, 34, 92, 127, 128, 0xbf, 0xc0, 0xed, 0xf8, 0xfe, 0xff];
 
 /** The same bytes with a few things wrong. */
-export function mutated(dice: Dice, input: Uint8Array, times = 1 + dice.below(4)): Uint8Array {
+export function mutated(rng: Rng, input: Uint8Array, times = 1 + rng.below(4)): Uint8Array {
   let bytes = input;
-  for (let time = 0; time < times; time++) bytes = mutatedOnce(dice, bytes);
+  for (let time = 0; time < times; time++) bytes = mutatedOnce(rng, bytes);
   return bytes;
 }
 
-function mutatedOnce(dice: Dice, bytes: Uint8Array): Uint8Array {
-  const at = dice.below(bytes.length + 1);
-  const end = Math.min(bytes.length, at + 1 + dice.below(dice.pick([2, 8, 64, 1024])));
+function mutatedOnce(rng: Rng, bytes: Uint8Array): Uint8Array {
+  const at = rng.below(bytes.length + 1);
+  const end = Math.min(bytes.length, at + 1 + rng.below(rng.pick([2, 8, 64, 1024])));
   const [before, piece, after] = [bytes.subarray(0, at), bytes.subarray(at, end), bytes.subarray(end)];
-  switch (dice.below(8)) {
+  switch (rng.below(8)) {
     case 0:
       return joined(before, after);
     case 1:
       return joined(before, piece, piece, after);
     case 2:
-      return joined(before, dice.pick(nasty), bytes.subarray(at));
+      return joined(before, rng.pick(nasty), bytes.subarray(at));
     case 3:
       return before;
     case 4:
-      return joined(before, bytes.subarray(dice.below(bytes.length + 1)));
+      return joined(before, bytes.subarray(rng.below(bytes.length + 1)));
     case 5:
       return joined(
         before,
-        piece.map(() => dice.below(256)),
+        piece.map(() => rng.below(256)),
         after,
       );
     default: {
       const changed = bytes.slice();
       if (at < changed.length)
-        changed[at] = dice.below(2) === 0 ? dice.pick(nastyBytes) : (changed[at] ?? 0) ^ (1 << dice.below(8));
+        changed[at] = rng.below(2) === 0 ? rng.pick(nastyBytes) : (changed[at] ?? 0) ^ (1 << rng.below(8));
       return changed;
     }
   }

@@ -1,7 +1,7 @@
 /** Input for a running node from outside. */
 import { createHasher } from "../../../src/core/base/mod.ts";
 import { preamble } from "../../../src/core/peers/wire/mod.ts";
-import { type Dice, generateStatement } from "../../support/generated-sql.ts";
+import { generateStatement, type Rng } from "../../support/generated-sql.ts";
 import { RawConnection, readResponses } from "../../support/raw-http.ts";
 import type { FuzzTarget } from "./fuzz-target.ts";
 import { hostileConnection, pauseMark } from "./hostile-http.ts";
@@ -66,9 +66,9 @@ const http = (node: NodeUnderFire): FuzzTarget => ({
 /** Frames to the port between nodes, from a client that is no node. */
 const peers = (node: NodeUnderFire): FuzzTarget => ({
   name: "peers",
-  make(dice) {
-    const bytes = new Uint8Array(Buffer.concat([preamble, peerBytes(dice, hasher)]));
-    return dice.below(3) === 0 ? mutated(dice, bytes) : bytes;
+  make(rng) {
+    const bytes = new Uint8Array(Buffer.concat([preamble, peerBytes(rng, hasher)]));
+    return rng.below(3) === 0 ? mutated(rng, bytes) : bytes;
   },
   async judge(input) {
     await converse(node.ports.raft, input);
@@ -83,9 +83,9 @@ const sqlTimeoutMs = 200;
 
 const sql = (node: NodeUnderFire): FuzzTarget => ({
   name: "sql",
-  make(dice) {
-    const text = Array.from({ length: 1 + dice.below(4) }, () => generateStatement(dice)).join(";");
-    return dice.below(2) === 0 ? encoder.encode(text) : mutated(dice, encoder.encode(odd(dice) + text));
+  make(rng) {
+    const text = Array.from({ length: 1 + rng.below(4) }, () => generateStatement(rng)).join(";");
+    return rng.below(2) === 0 ? encoder.encode(text) : mutated(rng, encoder.encode(odd(rng) + text));
   },
   async judge(input) {
     const path = input.length % 2 === 0 ? "/db/execute" : "/db/query";
@@ -111,8 +111,8 @@ const sql = (node: NodeUnderFire): FuzzTarget => ({
   },
 });
 
-const odd = (dice: Dice): string =>
-  dice.pick([
+const odd = (rng: Rng): string =>
+  rng.pick([
     ...[
       "",
       "",
@@ -126,9 +126,9 @@ const odd = (dice: Dice): string =>
       "REINDEX;",
     ],
     "WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM r) SELECT count(*) FROM r;",
-    `SELECT ${"(".repeat(dice.pick([10, 990, 5000]))}1;`,
-    `SELECT ${"1+".repeat(dice.pick([10, 990, 30_000]))}1;`,
-    `SELECT 1 ${"UNION ALL SELECT 1 ".repeat(dice.pick([10, 499, 3000]))};`,
+    `SELECT ${"(".repeat(rng.pick([10, 990, 5000]))}1;`,
+    `SELECT ${"1+".repeat(rng.pick([10, 990, 30_000]))}1;`,
+    `SELECT 1 ${"UNION ALL SELECT 1 ".repeat(rng.pick([10, 499, 3000]))};`,
     "SELECT zeroblob(1000000000);",
     "SELECT printf('%.*c', 200000000, 'x');",
     "SELECT group_concat(a.name || b.name) FROM sqlite_master a, sqlite_master b, sqlite_master c;",

@@ -19,7 +19,7 @@ const growthMbMax = 1_600;
 export class NodeUnderFire {
   readonly runtime: RuntimeName;
   readonly ports: ServerPorts;
-  readonly #home: string;
+  readonly #tempDir: string;
   readonly #flags: readonly string[];
   readonly #under: readonly string[];
   #server: ServerProcess;
@@ -32,14 +32,14 @@ export class NodeUnderFire {
 
   private constructor(
     runtime: RuntimeName,
-    home: string,
+    tempDir: string,
     flags: readonly string[],
     under: readonly string[],
     server: ServerProcess,
     raft: number,
   ) {
     this.runtime = runtime;
-    this.#home = home;
+    this.#tempDir = tempDir;
     this.#flags = flags;
     this.#under = under;
     this.#server = server;
@@ -54,18 +54,18 @@ export class NodeUnderFire {
     flags: readonly string[] = [],
     under: readonly string[] = [],
   ): Promise<NodeUnderFire> {
-    const home = mkdtempSync(join(tmpdir(), "quolite-fuzz-"));
+    const tempDir = mkdtempSync(join(tmpdir(), "quolite-fuzz-"));
     const [http, raft] = [await freePort(), await freePort()];
     // As many threads, and as much memory, on every machine.
     const all = ["-readers=1", ...flags];
     const server = await ServerProcess.start({
       runtime,
-      folder: join(home, "data"),
+      dir: join(tempDir, "data"),
       flags: all,
       under,
       ports: { http, raft },
     });
-    return new NodeUnderFire(runtime, home, all, under, server, raft);
+    return new NodeUnderFire(runtime, tempDir, all, under, server, raft);
   }
 
   get residentMb(): number {
@@ -83,7 +83,7 @@ export class NodeUnderFire {
 
   /** The current fault, or null. */
   get fault(): string | null {
-    if (this.#server.isOver && !this.#isOver) return `the node has ended: ${this.#server.said.slice(-3000)}`;
+    if (this.#server.isOver && !this.#isOver) return `the node has ended: ${this.#server.output.slice(-3000)}`;
     const nowMb = this.residentMb;
     this.#mostMb = Math.max(this.#mostMb, nowMb);
     const grownMb = nowMb - this.#startMb;
@@ -105,11 +105,11 @@ export class NodeUnderFire {
   /** Starts a new node after a fault. */
   async renew(): Promise<void> {
     await this.#server.end("SIGKILL");
-    rmSync(join(this.#home, "data"), { recursive: true, force: true });
+    rmSync(join(this.#tempDir, "data"), { recursive: true, force: true });
     const { ports, runtime } = this;
     this.#server = await ServerProcess.start({
       runtime,
-      folder: join(this.#home, "data"),
+      dir: join(this.#tempDir, "data"),
       flags: this.#flags,
       under: this.#under,
       ports,
@@ -126,9 +126,9 @@ export class NodeUnderFire {
     await this.#honest;
     const code = await Promise.race([this.#server.end("SIGTERM"), pause(waitMsMax)]);
     if (code === undefined) await this.#server.end("SIGKILL");
-    rmSync(this.#home, { recursive: true, force: true });
+    rmSync(this.#tempDir, { recursive: true, force: true });
     return (
-      before ?? (code === 0 ? null : `it ended with ${code ?? "nothing in time"}: ${this.#server.said.slice(-2000)}`)
+      before ?? (code === 0 ? null : `it ended with ${code ?? "nothing in time"}: ${this.#server.output.slice(-2000)}`)
     );
   }
 

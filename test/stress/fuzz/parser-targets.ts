@@ -32,7 +32,7 @@ import {
 } from "../../../src/core/storage/log/mod.ts";
 import { readPageIndex } from "../../../src/core/storage/ltx/mod.ts";
 import { decodePiece, encodePiece, RowDecoder } from "../../../src/core/storage/rows/mod.ts";
-import type { Dice } from "../../support/generated-sql.ts";
+import type { Rng } from "../../support/generated-sql.ts";
 import { ltxFiles, type ReadFile, readFixture, readLtx } from "../../support/ltx-fixtures.ts";
 import { encodeChanges, insert, remove, tableOf, update, type Value } from "../../unit/cdc/recorded-changes.ts";
 import { hashPage, SegmentFixture } from "../../unit/storage/log/segment-fixture.ts";
@@ -45,8 +45,7 @@ import { mutated } from "./mutation.ts";
 const hasher = await createHasher();
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
-const maybeMutated = (dice: Dice, input: Uint8Array): Uint8Array =>
-  dice.below(2) === 0 ? input : mutated(dice, input);
+const maybeMutated = (rng: Rng, input: Uint8Array): Uint8Array => (rng.below(2) === 0 ? input : mutated(rng, input));
 
 const bodyFaults =
   /^(?:invalid JSON body|invalid request|no statements|unsupported type .+|invalid number .+|the text is .*not UTF-8.*)$/s;
@@ -56,7 +55,7 @@ const bodyFaults =
  */
 const bodies: FuzzTarget = {
   name: "bodies",
-  make: (dice) => maybeMutated(dice, hostileJson(dice)),
+  make: (rng) => maybeMutated(rng, hostileJson(rng)),
   judge(input) {
     const parsed = parseBody("json", input);
     if (parsed.ok) return null;
@@ -68,16 +67,16 @@ const bodies: FuzzTarget = {
 /** Requests of libSQL's clients are valid or have an error. */
 const pipelines: FuzzTarget = {
   name: "pipelines",
-  make(dice) {
-    const json = decoder.decode(hostileJson(dice));
-    const value = dice.pick(['{"type":"text","value":"a"}', json]);
-    const stmt = dice.pick([`{"sql":"SELECT ?","args":[${value}]}`, `{"sql_id":${json}}`, json]);
-    const request = dice.pick([
+  make(rng) {
+    const json = decoder.decode(hostileJson(rng));
+    const value = rng.pick(['{"type":"text","value":"a"}', json]);
+    const stmt = rng.pick([`{"sql":"SELECT ?","args":[${value}]}`, `{"sql_id":${json}}`, json]);
+    const request = rng.pick([
       `{"type":"execute","stmt":${stmt}}`,
       `{"type":"batch","batch":{"steps":[${json}]}}`,
       json,
     ]);
-    return maybeMutated(dice, encoder.encode(`{"baton":${dice.pick(["null", json])},"requests":[${request}]}`));
+    return maybeMutated(rng, encoder.encode(`{"baton":${rng.pick(["null", json])},"requests":[${request}]}`));
   },
   judge(input) {
     const parsed = parseBody("pipeline", input);
@@ -88,19 +87,19 @@ const pipelines: FuzzTarget = {
 /** Requests in protobuf have a fault, or mean something in JSON that is not much longer. */
 const protobufs: FuzzTarget = {
   name: "protobufs",
-  make(dice) {
-    const value = dice.pick([{ type: "integer", value: "-1" }, { type: "blob", base64: "AQL/" }, { type: "null" }]);
-    const condition = dice.pick([
+  make(rng) {
+    const value = rng.pick([{ type: "integer", value: "-1" }, { type: "blob", base64: "AQL/" }, { type: "null" }]);
+    const condition = rng.pick([
       { type: "ok", step: 0 },
       { type: "not", cond: { type: "is_autocommit" } },
     ]);
     const stmt = { sql: "SELECT ?", args: [value], named_args: [{ name: "a", value }], want_rows: true };
-    const steps = Array.from({ length: dice.below(4) }, () => ({ condition, stmt }));
+    const steps = Array.from({ length: rng.below(4) }, () => ({ condition, stmt }));
     const requests = [
       { type: "store_sql", sql_id: 7, sql: "é" },
       { type: "batch", batch: { steps } },
     ];
-    return maybeMutated(dice, jsonToProtobuf(pipelineRequest, { baton: "0.1.1.1", requests }));
+    return maybeMutated(rng, jsonToProtobuf(pipelineRequest, { baton: "0.1.1.1", requests }));
   },
   judge(input) {
     const json = protobufToJson(pipelineRequest, input, 1 << 20);
@@ -125,7 +124,7 @@ function isShallowJson(input: Uint8Array): boolean {
 
 const urls: FuzzTarget = {
   name: "urls",
-  make: (dice) => maybeMutated(dice, encoder.encode(hostileTarget(dice))),
+  make: (rng) => maybeMutated(rng, encoder.encode(hostileTarget(rng))),
   judge(input) {
     const { parameters } = new Targets().read(`http://localhost/${decoder.decode(input)}`);
     return parameters.ok || parameters.error.length < 200 + input.length ? null : "a refusal longer than the request";
@@ -135,7 +134,7 @@ const urls: FuzzTarget = {
 /** Input from other nodes: fragments, frames, heads, messages. No parser may throw. */
 const frames: FuzzTarget = {
   name: "frames",
-  make: (dice) => maybeMutated(dice, peerBytes(dice, hasher)),
+  make: (rng) => maybeMutated(rng, peerBytes(rng, hasher)),
   judge(input) {
     const reader = new FrameReader(hasher, 1 << 20);
     reader.feed(input);
@@ -160,17 +159,17 @@ const frames: FuzzTarget = {
 /** A damaged log is refused with a reason, or read up to the damage. */
 const segments: FuzzTarget = {
   name: "segments",
-  make(dice) {
+  make(rng) {
     const log = new SegmentFixture().segment(1);
-    for (let entry = 0; entry < 1 + dice.below(12); entry++) {
-      if (dice.below(3) === 0) log.group();
-      const kind = dice.below(5);
-      if (kind === 0) log.settings(maybeMutated(dice, encodeSettings(firstSettings, { capture: dice.below(2) === 0 })));
+    for (let entry = 0; entry < 1 + rng.below(12); entry++) {
+      if (rng.below(3) === 0) log.group();
+      const kind = rng.below(5);
+      if (kind === 0) log.settings(maybeMutated(rng, encodeSettings(firstSettings, { capture: rng.below(2) === 0 })));
       else if (kind < 3) log.noop();
-      else log.pages(Array.from({ length: 1 + dice.below(3) }, (_, nth) => 1 + nth + dice.below(6) * 3));
+      else log.pages(Array.from({ length: 1 + rng.below(3) }, (_, nth) => 1 + nth + rng.below(6) * 3));
       if (log.last.end > 6000) break;
     }
-    return mutated(dice, log.last.bytes);
+    return mutated(rng, log.last.bytes);
   },
   judge(input) {
     const [id, none] = [segmentId(1), { index: logIndex(0), term: term(0), segment: segmentId(0), position: 0 }];
@@ -184,14 +183,14 @@ const segments: FuzzTarget = {
 
 const slots: FuzzTarget = {
   name: "slots",
-  make(dice) {
+  make(rng) {
     const file = new Uint8Array(slotFileBytes);
-    for (let sequence = 1; sequence <= dice.below(4); sequence++) {
-      const payload = Uint8Array.from({ length: dice.below(100) }, () => dice.below(256));
+    for (let sequence = 1; sequence <= rng.below(4); sequence++) {
+      const payload = Uint8Array.from({ length: rng.below(100) }, () => rng.below(256));
       const slot = encodeSlot(SlotKind.hardState, { sequence, payload }, hasher);
       for (const position of slotPositions(sequence)) file.set(slot, position);
     }
-    return maybeMutated(dice, file);
+    return maybeMutated(rng, file);
   },
   judge(input) {
     const slot = decodeSlots(SlotKind.hardState, input, hasher);
@@ -207,13 +206,13 @@ const values = [
 /** Each command line gives a node's settings, or an exit code with a reason. */
 const commandLines: FuzzTarget = {
   name: "command-lines",
-  make(dice) {
+  make(rng) {
     const flag = (): string => {
-      const name = `${dice.pick(["-", "-", "--", "---", ""])}${dice.pick(optionNames)}`;
-      return dice.below(2) === 0 ? `${name}=${dice.pick(values)}` : `${name}\0${dice.pick(values)}`;
+      const name = `${rng.pick(["-", "-", "--", "---", ""])}${rng.pick(optionNames)}`;
+      return rng.below(2) === 0 ? `${name}=${rng.pick(values)}` : `${name}\0${rng.pick(values)}`;
     };
-    const line = Array.from({ length: dice.below(6) }, flag).join("\0");
-    return maybeMutated(dice, encoder.encode(dice.below(2) === 0 ? `${line}\0data` : line));
+    const line = Array.from({ length: rng.below(6) }, flag).join("\0");
+    return maybeMutated(rng, encoder.encode(rng.below(2) === 0 ? `${line}\0data` : line));
   },
   judge(input) {
     const build = { version: "v1", commit: "c", compiler: "none", os: "linux", arch: "amd64", runtime: "node" };
@@ -245,9 +244,9 @@ const users = [
 /** A credentials file gives users, or a reason. No user has a permission that the file does not name. */
 const credentials: FuzzTarget = {
   name: "credentials",
-  make(dice) {
-    const list = Array.from({ length: dice.below(5) }, () => dice.pick(users)).join(",");
-    return maybeMutated(dice, encoder.encode(`[${list}]`));
+  make(rng) {
+    const list = Array.from({ length: rng.below(5) }, () => rng.pick(users)).join(",");
+    return maybeMutated(rng, encoder.encode(`[${list}]`));
   },
   judge(input) {
     const parsed = parseCredentials(decoder.decode(input));
@@ -262,7 +261,7 @@ const ltxContents = new Set(ltxSamples.map((sample) => contentOf(readLtx(sample)
 /** A damaged LTX file is refused with a reason, or has the right pages all the same: LZ4 can say one thing in many ways. */
 const ltx: FuzzTarget = {
   name: "ltx",
-  make: (dice) => maybeMutated(dice, dice.pick(ltxSamples)),
+  make: (rng) => maybeMutated(rng, rng.pick(ltxSamples)),
   judge(input) {
     const read = readLtx(input, 1000);
     const tail = readPageIndex(input);
@@ -274,19 +273,19 @@ const ltx: FuzzTarget = {
 /** Damaged row changes are refused with a reason, or have no more records and bytes than the input. */
 const rowChanges: FuzzTarget = {
   name: "row-changes",
-  make(dice) {
-    const table = tableOf("t", ["a", "b"], { hasRowIds: dice.below(2) === 0 });
+  make(rng) {
+    const table = tableOf("t", ["a", "b"], { hasRowIds: rng.below(2) === 0 });
     const value = (): Value =>
-      dice.pick([null, dice.below(1000), 2n ** 62n, { real: 1.5 }, "text", new Uint8Array(dice.below(40))]);
-    const changes = Array.from({ length: 1 + dice.below(8) }, (_, id) =>
-      dice.pick([
+      rng.pick([null, rng.below(1000), 2n ** 62n, { real: 1.5 }, "text", new Uint8Array(rng.below(40))]);
+    const changes = Array.from({ length: 1 + rng.below(8) }, (_, id) =>
+      rng.pick([
         "VACUUM",
         insert(table, id, value(), value()),
         remove(table, -id, value(), value()),
         update(table, id, [value(), value()], [value(), value()]),
       ]),
     );
-    return maybeMutated(dice, encodeChanges(changes));
+    return maybeMutated(rng, encodeChanges(changes));
   },
   judge(input) {
     const decoder = new RowDecoder(input);
@@ -305,13 +304,13 @@ const rowChanges: FuzzTarget = {
 /** A damaged file of row changes has fewer pieces, and none that nobody wrote. */
 const rowFiles: FuzzTarget = {
   name: "row-files",
-  make(dice) {
+  make(rng) {
     const piece = (index: number): Uint8Array => {
-      const changes = new Uint8Array(dice.below(60)).fill(index);
-      const size = { firstRow: dice.below(9), rowCount: dice.pick([null, 1 + dice.below(9)]) };
+      const changes = new Uint8Array(rng.below(60)).fill(index);
+      const size = { firstRow: rng.below(9), rowCount: rng.pick([null, 1 + rng.below(9)]) };
       return encodePiece({ type: "rows", index: logIndex(index), timeMs: index, ...size, changes }, hasher);
     };
-    return maybeMutated(dice, joinBytes(Array.from({ length: 1 + dice.below(8) }, (_, nth) => piece(nth + 1))));
+    return maybeMutated(rng, joinBytes(Array.from({ length: 1 + rng.below(8) }, (_, nth) => piece(nth + 1))));
   },
   judge(input) {
     for (let at = 0; at < input.length; ) {

@@ -1,5 +1,5 @@
 /** Sends many inputs from one seed to many targets, and shortens inputs that fail. */
-import { Dice } from "../../support/generated-sql.ts";
+import { Rng } from "../../support/generated-sql.ts";
 import { type FuzzTarget, faultOf } from "./fuzz-target.ts";
 import { shrink } from "./shrink.ts";
 
@@ -33,7 +33,7 @@ export async function fuzz(target: FuzzTarget, firstSeed: number, { inputs, budg
   const give = async (): Promise<void> => {
     while (failure === null && given < inputs && performance.now() < endMs) {
       const seed = firstSeed + given++;
-      const input = target.make(new Dice(seed));
+      const input = target.make(new Rng(seed));
       const fault = await faultOf(target, input);
       if (fault !== null) failure ??= { target: target.name, seed, fault, input };
     }

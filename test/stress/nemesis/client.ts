@@ -1,4 +1,4 @@
-import type { Dice } from "../../support/rng.ts";
+import type { Rng } from "../../support/rng.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Level, Operation, OperationOutcome } from "./history.ts";
 import type { Member } from "./member.ts";
@@ -57,15 +57,15 @@ const refusals =
 export class Client {
   readonly name: string;
   readonly #laboratory: Laboratory;
-  readonly #dice: Dice;
+  readonly #rng: Rng;
   readonly #thinks: boolean;
-  #home: Member | null = null;
+  #tempDir: Member | null = null;
 
   /** `thinks`: it runs only transactions, and pauses between their statements. */
-  constructor(laboratory: Laboratory, name: string, dice: Dice, thinks = false) {
+  constructor(laboratory: Laboratory, name: string, rng: Rng, thinks = false) {
     this.#laboratory = laboratory;
     this.name = name;
-    this.#dice = dice;
+    this.#rng = rng;
     this.#thinks = thinks;
   }
 
@@ -73,8 +73,8 @@ export class Client {
   async run(pauseMs: number): Promise<void> {
     while (!this.#laboratory.isOver) {
       const outcome = await this.carryOut(this.#thinks ? this.#drawTransaction() : this.#draw(), this.#choose());
-      if (outcome.outcome !== "done") this.#home = null;
-      await new Promise((resolve) => setTimeout(resolve, Math.min(1_000, this.#dice.wait(pauseMs))));
+      if (outcome.outcome !== "done") this.#tempDir = null;
+      await new Promise((resolve) => setTimeout(resolve, Math.min(1_000, this.#rng.wait(pauseMs))));
     }
   }
 
@@ -95,7 +95,7 @@ export class Client {
     op: Operation,
     member: Member,
   ): Promise<{ readonly outcome: OperationOutcome; readonly servedBy: string | null }> {
-    if (this.#thinks) return { outcome: await sendThinking(op, this.#dice, () => this.#choose()), servedBy: null };
+    if (this.#thinks) return { outcome: await sendThinking(op, this.#rng, () => this.#choose()), servedBy: null };
     const { endpoint, query, statements } = requestOf(op);
     try {
       const response = await fetch(`${member.url}/db/${endpoint}?${query}`, {
@@ -122,10 +122,10 @@ export class Client {
 
   #choose(): Member {
     const { wanted } = this.#laboratory.cluster;
-    const any = wanted[this.#dice.below(wanted.length)];
-    if (this.#home === null || !this.#home.isWanted || this.#dice.chance(0.1)) this.#home = any ?? null;
-    if (this.#home === null) throw new Error("there are no nodes");
-    return this.#home;
+    const any = wanted[this.#rng.below(wanted.length)];
+    if (this.#tempDir === null || !this.#tempDir.isWanted || this.#rng.chance(0.1)) this.#tempDir = any ?? null;
+    if (this.#tempDir === null) throw new Error("there are no nodes");
+    return this.#tempDir;
   }
 
   #drawTransaction(): Operation {
@@ -137,21 +137,21 @@ export class Client {
   }
 
   #draw(): Operation {
-    const dice = this.#dice;
+    const rng = this.#rng;
     const laboratory = this.#laboratory;
     const now = laboratory.period;
-    const period = dice.chance(0.9) ? now : Math.max(0, now - dice.within(1, 5));
-    const level = dice.pick<Level>(["none", "weak", "auto", "linearizable", "linearizable", "strong"]);
-    const key = pickFrom(keysOf(period), dice);
+    const period = rng.chance(0.9) ? now : Math.max(0, now - rng.within(1, 5));
+    const level = rng.pick<Level>(["none", "weak", "auto", "linearizable", "linearizable", "strong"]);
+    const key = pickFrom(keysOf(period), rng);
     const number = laboratory.fresh();
-    switch (dice.pick(weighted)) {
+    switch (rng.pick(weighted)) {
       case "write":
         this.#remember(key, number);
         return { kind: "write", key, value: number };
       case "read":
         return { kind: "read", key, level };
       case "swap": {
-        const old = pickFrom(laboratory.recent.get(key)?.slice(-3) ?? [-1], dice);
+        const old = pickFrom(laboratory.recent.get(key)?.slice(-3) ?? [-1], rng);
         this.#remember(key, number);
         return { kind: "swap", key, old, value: number };
       }
@@ -160,16 +160,16 @@ export class Client {
       case "scan":
         return { kind: "scan", period, level };
       case "transfer": {
-        const source = dice.below(accounts);
-        const target = (source + dice.within(1, accounts - 1)) % accounts;
-        return { kind: "transfer", period, number, source, target, amount: dice.within(1, 60) };
+        const source = rng.below(accounts);
+        const target = (source + rng.within(1, accounts - 1)) % accounts;
+        return { kind: "transfer", period, number, source, target, amount: rng.within(1, 60) };
       }
       case "balances":
         return { kind: "balances", level };
       case "append": {
-        const steps = Array.from({ length: dice.within(1, 4) }, (_, at) => ({
-          list: pickFrom(listsOf(period), dice),
-          item: dice.chance(0.6) ? `${number}.${at}` : null,
+        const steps = Array.from({ length: rng.within(1, 4) }, (_, at) => ({
+          list: pickFrom(listsOf(period), rng),
+          item: rng.chance(0.6) ? `${number}.${at}` : null,
         }));
         return { kind: "append", steps };
       }
@@ -195,8 +195,8 @@ const weighted: readonly [Operation["kind"], ...Operation["kind"][]] = [
 /** Returns whether a read of this level must see every write that was acknowledged before it. */
 export const isNewest = (level: Level): boolean => level === "strong" || level === "linearizable";
 
-const pickFrom = <T>(choices: readonly T[], dice: Dice): T => {
-  const choice = choices[dice.below(choices.length)];
+const pickFrom = <T>(choices: readonly T[], rng: Rng): T => {
+  const choice = choices[rng.below(choices.length)];
   if (choice === undefined) throw new Error("nothing to choose from");
   return choice;
 };

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import type { Hasher } from "../../../src/core/base/mod.ts";
-import type { Dice } from "../../support/rng.ts";
+import type { Rng } from "../../support/rng.ts";
 import type { RuntimeName } from "../../support/server-process.ts";
 import { SmallDisk } from "../../support/small-disk.ts";
 import type { HistoryFile } from "./history.ts";
@@ -45,20 +45,20 @@ export class Cluster {
    * cluster.
    */
   static async make(
-    home: string,
+    tempDir: string,
     runtimes: readonly RuntimeName[],
     residents: number,
     history: HistoryFile,
     hasher: Hasher,
-    dice: Dice,
+    rng: Rng,
   ): Promise<Cluster> {
-    const proxies = new PeerProxies(hasher, dice);
+    const proxies = new PeerProxies(hasher, rng);
     const members: Member[] = [];
     const disks = new Map<string, SmallDisk>();
     for (const [at, runtime] of runtimes.entries()) {
       const id = `n${at + 1}`;
-      const member = await Member.make(id, runtime, home, history);
-      const disk = SmallDisk.mount(join(home, id));
+      const member = await Member.make(id, runtime, tempDir, history);
+      const disk = SmallDisk.mount(join(tempDir, id));
       if (disk !== null) disks.set(id, disk);
       await proxies.listen(id, member.proxyPort, member.raftPort);
       member.isWanted = at < residents;

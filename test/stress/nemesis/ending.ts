@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { Dice } from "../../support/rng.ts";
+import type { Rng } from "../../support/rng.ts";
 import { Client, keysOf, type Laboratory, listsOf } from "./client.ts";
 import type { Cluster } from "./cluster.ts";
 import { joined, leave, stopAll } from "./faults/cluster-faults.ts";
@@ -11,7 +11,7 @@ const progressLimitMs = 60_000;
 const pause = (durationMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, durationMs));
 
 /** Ends all faults. All nodes return, work, and must have the same data in the end. */
-export async function comeToRest(nemesis: Nemesis, laboratory: Laboratory, dice: Dice): Promise<void> {
+export async function comeToRest(nemesis: Nemesis, laboratory: Laboratory, rng: Rng): Promise<void> {
   const { cluster } = nemesis;
   cluster.proxies.heal(false);
   for (const disk of cluster.disks.values()) disk.empty();
@@ -19,7 +19,7 @@ export async function comeToRest(nemesis: Nemesis, laboratory: Laboratory, dice:
     member.resume();
     if (member.isWanted && !member.isRunning) member.start(cluster.startFlags(member));
   }
-  await progress(nemesis, laboratory, dice);
+  await progress(nemesis, laboratory, rng);
   for (const member of cluster.members) {
     if (cluster.residents.includes(member)) await readmit(nemesis, member);
     else if (member.isWanted) nemesis.check("a member can be removed", await leave(nemesis, member), member.id);
@@ -39,12 +39,12 @@ async function readmit(nemesis: Nemesis, member: Member): Promise<void> {
 }
 
 /** Checks that all nodes answer and take writes within a time. */
-async function progress(nemesis: Nemesis, laboratory: Laboratory, dice: Dice): Promise<void> {
+async function progress(nemesis: Nemesis, laboratory: Laboratory, rng: Rng): Promise<void> {
   const { cluster, history } = nemesis;
   const startedMs = history.elapsedMs;
   await Promise.all(
     cluster.wanted.map(async (member) => {
-      const client = new Client(laboratory, `progress at ${member.id}`, dice);
+      const client = new Client(laboratory, `progress at ${member.id}`, rng);
       const key = keysOf(laboratory.period)[0] ?? "";
       let last = "";
       while (history.elapsedMs - startedMs < progressLimitMs) {
@@ -65,11 +65,11 @@ async function progress(nemesis: Nemesis, laboratory: Laboratory, dice: Dice): P
 }
 
 /** Reads all data once more after the last write, and compares the bytes of all nodes. */
-export async function compare(nemesis: Nemesis, laboratory: Laboratory, dice: Dice): Promise<void> {
+export async function compare(nemesis: Nemesis, laboratory: Laboratory, rng: Rng): Promise<void> {
   const { cluster } = nemesis;
-  const reader = new Client(laboratory, "last reader", dice);
+  const reader = new Client(laboratory, "last reader", rng);
   for (let period = 0; period <= laboratory.period; period++) {
-    const any = (): Member => cluster.residents[dice.below(cluster.residents.length)] ?? fail();
+    const any = (): Member => cluster.residents[rng.below(cluster.residents.length)] ?? fail();
     await reader.carryOut({ kind: "scan", period, level: "strong" }, any());
     for (const key of keysOf(period)) await reader.carryOut({ kind: "read", key, level: "linearizable" }, any());
     await reader.carryOut({ kind: "lists", lists: listsOf(period), level: "linearizable" }, any());

@@ -78,7 +78,7 @@ export type HistoryEvent =
       /** The reason for the end, or null if there was none. */
       readonly cause: string | null;
       /** The end of its log, if it ended by itself. */
-      readonly said: string;
+      readonly output: string;
     }
   /** A condition that had to be true. */
   | { readonly type: "check"; readonly name: string; readonly holds: boolean; readonly about: string };

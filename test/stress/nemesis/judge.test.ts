@@ -89,7 +89,7 @@ test("the history checker reports failed checks and unexpected node exits", () =
     code: 1,
     signal: null,
     cause,
-    said: "assertion failed",
+    output: "assertion failed",
   });
   expect(judge([exit("damage")], [{ type: "check", name: "progress", holds: true, about: "" }])).toBe("");
   expect(judge([exit(null)])).toMatch("n1 ended by itself (1): assertion failed");

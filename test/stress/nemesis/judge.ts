@@ -72,7 +72,7 @@ class Judge {
         break;
       case "exit":
         if (event.cause === null)
-          this.#violations.push(`${event.node} ended by itself (${event.code ?? event.signal}): ${event.said}`);
+          this.#violations.push(`${event.node} ended by itself (${event.code ?? event.signal}): ${event.output}`);
         break;
       case "run":
       case "start":

@@ -12,18 +12,18 @@ export type ExitCause = "kill" | "stop" | "damage" | "full";
 export interface Exit {
   readonly code: number | null;
   readonly signal: string | null;
-  readonly said: string;
+  readonly output: string;
 }
 
 const setpriv = "/usr/bin/setpriv";
 /** Small limits, so that checkpoints and snapshots for slow followers happen often. */
 const standardFlags = ["-raft-snap", "400", "-raft-snap-wal-size", "1000000", "-raft-snap-int", "2s"];
 
-/** One node. Its name, ports and folder stay; its processes change. */
+/** One node. Its name, ports and directory stay; its processes change. */
 export class Member {
   readonly id: string;
   readonly runtime: RuntimeName;
-  readonly folder: string;
+  readonly dir: string;
   readonly httpPort: number;
   readonly raftPort: number;
   /** The port of the proxy in front of this node. */
@@ -43,27 +43,27 @@ export class Member {
   readonly #history: HistoryFile;
   readonly #logPath: string;
   #child: ChildProcess | null = null;
-  #ended: Promise<Exit> = Promise.resolve({ code: null, signal: null, said: "" });
+  #ended: Promise<Exit> = Promise.resolve({ code: null, signal: null, output: "" });
 
   private constructor(
     id: string,
     runtime: RuntimeName,
-    home: string,
+    tempDir: string,
     ports: readonly [http: number, raft: number, proxy: number],
     history: HistoryFile,
   ) {
     this.id = id;
     this.runtime = runtime;
-    this.folder = join(home, id, "data");
-    this.#logPath = join(home, `${id}.log`);
+    this.dir = join(tempDir, id, "data");
+    this.#logPath = join(tempDir, `${id}.log`);
     [this.httpPort, this.raftPort, this.proxyPort] = ports;
     this.#history = history;
-    mkdirSync(join(home, id), { recursive: true });
+    mkdirSync(join(tempDir, id), { recursive: true });
   }
 
-  static async make(id: string, runtime: RuntimeName, home: string, history: HistoryFile): Promise<Member> {
+  static async make(id: string, runtime: RuntimeName, tempDir: string, history: HistoryFile): Promise<Member> {
     const ports = [await freePort(), await freePort(), await freePort()] as const;
-    return new Member(id, runtime, home, ports, history);
+    return new Member(id, runtime, tempDir, ports, history);
   }
 
   get url(): string {
@@ -102,7 +102,7 @@ export class Member {
       ...standardFlags,
       ...threadFlags(),
       ...flags,
-      this.folder,
+      this.dir,
     ];
     const log = openSync(this.#logPath, "a");
     const logFrom = statSync(this.#logPath).size;
@@ -114,10 +114,10 @@ export class Member {
       const end = (code: number | null, signal: string | null): void => {
         this.#child = null;
         const cause = this.excuse;
-        const said = this.#saidSince(logFrom);
+        const output = this.#outputSince(logFrom);
         const isOdd = cause === null || (cause !== "kill" && code !== 0);
-        this.#history.add({ type: "exit", node: this.id, code, signal, cause, said: isOdd ? said : "" });
-        resolve({ code, signal, said });
+        this.#history.add({ type: "exit", node: this.id, code, signal, cause, output: isOdd ? output : "" });
+        resolve({ code, signal, output });
       };
       child.once("error", () => end(null, null));
       child.once("exit", end);
@@ -134,13 +134,13 @@ export class Member {
     const endMs = performance.now() + limitMs;
     while (performance.now() < endMs) {
       const log = openSync(this.#logPath, "a");
-      const child = spawn(name, [...args, ...flags, this.folder], { stdio: ["ignore", log, log] });
+      const child = spawn(name, [...args, ...flags, this.dir], { stdio: ["ignore", log, log] });
       closeSync(log);
       const code = await new Promise((resolve) => child.once("exit", resolve).once("error", resolve));
       if (code === 0) {
         this.isNew = true;
         // An operator would delete this later. A small disk has room for only one.
-        rmSync(join(this.folder, "damaged-1"), { recursive: true, force: true });
+        rmSync(join(this.dir, "damaged-1"), { recursive: true, force: true });
         return true;
       }
       await new Promise((resolve) => setTimeout(resolve, 300));
@@ -158,7 +158,7 @@ export class Member {
   }
 
   /** Returns the end of the log since it had this many bytes. */
-  #saidSince(logFrom: number): string {
+  #outputSince(logFrom: number): string {
     return readFileSync(this.#logPath).subarray(logFrom).toString().slice(-2_000);
   }
 
@@ -191,10 +191,10 @@ export class Member {
     this.isPaused = false;
   }
 
-  /** Deletes its folder. */
+  /** Deletes its directory. */
   wipe(): void {
     this.isNew = true;
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.dir, { recursive: true, force: true });
   }
 
   #within(limitMs: number): Promise<Exit | null> {

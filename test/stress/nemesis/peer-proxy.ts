@@ -8,7 +8,7 @@ import {
   preamble,
   unpackHead,
 } from "../../../src/core/peers/wire/mod.ts";
-import type { Dice } from "../../support/rng.ts";
+import type { Rng } from "../../support/rng.ts";
 
 /** The state of a link from one node to another. */
 export interface Road {
@@ -39,14 +39,14 @@ const heldBytesMax = 1024 * 1024;
  */
 export class PeerProxies {
   readonly #hasher: Hasher;
-  readonly #dice: Dice;
+  readonly #rng: Rng;
   readonly #servers: Server[] = [];
   readonly #roads = new Map<string, Road>();
   readonly #connections = new Set<ProxiedConnection>();
 
-  constructor(hasher: Hasher, dice: Dice) {
+  constructor(hasher: Hasher, rng: Rng) {
     this.#hasher = hasher;
-    this.#dice = dice;
+    this.#rng = rng;
   }
 
   /** Forwards connections from `port` to `targetPort` of `node`. */
@@ -64,8 +64,8 @@ export class PeerProxies {
     });
   }
 
-  get dice(): Dice {
-    return this.#dice;
+  get rng(): Rng {
+    return this.#rng;
   }
 
   road(from: string, to: string): Road {
@@ -115,17 +115,17 @@ class ProxiedConnection {
     this.to = to;
     this.#targetPort = targetPort;
     this.#closed = closed;
-    const { dice } = proxies;
+    const { rng } = proxies;
     const broken = (): void => this.destroy();
     this.#there = new Flow(
-      dice,
+      rng,
       near,
       () => proxies.road(this.from, to),
       () => this.#dial(),
       broken,
     );
     this.#back = new Flow(
-      dice,
+      rng,
       null,
       () => proxies.road(to, this.from),
       () => near,
@@ -200,7 +200,7 @@ interface Held {
 /** The bytes in one direction of a connection. */
 class Flow {
   source: Socket | null;
-  readonly #dice: Dice;
+  readonly #rng: Rng;
   readonly #road: () => Road;
   readonly #target: () => Socket;
   readonly #broken: () => void;
@@ -211,8 +211,8 @@ class Flow {
   #hasEnded = false;
   #isStopped = false;
 
-  constructor(dice: Dice, source: Socket | null, road: () => Road, target: () => Socket, broken: () => void) {
-    this.#dice = dice;
+  constructor(rng: Rng, source: Socket | null, road: () => Road, target: () => Socket, broken: () => void) {
+    this.#rng = rng;
     this.source = source;
     this.#road = road;
     this.#target = target;
@@ -221,11 +221,11 @@ class Flow {
 
   take(bytes: Uint8Array): void {
     const { delayMs, bytesPerMs, lossChance, breakChance } = this.#road();
-    if (breakChance > 0 && this.#dice.chance(breakChance)) {
+    if (breakChance > 0 && this.#rng.chance(breakChance)) {
       this.#broken();
       return;
     }
-    const repeatMs = lossChance > 0 && this.#dice.chance(lossChance) ? this.#dice.within(200, 1_000) : 0;
+    const repeatMs = lossChance > 0 && this.#rng.chance(lossChance) ? this.#rng.within(200, 1_000) : 0;
     const nowMs = performance.now();
     this.#lastDueMs = Math.max(nowMs + delayMs + repeatMs, this.#lastDueMs) + bytes.length / bytesPerMs;
     this.#held.push({ bytes, dueMs: this.#lastDueMs });

@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { createHasher } from "../../../src/core/base/mod.ts";
-import { Dice } from "../../support/rng.ts";
+import { Rng } from "../../support/rng.ts";
 import type { RuntimeName } from "../../support/server-process.ts";
 import { Client, Laboratory } from "./client.ts";
 import { Cluster } from "./cluster.ts";
@@ -18,8 +18,8 @@ export const allFaults: readonly Fault[] = [...processFaults, ...networkFaults, 
 
 /** Settings of a run. */
 export interface RunOptions {
-  /** Folder for data, logs and the history. */
-  readonly home: string;
+  /** Directory for data, logs and the history. */
+  readonly tempDir: string;
   readonly runtimes: readonly RuntimeName[];
   /** Number of nodes that form the cluster. The others join and leave. */
   readonly residents: number;
@@ -42,11 +42,11 @@ const lanePauses = { process: 5_000, network: 4_000, cluster: 6_000 } as const;
  * Runs a cluster of real processes with clients and faults. Returns the path of the history. Leaves no process running.
  */
 export async function runNemesis(options: RunOptions, say: (text: string) => void): Promise<string> {
-  const { home, runtimes, residents, seed } = options;
-  mkdirSync(home, { recursive: true });
-  const history = new HistoryFile(join(home, "history.jsonl"));
-  const dice = (name: string): Dice => new Dice(seed, name);
-  const cluster = await Cluster.make(home, runtimes, residents, history, await createHasher(), dice("network"));
+  const { tempDir, runtimes, residents, seed } = options;
+  mkdirSync(tempDir, { recursive: true });
+  const history = new HistoryFile(join(tempDir, "history.jsonl"));
+  const rng = (name: string): Rng => new Rng(seed, name);
+  const cluster = await Cluster.make(tempDir, runtimes, residents, history, await createHasher(), rng("network"));
   if (cluster.disks.size === 0) say("this system gives nobody a small disk, so none gets full");
   const named = Object.fromEntries(cluster.members.map(({ id, runtime }) => [id, runtime]));
   history.add({ type: "run", format: 1, seed, runtimes: named });
@@ -55,9 +55,9 @@ export async function runNemesis(options: RunOptions, say: (text: string) => voi
   try {
     await form(cluster);
     const laboratory = new Laboratory(cluster);
-    const nemesis = new Nemesis(cluster, dice("nemesis"));
+    const nemesis = new Nemesis(cluster, rng("nemesis"));
     const clients = Array.from({ length: options.clients + options.thinkers }, (_, at) => {
-      const client = new Client(laboratory, `c${at + 1}`, dice(`client ${at}`), at >= options.clients);
+      const client = new Client(laboratory, `c${at + 1}`, rng(`client ${at}`), at >= options.clients);
       return client.run(options.pauseMs);
     });
     const lanes = (["process", "network", "cluster"] as const).map((lane) =>
@@ -72,9 +72,9 @@ export async function runNemesis(options: RunOptions, say: (text: string) => voi
     nemesis.finish();
     await Promise.all(lanes);
     clearInterval(reports);
-    await comeToRest(nemesis, laboratory, dice("ending"));
+    await comeToRest(nemesis, laboratory, rng("ending"));
     await Promise.all(clients);
-    await compare(nemesis, laboratory, dice("ending"));
+    await compare(nemesis, laboratory, rng("ending"));
   } finally {
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.off(signal, abort);
     await cluster.close();
@@ -100,12 +100,12 @@ async function form(cluster: Cluster): Promise<void> {
 }
 
 async function runLane(nemesis: Nemesis, lane: Fault["lane"], faults: readonly Fault[]): Promise<void> {
-  const { dice, history } = nemesis;
+  const { rng, history } = nemesis;
   const total = faults.reduce((sum, { weight }) => sum + weight, 0);
   while (faults.length > 0 && !nemesis.isOver) {
-    await nemesis.sleep(Math.min(20_000, dice.wait(lanePauses[lane])));
+    await nemesis.sleep(Math.min(20_000, rng.wait(lanePauses[lane])));
     if (nemesis.isOver) return;
-    let rest = dice.random() * total;
+    let rest = rng.random() * total;
     const fault = faults.find(({ weight }) => {
       rest -= weight;
       return rest <= 0;

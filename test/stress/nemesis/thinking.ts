@@ -1,4 +1,4 @@
-import type { Dice } from "../../support/rng.ts";
+import type { Rng } from "../../support/rng.ts";
 import type { Operation, OperationOutcome } from "./history.ts";
 import type { Member } from "./member.ts";
 import { parallelRequestOf, type Request, requestOf, resultOf, type StatementResult } from "./statements.ts";
@@ -24,15 +24,15 @@ export const isTransaction = ({ kind }: Operation): boolean =>
  * Carries out an operation as an open transaction: each statement is a request through any node, after a pause. A client
  * without an answer leaves the transaction alone, and only repeats its COMMIT.
  */
-export async function sendThinking(op: Operation, dice: Dice, choose: () => Member): Promise<OperationOutcome> {
-  const mode = op.kind === "lists" ? "readonly" : dice.pick(writingModes);
+export async function sendThinking(op: Operation, rng: Rng, choose: () => Member): Promise<OperationOutcome> {
+  const mode = op.kind === "lists" ? "readonly" : rng.pick(writingModes);
   const { endpoint, statements } = mode === "parallel" ? parallelRequestOf(op) : requestOf(op);
   const begun = await ask(choose(), `transaction?mode=${mode}`);
   if (begun.status !== 200) return refused(begun.text);
   const { tx } = JSON.parse(begun.text);
   const results: StatementResult[] = [];
   for (const statement of statements) {
-    await pause(dice.wait(thinkMs));
+    await pause(rng.wait(thinkMs));
     const answer = await ask(choose(), `${endpoint}?tx=${tx}&seq=${results.length + 1}`, [statement]);
     if (answer.status !== 200) return refused(answer.text);
     const { results: [result] = [], error = "no result" } = JSON.parse(answer.text);

@@ -27,7 +27,7 @@ const file = [
 /** A store whose password checks continue on command. */
 class Gate {
   readonly store: CredentialStore;
-  readonly world = new Loopback();
+  readonly harness = new Loopback();
   readonly logged: string[] = [];
   checks = 0;
   threads = 0;
@@ -42,8 +42,8 @@ class Gate {
         return {
           post: (message) => {
             this.checks++;
-            if (this.breaks) this.world.later(1, () => events.exit("broken"));
-            else started.then((check) => this.world.later(1, () => !isOver && check(message as never)));
+            if (this.breaks) this.harness.later(1, () => events.exit("broken"));
+            else started.then((check) => this.harness.later(1, () => !isOver && check(message as never)));
           },
           terminate: () => {
             isOver = true;
@@ -54,7 +54,7 @@ class Gate {
       },
     };
     const entropy = { fill: (into: Uint8Array) => crypto.getRandomValues(into) };
-    const checks = new PasswordChecks(workers, this.world.timers, {
+    const checks = new PasswordChecks(workers, this.harness.timers, {
       log: (_part, line) => void this.logged.push(line),
     });
     this.store = new CredentialStore(this.users(users), null, ownName, entropy, checks, () => true);
@@ -71,7 +71,7 @@ class Gate {
   }
 
   async answer(asked: Decision | Promise<Decision>): Promise<Decision> {
-    await this.world.run(50);
+    await this.harness.run(50);
     return asked;
   }
 }
@@ -158,7 +158,7 @@ describe("bcrypt password checks", () => {
   test("bcrypt results are cached for right and wrong passwords, and concurrent requests share one check", async () => {
     const gate = new Gate();
     const first = [basic("bea:secret"), basic("bea:secret"), basic("bea:wrong")].map((header) => gate.ask(header));
-    await gate.world.run(50);
+    await gate.harness.run(50);
     expect(await Promise.all(first)).toEqual(["allow", "allow", "deny"]);
     expect(gate.checks).toBe(2);
     expect(gate.ask(basic("bea:secret"))).toBe("allow");
@@ -177,10 +177,10 @@ describe("bcrypt password checks", () => {
     const gate = new Gate();
     const flood = Array.from({ length: 40 }, (_, n) => gate.ask(basic(`bea:${n}`), "query", "10.0.0.1"));
     const honest = gate.ask(basic("bea:secret"), "query", "10.0.0.2");
-    await gate.world.run(3);
+    await gate.harness.run(3);
     expect(await honest).toBe("allow");
     expect(gate.checks).toBeLessThan(5);
-    await gate.world.run(50);
+    await gate.harness.run(50);
     const ends = await Promise.all(flood);
     expect(new Set(ends)).toEqual(new Set(["deny", "busy"]));
     expect(ends.filter((end) => end === "busy")).toHaveLength(23);
@@ -196,7 +196,7 @@ describe("bcrypt password checks", () => {
     gate.breaks = false;
     expect(await gate.answer(gate.ask(basic("bea:secret")))).toBe("allow");
     expect(gate.threads).toBe(1);
-    await gate.world.run(61_000);
+    await gate.harness.run(61_000);
     expect(gate.threads).toBe(0);
   });
 });

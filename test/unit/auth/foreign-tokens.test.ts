@@ -24,7 +24,7 @@ const ed = signer("e", "EdDSA", generateKeyPairSync("ed25519"));
 
 /** `keys` is what the issuer publishes, or null while it is down. */
 function open(keys: readonly object[] | null, flags: Partial<ForeignConfig> = {}) {
-  const [files, world, logged] = [new FewFiles(), new Loopback(), [] as string[]];
+  const [files, harness, logged] = [new FewFiles(), new Loopback(), [] as string[]];
   const issuer = { keys, fetches: 0, hangs: false };
   files.put("jwks", JSON.stringify({ keys }));
   async function request(_: unknown, signal: AbortSignal) {
@@ -36,7 +36,7 @@ function open(keys: readonly object[] | null, flags: Partial<ForeignConfig> = {}
   let nowMs = 0;
   const clock = { nowMs: () => nowMs, monotonicMs: () => nowMs };
   const opened = openForeignTokens(
-    { files, clock, timers: world.timers, httpClient: { request } },
+    { files, clock, timers: harness.timers, httpClient: { request } },
     { authJwks: "https://idp.test/keys", authIssuer: "idp", authAudience: "db", ...flags },
     { log: (_, line) => void logged.push(line) },
   );
@@ -44,7 +44,7 @@ function open(keys: readonly object[] | null, flags: Partial<ForeignConfig> = {}
   async function pass(ms: number): Promise<void> {
     await new Promise(setImmediate);
     nowMs += ms;
-    await world.run(ms);
+    await harness.run(ms);
     await new Promise(setImmediate);
   }
   return { tokens: opened.value, check: (token: string) => opened.value?.check(token), issuer, files, logged, pass };

@@ -3,19 +3,19 @@ import { Revocations } from "../../../src/core/auth/mod.ts";
 import { Loopback } from "../peers/transport/loopback.ts";
 
 test("each watched API token is checked for revocation five times a second, and passwords are not", async () => {
-  const [world, isRevoked, open, closed] = [new Loopback(), vi.fn(() => false), vi.fn(), vi.fn()];
-  const revocations = new Revocations(isRevoked, world.timers);
+  const [harness, isRevoked, open, closed] = [new Loopback(), vi.fn(() => false), vi.fn(), vi.fn()];
+  const revocations = new Revocations(isRevoked, harness.timers);
   const token = `Bearer qlt_${"0".repeat(64)}`;
   revocations.watch("Bearer ada:pw", closed);
   const [stopOpen, stopClosed] = [revocations.watch(token, open), revocations.watch(token, closed)];
-  await world.run(1_000);
+  await harness.run(1_000);
   stopClosed();
   isRevoked.mockReturnValue(true);
-  await world.run(200);
+  await harness.run(200);
   stopOpen();
-  await world.run(1_000);
+  await harness.run(1_000);
   expect([isRevoked, open, closed].map(({ mock }) => mock.calls.length)).toEqual([6, 1, 0]);
   revocations.watch(token, open);
-  await world.run(200);
+  await harness.run(200);
   expect(open).toHaveBeenCalledTimes(2);
 });

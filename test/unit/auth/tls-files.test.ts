@@ -80,42 +80,42 @@ describe("node-to-node TLS files", () => {
 
 describe("certificate renewal", () => {
   function watched(renewed: (tls: PeerTls) => void) {
-    const world = new Loopback();
+    const harness = new Loopback();
     const files = fullSet();
-    const said: string[] = [];
-    new Certificates(files, config, read(files), world.timers, (text) => said.push(text)).watch(renewed);
-    return { world, files, said };
+    const output: string[] = [];
+    new Certificates(files, config, read(files), harness.timers, (text) => output.push(text)).watch(renewed);
+    return { harness, files, output };
   }
 
   test("a renewed TLS certificate and key are reloaded within seconds", async () => {
     const heard: PeerTls[] = [];
-    const { world, files } = watched((tls) => heard.push(tls));
-    await world.run(20_000);
+    const { harness, files } = watched((tls) => heard.push(tls));
+    await harness.run(20_000);
     files.put("c", `new ${pem}`);
     files.put("k", "new key");
-    await world.run(6_000);
-    await world.run(20_000);
+    await harness.run(6_000);
+    await harness.run(20_000);
     expect(heard).toEqual([{ ...read(fullSet()), cert: `new ${pem}`, key: "new key" }]);
   });
 
   test("the previous TLS certificate stays in use while its replacement is missing or doesn't match the key", async () => {
     const heard: string[] = [];
-    const { world, files, said } = watched(({ cert, key }) => {
+    const { harness, files, output } = watched(({ cert, key }) => {
       if (cert.startsWith("new") !== key.startsWith("new")) throw new Error("key values mismatch");
       heard.push(key);
     });
     files.put("c", `new ${pem}`);
-    await world.run(6_000);
+    await harness.run(6_000);
     files.texts.delete("c");
-    await world.run(6_000);
+    await harness.run(6_000);
     expect(heard).toEqual([]);
-    expect(said).toEqual([
+    expect(output).toEqual([
       "failed to reload certificates: key values mismatch",
       "failed to reload certificates: open c: no such file or directory",
     ]);
     files.put("k", "new key");
     files.put("c", `new ${pem}`);
-    await world.run(6_000);
+    await harness.run(6_000);
     expect(heard).toEqual(["new key"]);
   });
 });

@@ -20,13 +20,13 @@ function open(
   authFile: string | null = "users",
   { authAudience = null as string | null, usesDatabases = true, logged = [] as string[] } = {},
 ): Promise<Outcome<NodeCredentials>> {
-  const [files, world] = [new FewFiles(), new Loopback()];
+  const [files, harness] = [new FewFiles(), new Loopback()];
   files.put("users", JSON.stringify(users));
   if (key !== null) files.put("key", key);
   const ports = {
     files,
     clock: { nowMs: () => nowSeconds * 1000, monotonicMs: () => 0 },
-    timers: world.timers,
+    timers: harness.timers,
     entropy: { fill: () => undefined },
     workers: { start: () => ({ post: () => undefined, terminate: () => undefined }) },
   };

@@ -157,13 +157,13 @@ describe("a change stream", () => {
   });
 
   test("a filtered change stream delivers the same commits to a client that connects later", async () => {
-    const wishes = { ...since(0), tables: ["notes"] };
+    const overrides = { ...since(0), tables: ["notes"] };
     rows.commit(insert(items, 1, "x"));
-    const first = await follow(wishes);
+    const first = await follow(overrides);
     await first.read();
     rows.commit(insert(notes, 1, "x"));
     expect(await first.read()).toMatchObject([{ index: 2 }]);
-    expect(await (await follow(wishes)).read()).toMatchObject([{ type: "position" }, { index: 2 }]);
+    expect(await (await follow(overrides)).read()).toMatchObject([{ type: "position" }, { index: 2 }]);
   });
 
   test("a change stream with `exact` preserves the SQLite types of values", async () => {

@@ -203,22 +203,22 @@ describe("a live query client", () => {
 });
 
 /** Random statements over a small schema. */
-function randomCommit(dice: Prng): string {
-  const id = 1 + dice.below(200);
+function randomCommit(rng: Prng): string {
+  const id = 1 + rng.below(200);
   const statements = [
-    `INSERT OR REPLACE INTO orders VALUES(${id}, ${dice.below(20)}, ${dice.below(1000)}, hex(randomblob(${dice.below(200)})))`,
-    `UPDATE orders SET total = ${dice.below(1000)} WHERE id = ${id}`,
+    `INSERT OR REPLACE INTO orders VALUES(${id}, ${rng.below(20)}, ${rng.below(1000)}, hex(randomblob(${rng.below(200)})))`,
+    `UPDATE orders SET total = ${rng.below(1000)} WHERE id = ${id}`,
     `DELETE FROM orders WHERE id BETWEEN ${id} AND ${id + 3}`,
-    `INSERT INTO notes(text) VALUES('word${dice.below(30)} other')`,
-    `DELETE FROM notes WHERE rowid = ${dice.below(50)}`,
-    `INSERT OR IGNORE INTO customers VALUES(${dice.below(20)}, 'name ${dice.below(100)}')`,
-    `UPDATE customers SET name = 'name ${dice.below(100)}' WHERE id = ${dice.below(20)}`,
-    `PRAGMA user_version = ${dice.below(3)}`,
+    `INSERT INTO notes(text) VALUES('word${rng.below(30)} other')`,
+    `DELETE FROM notes WHERE rowid = ${rng.below(50)}`,
+    `INSERT OR IGNORE INTO customers VALUES(${rng.below(20)}, 'name ${rng.below(100)}')`,
+    `UPDATE customers SET name = 'name ${rng.below(100)}' WHERE id = ${rng.below(20)}`,
+    `PRAGMA user_version = ${rng.below(3)}`,
     "VACUUM",
     `CREATE INDEX IF NOT EXISTS by_total ON orders(total)`,
     "DROP INDEX IF EXISTS by_total",
   ];
-  return statements[dice.chance(9, 10) ? dice.below(7) : dice.below(statements.length)] ?? "";
+  return statements[rng.chance(9, 10) ? rng.below(7) : rng.below(statements.length)] ?? "";
 }
 
 const queries = [
@@ -235,7 +235,7 @@ const queries = [
 ];
 
 test.each([1, 2, 3])("live queries miss no result change under random commits (seed %i)", async (seed) => {
-  const dice = new Prng(seed);
+  const rng = new Prng(seed);
   await node.commit(
     "CREATE TABLE customers(id INTEGER PRIMARY KEY, name TEXT)",
     "CREATE TABLE orders(id INTEGER PRIMARY KEY, customer INT, total INT, note TEXT)",
@@ -250,7 +250,7 @@ test.each([1, 2, 3])("live queries miss no result change under random commits (s
       if (query !== undefined) shown[query] = result ?? { error };
     for (const [number, sql] of queries.entries())
       expect(shown[number], `${sql} after ${node.node.committed}`).toEqual(await node.ask(sql));
-    await node.commit(...Array.from({ length: 1 + dice.below(3) }, () => randomCommit(dice)));
+    await node.commit(...Array.from({ length: 1 + rng.below(3) }, () => randomCommit(rng)));
   }
   expect(node.node.committed).toBeGreaterThan(logIndex(60));
   // Far fewer runs than commits times queries.

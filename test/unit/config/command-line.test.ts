@@ -60,12 +60,12 @@ describe("the data directory argument", () => {
     expect(fatalOf("-fk")).toBe("data directory path is required");
   });
   test("quolite defaults to the data directory quolite-data", () => {
-    expect(configOf("", "quolite").dataFolder).toBe("/home/quolite-data");
-    expect(configOf("-fk", "quolite").dataFolder).toBe("/home/quolite-data");
-    expect(configOf("d", "quolite").dataFolder).toBe("/home/d");
+    expect(configOf("", "quolite").dataDir).toBe("/home/quolite-data");
+    expect(configOf("-fk", "quolite").dataDir).toBe("/home/quolite-data");
+    expect(configOf("d", "quolite").dataDir).toBe("/home/d");
   });
   test("the data directory argument is trimmed, and may not be blank", () => {
-    expect(parseCommandLine(["  d "], "quolite", environment)).toMatchObject({ config: { dataFolder: "/home/d" } });
+    expect(parseCommandLine(["  d "], "quolite", environment)).toMatchObject({ config: { dataDir: "/home/d" } });
     expect(parseCommandLine(["  "], "quolite", environment)).toMatchObject({
       error: "fatal: data directory path is required\n",
     });
@@ -112,8 +112,8 @@ describe("Go-style flag parsing", () => {
     ["-fk -", true, "-"],
     ["-", false, "-"],
     ["-- D", false, "D"],
-  ])('the command line "%s" sets -fk to %s and the data directory to "%s"', (line, foreignKeys, folder) => {
-    expect(configOf(line)).toMatchObject({ foreignKeys, dataFolder: `/home/${folder}` });
+  ])('the command line "%s" sets -fk to %s and the data directory to "%s"', (line, foreignKeys, dir) => {
+    expect(configOf(line)).toMatchObject({ foreignKeys, dataDir: `/home/${dir}` });
   });
   test.each([
     ["-bogus D", "flag provided but not defined: -bogus"],
@@ -333,7 +333,7 @@ describe("the settings", () => {
   test("a node without flags gets the default settings", () => {
     const localhost = (port: number) => ({ text: `localhost:${port}`, host: "localhost", port });
     expect(configOf("D")).toEqual({
-      dataFolder: "/home/D",
+      dataDir: "/home/D",
       nodeId: nodeId("localhost:4002"),
       httpAddress: localhost(4001),
       httpAdvertised: localhost(4001),

@@ -40,9 +40,9 @@ function filesIn(thread: FilesThread) {
 }
 
 function workspace(): string {
-  const folder = mkdtempSync(join(tmpdir(), "quolite-files-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return folder;
+  const dir = mkdtempSync(join(tmpdir(), "quolite-files-"));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  return dir;
 }
 
 test("file I/O runs in a worker thread, which exits when it is idle and no file is open", async () => {

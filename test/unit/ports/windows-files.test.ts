@@ -11,14 +11,14 @@ function refuse(code: string): never {
 
 /** Returns a directory with the file `a`, and the adapter over a `node:fs` with some functions replaced. */
 function setUp(replaced: Partial<Fs>) {
-  const folder = fs.mkdtempSync(join(tmpdir(), "quolite-windows-"));
-  onTestFinished(() => fs.rmSync(folder, { recursive: true }));
-  const path = join(folder, "a");
+  const dir = fs.mkdtempSync(join(tmpdir(), "quolite-windows-"));
+  onTestFinished(() => fs.rmSync(dir, { recursive: true }));
+  const path = join(dir, "a");
   fs.writeFileSync(path, "old");
   const waitsMs: number[] = [];
   const windows = forWindows({ ...fs, ...replaced }, (ms) => waitsMs.push(ms));
-  const list = () => windows.readdirSync(folder, { withFileTypes: true }).map(({ name }) => name);
-  return { folder, path, waitsMs, windows, list };
+  const list = () => windows.readdirSync(dir, { withFileTypes: true }).map(({ name }) => name);
+  return { dir, path, waitsMs, windows, list };
 }
 
 test("on Windows, a rename that a virus scanner blocks is retried for at most 3 s", () => {
@@ -42,12 +42,12 @@ test("on Windows, a missing file or permission is reported without retries", () 
 
 test("on Windows, removing an open file frees its name, hides it from listings, and deletes it later", () => {
   let isHeld = true;
-  const { folder, path, windows, list } = setUp({ unlinkSync: (at) => (isHeld ? refuse("EPERM") : fs.unlinkSync(at)) });
+  const { dir, path, windows, list } = setUp({ unlinkSync: (at) => (isHeld ? refuse("EPERM") : fs.unlinkSync(at)) });
   windows.unlinkSync(path);
-  expect([fs.existsSync(path), list(), fs.readdirSync(folder).length]).toEqual([false, [], 1]);
+  expect([fs.existsSync(path), list(), fs.readdirSync(dir).length]).toEqual([false, [], 1]);
   isHeld = false;
   list();
-  expect(fs.readdirSync(folder)).toEqual([]);
+  expect(fs.readdirSync(dir)).toEqual([]);
 });
 
 test("on Windows, a removal fails with EBUSY if another program has locked the file", () => {
@@ -59,8 +59,8 @@ test("on Windows, unlink removes a file even if the disk is too full for a renam
   const full = setUp({ renameSync: () => refuse("ENOSPC") });
   full.windows.unlinkSync(full.path);
   expect(full.list()).toEqual([]);
-  const { folder, windows, list } = setUp({});
-  expect(() => windows.unlinkSync(folder)).toThrow();
+  const { dir, windows, list } = setUp({});
+  expect(() => windows.unlinkSync(dir)).toThrow();
   expect(list()).toEqual(["a"]);
 });
 

@@ -59,7 +59,7 @@ const settleRoundsMax = 100;
 export class RaftScenario {
   readonly #nodes = new Map<NodeId, SimulatedNode>();
   readonly #safety = new Safety(this.#nodes);
-  readonly #dice = new Prng(1);
+  readonly #rng = new Prng(1);
   readonly #cuts = new Set<string>();
   readonly #held = new Set<NodeId>();
   #options = scenarioOptions;
@@ -196,7 +196,7 @@ export class RaftScenario {
         node.wipe();
         break;
       case "start":
-        node.start(this.#dice.word());
+        node.start(this.#rng.word());
         break;
       case "cut":
         this.#cuts.add(`${node.id}>${second}`).add(`${second}>${node.id}`);
@@ -234,7 +234,7 @@ export class RaftScenario {
         committed: (of, index, wasLeader) => this.#safety.committed(of, index, wasLeader),
       });
       this.#nodes.set(id, node);
-      node.start(this.#dice.word());
+      node.start(this.#rng.word());
     }
     // All nodes report the same at their start.
     this.#lines = [];
@@ -298,8 +298,8 @@ export class RaftScenario {
 }
 
 function memberFrom(word: string): Member {
-  const [id = "", folder] = word.replace("*", "").split("/");
-  return { id: nodeId(id), address: "", voter: !word.endsWith("*"), dataDirId: folder };
+  const [id = "", dir] = word.replace("*", "").split("/");
+  return { id: nodeId(id), address: "", voter: !word.endsWith("*"), dataDirId: dir };
 }
 
 function built(members: Parameters<typeof configuration>[0]): Configuration {

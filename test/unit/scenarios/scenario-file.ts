@@ -35,16 +35,16 @@ function titleOf(name: string, text: string): string {
  * must equal.
  */
 export function scenariosIn(
-  folder: string,
+  dir: string,
   prefix: string,
 ): readonly {
   readonly title: string;
   readonly text: string;
   readonly expected: (played: string) => string;
 }[] {
-  const names = readdirSync(folder).filter((name) => name.startsWith(prefix) && name.endsWith(".txt"));
+  const names = readdirSync(dir).filter((name) => name.startsWith(prefix) && name.endsWith(".txt"));
   return names.sort().map((name) => {
-    const path = join(folder, name);
+    const path = join(dir, name);
     const expected = (played: string): string => {
       if (!rewrite) return readFileSync(path, "utf8");
       writeFileSync(path, played);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { FileError, heldFileHint } from "../../../src/core/ports/mod.ts";
-import { folderError, listenError } from "../../../src/core/server/error-hints.ts";
+import { dirError, listenError } from "../../../src/core/server/error-hints.ts";
 
 test.each([
   ["linux", "choose a port above 1023 with -http-addr"],
@@ -18,10 +18,10 @@ test.each([
   ["ENOENT", "windows", /^refused; check that the drive/],
   ["EROFS", "windows", /^refused; choose a directory on a writable disk$/],
 ])("the error %s in the data directory gets the hint that applies on %s, if any", (code, os, advice) => {
-  expect(folderError(new FileError(code, "refused"), os)).toMatch(advice);
+  expect(dirError(new FileError(code, "refused"), os)).toMatch(advice);
 });
 
 test("a hint that an error message already contains is not appended again", () => {
   const message = `refused; ${heldFileHint}`;
-  expect(folderError(new FileError("EBUSY", message), "windows")).toBe(message);
+  expect(dirError(new FileError("EBUSY", message), "windows")).toBe(message);
 });

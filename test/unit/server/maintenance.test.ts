@@ -8,7 +8,7 @@ import { Loopback } from "../peers/transport/loopback.ts";
 const minuteMs = 60_000;
 
 /** A node that runs scheduled maintenance, on a simulated clock. */
-class World extends Loopback {
+class Simulation extends Loopback {
   readonly store = createMetrics().store;
   readonly log: string[] = [];
   /** The jobs that ran, with their minute. */
@@ -20,13 +20,13 @@ class World extends Loopback {
 
   start(files: FaultyFiles, ...flags: readonly string[]): { readonly maintenance: Maintenance; stop(): void } {
     const stop = new AbortController();
-    const world = this;
+    const harness = this;
     const node = {
       get isLeader() {
-        return world.isLeader;
+        return harness.isLeader;
       },
       get lastIndex() {
-        return world.isBusy ? ++world.#lastIndex : world.#lastIndex;
+        return harness.isBusy ? ++harness.#lastIndex : harness.#lastIndex;
       },
       run: async (sql: string) => {
         this.done.push(`${sql} @${Math.floor(this.nowMs / minuteMs)}`);
@@ -46,45 +46,45 @@ class World extends Loopback {
 const hourly = ["-auto-vacuum-int=1h", "-auto-optimize-int=0"] as const;
 
 test("the leader runs the automatic VACUUM on schedule, even across restarts", async () => {
-  const world = new World();
+  const harness = new Simulation();
   const files = new FaultyFiles();
-  files.makeFolder("/data");
-  const first = world.start(files, ...hourly);
+  files.makeDir("/data");
+  const first = harness.start(files, ...hourly);
   expect(first.maintenance.vacuums).toEqual({ lastMs: null, nextMs: 1_000 + 60 * minuteMs });
-  await world.run(30 * minuteMs);
+  await harness.run(30 * minuteMs);
   first.stop();
-  const { maintenance, stop } = world.start(files, ...hourly);
-  await world.run(31 * minuteMs);
-  expect(world.done).toEqual(["VACUUM @60"]);
+  const { maintenance, stop } = harness.start(files, ...hourly);
+  await harness.run(31 * minuteMs);
+  expect(harness.done).toEqual(["VACUUM @60"]);
   expect(maintenance.vacuums?.lastMs).toBeGreaterThan(60 * minuteMs);
-  expect(world.log).toEqual([expect.stringMatching(/^database vacuumed in /)]);
-  expect(world.store).toMatchObject({ num_auto_vacuums: 1, num_auto_vacuums_failed: 0 });
+  expect(harness.log).toEqual([expect.stringMatching(/^database vacuumed in /)]);
+  expect(harness.store).toMatchObject({ num_auto_vacuums: 1, num_auto_vacuums_failed: 0 });
   stop();
   // Turning it off once resets the schedule.
-  world.start(files, "-auto-optimize-int=0").stop();
-  expect(world.start(files, ...hourly).maintenance.vacuums?.lastMs).toBeNull();
+  harness.start(files, "-auto-optimize-int=0").stop();
+  expect(harness.start(files, ...hourly).maintenance.vacuums?.lastMs).toBeNull();
 });
 
 test("automatic maintenance is briefly postponed during writes, and isn't retried early after a failure", async () => {
-  const world = new World();
-  world.isBusy = true;
-  world.fault = "no room for the log: ENOSPC";
-  world.start(new FaultyFiles(), "-auto-optimize-int=1h");
-  await world.run(61 * minuteMs);
-  expect(world.done).toEqual([]);
-  await world.run(60 * minuteMs);
-  expect(world.done).toEqual(["PRAGMA optimize=0x10012 @66"]);
-  expect(world.store).toMatchObject({ num_auto_optimizes: 0, num_auto_optimizes_failed: 1 });
+  const harness = new Simulation();
+  harness.isBusy = true;
+  harness.fault = "no room for the log: ENOSPC";
+  harness.start(new FaultyFiles(), "-auto-optimize-int=1h");
+  await harness.run(61 * minuteMs);
+  expect(harness.done).toEqual([]);
+  await harness.run(60 * minuteMs);
+  expect(harness.done).toEqual(["PRAGMA optimize=0x10012 @66"]);
+  expect(harness.store).toMatchObject({ num_auto_optimizes: 0, num_auto_optimizes_failed: 1 });
 });
 
 test("only the leader runs the automatic VACUUM", async () => {
-  const world = new World();
-  world.isLeader = false;
-  world.start(new FaultyFiles(), ...hourly);
-  await world.run(61 * minuteMs);
-  world.isLeader = true;
-  await world.run(30 * minuteMs);
-  expect(world.done).toEqual([]);
-  await world.run(30 * minuteMs);
-  expect(world.done).toHaveLength(1);
+  const harness = new Simulation();
+  harness.isLeader = false;
+  harness.start(new FaultyFiles(), ...hourly);
+  await harness.run(61 * minuteMs);
+  harness.isLeader = true;
+  await harness.run(30 * minuteMs);
+  expect(harness.done).toEqual([]);
+  await harness.run(30 * minuteMs);
+  expect(harness.done).toHaveLength(1);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { createHasher, done } from "../../../src/core/base/mod.ts";
-import { openDataFolder } from "../../../src/core/server/open-data-folder.ts";
+import { openDataDir } from "../../../src/core/server/open-data-folder.ts";
 import { ports } from "../../../src/runtime/node/ports.ts";
 import { configOf } from "../../support/config-fixture.ts";
 import { FaultyFiles } from "../../support/faulty-files.ts";
@@ -9,11 +9,11 @@ test("a data directory of rqlite is rejected and left unchanged", async () => {
   const files = new FaultyFiles();
   files.put("/data/raft.db", new Uint8Array(0));
   const changes: string[] = [];
-  files.makeFolder = (path) => void changes.push(path);
+  files.makeDir = (path) => void changes.push(path);
   files.onChange = (what) => changes.push(what);
-  const system = { ...ports.process, lockFolder: () => done(() => undefined) };
+  const system = { ...ports.process, lockDir: () => done(() => undefined) };
   const log = { log: () => undefined };
-  const opened = openDataFolder({ ...ports, files, process: system }, configOf([]), await createHasher(), log);
+  const opened = openDataDir({ ...ports, files, process: system }, configOf([]), await createHasher(), log);
   expect(opened).toEqual({ ok: false, error: expect.stringContaining("/data is a data directory of rqlite, ") });
   expect(changes).toEqual([]);
 });
@@ -21,10 +21,10 @@ test("a data directory of rqlite is rejected and left unchanged", async () => {
 test.each(["nul", "data.", "12:30"])("on Windows, no data directory named %j is created", async (name) => {
   const files = new FaultyFiles();
   const created: string[] = [];
-  files.makeFolder = (path) => void created.push(path);
-  const system = { ...ports.process, os: "windows", lockFolder: () => done(() => undefined) };
-  const config = { ...configOf([]), dataFolder: `C:/${name}` };
-  const opened = openDataFolder({ ...ports, files, process: system }, config, await createHasher(), { log() {} });
+  files.makeDir = (path) => void created.push(path);
+  const system = { ...ports.process, os: "windows", lockDir: () => done(() => undefined) };
+  const config = { ...configOf([]), dataDir: `C:/${name}` };
+  const opened = openDataDir({ ...ports, files, process: system }, config, await createHasher(), { log() {} });
   expect(opened).toEqual({ ok: false, error: expect.stringContaining(`Windows allows no file named ${name}`) });
   expect(created).toEqual([]);
 });

@@ -20,7 +20,7 @@ const replansMax = 10;
 /** A file server without a time server drifts this far, and reading it doesn't reveal its time. */
 const driftMsMax = 60_000;
 /** The directory that backup replicas in Litestream 0.3's format use. */
-const oldFolder = "generations";
+const oldDir = "generations";
 /** Litestream uses few levels, but any of them may be configured. */
 const levels: readonly number[] = Array.from({ length: 10 }, (_, level) => level);
 
@@ -99,7 +99,7 @@ export class ReplicaReader {
   async #plan(target: RestoreTarget, { header }: DatabaseFile, readsTwins: boolean): Promise<Outcome<ReplicaPlan>> {
     const files = await this.#replica.files(this.#signal, levels);
     const { layout, store } = this.#place;
-    if (files.length === 0 && (await store.hasFolder(layout.ownKey(oldFolder), this.#signal)))
+    if (files.length === 0 && (await store.hasDir(layout.ownKey(oldDir), this.#signal)))
       return failed("this is a replica of Litestream before 0.5: restore it with that version, and load the file");
     const times: StateTimes = {
       nowMs: this.#ports.clock.nowMs(),

@@ -14,11 +14,11 @@ const unsupported = ["role_arn", "sso_session", "sso_start_url", "credential_pro
  */
 function readProfile(files: Pick<Files, "exists" | "open">, env: (name: string) => string): AwsKeys | null {
   const name = env("AWS_PROFILE") || "default";
-  const folder = `${homeOf(env)}/.aws`;
+  const dir = `${homeOf(env)}/.aws`;
   const read = (path: string, section: string): ReadonlyMap<string, string> | undefined =>
     parseIni(readText(files, path) ?? "").get(section);
-  const settings = read(env("AWS_CONFIG_FILE") || `${folder}/config`, name === "default" ? name : `profile ${name}`);
-  const secrets = read(env("AWS_SHARED_CREDENTIALS_FILE") || `${folder}/credentials`, name);
+  const settings = read(env("AWS_CONFIG_FILE") || `${dir}/config`, name === "default" ? name : `profile ${name}`);
+  const secrets = read(env("AWS_SHARED_CREDENTIALS_FILE") || `${dir}/credentials`, name);
   const value = (key: string): string | null => secrets?.get(key) ?? settings?.get(key) ?? null;
   const [accessKeyId, secretAccessKey] = [value("aws_access_key_id"), value("aws_secret_access_key")];
   if (accessKeyId !== null && secretAccessKey !== null)

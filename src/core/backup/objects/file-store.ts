@@ -33,10 +33,10 @@ export class FileStore implements ObjectStore {
 
   async put(key: string, body: ObjectBody, options: PutOptions, signal: AbortSignal): Promise<"stored" | "exists"> {
     const files = this.#until(signal);
-    const { folder, path } = this.#place(key);
-    await files.call("makeFolder", folder);
-    await this.#removeScratch(files, folder);
-    const scratch = `${folder}/${this.#scratch.newName()}`;
+    const { dir, path } = this.#place(key);
+    await files.call("makeDir", dir);
+    await this.#removeScratch(files, dir);
+    const scratch = `${dir}/${this.#scratch.newName()}`;
     try {
       const file = await files.open(scratch, "create");
       try {
@@ -47,7 +47,7 @@ export class FileStore implements ObjectStore {
       if (options.timeMs !== undefined) await files.call("setModified", scratch, options.timeMs);
       if (options.ifAbsent !== true) await files.call("rename", scratch, path);
       else if (!(await nameIfAbsent(files, scratch, path))) return "exists";
-      await files.call("syncFolder", folder);
+      await files.call("syncDir", dir);
       return "stored";
     } finally {
       await files.call("remove", scratch);
@@ -69,16 +69,16 @@ export class FileStore implements ObjectStore {
 
   async *list(prefix: string, after: string | null, signal: AbortSignal): AsyncIterable<ObjectInfo> {
     const files = this.#until(signal);
-    const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
-    for (const name of await files.call("list", parentOf(`${this.#root}/${folder}`))) {
-      const key = `${folder}${name}`;
+    const dir = prefix.slice(0, prefix.lastIndexOf("/") + 1);
+    for (const name of await files.call("list", parentOf(`${this.#root}/${dir}`))) {
+      const key = `${dir}${name}`;
       if (key.startsWith(prefix) && !isScratch(name) && (after === null || key > after))
         yield await this.#describe(files, key);
     }
   }
 
-  async hasFolder(folder: string, signal: AbortSignal): Promise<boolean> {
-    return this.#until(signal).call("exists", `${this.#root}/${folder}`);
+  async hasDir(dir: string, signal: AbortSignal): Promise<boolean> {
+    return this.#until(signal).call("exists", `${this.#root}/${dir}`);
   }
 
   async remove(keys: readonly string[], signal: AbortSignal): Promise<void> {
@@ -91,9 +91,9 @@ export class FileStore implements ObjectStore {
     return new AsyncFiles((call) => unlessAborted(signal, this.#files.run(call)));
   }
 
-  #place(key: string): { readonly folder: string; readonly path: string } {
+  #place(key: string): { readonly dir: string; readonly path: string } {
     const path = `${this.#root}/${key}`;
-    return { folder: parentOf(path), path };
+    return { dir: parentOf(path), path };
   }
 
   async #describe(files: AsyncFiles, key: string): Promise<ObjectInfo> {
@@ -104,10 +104,10 @@ export class FileStore implements ObjectStore {
     return { key, sizeBytes, modifiedMs: Math.floor(await files.call("modifiedMs", path)) };
   }
 
-  async #removeScratch(files: AsyncFiles, folder: string): Promise<void> {
-    if (!this.#scratch.isSearchDue(folder)) return;
-    for (const name of (await files.call("list", folder)).filter(isScratch)) {
-      const path = `${folder}/${name}`;
+  async #removeScratch(files: AsyncFiles, dir: string): Promise<void> {
+    if (!this.#scratch.isSearchDue(dir)) return;
+    for (const name of (await files.call("list", dir)).filter(isScratch)) {
+      const path = `${dir}/${name}`;
       const modifiedMs = await files.call("modifiedMs", path);
       if (this.#scratch.isAbandoned(name, modifiedMs)) await files.call("remove", path);
     }

@@ -156,8 +156,8 @@ export class GcsStore implements ObjectStore {
     }
   }
 
-  async hasFolder(folder: string, signal: AbortSignal): Promise<boolean> {
-    const url = this.#url("", null, { prefix: `${folder}/`, maxResults: "1" });
+  async hasDir(dir: string, signal: AbortSignal): Promise<boolean> {
+    const url = this.#url("", null, { prefix: `${dir}/`, maxResults: "1" });
     return membersOf((await this.#get(url, signal)).text).has("items");
   }
 

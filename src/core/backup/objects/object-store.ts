@@ -56,7 +56,7 @@ export interface ObjectStore {
   /** Lists the keys that start with `prefix` and have no further `/`, in ascending order, starting after the key `after`. */
   list(prefix: string, after: string | null, signal: AbortSignal): AsyncIterable<ObjectInfo>;
   /** Returns whether a directory, named without a trailing `/`, contains anything at any depth. */
-  hasFolder(folder: string, signal: AbortSignal): Promise<boolean>;
+  hasDir(dir: string, signal: AbortSignal): Promise<boolean>;
   /** Removes objects, ignoring those that don't exist. */
   remove(keys: readonly string[], signal: AbortSignal): Promise<void>;
 }

@@ -196,8 +196,8 @@ export class S3Store implements ObjectStore {
     }
   }
 
-  async hasFolder(folder: string, signal: AbortSignal): Promise<boolean> {
-    const query = { "list-type": "2", "max-keys": "1", prefix: `${folder}/` };
+  async hasDir(dir: string, signal: AbortSignal): Promise<boolean> {
+    const query = { "list-type": "2", "max-keys": "1", prefix: `${dir}/` };
     const { text } = await this.#send({ method: "GET", key: "", query }, signal);
     return xmlElements(text, "Contents").length > 0;
   }
@@ -250,8 +250,8 @@ export class S3Store implements ObjectStore {
 
   async #sendOnce(call: S3Call, signal: AbortSignal): Promise<StoreResponse> {
     const { method, key, query = {}, headers = {}, body = null, digest, streams = false } = call;
-    const { base, path: folder } = this.#place();
-    const path = `${folder}/${key.split("/").map(encodeText).join("/")}`;
+    const { base, path: dir } = this.#place();
+    const path = `${dir}/${key.split("/").map(encodeText).join("/")}`;
     const host = base.slice(base.indexOf("//") + 2);
     const region = this.#region;
     const keys = await this.#options.credentials.current(region, signal).catch((error: unknown) => {

@@ -20,10 +20,10 @@ export class ScratchFiles {
   }
 
   /** Returns whether a search for interrupted uploads is due. It runs once a day per directory, because it can be slow. */
-  isSearchDue(folder: string): boolean {
+  isSearchDue(dir: string): boolean {
     const nowMs = this.#ports.clock.nowMs();
-    if ((this.#searchedMs.get(folder) ?? 0) > nowMs - ageMsMax) return false;
-    this.#searchedMs.set(folder, nowMs);
+    if ((this.#searchedMs.get(dir) ?? 0) > nowMs - ageMsMax) return false;
+    this.#searchedMs.set(dir, nowMs);
     return true;
   }
 

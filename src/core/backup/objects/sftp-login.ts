@@ -86,17 +86,17 @@ const keyNames = ["id_ed25519", "id_ecdsa", "id_rsa"];
 /** Collects the login's credentials, or throws. Rereads all files, so that a correction applies to the next connection. */
 export async function sftpLogin(account: SftpAccount, { os, files, env }: SftpEnvironment): Promise<SftpLogin> {
   const { host, port, user, password, keyPath, hostKey } = account;
-  const folder = `${homeOf(env) ?? ""}/.ssh`;
+  const dir = `${homeOf(env) ?? ""}/.ssh`;
   const takesAll = password === null && keyPath === null;
-  const keys = takesAll ? keyNames.flatMap((name) => readKey(files, `${folder}/${name}`) ?? []) : [];
+  const keys = takesAll ? keyNames.flatMap((name) => readKey(files, `${dir}/${name}`) ?? []) : [];
   if (keyPath !== null) keys.push(readGivenKey(files, keyPath));
   const agent = takesAll ? env("SSH_AUTH_SOCK") || null : null;
   if (password === null && keys.length === 0 && agent === null)
-    throw new Error(`no way to log in on ${host}: no password, no key without a passphrase in ${folder}, and no agent`);
+    throw new Error(`no way to log in on ${host}: no password, no key without a passphrase in ${dir}, and no agent`);
   const name = knownName(host, port);
   // Any user of Windows could create /etc.
   const shared = os === "windows" ? [] : ["/etc/ssh/ssh_known_hosts"];
-  const lists = [`${folder}/known_hosts`, ...shared].map((path) => readIfAllowed(files, path) ?? "");
+  const lists = [`${dir}/known_hosts`, ...shared].map((path) => readIfAllowed(files, path) ?? "");
   const known = hostKey === null ? await findHostKeys(lists.join("\n"), name) : [givenHostKey(hostKey)];
   return {
     host,
@@ -106,7 +106,7 @@ export async function sftpLogin(account: SftpAccount, { os, files, env }: SftpEn
     keys,
     agent,
     hostKeyTypes: known.map(({ type }) => type),
-    checkHostKey: (key) => hostKeyError(name, key, known, hostKey === null ? `${folder}/known_hosts` : null),
+    checkHostKey: (key) => hostKeyError(name, key, known, hostKey === null ? `${dir}/known_hosts` : null),
   };
 }
 

@@ -32,12 +32,12 @@ export class SftpStore implements ObjectStore {
 
   async put(key: string, body: ObjectBody, options: PutOptions, signal: AbortSignal): Promise<"stored" | "exists"> {
     const path = this.#pathOf(key);
-    const folder = path.slice(0, path.lastIndexOf("/"));
-    const scratch = `${folder}/${this.#scratch.newName()}`;
+    const dir = path.slice(0, path.lastIndexOf("/"));
+    const scratch = `${dir}/${this.#scratch.newName()}`;
     const parts = new PartReader(body);
     try {
-      if (this.#scratch.isSearchDue(folder))
-        await this.#connection.run(signal, (session) => this.#removeAbandoned(session, folder));
+      if (this.#scratch.isSearchDue(dir))
+        await this.#connection.run(signal, (session) => this.#removeAbandoned(session, dir));
       for (let position = 0; ; ) {
         const part = await parts.next();
         const upload = { scratch, path, position, options };
@@ -58,7 +58,7 @@ export class SftpStore implements ObjectStore {
     const open = (part: ByteRange | null, version: string | null): Promise<Opened | null> =>
       this.#connection.run(signal, async (session) => {
         const entry = await session.describe(path);
-        if (entry === null || entry.isFolder) return null;
+        if (entry === null || entry.isDir) return null;
         const current = `${entry.modifiedMs} ${entry.sizeBytes}`;
         if (version !== null && version !== current) return null;
         return { body: bodyOf(await session.open(path, "read"), part), version: current };
@@ -68,23 +68,23 @@ export class SftpStore implements ObjectStore {
 
   async head(key: string, signal: AbortSignal): Promise<ObjectHead | null> {
     const entry = await this.#connection.run(signal, (session) => session.describe(this.#pathOf(key)));
-    return entry === null || entry.isFolder ? null : { ...infoOf(key, entry), metadata: new Map() };
+    return entry === null || entry.isDir ? null : { ...infoOf(key, entry), metadata: new Map() };
   }
 
   async *list(prefix: string, after: string | null, signal: AbortSignal): AsyncIterable<ObjectInfo> {
-    const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
-    const path = this.#pathOf(folder).replace(/\/$/, "");
+    const dir = prefix.slice(0, prefix.lastIndexOf("/") + 1);
+    const path = this.#pathOf(dir).replace(/\/$/, "");
     const entries = await this.#connection.run(signal, (session) => session.list(path));
-    const files = entries.filter(({ name, isFolder }) => !isFolder && !isScratch(name));
+    const files = entries.filter(({ name, isDir }) => !isDir && !isScratch(name));
     for (const entry of files.toSorted((left, right) => (left.name < right.name ? -1 : 1))) {
-      const key = `${folder}${entry.name}`;
+      const key = `${dir}${entry.name}`;
       if (key.startsWith(prefix) && (after === null || key > after)) yield infoOf(key, entry);
     }
   }
 
-  async hasFolder(folder: string, signal: AbortSignal): Promise<boolean> {
-    const entry = await this.#connection.run(signal, (session) => session.describe(this.#pathOf(folder)));
-    return entry?.isFolder === true;
+  async hasDir(dir: string, signal: AbortSignal): Promise<boolean> {
+    const entry = await this.#connection.run(signal, (session) => session.describe(this.#pathOf(dir)));
+    return entry?.isDir === true;
   }
 
   remove(keys: readonly string[], signal: AbortSignal): Promise<void> {
@@ -95,9 +95,9 @@ export class SftpStore implements ObjectStore {
     return `${this.#root}/${key}`;
   }
 
-  async #removeAbandoned(session: SftpSession, folder: string): Promise<void> {
-    for (const { name, modifiedMs } of await session.list(folder))
-      if (this.#scratch.isAbandoned(name, modifiedMs)) await removeFile(session, `${folder}/${name}`);
+  async #removeAbandoned(session: SftpSession, dir: string): Promise<void> {
+    for (const { name, modifiedMs } of await session.list(dir))
+      if (this.#scratch.isAbandoned(name, modifiedMs)) await removeFile(session, `${dir}/${name}`);
   }
 }
 
@@ -144,10 +144,9 @@ async function openScratch(session: SftpSession, scratch: string, isFirst: boole
     unless("missing", null, session.open(scratch, isFirst ? "create" : "write"));
   const file = await open();
   if (file !== null || !isFirst) return file;
-  const folders = scratch.split("/").slice(0, -1);
+  const dirs = scratch.split("/").slice(0, -1);
   // Servers report an existing directory as a generic failure.
-  for (const at of folders.keys())
-    await unless("failed", undefined, session.makeFolder(folders.slice(0, at + 1).join("/")));
+  for (const at of dirs.keys()) await unless("failed", undefined, session.makeDir(dirs.slice(0, at + 1).join("/")));
   return session.open(scratch, "create");
 }
 

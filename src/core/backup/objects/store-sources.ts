@@ -21,7 +21,7 @@ export interface StoreSources {
   /** For keys and settings. */
   readonly files: Files;
   /** For stores in directories, which may be network mounts. */
-  readonly folders: AsyncFiles;
+  readonly dirs: AsyncFiles;
   readonly aws: AwsEnvironment;
   readonly google: GoogleAddresses;
   env(name: string): string | undefined;

@@ -66,8 +66,8 @@ const schemes: ReadonlyMap<string, Scheme> = new Map<string, Scheme>([
     },
   ],
   ["gs", { form: "gs://BUCKET/PREFIX", parameters: ["endpoint"], open: openGcsReplica }],
-  ["file", { form: "file:///DIR", parameters: [], open: openFolder }],
-  ["sftp", { form: "sftp://USER@HOST/DIR", parameters: ["keyPath", "hostKey"], hasLogin: true, open: openSftpFolder }],
+  ["file", { form: "file:///DIR", parameters: [], open: openDir }],
+  ["sftp", { form: "sftp://USER@HOST/DIR", parameters: ["keyPath", "hostKey"], hasLogin: true, open: openSftpDir }],
 ]);
 
 /** Litestream's parameters for tuning uploads. They don't affect what is stored. */
@@ -176,38 +176,32 @@ function openS3Replica({ host, port, path, query }: Parts, sources: StoreSources
 
 function openGcsReplica({ host: bucket, path, query }: Parts, sources: StoreSources): Outcome<ReplicaPlace> {
   const settings = { bucket, endpoint: query.get("endpoint") ?? "", keyFile: "" };
-  return placeIn(openGcs(settings, sources), path, ltxFolder);
+  return placeIn(openGcs(settings, sources), path, ltxDir);
 }
 
-function placeIn(
-  opened: Outcome<OpenedBucket>,
-  path: string,
-  folderOf: (level: number) => string,
-): Outcome<ReplicaPlace> {
+function placeIn(opened: Outcome<OpenedBucket>, path: string, dirOf: (level: number) => string): Outcome<ReplicaPlace> {
   if (!opened.ok) return opened;
   const { store, name } = opened.value;
   // Without a prefix, Litestream looks in directories that start with "." or "/".
   const fault = path === "" ? `the URL needs a prefix: ${name}/PREFIX` : objectError("prefix", path);
-  return fault === null
-    ? done({ store, layout: layoutOf(`${path}/`, folderOf), name: `${name}/${path}` })
-    : failed(fault);
+  return fault === null ? done({ store, layout: layoutOf(`${path}/`, dirOf), name: `${name}/${path}` }) : failed(fault);
 }
 
-function openFolder({ host, path }: Parts, { ports, os, folders }: StoreSources): Outcome<ReplicaPlace> {
+function openDir({ host, path }: Parts, { ports, os, dirs }: StoreSources): Outcome<ReplicaPlace> {
   const isWindows = os === "windows";
-  const folder = !isWindows ? `/${path}` : host === "" ? `${path}/` : `//${host}/${path}`;
-  if (isWindows && (path === "" || !isAbsolute(folder, os)))
+  const dir = !isWindows ? `/${path}` : host === "" ? `${path}/` : `//${host}/${path}`;
+  if (isWindows && (path === "" || !isAbsolute(dir, os)))
     return failed("on Windows, a directory's URL must be file:///C:/DIR or file://SERVER/SHARE/DIR");
   if (!isWindows && (host !== "" || path === ""))
     return failed("a directory's URL must be file:///DIR with an absolute path");
-  const fault = fileNameError(folder, os);
+  const fault = fileNameError(dir, os);
   if (fault !== null) return failed(fault);
-  const store = new FileStore(folders, ports, folder);
-  return done({ store, layout: layoutOf("", ltxFolder), name: `file://${host}/${path}` });
+  const store = new FileStore(dirs, ports, dir);
+  return done({ store, layout: layoutOf("", ltxDir), name: `file://${host}/${path}` });
 }
 
 /** As in Litestream, the path is relative to the user's home directory. */
-function openSftpFolder(parts: Parts, { ports, os, files, sftp, env }: StoreSources): Outcome<ReplicaPlace> {
+function openSftpDir(parts: Parts, { ports, os, files, sftp, env }: StoreSources): Outcome<ReplicaPlace> {
   const { host, port, user, password, path, query } = parts;
   if (host === "" || user === "" || path === "") return failed("an SSH server's URL must be sftp://USER@HOST/DIR");
   const fault = objectError("folder", path);
@@ -222,13 +216,13 @@ function openSftpFolder(parts: Parts, { ports, os, files, sftp, env }: StoreSour
   };
   const connection = new SftpConnection(ports, sftp, () => sftpLogin(account, { os, files, env }));
   const name = `sftp://${user}@${host}${port === null ? "" : `:${port}`}/${path}`;
-  return done({ store: new SftpStore(ports, connection, path), layout: layoutOf("", ltxFolder), name });
+  return done({ store: new SftpStore(ports, connection, path), layout: layoutOf("", ltxDir), name });
 }
 
-const ltxFolder = (level: number): string => `ltx/${level}`;
+const ltxDir = (level: number): string => `ltx/${level}`;
 
-const layoutOf = (root: string, folderOf: (level: number) => string): ReplicaLayout => ({
-  fileKey: (level, name) => `${root}${folderOf(level)}/${name}`,
+const layoutOf = (root: string, dirOf: (level: number) => string): ReplicaLayout => ({
+  fileKey: (level, name) => `${root}${dirOf(level)}/${name}`,
   ownKey: (name) => `${root}${name}`,
 });
 

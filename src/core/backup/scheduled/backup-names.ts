@@ -5,15 +5,15 @@ export const timestampPrefix = /^\d{14}_/;
 const orderFile = "quolite-backup-order";
 
 /** Splits a key after its last slash. */
-function split(key: string): readonly [folder: string, name: string] {
+function split(key: string): readonly [dir: string, name: string] {
   const nameAt = key.lastIndexOf("/") + 1;
   return [key.slice(0, nameAt), key.slice(nameAt)];
 }
 
 /** Prefixes the last segment of a key with a timestamp: `a/20260105103000_b`. Skips names that are `taken`. */
 export function timestampedKey(key: string, timeMs: number, taken: readonly string[]): string {
-  const [folder, name] = split(key);
-  const stamped = `${folder}${new Date(timeMs).toISOString().replace(/\D/g, "").slice(0, 14)}_${name}`;
+  const [dir, name] = split(key);
+  const stamped = `${dir}${new Date(timeMs).toISOString().replace(/\D/g, "").slice(0, 14)}_${name}`;
   return taken.includes(stamped) ? timestampedKey(key, timeMs + 1000, taken) : stamped;
 }
 
@@ -49,17 +49,17 @@ async function readOrder(
   { store, key, clock }: BackupPlace,
   signal: AbortSignal,
 ): Promise<Record<"keys" | "apparent" | "foreign", readonly string[]>> {
-  const [folder, name] = split(key);
+  const [dir, name] = split(key);
   const isOurs = (found: string): boolean => found !== key && split(found)[1].replace(timestampPrefix, "") === name;
   const timesMs = new Map<string, number>();
   let recorded: readonly string[] = [];
-  for await (const { key: found, modifiedMs } of store.list(folder, null, signal)) {
+  for await (const { key: found, modifiedMs } of store.list(dir, null, signal)) {
     // A name is wrong if two clocks say so: it lies in the future, and after its own upload.
     const namedMs = timeInKey(found) ?? 0;
     if (isOurs(found)) timesMs.set(found, namedMs > clock.nowMs() ? Math.min(namedMs, modifiedMs || namedMs) : namedMs);
-    if (found !== `${folder}${orderFile}`) continue;
+    if (found !== `${dir}${orderFile}`) continue;
     const names = (await new Response(await store.get(found, null, signal)).text()).split("\n");
-    recorded = names.filter((line) => line !== "").map((line) => `${folder}${line}`);
+    recorded = names.filter((line) => line !== "").map((line) => `${dir}${line}`);
   }
   const afterRecorded = (all: Iterable<string>) => [
     ...new Set([...recorded.filter((one) => timesMs.has(one)), ...all]),

@@ -16,7 +16,7 @@ type IdPlace =
   /** In the object's metadata, under this name. */
   | { readonly type: "metadata"; readonly name: string }
   /** In a file next to the backups in this directory. */
-  | { readonly type: "file"; readonly folder: string };
+  | { readonly type: "file"; readonly dir: string };
 
 /** The object that a configuration file names, and its store. */
 export interface BackupPlace {
@@ -53,7 +53,7 @@ export function openPlace(type: unknown, sub: unknown, sources: StoreSources): O
   }
   if (type === "s3") return open(s3Fields, openS3Object);
   if (type === "gcs") return open(gcsFields, openGcsObject);
-  return type === "file" ? open(fileFields, openFolder) : failed("unsupported storage type");
+  return type === "file" ? open(fileFields, openDir) : failed("unsupported storage type");
 }
 
 type Opener<Fields extends Shape> = (sub: Parsed<Fields>, sources: StoreSources) => Outcome<BackupPlace>;
@@ -88,13 +88,13 @@ function placeIn(
   return done({ store, key, name: `${name}/${key}`, id: { type: "metadata", name: idName }, clock: ports.clock });
 }
 
-function openFolder(sub: Parsed<typeof fileFields>, { ports, os, folders }: StoreSources): Outcome<BackupPlace> {
-  const [folder, key] = [withSlashes(sub.dir, os), sub.name];
-  if (!isAbsolute(folder, os)) return failed(`directory path must be absolute: ${folder}`);
+function openDir(sub: Parsed<typeof fileFields>, { ports, os, dirs }: StoreSources): Outcome<BackupPlace> {
+  const [dir, key] = [withSlashes(sub.dir, os), sub.name];
+  if (!isAbsolute(dir, os)) return failed(`directory path must be absolute: ${dir}`);
   if (key === "" || key.includes("..") || /[/\\]/.test(key))
     return failed(`invalid file parameter: ${key} (must be a simple filename without path separators)`);
-  const fault = fileNameError(`${folder}/${key}`, os);
+  const fault = fileNameError(`${dir}/${key}`, os);
   if (fault !== null) return failed(fault);
-  const store = new FileStore(folders, ports, folder);
-  return done({ store, key, name: `dir:${folder}, file:${key}`, id: { type: "file", folder }, clock: ports.clock });
+  const store = new FileStore(dirs, ports, dir);
+  return done({ store, key, name: `dir:${dir}, file:${key}`, id: { type: "file", dir }, clock: ports.clock });
 }

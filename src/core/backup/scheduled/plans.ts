@@ -58,7 +58,7 @@ export async function parseBackupPlan(text: string, sources: StoreSources): Prom
     await store.remove([probeFile], signal);
     return plan;
   } catch (error) {
-    return failed(`directory ${id.folder} is not writable: ${messageOf(error)}`);
+    return failed(`directory ${id.dir} is not writable: ${messageOf(error)}`);
   }
 }
 

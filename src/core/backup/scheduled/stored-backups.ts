@@ -83,7 +83,7 @@ export class StoredBackups {
       id: String(index),
       timestamp: timeMs,
       changed: changedMs,
-      name: `${id.folder}/${name}`,
+      name: `${id.dir}/${name}`,
       checksum: checksumText,
       cluster: clusterId,
       recipients: recipientsId ?? undefined,

@@ -1,10 +1,10 @@
 import { friendlySize } from "../../base/mod.ts";
 import type { RuntimePorts } from "../../ports/mod.ts";
-import { importFolderInspection } from "../../storage/background/mod.ts";
+import { importDirInspection } from "../../storage/background/mod.ts";
 import { inspectStopped } from "./stopped-folder.ts";
 
 /**
- * Checks a stopped node's data folder, and changes nothing. Returns the exit code: 0 if the folder is sound, 1 if it is
+ * Checks a stopped node's data directory, and changes nothing. Returns the exit code: 0 if the directory is sound, 1 if it is
  * damaged, 2 if it was not checked.
  */
 export function runCheck(ports: RuntimePorts, args: readonly string[]): Promise<number> {
@@ -15,17 +15,17 @@ export function runCheck(ports: RuntimePorts, args: readonly string[]): Promise<
       say(`verdict: damaged; ${reason}`);
       return 1;
     };
-    const { inspectFolder, findFolderDamage } = await importFolderInspection();
-    const opened = await inspectFolder(ports.files, path);
+    const { inspectDir, findDirDamage } = await importDirInspection();
+    const opened = await inspectDir(ports.files, path);
     if (!opened.ok) return refuse(opened.error);
-    const folder = opened.value;
+    const dir = opened.value;
     say(`node: ${identity.id}`);
-    say(`log: up to entry ${folder.lastIndex}, with ${folder.newEntries} since the last checkpoint`);
-    if (folder.cut !== null) say(`log: the next start removes ${folder.cut}`);
-    const damage = await findFolderDamage(folder, await system.loadWasm(), ports);
+    say(`log: up to entry ${dir.lastIndex}, with ${dir.newEntries} since the last checkpoint`);
+    if (dir.cut !== null) say(`log: the next start removes ${dir.cut}`);
+    const damage = await findDirDamage(dir, await system.loadWasm(), ports);
     if (damage !== null) return refuse(damage);
-    say(`database: ${friendlySize(folder.pages.pageCount * folder.pages.pageSize)}`);
-    const changes = folder.readChanges();
+    say(`database: ${friendlySize(dir.pages.pageCount * dir.pages.pageSize)}`);
+    const changes = dir.readChanges();
     if (changes !== null)
       say(`row changes: entries ${changes.after + 1} to ${changes.through}, ${friendlySize(changes.sizeBytes)}`);
     for (const fault of changes?.damage ?? []) say(`row changes: ${fault}`);

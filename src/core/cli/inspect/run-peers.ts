@@ -3,7 +3,7 @@ import { decodeConfiguration } from "../../cluster/replication/mod.ts";
 import { bool } from "../../config/mod.ts";
 import type { Member } from "../../consensus/raft/mod.ts";
 import type { RuntimePorts } from "../../ports/mod.ts";
-import { importFolderInspection } from "../../storage/background/mod.ts";
+import { importDirInspection } from "../../storage/background/mod.ts";
 import { inspectStopped } from "./stopped-folder.ts";
 
 export const peersOptions = {
@@ -28,7 +28,7 @@ async function membersIn(
   path: string,
   { index, members }: StoredIdentity,
 ): Promise<readonly Member[]> {
-  const { readMembership } = await importFolderInspection();
+  const { readMembership } = await importDirInspection();
   const { membership, fault } = await readMembership(files, path);
   if (fault !== null) system.writeError(`the log is damaged, so newer members may be missing here: ${fault}\n`);
   if (membership === null || membership.index < index) return members;

@@ -1,15 +1,15 @@
 import { readIdentity, type StoredIdentity } from "../../cluster/host/mod.ts";
-import { defaultFolder, flagsText, type Options, type ParsedFlags, parseFlags } from "../../config/mod.ts";
-import { FileError, folderInUse, type RuntimePorts, tryNodeLock } from "../../ports/mod.ts";
+import { defaultDir, flagsText, type Options, type ParsedFlags, parseFlags } from "../../config/mod.ts";
+import { dirInUse, FileError, type RuntimePorts, tryNodeLock } from "../../ports/mod.ts";
 
-/** The data folder of a node that does not run, and will not start until `unlock`. */
-interface StoppedFolder<Flags extends Options> {
+/** The data directory of a node that does not run, and will not start until `unlock`. */
+interface StoppedDir<Flags extends Options> {
   readonly path: string;
   readonly identity: StoredIdentity;
   readonly values: ParsedFlags<Flags>["values"];
 }
 
-/** The folder can't be inspected. The message is for the user. */
+/** The directory can't be inspected. The message is for the user. */
 class RefusalError extends Error {
   override readonly name = "RefusalError";
   readonly code: 1 | 2;
@@ -20,19 +20,19 @@ class RefusalError extends Error {
 }
 
 /**
- * Runs `inspect` with the folder that a command line names. Returns its exit code, or 2 if the folder can't be inspected, 1 if that
+ * Runs `inspect` with the directory that a command line names. Returns its exit code, or 2 if the directory can't be inspected, 1 if that
  * is because of damage. The reason is on stderr then. `usage`: the command with its arguments.
  */
 export async function inspectStopped<Flags extends Options>(
   ports: RuntimePorts,
   { usage, flags }: { readonly usage: string; readonly flags: Flags },
   args: readonly string[],
-  inspect: (folder: StoppedFolder<Flags>) => Promise<number>,
+  inspect: (dir: StoppedDir<Flags>) => Promise<number>,
 ): Promise<number> {
   const { process: system } = ports;
   const parsed = parseFlags(flags, args);
   if (!parsed.ok && parsed.error.type === "help") {
-    system.writeOut(`Usage: ${usage}\n\nDIR is the data directory, by default ${defaultFolder}.\n${flagsText(flags)}`);
+    system.writeOut(`Usage: ${usage}\n\nDIR is the data directory, by default ${defaultDir}.\n${flagsText(flags)}`);
     return 0;
   }
   let unlock = (): void => undefined;
@@ -40,7 +40,7 @@ export async function inspectStopped<Flags extends Options>(
     if (!parsed.ok) throw new RefusalError(parsed.error.type === "error" ? parsed.error.message : "");
     const { rest, values } = parsed.value;
     if (rest.length > 1) throw new RefusalError(`usage: ${usage}`);
-    const path = system.resolvePath(rest[0] ?? defaultFolder);
+    const path = system.resolvePath(rest[0] ?? defaultDir);
     const identity = identityIn(ports, path);
     unlock = lock(ports, path);
     return await inspect({ path, identity, values });
@@ -54,7 +54,7 @@ export async function inspectStopped<Flags extends Options>(
 }
 
 function identityIn({ files }: RuntimePorts, path: string): StoredIdentity {
-  // Both throw if the folder can't be read. `exists` would only say that it isn't there.
+  // Both throw if the directory can't be read. `exists` would only say that it isn't there.
   if (files.modifiedMs(path) === 0) throw new RefusalError(`there is no directory ${path}`);
   files.list(path);
   const identity = readIdentity(files, path);
@@ -63,9 +63,9 @@ function identityIn({ files }: RuntimePorts, path: string): StoredIdentity {
   return identity.value;
 }
 
-/** Locks a folder against nodes. */
+/** Locks a directory against nodes. */
 function lock({ files, process: system }: RuntimePorts, path: string): () => void {
   const unlock = tryNodeLock(files, system, `${path}/lock`);
   if (unlock !== null) return unlock;
-  throw new RefusalError(`${path}: ${folderInUse}. Stop the node first, or copy the data directory of a stopped one.`);
+  throw new RefusalError(`${path}: ${dirInUse}. Stop the node first, or copy the data directory of a stopped one.`);
 }

@@ -68,7 +68,7 @@ class OutputFile {
       for (const ending of moved) files.rename(temporaryPath + ending, path + ending);
       throw error;
     }
-    files.syncFolder(parentOf(path));
+    files.syncDir(parentOf(path));
     for (const ending of moved) files.remove(temporaryPath + ending);
   }
 
@@ -79,10 +79,10 @@ class OutputFile {
   }
 }
 
-/** Returns an error if the folder of a new file is missing, or null. */
-function missingFolder(files: Files, path: string): string | null {
-  const folder = parentOf(path);
-  return files.exists(folder) ? null : `there is no directory ${folder}`;
+/** Returns an error if the directory of a new file is missing, or null. */
+function missingDir(files: Files, path: string): string | null {
+  const dir = parentOf(path);
+  return files.exists(dir) ? null : `there is no directory ${dir}`;
 }
 
 /** Returns an error if a file is in the way of a new database, or null. */
@@ -146,7 +146,7 @@ async function carryOut(
   const path = system.resolvePath(output);
   const fault =
     fileNameError(path, system.os) ??
-    missingFolder(ports.files, path) ??
+    missingDir(ports.files, path) ??
     (replaces ? usedByNode(ports, path) : takenBy(ports.files, path));
   if (fault !== null) return failed(fault);
   const file = new OutputFile(ports.files, path, replaces, system.pid, "create-shared");

@@ -32,10 +32,10 @@ const progressIntervalMs = 10_000;
  */
 export async function verifyBackup(source: string, target: RestoreTarget, drill: Drill): Promise<Outcome<string>> {
   const { process: system, files, clock, entropy } = drill.ports;
-  const folder = system.resolvePath(system.env("TMPDIR") || system.env("TEMP") || "/tmp");
-  if (!files.exists(folder)) return failed(`there is no directory ${folder} for the temporary file: set TMPDIR`);
+  const dir = system.resolvePath(system.env("TMPDIR") || system.env("TEMP") || "/tmp");
+  if (!files.exists(dir)) return failed(`there is no directory ${dir} for the temporary file: set TMPDIR`);
   // Other users of a shared directory must not be able to guess the name.
-  const path = `${folder}/quolite-verify-${randomHex(entropy, 12)}.sqlite`;
+  const path = `${dir}/quolite-verify-${randomHex(entropy, 12)}.sqlite`;
   const file = files.open(path, "create");
   try {
     const point = await (isUrl(source)

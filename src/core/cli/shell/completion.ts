@@ -83,13 +83,13 @@ export class Completion {
     }
   }
 
-  /** Returns the choices of a command, such as `[on|off]`, or the files in the folder that `word` names. */
+  /** Returns the choices of a command, such as `[on|off]`, or the files in the directory that `word` names. */
   #argumentsOf(argument: string, word: string): readonly string[] {
     const { files, environment } = this.#session;
     if (!argument.includes("FILE")) return /^\[([a-z|]+)\]$/.exec(argument)?.[1]?.split("|") ?? [];
-    const folder = word.replace(environment.os === "windows" ? /[^\\/:]*$/ : /[^/]*$/, "");
+    const dir = word.replace(environment.os === "windows" ? /[^\\/:]*$/ : /[^/]*$/, "");
     try {
-      return files.list(folder === "" ? "." : folder.replace(/(?<=[^:])\/$/, "")).map((name) => folder + name);
+      return files.list(dir === "" ? "." : dir.replace(/(?<=[^:])\/$/, "")).map((name) => dir + name);
     } catch {
       return [];
     }

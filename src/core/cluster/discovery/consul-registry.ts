@@ -111,8 +111,8 @@ function readTls(
     }
   };
   const [cert, key, named] = [pem("cert", "CLIENT_CERT"), pem("key", "CLIENT_KEY"), pem("ca", "CACERT")];
-  const folder = fields.ca_path || env("CAPATH");
-  const authorities = named.ok && named.value === null && folder !== "" ? readFolder(folder, ports) : named;
+  const dir = fields.ca_path || env("CAPATH");
+  const authorities = named.ok && named.value === null && dir !== "" ? readDir(dir, ports) : named;
   const trustsAnyServer = fields.insecure_skip_verify || /^(?:0|f|false)$/i.test(env("HTTP_SSL_VERIFY"));
   const serverName = fields.address || env("TLS_SERVER_NAME") || null;
   if (!cert.ok) return cert;
@@ -122,14 +122,14 @@ function readTls(
 }
 
 /** Returns the concatenated contents of all readable files in a directory. */
-function readFolder(folder: string, { files }: SettingsPorts): Outcome<string> {
+function readDir(dir: string, { files }: SettingsPorts): Outcome<string> {
   try {
-    const read = files.list(folder).map((name) => readNamedFile(files, `${folder}/${name}`));
+    const read = files.list(dir).map((name) => readNamedFile(files, `${dir}/${name}`));
     const texts = read.flatMap((text) => (text.ok ? [text.value] : []));
-    return texts.length === 0 ? failed(`there are no certificates in ${folder}`) : done(texts.join("\n"));
+    return texts.length === 0 ? failed(`there are no certificates in ${dir}`) : done(texts.join("\n"));
   } catch (error) {
     if (!(error instanceof FileError)) throw error;
-    return failed(`open ${folder}: ${error.message}`);
+    return failed(`open ${dir}: ${error.message}`);
   }
 }
 

@@ -122,14 +122,14 @@ const formatVersion = 2;
  */
 export function openIdentity(ports: IdentityPorts, config: Config): Outcome<Identity> {
   const { files } = ports;
-  const folder = raftFolder(config);
-  files.makeFolder(folder);
-  const stored = readStored(files, `${folder}/node.json`);
+  const dir = raftDir(config);
+  files.makeDir(dir);
+  const stored = readStored(files, `${dir}/node.json`);
   if (!stored.ok) return stored;
   const own = chooseId(config, stored.value?.id ?? null);
   if (!own.ok) return own;
   const { id, notices } = own.value;
-  const peers = readPeers(files, `${folder}/peers.json`, id);
+  const peers = readPeers(files, `${dir}/peers.json`, id);
   if (!peers.ok) return peers;
   const members = peers.value ?? stored.value?.members ?? [];
   const checked = configuration(withOwnAddress(members, id, config.raftAdvertised.text));
@@ -139,11 +139,11 @@ export function openIdentity(ports: IdentityPorts, config: Config): Outcome<Iden
   // A single node needs no agreement about the ID.
   const found = stored.value?.cluster ?? (members.length > 0 ? nonce : null);
   const clusterId = forced === null ? found : forcedClusterId(forced.members, nonce, ports.hasher);
-  const index = isSuperseded(files, config.dataFolder) ? logIndex(0) : (stored.value?.index ?? logIndex(0));
+  const index = isSuperseded(files, config.dataDir) ? logIndex(0) : (stored.value?.index ?? logIndex(0));
   const text = identityText({ id, nonce, cluster: clusterId, members: checked.value.members, index });
-  if (text !== stored.value?.text) replaceText(files, `${folder}/node.json`, text, "synced");
-  discardSuperseded(files, config.dataFolder);
-  if (forced !== null) notices.push(`cluster configuration set from ${folder}/peers.json`);
+  if (text !== stored.value?.text) replaceText(files, `${dir}/node.json`, text, "synced");
+  discardSuperseded(files, config.dataDir);
+  if (forced !== null) notices.push(`cluster configuration set from ${dir}/peers.json`);
   return done({
     id,
     nonce,
@@ -158,25 +158,25 @@ export function openIdentity(ports: IdentityPorts, config: Config): Outcome<Iden
 
 /** Records that the members of `peers.json` apply from `index` on, so that they are not forced again. Throws FileError. */
 export function settlePeers(files: Files, config: Config, identity: Identity, index: LogIndex): void {
-  const folder = raftFolder(config);
+  const dir = raftDir(config);
   const { id, nonce, clusterId: cluster, configuration } = identity;
   const text = identityText({ id, nonce, cluster, members: configuration.members, index });
-  replaceText(files, `${folder}/node.json`, text, "synced");
-  files.rename(`${folder}/peers.json`, `${folder}/peers.info`);
-  files.syncFolder(folder);
+  replaceText(files, `${dir}/node.json`, text, "synced");
+  files.rename(`${dir}/peers.json`, `${dir}/peers.info`);
+  files.syncDir(dir);
 }
 
 /** Returns an error message if the data directory is rqlite's, as recognized by its log `raft.db`, or else null. Read-only. */
-export function foreignFolderError(files: Files, dataFolder: string): string | null {
-  if (!files.exists(`${dataFolder}/raft.db`) || files.exists(`${dataFolder}/raft/node.json`)) return null;
-  return `${dataFolder} is a data directory of rqlite, whose format is different: start with an empty data directory, and load a backup that rqlite has made`;
+export function foreignDirError(files: Files, dataDir: string): string | null {
+  if (!files.exists(`${dataDir}/raft.db`) || files.exists(`${dataDir}/raft/node.json`)) return null;
+  return `${dataDir} is a data directory of rqlite, whose format is different: start with an empty data directory, and load a backup that rqlite has made`;
 }
 
 /** Returns the identity of a stopped node, or null if the directory has none. Read-only. Throws FileError. */
-export const readIdentity = (files: Files, dataFolder: string): Outcome<StoredIdentity | null> =>
-  readStored(files, `${dataFolder}/raft/node.json`);
+export const readIdentity = (files: Files, dataDir: string): Outcome<StoredIdentity | null> =>
+  readStored(files, `${dataDir}/raft/node.json`);
 
-const raftFolder = ({ dataFolder }: Config): string => `${dataFolder}/raft`;
+const raftDir = ({ dataDir }: Config): string => `${dataDir}/raft`;
 
 /** Content of `raft/node.json`. */
 export interface StoredIdentity {

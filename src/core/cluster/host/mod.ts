@@ -2,7 +2,7 @@
 export { apiUrlOf } from "./api-url.ts";
 export {
   type Founder,
-  foreignFolderError,
+  foreignDirError,
   foundedClusterId,
   type Identity,
   memberObjects,

@@ -18,7 +18,7 @@ import type { ExtensionFile } from "../../sql/extensions/mod.ts";
 import type { SavedReceipts } from "../../storage/files/mod.ts";
 import {
   CancelTokenPool,
-  DataFolderSizes,
+  DataDirSizes,
   FilePacker,
   type ReaderPool,
   type ShortReads,
@@ -87,7 +87,7 @@ export class NodeHost implements RequestContext {
   readonly metrics: Metrics;
   readonly servedBy: string;
   readonly apiUrl: string;
-  readonly sizes: DataFolderSizes;
+  readonly sizes: DataDirSizes;
   readonly disk: FullDisk;
   readonly space: NodeDisk;
   readonly eraser: FileEraser;
@@ -216,10 +216,10 @@ export class NodeHost implements RequestContext {
       options,
     );
     this.disk = this.#replication.disk;
-    this.space = new NodeDisk(ports.files, config.dataFolder, sizes.segmentBytes);
+    this.space = new NodeDisk(ports.files, config.dataDir, sizes.segmentBytes);
     this.eraser = this.#replication.eraser;
     this.packer = new FilePacker((message, transfer) => this.toBackground(message, transfer));
-    this.sizes = new DataFolderSizes(ports, () => this.toBackground({ type: "measure" }));
+    this.sizes = new DataDirSizes(ports, () => this.toBackground({ type: "measure" }));
   }
 
   // Interface for requests and the service
@@ -313,7 +313,7 @@ export class NodeHost implements RequestContext {
 
   /** Whether this node has given up its data for a recovered cluster's, and so must not restore a backup instead. */
   get hasDiscardedData(): boolean {
-    return this.cluster.term > 0 && hasSurvivorCopy(this.#ports.files, this.#options.config.dataFolder);
+    return this.cluster.term > 0 && hasSurvivorCopy(this.#ports.files, this.#options.config.dataDir);
   }
 
   historyAt(term: Term): string {
@@ -383,7 +383,7 @@ export class NodeHost implements RequestContext {
   }
 
   #discardData(): void {
-    markSuperseded(this.#ports.files, this.#options.config.dataFolder);
+    markSuperseded(this.#ports.files, this.#options.config.dataDir);
     this.#lifeCycle.fail(supersededReason);
   }
 
@@ -393,7 +393,7 @@ export class NodeHost implements RequestContext {
     const { commitIndex } = this.node;
     this.#survivorCopy = "saving";
     try {
-      const path = await saveSurvivorCopy(this.snapshots, ports.files, config.dataFolder);
+      const path = await saveSurvivorCopy(this.snapshots, ports.files, config.dataDir);
       log.log(
         "store",
         `${risk}. This node's database is saved as ${path}: check it for missing writes, then delete it`,

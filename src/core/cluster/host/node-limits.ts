@@ -137,10 +137,10 @@ export function poolLimits({ readers, readOnlyConnectionsMax, memoryPlan }: Conf
 }
 
 /** Returns the settings that every thread with SQL needs. */
-export function threadSettings({ dataFolder, foreignKeys, slowQueryMs, statementBounds, requestKeysKeepMs }: Config) {
+export function threadSettings({ dataDir, foreignKeys, slowQueryMs, statementBounds, requestKeysKeepMs }: Config) {
   return {
     keysKeepMs: requestKeysKeepMs,
-    folder: dataFolder,
+    dir: dataDir,
     foreignKeys,
     slowMs: slowQueryMs > 0 ? slowQueryMs : Number.POSITIVE_INFINITY,
     bounds: statementBounds,

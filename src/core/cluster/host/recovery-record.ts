@@ -10,11 +10,11 @@ export interface RecoveryRecord {
   readonly clusterIds: readonly string[];
 }
 
-const pathIn = (dataFolder: string): string => `${dataFolder}/raft/recovery.json`;
+const pathIn = (dataDir: string): string => `${dataDir}/raft/recovery.json`;
 
 /** Returns null if the node was never recovered, or if the file is damaged. Throws FileError. */
-export function readRecovery(files: Files, dataFolder: string): RecoveryRecord | null {
-  const parsed = parseJson(readText(files, pathIn(dataFolder)) ?? "");
+export function readRecovery(files: Files, dataDir: string): RecoveryRecord | null {
+  const parsed = parseJson(readText(files, pathIn(dataDir)) ?? "");
   if (!parsed.ok || !isJsonObject(parsed.value)) return null;
   const { time_ms: timeMs, clusters } = parsed.value;
   return typeof timeMs === "number" && Array.isArray(clusters) ? { timeMs, clusterIds: clusters.map(String) } : null;
@@ -23,15 +23,15 @@ export function readRecovery(files: Files, dataFolder: string): RecoveryRecord |
 /** Adds a recovery to the record. `memberships` are the entries in the log from before it. Throws FileError. */
 export function recordRecovery(
   files: Files,
-  dataFolder: string,
+  dataDir: string,
   { timeMs, clusterId }: { readonly timeMs: number; readonly clusterId: string | null },
   memberships: readonly { readonly body: Uint8Array }[],
 ): void {
-  const clusters = new Set(readRecovery(files, dataFolder)?.clusterIds);
+  const clusters = new Set(readRecovery(files, dataDir)?.clusterIds);
   for (const { body } of memberships) {
     const decoded = decodeConfiguration(body);
     if (decoded.ok) clusters.add(decoded.value.clusterId);
   }
   if (clusterId !== null) clusters.add(clusterId);
-  replaceText(files, pathIn(dataFolder), `${JSON.stringify({ time_ms: timeMs, clusters: [...clusters] })}\n`, "synced");
+  replaceText(files, pathIn(dataDir), `${JSON.stringify({ time_ms: timeMs, clusters: [...clusters] })}\n`, "synced");
 }

@@ -6,11 +6,11 @@ const chunkBytes = 1024 * 1024;
 const dataFiles = /^(?:db\.sqlite|db\.sums|checkpoint|snapshot|truncation|receipts)$/;
 
 /** Durably saves the database of a survivor that is about to get the recovered cluster's. Resolves to the path of the SQLite file. */
-export async function saveSurvivorCopy(snapshots: SnapshotServer, files: Files, dataFolder: string): Promise<string> {
-  const scratch = `${dataFolder}/before-recovery.new`;
+export async function saveSurvivorCopy(snapshots: SnapshotServer, files: Files, dataDir: string): Promise<string> {
+  const scratch = `${dataDir}/before-recovery.new`;
   const snapshot = present(snapshots.open(), "a snapshot is available");
   const { pageCount, pageSize, checksum } = snapshot;
-  const path = `${dataFolder}/before-recovery-${checksum.toString(16)}.sqlite`;
+  const path = `${dataDir}/before-recovery-${checksum.toString(16)}.sqlite`;
   const file = files.open(scratch, "create");
   try {
     file.truncate(0);
@@ -22,7 +22,7 @@ export async function saveSurvivorCopy(snapshots: SnapshotServer, files: Files, 
       file.dataSync();
     }
     files.rename(scratch, path);
-    files.syncFolder(dataFolder);
+    files.syncDir(dataDir);
     return path;
   } finally {
     snapshot.release();
@@ -31,32 +31,30 @@ export async function saveSurvivorCopy(snapshots: SnapshotServer, files: Files, 
   }
 }
 
-export const hasSurvivorCopy = (files: Files, dataFolder: string): boolean =>
-  files.list(dataFolder).some((name) => name.startsWith("before-recovery-"));
+export const hasSurvivorCopy = (files: Files, dataDir: string): boolean =>
+  files.list(dataDir).some((name) => name.startsWith("before-recovery-"));
 
 /** The reason for which a node stops, and should be started again at once. */
 export const supersededReason =
   "the recovered cluster lacks entries of this node, so this node has to start again and copy the leader's database";
 
-const markOf = (dataFolder: string): string => `${dataFolder}/raft/superseded`;
+const markOf = (dataDir: string): string => `${dataDir}/raft/superseded`;
 
-export const isSuperseded = (files: Files, dataFolder: string): boolean => files.exists(markOf(dataFolder));
+export const isSuperseded = (files: Files, dataDir: string): boolean => files.exists(markOf(dataDir));
 
 /** Makes the next start discard this node's data. Only the leader's snapshot can replace it, and that may end at an earlier index. */
-export function markSuperseded(files: Files, dataFolder: string): void {
-  replaceText(files, markOf(dataFolder), "", "synced");
+export function markSuperseded(files: Files, dataDir: string): void {
+  replaceText(files, markOf(dataDir), "", "synced");
 }
 
 /** Deletes the log and the database if they are marked. The node keeps its ID, term and vote. Throws FileError. */
-export function discardSuperseded(files: Files, dataFolder: string): void {
-  if (!isSuperseded(files, dataFolder)) return;
-  for (const folder of [`${dataFolder}/log`, `${dataFolder}/changes`, dataFolder].filter((path) =>
-    files.exists(path),
-  )) {
-    const isData = (name: string): boolean => folder !== dataFolder || dataFiles.test(name);
-    for (const name of files.list(folder).filter(isData)) files.remove(`${folder}/${name}`);
-    files.syncFolder(folder);
+export function discardSuperseded(files: Files, dataDir: string): void {
+  if (!isSuperseded(files, dataDir)) return;
+  for (const dir of [`${dataDir}/log`, `${dataDir}/changes`, dataDir].filter((path) => files.exists(path))) {
+    const isData = (name: string): boolean => dir !== dataDir || dataFiles.test(name);
+    for (const name of files.list(dir).filter(isData)) files.remove(`${dir}/${name}`);
+    files.syncDir(dir);
   }
-  files.remove(markOf(dataFolder));
-  files.syncFolder(`${dataFolder}/raft`);
+  files.remove(markOf(dataDir));
+  files.syncDir(`${dataDir}/raft`);
 }

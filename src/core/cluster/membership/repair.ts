@@ -29,16 +29,15 @@ export async function removeFromOutside(
 }
 
 /** Moves the contents of a data directory into a new subdirectory, and returns its path. Throws FileError. */
-export function setAside(files: Files, folder: string): string {
+export function setAside(files: Files, dir: string): string {
   let number = 1;
-  while (files.exists(`${folder}/damaged-${number}`)) number++;
-  const place = `${folder}/damaged-${number}`;
+  while (files.exists(`${dir}/damaged-${number}`)) number++;
+  const place = `${dir}/damaged-${number}`;
   for (const inner of ["", "/log", "/raft"]) {
-    files.makeFolder(place + inner);
-    for (const name of files.list(folder + inner))
-      files.rename(`${folder}${inner}/${name}`, `${place}${inner}/${name}`);
-    files.syncFolder(place + inner);
-    files.syncFolder(folder + inner);
+    files.makeDir(place + inner);
+    for (const name of files.list(dir + inner)) files.rename(`${dir}${inner}/${name}`, `${place}${inner}/${name}`);
+    files.syncDir(place + inner);
+    files.syncDir(dir + inner);
   }
   return place;
 }

@@ -8,12 +8,12 @@ const asSize = (bytes: number): number => Math.min(Math.max(0, Math.floor(bytes)
 /** Reports this node's free disk space to peers and metrics, and the disk's faults to readiness probes. */
 export class NodeDisk {
   readonly #files: Pick<Files, "space" | "exists">;
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #segmentBytes: number;
 
-  constructor(files: Pick<Files, "space" | "exists">, folder: string, segmentBytes: number) {
+  constructor(files: Pick<Files, "space" | "exists">, dir: string, segmentBytes: number) {
     this.#files = files;
-    this.#folder = folder;
+    this.#dir = dir;
     this.#segmentBytes = segmentBytes;
   }
 
@@ -35,7 +35,7 @@ export class NodeDisk {
   /** Returns why the disk is unusable, or null. `waitMs` is how long the engine has been waiting for it. */
   fault(waitMs: number): string | null {
     if (waitMs >= diskStallMs) return `disk stalled: an access has not finished for ${Math.floor(waitMs / 1000)}s`;
-    return this.#files.exists(`${this.#folder}/hard-state`) ? null : "data directory is missing";
+    return this.#files.exists(`${this.#dir}/hard-state`) ? null : "data directory is missing";
   }
 
   #keptBytes({ totalBytes }: DiskSpace): number {
@@ -45,7 +45,7 @@ export class NodeDisk {
   /** Returns null if the file system does not tell. */
   measure(): DiskSpace | null {
     try {
-      return this.#files.space(this.#folder);
+      return this.#files.space(this.#dir);
     } catch {
       return null;
     }

@@ -16,7 +16,7 @@ interface ErasurePorts {
   readonly files: Files;
   readonly log: Logger;
   /** The data directory. */
-  readonly folder: string;
+  readonly dir: string;
   /** Aborted when the node begins to stop. */
   readonly stopping: AbortSignal;
 }
@@ -90,7 +90,7 @@ export class NodeErasure {
   /** Ignores file errors, since at worst the node repeats an erasure. */
   #withFile(use: (path: string) => void): void {
     try {
-      use(`${this.#ports.folder}/${fileName}`);
+      use(`${this.#ports.dir}/${fileName}`);
     } catch (error) {
       if (!(error instanceof FileError)) throw error;
     }

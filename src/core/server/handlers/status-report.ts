@@ -5,7 +5,7 @@ import type { NetworkStats } from "../../peers/transport/mod.ts";
 import type { Clock, Process } from "../../ports/mod.ts";
 import type { QueuedWrites } from "../../requests/queue/mod.ts";
 import type { PlainObject, PlainStruct } from "../../service/mod.ts";
-import type { FolderSizes } from "../../storage/work/mod.ts";
+import type { DirSizes } from "../../storage/work/mod.ts";
 import type { Monitoring, Profiles } from "../monitoring/mod.ts";
 import { storeReport } from "./store-report.ts";
 
@@ -42,7 +42,7 @@ export interface VacuumTimes {
 /** Values of `/status` that change while the node runs. */
 interface StatusState {
   /** Null while the store is not open. */
-  readonly sizes: FolderSizes | null;
+  readonly sizes: DirSizes | null;
   /** Number of named databases. Null: the cluster has never had any. */
   readonly databases: number | null;
   /** Null without a cluster key. */

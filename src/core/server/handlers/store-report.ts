@@ -3,10 +3,10 @@ import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { RoleName } from "../../consensus/raft/mod.ts";
 import type { PlainObject, PlainStruct } from "../../service/mod.ts";
-import type { FolderSizes } from "../../storage/work/mod.ts";
+import type { DirSizes } from "../../storage/work/mod.ts";
 
 /** Returns the section `store` of `/status` for an open store. It names a leader only if the node `hasBegun`. */
-export function storeReport(config: Config, host: NodeHost, sizes: FolderSizes, hasBegun: boolean): PlainObject {
+export function storeReport(config: Config, host: NodeHost, sizes: DirSizes, hasBegun: boolean): PlainObject {
   const { commitIndex } = host.node;
   const diskFull = host.disk.reason ?? host.disk.downloadError;
   const leader = hasBegun ? host.cluster.leaderMember : null;
@@ -20,9 +20,9 @@ export function storeReport(config: Config, host: NodeHost, sizes: FolderSizes, 
       ...(config.extensionPaths.length === 0 ? {} : { extensions: config.extensionPaths }),
       fk_constraints: config.foreignKeys,
     },
-    dir: config.dataFolder,
-    dir_size: sizes.folderBytes,
-    dir_size_friendly: friendlySize(sizes.folderBytes),
+    dir: config.dataDir,
+    dir_size: sizes.dirBytes,
+    dir_size_friendly: friendlySize(sizes.dirBytes),
     ...(diskFull === null ? {} : { disk_full: diskFull }),
     election_timeout: goDuration(config.electionTimeoutMs),
     fsm_index: commitIndex,
@@ -46,7 +46,7 @@ export function storeReport(config: Config, host: NodeHost, sizes: FolderSizes, 
     reap_timeout: goDuration(config.reapTimeoutMs),
     snapshot_interval: goDuration(config.checkpointIntervalMs),
     snapshot_store: {
-      dir: config.dataFolder,
+      dir: config.dataDir,
       dir_size: sizes.databaseBytes,
       snapshots: host.node.checkpointIndex === 0 ? [] : [String(host.node.checkpointIndex)],
     },
@@ -64,7 +64,7 @@ const stateNames: Readonly<Record<RoleName, string>> = {
   leader: "Leader",
 };
 
-function raftReport(config: Config, host: NodeHost, sizes: FolderSizes): PlainObject {
+function raftReport(config: Config, host: NodeHost, sizes: DirSizes): PlainObject {
   const { commitIndex, lastIndex, checkpointIndex, raftStatus } = host.node;
   const { members } = host.cluster.configuration;
   const voter = members.some((member) => member.id === host.cluster.id && member.voter);
@@ -115,11 +115,11 @@ function lastContact(host: NodeHost): number | string {
 }
 
 /** Reports the PRAGMA values that clients check, even where this engine has no such setting. */
-function sqliteReport(config: Config, host: NodeHost, sizes: FolderSizes): PlainObject {
+function sqliteReport(config: Config, host: NodeHost, sizes: DirSizes): PlainObject {
   const { pageSize, pageCount } = host.store.history.shape;
   // `db_size` is the logical size, while `size` is the file's size as of the last checkpoint.
   const databaseBytes = pageSize * pageCount;
-  const path = `${config.dataFolder}/db.sqlite`;
+  const path = `${config.dataDir}/db.sqlite`;
   const { foreignKeys } = config;
   const pragmas = {
     busy_timeout: "5000",

@@ -174,7 +174,7 @@ export function addNodeGauges(
       byLabel("kind", {
         log: last.logBytes,
         changes: last.changeBytes,
-        other: last.folderBytes - last.logBytes - last.changeBytes,
+        other: last.dirBytes - last.logBytes - last.changeBytes,
       }),
     );
     const disk = (open: NodeHost, part: "freeBytes" | "totalBytes"): Reading => open.space.measure()?.[part] ?? null;

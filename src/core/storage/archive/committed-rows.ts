@@ -28,11 +28,11 @@ interface StreamPart {
 
 /** Reads the row changes of committed entries from the log. Throws FileError. */
 export class CommittedRowsReader {
-  readonly #options: { readonly files: Files; readonly folder: string; readonly hasher: Hasher };
+  readonly #options: { readonly files: Files; readonly dir: string; readonly hasher: Hasher };
   /** Where the last call stopped. */
   #place: LogPlace | null = null;
 
-  constructor(options: { readonly files: Files; readonly folder: string; readonly hasher: Hasher }) {
+  constructor(options: { readonly files: Files; readonly dir: string; readonly hasher: Hasher }) {
     this.#options = options;
   }
 
@@ -88,9 +88,9 @@ export class CommittedRowsReader {
   }
 
   *#read(parts: readonly StreamPart[]): Generator<Uint8Array> {
-    const { files, folder } = this.#options;
+    const { files, dir } = this.#options;
     for (const { segment, position, length } of parts) {
-      const handle = files.open(segmentPath(folder, segment), "read");
+      const handle = files.open(segmentPath(dir, segment), "read");
       const bytes = new Uint8Array(length);
       handle.readAt(bytes, position);
       handle.close();

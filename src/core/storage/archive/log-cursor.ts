@@ -1,6 +1,6 @@
 import { type Hasher, type LogIndex, logIndex, type SegmentId } from "../../base/mod.ts";
 import type { FileHandle, Files } from "../../ports/mod.ts";
-import { logFolder, openUnlessGone, RecordFile, segmentIdsOf, segmentPath } from "../files/mod.ts";
+import { logDir, openUnlessGone, RecordFile, segmentIdsOf, segmentPath } from "../files/mod.ts";
 import {
   aligned,
   decodeEntryHeader,
@@ -35,7 +35,7 @@ interface OpenSegment {
 interface LogOptions {
   readonly files: Files;
   /** The data directory. */
-  readonly folder: string;
+  readonly dir: string;
   readonly hasher: Hasher;
 }
 
@@ -149,19 +149,15 @@ const startOf = ({ id, firstIndex }: SegmentHeader): LogPlace => ({
 });
 
 /** Returns the last checkpoint's position, if it is in this segment and not after `after`. Earlier entries may have been erased. */
-function checkpointIn(
-  { files, folder, hasher }: LogOptions,
-  { header }: OpenSegment,
-  after: LogIndex,
-): LogPlace | null {
-  const opened = RecordFile.open(files, folder, hasher);
+function checkpointIn({ files, dir, hasher }: LogOptions, { header }: OpenSegment, after: LogIndex): LogPlace | null {
+  const opened = RecordFile.open(files, dir, hasher);
   if (!opened.ok) return null;
   const { index, segment, position } = opened.value.record;
   opened.value.close();
   return segment === header.id && position > 0 && index <= after ? { index, segment, position } : null;
 }
 
-const segmentIds = ({ files, folder }: LogOptions): SegmentId[] => segmentIdsOf(files.list(logFolder(folder)));
+const segmentIds = ({ files, dir }: LogOptions): SegmentId[] => segmentIdsOf(files.list(logDir(dir)));
 
 /** Opens the segment in which the entry after `after` lies, or the log's first one. Returns null if there is none. */
 function findSegment(options: LogOptions, after: LogIndex): OpenSegment | null {
@@ -177,8 +173,8 @@ function findSegment(options: LogOptions, after: LogIndex): OpenSegment | null {
 }
 
 /** Returns null if there is no such segment, or it has no entry yet. */
-function openSegment({ files, folder, hasher }: LogOptions, id: SegmentId): OpenSegment | null {
-  const handle = openUnlessGone(files, segmentPath(folder, id));
+function openSegment({ files, dir, hasher }: LogOptions, id: SegmentId): OpenSegment | null {
+  const handle = openUnlessGone(files, segmentPath(dir, id));
   if (handle === null) return null;
   const bytes = new Uint8Array(segmentHeaderBytes);
   handle.readAt(bytes, 0);

@@ -1,6 +1,6 @@
 import { assert, type Hasher, joinBytes, type LogIndex, logIndex, present } from "../../base/mod.ts";
 import type { FileHandle, Files } from "../../ports/mod.ts";
-import { changesFolder, rowFilePath, rowFilesOf } from "../files/mod.ts";
+import { changesDir, rowFilePath, rowFilesOf } from "../files/mod.ts";
 import {
   type ArchivedPiece,
   behind,
@@ -79,7 +79,7 @@ export interface ArchiveLimits {
 export interface ArchiveOptions {
   readonly files: Files;
   /** The data directory. */
-  readonly folder: string;
+  readonly dir: string;
   readonly hasher: Hasher;
   /** Tells the operator which changes are lost. */
   readonly log: (text: string) => void;
@@ -126,11 +126,11 @@ export class RowArchive {
 
   /** Opens the archive and truncates a torn write at its end. Null if there is no archive. */
   static open(options: ArchiveOptions): RowArchive | null {
-    options.files.remove(`${changesFolder(options.folder)}/${draftName}`);
-    const firsts = rowFilesOf(options.files.list(changesFolder(options.folder)));
+    options.files.remove(`${changesDir(options.dir)}/${draftName}`);
+    const firsts = rowFilesOf(options.files.list(changesDir(options.dir)));
     if (firsts.length === 0) return null;
     // A killed process may have created the newest file without syncing the directory.
-    options.files.syncFolder(changesFolder(options.folder));
+    options.files.syncDir(changesDir(options.dir));
     const archive = new RowArchive(options);
     archive.#rowFiles = firsts.map((first) => ({ first, sizeBytes: sizeOf(options, first) }));
     archive.#recover();
@@ -140,7 +140,7 @@ export class RowArchive {
   /** Creates an archive for the changes after entry `after`, replacing any existing one. */
   static create(options: ArchiveOptions, after: LogIndex): RowArchive {
     RowArchive.remove(options);
-    options.files.makeFolder(changesFolder(options.folder));
+    options.files.makeDir(changesDir(options.dir));
     const archive = new RowArchive(options);
     archive.#through = after;
     archive.#begin();
@@ -148,11 +148,11 @@ export class RowArchive {
   }
 
   /** Removes all files, the oldest first. */
-  static remove({ files, folder }: Pick<ArchiveOptions, "files" | "folder">): void {
-    const firsts = rowFilesOf(files.list(changesFolder(folder)));
-    files.remove(`${changesFolder(folder)}/${draftName}`);
-    for (const first of firsts) files.remove(rowFilePath(folder, first));
-    if (firsts.length > 0) files.syncFolder(changesFolder(folder));
+  static remove({ files, dir }: Pick<ArchiveOptions, "files" | "dir">): void {
+    const firsts = rowFilesOf(files.list(changesDir(dir)));
+    files.remove(`${changesDir(dir)}/${draftName}`);
+    for (const first of firsts) files.remove(rowFilePath(dir, first));
+    if (firsts.length > 0) files.syncDir(changesDir(dir));
   }
 
   /** The changes of all entries after this one are here, up to `through`. */
@@ -179,8 +179,8 @@ export class RowArchive {
     const { sizeBytes } = this.#rowFiles[nth] ?? {};
     if (sizeBytes === undefined) return true;
     this.writeOut();
-    const { files, folder, hasher } = this.#options;
-    const handle = files.open(rowFilePath(folder, file), "read");
+    const { files, dir, hasher } = this.#options;
+    const handle = files.open(rowFilePath(dir, file), "read");
     try {
       const reader = new PieceReader(handle, hasher, 0);
       let reached = file - 1;
@@ -198,8 +198,8 @@ export class RowArchive {
   rewrite(file: LogIndex, change: (piece: ArchivedPiece) => ArchivedPiece): void {
     const rowFile = this.#rowFiles[this.files.indexOf(file)];
     if (rowFile === undefined) return;
-    const { files, folder, hasher } = this.#options;
-    const [draft, path] = [`${changesFolder(folder)}/${draftName}`, rowFilePath(folder, file)];
+    const { files, dir, hasher } = this.#options;
+    const [draft, path] = [`${changesDir(dir)}/${draftName}`, rowFilePath(dir, file)];
     const handle = files.open(draft, "create");
     let sizeBytes = 0;
     try {
@@ -219,7 +219,7 @@ export class RowArchive {
     }
     if (rowFile === this.#newest) this.close();
     files.rename(draft, path);
-    files.syncFolder(changesFolder(folder));
+    files.syncDir(changesDir(dir));
     this.#handle ??= files.open(path, "write");
     rowFile.sizeBytes = sizeBytes;
     this.#places.clear();
@@ -293,7 +293,7 @@ export class RowArchive {
   /** Returns false if only the newest file is left. */
   removeOldest(): boolean {
     if (this.#rowFiles.length === 1) return false;
-    this.#options.files.remove(rowFilePath(this.#options.folder, this.#oldest.first));
+    this.#options.files.remove(rowFilePath(this.#options.dir, this.#oldest.first));
     this.#rowFiles.shift();
     return true;
   }
@@ -346,23 +346,23 @@ export class RowArchive {
 
   /** Syncs the current file, and starts a new one for the entries after `through`. */
   #begin(): void {
-    const { files, folder } = this.#options;
+    const { files, dir } = this.#options;
     if (this.#handle !== null) this.sync();
     this.close();
     const first = logIndex(this.#through + 1);
-    this.#handle = files.open(rowFilePath(folder, first), "create");
-    files.syncFolder(changesFolder(folder));
+    this.#handle = files.open(rowFilePath(dir, first), "create");
+    files.syncDir(changesDir(dir));
     this.#rowFiles.push({ first, sizeBytes: 0 });
     this.#coveredThrough = this.#through;
   }
 
   /** Finds the end of the newest file, and truncates whatever follows its last complete entry. */
   #recover(): void {
-    const { files, folder, hasher } = this.#options;
+    const { files, dir, hasher } = this.#options;
     const newest = this.#newest;
     this.#through = logIndex(newest.first - 1);
     newest.sizeBytes = 0;
-    const handle = files.open(rowFilePath(folder, newest.first), "write");
+    const handle = files.open(rowFilePath(dir, newest.first), "write");
     this.#handle = handle;
     const reader = new PieceReader(handle, hasher, 0);
     for (let piece = reader.next(); piece !== null && piece.index > this.#through; piece = reader.next()) {
@@ -378,10 +378,10 @@ export class RowArchive {
 
   /** Returns the pieces after a position in one file. Null if the file is corrupt. */
   #readFile(nth: number, after: RowPosition, bytesMax: number): FoundPieces | null {
-    const { files, folder, hasher } = this.#options;
+    const { files, dir, hasher } = this.#options;
     const { first, sizeBytes } = present(this.#rowFiles[nth], "the file is known");
     const next = this.#rowFiles[nth + 1];
-    const handle = files.open(rowFilePath(folder, first), "read");
+    const handle = files.open(rowFilePath(dir, first), "read");
     try {
       const known = this.#places.get(keyOf(first, after));
       const reader = new PieceReader(handle, hasher, known ?? 0);
@@ -421,13 +421,13 @@ export class RowArchive {
   #dropDamaged(nth: number): void {
     const { first } = present(this.#rowFiles[nth], "the file is known");
     this.removeThrough(first);
-    const path = rowFilePath(this.#options.folder, first);
+    const path = rowFilePath(this.#options.dir, first);
     this.#options.log(`${path} is damaged: this node has no row changes up to entry ${this.after} any more`);
   }
 }
 
-function sizeOf({ files, folder }: ArchiveOptions, first: LogIndex): number {
-  const handle = files.open(rowFilePath(folder, first), "read");
+function sizeOf({ files, dir }: ArchiveOptions, first: LogIndex): number {
+  const handle = files.open(rowFilePath(dir, first), "read");
   const sizeBytes = handle.sizeBytes();
   handle.close();
   return sizeBytes;

@@ -145,8 +145,8 @@ export class RowArchiver {
   }
 
   #limits({ bytesMax, neededAfter, neededBytesMax }: ArchiveCommand, { sizeBytes }: RowArchive): ArchiveLimits {
-    const { files, folder } = this.#options;
-    const roomBytes = files.space(folder).freeBytes + sizeBytes;
+    const { files, dir } = this.#options;
+    const roomBytes = files.space(dir).freeBytes + sizeBytes;
     return {
       bytesMax: Math.min(bytesMax, roomBytes * shareMax),
       neededAfter,

@@ -16,10 +16,10 @@ export class BackgroundFetches {
 
   /** `older` is the current database file, whose pages are reused where they are equal. */
   begin(id: number, shape: ImageShape, older: string): void {
-    const { files, folder, hasher } = this.#ports;
+    const { files, dir, hasher } = this.#ports;
     this.drop(true);
     this.#withDiskSpace(id, () => {
-      this.#current = { id, fetch: new SnapshotFetch(files, folder, hasher, shape, older) };
+      this.#current = { id, fetch: new SnapshotFetch(files, dir, hasher, shape, older) };
       this.#requestMore(id, this.#current.fetch, 0);
     });
   }
@@ -39,7 +39,7 @@ export class BackgroundFetches {
   drop(isNeeded: boolean): void {
     this.#current?.fetch.close();
     this.#current = null;
-    if (!isNeeded) this.#ports.files.remove(`${this.#ports.folder}/${fetchFile}`);
+    if (!isNeeded) this.#ports.files.remove(`${this.#ports.dir}/${fetchFile}`);
   }
 
   /** Deletes the partial file that an interrupted transfer has left for resuming. */

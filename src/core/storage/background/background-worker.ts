@@ -3,10 +3,10 @@ import { unlessDiskFull } from "../../ports/mod.ts";
 import { type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
 import { RowArchiver } from "../archive/mod.ts";
 import {
-  changesFolder,
+  changesDir,
   databaseFile,
   FilePages,
-  logFolder,
+  logDir,
   makeReserve,
   makeSpare,
   openUnlessGone,
@@ -29,10 +29,10 @@ type Handlers<Word extends string> = MessageHandlers<Extract<ToBackground, { typ
 
 /** Returns the background thread's message handlers. They run slow jobs that need no connection to the live database. */
 export function backgroundWorker(parts: BackgroundParts): MessageHandlers<ToBackground> {
-  const { files, folder, hasher, post } = parts;
+  const { files, dir, hasher, post } = parts;
   const imageNames = new ImageNames();
   const fetches = new BackgroundFetches(parts, imageNames);
-  const rows = new RowArchiver({ files, folder, hasher, log: (reason) => post({ type: "rows-lost", reason }) });
+  const rows = new RowArchiver({ files, dir, hasher, log: (reason) => post({ type: "rows-lost", reason }) });
   /** The file that checkpoints update: `db.sqlite`, until a checkpoint replaces it with an image. */
   let base = databaseFile;
   const sizeOfFile = (path: string): number => {
@@ -53,22 +53,22 @@ export function backgroundWorker(parts: BackgroundParts): MessageHandlers<ToBack
       };
       post(unlessDiskFull(make, (reason) => ({ type: "spare-failed", path, reason })));
     },
-    "make-reserve": ({ sizeBytes }) => makeReserve(files, folder, sizeBytes),
+    "make-reserve": ({ sizeBytes }) => makeReserve(files, dir, sizeBytes),
     checkpoint({ command, receipts }) {
       const { index } = command;
       base = command.base;
-      saveReceipts(files, folder, hasher, receipts);
+      saveReceipts(files, dir, hasher, receipts);
       const copy = (): FromBackground => ({
         type: "checkpoint-done",
         index,
-        baseBytes: runCheckpoint(files, folder, hasher, command),
+        baseBytes: runCheckpoint(files, dir, hasher, command),
       });
       post(unlessDiskFull(copy, (reason) => ({ type: "checkpoint-failed", index, reason })));
     },
-    "image-drop": ({ file }) => removeBase(files, folder, file),
+    "image-drop": ({ file }) => removeBase(files, dir, file),
     "image-ask"({ id, file, pageSize, ask }) {
       // An image that checkpoints update no longer matches its entry.
-      const handle = file === base ? null : openUnlessGone(files, `${folder}/${file}`);
+      const handle = file === base ? null : openUnlessGone(files, `${dir}/${file}`);
       const bytes = handle && encodePageChunk(new FilePages(handle, pageSize), ask, hasher);
       handle?.close();
       post({ type: "image-chunk", id, bytes }, bytes === null ? [] : [bytes.buffer]);
@@ -91,12 +91,12 @@ export function backgroundWorker(parts: BackgroundParts): MessageHandlers<ToBack
       post({ type: "rows-erased", isDone: command === null || rows.erase(command) });
     },
     measure() {
-      const logBytes = sizeOf(logFolder(folder));
-      const changeBytes = sizeOf(changesFolder(folder));
-      const folderBytes = logBytes + changeBytes + sizeOf(folder) + sizeOf(`${folder}/raft`);
-      const databaseBytes = sizeOfFile(`${folder}/${base}`);
-      const databaseModifiedMs = files.modifiedMs(`${folder}/${base}`);
-      post({ type: "measured", sizes: { folderBytes, databaseBytes, databaseModifiedMs, logBytes, changeBytes } });
+      const logBytes = sizeOf(logDir(dir));
+      const changeBytes = sizeOf(changesDir(dir));
+      const dirBytes = logBytes + changeBytes + sizeOf(dir) + sizeOf(`${dir}/raft`);
+      const databaseBytes = sizeOfFile(`${dir}/${base}`);
+      const databaseModifiedMs = files.modifiedMs(`${dir}/${base}`);
+      post({ type: "measured", sizes: { dirBytes, databaseBytes, databaseModifiedMs, logBytes, changeBytes } });
     },
   };
 }
@@ -106,7 +106,7 @@ const checkTimedOut = (timeoutMs: number): string =>
 
 /** Returns the handlers that store and check uploaded database files. */
 function uploads(parts: BackgroundParts, imageNames: ImageNames): Handlers<"upload"> {
-  const { files, folder, post } = parts;
+  const { files, dir, post } = parts;
   /** The uploads in progress. A rejected upload is removed. */
   const open = new Map<RequestId, Upload>();
   const drop = (id: RequestId): void => {
@@ -121,15 +121,15 @@ function uploads(parts: BackgroundParts, imageNames: ImageNames): Handlers<"uplo
   const withDiskSpace = (id: RequestId, act: () => void): void =>
     unlessDiskFull(act, (reason) => refuse(id, "no-room", reason));
   const keep = (id: RequestId, upload: Upload, { shape, hashes, warning, hasDatabases }: CheckedPages): void => {
-    const file = imageNames.next(files.list(folder));
-    writeSums(files, folder, file, hashes);
-    upload.keep(`${folder}/${file}`, folder);
+    const file = imageNames.next(files.list(dir));
+    writeSums(files, dir, file, hashes);
+    upload.keep(`${dir}/${file}`, dir);
     open.delete(id);
     post({ type: "upload-checked", id, image: { file, ...shape }, hasDatabases, warning });
   };
   return {
     "upload-begin": ({ id }) =>
-      withDiskSpace(id, () => open.set(id, new Upload(files, `${folder}/${uploadName(id)}`, declaredBytes))),
+      withDiskSpace(id, () => open.set(id, new Upload(files, `${dir}/${uploadName(id)}`, declaredBytes))),
     "upload-chunk": ({ id, bytes }) =>
       withDiskSpace(id, () => {
         open.get(id)?.append(bytes);

@@ -22,8 +22,8 @@ const littleEndian = (hashes: BigUint64Array<ArrayBuffer>): Uint8Array<ArrayBuff
 };
 
 /** Writes and syncs the hashes of a base file that is not in use yet. Does not sync the directory. */
-export function writeSums(files: Files, folder: string, base: string, hashes: BigUint64Array<ArrayBuffer>): void {
-  const handle = files.open(`${folder}/${sumsNameOf(base)}`, "create");
+export function writeSums(files: Files, dir: string, base: string, hashes: BigUint64Array<ArrayBuffer>): void {
+  const handle = files.open(`${dir}/${sumsNameOf(base)}`, "create");
   handle.truncate(0);
   if (hashes.length > 0) handle.writeAt(littleEndian(hashes), 0);
   handle.dataSync();
@@ -31,20 +31,20 @@ export function writeSums(files: Files, folder: string, base: string, hashes: Bi
 }
 
 /** Removes a base file and its hashes. */
-export function removeBase(files: Files, folder: string, base: string): void {
-  files.remove(`${folder}/${base}`);
-  files.remove(`${folder}/${sumsNameOf(base)}`);
+export function removeBase(files: Files, dir: string, base: string): void {
+  files.remove(`${dir}/${base}`);
+  files.remove(`${dir}/${sumsNameOf(base)}`);
 }
 
 /** Returns the hashes of all pages of a base file, computed from its bytes. */
 export function hashPages(
   files: Files,
-  folder: string,
+  dir: string,
   hasher: Hasher,
   { base, pageSize, pageCount }: { readonly base: string; readonly pageSize: number; readonly pageCount: number },
 ): BigUint64Array<ArrayBuffer> {
   const hashes = new BigUint64Array(pageCount);
-  const handle = files.open(`${folder}/${base}`, "read");
+  const handle = files.open(`${dir}/${base}`, "read");
   const window = new Uint8Array(Math.max(scanBytes, pageSize));
   const windowPages = Math.floor(window.length / pageSize);
   for (let first = 1; first <= pageCount; first += windowPages) {
@@ -60,8 +60,8 @@ export function hashPages(
 export const checksumOf = (hashes: BigUint64Array): bigint => hashes.reduce((checksum, hash) => checksum ^ hash, 0n);
 
 /** Returns the rolling checksum of the stored hashes, or null if their file is missing or has a different page count. */
-export function sumsChecksum(files: Files, folder: string, base: string, pageCount: number): bigint | null {
-  const path = `${folder}/${sumsNameOf(base)}`;
+export function sumsChecksum(files: Files, dir: string, base: string, pageCount: number): bigint | null {
+  const path = `${dir}/${sumsNameOf(base)}`;
   if (!files.exists(path)) return null;
   const handle = files.open(path, "read");
   const bytes = new Uint8Array(pageCount * sumBytes);
@@ -80,13 +80,13 @@ export function sumsChecksum(files: Files, folder: string, base: string, pageCou
 }
 
 /** Writes the hashes of a base file if they are missing. Call it only while the file is not in use. */
-export function ensureSums(files: Files, folder: string, hasher: Hasher, base: string, pageSize: number): void {
-  const path = `${folder}/${base}`;
-  if (files.exists(`${folder}/${sumsNameOf(base)}`) || !files.exists(path)) return;
+export function ensureSums(files: Files, dir: string, hasher: Hasher, base: string, pageSize: number): void {
+  const path = `${dir}/${base}`;
+  if (files.exists(`${dir}/${sumsNameOf(base)}`) || !files.exists(path)) return;
   const handle = files.open(path, "read");
   const pageCount = Math.floor(handle.sizeBytes() / pageSize);
   handle.close();
-  writeSums(files, folder, base, hashPages(files, folder, hasher, { base, pageSize, pageCount }));
+  writeSums(files, dir, base, hashPages(files, dir, hasher, { base, pageSize, pageCount }));
 }
 
 /** Updates the hash file for the pages that a checkpoint copies. */
@@ -95,8 +95,8 @@ export class SumsWriter {
   readonly #hasher: Hasher;
   readonly #pageSize: number;
 
-  constructor(files: Files, folder: string, hasher: Hasher, base: string, pageSize: number) {
-    this.#handle = files.open(`${folder}/${sumsNameOf(base)}`, "create");
+  constructor(files: Files, dir: string, hasher: Hasher, base: string, pageSize: number) {
+    this.#handle = files.open(`${dir}/${sumsNameOf(base)}`, "create");
     this.#hasher = hasher;
     this.#pageSize = pageSize;
   }
@@ -131,11 +131,11 @@ export class BaseFile {
   readonly #blocks = new Map<number, DataView<ArrayBuffer>>();
 
   /** Throws FileError. */
-  constructor(files: Files, folder: string, hasher: Hasher, name: string) {
+  constructor(files: Files, dir: string, hasher: Hasher, name: string) {
     this.#name = name;
     this.#hasher = hasher;
-    this.#pages = files.open(`${folder}/${name}`, "read");
-    this.#sums = files.open(`${folder}/${sumsNameOf(name)}`, "read");
+    this.#pages = files.open(`${dir}/${name}`, "read");
+    this.#sums = files.open(`${dir}/${sumsNameOf(name)}`, "read");
   }
 
   /** Reads raw bytes and returns how many were read. Call `verify` on each page before using it. */

@@ -35,8 +35,8 @@ export class RecordFile {
   }
 
   /** The error says why the record is unusable. Throws FileError. */
-  static open(files: Files, folder: string, hasher: Hasher): Outcome<RecordFile> {
-    const slots = SlotFile.open(files, folder, checkpointFile, SlotKind.checkpoint, hasher);
+  static open(files: Files, dir: string, hasher: Hasher): Outcome<RecordFile> {
+    const slots = SlotFile.open(files, dir, checkpointFile, SlotKind.checkpoint, hasher);
     if (!slots.ok) return slots;
     const { payload } = slots.value;
     const record = payload === null ? done(initialRecord) : decodeCheckpointRecord(payload);
@@ -64,17 +64,17 @@ export class RecordFile {
  * Durably records that an image has replaced the database and that the log starts after it. This record has its own
  * file, because the background thread may be writing the old database's checkpoint record. Throws FileError.
  */
-export function saveSnapshot(files: Files, folder: string, hasher: Hasher, record: CheckpointRecord): void {
-  const slots = SlotFile.open(files, folder, snapshotFile, SlotKind.snapshot, hasher);
+export function saveSnapshot(files: Files, dir: string, hasher: Hasher, record: CheckpointRecord): void {
+  const slots = SlotFile.open(files, dir, snapshotFile, SlotKind.snapshot, hasher);
   assert(slots.ok, "the file was whole when the node started");
   slots.value.save(encodeCheckpointRecord(record));
   slots.value.close();
 }
 
 /** At startup, adopts a snapshot that was installed after the last checkpoint. The error says why its record is unusable. */
-export function adoptSnapshot(files: Files, folder: string, hasher: Hasher, file: RecordFile): Outcome<null> {
-  if (!files.exists(`${folder}/${snapshotFile}`)) return done(null);
-  const slots = SlotFile.open(files, folder, snapshotFile, SlotKind.snapshot, hasher);
+export function adoptSnapshot(files: Files, dir: string, hasher: Hasher, file: RecordFile): Outcome<null> {
+  if (!files.exists(`${dir}/${snapshotFile}`)) return done(null);
+  const slots = SlotFile.open(files, dir, snapshotFile, SlotKind.snapshot, hasher);
   if (!slots.ok) return slots;
   const { payload } = slots.value;
   slots.value.close();
@@ -91,16 +91,16 @@ export function adoptSnapshot(files: Files, folder: string, hasher: Hasher, file
  * At shutdown, removes the settings from an installed snapshot's record once a checkpoint has superseded it. Older
  * releases read that record too, and could not start with settings in it. Throws FileError.
  */
-export function dropSnapshotSettings(files: Files, folder: string, hasher: Hasher): void {
-  if (!files.exists(`${folder}/${snapshotFile}`)) return;
-  const slots = SlotFile.open(files, folder, snapshotFile, SlotKind.snapshot, hasher);
+export function dropSnapshotSettings(files: Files, dir: string, hasher: Hasher): void {
+  if (!files.exists(`${dir}/${snapshotFile}`)) return;
+  const slots = SlotFile.open(files, dir, snapshotFile, SlotKind.snapshot, hasher);
   assert(slots.ok, "the file was whole when the node started");
   const { payload } = slots.value;
   const snapshot = payload === null ? done(null) : decodeCheckpointRecord(payload);
   assert(snapshot.ok, "the record was readable when the node started");
   const { value } = snapshot;
   if (value !== null && value.settings !== null) {
-    const file = RecordFile.open(files, folder, hasher);
+    const file = RecordFile.open(files, dir, hasher);
     assert(file.ok, "the record was whole when the node started");
     if (value.index <= file.value.record.index) slots.value.save(encodeCheckpointRecord({ ...value, settings: null }));
     file.value.close();
@@ -112,15 +112,15 @@ export function dropSnapshotSettings(files: Files, folder: string, hasher: Hashe
  * Renames the last checkpoint's image to `db.sqlite` and updates the record, resuming an interrupted attempt if
  * necessary. No thread may be reading, because threads open base files by name. Throws FileError.
  */
-export function renameBase(files: Files, folder: string, file: RecordFile): void {
+export function renameBase(files: Files, dir: string, file: RecordFile): void {
   const { record } = file;
   if (record.base === databaseFile) return;
-  const path = `${folder}/${record.base}`;
-  const sumsPath = `${folder}/${sumsNameOf(record.base)}`;
+  const path = `${dir}/${record.base}`;
+  const sumsPath = `${dir}/${sumsNameOf(record.base)}`;
   // The hashes of the old database don't apply to the new one.
-  if (files.exists(path) && !files.exists(sumsPath)) files.remove(`${folder}/${sumsNameOf(databaseFile)}`);
-  if (files.exists(path)) files.rename(path, `${folder}/${databaseFile}`);
-  if (files.exists(sumsPath)) files.rename(sumsPath, `${folder}/${sumsNameOf(databaseFile)}`);
-  files.syncFolder(folder);
+  if (files.exists(path) && !files.exists(sumsPath)) files.remove(`${dir}/${sumsNameOf(databaseFile)}`);
+  if (files.exists(path)) files.rename(path, `${dir}/${databaseFile}`);
+  if (files.exists(sumsPath)) files.rename(sumsPath, `${dir}/${sumsNameOf(databaseFile)}`);
+  files.syncDir(dir);
   file.save({ ...record, base: databaseFile });
 }

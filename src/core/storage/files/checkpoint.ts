@@ -20,12 +20,12 @@ const batchBytes = 1024 * 1024;
  * unverified, because this process verified each when it wrote or recovered it. At the end, the page hashes must match the rolling
  * checksum.
  */
-export function runCheckpoint(files: Files, folder: string, hasher: Hasher, command: CheckpointCommand): number {
-  return withReserve(files, folder, () => copyToBase(files, folder, hasher, command));
+export function runCheckpoint(files: Files, dir: string, hasher: Hasher, command: CheckpointCommand): number {
+  return withReserve(files, dir, () => copyToBase(files, dir, hasher, command));
 }
 
-function copyToBase(files: Files, folder: string, hasher: Hasher, command: CheckpointCommand): number {
-  const opened = RecordFile.open(files, folder, hasher);
+function copyToBase(files: Files, dir: string, hasher: Hasher, command: CheckpointCommand): number {
+  const opened = RecordFile.open(files, dir, hasher);
   assert(opened.ok, "the record was whole when the node started");
   const recordFile = opened.value;
   try {
@@ -33,8 +33,8 @@ function copyToBase(files: Files, folder: string, hasher: Hasher, command: Check
       command;
     assert(recordFile.record.target <= index, "a checkpoint that was cut short is never followed by one to less");
     recordFile.save({ ...recordFile.record, target: index });
-    copyPages(files, folder, hasher, command);
-    assert(sumsChecksum(files, folder, base, pageCount) === checksum, `the pages at ${index} are those of the log`);
+    copyPages(files, dir, hasher, command);
+    assert(sumsChecksum(files, dir, base, pageCount) === checksum, `the pages at ${index} are those of the log`);
     const at = { index, term, entryChecksum, segment, position };
     recordFile.save({ ...at, pageSize, pageCount, checksum, target: index, base, membership, settings });
     return pageCount * pageSize;
@@ -44,12 +44,12 @@ function copyToBase(files: Files, folder: string, hasher: Hasher, command: Check
 }
 
 /** Copies the order's pages and their hashes to the base file, adjusts the length of both, and syncs them. */
-function copyPages(files: Files, folder: string, hasher: Hasher, command: CheckpointCommand): void {
+function copyPages(files: Files, dir: string, hasher: Hasher, command: CheckpointCommand): void {
   const { pageSize, pageCount, pgnos } = command;
-  const segments = new LogPages(files, folder, hasher);
-  const base = files.open(`${folder}/${command.base}`, "create");
+  const segments = new LogPages(files, dir, hasher);
+  const base = files.open(`${dir}/${command.base}`, "create");
   const writer = new SyncingWriter(base);
-  const sums = new SumsWriter(files, folder, hasher, command.base, pageSize);
+  const sums = new SumsWriter(files, dir, hasher, command.base, pageSize);
   try {
     const batch = new Uint8Array(Math.max(batchBytes, pageSize));
     for (let row = 0; row < pgnos.length; ) {

@@ -23,7 +23,7 @@ interface SpaceUsers {
  * space for the next checkpoint and some log, so that rows can always be deleted and replaced.
  */
 export class DiskSpaceGuard {
-  readonly #options: Pick<StorageOptions, "files" | "folder" | "segmentBytes" | "wantCheckpoint">;
+  readonly #options: Pick<StorageOptions, "files" | "dir" | "segmentBytes" | "wantCheckpoint">;
   readonly #users: SpaceUsers;
   /** The segment in which the last early checkpoint was requested. */
   #askedIn: SegmentId | null = null;
@@ -33,10 +33,7 @@ export class DiskSpaceGuard {
   /** On a leader: the largest database that the disks of a majority of the voters can hold. */
   majorityBytesMax = Number.POSITIVE_INFINITY;
 
-  constructor(
-    options: Pick<StorageOptions, "files" | "folder" | "segmentBytes" | "wantCheckpoint">,
-    users: SpaceUsers,
-  ) {
+  constructor(options: Pick<StorageOptions, "files" | "dir" | "segmentBytes" | "wantCheckpoint">, users: SpaceUsers) {
     this.#options = options;
     this.#users = users;
   }
@@ -62,8 +59,8 @@ export class DiskSpaceGuard {
 
   /** Checks that the log can take any more entries at all. The error says why not. */
   checkLog(): Outcome<null> {
-    const { files, folder, segmentBytes } = this.#options;
-    const isFull = isReserveSpent(files, folder) && files.space(folder).freeBytes < segmentBytes;
+    const { files, dir, segmentBytes } = this.#options;
+    const isFull = isReserveSpent(files, dir) && files.space(dir).freeBytes < segmentBytes;
     return isFull ? failed("no room for the log: the disk is full") : done(null);
   }
 
@@ -79,8 +76,8 @@ export class DiskSpaceGuard {
 
   /** `newSegmentBytes` is the size of the segments that would have to be created. */
   #check(newSegmentBytes: number, isGrowing: boolean): Outcome<null> {
-    const { files, folder, segmentBytes } = this.#options;
-    const { freeBytes, totalBytes } = files.space(folder);
+    const { files, dir, segmentBytes } = this.#options;
+    const { freeBytes, totalBytes } = files.space(dir);
     const leftBytes = freeBytes - this.#checkpointBytes - newSegmentBytes;
     this.#isTight = leftBytes < reservedSpaceBytes(segmentBytes, totalBytes);
     if (this.#isTight && this.#users.spares.trim()) return this.#check(newSegmentBytes, isGrowing);

@@ -235,11 +235,11 @@ export class EntryLog {
 
   /** Throws FileError if a file that a restart needs was deleted. Writes to an open file would still succeed, and then be lost. */
   checkFiles(base: string): void {
-    const { files, folder } = this.#options;
+    const { files, dir } = this.#options;
     const { table, last } = this;
     const oldest = table.at(logIndex(Math.min(table.start.index + 1, last.index)));
-    const segments = [oldest, last].filter(({ position }) => position > 0).map((at) => segmentPath(folder, at.segment));
-    const lost = [...segments, `${folder}/${hardStateFile}`, `${folder}/${base}`].find((path) => !files.exists(path));
+    const segments = [oldest, last].filter(({ position }) => position > 0).map((at) => segmentPath(dir, at.segment));
+    const lost = [...segments, `${dir}/${hardStateFile}`, `${dir}/${base}`].find((path) => !files.exists(path));
     if (lost !== undefined) throw new FileError("ENOENT", `${lost} was deleted, so this node can't keep any write`);
   }
 
@@ -256,11 +256,11 @@ export class EntryLog {
   truncateFrom(index: LogIndex): void {
     this.flush();
     const last = this.table.at(logIndex(index - 1));
-    const { files, folder, hasher } = this.#options;
+    const { files, dir, hasher } = this.#options;
     saveLogEnd(this.#options, last);
     this.writer.restart(last, last);
-    clearAfterEnd(files, folder, hasher, last, last, this.#tail(last.segment, last.position));
-    saveLogEnd(this.#options, newestAt(files, folder, last));
+    clearAfterEnd(files, dir, hasher, last, last, this.#tail(last.segment, last.position));
+    saveLogEnd(this.#options, newestAt(files, dir, last));
     this.table.truncateFrom(index);
     this.memberships.truncateFrom(index);
     this.settings.truncateFrom(index);
@@ -291,7 +291,7 @@ export class EntryLog {
    */
   eraseAroundEntries(): void {
     this.flush();
-    const { files, folder, hasher } = this.#options;
+    const { files, dir, hasher } = this.#options;
     const { table, writer } = this;
     const { start } = table;
     const ends = new Map<SegmentId, number>();
@@ -303,7 +303,7 @@ export class EntryLog {
     for (const [segment, position] of ends) {
       // Such a segment has no file yet.
       if (position === 0) continue;
-      const handle = files.open(segmentPath(folder, segment), "write");
+      const handle = files.open(segmentPath(dir, segment), "write");
       try {
         if (segment === start.segment) zero(handle, segmentHeaderBytes, start.position);
         zero(handle, position, handle.sizeBytes());
@@ -322,7 +322,7 @@ export class EntryLog {
   /** Returns the segment's bytes from `position` on. */
   #tail(segment: SegmentId, position: number): Uint8Array {
     if (position === 0) return new Uint8Array(0);
-    const handle = this.#options.files.open(segmentPath(this.#options.folder, segment), "read");
+    const handle = this.#options.files.open(segmentPath(this.#options.dir, segment), "read");
     const bytes = new Uint8Array(handle.sizeBytes() - position);
     handle.readAt(bytes, position);
     handle.close();

@@ -18,7 +18,7 @@ export interface LogBuffer {
 /** Reads pages from the log's segments, which are opened when first used. Throws FileError. */
 export class LogPages {
   readonly #files: Files;
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #hasher: Hasher;
   readonly #open = new Map<number, FileHandle>();
   /** Word-aligned scratch buffers. */
@@ -27,9 +27,9 @@ export class LogPages {
   #record = new Uint8Array(0);
   #recordWords = wordsOf(this.#record);
 
-  constructor(files: Files, folder: string, hasher: Hasher) {
+  constructor(files: Files, dir: string, hasher: Hasher) {
     this.#files = files;
-    this.#folder = folder;
+    this.#dir = dir;
     this.#hasher = hasher;
   }
 
@@ -86,7 +86,7 @@ export class LogPages {
     if (buffered > 0) return buffered;
     let handle = this.#open.get(segment);
     if (handle === undefined) {
-      handle = this.#files.open(segmentPath(this.#folder, segment), "read");
+      handle = this.#files.open(segmentPath(this.#dir, segment), "read");
       this.#open.set(segment, handle);
     }
     return handle.readAt(into, position);

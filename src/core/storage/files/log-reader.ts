@@ -38,12 +38,12 @@ const storedBytes = (table: EntryTable, index: LogIndex): number => table.at(ind
 /** Reads entries back from the segment files. A corrupt entry fails an assertion. Throws FileError. */
 export class LogReader {
   readonly #files: Files;
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #hasher: Hasher;
 
-  constructor({ files, folder, hasher }: { files: Files; folder: string; hasher: Hasher }) {
+  constructor({ files, dir, hasher }: { files: Files; dir: string; hasher: Hasher }) {
     this.#files = files;
-    this.#folder = folder;
+    this.#dir = dir;
     this.#hasher = hasher;
   }
 
@@ -149,7 +149,7 @@ export class LogReader {
   }
 
   #withSegment<T>(id: SegmentId, act: (open: OpenSegment) => T): T {
-    const handle = this.#files.open(segmentPath(this.#folder, id), "read");
+    const handle = this.#files.open(segmentPath(this.#dir, id), "read");
     try {
       const bytes = new Uint8Array(segmentHeaderBytes);
       handle.readAt(bytes, 0);

@@ -22,7 +22,7 @@ import {
   segmentHeaderBytes,
 } from "../log/mod.ts";
 import type { EntryCollector } from "./entry-collector.ts";
-import { logFolder, segmentPath } from "./paths.ts";
+import { logDir, segmentPath } from "./paths.ts";
 import { saveLogEnd } from "./recovery.ts";
 import { freeDiskSpace, noteReserveSpent, withReserve } from "./reserve.ts";
 import type { SegmentSource } from "./spare-segments.ts";
@@ -35,7 +35,7 @@ const unsyncedBytesMax = 4 * 1024 * 1024;
 /** Objects and options for writing the log. */
 export interface LogWriterOptions {
   readonly files: Files;
-  readonly folder: string;
+  readonly dir: string;
   readonly hasher: Hasher;
   readonly entropy: Entropy;
   readonly spares: SegmentSource;
@@ -213,8 +213,8 @@ export class LogWriter {
     this.#groupStart = position;
     this.#capacity = 0;
     if (position === 0) return;
-    const { files, folder, hasher } = this.#options;
-    const handle = files.open(segmentPath(folder, segment), "write");
+    const { files, dir, hasher } = this.#options;
+    const handle = files.open(segmentPath(dir, segment), "write");
     const bytes = new Uint8Array(segmentHeaderBytes);
     handle.readAt(bytes, 0);
     const header = decodeSegmentHeader(bytes, segment, hasher);
@@ -257,16 +257,16 @@ export class LogWriter {
    * of the bytes. Rethrows `error` if it is another error, or if there is nothing left to free.
    */
   #writeAgain(handle: FileHandle, error: unknown): void {
-    const { files, folder } = this.#options;
-    if (!isDiskFull(error) || !freeDiskSpace(files, folder)) throw error;
+    const { files, dir } = this.#options;
+    if (!isDiskFull(error) || !freeDiskSpace(files, dir)) throw error;
     this.#hasTakenReserve = true;
     const unsynced = this.#buffer.subarray(this.#groupStart - this.#bufferStart, this.#used);
     const write = (): void => {
       handle.writeAt(unsynced, this.#groupStart);
       handle.dataSync();
     };
-    withReserve(files, folder, write, freeDiskSpace);
-    noteReserveSpent(files, folder);
+    withReserve(files, dir, write, freeDiskSpace);
+    noteReserveSpent(files, dir);
   }
 
   /** Makes space for an entry in the buffer, dropping only what is already synced. */
@@ -291,21 +291,21 @@ export class LogWriter {
   }
 
   #roll(): void {
-    const { files, folder, spares, hasher, entropy } = this.#options;
+    const { files, dir, spares, hasher, entropy } = this.#options;
     this.#writeOut();
     this.#sync();
     this.close();
     const spare = spares.take();
     this.#segment = this.unusedSegment;
     this.#newestSegment = this.#segment;
-    const path = segmentPath(folder, this.#segment);
+    const path = segmentPath(dir, this.#segment);
     const begin = (): FileHandle => {
       if (!files.exists(path)) files.rename(spare.path, path);
-      files.syncFolder(logFolder(folder));
+      files.syncDir(logDir(dir));
       return files.open(path, "write");
     };
     // Some file systems need free space even to rename a file.
-    this.#handle = withReserve(files, folder, begin);
+    this.#handle = withReserve(files, dir, begin);
     this.#capacity = spare.sizeBytes;
     const salt = new BigUint64Array(1);
     entropy.fill(new Uint8Array(salt.buffer));

@@ -11,7 +11,7 @@ import {
 } from "../log/mod.ts";
 import { checksumOf, ensureSums, hashPages, sumsChecksum, writeSums } from "./base-sums.ts";
 import { adoptSnapshot, RecordFile, renameBase } from "./checkpoint-file.ts";
-import { databaseFile, hardStateFile, logFolder } from "./paths.ts";
+import { databaseFile, hardStateFile, logDir } from "./paths.ts";
 import { recoverLog } from "./recovery.ts";
 import { freeDiskSpace, withReserve } from "./reserve.ts";
 import { SlotFile } from "./slot-file.ts";
@@ -19,7 +19,7 @@ import { SlotFile } from "./slot-file.ts";
 export interface StorageOptions {
   readonly files: Files;
   /** The data directory. Created if it is missing. */
-  readonly folder: string;
+  readonly dir: string;
   readonly hasher: Hasher;
   /** Provides the leader's time for entries. */
   readonly clock: Clock;
@@ -40,44 +40,44 @@ export interface StorageOptions {
 }
 
 /** The recovered state of a data directory. */
-export interface OpenedFolder {
+export interface OpenedDir {
   readonly record: CheckpointRecord;
   readonly log: RecoveredLog;
   readonly hardStateSlots: SlotFile;
   readonly hardState: HardState;
 }
 
-type FolderOptions = Pick<StorageOptions, "files" | "folder" | "hasher" | "segmentBytes">;
+type DirOptions = Pick<StorageOptions, "files" | "dir" | "hasher" | "segmentBytes">;
 
 /** Opens or creates the data directory and recovers its log. The error says why the node must not start, and what to do. */
-export function openFolder(options: FolderOptions): Outcome<OpenedFolder> {
-  return withReserve(options.files, options.folder, () => recoverFolder(options), freeDiskSpace);
+export function openDir(options: DirOptions): Outcome<OpenedDir> {
+  return withReserve(options.files, options.dir, () => recoverDir(options), freeDiskSpace);
 }
 
-function recoverFolder(options: FolderOptions): Outcome<OpenedFolder> {
-  const { files, folder, hasher, segmentBytes } = options;
+function recoverDir(options: DirOptions): Outcome<OpenedDir> {
+  const { files, dir, hasher, segmentBytes } = options;
   assert(segmentBytes <= segmentBytesMax, "a segment's positions fit into 32 bits");
-  for (const path of [folder, logFolder(folder), `${folder}/raft`]) files.makeFolder(path);
-  const recordFile = RecordFile.open(files, folder, hasher);
-  if (!recordFile.ok) return failed(`${folder}: ${recordFile.error}. ${repairAdvice}`);
-  const slots = SlotFile.open(files, folder, hardStateFile, SlotKind.hardState, hasher);
-  if (!slots.ok) return failed(`${folder}: ${slots.error}. ${repairAdvice}`);
-  const adopted = adoptSnapshot(files, folder, hasher, recordFile.value);
-  if (!adopted.ok) return failed(`${folder}: ${adopted.error}. ${repairAdvice}`);
-  renameBase(files, folder, recordFile.value);
+  for (const path of [dir, logDir(dir), `${dir}/raft`]) files.makeDir(path);
+  const recordFile = RecordFile.open(files, dir, hasher);
+  if (!recordFile.ok) return failed(`${dir}: ${recordFile.error}. ${repairAdvice}`);
+  const slots = SlotFile.open(files, dir, hardStateFile, SlotKind.hardState, hasher);
+  if (!slots.ok) return failed(`${dir}: ${slots.error}. ${repairAdvice}`);
+  const adopted = adoptSnapshot(files, dir, hasher, recordFile.value);
+  if (!adopted.ok) return failed(`${dir}: ${adopted.error}. ${repairAdvice}`);
+  renameBase(files, dir, recordFile.value);
   const { record } = recordFile.value;
   recordFile.value.close();
-  const log = recoverLog(files, folder, hasher, record);
-  if (!log.ok) return failed(`${folder}: ${log.error}`);
+  const log = recoverLog(files, dir, hasher, record);
+  if (!log.ok) return failed(`${dir}: ${log.error}`);
   const hardState = hardStateOf(slots.value, log.value.entries.last.term);
-  if (!hardState.ok) return failed(`${folder}: ${hardState.error}. ${repairAdvice}`);
-  if (!files.exists(`${folder}/${databaseFile}`)) files.open(`${folder}/${databaseFile}`, "create").close();
-  const sound = repairSums(files, folder, hasher, record);
-  if (!sound.ok) return failed(`${folder}: ${sound.error}`);
+  if (!hardState.ok) return failed(`${dir}: ${hardState.error}. ${repairAdvice}`);
+  if (!files.exists(`${dir}/${databaseFile}`)) files.open(`${dir}/${databaseFile}`, "create").close();
+  const sound = repairSums(files, dir, hasher, record);
+  if (!sound.ok) return failed(`${dir}: ${sound.error}`);
   // Images written by older releases have no hash file.
   for (const { image, pageSize } of log.value.frames)
-    if (image !== null) ensureSums(files, folder, hasher, image, pageSize);
-  files.syncFolder(folder);
+    if (image !== null) ensureSums(files, dir, hasher, image, pageSize);
+  files.syncDir(dir);
   return done({ record, log: log.value, hardStateSlots: slots.value, hardState: hardState.value });
 }
 
@@ -85,17 +85,17 @@ function recoverFolder(options: FolderOptions): Outcome<OpenedFolder> {
  * Verifies the database against its checksum, and rebuilds the hash file if that doesn't match. After an interrupted checkpoint
  * this is impossible, but the affected pages are then read from the log. The error means that the database is corrupt.
  */
-function repairSums(files: Files, folder: string, hasher: Hasher, record: CheckpointRecord): Outcome<null> {
+function repairSums(files: Files, dir: string, hasher: Hasher, record: CheckpointRecord): Outcome<null> {
   const { index, target, pageSize, pageCount, checksum } = record;
   if (target !== index) {
-    ensureSums(files, folder, hasher, databaseFile, pageSize);
+    ensureSums(files, dir, hasher, databaseFile, pageSize);
     return done(null);
   }
-  if (sumsChecksum(files, folder, databaseFile, pageCount) === checksum) return done(null);
-  const hashes = hashPages(files, folder, hasher, { base: databaseFile, pageSize, pageCount });
+  if (sumsChecksum(files, dir, databaseFile, pageCount) === checksum) return done(null);
+  const hashes = hashPages(files, dir, hasher, { base: databaseFile, pageSize, pageCount });
   if (checksumOf(hashes) !== checksum)
     return failed(`${databaseFile} is corrupt. Nothing was changed. ${repairAdvice}`);
-  writeSums(files, folder, databaseFile, hashes);
+  writeSums(files, dir, databaseFile, hashes);
   return done(null);
 }
 

@@ -10,18 +10,18 @@ export class PageVersions {
   readonly index: PageIndex;
   readonly recent: RecentPages;
   readonly #files: Files;
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #hasher: Hasher;
   readonly #log: LogPages;
   readonly #bases = new Map<string, BaseFile>();
   #drops = 0;
 
   /** A writer passes its memory for dirty pages as `transactionBytes`, and gets a 16th of that for `recent`. */
-  constructor(files: Files, folder: string, hasher: Hasher, base: BaseShape, transactionBytes?: number) {
+  constructor(files: Files, dir: string, hasher: Hasher, base: BaseShape, transactionBytes?: number) {
     this.#files = files;
-    this.#folder = folder;
+    this.#dir = dir;
     this.#hasher = hasher;
-    this.#log = new LogPages(files, folder, hasher);
+    this.#log = new LogPages(files, dir, hasher);
     this.index = new PageIndex(base);
     this.recent = new RecentPages(this.index, transactionBytes && transactionBytes / 16);
   }
@@ -55,7 +55,7 @@ export class PageVersions {
   baseFile(base: BaseShape): BaseFile {
     const open = this.#bases.get(base.file);
     if (open !== undefined) return open;
-    const file = new BaseFile(this.#files, this.#folder, this.#hasher, base.file);
+    const file = new BaseFile(this.#files, this.#dir, this.#hasher, base.file);
     this.#bases.set(base.file, file);
     return file;
   }

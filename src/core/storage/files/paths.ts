@@ -20,27 +20,26 @@ export const pendingFile = "pending.tmp";
 /** The inline writer's spill file. */
 export const inlinePendingFile = "pending-quick.tmp";
 
-export const logFolder = (folder: string): string => `${folder}/log`;
+export const logDir = (dir: string): string => `${dir}/log`;
 
-export const segmentPath = (folder: string, id: SegmentId): string =>
-  `${logFolder(folder)}/${String(id).padStart(16, "0")}.log`;
+export const segmentPath = (dir: string, id: SegmentId): string => `${logDir(dir)}/${String(id).padStart(16, "0")}.log`;
 
 /** Extracts the segment IDs from a directory listing, ascending. */
 export const segmentIdsOf = (names: readonly string[]): SegmentId[] =>
   names.filter((name) => /^\d{16}\.log$/.test(name)).map((name) => segmentId(Number(name.slice(0, 16))));
 
-export const sparePath = (folder: string, number: number): string => `${logFolder(folder)}/spare-${number}`;
+export const sparePath = (dir: string, number: number): string => `${logDir(dir)}/spare-${number}`;
 
 /** Extracts the numbers of the spare segments from a directory listing. */
 export const spareNumbersOf = (names: readonly string[]): number[] =>
   names.filter((name) => /^spare-\d+$/.test(name)).map((name) => Number(name.slice("spare-".length)));
 
 /** Directory of the archived row changes (`RowArchive`). Missing or empty while change capture is off. */
-export const changesFolder = (folder: string): string => `${folder}/changes`;
+export const changesDir = (dir: string): string => `${dir}/changes`;
 
 /** `first`: all changes from this entry on are in this file or in later ones. */
-export const rowFilePath = (folder: string, first: LogIndex): string =>
-  `${changesFolder(folder)}/${first.toString(16).padStart(16, "0")}.rows`;
+export const rowFilePath = (dir: string, first: LogIndex): string =>
+  `${changesDir(dir)}/${first.toString(16).padStart(16, "0")}.rows`;
 
 /** Extracts the first log index of each archive file from a sorted directory listing. */
 export const rowFilesOf = (names: readonly string[]): LogIndex[] =>

@@ -17,14 +17,14 @@ const at = { checksum: 0, index: 8, forgottenSeq: 16, replies: 24 } as const;
 const version = 1n;
 
 /** Overwrites the file. Throws FileError, unless the disk is full. */
-export function saveReceipts(files: Files, folder: string, hasher: Hasher, saved: SavedReceipts): void {
+export function saveReceipts(files: Files, dir: string, hasher: Hasher, saved: SavedReceipts): void {
   const bytes = new Uint8Array(at.replies + saved.replies.length);
   const view = new DataView(bytes.buffer);
   view.setFloat64(at.index, saved.index, true);
   view.setFloat64(at.forgottenSeq, saved.forgottenSeq, true);
   bytes.set(saved.replies, at.replies);
   view.setBigUint64(at.checksum, hasher.hash64(bytes.subarray(at.index), version), true);
-  const path = `${folder}/${receiptsFile}`;
+  const path = `${dir}/${receiptsFile}`;
   const write = (): void => {
     const file = files.open(path, "create");
     try {
@@ -39,8 +39,8 @@ export function saveReceipts(files: Files, folder: string, hasher: Hasher, saved
 }
 
 /** Returns null if the file is missing or damaged. */
-export function readReceipts(files: Files, folder: string, hasher: Hasher): SavedReceipts | null {
-  const file = openUnlessGone(files, `${folder}/${receiptsFile}`);
+export function readReceipts(files: Files, dir: string, hasher: Hasher): SavedReceipts | null {
+  const file = openUnlessGone(files, `${dir}/${receiptsFile}`);
   const bytes = new Uint8Array(file?.sizeBytes() ?? 0);
   file?.readAt(bytes, 0);
   file?.close();

@@ -18,29 +18,29 @@ import {
   type Truncation,
 } from "../log/mod.ts";
 import { pageHash } from "../pages/mod.ts";
-import { databaseFile, logFolder, segmentIdsOf, segmentPath, truncationFile } from "./paths.ts";
+import { databaseFile, logDir, segmentIdsOf, segmentPath, truncationFile } from "./paths.ts";
 import { SlotFile } from "./slot-file.ts";
 
-type Disk = { readonly files: Files; readonly folder: string; readonly hasher: Hasher };
+type Disk = { readonly files: Files; readonly dir: string; readonly hasher: Hasher };
 const isTruncation = (saved: object | null): saved is Truncation => saved !== null && "index" in saved;
 
 /** Reads whole segments, one at a time, into a reused buffer. */
 class SegmentReader {
   readonly #files: Files;
-  readonly #folder: string;
+  readonly #dir: string;
   #buffer = new Uint8Array(0);
   #lastId = 0;
   #lastBytes = 0;
 
-  constructor(files: Files, folder: string) {
+  constructor(files: Files, dir: string) {
     this.#files = files;
-    this.#folder = folder;
+    this.#dir = dir;
   }
 
   /** Returns all bytes of the segment. They are valid until the next read. */
   read(id: SegmentId): Uint8Array<ArrayBuffer> {
     if (id === this.#lastId) return this.#buffer.subarray(0, this.#lastBytes);
-    const handle = this.#files.open(segmentPath(this.#folder, id), "read");
+    const handle = this.#files.open(segmentPath(this.#dir, id), "read");
     const sizeBytes = handle.sizeBytes();
     if (this.#buffer.length < sizeBytes) this.#buffer = new Uint8Array(sizeBytes);
     const bytes = this.#buffer.subarray(0, sizeBytes);
@@ -55,34 +55,29 @@ class SegmentReader {
  * Recovers the log, after completing a truncation that was in progress. The error says why the node must not start;
  * nothing was changed then. Throws FileError.
  */
-export function recoverLog(
-  files: Files,
-  folder: string,
-  hasher: Hasher,
-  record: CheckpointRecord,
-): Outcome<RecoveredLog> {
+export function recoverLog(files: Files, dir: string, hasher: Hasher, record: CheckpointRecord): Outcome<RecoveredLog> {
   // Create the file now if it is missing, because a truncation must also work on a full disk.
-  const slots = SlotFile.open(files, folder, truncationFile, SlotKind.truncation, hasher);
+  const slots = SlotFile.open(files, dir, truncationFile, SlotKind.truncation, hasher);
   if (!slots.ok) return slots;
   const { payload } = slots.value;
   const truncation = payload === null ? done(null) : decodeTruncation(payload);
   if (!truncation.ok) return failed(`the file ${truncationFile} ${truncation.error}`);
   const saved = truncation.value;
-  const log = recoverEntries(files, folder, hasher, record, saved);
+  const log = recoverEntries(files, dir, hasher, record, saved);
   if (log.ok && (isTruncation(saved) || (log.value.end.position > 0 && log.value.end.segment !== saved?.segment)))
-    slots.value.save(encodeTruncation(newestAt(files, folder, log.value.end)));
+    slots.value.save(encodeTruncation(newestAt(files, dir, log.value.end)));
   slots.value.close();
   return log;
 }
 
 /** Describes the segment in which the log ends. Its size is 0 if it has no header yet, and perhaps no file. */
-export function newestAt(files: Files, folder: string, { segment, position }: LogEnd): NewestSegment {
-  return { segment, sizeBytes: position === 0 ? 0 : (sizeOf(files, segmentPath(folder, segment)) ?? 0) };
+export function newestAt(files: Files, dir: string, { segment, position }: LogEnd): NewestSegment {
+  return { segment, sizeBytes: position === 0 ? 0 : (sizeOf(files, segmentPath(dir, segment)) ?? 0) };
 }
 
 /** Durably records a truncation that is about to begin, or else the newest segment. Throws FileError. */
-export function saveLogEnd({ files, folder, hasher }: Disk, state: Truncation | NewestSegment): void {
-  const slots = SlotFile.open(files, folder, truncationFile, SlotKind.truncation, hasher);
+export function saveLogEnd({ files, dir, hasher }: Disk, state: Truncation | NewestSegment): void {
+  const slots = SlotFile.open(files, dir, truncationFile, SlotKind.truncation, hasher);
   assert(slots.ok, "the file was whole when the node started");
   slots.value.save(encodeTruncation(state));
   slots.value.close();
@@ -94,18 +89,18 @@ export function saveLogEnd({ files, folder, hasher }: Disk, state: Truncation | 
  */
 function recoverEntries(
   files: Files,
-  folder: string,
+  dir: string,
   hasher: Hasher,
   record: CheckpointRecord,
   saved: Truncation | NewestSegment | null,
 ): Outcome<RecoveredLog> {
   const truncation = isTruncation(saved) ? saved : null;
-  const ids = segmentIdsOf(files.list(logFolder(folder))).filter((id) => id >= record.segment);
+  const ids = segmentIdsOf(files.list(logDir(dir))).filter((id) => id >= record.segment);
   if (record.position > 0 && ids[0] !== record.segment)
     return failed(
       `segment ${record.segment} of the log, where the checkpoint ends, is missing. Nothing was changed. ${repairAdvice}`,
     );
-  const reader = new SegmentReader(files, folder);
+  const reader = new SegmentReader(files, dir);
   const recovery = new LogRecovery(record, hasher, (pgno, bytes) => pageHash(hasher, pgno, bytes), truncation);
   const lastId = truncation === null ? ids.at(-1) : truncation.segment;
   for (const id of ids) {
@@ -120,29 +115,29 @@ function recoverEntries(
     );
   if (saved !== null && "sizeBytes" in saved && saved.segment >= record.segment) {
     const isBlank = log.end.segment === saved.segment && log.end.position === 0;
-    if ((isBlank ? 0 : (sizeOf(files, segmentPath(folder, saved.segment)) ?? 0)) < saved.sizeBytes)
+    if ((isBlank ? 0 : (sizeOf(files, segmentPath(dir, saved.segment)) ?? 0)) < saved.sizeBytes)
       return failed(
         `segment ${saved.segment} of the log, which has its newest entries, is missing or incomplete. Nothing was changed. ${repairAdvice}`,
       );
   }
-  const trusted = checkFolder(files, folder, record, log);
+  const trusted = checkDir(files, dir, record, log);
   if (!trusted.ok) return trusted;
   // A killed process may have deleted segments without syncing the directory, and they could reappear after a power loss.
-  files.syncFolder(logFolder(folder));
+  files.syncDir(logDir(dir));
   const { end, entries } = log;
   const tail = end.position === 0 ? new Uint8Array(0) : reader.read(end.segment).subarray(end.position);
-  clearAfterEnd(files, folder, hasher, end, entries.last, tail);
+  clearAfterEnd(files, dir, hasher, end, entries.last, tail);
   return done(log);
 }
 
 /** Checks that the files that the checkpoint record and the log refer to exist, and that none is ahead of the log. */
-function checkFolder(files: Files, folder: string, record: CheckpointRecord, log: RecoveredLog): Outcome<null> {
+function checkDir(files: Files, dir: string, record: CheckpointRecord, log: RecoveredLog): Outcome<null> {
   const { lastIndex } = log.entries;
   if (lastIndex < record.target) {
     const ends = `the log ends at entry ${lastIndex}, but entry ${record.target} was committed before`;
     return failed(`${ends}: its end is damaged or missing. Nothing was changed. ${repairAdvice}`);
   }
-  const sizeBytes = sizeOf(files, `${folder}/${databaseFile}`);
+  const sizeBytes = sizeOf(files, `${dir}/${databaseFile}`);
   if (record.index === 0 && record.target === 0) {
     if (sizeBytes !== null && sizeBytes > 0)
       return failed(
@@ -153,7 +148,7 @@ function checkFolder(files: Files, folder: string, record: CheckpointRecord, log
       `${databaseFile} is shorter than its checkpoint says, or missing. Nothing was changed. ${repairAdvice}`,
     );
   for (const { image } of log.frames) {
-    if (image !== null && !files.exists(`${folder}/${image}`))
+    if (image !== null && !files.exists(`${dir}/${image}`))
       return failed(`the file ${image}, which the log refers to, is missing. Nothing was changed. ${repairAdvice}`);
   }
   return done(null);
@@ -175,21 +170,21 @@ function sizeOf(files: Files, path: string): number | null {
  */
 export function clearAfterEnd(
   files: Files,
-  folder: string,
+  dir: string,
   hasher: Hasher,
   { segment, position }: LogEnd,
   last: LogEnd,
   tail: Uint8Array,
 ): void {
-  for (const id of segmentIdsOf(files.list(logFolder(folder))).reverse()) {
+  for (const id of segmentIdsOf(files.list(logDir(dir))).reverse()) {
     if (id < segment || (id === segment && position > 0)) break;
-    files.remove(segmentPath(folder, id));
-    files.syncFolder(logFolder(folder));
+    files.remove(segmentPath(dir, id));
+    files.syncDir(logDir(dir));
   }
   const marked = position > 0 ? { segment, position } : last;
   if (marked.position === 0) return;
   const view = new DataView(tail.buffer, tail.byteOffset, tail.byteLength);
-  const handle = files.open(segmentPath(folder, marked.segment), "write");
+  const handle = files.open(segmentPath(dir, marked.segment), "write");
   const blank = new Uint8Array(entryHeaderBytes);
   for (const at of possibleEntryPositions(view, segment, 0)) handle.writeAt(blank, position + at);
   // This also syncs the entries before the end. A killed process may have left them in the operating system's cache

@@ -1,5 +1,5 @@
 import { type Files, isDiskFull } from "../../ports/mod.ts";
-import { logFolder, reserveFile, spareNumbersOf, sparePath, spentReserveFile } from "./paths.ts";
+import { logDir, reserveFile, spareNumbersOf, sparePath, spentReserveFile } from "./paths.ts";
 import { SyncingWriter } from "./syncing-writer.ts";
 
 const blockBytes = 1024 * 1024;
@@ -12,19 +12,19 @@ const diskShareMax = 1 / 16;
  * Runs work that must not fail on a full disk. After each disk-full error, frees space with `giveUp` and retries, so
  * `work` must redo all its writes. Throws FileError.
  */
-export function withReserve<T>(files: Files, folder: string, work: () => T, giveUp = giveUpReserve): T {
+export function withReserve<T>(files: Files, dir: string, work: () => T, giveUp = giveUpReserve): T {
   for (;;) {
     try {
       return work();
     } catch (error) {
-      if (!isDiskFull(error) || !giveUp(files, folder)) throw error;
+      if (!isDiskFull(error) || !giveUp(files, dir)) throw error;
     }
   }
 }
 
 /** Deletes the reserve file, which works on a full disk even where renaming does not. False if there is none. Throws FileError. */
-export function giveUpReserve(files: Files, folder: string): boolean {
-  const path = `${folder}/${reserveFile}`;
+export function giveUpReserve(files: Files, dir: string): boolean {
+  const path = `${dir}/${reserveFile}`;
   if (!files.exists(path)) return false;
   files.remove(path);
   return true;
@@ -34,11 +34,11 @@ export function giveUpReserve(files: Files, folder: string): boolean {
  * Deletes the reserve, or else a spare segment. Only the thread that appends to the log may call this. `Spares` notices
  * that a file is gone. Returns false if there is neither. Throws FileError.
  */
-export function freeDiskSpace(files: Files, folder: string): boolean {
-  if (giveUpReserve(files, folder)) return true;
-  const numbers = spareNumbersOf(files.list(logFolder(folder)));
+export function freeDiskSpace(files: Files, dir: string): boolean {
+  if (giveUpReserve(files, dir)) return true;
+  const numbers = spareNumbersOf(files.list(logDir(dir)));
   if (numbers.length === 0) return false;
-  files.remove(sparePath(folder, Math.max(...numbers)));
+  files.remove(sparePath(dir, Math.max(...numbers)));
   return true;
 }
 
@@ -46,30 +46,30 @@ export function freeDiskSpace(files: Files, folder: string): boolean {
  * Records that the log has used up the reserve. This only happens on copy-on-write file systems (btrfs, ZFS), where
  * even preallocated segments need new space. No more entries are accepted until there is a new reserve.
  */
-export function noteReserveSpent(files: Files, folder: string): void {
+export function noteReserveSpent(files: Files, dir: string): void {
   try {
-    files.open(`${folder}/${spentReserveFile}`, "create").close();
+    files.open(`${dir}/${spentReserveFile}`, "create").close();
   } catch (error) {
     if (!isDiskFull(error)) throw error;
   }
 }
 
 /** Whether the log has used up the reserve, and no new one has been created. */
-export const isReserveSpent = (files: Files, folder: string): boolean => files.exists(`${folder}/${spentReserveFile}`);
+export const isReserveSpent = (files: Files, dir: string): boolean => files.exists(`${dir}/${spentReserveFile}`);
 
 /**
  * Creates a reserve of up to `sizeBytes` if there is none and there is enough free space. Only the background thread
  * calls this. Ignores a full disk, and throws any other FileError.
  */
-export function makeReserve(files: Files, folder: string, sizeBytes: number): void {
-  const path = `${folder}/${reserveFile}`;
+export function makeReserve(files: Files, dir: string, sizeBytes: number): void {
+  const path = `${dir}/${reserveFile}`;
   const unfinished = `${path}.tmp`;
   files.remove(unfinished);
   if (files.exists(path)) {
-    files.remove(`${folder}/${spentReserveFile}`);
+    files.remove(`${dir}/${spentReserveFile}`);
     return;
   }
-  const { freeBytes, totalBytes } = files.space(folder);
+  const { freeBytes, totalBytes } = files.space(dir);
   // Leave half of the free space for concurrent writes.
   const ownBytes = Math.floor(Math.min(sizeBytes, totalBytes * diskShareMax, freeBytes / 2));
   if (ownBytes < sizeBytes * sizeShareMin) return;
@@ -82,8 +82,8 @@ export function makeReserve(files: Files, folder: string, sizeBytes: number): vo
     handle.dataSync();
     handle.close();
     files.rename(unfinished, path);
-    files.remove(`${folder}/${spentReserveFile}`);
-    files.syncFolder(folder);
+    files.remove(`${dir}/${spentReserveFile}`);
+    files.syncDir(dir);
   } catch (error) {
     if (!isDiskFull(error)) throw error;
     files.remove(unfinished);

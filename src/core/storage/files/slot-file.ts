@@ -34,8 +34,8 @@ export class SlotFile {
    * syncing or hit a full disk. Preallocates both slots, so that a full disk doesn't prevent a node from voting. The
    * error says why the value is unusable. Throws FileError.
    */
-  static open(files: Files, folder: string, name: string, kind: SlotKind, hasher: Hasher): Outcome<SlotFile> {
-    const path = `${folder}/${name}`;
+  static open(files: Files, dir: string, name: string, kind: SlotKind, hasher: Hasher): Outcome<SlotFile> {
+    const path = `${dir}/${name}`;
     const isNew = !files.exists(path);
     const handle = files.open(path, "create");
     const room = new Uint8Array(slotFileBytes);
@@ -53,7 +53,7 @@ export class SlotFile {
     // Remove the remains of a first save that was interrupted.
     const isLitter = value === null && !equalBytes(bytes, blankFile.subarray(0, bytes.length));
     file.#blankFrom(isLitter ? 0 : handle.sizeBytes());
-    if (isNew) files.syncFolder(folder);
+    if (isNew) files.syncDir(dir);
     return done(file);
   }
 

@@ -17,7 +17,7 @@ const requestsMax = 16;
 export class SnapshotFetch {
   readonly shape: ImageShape;
   readonly #files: Files;
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #hasher: Hasher;
   readonly #handle: FileHandle;
   readonly #writer: SyncingWriter;
@@ -29,17 +29,17 @@ export class SnapshotFetch {
   readonly #requests = new Map<number, PageRequest>();
   readonly #hashes: BigUint64Array<ArrayBuffer>;
 
-  constructor(files: Files, folder: string, hasher: Hasher, shape: ImageShape, older: string) {
+  constructor(files: Files, dir: string, hasher: Hasher, shape: ImageShape, older: string) {
     this.shape = shape;
     this.#files = files;
-    this.#folder = folder;
+    this.#dir = dir;
     this.#hasher = hasher;
     this.#hashes = new BigUint64Array(shape.pageCount);
     const { pageSize } = shape;
-    this.#handle = files.open(`${folder}/${fetchFile}`, "create");
+    this.#handle = files.open(`${dir}/${fetchFile}`, "create");
     this.#writer = new SyncingWriter(this.#handle);
     this.#leftoverPages = Math.floor(this.#handle.sizeBytes() / pageSize);
-    this.#base = openUnlessGone(files, `${folder}/${older}`);
+    this.#base = openUnlessGone(files, `${dir}/${older}`);
     this.#basePages = this.#base === null ? 0 : Math.floor(this.#base.sizeBytes() / pageSize);
   }
 
@@ -87,10 +87,10 @@ export class SnapshotFetch {
     this.#handle.truncate(pageCount * pageSize);
     this.#handle.dataSync();
     this.close();
-    const file = names.next(this.#files.list(this.#folder));
-    writeSums(this.#files, this.#folder, file, this.#hashes);
-    this.#files.rename(`${this.#folder}/${fetchFile}`, `${this.#folder}/${file}`);
-    this.#files.syncFolder(this.#folder);
+    const file = names.next(this.#files.list(this.#dir));
+    writeSums(this.#files, this.#dir, file, this.#hashes);
+    this.#files.rename(`${this.#dir}/${fetchFile}`, `${this.#dir}/${file}`);
+    this.#files.syncDir(this.#dir);
     return done({ file, pageSize, pageCount, checksum });
   }
 
@@ -103,7 +103,7 @@ export class SnapshotFetch {
   /** Closes and deletes the file. */
   drop(): void {
     this.close();
-    this.#files.remove(`${this.#folder}/${fetchFile}`);
+    this.#files.remove(`${this.#dir}/${fetchFile}`);
   }
 
   #countFrom(first: number): number {

@@ -1,6 +1,6 @@
 import { assert, done, failed, type Outcome, present } from "../../base/mod.ts";
 import { type Files, isDiskFull } from "../../ports/mod.ts";
-import { logFolder, spareNumbersOf, sparePath } from "./paths.ts";
+import { logDir, spareNumbersOf, sparePath } from "./paths.ts";
 import { SyncingWriter } from "./syncing-writer.ts";
 
 const fillBytes = 1024 * 1024;
@@ -43,7 +43,7 @@ export type SegmentSource = Pick<Spares, "ensure" | "take" | "ask">;
 
 interface SparesOptions {
   readonly files: Files;
-  readonly folder: string;
+  readonly dir: string;
   readonly segmentBytes: number;
   readonly wantSpare: (path: string, sizeBytes: number) => void;
 }
@@ -61,9 +61,9 @@ export class Spares {
   /** Adopts the complete spares of an earlier process, and deletes the rest. Throws FileError. */
   constructor(options: SparesOptions) {
     this.#options = options;
-    for (const number of spareNumbersOf(options.files.list(logFolder(options.folder)))) {
+    for (const number of spareNumbersOf(options.files.list(logDir(options.dir)))) {
       this.#lastNumber = Math.max(this.#lastNumber, number);
-      this.#add(sparePath(options.folder, number));
+      this.#add(sparePath(options.dir, number));
     }
   }
 
@@ -122,9 +122,9 @@ export class Spares {
 
   /** Replaces all spares with new files, because recycled segments still contain their old entries. Throws FileError. */
   renew(): void {
-    const { files, folder } = this.#options;
+    const { files, dir } = this.#options;
     for (const { path } of this.#ready.splice(0)) files.remove(path);
-    files.syncFolder(logFolder(folder));
+    files.syncDir(logDir(dir));
     this.ask();
   }
 
@@ -162,7 +162,7 @@ export class Spares {
 
   #newPath(): string {
     this.#lastNumber++;
-    const path = sparePath(this.#options.folder, this.#lastNumber);
+    const path = sparePath(this.#options.dir, this.#lastNumber);
     assert(!this.#requested.has(path), "numbers of spares only grow");
     return path;
   }

@@ -31,9 +31,9 @@ import {
   type TransactionRefusal,
 } from "./entry-appender.ts";
 import { EntryLog } from "./entry-log.ts";
-import { type OpenedFolder, openFolder, type StorageOptions } from "./open-folder.ts";
+import { type OpenedDir, openDir, type StorageOptions } from "./open-folder.ts";
 import { PageVersions } from "./page-versions.ts";
-import { databaseFile, logFolder, pendingFile, segmentIdsOf, segmentPath } from "./paths.ts";
+import { databaseFile, logDir, pendingFile, segmentIdsOf, segmentPath } from "./paths.ts";
 import type { PendingRows } from "./pending-rows.ts";
 import { freeDiskSpace, giveUpReserve, withReserve } from "./reserve.ts";
 import type {
@@ -53,7 +53,7 @@ import type { WriterStore } from "./writer-store.ts";
 /** Segments of the log before the last checkpoint. They become spares once no reader needs them. */
 class PastSegments {
   readonly #files: Files;
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #spares: Spares;
   /** Checkpoints whose part of the log is still in use, each with the first segment that has later entries. */
   readonly #checkpoints: { readonly index: LogIndex; readonly segment: SegmentId }[] = [];
@@ -61,9 +61,9 @@ class PastSegments {
   #first: SegmentId;
 
   /** Releases all segments before `first`. Throws FileError. */
-  constructor(files: Files, folder: string, spares: Spares, first: SegmentId) {
+  constructor(files: Files, dir: string, spares: Spares, first: SegmentId) {
     this.#files = files;
-    this.#folder = folder;
+    this.#dir = dir;
     this.#spares = spares;
     this.#first = first;
     this.#release();
@@ -89,8 +89,8 @@ class PastSegments {
   }
 
   #release(): void {
-    for (const id of segmentIdsOf(this.#files.list(logFolder(this.#folder)))) {
-      if (id < this.#first) this.#spares.reuse(segmentPath(this.#folder, id));
+    for (const id of segmentIdsOf(this.#files.list(logDir(this.#dir)))) {
+      if (id < this.#first) this.#spares.reuse(segmentPath(this.#dir, id));
     }
   }
 }
@@ -130,8 +130,8 @@ export class Storage {
   /** Description of what recovery removed from the log's end, or null. */
   readonly cut: string | null;
 
-  private constructor(options: StorageOptions, opened: OpenedFolder) {
-    const { files, folder, hasher, entropy } = options;
+  private constructor(options: StorageOptions, opened: OpenedDir) {
+    const { files, dir, hasher, entropy } = options;
     const { record, log } = opened;
     this.#options = options;
     this.#hardStateSlots = opened.hardStateSlots;
@@ -143,13 +143,13 @@ export class Storage {
     this.answers = log.answers;
     this.cut = log.cut;
     this.#spares = new Spares(options);
-    this.#past = new PastSegments(files, folder, this.#spares, record.segment);
-    this.log = new EntryLog({ files, folder, hasher, entropy, spares: this.#spares }, log, record);
+    this.#past = new PastSegments(files, dir, this.#spares, record.segment);
+    this.log = new EntryLog({ files, dir, hasher, entropy, spares: this.#spares }, log, record);
     const { index, pageSize, pageCount } = record;
     const base = { index, file: databaseFile, pageSize, pageCount };
-    this.versions = new PageVersions(files, folder, hasher, base, options.transactionBytes);
+    this.versions = new PageVersions(files, dir, hasher, base, options.transactionBytes);
     for (const entryFrames of log.frames) this.versions.index.add(entryFrames);
-    const pendingPath = `${folder}/${pendingFile}`;
+    const pendingPath = `${dir}/${pendingFile}`;
     this.#appender = new EntryAppender({ ...options, pendingPath }, this.log, this.versions, this.#hardState.term);
     this.writerStore = this.#appender.writerStore;
     this.pendingRows = this.#appender.pendingRows;
@@ -166,7 +166,7 @@ export class Storage {
 
   /** Opens or creates the data directory and recovers its log. The error says why the node must not start, and what to do. */
   static open(options: StorageOptions): Outcome<Storage> {
-    const opened = openFolder(options);
+    const opened = openDir(options);
     return opened.ok ? done(new Storage(options, opened.value)) : opened;
   }
 
@@ -250,9 +250,9 @@ export class Storage {
 
   /** Appends a small entry that Raft can't do without, freeing the disk-full reserve if necessary. */
   #appendUsingReserve(append: () => Outcome<LogIndex>): Outcome<LogIndex> {
-    const { files, folder } = this.#options;
+    const { files, dir } = this.#options;
     const appended = append();
-    return appended.ok || !giveUpReserve(files, folder) ? appended : append();
+    return appended.ok || !giveUpReserve(files, dir) ? appended : append();
   }
 
   /**
@@ -373,13 +373,13 @@ export class Storage {
     assert(!this.writerStore.isTouched, "a node that follows writes nothing of its own");
     assert(index > this.#readableFrom, `a snapshot at ${index} is newer than what is committed: ${this.#readableFrom}`);
     assert(term <= this.#hardState.term, `a snapshot of term ${term} may be installed`);
-    const { files, folder, hasher } = this.#options;
+    const { files, dir, hasher } = this.#options;
     const { file, pageSize, pageCount, checksum } = image;
     this.log.flush();
     const end = { segment: this.log.writer.unusedSegment, position: 0 };
     const start = { index, term, entryChecksum: 0n, checksum, ...end, membership, settings };
     const record = { ...start, pageSize, pageCount, target: index, base: file };
-    this.#withDiskSpace(() => saveSnapshot(files, folder, hasher, record));
+    this.#withDiskSpace(() => saveSnapshot(files, dir, hasher, record));
     if (this.versions.index.newest >= index) this.#removeBases(this.versions.truncateFrom(index));
     this.log.restart(start);
     this.#checkpointIndex = index;
@@ -479,25 +479,25 @@ export class Storage {
     this.#appender.close();
     this.#hardStateSlots.close();
     if (this.versions.index.base.file !== databaseFile) this.#renameBase();
-    const { files, folder, hasher } = this.#options;
-    dropSnapshotSettings(files, folder, hasher);
+    const { files, dir, hasher } = this.#options;
+    dropSnapshotSettings(files, dir, hasher);
   }
 
   #renameBase(): void {
-    const { files, folder, hasher } = this.#options;
-    const recordFile = RecordFile.open(files, folder, hasher);
+    const { files, dir, hasher } = this.#options;
+    const recordFile = RecordFile.open(files, dir, hasher);
     assert(recordFile.ok, "the record was whole when the node started");
-    renameBase(files, folder, recordFile.value);
+    renameBase(files, dir, recordFile.value);
     recordFile.value.close();
   }
 
   /** Runs idempotent work, freeing the reserve or spare segments and retrying if the disk is full. */
   #withDiskSpace(work: () => void): void {
-    withReserve(this.#options.files, this.#options.folder, work, freeDiskSpace);
+    withReserve(this.#options.files, this.#options.dir, work, freeDiskSpace);
   }
 
   /** Deletes base files whose entries were truncated, or that no snapshot uses any more. */
   #removeBases(names: readonly string[]): void {
-    for (const file of names) removeBase(this.#options.files, this.#options.folder, file);
+    for (const file of names) removeBase(this.#options.files, this.#options.dir, file);
   }
 }

@@ -52,11 +52,11 @@ export class Upload {
   }
 
   /** Syncs and renames the file. Both are durable on return. */
-  keep(path: string, folder: string): void {
+  keep(path: string, dir: string): void {
     this.#handle.dataSync();
     this.#handle.close();
     this.#files.rename(this.path, path);
-    this.#files.syncFolder(folder);
+    this.#files.syncDir(dir);
   }
 
   /** Closes and deletes the file. */

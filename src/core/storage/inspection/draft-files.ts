@@ -27,9 +27,9 @@ export class DraftFiles implements Files {
 
   setModified(): void {}
 
-  list(folder: string): readonly string[] {
-    const start = `${folder}/`;
-    const names = new Set(this.#files.list(folder));
+  list(dir: string): readonly string[] {
+    const start = `${dir}/`;
+    const names = new Set(this.#files.list(dir));
     for (const path of this.#drafts.keys()) if (path.startsWith(start)) names.add(path.slice(start.length));
     return [...names].filter((name) => !name.includes("/") && this.exists(start + name)).sort();
   }
@@ -49,13 +49,13 @@ export class DraftFiles implements Files {
     return true;
   }
 
-  makeFolder(): void {}
+  makeDir(): void {}
 
-  space(folder: string): DiskSpace {
-    return this.#files.space(folder);
+  space(dir: string): DiskSpace {
+    return this.#files.space(dir);
   }
 
-  syncFolder(): void {}
+  syncDir(): void {}
 
   #draftOf(path: string): Draft {
     const known = this.#drafts.get(path);

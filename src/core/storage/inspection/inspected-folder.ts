@@ -1,7 +1,7 @@
 import { done, type Hasher, type Outcome } from "../../base/mod.ts";
 import { FileError, type Files } from "../../ports/mod.ts";
 import { type ArchiveOptions, RowArchive } from "../archive/mod.ts";
-import { databaseFile, type OpenedFolder, openFolder, PageVersions, RecordFile, SnapshotPages } from "../files/mod.ts";
+import { databaseFile, type OpenedDir, openDir, PageVersions, RecordFile, SnapshotPages } from "../files/mod.ts";
 import type { MembershipEntry } from "../log/mod.ts";
 import { DraftFiles } from "./draft-files.ts";
 
@@ -10,8 +10,8 @@ const segmentBytes = 16_777_216;
 const windowBytes = 1_048_576;
 
 /** Returns the membership at the last checkpoint, also if the log is damaged. Changes nothing. Throws FileError. */
-export function membershipAtCheckpoint(disk: Files, folder: string, hasher: Hasher): MembershipEntry | null {
-  const record = RecordFile.open(new DraftFiles(disk), folder, hasher);
+export function membershipAtCheckpoint(disk: Files, dir: string, hasher: Hasher): MembershipEntry | null {
+  const record = RecordFile.open(new DraftFiles(disk), dir, hasher);
   return record.ok ? record.value.record.membership : null;
 }
 
@@ -26,27 +26,27 @@ interface ArchivedChanges {
 }
 
 /** A data directory as a node would find it at startup. Nothing in it is changed. */
-export class InspectedFolder {
+export class InspectedDir {
   readonly #disk: Omit<ArchiveOptions, "log">;
-  readonly #opened: OpenedFolder;
+  readonly #opened: OpenedDir;
   /** The database after the last entry of the log. */
   readonly pages: SnapshotPages;
 
-  private constructor(files: Files, folder: string, hasher: Hasher, opened: OpenedFolder) {
-    this.#disk = { files, folder, hasher };
+  private constructor(files: Files, dir: string, hasher: Hasher, opened: OpenedDir) {
+    this.#disk = { files, dir, hasher };
     this.#opened = opened;
     const { index, pageSize, pageCount } = opened.record;
-    const versions = new PageVersions(files, folder, hasher, { index, file: databaseFile, pageSize, pageCount });
+    const versions = new PageVersions(files, dir, hasher, { index, file: databaseFile, pageSize, pageCount });
     for (const frames of opened.log.frames) versions.index.add(frames);
     this.pages = new SnapshotPages(versions);
     this.pages.target(opened.log.entries.lastIndex);
   }
 
   /** The error says why a node would not start. Throws FileError. */
-  static open(disk: Files, folder: string, hasher: Hasher): Outcome<InspectedFolder> {
+  static open(disk: Files, dir: string, hasher: Hasher): Outcome<InspectedDir> {
     const files = new DraftFiles(disk);
-    const opened = openFolder({ files, folder, hasher, segmentBytes });
-    return opened.ok ? done(new InspectedFolder(files, folder, hasher, opened.value)) : opened;
+    const opened = openDir({ files, dir, hasher, segmentBytes });
+    return opened.ok ? done(new InspectedDir(files, dir, hasher, opened.value)) : opened;
   }
 
   get lastIndex(): number {

@@ -6,7 +6,7 @@ import type { Sqlite } from "../../sql/sqlite/mod.ts";
 import { UnusableDatabase } from "../databases/mod.ts";
 import { PageVersions, SnapshotPages } from "../files/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
-import type { FolderPorts, InlineRequest, RunCounts, SqliteData, StatementSettings } from "../work/mod.ts";
+import type { DirPorts, InlineRequest, RunCounts, SqliteData, StatementSettings } from "../work/mod.ts";
 import { DeadlineExceeded, inline, inlineRead, RefusedStatements, RunCounter, StatementDeadline } from "../work/mod.ts";
 import { SessionWorker } from "./session-worker.ts";
 import { ReaderView, type SnapshotConnection, SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
@@ -40,7 +40,7 @@ export class InlineReader extends ReaderView {
   /** Number of initial deadline checks that never stop a short read. */
   readonly #unstopped: number;
 
-  constructor(sqlite: Sqlite, parts: InlineReaderOptions & FolderPorts & Pick<SqliteData, "memory">, base: BaseShape) {
+  constructor(sqlite: Sqlite, parts: InlineReaderOptions & DirPorts & Pick<SqliteData, "memory">, base: BaseShape) {
     const resultBytesMax = Math.min(inlineRead.resultBytesMax, parts.bounds.resultBytesMax);
     const bounds = { ...parts.bounds, resultBytesMax };
     super(sqlite, { ...parts, bounds }, base);
@@ -68,11 +68,11 @@ export class InlineReader extends ReaderView {
 
   /** Resets the reader to the database file `base`, with an empty page index. */
   restart(base: BaseShape): void {
-    const { files, folder, hasher } = this.parts;
+    const { files, dir, hasher } = this.parts;
     this.sessions.evictAll();
     this.renew();
     this.versions.close();
-    this.versions = new PageVersions(files, folder, hasher, base);
+    this.versions = new PageVersions(files, dir, hasher, base);
   }
 
   dropThrough(index: LogIndex): void {

@@ -225,11 +225,11 @@ export class ReaderWorker {
   #beginBackup(message: BackupMessage, snapshot: SnapshotConnection, sqlite: Sqlite | null): ThreadResult {
     const { id, command, cancelToken } = message;
     const { database } = command;
-    const { cells, files, folder } = this.#parts;
+    const { cells, files, dir } = this.#parts;
     if (!beginCancelToken(cells, cancelToken)) return stopped;
     const limit = new RequestLimit(this.#parts, cancelToken);
     const fail = (reply: ThreadResult): ThreadResult => (limit.stopReason() === "stopped" ? stopped : reply);
-    const tools = sqlite && { sqlite, files, scratchPath: `${folder}/${scratchName(id)}` };
+    const tools = sqlite && { sqlite, files, scratchPath: `${dir}/${scratchName(id)}` };
     const opened = openBackup(snapshot, command, tools, limit);
     if (!opened?.ok) return fail(opened === null ? noSuchDatabase(database ?? "") : textError(opened.error));
     const backup = opened.value;

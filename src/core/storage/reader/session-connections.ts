@@ -122,16 +122,16 @@ export class SessionConnections {
     reach: string,
   ): SessionConnection | null {
     const { versions, parts } = this.#view;
-    const { files, folder, hasher } = parts;
+    const { files, dir, hasher } = parts;
     const { temporaryBytes, transactionPagesMax, sessionRowBytesMax: handedBytesMax, idleSessionsMax } = this.#sizes;
     const limits = () => ({
       reservation: new Reservation(this.#memory.changes, database),
       transactionPagesMax,
       handedBytesMax,
     });
-    const rows = new PendingRows(files, `${folder}/${transactionName(id)}-rows`, temporaryBytes, limits());
+    const rows = new PendingRows(files, `${dir}/${transactionName(id)}-rows`, temporaryBytes, limits());
     const openPending = (attached: number, pageSize: number): PendingPages =>
-      new PendingPages(files, `${folder}/${transactionName(id, attached)}`, pageSize, temporaryBytes, limits());
+      new PendingPages(files, `${dir}/${transactionName(id, attached)}`, pageSize, temporaryBytes, limits());
     const named = { connections: this.#below, hasher, rows, isConfined, isKept: idleSessionsMax > 0, openPending };
     const pages =
       database === undefined

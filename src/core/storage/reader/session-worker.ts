@@ -9,7 +9,7 @@ import {
 } from "../../sql/executor/mod.ts";
 import { NoMemoryError, type Sqlite } from "../../sql/sqlite/mod.ts";
 import { orUnusable, timeoutMsOf } from "../databases/mod.ts";
-import type { FolderPorts, SessionCommand, SqliteData, StatementDeadline, StatementSettings } from "../work/mod.ts";
+import type { DirPorts, SessionCommand, SqliteData, StatementDeadline, StatementSettings } from "../work/mod.ts";
 import {
   beginCancelToken,
   DeadlineExceeded,
@@ -27,7 +27,7 @@ import { noSessionMemory, SessionMemory } from "./session-memory.ts";
 import type { ReaderView } from "./snapshot-connections.ts";
 
 type RunCommand = Extract<SessionCommand, { readonly type: "run" }>;
-type SessionParts = FolderPorts & StatementSettings & Pick<SqliteData, "memory">;
+type SessionParts = DirPorts & StatementSettings & Pick<SqliteData, "memory">;
 
 /** What stops a request: in a reader thread its cancel token, which is in `cells`, and on the main thread a deadline. */
 type SessionPlace = Omit<LimitParts, "clock"> | { readonly deadline: StatementDeadline };

@@ -5,7 +5,7 @@ import { type ConnectionOptions, NoMemoryError, type SnapshotStore, type Sqlite 
 import { DatabaseRows, NamedConnection, orUnusable, type ShownDatabase } from "../databases/mod.ts";
 import { PageVersions, type SnapshotPages } from "../files/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
-import type { FolderPorts, StatementSettings } from "../work/mod.ts";
+import type { DirPorts, StatementSettings } from "../work/mod.ts";
 
 /** A read-only connection and the snapshot that it reads. */
 export interface SnapshotConnection<Pages extends SnapshotPages = SnapshotPages> extends ShownDatabase {
@@ -53,16 +53,16 @@ function close({ named, connection }: SnapshotConnection): void {
 
 /** One reader's view of the database: the page index, the SQLite instance, and the connection pools that use them. */
 export class ReaderView {
-  readonly parts: FolderPorts & StatementSettings;
+  readonly parts: DirPorts & StatementSettings;
   /** The instance on which new connections are opened. */
   sqlite: Sqlite;
   versions: PageVersions;
   readonly pools: Pick<SnapshotConnections, "beginGeneration" | "isUnused">[] = [];
 
-  constructor(sqlite: Sqlite, parts: FolderPorts & StatementSettings, base: BaseShape) {
+  constructor(sqlite: Sqlite, parts: DirPorts & StatementSettings, base: BaseShape) {
     this.parts = parts;
     this.sqlite = sqlite;
-    this.versions = new PageVersions(parts.files, parts.folder, parts.hasher, base);
+    this.versions = new PageVersions(parts.files, parts.dir, parts.hasher, base);
   }
 
   /** Adds the frames of committed entries, in order. */

@@ -1,5 +1,5 @@
 import type { Clock, RuntimePorts, Timers } from "../../ports/mod.ts";
-import type { FolderSizes } from "../work/mod.ts";
+import type { DirSizes } from "../work/mod.ts";
 
 /** How long `/status` waits for the background thread, which may be busy. It waits longer for the first measurement. */
 const waitMsMax = 2;
@@ -8,11 +8,11 @@ const firstWaitMsMax = 1000;
 const ageMsMax = 1000;
 
 /** Disk usage of the data directory, measured by the background thread. */
-export class DataFolderSizes {
+export class DataDirSizes {
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #measure: () => void;
-  newest: FolderSizes = { folderBytes: 0, databaseBytes: 0, databaseModifiedMs: 0, logBytes: 0, changeBytes: 0 };
+  newest: DirSizes = { dirBytes: 0, databaseBytes: 0, databaseModifiedMs: 0, logBytes: 0, changeBytes: 0 };
   #measuredMs = Number.NEGATIVE_INFINITY;
   /** Pending callers of `current`, who all share one measurement. */
   readonly #waiting: (() => void)[] = [];
@@ -25,7 +25,7 @@ export class DataFolderSizes {
   }
 
   /** Returns the current sizes, or the last known ones if measuring takes too long. */
-  current(): Promise<FolderSizes> {
+  current(): Promise<DirSizes> {
     if (this.#clock.monotonicMs() - this.#measuredMs < ageMsMax) return Promise.resolve(this.newest);
     return new Promise((resolve) => {
       const answer = (): void => {
@@ -38,7 +38,7 @@ export class DataFolderSizes {
     });
   }
 
-  measured(sizes: FolderSizes): void {
+  measured(sizes: DirSizes): void {
     this.newest = sizes;
     this.#measuredMs = this.#clock.monotonicMs();
     for (const answer of this.#waiting.splice(0)) answer();

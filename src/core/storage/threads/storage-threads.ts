@@ -89,12 +89,12 @@ export class StorageThreads {
     metrics: StorageMetrics,
     events: StorageThreadsEvents,
   ) {
-    const { folder, cells, wasm, extensions } = engine;
+    const { dir, cells, wasm, extensions } = engine;
     const { sqlBytesMax } = engine.bounds;
     this.memory = memory;
     this.#workers = workers;
     this.#engineData = engine;
-    this.#backgroundData = { folder, cells, wasm, extensions, memory: this.memory.share(), sqlBytesMax };
+    this.#backgroundData = { dir, cells, wasm, extensions, memory: this.memory.share(), sqlBytesMax };
     this.#events = events;
     this.#metrics = metrics;
     this.#engineHandlers = {

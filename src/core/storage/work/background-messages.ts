@@ -15,8 +15,8 @@ export interface BackgroundData extends SqliteData {
 }
 
 /** Sizes of the files in the data directory. */
-export interface FolderSizes {
-  readonly folderBytes: number;
+export interface DirSizes {
+  readonly dirBytes: number;
   /** Size of `db.sqlite`. */
   readonly databaseBytes: number;
   readonly databaseModifiedMs: number;
@@ -138,5 +138,5 @@ export type FromBackground =
   /** This node has lost some row changes. */
   | { readonly type: "rows-lost"; readonly reason: string }
   | { readonly type: "rows-erased"; readonly isDone: boolean }
-  | { readonly type: "measured"; readonly sizes: FolderSizes }
+  | { readonly type: "measured"; readonly sizes: DirSizes }
   | { readonly type: "failed"; readonly reason: string };

@@ -10,9 +10,9 @@ export const scratchName = (id: RequestId): string => `vacuum-${id}.tmp`;
 /** Creates and unlinks a temporary file, so that the OS frees its space on close or process exit. Throws FileError. */
 export function openNameless(
   { files, entropy }: { readonly files: Files; readonly entropy: Entropy },
-  folder: string,
+  dir: string,
 ): FileHandle {
-  const path = `${folder}/temporary-${randomHex(entropy, 8)}.tmp`;
+  const path = `${dir}/temporary-${randomHex(entropy, 8)}.tmp`;
   const file = files.open(path, "create");
   files.remove(path);
   return file;

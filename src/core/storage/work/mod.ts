@@ -1,7 +1,7 @@
 /** storage/work: the messages, cancel tokens, limits and memory that all threads share. */
 
 export { memorySizes } from "../../base/mod.ts";
-export type { BackgroundData, FolderSizes, FromBackground, ToBackground } from "./background-messages.ts";
+export type { BackgroundData, DirSizes, FromBackground, ToBackground } from "./background-messages.ts";
 export {
   beginCancelToken,
   type CancelToken,

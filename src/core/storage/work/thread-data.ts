@@ -7,7 +7,7 @@ import type { MemoryShare } from "./sql-memory.ts";
 
 /** Start data that every instance of SQLite needs. */
 export interface SqliteData {
-  readonly folder: string;
+  readonly dir: string;
   /** SQLite's WASM, compiled or as bytes, depending on the runtime. */
   readonly wasm: unknown;
   readonly extensions: Extensions;
@@ -16,7 +16,7 @@ export interface SqliteData {
 
 /** Settings that apply to clients' statements. */
 export interface StatementSettings {
-  readonly folder: string;
+  readonly dir: string;
   readonly foreignKeys: boolean;
   /** Threshold of the slow query log (`SlowRequest`), which only worker threads write to. Infinity turns it off. */
   readonly slowMs: number;
@@ -32,13 +32,13 @@ export interface ThreadData extends SqliteData, StatementSettings {
 }
 
 /** The data directory, and the ports through which a worker accesses it. */
-export interface FolderPorts extends Pick<RuntimePorts, "files" | "clock" | "entropy"> {
-  readonly folder: string;
+export interface DirPorts extends Pick<RuntimePorts, "files" | "clock" | "entropy"> {
+  readonly dir: string;
   readonly hasher: Hasher;
 }
 
 /** The ports of a worker that runs SQLite and posts `Message`s. The worker gets them in one object with its start data. */
-export interface ThreadPorts<Message> extends FolderPorts {
+export interface ThreadPorts<Message> extends DirPorts {
   /** Loads an instance, for example because the last one has crashed or grown too large. */
   loadSqlite(): Promise<Sqlite>;
   post(message: Message, transfer?: readonly ArrayBuffer[]): void;

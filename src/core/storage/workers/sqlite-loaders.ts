@@ -12,9 +12,9 @@ import type { ScratchDisk, Sqlite, SqlitePorts } from "../../sql/sqlite/mod.ts";
 import { MeasuredMemory, openNameless, type SqliteData, ThreadMemory } from "../work/mod.ts";
 
 /** Returns an opener for SQLite's temporary files, which are unlinked files in the data directory. It returns null on a full disk. */
-const scratchDisks = (ports: { readonly files: Files; readonly entropy: Entropy }, folder: string) => () =>
+const scratchDisks = (ports: { readonly files: Files; readonly entropy: Entropy }, dir: string) => () =>
   unlessDiskFull(
-    () => scratchDiskOf(new BufferedFile(openNameless(ports, folder))),
+    () => scratchDiskOf(new BufferedFile(openNameless(ports, dir))),
     () => null,
   );
 
@@ -53,11 +53,7 @@ export async function extensionPorts(extensions: Extensions, place: ScriptPlace)
 }
 
 /** Returns functions that start instances of SQLite for one thread. All of them share the thread's extensions. */
-export function sqliteLoaders(
-  { wasm, memory, folder, extensions }: SqliteData,
-  ports: WorkerPorts,
-  place: ScriptPlace,
-) {
+export function sqliteLoaders({ wasm, memory, dir, extensions }: SqliteData, ports: WorkerPorts, place: ScriptPlace) {
   const { sizes } = memory;
   let extended: Promise<ExtensionPorts> | null = null;
   /** `freeBytes` is the memory that an instance may use without being charged to the shared limit. */
@@ -74,7 +70,7 @@ export function sqliteLoaders(
         scratchMemoryBytesMax: sizes.temporaryBytes,
         scratchBytesMax,
         sequences: memory.sequences,
-        openScratchDisk: scratchDisks(ports, folder),
+        openScratchDisk: scratchDisks(ports, dir),
         ...(await extended),
       });
     };

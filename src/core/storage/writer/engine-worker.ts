@@ -96,7 +96,7 @@ export class EngineWorker {
       baseChecksum: storage.baseChecksum,
       frames: storage.frames,
       answers: storage.answers,
-      receipts: readReceipts(parts.files, parts.folder, parts.hasher),
+      receipts: readReceipts(parts.files, parts.dir, parts.hasher),
       logBytes: storage.logBytes,
       sqliteVersion: sqlite.version,
       compileOptions: sqlite.compileOptions,
@@ -138,7 +138,7 @@ export class EngineWorker {
   #createHandlers(): MessageHandlers<ToEngine> {
     const storage = this.#storage;
     const writer = this.#writer;
-    const { post, files, folder } = this.#parts;
+    const { post, files, dir } = this.#parts;
     return {
       "run-group": ({ ticket, term, requests }) => {
         const begun = { ticket, term, lastIndex: storage.lastIndex, wasFull: storage.room.fullReason !== null };
@@ -165,7 +165,7 @@ export class EngineWorker {
         writer.close();
         const appended = ready.ok ? storage.appendImage(term, ready.value) : ready;
         if (appended.ok) return this.#executed({ ticket, term, frames: [appended.value] });
-        removeBase(files, folder, image.file);
+        removeBase(files, dir, image.file);
         post({ type: "install-refused", ticket, reason: appended.error });
       },
       "append-entries": (message) => this.#appendEntries(message),
@@ -300,12 +300,11 @@ export class EngineWorker {
 
   /** Deletes files left by an earlier process: incomplete uploads, vacuumed copies, and images that no log entry refers to. */
   #removeLeftovers(): void {
-    const { files, folder } = this.#parts;
+    const { files, dir } = this.#parts;
     const used = new Set([this.#storage.versions.index.base.file, ...this.#storage.frames.map(({ image }) => image)]);
     const sums = new Set([...used].map((name) => (name === null ? null : sumsNameOf(name))));
-    for (const name of files.list(folder)) {
-      if (isLeftover(name) || (isImageName(name) && !used.has(name) && !sums.has(name)))
-        files.remove(`${folder}/${name}`);
+    for (const name of files.list(dir)) {
+      if (isLeftover(name) || (isImageName(name) && !used.has(name) && !sums.has(name))) files.remove(`${dir}/${name}`);
     }
   }
 }

@@ -5,7 +5,7 @@ import { markedQuery } from "../../sql/request/mod.ts";
 import type { WritablePageStore } from "../../sql/sqlite/mod.ts";
 import { carryOut, copyTokens, DatabaseRows, DefaultDatabasePages, UnusableDatabase } from "../databases/mod.ts";
 import { type CheckedImage, SumsWriter, sumsChecksum } from "../files/mod.ts";
-import type { FolderPorts } from "../work/mod.ts";
+import type { DirPorts } from "../work/mod.ts";
 import { leaseCarrier } from "./named-leases.ts";
 import type { Writer } from "./writer.ts";
 
@@ -18,12 +18,12 @@ const limitMs = 60_000;
  */
 export function withPresentState(
   writer: Writer,
-  ports: FolderPorts,
+  ports: DirPorts,
   image: CheckedImage,
   keepsOwnLeases: boolean,
 ): Outcome<CheckedImage> {
   const current = new DatabaseRows(writer.connection);
-  const file = ports.files.open(`${ports.folder}/${image.file}`, "create");
+  const file = ports.files.open(`${ports.dir}/${image.file}`, "create");
   const pages = new ImageStore(file, image);
   const store = new DefaultDatabasePages(pages);
   let connection = writer.openOther(Number.POSITIVE_INFINITY, store);
@@ -99,7 +99,7 @@ class ImageStore implements WritablePageStore {
   }
 
   /** Syncs the file, and updates the hashes of its pages. */
-  finish({ files, folder, hasher }: FolderPorts): CheckedImage {
+  finish({ files, dir, hasher }: DirPorts): CheckedImage {
     if (this.#written.size === 0) return this.#image;
     const { pageSize, pageCount } = this;
     const { file } = this.#image;
@@ -107,7 +107,7 @@ class ImageStore implements WritablePageStore {
     this.#file.dataSync();
     // SQLite can add a page without writing it.
     for (let pgno = this.#image.pageCount + 1; pgno <= pageCount; pgno++) this.#written.add(pgno);
-    const sums = new SumsWriter(files, folder, hasher, file, pageSize);
+    const sums = new SumsWriter(files, dir, hasher, file, pageSize);
     try {
       const page = new Uint8Array(pageSize);
       for (const pgno of this.#written) {
@@ -118,7 +118,7 @@ class ImageStore implements WritablePageStore {
     } finally {
       sums.close();
     }
-    const checksum = present(sumsChecksum(files, folder, file, pageCount), "each page has a hash");
+    const checksum = present(sumsChecksum(files, dir, file, pageCount), "each page has a hash");
     return { file, pageSize, pageCount, checksum };
   }
 }

@@ -143,13 +143,13 @@ export class InlineWriter {
   /** Starts a lease. `frames` covers all entries after `base`, committed or not. */
   begin(lease: WriteLease, base: BaseShape, frames: readonly EntryFrames[]): void {
     assert(this.#state === null, "there is one lease at a time");
-    const { files, folder, hasher, clock, entropy, segmentBytes } = this.#parts;
+    const { files, dir, hasher, clock, entropy, segmentBytes } = this.#parts;
     const { last } = lease;
     const known = this.#knowAll(base, frames);
     const nothing = { frames: [], answers: [], memberships: [], settings: [], cut: null };
     const recovered = { ...nothing, frameIndexer: new FrameIndexer(), entries: new EntryTable(last), end: last };
-    const log = new EntryLog({ files, folder, hasher, entropy, spares: noSegments }, recovered, unknownStart);
-    const pendingPath = `${folder}/${inlinePendingFile}`;
+    const log = new EntryLog({ files, dir, hasher, entropy, spares: noSegments }, recovered, unknownStart);
+    const pendingPath = `${dir}/${inlinePendingFile}`;
     const options = { files, hasher, clock, segmentBytes, transactionBytes, pendingPath };
     const appender = new EntryAppender(options, log, known.versions, lease.currentTerm);
     appender.shareEntries(lease.isShared);
@@ -276,14 +276,12 @@ export class InlineWriter {
 
   /** Returns a page index that covers `frames`, the entries after `base`. Reuses the previous index if possible. */
   #knowAll(base: BaseShape, frames: readonly EntryFrames[]): KnownVersions {
-    const { files, folder, hasher } = this.#parts;
+    const { files, dir, hasher } = this.#parts;
     const before = this.#known;
     // If the newest indexed entry is still in the log, so are all earlier ones.
     const place = before?.base === base && before.last !== null ? frames.lastIndexOf(before.last) : -1;
     const versions =
-      before === null || place === -1
-        ? new PageVersions(files, folder, hasher, base, transactionBytes)
-        : before.versions;
+      before === null || place === -1 ? new PageVersions(files, dir, hasher, base, transactionBytes) : before.versions;
     for (const entryFrames of frames.slice(place + 1)) versions.index.add(entryFrames);
     this.#known = { versions, base, last: frames.at(-1) ?? null };
     return this.#known;

@@ -15,7 +15,7 @@ import { FilePages, hasOnlyNewSizes, openUnlessGone, writeChanges } from "../fil
 import { pageHash } from "../pages/mod.ts";
 import {
   type DatabaseChanges,
-  type FolderPorts,
+  type DirPorts,
   type NamedLoad,
   type NamedTransaction,
   setPageCount,
@@ -23,7 +23,7 @@ import {
 import { leaseCarrier, type PagesOpener } from "./named-leases.ts";
 import type { RowCapture } from "./row-capture.ts";
 
-export type CommitPorts = FolderPorts & PagesOpener;
+export type CommitPorts = DirPorts & PagesOpener;
 
 /**
  * What a commit of pages needs. Pages that don't fit into a message are read from the data directory. The default
@@ -81,7 +81,7 @@ function write(changes: DatabaseChanges, store: DatabasePages, files: Files): Ru
 }
 
 /** Writes one chunk of a load. The last chunk replaces the database, whose copies keep the old pages. Returns the error or null. */
-export function takeLoad(load: NamedLoad, { rows, files, folder, capture, openOther }: CommitPlace): RunResult | null {
+export function takeLoad(load: NamedLoad, { rows, files, dir, capture, openOther }: CommitPlace): RunResult | null {
   const { name, file, pageSize, pageCount, key, from, through } = load;
   const old = rows.find(name, load.identity);
   if (old === null) return noSuchDatabase(name);
@@ -89,7 +89,7 @@ export function takeLoad(load: NamedLoad, { rows, files, folder, capture, openOt
   if (pageCount * pageSize > bytesMax) return fileTooLarge(name, bytesMax);
   const id = loadEntry(rows, key, from);
   if (id === 0) return brokenOff;
-  const handle = openUnlessGone(files, `${folder}/${file}`);
+  const handle = openUnlessGone(files, `${dir}/${file}`);
   if (handle === null) return abandoned;
   const pages = new Uint8Array((through - from + 1) * pageSize);
   handle.readAt(pages, (from - 1) * pageSize);

@@ -18,7 +18,7 @@ import {
 import { ownTables, type SqlConnection, type SqlError, type SqlStatement, StorageClass } from "../../sql/sqlite/mod.ts";
 import { encodeReceipt } from "../log/mod.ts";
 import { packBlock, packedBytesMax, unpackBlock } from "../ltx/mod.ts";
-import { type FolderPorts, failedRequest, type StatementRequest, type StatementSettings } from "../work/mod.ts";
+import { type DirPorts, failedRequest, type StatementRequest, type StatementSettings } from "../work/mod.ts";
 import type { Job } from "./job.ts";
 
 const findSql = "SELECT seq, digest, failed, size, answer FROM main.sqlite_requests WHERE key = ?1";
@@ -45,7 +45,7 @@ const encoder = new TextEncoder();
 const ignoreRow = (): null => null;
 
 /** The ports and the setting that keys need. */
-export type KeyParts = Pick<FolderPorts & StatementSettings, "clock" | "hasher" | "keysKeepMs">;
+export type KeyParts = Pick<DirPorts & StatementSettings, "clock" | "hasher" | "keysKeepMs">;
 
 /** The database in which a request runs. */
 export interface OpenDatabase {

@@ -15,11 +15,11 @@ import {
   NamedConnection,
   vacuumRefusal,
 } from "../databases/mod.ts";
-import type { FolderPorts, StatementSettings } from "../work/mod.ts";
+import type { DirPorts, StatementSettings } from "../work/mod.ts";
 import { NamedWriter } from "./named-writer.ts";
 import type { RowCapture } from "./row-capture.ts";
 
-type WriterParts = FolderPorts & Pick<StatementSettings, "foreignKeys" | "bounds">;
+type WriterParts = DirPorts & Pick<StatementSettings, "foreignKeys" | "bounds">;
 
 const otherCacheBytes = 4 * 1024 * 1024;
 

@@ -46,8 +46,8 @@ const unescaped = (text: string): string =>
 /** Returns the type and the path of each part that the part at `path` refers to, by the ID of the relationship. */
 async function relationsOf(parts: Archive, path: string, allowance: Allowance) {
   const relations = new Map<string, { readonly type: string; readonly path: string }>();
-  const folder = path.slice(0, path.lastIndexOf("/") + 1);
-  const chunks = parts.get(`${folder}_rels/${path.slice(folder.length)}.rels`)?.();
+  const dir = path.slice(0, path.lastIndexOf("/") + 1);
+  const chunks = parts.get(`${dir}_rels/${path.slice(dir.length)}.rels`)?.();
   if (chunks === undefined) return relations;
   await visit(chunks, allowance, {
     open(_, attributes) {

@@ -7,12 +7,12 @@ import { expect } from "vitest";
 import { ask, handOver } from "../../../support/cluster-fixture.ts";
 import { ClusterProcess, type MemberProcess } from "../../../support/cluster-process.ts";
 import { download, execute, postFile } from "../../../support/http-calls.ts";
-import { patient } from "../../../support/raft-timeouts.ts";
+import { longRaftTimeouts } from "../../../support/raft-timeouts.ts";
 import type { RuntimeName } from "../../../support/server-process.ts";
 import { digestOfFile, digestOfText, selectAll } from "./large-table.ts";
 
 /** The log keeps four segments for new nodes, so with small ones they need a snapshot. */
-const flags = [...patient, "-raft-log-segment=4194304", "-changes-keep=4000000000"];
+const flags = [...longRaftTimeouts, "-raft-log-segment=4194304", "-changes-keep=4000000000"];
 
 export const roles = ["leader", "follower"] as const;
 export type Role = (typeof roles)[number];
@@ -29,8 +29,8 @@ export class LargeCluster {
 
   /** Creates the nodes without starting them. The first one is to lead. */
   static async create(runtimes: readonly RuntimeName[], database: string | null): Promise<LargeCluster> {
-    const home = mkdtempSync(join(tmpdir(), "quolite-large-"));
-    return new LargeCluster(await ClusterProcess.create({ runtimes, home, flags }), database);
+    const tempDir = mkdtempSync(join(tmpdir(), "quolite-large-"));
+    return new LargeCluster(await ClusterProcess.create({ runtimes, tempDir, flags }), database);
   }
 
   get leader(): MemberProcess {
@@ -50,7 +50,7 @@ export class LargeCluster {
 
   async end(): Promise<void> {
     await this.processes.end();
-    rmSync(this.processes.home, { recursive: true, force: true });
+    rmSync(this.processes.tempDir, { recursive: true, force: true });
   }
 
   /** Returns the query string for a request. The default timeouts are too short for a busy machine. */
@@ -79,7 +79,7 @@ export class LargeCluster {
 
   /** Saves a SQLite file, and returns its digest. */
   async digestOfDownload(chunks: AsyncIterable<Uint8Array>): Promise<string> {
-    const path = join(this.processes.home, "download.sqlite");
+    const path = join(this.processes.tempDir, "download.sqlite");
     for (const suffix of ["-wal", "-shm"]) rmSync(path + suffix, { force: true });
     await pipeline(chunks, createWriteStream(path));
     return digestOfFile(path);

@@ -112,9 +112,9 @@ export class LargeTable {
   readonly #path: string;
   readonly #written = new Set<FileFormat>(["sqlite"]);
 
-  constructor(folder: string, megabytes: number) {
+  constructor(dir: string, megabytes: number) {
     this.rows = megabytes * 2_000;
-    this.#path = join(folder, `${megabytes}-mb`);
+    this.#path = join(dir, `${megabytes}-mb`);
     const database = new DatabaseSync(`${this.#path}.sqlite`);
     database.exec(`PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; ${schema[0]};
       WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${this.rows})

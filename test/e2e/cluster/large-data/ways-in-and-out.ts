@@ -37,7 +37,7 @@ class Sweep {
   }
 
   path(name: string): string {
-    return join(this.cluster.processes.home, name);
+    return join(this.cluster.processes.tempDir, name);
   }
 
   /** Declares a test whose memory must not depend on the size, and during which no election may happen. */
@@ -64,10 +64,10 @@ class Sweep {
   async command(...args: readonly string[]): Promise<number> {
     const [runtime] = this.runtimes;
     const command = () => [...commandFor(runtime, `src/runtime/${runtime}/main.ts`), ...args];
-    const child = await ServerProcess.launch({ runtime, folder: "", command });
+    const child = await ServerProcess.launch({ runtime, dir: "", command });
     let peakBytes = 0;
     for (; !child.isOver; await setTimeout(50)) peakBytes = Math.max(peakBytes, child.usage().peakResidentBytes);
-    expect(await child.ended, child.said).toBe(0);
+    expect(await child.ended, child.output).toBe(0);
     return peakBytes;
   }
 }
@@ -81,7 +81,7 @@ export function describeWaysInAndOut(database: string | null, runtimes: Runtimes
       sweep.cluster = await LargeCluster.create(runtimes.slice(0, 2), database);
       await sweep.cluster.start();
       if (database !== null) await sweep.cluster.manage("leader", "POST", `/databases/${database}`);
-      sweep.table = new LargeTable(sweep.cluster.processes.home, megabytes);
+      sweep.table = new LargeTable(sweep.cluster.processes.tempDir, megabytes);
     }, waitMsMax);
     afterAll(() => sweep.cluster.end());
 
@@ -192,14 +192,14 @@ function snapshotTransfer(sweep: Sweep): void {
     });
     await joiner.start(["-join", cluster.follower.raftAddress], waitMsMax);
     await cluster.expectEverywhere(table.digest);
-    expect(joiner.server.said).toMatch(/snapshot at index \d+ fetched/);
+    expect(joiner.server.output).toMatch(/snapshot at index \d+ fetched/);
     peaks.check("the new node", joiner.server.usage().peakResidentBytes);
   });
 }
 
 /** Returns whether a file of the directory contains the text. */
-async function isStoredIn(folder: string, text: string): Promise<boolean> {
-  for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {
+async function isStoredIn(directory: string, text: string): Promise<boolean> {
+  for (const entry of readdirSync(directory, { recursive: true, withFileTypes: true })) {
     if (!entry.isFile()) continue;
     let tail = "";
     for await (const chunk of createReadStream(join(entry.parentPath, entry.name), "latin1")) {
@@ -219,10 +219,11 @@ function copyAndErasure(sweep: Sweep): void {
       // Every row gets the word, so the copy no longer shares its pages.
       const rewrite = "UPDATE t SET s = 'SECRET' || 'WORD' || substr(s, 11)";
       await execute(cluster[role].url, [rewrite], cluster.search("", "copy"));
-      expect(await isStoredIn(cluster.leader.folder, "SECRETWORD")).toBe(true);
+      expect(await isStoredIn(cluster.leader.dir, "SECRETWORD")).toBe(true);
       await cluster.manage(role, "DELETE", "/databases/copy");
       await cluster.manage(role, "POST", "/erase?timeout=30m");
-      for (const { id, folder } of cluster.processes.up) expect(await isStoredIn(folder, "SECRETWORD"), id).toBe(false);
+      for (const { id, dir: directory } of cluster.processes.up)
+        expect(await isStoredIn(directory, "SECRETWORD"), id).toBe(false);
       await cluster.expectEverywhere(table.digest);
     });
 }
@@ -301,7 +302,7 @@ function textLoads(sweep: Sweep, megabytes: number): void {
   test.each(slowRoles)("a large SQL dump is loaded through the %s", async (role) => {
     const { cluster } = sweep;
     const size = Math.min(megabytes, sqlMegabytesMax);
-    if (sweep.table.rows > size * 2_000) sweep.table = new LargeTable(cluster.processes.home, size);
+    if (sweep.table.rows > size * 2_000) sweep.table = new LargeTable(cluster.processes.tempDir, size);
     await cluster.clear();
     await cluster.upload(role, "load", await sweep.table.file("sql"));
     await cluster.expectEverywhere(sweep.table.digest);

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { releaseCommits, type Version } from "../releases.ts";
 
-export const corpusFolder: string = join(import.meta.dirname, "../../../fixtures/corpus");
+export const corpusDir: string = join(import.meta.dirname, "../../../fixtures/corpus");
 
 /** The answer to one case, as lines of text. */
 export interface Answer {
@@ -20,8 +20,8 @@ export interface Subject {
   readonly program: readonly string[];
   /** The command that runs a TypeScript file, without that file. */
   readonly runtime: readonly string[];
-  /** Folder of the npm package. */
-  readonly packageFolder: string;
+  /** Directory of the npm package. */
+  readonly packageDir: string;
 }
 
 /** Only values that differ between two runs, or with the version number, belong here. */
@@ -68,7 +68,7 @@ export function protobufLine(bytes: Buffer): string {
   return text.join("\\x0a");
 }
 
-const fileOf = (version: Version, part: string): string => join(corpusFolder, releaseCommits[version], `${part}.txt`);
+const fileOf = (version: Version, part: string): string => join(corpusDir, releaseCommits[version], `${part}.txt`);
 
 /** Writes the file of a part of the corpus: a heading for each case, and below it the answer behind bars. */
 export function writeAnswers(version: Version, part: string, answers: readonly Answer[]): void {

@@ -15,9 +15,9 @@ interface Output {
   readonly stderr: string;
 }
 
-/** Runs a command in the stage's folder, which is also its home. */
+/** Runs a command in the stage's directory, which is also its home. */
 export async function run(stage: Stage, [program = "", ...args]: readonly string[], input = ""): Promise<Output> {
-  const child = spawn(program, args, { cwd: stage.folder, env: { ...process.env, HOME: stage.folder, NO_COLOR: "1" } });
+  const child = spawn(program, args, { cwd: stage.dir, env: { ...process.env, HOME: stage.dir, NO_COLOR: "1" } });
   child.stdin.on("error", () => undefined).end(input);
   const [stdout, stderr, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, "close")]);
   return { code, stdout, stderr };
@@ -109,7 +109,7 @@ export async function flagAnswers(stage: Stage): Promise<readonly Answer[]> {
 
 /** Returns the answers of a node with a replica and a size with a unit, and the verification of that replica. */
 async function replicaAnswers(stage: Stage): Promise<readonly Answer[]> {
-  const urlOf = (name: string): string => pathToFileURL(join(stage.folder, name)).href;
+  const urlOf = (name: string): string => pathToFileURL(join(stage.dir, name)).href;
   const { port, server } = await stage.node("n2", ["-http-body-max", "1MiB", "-replicate", urlOf("replica")]);
   const large = [`SELECT '${"x".repeat(1024 * 1024)}'`];
   const cases = [post("/db/execute", ["CREATE TABLE t(x)"]), post("/db/query", large, { name: "a body beyond 1MiB" })];
@@ -228,11 +228,10 @@ export async function shellAnswers(stage: Stage): Promise<readonly Answer[]> {
     );
     // The banner of rqlite's shell has the version.
     answers.push(outputAnswer(name, { ...output, stdout: output.stdout.replace(/v\d+\.\d+\.\d+\S*/g, "VERSION") }));
-    if (file !== undefined)
-      answers.push({ name: file, lines: linesOf(readFileSync(join(stage.folder, file), "utf8")) });
+    if (file !== undefined) answers.push({ name: file, lines: linesOf(readFileSync(join(stage.dir, file), "utf8")) });
   };
   for (const script of scripts) await runScript(script);
-  const rqlite = [...stage.subject.runtime, join(stage.subject.packageFolder, "rqlite.js")];
+  const rqlite = [...stage.subject.runtime, join(stage.subject.packageDir, "rqlite.js")];
   await runScript(
     {
       name: "under the name rqlite",

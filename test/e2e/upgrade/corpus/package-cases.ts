@@ -19,8 +19,8 @@ function declarationsIn(text: string): readonly string[] {
 
 /** Installs the package on the stage, and uses it. */
 export async function packageAnswers(stage: Stage): Promise<readonly Answer[]> {
-  const { packageFolder, runtime } = stage.subject;
-  const read = (name: string): string => readFileSync(join(packageFolder, name), "utf8");
+  const { packageDir, runtime } = stage.subject;
+  const read = (name: string): string => readFileSync(join(packageDir, name), "utf8");
   const manifest = JSON.parse(read("package.json"));
   const listed = ["bin", "exports", "engines"].flatMap((field) =>
     Object.entries(manifest[field]).map(([name, value]) => `${field}: ${name}${field === "engines" ? value : ""}`),
@@ -31,7 +31,7 @@ export async function packageAnswers(stage: Stage): Promise<readonly Answer[]> {
     mayGrow: true,
   }));
 
-  cpSync(packageFolder, join(stage.folder, "node_modules/quolite"), { recursive: true });
+  cpSync(packageDir, join(stage.dir, "node_modules/quolite"), { recursive: true });
   stage.file("package.json", JSON.stringify({ type: "module", dependencies: { quolite: "*" } }));
   const program = stage.file("program.ts", readFileSync(join(import.meta.dirname, "library-program.ts")));
   const { port } = await stage.node("n1");

@@ -24,7 +24,7 @@ async function ask(
 }
 
 /** No election may begin because the machine stalls. */
-const patient = ["heartbeat", "election", "leader-lease"].map((name) => `-raft-${name}-timeout=20s`);
+const longRaftTimeouts = ["heartbeat", "election", "leader-lease"].map((name) => `-raft-${name}-timeout=20s`);
 
 const parts: Readonly<Record<string, (stage: Stage) => Promise<readonly Answer[]>>> = {
   api: async (stage) => ask(await stage.node("n1"), apiCases),
@@ -33,8 +33,8 @@ const parts: Readonly<Record<string, (stage: Stage) => Promise<readonly Answer[]
   keys: async (stage) => ask(await stage.node("n1", ["-cluster-key", stage.file("cluster.key", clusterKey)]), keyCases),
   retries: async (stage) => ask(await stage.node("n1"), retryCases),
   async follower(stage) {
-    const { raftAddress } = await stage.node("n1", patient);
-    return ask(await stage.node("n2", [...patient, "-join", raftAddress]), followerCases);
+    const { raftAddress } = await stage.node("n1", longRaftTimeouts);
+    return ask(await stage.node("n2", [...longRaftTimeouts, "-join", raftAddress]), followerCases);
   },
   async raw(stage) {
     const { port } = await stage.node("n1");

@@ -1,7 +1,7 @@
 /** HTTP requests byte by byte: those that `scripts/check/record-clients.ts` has recorded, and rarer forms. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { corpusFolder } from "./answers.ts";
+import { corpusDir } from "./answers.ts";
 
 const host = "Host: localhost:{PORT}\r\n";
 const select = (headers: string, sql = "SELECT+1"): string => `GET /db/query?q=${sql} HTTP/1.1\r\n${headers}\r\n`;
@@ -24,7 +24,7 @@ const hosts = [
 /** Returns the requests by name. Each character is one byte. */
 export const rawCases = (): Readonly<Record<string, string>> => ({
   "a table for the pipelined writes": posted("/db/execute", "CREATE TABLE t(x)"),
-  ...JSON.parse(readFileSync(join(corpusFolder, "client-requests.json"), "utf8")),
+  ...JSON.parse(readFileSync(join(corpusDir, "client-requests.json"), "utf8")),
   "UTF-8 in the URL": select(host, "SELECT+'K\xc3\xb6ln'"),
   "signs in the URL that are not escaped": select(host, "SELECT+'\"{|}^[`]<>\\'"),
   "an empty Expect": posted("/db/query", "SELECT 1", "Expect:\r\n"),

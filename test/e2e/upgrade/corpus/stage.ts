@@ -37,31 +37,31 @@ export interface StagedNode {
   readonly server: ServerProcess;
 }
 
-/** A temporary folder, and the nodes that run in it. */
+/** A temporary directory, and the nodes that run in it. */
 export class Stage {
   readonly subject: Subject;
-  readonly folder = mkdtempSync(join(tmpdir(), "quolite-corpus-"));
+  readonly dir = mkdtempSync(join(tmpdir(), "quolite-corpus-"));
   readonly #servers: ServerProcess[] = [];
 
   private constructor(subject: Subject) {
     this.subject = subject;
   }
 
-  /** Runs `work`, and then kills the nodes and removes the folder. */
+  /** Runs `work`, and then kills the nodes and removes the directory. */
   static async run<T>(subject: Subject, work: (stage: Stage) => Promise<T>): Promise<T> {
     const stage = new Stage(subject);
     try {
       return await work(stage);
     } finally {
       await Promise.all(stage.#servers.map((server) => server.end("SIGKILL")));
-      rmSync(stage.folder, { recursive: true, force: true });
+      rmSync(stage.dir, { recursive: true, force: true });
     }
   }
 
   /** Writes a file, and returns its path. */
   file(name: string, content: string | Uint8Array): string {
-    writeFileSync(join(this.folder, name), content);
-    return join(this.folder, name);
+    writeFileSync(join(this.dir, name), content);
+    return join(this.dir, name);
   }
 
   authFlags(): readonly string[] {
@@ -69,14 +69,14 @@ export class Stage {
     return ["-auth", this.file("users.json", JSON.stringify(users)), "-auth-jwt-key", key];
   }
 
-  /** Starts a node whose data folder has the name `id`, and waits until it is ready. */
+  /** Starts a node whose data directory has the name `id`, and waits until it is ready. */
   async node(id: string, flags: readonly string[] = []): Promise<StagedNode> {
     const ports = { http: await freePort(), raft: await freePort() };
     const raftAddress = `localhost:${ports.raft}`;
-    const folder = join(this.folder, id);
+    const dir = join(this.dir, id);
     const own = ["-node-id", id, "-http-addr", `localhost:${ports.http}`, "-raft-addr", raftAddress];
-    const command = () => [...this.subject.program, ...own, ...flags, folder];
-    const server = await ServerProcess.launch({ runtime: "node", folder, ports, command, workingFolder: this.folder });
+    const command = () => [...this.subject.program, ...own, ...flags, dir];
+    const server = await ServerProcess.launch({ runtime: "node", dir, ports, command, workingDir: this.dir });
     this.#servers.push(server);
     await server.ready("/readyz", 120_000);
     return { port: ports.http, raftAddress, server };

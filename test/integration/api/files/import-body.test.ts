@@ -237,10 +237,10 @@ test.each<[string, () => string | Uint8Array, string]>([
 );
 
 test("db.import accepts strings, bytes and streams, and unlike /db/import needs no credentials", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "quolite-import-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  writeFileSync(join(folder, "users.json"), '[{"username":"writer","password":"p","perms":["execute"]}]');
-  const own = await open({ memory: true, auth: join(folder, "users.json") });
+  const dir = mkdtempSync(join(tmpdir(), "quolite-import-"));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  writeFileSync(join(dir, "users.json"), '[{"username":"writer","password":"p","perms":["execute"]}]');
+  const own = await open({ memory: true, auth: join(dir, "users.json") });
   onTestFinished(() => own.close());
   const bytes = Buffer.from("a;b\n1.234;x\n");
   expect(await own.import("t", bytes, { decimal: ".", separator: ";" })).toMatchObject({ created: true, rows: 1 });

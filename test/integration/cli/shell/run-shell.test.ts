@@ -8,8 +8,8 @@ import type { HttpClient, Program, Terminal } from "../../../../src/core/ports/m
 import { open, ports } from "../../../support/this-runtime.ts";
 
 const db = await open({ memory: true });
-const folder = mkdtempSync(join(tmpdir(), "quolite-shell-"));
-afterAll(() => db.close().finally(() => rmSync(folder, { recursive: true })));
+const dir = mkdtempSync(join(tmpdir(), "quolite-shell-"));
+afterAll(() => db.close().finally(() => rmSync(dir, { recursive: true })));
 await db.exec(`CREATE TABLE pet(id INTEGER PRIMARY KEY, name TEXT, x); CREATE INDEX by_name ON pet(name);
   INSERT INTO pet VALUES(1, 'Rex | it''s', 2.0), (20, '=日本', NULL); CREATE VIEW person AS SELECT 1; CREATE TABLE log(a)`);
 
@@ -104,7 +104,7 @@ test("the shell prints rqlite's CSV format for a piped script without command-li
 
 test(".dump without a file prints the database, and .import rejects a directory", async () => {
   expect(await printed(".dump")).toMatch(/CREATE TABLE pet.*'=日本'.*COMMIT;/s);
-  expect((await run([`.import ${folder} t`])).error).toContain("is a pipe or a directory");
+  expect((await run([`.import ${dir} t`])).error).toContain("is a pipe or a directory");
 });
 
 test("the shell's .print and quote mode produce the same output as sqlite3", async () => {
@@ -132,7 +132,7 @@ test(".tables, .indexes and .schema filter the schema by a name pattern", async 
 });
 
 test(".import reports inferred types or the failing line, and .once writes one result to a CSV file", async () => {
-  const [file, out] = [join(folder, "My Prices!.csv"), join(folder, "out.csv")];
+  const [file, out] = [join(dir, "My Prices!.csv"), join(dir, "out.csv")];
   writeFileSync(file, "\ufeffid;price\r\n1;1.234\r\n", "utf16le");
   expect(await run([`.import "${file}"`, "SELECT * FROM my_prices"])).toEqual({
     code: 0,
@@ -156,7 +156,7 @@ test.each([
   ["--preamble 1", "x,y\na,b\n1,2\n3,4\n"],
   ["--skip 2", "x,y\nx,y\na,b\n1,2\n3,4\n"],
 ])(".import %s skips the leading lines and keeps every data row", async (options, text) => {
-  const file = join(folder, "skipped.csv");
+  const file = join(dir, "skipped.csv");
   writeFileSync(file, text);
   const lines = ["DROP TABLE IF EXISTS skipped", `.import ${options} '${file}'`, "SELECT * FROM skipped"];
   expect(await printed(...lines, "DROP TABLE skipped")).toBe("1|1|2\n2|3|4\n");
@@ -246,7 +246,7 @@ test(".dump prints only the requested tables, and asks an interactive user befor
   ]);
   expect(await printed(".dump person")).toContain("CREATE VIEW person");
   expect((await run([".dump pet nothing"])).error).toContain("no such table: nothing");
-  const file = join(folder, "precious");
+  const file = join(dir, "precious");
   for (const [dump, isWritten] of [
     [() => person(`.dump ${file}`, ""), false],
     [() => person(`.dump ${file}`, "y"), true],
@@ -259,20 +259,20 @@ test(".dump prints only the requested tables, and asks an interactive user befor
 });
 
 test("the shell's dot commands accept a quoted path that contains spaces", async () => {
-  const [dump, backup, output] = ["my dump.sql", "my backup.sqlite", "my output.txt"].map((name) => join(folder, name));
-  writeFileSync(join(folder, "my script.sql"), "SELECT 6 * 7;");
+  const [dump, backup, output] = ["my dump.sql", "my backup.sqlite", "my output.txt"].map((name) => join(dir, name));
+  writeFileSync(join(dir, "my script.sql"), "SELECT 6 * 7;");
   const input = [`.dump "${dump}" pet`, `.backup "${backup}"`, `.restore '${backup}'`, `.output "${output}"`];
-  expect((await run([], { input: [...input, `.read "${join(folder, "my script.sql")}"`] })).error).toBe("");
+  expect((await run([], { input: [...input, `.read "${join(dir, "my script.sql")}"`] })).error).toBe("");
   expect(readFileSync(dump as string, "utf8")).toContain("CREATE TABLE pet");
   expect(readFileSync(output as string, "utf8")).toContain("42");
   expect((await run(['.dump ""'])).error).toContain("please specify an output file");
 });
 
 test(".dump rejects an unquoted path with a space instead of reading its second part as a table name", async () => {
-  mkdirSync(join(folder, "my files"));
-  const { error } = await run([`.dump ${join(folder, "my files", "dump.sql")}`]);
+  mkdirSync(join(dir, "my files"));
+  const { error } = await run([`.dump ${join(dir, "my files", "dump.sql")}`]);
   expect(error).toContain("put a path with spaces in quotes");
-  expect(existsSync(join(folder, "my"))).toBe(false);
+  expect(existsSync(join(dir, "my"))).toBe(false);
 });
 
 test.each([
@@ -280,7 +280,7 @@ test.each([
   ["an ideographic space in its path", "日本\u3000語.sql", " pet"],
   ["a slash in its list of tables", "slash.sql", " in/out,pet"],
 ])(".dump accepts %s, as in 0.2.0", async (_, name, tables) => {
-  const file = join(folder, name);
+  const file = join(dir, name);
   for (const program of ["quolite", "rqlite"] as const) {
     expect((await run([], { program, input: [`.dump ${file}${tables}`] })).out).toContain("written successfully");
     expect(readFileSync(file, "utf8")).toContain("CREATE TABLE pet");
@@ -290,14 +290,14 @@ test.each([
 
 test(".read still finds a file that 0.2.0 saved with quotes in its name", async () => {
   const before = process.cwd();
-  process.chdir(folder);
+  process.chdir(dir);
   onTestFinished(() => process.chdir(before));
   writeFileSync("'quoted.sql'", "SELECT 6 * 7;");
   expect(await printed(".read 'quoted.sql'")).toBe("42\n");
 });
 
 test(".restore and .boot ask an interactive user for confirmation", async () => {
-  const file = join(folder, "before.sqlite");
+  const file = join(dir, "before.sqlite");
   await run([`.backup ${file}`, "CREATE TABLE later(a)"]);
   expect((await person(`.restore ${file}`, "no", `.boot ${file}`)).out.match(/cancelled/g)).toHaveLength(2);
   expect(await printed(".tables later")).toBe("later\n");
@@ -306,7 +306,7 @@ test(".restore and .boot ask an interactive user for confirmation", async () => 
 });
 
 test("in the shell, a user with only the query permission can read, and one with only execute can write", async () => {
-  const auth = join(folder, "users.json");
+  const auth = join(dir, "users.json");
   writeFileSync(
     auth,
     JSON.stringify(["query", "execute"].map((name) => ({ username: name, password: "pw", perms: [name] }))),

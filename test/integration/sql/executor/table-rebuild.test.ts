@@ -63,7 +63,7 @@ test("DROP TABLE cascades to child rows unless foreign_keys=OFF is in effect for
 const refusal = "send PRAGMA foreign_keys=OFF";
 
 test("PRAGMA foreign_keys=OFF applies only to the user who sent it, until that user sends ON", async () => {
-  const auth = join(temporaryFolder(), "users.json");
+  const auth = join(temporaryDir(), "users.json");
   writeFileSync(auth, JSON.stringify(["a", "b", "c"].map((username) => ({ username, password: "x", perms: ["all"] }))));
   const db = await open({ memory: true, auth });
   onTestFinished(() => db.close());
@@ -85,7 +85,7 @@ test("PRAGMA foreign_keys=OFF applies only to the user who sent it, until that u
   expect([await kidsAfterDrop("b"), await kidsAfterDrop("a")]).toEqual([1, 0]);
 });
 
-function temporaryFolder(): string {
+function temporaryDir(): string {
   const dir = mkdtempSync(join(tmpdir(), "quolite-"));
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
   return dir;
@@ -93,7 +93,7 @@ function temporaryFolder(): string {
 
 /** Runs `before` on a new node with the schema, and returns the node after a restart. */
 async function restartedAfter(before: (db: Awaited<ReturnType<typeof open>>) => Promise<unknown>) {
-  const dir = temporaryFolder();
+  const dir = temporaryDir();
   const first = await open({ dir });
   await first.batch(schema);
   await before(first);
@@ -116,8 +116,8 @@ test("PRAGMA foreign_keys=OFF survives a restart, and protects a table rebuild o
 });
 
 test("after restarts, PRAGMA foreign_keys=OFF still applies only to the user who sent it", async () => {
-  const dir = temporaryFolder();
-  const auth = join(temporaryFolder(), "users.json");
+  const dir = temporaryDir();
+  const auth = join(temporaryDir(), "users.json");
   writeFileSync(auth, JSON.stringify(["ann", "bob"].map((username) => ({ username, password: "x", perms: ["all"] }))));
   const session = async (user: string, ...statements: readonly string[]): Promise<number> => {
     const db = await open({ dir, auth });
@@ -140,7 +140,7 @@ test("after restarts, PRAGMA foreign_keys=OFF still applies only to the user who
 });
 
 test("after foreign_keys=OFF, a restart and ON, a DROP TABLE that would cascade is rejected", async () => {
-  const dir = temporaryFolder();
+  const dir = temporaryDir();
   for (const statements of [[...schema, off], [on]]) {
     const earlier = await open({ dir });
     for (const sql of statements) await earlier.execute(sql);

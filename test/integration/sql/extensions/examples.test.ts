@@ -11,9 +11,9 @@ import { database, rows, startSqlite } from "../../../unit/sql/sqlite/sqlite-fix
 
 const page = readFileSync("docs/extensions.md", "utf8");
 const blocks = [...page.matchAll(/```sql\n(.*?)```/gs)].flatMap(([, block = ""]) => block.trim().split("\n"));
-const folder = mkdtempSync(join(tmpdir(), "quolite-examples-"));
+const dir = mkdtempSync(join(tmpdir(), "quolite-examples-"));
 const scripts = [...page.matchAll(/```js\n(.*?)```/gs)].map(([, script = ""], at) => {
-  const path = join(folder, `${at}.mjs`);
+  const path = join(dir, `${at}.mjs`);
   writeFileSync(path, script);
   return { name: `${at}.mjs`, module: { url: pathToFileURL(path).href, functions: [] } };
 });
@@ -26,7 +26,7 @@ const { functions = [], loadExtensions } = await extensionPorts(
   },
   "here",
 );
-rmSync(folder, { recursive: true });
+rmSync(dir, { recursive: true });
 const { writer } = database(await startSqlite({ functions, ...(loadExtensions && { loadExtensions }) }));
 
 test.each(blocks)("the SQL example in docs/extensions.md runs as documented: %s", (line) => {
@@ -49,15 +49,15 @@ if (isFullTier)
     "the zig command in docs/extensions.md compiles the example extension",
     async () => {
       const [command = ""] = /python3 -m ziglang cc .*?\n.*?\n/s.exec(page) ?? [];
-      const home = mkdtempSync(join(tmpdir(), "quolite-zig-"));
-      onTestFinished(() => rmSync(home, { recursive: true }));
-      for (const name of ["half.c", "allocator.c"]) copyFileSync(fixture(name), join(home, name));
-      mkdirSync(join(home, "sqlite"));
+      const tempDir = mkdtempSync(join(tmpdir(), "quolite-zig-"));
+      onTestFinished(() => rmSync(tempDir, { recursive: true }));
+      for (const name of ["half.c", "allocator.c"]) copyFileSync(fixture(name), join(tempDir, name));
+      mkdirSync(join(tempDir, "sqlite"));
       for (const name of ["sqlite3.h", "sqlite3ext.h"])
-        copyFileSync(`/usr/include/${name}`, join(home, "sqlite", name));
-      const { status, stderr } = spawnSync("sh", ["-c", command], { cwd: home, encoding: "utf8" });
+        copyFileSync(`/usr/include/${name}`, join(tempDir, "sqlite", name));
+      const { status, stderr } = spawnSync("sh", ["-c", command], { cwd: tempDir, encoding: "utf8" });
       expect([status, stderr]).toEqual([0, expect.any(String)]);
-      expect(await compileExtension(new Uint8Array(readFileSync(join(home, "half.wasm"))))).toBeInstanceOf(Object);
+      expect(await compileExtension(new Uint8Array(readFileSync(join(tempDir, "half.wasm"))))).toBeInstanceOf(Object);
     },
     120_000,
   );

@@ -10,12 +10,12 @@ const transfer: Fault = {
   lane: "cluster",
   weight: 2,
   run: async (nemesis, begun) => {
-    const { cluster, dice } = nemesis;
+    const { cluster, rng } = nemesis;
     const via = nemesis.free()[0];
     const target = nemesis.shuffle(cluster.residents)[0];
     if (via === undefined || target === undefined) return;
-    const named = dice.chance(0.6);
-    const wait = dice.chance(0.5) ? "?wait" : "";
+    const named = rng.chance(0.6);
+    const wait = rng.chance(0.5) ? "?wait" : "";
     begun(`to ${named ? target.id : "anybody"} via ${via.id}`);
     await cluster.ask(via, "POST", `/leader${wait}`, JSON.stringify(named ? { id: target.id } : {}), 10_000);
   },
@@ -27,10 +27,10 @@ const snapshot: Fault = {
   lane: "cluster",
   weight: 2,
   run: async (nemesis, begun) => {
-    const { cluster, dice } = nemesis;
+    const { cluster, rng } = nemesis;
     const via = nemesis.free()[0];
     if (via === undefined) return;
-    const [method, path] = dice.pick<readonly [method: string, path: string]>([
+    const [method, path] = rng.pick<readonly [method: string, path: string]>([
       ["POST", "/snapshot"],
       ["GET", "/db/backup"],
       ["GET", "/db/backup?noleader"],
@@ -46,11 +46,11 @@ const visit: Fault = {
   lane: "cluster",
   weight: 2,
   run: async (nemesis, begun) => {
-    const { cluster, dice } = nemesis;
+    const { cluster, rng } = nemesis;
     const visitor = cluster.members.find((member) => !member.isWanted);
     if (visitor === undefined) return;
-    visitor.isReplica = dice.chance(0.4);
-    const leavesByItself = dice.chance(0.3);
+    visitor.isReplica = rng.chance(0.4);
+    const leavesByItself = rng.chance(0.3);
     begun(`${visitor.id}${visitor.isReplica ? ", a read replica" : ""}`);
     visitor.wipe();
     visitor.isWanted = true;
@@ -85,29 +85,29 @@ const replace: Fault = {
   lane: "cluster",
   weight: 1.5,
   run: async (nemesis, begun) => {
-    const { dice } = nemesis;
+    const { rng } = nemesis;
     const member = nemesis.freeResident();
     if (member === undefined || !(await isWhole(nemesis))) return;
     await nemesis.claiming([member], async () => {
       begun(member.id);
-      if (dice.chance(0.7)) await member.kill();
+      if (rng.chance(0.7)) await member.kill();
       if (!(await replaceAnew(nemesis, member))) restart(nemesis, member);
     });
   },
 };
 
 /**
- * Replaces a member that a fault is using: by `quolite repair`, by removal and an empty folder, or by an empty folder
+ * Replaces a member that a fault is using: by `quolite repair`, by removal and an empty directory, or by an empty directory
  * alone. It keeps its data if no other node can remove it.
  */
 export async function replaceAnew(nemesis: Nemesis, member: Member): Promise<boolean> {
-  const { cluster, dice } = nemesis;
+  const { cluster, rng } = nemesis;
   // A majority must have the same data without it.
   const isOnlyLoss = cluster.residents.every((other) => other === member || !other.isNew);
-  if (isOnlyLoss && dice.chance(0.4)) {
+  if (isOnlyLoss && rng.chance(0.4)) {
     await member.kill(member.excuse ?? "kill");
     member.wipe();
-  } else if (dice.chance(0.5)) {
+  } else if (rng.chance(0.5)) {
     await member.kill(member.excuse ?? "kill");
     if (!(await member.repair(cluster.addressesBut(member), removeLimitMs))) return false;
   } else {
@@ -153,8 +153,8 @@ const diskFull: Fault = {
   lane: "cluster",
   weight: 1.5,
   run: async (nemesis, begun) => {
-    const { cluster, dice } = nemesis;
-    const chosen = nemesis.free().slice(0, dice.chance(0.7) ? 1 : 2);
+    const { cluster, rng } = nemesis;
+    const chosen = nemesis.free().slice(0, rng.chance(0.7) ? 1 : 2);
     const disks = chosen.flatMap(({ id }) => cluster.disks.get(id) ?? []);
     if (disks.length === 0) return;
     await nemesis.claiming(chosen, async () => {
@@ -163,7 +163,7 @@ const diskFull: Fault = {
       for (const disk of disks) disk.fill();
       await nemesis.hold(2_000, 8_000);
       // Some restart while there is no room, or have ended.
-      if (dice.chance(0.3)) for (const member of chosen) await member.kill("full");
+      if (rng.chance(0.3)) for (const member of chosen) await member.kill("full");
       for (const member of chosen) if (!member.isRunning) startIn(nemesis, member);
       await nemesis.hold(500, 3_000);
       for (const disk of disks) disk.empty();

@@ -1,19 +1,19 @@
 import { closeSync, existsSync, fstatSync, openSync, readdirSync, readFileSync, readSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import type { Dice } from "../../../support/rng.ts";
+import type { Rng } from "../../../support/rng.ts";
 import type { Member } from "../member.ts";
 import { isWhole, replaceAnew } from "./cluster-faults.ts";
 import type { Fault, Nemesis } from "./fault.ts";
 
 /** Flips some bits in [from, to), but not in the last write, which may look like an unfinished one. */
-function flip(path: string, from: number, to: number, dice: Dice): void {
+function flip(path: string, from: number, to: number, rng: Rng): void {
   const file = openSync(path, "r+");
   try {
     const byte = new Uint8Array(1);
-    for (let count = dice.within(1, 8); count > 0; count--) {
-      const at = from + dice.below(Math.max(1, to - from));
+    for (let count = rng.within(1, 8); count > 0; count--) {
+      const at = from + rng.below(Math.max(1, to - from));
       if (readSync(file, byte, 0, 1, at) === 0) continue;
-      byte[0] = (byte[0] ?? 0) ^ (1 << dice.below(8));
+      byte[0] = (byte[0] ?? 0) ^ (1 << rng.below(8));
       writeSync(file, byte, 0, 1, at);
     }
   } finally {
@@ -37,36 +37,36 @@ function usedBytes(path: string): number {
 }
 
 /** Damages one file of a stopped node. Returns a description, or null. */
-function damageSomething(member: Member, dice: Dice): string | null {
-  const { folder } = member;
-  const logs = join(folder, "log");
+function damageSomething(member: Member, rng: Rng): string | null {
+  const { dir } = member;
+  const logs = join(dir, "log");
   const segments = existsSync(logs)
     ? readdirSync(logs)
         .filter((name) => name.endsWith(".log"))
         .sort()
     : [];
-  switch (dice.pick(["log", "log", "database", "database", "database", "checkpoint", "hard-state"])) {
+  switch (rng.pick(["log", "log", "database", "database", "database", "checkpoint", "hard-state"])) {
     case "log": {
-      const name = segments.at(dice.chance(0.5) ? -1 : dice.below(segments.length));
+      const name = segments.at(rng.chance(0.5) ? -1 : rng.below(segments.length));
       if (name === undefined) return null;
       const path = join(logs, name);
       const used = usedBytes(path);
-      flip(path, 0, Math.floor(used / 2), dice);
+      flip(path, 0, Math.floor(used / 2), rng);
       return `log/${name}, of ${used} bytes`;
     }
     case "database": {
-      const path = join(folder, "db.sqlite");
+      const path = join(dir, "db.sqlite");
       if (!existsSync(path) || sizeOf(path) === 0) return null;
-      flip(path, 0, sizeOf(path), dice);
+      flip(path, 0, sizeOf(path), rng);
       return `db.sqlite, of ${sizeOf(path)} bytes`;
     }
     case "checkpoint":
     case "hard-state": {
-      const name = dice.pick(["checkpoint", "hard-state"]);
-      const path = join(folder, name);
+      const name = rng.pick(["checkpoint", "hard-state"]);
+      const path = join(dir, name);
       if (!existsSync(path)) return null;
       // Damage all copies. One good copy would be enough for the node.
-      for (let at = 0; at < sizeOf(path); at += 64) flip(path, at, at + 64, dice);
+      for (let at = 0; at < sizeOf(path); at += 64) flip(path, at, at + 64, rng);
       return name;
     }
   }
@@ -81,22 +81,22 @@ const damage: Fault = {
   lane: "cluster",
   weight: 1.5,
   run: async (nemesis, begun) => {
-    const { dice } = nemesis;
+    const { rng } = nemesis;
     const member = nemesis.freeResident();
     if (member === undefined || !(await isWhole(nemesis))) return;
     await nemesis.claiming([member], async () => {
-      if (dice.chance(0.5)) await member.kill();
+      if (rng.chance(0.5)) await member.kill();
       else await member.stop(30_000);
-      const what = damageSomething(member, dice);
+      const what = damageSomething(member, rng);
       begun(`${member.id}: ${what ?? "nothing"}`);
       member.start();
       if (what === null) return;
       member.excuse = "damage";
-      const exit = await member.ended(dice.within(4_000, 15_000));
+      const exit = await member.ended(rng.within(4_000, 15_000));
       if (exit === null) await look(nemesis, member, what);
       else {
-        const said = exit.said.trim().split("\n").at(-1) ?? "";
-        nemesis.check("damage is refused with a reason", exit.code === 1 && said !== "", `${what}: ${said}`);
+        const output = exit.output.trim().split("\n").at(-1) ?? "";
+        nemesis.check("damage is refused with a reason", exit.code === 1 && output !== "", `${what}: ${output}`);
       }
       if (!(await replaceAnew(nemesis, member))) await insist(nemesis, member);
     });

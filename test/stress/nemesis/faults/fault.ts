@@ -1,4 +1,4 @@
-import type { Dice } from "../../../support/rng.ts";
+import type { Rng } from "../../../support/rng.ts";
 import type { Cluster } from "../cluster.ts";
 import type { HistoryFile } from "../history.ts";
 import type { Member } from "../member.ts";
@@ -7,15 +7,15 @@ import type { Member } from "../member.ts";
 export class Nemesis {
   readonly cluster: Cluster;
   readonly history: HistoryFile;
-  readonly dice: Dice;
+  readonly rng: Rng;
   /** Whether the run is over. No new faults begin then. */
   isOver = false;
   readonly #wakers = new Set<() => void>();
 
-  constructor(cluster: Cluster, dice: Dice) {
+  constructor(cluster: Cluster, rng: Rng) {
     this.cluster = cluster;
     this.history = cluster.history;
-    this.dice = dice;
+    this.rng = rng;
   }
 
   /** Waits, but not longer than the run. */
@@ -34,7 +34,7 @@ export class Nemesis {
 
   /** Waits for the duration of a fault. */
   hold(fromMs = 500, toMs = 8_000): Promise<void> {
-    return this.sleep(this.dice.within(fromMs, toMs));
+    return this.sleep(this.rng.within(fromMs, toMs));
   }
 
   finish(): void {
@@ -55,7 +55,7 @@ export class Nemesis {
   shuffle<T>(items: readonly T[]): readonly T[] {
     const shuffled = [...items];
     for (let at = shuffled.length - 1; at > 0; at--) {
-      const other = this.dice.below(at + 1);
+      const other = this.rng.below(at + 1);
       const [left, right] = [shuffled[at], shuffled[other]];
       if (left === undefined || right === undefined) continue;
       shuffled[at] = right;

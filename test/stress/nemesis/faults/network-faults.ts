@@ -16,13 +16,13 @@ const cut = (name: string, weight: number, find: (nemesis: Nemesis) => Cut | nul
     if (found === null) return;
     const [about, from, to, ways] = found;
     begun(about);
-    const { cluster, dice } = nemesis;
-    const flaps = dice.chance(0.15) ? dice.within(2, 6) : 0;
+    const { cluster, rng } = nemesis;
+    const flaps = rng.chance(0.15) ? rng.within(2, 6) : 0;
     for (let flap = 0; flap <= flaps && !nemesis.isOver; flap++) {
       cluster.setRoads(from, to, blocked);
       if (ways === "both") cluster.setRoads(to, from, blocked);
       await (flaps > 0 ? nemesis.hold(200, 2_000) : nemesis.hold(500, 10_000));
-      cluster.proxies.heal(dice.chance(0.5));
+      cluster.proxies.heal(rng.chance(0.5));
       if (flaps > 0) await nemesis.hold(100, 2_000);
     }
   },
@@ -47,7 +47,7 @@ const oneWay = (who: "leader" | "any", weight: number): Fault =>
     const found = await apart(nemesis, who);
     if (found === null) return null;
     const [one, others] = found;
-    return nemesis.dice.chance(0.5)
+    return nemesis.rng.chance(0.5)
       ? [`${one.id} is not heard`, [one], others, "one"]
       : [`${one.id} hears nothing`, others, [one], "one"];
   });
@@ -62,7 +62,7 @@ const split = cut("partition", 1.5, (nemesis) => {
 const pair = cut("cut link", 1.5, (nemesis) => {
   const [one, other] = nemesis.shuffle(nemesis.cluster.wanted);
   if (one === undefined || other === undefined) return null;
-  return [`${one.id} - ${other.id}`, [one], [other], nemesis.dice.chance(0.5) ? "both" : "one"];
+  return [`${one.id} - ${other.id}`, [one], [other], nemesis.rng.chance(0.5) ? "both" : "one"];
 });
 
 /** Degrades all links of one member, or all links. */
@@ -71,14 +71,14 @@ const bad = (name: string, weight: number, road: (nemesis: Nemesis) => Road): Fa
   lane: "network",
   weight,
   run: async (nemesis, begun) => {
-    const { cluster, dice } = nemesis;
+    const { cluster, rng } = nemesis;
     const { members } = cluster;
-    const found = dice.chance(0.4) ? null : await apart(nemesis, dice.chance(0.5) ? "leader" : "any");
+    const found = rng.chance(0.4) ? null : await apart(nemesis, rng.chance(0.5) ? "leader" : "any");
     const worse = road(nemesis);
     begun(`${found === null ? "all" : found[0].id}, ${JSON.stringify(worse)}`);
     const some = found === null ? members : [found[0]];
     cluster.setRoads(some, members, worse);
-    if (dice.chance(0.7)) cluster.setRoads(members, some, worse);
+    if (rng.chance(0.7)) cluster.setRoads(members, some, worse);
     await nemesis.hold(2_000, 10_000);
     cluster.proxies.heal(false);
   },
@@ -91,15 +91,15 @@ export const networkFaults: readonly Fault[] = [
   oneWay("leader", 2),
   split,
   pair,
-  bad("slow", 2, ({ dice }) => ({
+  bad("slow", 2, ({ rng }) => ({
     ...openRoad,
-    delayMs: dice.within(5, 400),
-    bytesPerMs: dice.pick([Number.MAX_SAFE_INTEGER, 1_000, 30]),
+    delayMs: rng.within(5, 400),
+    bytesPerMs: rng.pick([Number.MAX_SAFE_INTEGER, 1_000, 30]),
   })),
-  bad("lossy", 2, ({ dice }) => ({
+  bad("lossy", 2, ({ rng }) => ({
     ...openRoad,
-    delayMs: dice.within(0, 20),
-    lossChance: dice.pick([0.02, 0.1, 0.3]),
-    breakChance: dice.pick([0, 0.005, 0.03]),
+    delayMs: rng.within(0, 20),
+    lossChance: rng.pick([0.02, 0.1, 0.3]),
+    breakChance: rng.pick([0, 0.005, 0.03]),
   })),
 ];

@@ -30,7 +30,7 @@ const kill = (choice: Choice, weight: number): Fault =>
     await nemesis.hold(0, 6_000);
     for (const member of chosen) restart(nemesis, member);
     // Sometimes again during the recovery.
-    if (nemesis.dice.chance(0.2)) {
+    if (nemesis.rng.chance(0.2)) {
       await nemesis.hold(50, 1_500);
       await Promise.all(chosen.map((member) => member.kill()));
       for (const member of chosen) restart(nemesis, member);
@@ -49,7 +49,7 @@ const pause = (choice: Choice, weight: number): Fault =>
 const restartInOrder = (choice: Choice, weight: number): Fault =>
   befalling("restart", choice, weight, async (nemesis, chosen) => {
     await Promise.all(chosen.map((member) => stopInOrder(nemesis, member)));
-    if (nemesis.dice.chance(0.5)) await nemesis.hold(0, 4_000);
+    if (nemesis.rng.chance(0.5)) await nemesis.hold(0, 4_000);
     for (const member of chosen) restart(nemesis, member);
   });
 
@@ -74,15 +74,15 @@ const rollingRestart: Fault = {
 export async function stopInOrder(nemesis: Pick<Nemesis, "check">, member: Member): Promise<void> {
   const exit = await member.stop(stopLimitMs);
   // A node that is still looking for its cluster logs that it is in none.
-  if (exit !== null && /clustering failure: (?:join operation|boot) canceled\s*$/.test(exit.said)) return;
+  if (exit !== null && /clustering failure: (?:join operation|boot) canceled\s*$/.test(exit.output)) return;
   // A visitor can't remove itself if another fault has cut it off from the leader, or has removed it first.
-  if (exit?.code === 1 && /failed to remove this node from cluster before shutdown: .*\s*$/.test(exit.said)) return;
+  if (exit?.code === 1 && /failed to remove this node from cluster before shutdown: .*\s*$/.test(exit.output)) return;
   if (exit === null) {
     nemesis.check("a node stops when told to", false, `${member.id} was still there after ${stopLimitMs} ms`);
     await member.kill();
-  } else if (exit.code !== 0 && (exit.signal !== "SIGTERM" || exit.said !== ""))
+  } else if (exit.code !== 0 && (exit.signal !== "SIGTERM" || exit.output !== ""))
     // A process that does not handle signals yet is no fault.
-    nemesis.check("a node stops in order", false, `${member.id} gave ${exit.code ?? exit.signal}: ${exit.said}`);
+    nemesis.check("a node stops in order", false, `${member.id} gave ${exit.code ?? exit.signal}: ${exit.output}`);
 }
 
 /** Restarts a member with its data. */

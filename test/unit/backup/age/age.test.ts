@@ -28,7 +28,7 @@ async function recipientsOf(text: string) {
 
 function identityOf(bytes: Uint8Array) {
   const files = new FaultyFiles();
-  files.makeFolder("/keys");
+  files.makeDir("/keys");
   const file = files.open("/keys/key.txt", "create");
   file.writeAt(bytes, 0);
   file.close();

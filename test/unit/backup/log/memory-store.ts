@@ -28,9 +28,9 @@ export class MemoryStore implements ObjectStore {
   }
 
   /** Returns the names in a directory. */
-  names(folder: string): readonly string[] {
-    const keys = [...this.objects.keys()].filter((key) => key.startsWith(folder));
-    return keys.map((key) => key.slice(folder.length)).sort();
+  names(dir: string): readonly string[] {
+    const keys = [...this.objects.keys()].filter((key) => key.startsWith(dir));
+    return keys.map((key) => key.slice(dir.length)).sort();
   }
 
   async put(key: string, body: ObjectBody, { ifAbsent, timeMs }: PutOptions): Promise<"stored" | "exists"> {
@@ -68,8 +68,8 @@ export class MemoryStore implements ObjectStore {
     }
   }
 
-  async hasFolder(folder: string): Promise<boolean> {
-    return [...this.objects.keys()].some((key) => key.startsWith(`${folder}/`));
+  async hasDir(dir: string): Promise<boolean> {
+    return [...this.objects.keys()].some((key) => key.startsWith(`${dir}/`));
   }
 
   remove(keys: readonly string[]): Promise<void> {

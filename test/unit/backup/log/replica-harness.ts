@@ -4,7 +4,7 @@ import { openStoreUrl, type ReplicaPlace } from "../../../../src/core/backup/obj
 import { blockingFiles } from "../../../../src/core/ports/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 import { ltxFiles, readFixture, replicas } from "../../../support/ltx-fixtures.ts";
-import { StoreWorld, sourcesOf } from "../objects/store-harness.ts";
+import { StoreHarness, sourcesOf } from "../objects/store-harness.ts";
 
 /** A state as `litestream restore` writes it. */
 export interface ExpectedState {
@@ -22,15 +22,15 @@ export function expectedStates(replica: string): ReadonlyMap<string, ExpectedSta
 }
 
 /** A replica in memory. */
-export class ReplicaWorld {
+export class ReplicaHarness {
   readonly files = new FaultyFiles();
   readonly place: ReplicaPlace;
 
   /** `replica`: the name of a fixture directory. */
   constructor(replica: string | null = null) {
     const opened = openStoreUrl("file:///replica", {
-      ...sourcesOf(new StoreWorld([])),
-      folders: blockingFiles(this.files),
+      ...sourcesOf(new StoreHarness([])),
+      dirs: blockingFiles(this.files),
     });
     if (!opened.ok) throw new Error(opened.error);
     this.place = opened.value;
@@ -42,7 +42,7 @@ export class ReplicaWorld {
   /** Stores a file: `ltx/0/NAME`. */
   put(path: string, bytes: Uint8Array): void {
     const whole = `/replica/${path}`;
-    this.files.makeFolder(whole.slice(0, whole.lastIndexOf("/")));
+    this.files.makeDir(whole.slice(0, whole.lastIndexOf("/")));
     const file = this.files.open(whole, "create");
     file.writeAt(bytes, 0);
     file.close();

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { AwsCredentials } from "../../../../src/core/backup/objects/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
-import { type Answer, StoreWorld } from "./store-harness.ts";
+import { type Answer, StoreHarness } from "./store-harness.ts";
 
 const never = new AbortController().signal;
 const keys = { AccessKeyId: "AK", SecretAccessKey: "SK" };
@@ -16,15 +16,15 @@ interface Setting {
 function credentialsIn({ env = {}, files: texts = {}, answers = [] }: Setting) {
   const files = new FaultyFiles();
   for (const [path, text] of Object.entries(texts)) files.put(path, new TextEncoder().encode(text));
-  const world = new StoreWorld(answers);
+  const harness = new StoreHarness(answers);
   const addresses = {
     tokenService: null,
     containers: "http://containers",
     instanceMetadata: "http://ec2",
   };
   const environment = { files, addresses, env: (name: string) => ({ HOME: "/h", ...env })[name] };
-  const credentials = new AwsCredentials(world.ports, environment);
-  return { world, current: (region = "eu-west-1") => credentials.current(region, never) };
+  const credentials = new AwsCredentials(harness.ports, environment);
+  return { harness, current: (region = "eu-west-1") => credentials.current(region, never) };
 }
 
 test("AWS credentials are read from environment variables", async () => {
@@ -58,19 +58,19 @@ test.each([
 ])("AWS credentials for a web identity (EKS) in %s come from the regional STS endpoint", async (region, host) => {
   const env = { AWS_WEB_IDENTITY_TOKEN_FILE: "/token", AWS_ROLE_ARN: "arn:r" };
   const xml = "<AccessKeyId>AK</AccessKeyId><SecretAccessKey>SK</SecretAccessKey><SessionToken>T</SessionToken>";
-  const { world, current } = credentialsIn({ env, files: { "/token": "web token\n" }, answers: [{ body: xml }] });
+  const { harness, current } = credentialsIn({ env, files: { "/token": "web token\n" }, answers: [{ body: xml }] });
   expect(await current(region)).toMatchObject(temporary);
-  expect(world.asked[0]?.line).toBe(`POST https://${host}/`);
-  expect(world.asked[0]?.body).toContain(
+  expect(harness.asked[0]?.line).toBe(`POST https://${host}/`);
+  expect(harness.asked[0]?.body).toContain(
     "RoleArn=arn%3Ar&RoleSessionName=quolite&Version=2011-06-15&WebIdentityToken=web%20token",
   );
 });
 
 test("AWS credentials are fetched from the container credentials endpoint", async () => {
   const env = { AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: "/v2/x", AWS_CONTAINER_AUTHORIZATION_TOKEN: "secret" };
-  const { world, current } = credentialsIn({ env, answers: [{ body: JSON.stringify({ ...keys, Token: "T" }) }] });
+  const { harness, current } = credentialsIn({ env, answers: [{ body: JSON.stringify({ ...keys, Token: "T" }) }] });
   expect(await current()).toMatchObject(temporary);
-  expect(world.asked[0]).toMatchObject({ line: "GET http://containers/v2/x", headers: { authorization: "secret" } });
+  expect(harness.asked[0]).toMatchObject({ line: "GET http://containers/v2/x", headers: { authorization: "secret" } });
 });
 
 test("AWS credentials of an EC2 instance role are cached, and renewed before they expire", async () => {
@@ -80,17 +80,17 @@ test("AWS credentials of an EC2 instance role are cached, and renewed before the
     { body: JSON.stringify({ ...keys, Token: "T", Expiration }) },
   ];
   const answers = [...answer("2026-01-05T12:00:00Z"), ...answer("2026-01-05T18:00:00Z")];
-  const { world, current } = credentialsIn({ answers });
+  const { harness, current } = credentialsIn({ answers });
   expect(await current()).toMatchObject(temporary);
   await current();
-  expect(world.asked.map(({ line }) => line)).toEqual([
+  expect(harness.asked.map(({ line }) => line)).toEqual([
     "PUT http://ec2/latest/api/token",
     "GET http://ec2/latest/meta-data/iam/security-credentials/",
     "GET http://ec2/latest/meta-data/iam/security-credentials/role",
   ]);
-  world.nowMs = Date.UTC(2026, 0, 5, 11, 56);
+  harness.nowMs = Date.UTC(2026, 0, 5, 11, 56);
   await current();
-  expect(world.isOver).toBe(true);
+  expect(harness.isOver).toBe(true);
 });
 
 test("the AWS credential lookup fails with a clear error when no source has credentials", async () => {
@@ -99,9 +99,9 @@ test("the AWS credential lookup fails with a clear error when no source has cred
 });
 
 test("the AWS credential lookup gives up after three timeouts of the instance metadata service", async () => {
-  const { world, current } = credentialsIn({
+  const { harness, current } = credentialsIn({
     answers: Array.from({ length: 3 }, () => ({ fault: "timeout" }) as const),
   });
   await expect(current()).rejects.toThrow(/^no AWS credentials in .*, and no role of an instance \(.*: timeout\)$/);
-  expect(world.isOver).toBe(true);
+  expect(harness.isOver).toBe(true);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { GcsStore, GoogleCredentials, parseServiceAccount } from "../../../../src/core/backup/objects/mod.ts";
-import { type Answer, StoreWorld } from "./store-harness.ts";
+import { type Answer, StoreHarness } from "./store-harness.ts";
 
 const never = new AbortController().signal;
 const addresses = { tokens: "http://tokens", metadata: "http://metadata" };
@@ -8,9 +8,9 @@ const token = { body: JSON.stringify({ access_token: "T", expires_in: 3600 }) };
 const partBytes = 8 * 1024 * 1024;
 
 function storeWith(answers: readonly Answer[]) {
-  const world = new StoreWorld([token, ...answers]);
-  const credentials = new GoogleCredentials(world.ports, null, addresses);
-  return { world, store: new GcsStore(world.ports, { bucket: "b", endpoint: "http://gcs", credentials }) };
+  const harness = new StoreHarness([token, ...answers]);
+  const credentials = new GoogleCredentials(harness.ports, null, addresses);
+  return { harness, store: new GcsStore(harness.ports, { bucket: "b", endpoint: "http://gcs", credentials }) };
 }
 
 const big = (): ReadableStream<Uint8Array> =>
@@ -22,21 +22,21 @@ const big = (): ReadableStream<Uint8Array> =>
   });
 
 test("the GCS store uses the token of the instance's service account, and renews it after a 401", async () => {
-  const { world, store } = storeWith([{ status: 401 }, token, { status: 204 }]);
+  const { harness, store } = storeWith([{ status: 401 }, token, { status: 204 }]);
   await store.remove(["a/b"], never);
   const account = "http://metadata/computeMetadata/v1/instance/service-accounts/default/token";
-  expect(world.asked.map(({ line }) => line)).toEqual([
+  expect(harness.asked.map(({ line }) => line)).toEqual([
     `GET ${account}`,
     "DELETE http://gcs/storage/v1/b/b/o/a%2Fb",
     `GET ${account}`,
     "DELETE http://gcs/storage/v1/b/b/o/a%2Fb",
   ]);
-  expect(world.asked[0]?.headers).toEqual({ "metadata-flavor": "Google" });
-  expect(world.asked[1]?.headers.authorization).toBe("Bearer T");
+  expect(harness.asked[0]?.headers).toEqual({ "metadata-flavor": "Google" });
+  expect(harness.asked[1]?.headers.authorization).toBe("Bearer T");
 });
 
 test("an interrupted GCS upload resumes from the offset that the server reports", async () => {
-  const { world, store } = storeWith([
+  const { harness, store } = storeWith([
     { headers: { location: "http://gcs/session" } },
     { fault: "reset" },
     { status: 308, headers: { range: "bytes=0-262143" } },
@@ -45,7 +45,7 @@ test("an interrupted GCS upload resumes from the offset that the server reports"
     { status: 200 },
   ]);
   expect(await store.put("k", big(), {}, never)).toBe("stored");
-  expect(world.asked.slice(2).map(({ headers }) => headers["content-range"])).toEqual([
+  expect(harness.asked.slice(2).map(({ headers }) => headers["content-range"])).toEqual([
     `bytes 0-${partBytes - 1}/*`,
     "bytes */*",
     `bytes 262144-${partBytes - 1}/*`,
@@ -57,10 +57,10 @@ test("an interrupted GCS upload resumes from the offset that the server reports"
 test("the GCS store writes an object's timestamp to its metadata, and reads it back from there", async () => {
   const described = { name: "k", size: "1", updated: "2026-01-05T10:30:00Z" };
   const metadata = { "litestream-timestamp": "2026-01-01T00:00:00.123Z" };
-  const { world, store } = storeWith([{}, { body: JSON.stringify({ ...described, metadata }) }]);
+  const { harness, store } = storeWith([{}, { body: JSON.stringify({ ...described, metadata }) }]);
   const timeMs = Date.UTC(2026, 0, 1) + 123;
   await store.put("k", new Uint8Array(1), { timeMs }, never);
-  expect(world.asked[1]?.body).toContain(JSON.stringify({ name: "k", metadata }));
+  expect(harness.asked[1]?.body).toContain(JSON.stringify({ name: "k", metadata }));
   expect((await store.head("k", never))?.modifiedMs).toBe(timeMs);
 });
 

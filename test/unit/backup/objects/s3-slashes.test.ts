@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { S3Store } from "../../../../src/core/backup/objects/mod.ts";
 import type { HttpClient } from "../../../../src/core/ports/mod.ts";
-import { StoreWorld } from "./store-harness.ts";
+import { StoreHarness } from "./store-harness.ts";
 
 type Spelling = (key: string) => string | null;
 
@@ -34,7 +34,7 @@ function bucketWith(keyOf: Spelling, prefixOf: Spelling) {
   };
   const current = async () => ({ accessKeyId: "AK", secretAccessKey: "SK", sessionToken: null });
   const store = new S3Store(
-    { ...new StoreWorld([]).ports, timers: { after: () => () => {}, soon: queueMicrotask }, httpClient: { request } },
+    { ...new StoreHarness([]).ports, timers: { after: () => () => {}, soon: queueMicrotask }, httpClient: { request } },
     { bucket: "b", region: "r", endpoint: "http://store", forcePathStyle: true, credentials: { current, forget() {} } },
   );
   const list = async (prefix: string, after: string | null = null): Promise<string[]> => {

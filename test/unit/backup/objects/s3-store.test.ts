@@ -1,16 +1,16 @@
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { type ObjectBody, S3Store } from "../../../../src/core/backup/objects/mod.ts";
-import { type Answer, StoreWorld } from "./store-harness.ts";
+import { type Answer, StoreHarness } from "./store-harness.ts";
 
 const never = new AbortController().signal;
 const text = (body: string): Uint8Array<ArrayBuffer> => new TextEncoder().encode(body);
 const error = (code: string, more = ""): string => `<Error><Code>${code}</Code><Message>why</Message>${more}</Error>`;
 
 function storeWith(answers: readonly Answer[], options: { endpoint?: string; bucket?: string } = {}) {
-  const world = new StoreWorld(answers);
+  const harness = new StoreHarness(answers);
   let tokens = 0;
-  const store = new S3Store(world.ports, {
+  const store = new S3Store(harness.ports, {
     bucket: "b",
     region: "eu-west-1",
     endpoint: null,
@@ -24,7 +24,7 @@ function storeWith(answers: readonly Answer[], options: { endpoint?: string; buc
     },
   });
   const put = (body: ObjectBody = text("x"), ifAbsent = false) => store.put("k", body, { ifAbsent }, never);
-  return { world, store, put };
+  return { harness, store, put };
 }
 
 /** A body of two parts. */
@@ -42,15 +42,15 @@ test.each([
   [{ endpoint: "https://store:9000" }, "https://b.store:9000/k"],
   [{ endpoint: "http://127.0.0.1:9000" }, "http://127.0.0.1:9000/b/k"],
 ])("the S3 store with the options %o addresses an object as %s", async (options, url) => {
-  const { world, put } = storeWith([{}], options);
+  const { harness, put } = storeWith([{}], options);
   await put();
-  expect(world.asked[0]?.line).toBe(`PUT ${url}`);
+  expect(harness.asked[0]?.line).toBe(`PUT ${url}`);
 });
 
 describe("S3 error handling", () => {
   test("the S3 store retries throttling, timeouts and connection resets with backoff", async () => {
     const slow = { status: 503, body: error("SlowDown") };
-    const { world, put } = storeWith([
+    const { harness, put } = storeWith([
       slow,
       slow,
       { fault: "reset" },
@@ -58,22 +58,22 @@ describe("S3 error handling", () => {
       {},
     ]);
     expect(await put()).toBe("stored");
-    expect(world.pausesMs).toEqual([...world.pausesMs].sort((left, right) => left - right));
-    expect(world.pausesMs.length).toBe(4);
+    expect(harness.pausesMs).toEqual([...harness.pausesMs].sort((left, right) => left - right));
+    expect(harness.pausesMs.length).toBe(4);
   });
 
   test("the S3 store waits for the seconds in Retry-After before it retries", async () => {
-    const { world, put } = storeWith([{ status: 429, headers: { "retry-after": "7" } }, {}]);
+    const { harness, put } = storeWith([{ status: 429, headers: { "retry-after": "7" } }, {}]);
     await put();
-    expect(world.pausesMs).toEqual([7000]);
+    expect(harness.pausesMs).toEqual([7000]);
   });
 
   test("the S3 store waits until the date in Retry-After, measured by the server's clock", async () => {
     const headers = { "retry-after": "Mon, 05 Jan 2026 12:00:09 GMT", date: "Mon, 05 Jan 2026 12:00:00 GMT" };
     const undated = { "retry-after": "Mon, 05 Jan 2026 10:30:05 GMT" };
-    const { world, put } = storeWith([{ status: 503, headers }, { status: 503, headers: undated }, {}]);
+    const { harness, put } = storeWith([{ status: 503, headers }, { status: 503, headers: undated }, {}]);
     await put();
-    expect(world.pausesMs).toEqual([9000, 5000]);
+    expect(harness.pausesMs).toEqual([9000, 5000]);
   });
 
   test("the S3 store doesn't retry after 501 Not Implemented", async () => {
@@ -88,32 +88,32 @@ describe("S3 error handling", () => {
 
   test("the S3 store follows a redirect to the bucket's region, and keeps using that region", async () => {
     const moved = { status: 301, headers: { "x-amz-bucket-region": "us-west-2" }, body: error("PermanentRedirect") };
-    const { world, put } = storeWith([moved, {}, {}]);
+    const { harness, put } = storeWith([moved, {}, {}]);
     await put();
     await put();
-    expect(world.asked.slice(1).map(({ line }) => line)).toEqual(
+    expect(harness.asked.slice(1).map(({ line }) => line)).toEqual(
       Array.from({ length: 2 }, () => "PUT https://b.s3.us-west-2.amazonaws.com/k"),
     );
-    expect(world.asked[1]?.headers.authorization).toContain("/us-west-2/s3/aws4_request");
+    expect(harness.asked[1]?.headers.authorization).toContain("/us-west-2/s3/aws4_request");
   });
 
   test("the S3 store signs with the server's time after RequestTimeTooSkewed", async () => {
     const headers = { date: "Mon, 05 Jan 2026 12:00:00 GMT" };
-    const { world, put } = storeWith([{ status: 403, headers, body: error("RequestTimeTooSkewed") }, {}]);
+    const { harness, put } = storeWith([{ status: 403, headers, body: error("RequestTimeTooSkewed") }, {}]);
     await put();
-    expect(world.asked.map((asked) => asked.headers["x-amz-date"])).toEqual(["20260105T103000Z", "20260105T120000Z"]);
+    expect(harness.asked.map((asked) => asked.headers["x-amz-date"])).toEqual(["20260105T103000Z", "20260105T120000Z"]);
   });
 
   test("the S3 store refreshes its credentials after ExpiredToken", async () => {
-    const { world, put } = storeWith([{ status: 400, body: error("ExpiredToken") }, {}]);
+    const { harness, put } = storeWith([{ status: 400, body: error("ExpiredToken") }, {}]);
     await put();
-    expect(world.asked.map((asked) => asked.headers["x-amz-security-token"])).toEqual(["token 0", "token 1"]);
+    expect(harness.asked.map((asked) => asked.headers["x-amz-security-token"])).toEqual(["token 0", "token 1"]);
   });
 
   test("the S3 store doesn't retry after 403 AccessDenied", async () => {
-    const { world, put } = storeWith([{ status: 403, body: error("AccessDenied") }]);
+    const { harness, put } = storeWith([{ status: 403, body: error("AccessDenied") }]);
     await expect(put()).rejects.toThrow("why (AccessDenied, status 403)");
-    expect(world.isOver).toBe(true);
+    expect(harness.isOver).toBe(true);
   });
 });
 
@@ -124,49 +124,52 @@ const compatible = { endpoint: "http://store" };
 
 describe("checksums, which buckets with Object Lock demand", () => {
   const sumOf = (bytes: Uint8Array): string => createHash("sha256").update(bytes).digest("base64");
-  const sums = ({ asked }: StoreWorld) => asked.map(({ headers }) => headers["x-amz-checksum-sha256"]);
+  const sums = ({ asked }: StoreHarness) => asked.map(({ headers }) => headers["x-amz-checksum-sha256"]);
   const unknown = { status: 400, body: "<Error><Message>Unsupported header 'x-amz-checksum-sha256'</Message></Error>" };
 
   test("the S3 store sends a SHA-256 checksum with an object", async () => {
-    const { world, put } = storeWith([{}]);
+    const { harness, put } = storeWith([{}]);
     await put();
-    expect(sums(world)).toEqual([sumOf(text("x"))]);
+    expect(sums(harness)).toEqual([sumOf(text("x"))]);
   });
 
   test("a multipart S3 upload sends checksums with each part and in the completion request", async () => {
-    const { world, put } = storeWith([begun, part, part, {}]);
+    const { harness, put } = storeWith([begun, part, part, {}]);
     await put(big());
     const parts = [2 ** 23, 9_000_000 - 2 ** 23].map((length) => sumOf(new Uint8Array(length)));
-    expect(world.asked[0]?.headers["x-amz-checksum-algorithm"]).toBe("SHA256");
-    expect(sums(world)).toEqual([undefined, ...parts, undefined]);
-    expect(world.asked[3]?.body.match(/(?<=<ChecksumSHA256>)[^<]+/g)).toEqual(parts);
+    expect(harness.asked[0]?.headers["x-amz-checksum-algorithm"]).toBe("SHA256");
+    expect(sums(harness)).toEqual([undefined, ...parts, undefined]);
+    expect(harness.asked[3]?.body.match(/(?<=<ChecksumSHA256>)[^<]+/g)).toEqual(parts);
   });
 
   test("the S3 store stops sending checksums once an S3-compatible server rejects them", async () => {
-    const { world, put } = storeWith([unknown, {}, {}], compatible);
+    const { harness, put } = storeWith([unknown, {}, {}], compatible);
     expect([await put(), await put()]).toEqual(["stored", "stored"]);
-    expect(sums(world)).toEqual([sumOf(text("x")), undefined, undefined]);
+    expect(sums(harness)).toEqual([sumOf(text("x")), undefined, undefined]);
   });
 
   test("a multipart upload restarts without checksums if the server rejects them on the first part", async () => {
-    const { world, put } = storeWith([begun, unknown, { status: 204 }, begun, part, part, {}], compatible);
+    const { harness, put } = storeWith([begun, unknown, { status: 204 }, begun, part, part, {}], compatible);
     expect(await put(big())).toBe("stored");
-    expect(JSON.stringify(world.asked.slice(3))).not.toMatch(/checksum/i);
+    expect(JSON.stringify(harness.asked.slice(3))).not.toMatch(/checksum/i);
   });
 
   test("the next multipart upload omits checksums if the server rejects them on completion", async () => {
-    const { world, put } = storeWith([begun, part, part, unknown, { status: 204 }, begun, part, part, {}], compatible);
+    const { harness, put } = storeWith(
+      [begun, part, part, unknown, { status: 204 }, begun, part, part, {}],
+      compatible,
+    );
     await expect(put(big())).rejects.toThrow("Unsupported header");
     expect(await put(big())).toBe("stored");
-    expect(JSON.stringify(world.asked.slice(5))).not.toMatch(/checksum/i);
+    expect(JSON.stringify(harness.asked.slice(5))).not.toMatch(/checksum/i);
   });
 
   test("the S3 store keeps sending checksums if an object is rejected for another reason", async () => {
     const demanded = { status: 400, body: "<Error><Message>Content-MD5 is required</Message></Error>" };
-    const { world, put } = storeWith([{ status: 400, body: error("KeyTooLong") }, demanded, {}], compatible);
+    const { harness, put } = storeWith([{ status: 400, body: error("KeyTooLong") }, demanded, {}], compatible);
     await expect(put()).rejects.toThrow("KeyTooLong");
     await put();
-    expect(sums(world).at(-1)).toBe(sumOf(text("x")));
+    expect(sums(harness).at(-1)).toBe(sumOf(text("x")));
   });
 });
 
@@ -184,18 +187,18 @@ test.each<[string, readonly Answer[], string | null]>([
   ],
   ["accepts a store without multipart uploads", [taken, {}], null],
 ])("the probe for conditional writes %s", async (_, answers, fault) => {
-  const { world, store } = storeWith(answers, compatible);
+  const { harness, store } = storeWith(answers, compatible);
   expect(await store.conditionError("k", never)).toBe(fault);
-  expect(world.isOver).toBe(true);
+  expect(harness.isOver).toBe(true);
 });
 
 describe("a multipart upload", () => {
   const conflict = { status: 409, body: error("ConditionalRequestConflict") };
 
   test("a multipart upload is aborted after a conflict with a concurrent upload", async () => {
-    const { world, put } = storeWith([begun, part, part, conflict, { status: 404 }, { status: 204 }]);
+    const { harness, put } = storeWith([begun, part, part, conflict, { status: 404 }, { status: 204 }]);
     await expect(put(big(), true)).rejects.toThrow("another upload of k was in progress");
-    expect(world.asked.slice(3).map(({ line }) => line.split(" ")[0])).toEqual(["POST", "HEAD", "DELETE"]);
+    expect(harness.asked.slice(3).map(({ line }) => line.split(" ")[0])).toEqual(["POST", "HEAD", "DELETE"]);
   });
 
   test.each([conflict, { status: 404, body: error("NoSuchUpload") }])(
@@ -214,10 +217,10 @@ describe("a multipart upload", () => {
   );
 
   test("a multipart upload retries an interrupted part, and completes", async () => {
-    const { world, put } = storeWith([begun, { fault: "reset" }, part, part, {}]);
+    const { harness, put } = storeWith([begun, { fault: "reset" }, part, part, {}]);
     expect(await put(big(), true)).toBe("stored");
-    expect(world.asked.at(-1)?.headers["if-none-match"]).toBe("*");
-    expect(world.asked.at(-1)?.body).toContain('<PartNumber>2</PartNumber><ETag>"e"</ETag>');
+    expect(harness.asked.at(-1)?.headers["if-none-match"]).toBe("*");
+    expect(harness.asked.at(-1)?.body).toContain('<PartNumber>2</PartNumber><ETag>"e"</ETag>');
   });
 
   test("a multipart upload succeeds if the completion response was lost but the object exists", async () => {
@@ -227,24 +230,24 @@ describe("a multipart upload", () => {
   });
 
   test("a multipart upload retries a completion that returns an error with status 200", async () => {
-    const { world, put } = storeWith([begun, part, part, { body: error("InternalError") }, {}]);
+    const { harness, put } = storeWith([begun, part, part, { body: error("InternalError") }, {}]);
     expect(await put(big())).toBe("stored");
-    expect(world.isOver).toBe(true);
+    expect(harness.isOver).toBe(true);
   });
 
   test("a failed multipart upload deletes its parts", async () => {
-    const { world, put } = storeWith([begun, { status: 403, body: error("AccessDenied") }, { status: 204 }]);
+    const { harness, put } = storeWith([begun, { status: 403, body: error("AccessDenied") }, { status: 204 }]);
     await expect(put(big())).rejects.toThrow("AccessDenied");
-    expect(world.asked.at(-1)?.line).toMatch(/^DELETE .*uploadId=U$/);
+    expect(harness.asked.at(-1)?.line).toMatch(/^DELETE .*uploadId=U$/);
   });
 });
 
 test("an interrupted S3 download resumes from the last byte of the same object version", async () => {
   const first = { headers: { etag: '"v1"' }, body: "hello ", isCut: true };
-  const { world, store } = storeWith([first, { fault: "unreachable" }, { status: 206, body: "world" }]);
+  const { harness, store } = storeWith([first, { fault: "unreachable" }, { status: 206, body: "world" }]);
   const body = await store.get("k", null, never);
   expect(await new Response(body).text()).toBe("hello world");
-  expect(world.asked.at(-1)?.headers).toMatchObject({ range: "bytes=6-", "if-match": '"v1"' });
+  expect(harness.asked.at(-1)?.headers).toMatchObject({ range: "bytes=6-", "if-match": '"v1"' });
 });
 
 test("a resumed S3 download fails if the object was replaced", async () => {
@@ -256,7 +259,7 @@ test("a resumed S3 download fails if the object was replaced", async () => {
 test("an S3 listing follows continuation tokens, and decodes the keys", async () => {
   const item = (key: string): string =>
     `<Contents><Key>${key}</Key><Size>3</Size><LastModified>2026-01-05T10:30:00.000Z</LastModified></Contents>`;
-  const { world, store } = storeWith([
+  const { harness, store } = storeWith([
     {
       body: `<R><EncodingType>url</EncodingType>${item("a%2Fb+c")}<NextContinuationToken>N</NextContinuationToken></R>`,
     },
@@ -269,7 +272,7 @@ test("an S3 listing follows continuation tokens, and decodes the keys", async ()
     { key: "a/b c", ...rest },
     { key: "d & e", ...rest },
   ]);
-  expect(world.asked[1]?.line).toContain("continuation-token=N");
+  expect(harness.asked[1]?.line).toContain("continuation-token=N");
 });
 
 describe("an S3 listing", () => {
@@ -290,9 +293,9 @@ describe("an S3 listing", () => {
   );
 
   test("a truncated S3 listing without a continuation token resumes after its last key", async () => {
-    const { world, store } = storeWith([page("a", true, ""), page("b", false, "")]);
+    const { harness, store } = storeWith([page("a", true, ""), page("b", false, "")]);
     expect(await keysIn(store)).toEqual(["a", "b"]);
-    expect(world.asked[1]?.line).toContain("start-after=a");
+    expect(harness.asked[1]?.line).toContain("start-after=a");
   });
 
   test.each(["", "N"])("an S3 listing fails if the server repeats a page (continuation token %j)", async (token) => {
@@ -302,8 +305,11 @@ describe("an S3 listing", () => {
 });
 
 test("a multipart upload checks with HEAD that the key is free if the server ignores conditional writes", async () => {
-  const { world, store, put } = storeWith([taken, begun, part, {}, begun, part, part, {}, { status: 204 }], compatible);
+  const { harness, store, put } = storeWith(
+    [taken, begun, part, {}, begun, part, part, {}, { status: 204 }],
+    compatible,
+  );
   await store.conditionError("k", never);
   expect(await put(big(), true)).toBe("exists");
-  expect(world.asked.slice(-2).map(({ line }) => line.split(" ")[0])).toEqual(["HEAD", "DELETE"]);
+  expect(harness.asked.slice(-2).map(({ line }) => line.split(" ")[0])).toEqual(["HEAD", "DELETE"]);
 });

@@ -28,7 +28,7 @@ export interface Answer {
 }
 
 /** Ports for stores, with an HTTP client that gives `answers` in order and records requests. */
-export class StoreWorld {
+export class StoreHarness {
   readonly asked: Asked[] = [];
   readonly pausesMs: number[] = [];
   nowMs = Date.UTC(2026, 0, 5, 10, 30);
@@ -78,13 +78,13 @@ export class StoreWorld {
 }
 
 /** Returns the dependencies for opening a store, with scripted responses and an empty disk. */
-export function sourcesOf(world: StoreWorld, variables: Readonly<Record<string, string>> = {}): StoreSources {
+export function sourcesOf(harness: StoreHarness, variables: Readonly<Record<string, string>> = {}): StoreSources {
   const files = new FaultyFiles();
   const env = (name: string): string | undefined => variables[name];
   const addresses = { tokenService: "", containers: "", instanceMetadata: "" };
   const sftp = { connect: () => Promise.reject(new SftpError("failed", "no SSH servers here")) };
-  const [folders, aws, google] = [blockingFiles(files), { files, env, addresses }, { tokens: "", metadata: "" }];
-  return { ports: world.ports, os: "linux", sftp, files, folders, aws, google, env };
+  const [dirs, aws, google] = [blockingFiles(files), { files, env, addresses }, { tokens: "", metadata: "" }];
+  return { ports: harness.ports, os: "linux", sftp, files, dirs, aws, google, env };
 }
 
 function bodyOf({ body = "", isCut = false }: Answer): ReadableStream<Uint8Array> {

@@ -1,13 +1,13 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { openStoreUrl, type ReplicaPlace } from "../../../../src/core/backup/objects/mod.ts";
-import { StoreWorld, sourcesOf } from "./store-harness.ts";
+import { StoreHarness, sourcesOf } from "./store-harness.ts";
 
 const keys = { AWS_ACCESS_KEY_ID: "AK", AWS_SECRET_ACCESS_KEY: "SK" };
 const never = new AbortController().signal;
 
-function opened(url: string, world = new StoreWorld([]), variables: Readonly<Record<string, string>> = keys) {
-  const place = openStoreUrl(url, sourcesOf(world, variables));
+function opened(url: string, harness = new StoreHarness([]), variables: Readonly<Record<string, string>> = keys) {
+  const place = openStoreUrl(url, sourcesOf(harness, variables));
   if (!place.ok) throw new Error(place.error);
   return place.value;
 }
@@ -42,10 +42,10 @@ test.each([
   ["", { AWS_ENDPOINT_URL_S3: "http://127.0.0.1:9000/s3" }, "http://127.0.0.1:9000/s3/b/p/x"],
   ["", { AWS_ENDPOINT_URL: "http://store:9000" }, "http://store:9000/b/p/x"],
 ])("s3://b/p%s with %j sends requests to %s", async (query, variables, url) => {
-  const world = new StoreWorld([{}]);
-  const { store, layout } = opened(`s3://b/p${query}`, world, { ...keys, ...variables });
+  const harness = new StoreHarness([{}]);
+  const { store, layout } = opened(`s3://b/p${query}`, harness, { ...keys, ...variables });
   await store.put(layout.ownKey("x"), new Uint8Array(1), {}, never);
-  expect(world.asked[0]?.line).toBe(`PUT ${url}`);
+  expect(harness.asked[0]?.line).toBe(`PUT ${url}`);
 });
 
 test.each([
@@ -68,11 +68,11 @@ test.each([
   ["b.minio/p", "https://s3.us-east-1.amazonaws.com/b.minio/p/x", "us-east-1"],
   ["b/p?region=cn-north-1", "https://b.s3.cn-north-1.amazonaws.com.cn/p/x", "cn-north-1"],
 ])("the backup URL s3://%s sends requests to %s", async (rest, url, region) => {
-  const world = new StoreWorld([{}]);
-  const { store, layout } = opened(`s3://${rest}`, world);
+  const harness = new StoreHarness([{}]);
+  const { store, layout } = opened(`s3://${rest}`, harness);
   await store.put(layout.ownKey("x"), new Uint8Array(1), {}, never);
-  expect(world.asked[0]?.line).toBe(`PUT ${url}`);
-  expect(world.asked[0]?.headers.authorization).toContain(`/${region}/s3/`);
+  expect(harness.asked[0]?.line).toBe(`PUT ${url}`);
+  expect(harness.asked[0]?.headers.authorization).toContain(`/${region}/s3/`);
 });
 
 test.each([
@@ -110,7 +110,7 @@ test.each([
   ["sftp://u:secret#x@h/p", "invalid URL (it must be sftp://USER@HOST/DIR, with special characters as %XX)"],
   ["file:///", "a directory's URL must be file:///DIR with an absolute path"],
 ])("the invalid backup URL %s is rejected with a specific error", (url, error) => {
-  expect(openStoreUrl(url, sourcesOf(new StoreWorld([])))).toEqual({ ok: false, error });
+  expect(openStoreUrl(url, sourcesOf(new StoreHarness([])))).toEqual({ ok: false, error });
 });
 
 test.each([
@@ -118,10 +118,10 @@ test.each([
   [{ AWS_ACCESS_KEY_ID: "" }, "L"],
   [{ AWS_ACCESS_KEY_ID: "A" }, "A"],
 ])("LITESTREAM_ACCESS_KEY_ID is used only if the environment %j has no AWS access key", async (variables, id) => {
-  const world = new StoreWorld([{}]);
+  const harness = new StoreHarness([{}]);
   const own = { LITESTREAM_ACCESS_KEY_ID: "L", LITESTREAM_SECRET_ACCESS_KEY: "S" };
-  await opened("s3://b/p", world, { ...own, ...variables }).store.head("x", never);
-  expect(world.asked[0]?.headers.authorization).toContain(`Credential=${id}/`);
+  await opened("s3://b/p", harness, { ...own, ...variables }).store.head("x", never);
+  expect(harness.asked[0]?.headers.authorization).toContain(`Credential=${id}/`);
 });
 
 test("a password in a backup URL never appears in an error message or a display name", () => {
@@ -129,7 +129,7 @@ test("a password in a backup URL never appears in an error message or a display 
   const part = fc.constantFrom("", "/", "?", "#", "@", ":", "%", "%zz", "12", " ", "&", "=");
   fc.assert(
     fc.property(fc.constantFrom("sftp", "s3", "file"), part, part, (scheme, before, after) => {
-      const place = openStoreUrl(`${scheme}://u:${before}${secret}${after}@h/d`, sourcesOf(new StoreWorld([])));
+      const place = openStoreUrl(`${scheme}://u:${before}${secret}${after}@h/d`, sourcesOf(new StoreHarness([])));
       expect(place.ok ? place.value.name : place.error).not.toContain(secret);
     }),
     { numRuns: 500 },
@@ -146,14 +146,14 @@ test.each([
   ["storage-class=STANDARD_IA&sse=AES256", ["AES256", "STANDARD_IA"]],
 ])("with ?%s in an S3 URL, only requests that create an object send the header values %j", async (query, values) => {
   const begun = { body: "<UploadId>u</UploadId>" };
-  const world = new StoreWorld([{}, begun, {}, {}, {}, {}, begun, {}, { status: 412 }, {}, {}]);
-  const { store } = opened(`s3://b/p?${query}`, world);
+  const harness = new StoreHarness([{}, begun, {}, {}, {}, {}, begun, {}, { status: 412 }, {}, {}]);
+  const { store } = opened(`s3://b/p?${query}`, harness);
   await store.put("small", new Uint8Array(1), {}, never);
   await store.put("large", new Blob([new Uint8Array(9_000_000)]).stream(), {}, never);
   await store.conditionError?.("probe", never);
   await store.head("small", never);
-  expect(world.isOver).toBe(true);
-  for (const { line, headers } of world.asked) {
+  expect(harness.isOver).toBe(true);
+  for (const { line, headers } of harness.asked) {
     const sent = Object.entries(headers).flatMap(([name, value]) => (/encryption|class/.test(name) ? [value] : []));
     expect(sent, line).toEqual(/^PUT [^?]*$|\?uploads/.test(line) ? values : []);
   }

@@ -2,15 +2,15 @@ import { expect, test } from "vitest";
 import { type ObjectStore, openStoreUrl, type StoreSources } from "../../../../src/core/backup/objects/mod.ts";
 import { parseRestorePlan } from "../../../../src/core/backup/scheduled/mod.ts";
 import { AsyncFiles } from "../../../../src/core/ports/mod.ts";
-import { StoreWorld, sourcesOf } from "./store-harness.ts";
+import { StoreHarness, sourcesOf } from "./store-harness.ts";
 
 /** The path in the latest call to the mock file system, which is empty. */
 let asked: unknown;
-const folders = new AsyncFiles(async ({ args: [path] }) => {
+const dirs = new AsyncFiles(async ({ args: [path] }) => {
   asked = path;
   return false;
 });
-const windows: StoreSources = { ...sourcesOf(new StoreWorld([])), os: "windows", folders };
+const windows: StoreSources = { ...sourcesOf(new StoreHarness([])), os: "windows", dirs };
 
 async function pathOf(store: ObjectStore, key: string): Promise<unknown> {
   await store.head(key, new AbortController().signal);

@@ -1,18 +1,18 @@
 import { expect, test } from "vitest";
 import { parseBackupPlan, parseRestorePlan } from "../../../../src/core/backup/scheduled/mod.ts";
-import { StoreWorld, sourcesOf } from "../objects/store-harness.ts";
+import { StoreHarness, sourcesOf } from "../objects/store-harness.ts";
 
-const sources = sourcesOf(new StoreWorld([]));
-const folder = { dir: "/x", name: "n" };
+const sources = sourcesOf(new StoreHarness([]));
+const dir = { dir: "/x", name: "n" };
 
 test.each([
   [{ version: 2 }, "invalid version"],
   [{ type: "ftp" }, "unsupported storage type"],
   [{ type: "file", interval: "5s" }, '"sub": expected an object, found nothing'],
-  [{ type: "file", interval: "5", sub: folder }, 'time: missing unit in duration "5"'],
-  [{ type: "file", interval: true, sub: folder }, "invalid duration"],
-  [{ type: "file", sub: folder }, "invalid interval"],
-  [{ type: "file", interval: "5s", keep: 3, sub: folder }, '"keep" needs "timestamp": true'],
+  [{ type: "file", interval: "5", sub: dir }, 'time: missing unit in duration "5"'],
+  [{ type: "file", interval: true, sub: dir }, "invalid duration"],
+  [{ type: "file", sub: dir }, "invalid interval"],
+  [{ type: "file", interval: "5s", keep: 3, sub: dir }, '"keep" needs "timestamp": true'],
   [{ type: "file", interval: "5s", sub: { dir: "x", name: "n" } }, "directory path must be absolute: x"],
   [
     { type: "file", interval: "5s", sub: { dir: "/x", name: "../n" } },

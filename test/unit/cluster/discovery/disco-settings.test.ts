@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { DiscoveryWorld } from "./discovery-harness.ts";
+import { DiscoveryHarness } from "./discovery-harness.ts";
 
 test.each([
   ["etcd-kv", { Endpoints: ["etcd.test:1"] }, { url: "http://etcd.test:1/v3/kv/range" }],
@@ -7,13 +7,13 @@ test.each([
   ["consul-kv", { Basic_Auth: { Username: "a", Password: "b" } }, { headers: { Authorization: "Basic YTpi" } }],
   ["consul-kv", { Scheme: "https", TLS_Config: { CA_PEM: btoa("ca") } }, { tls: { authorities: "ca" } }],
 ])("%s discovery reads configuration keys case-insensitively: %j", async (mode, settings, request) => {
-  const world = new DiscoveryWorld();
-  expect(await world.firstRequest(mode, settings)).toMatchObject(request);
-  expect(world.said).toEqual([]);
+  const harness = new DiscoveryHarness();
+  expect(await harness.firstRequest(mode, settings)).toMatchObject(request);
+  expect(harness.output).toEqual([]);
 });
 
 test("dns discovery reads configuration keys case-insensitively", async () => {
-  const addresses = await new DiscoveryWorld().open("dns", { Name: "nodes.test", PORT: 7 });
+  const addresses = await new DiscoveryHarness().open("dns", { Name: "nodes.test", PORT: 7 });
   expect(addresses.status()).toMatchObject({ name: "nodes.test", port: 7 });
 });
 
@@ -23,9 +23,9 @@ test.each([
   ["consul-kv", { tls_config: { cafile: "a" } }, "tls_config.cafile"],
   ["consul-kv", { basic_auth: { user: "a" } }, "basic_auth.user"],
 ])("%s discovery logs the misspelled key in %j", async (mode, settings, name) => {
-  const world = new DiscoveryWorld();
-  await world.open(mode, settings);
-  expect(world.said).toEqual([`member "${name}" of -disco-config is ignored`]);
+  const harness = new DiscoveryHarness();
+  await harness.open(mode, settings);
+  expect(harness.output).toEqual([`member "${name}" of -disco-config is ignored`]);
 });
 
 test.each([
@@ -38,22 +38,22 @@ test.each([
   ["consul-kv", { scheme: "https", tls_config: { ca_pem: "-----BEGIN" } }, '"ca_pem" is not base64'],
   ["consul-kv", { tls_config: true }, '"tls_config": expected an object, found a boolean'],
 ])("%s discovery rejects the configuration %j", async (mode, settings, reason) => {
-  await expect(new DiscoveryWorld().open(mode, settings)).rejects.toThrow(`error reading disco config: ${reason}`);
+  await expect(new DiscoveryHarness().open(mode, settings)).rejects.toThrow(`error reading disco config: ${reason}`);
 });
 
 test("the discovery configuration can come from a file or an environment variable", async () => {
   for (const settings of ["/disco.json", "$DISCO"]) {
-    const world = new DiscoveryWorld();
-    world.env.DISCO = '{"endpoints": ["etcd.test:1"]}';
-    world.put("/disco.json", world.env.DISCO);
-    expect((await world.firstRequest("etcd-kv", settings))?.url).toBe("http://etcd.test:1/v3/kv/range");
+    const harness = new DiscoveryHarness();
+    harness.env.DISCO = '{"endpoints": ["etcd.test:1"]}';
+    harness.put("/disco.json", harness.env.DISCO);
+    expect((await harness.firstRequest("etcd-kv", settings))?.url).toBe("http://etcd.test:1/v3/kv/range");
   }
 });
 
 test("Consul discovery falls back to the CONSUL_* environment variables for omitted settings", async () => {
-  const world = new DiscoveryWorld();
-  for (const name of ["ca", "cert", "key"]) world.put(`/${name}`, name);
-  Object.assign(world.env, {
+  const harness = new DiscoveryHarness();
+  for (const name of ["ca", "cert", "key"]) harness.put(`/${name}`, name);
+  Object.assign(harness.env, {
     CONSUL_HTTP_ADDR: "https://consul.test:8501/",
     CONSUL_CACERT: "/ca",
     CONSUL_CLIENT_CERT: "/cert",
@@ -62,7 +62,7 @@ test("Consul discovery falls back to the CONSUL_* environment variables for omit
     CONSUL_TLS_SERVER_NAME: "server.test",
     CONSUL_HTTP_AUTH: "a:b:c",
   });
-  expect(await world.firstRequest("consul-kv", { tls_config: { cert_pem: btoa("own") } })).toMatchObject({
+  expect(await harness.firstRequest("consul-kv", { tls_config: { cert_pem: btoa("own") } })).toMatchObject({
     url: "https://consul.test:8501/v1/kv/rqlite/leader",
     headers: { Authorization: `Basic ${btoa("a:b:c")}` },
     tls: { authorities: "ca", cert: "own", key: "key", trustsAnyServer: true, serverName: "server.test" },
@@ -70,15 +70,15 @@ test("Consul discovery falls back to the CONSUL_* environment variables for omit
 });
 
 test("Consul discovery loads all CA certificates in the directory CONSUL_CAPATH", async () => {
-  const world = new DiscoveryWorld();
-  world.files.makeFolder("/cas");
-  for (const name of ["a", "b"]) world.put(`/cas/${name}`, name);
-  Object.assign(world.env, { CONSUL_CAPATH: "/cas", CONSUL_HTTP_SSL: "true" });
-  expect((await world.firstRequest("consul-kv"))?.tls).toMatchObject({ authorities: "a\nb", trustsAnyServer: false });
+  const harness = new DiscoveryHarness();
+  harness.files.makeDir("/cas");
+  for (const name of ["a", "b"]) harness.put(`/cas/${name}`, name);
+  Object.assign(harness.env, { CONSUL_CAPATH: "/cas", CONSUL_HTTP_SSL: "true" });
+  expect((await harness.firstRequest("consul-kv"))?.tls).toMatchObject({ authorities: "a\nb", trustsAnyServer: false });
 });
 
 test("Consul discovery without TLS doesn't read certificate files", async () => {
-  const world = new DiscoveryWorld();
-  world.env.CONSUL_CACERT = "/missing";
-  expect((await world.firstRequest("consul-kv"))?.tls).toBeNull();
+  const harness = new DiscoveryHarness();
+  harness.env.CONSUL_CACERT = "/missing";
+  expect((await harness.firstRequest("consul-kv"))?.tls).toBeNull();
 });

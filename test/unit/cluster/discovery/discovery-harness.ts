@@ -4,10 +4,10 @@ import type { DnsService, HttpClientRequest } from "../../../../src/core/ports/m
 import { configOf } from "../../../support/config-fixture.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 
-export class DiscoveryWorld {
+export class DiscoveryHarness {
   readonly files = new FaultyFiles();
   readonly env: Record<string, string> = {};
-  readonly said: string[] = [];
+  readonly output: string[] = [];
   readonly requests: HttpClientRequest[] = [];
   /** Names whose SRV records were asked for. */
   readonly asked: string[] = [];
@@ -31,7 +31,7 @@ export class DiscoveryWorld {
       clock: { nowMs: () => 1, monotonicMs: () => 1 },
       timers: { after: () => () => undefined, soon: (run) => queueMicrotask(run) },
       process: { env: (name) => this.env[name], networkInterfaces: () => [], hostname: this.hostname, os: "linux" },
-      log: { log: (_, line) => void this.said.push(line) },
+      log: { log: (_, line) => void this.output.push(line) },
       dns: {
         addresses: async (host) => [host],
         services: async (name) => {

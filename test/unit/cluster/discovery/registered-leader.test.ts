@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { DiscoveryWorld } from "./discovery-harness.ts";
+import { DiscoveryHarness } from "./discovery-harness.ts";
 
 /** Returns a harness whose key-value store accepts the first registration, but loses the response. */
-function losingWorld(): DiscoveryWorld {
-  const world = new DiscoveryWorld();
+function losingHarness(): DiscoveryHarness {
+  const harness = new DiscoveryHarness();
   let value: string | null = null;
-  world.answer = ({ method, url, body }) => {
+  harness.answer = ({ method, url, body }) => {
     if (method === "GET") return JSON.stringify(value === null ? [] : [{ Value: value }]);
     if (url.endsWith("range")) return JSON.stringify(value === null ? {} : { kvs: [{ value }] });
     if (value !== null) return method === "PUT" ? "false" : "{}";
@@ -13,18 +13,18 @@ function losingWorld(): DiscoveryWorld {
     value = method === "PUT" ? btoa(text) : JSON.parse(text).success[0].requestPut.value;
     throw new Error("the connection was closed");
   };
-  return world;
+  return harness;
 }
 
 describe.each(["etcd-kv", "consul-kv"])("%s discovery", (mode) => {
   test.each([
     ["the node still bootstraps the cluster after a restart", "folder", true],
     ["a node with the same ID but another data directory doesn't bootstrap", "other", false],
-  ])("after the response to a discovery registration is lost, %s", async (_, folder, founds) => {
-    const world = losingWorld();
-    expect(await (await world.open(mode)).claim?.("folder")).toBe(false);
-    const addresses = await world.open(mode);
+  ])("after the response to a discovery registration is lost, %s", async (_, dir, founds) => {
+    const harness = losingHarness();
+    expect(await (await harness.open(mode)).claim?.("folder")).toBe(false);
+    const addresses = await harness.open(mode);
     await addresses.update();
-    expect([addresses.known, await addresses.claim?.(folder)]).toEqual([["n1:4002"], founds]);
+    expect([addresses.known, await addresses.claim?.(dir)]).toEqual([["n1:4002"], founds]);
   });
 });

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { searchedNames } from "../../../../src/core/cluster/discovery/dns-addresses.ts";
-import { DiscoveryWorld } from "./discovery-harness.ts";
+import { DiscoveryHarness } from "./discovery-harness.ts";
 
 test.each([
   ["a.b", "search x y.\noptions ndots:5", "pod", ["a.b.x.", "a.b.y.", "a.b."]],
@@ -27,13 +27,13 @@ test("for any resolv.conf, the DNS search list has the name itself once, and onl
 });
 
 test("dns-srv discovery resolves a short name through the DNS search list", async () => {
-  const world = new DiscoveryWorld();
-  world.put("/etc/resolv.conf", "search one.test two.test three.test\noptions ndots:5\n");
-  const addresses = await world.open("dns-srv", { name: "db", service: "raft" });
+  const harness = new DiscoveryHarness();
+  harness.put("/etc/resolv.conf", "search one.test two.test three.test\noptions ndots:5\n");
+  const addresses = await harness.open("dns-srv", { name: "db", service: "raft" });
   await addresses.update();
   expect(addresses.status()).toMatchObject({ last_error: "no such name: _raft._tcp.db." });
-  world.services.set("_raft._tcp.db.one.test.", []);
-  world.services.set("_raft._tcp.db.two.test.", [{ host: "10.0.0.2", port: 7 }]);
+  harness.services.set("_raft._tcp.db.one.test.", []);
+  harness.services.set("_raft._tcp.db.two.test.", [{ host: "10.0.0.2", port: 7 }]);
   await addresses.update();
-  expect([addresses.known, world.asked.at(-1)]).toEqual([["10.0.0.2:7"], "_raft._tcp.db.two.test."]);
+  expect([addresses.known, harness.asked.at(-1)]).toEqual([["10.0.0.2:7"], "_raft._tcp.db.two.test."]);
 });

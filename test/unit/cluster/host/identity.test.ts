@@ -6,7 +6,7 @@ import { configOf } from "../../../support/config-fixture.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 
 function put(files: Files, path: string, text: string): void {
-  files.makeFolder("/data/raft");
+  files.makeDir("/data/raft");
   const file = files.open(path, "create");
   file.truncate(0);
   file.writeAt(new TextEncoder().encode(text), 0);

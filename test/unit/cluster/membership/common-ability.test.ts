@@ -11,7 +11,7 @@ const membersOf = (ids: string) => ({
 });
 
 test("the leader enables a feature only while every member reports that it supports it", async () => {
-  const world = new Loopback();
+  const harness = new Loopback();
   const cluster = new ClusterState(nodeId("a"), membersOf("a"));
   const old = new Set(["c"]);
   const asked: string[] = [];
@@ -21,7 +21,7 @@ test("the leader enables a feature only while every member reports that it suppo
   };
   const switches: boolean[] = [];
   const network = { call: call as PeerNetwork["call"] };
-  const ports = { timers: world.timers, signal: new AbortController().signal };
+  const ports = { timers: harness.timers, signal: new AbortController().signal };
   const common = new CommonAbility(
     { cluster, network },
     ports,
@@ -32,7 +32,7 @@ test("the leader enables a feature only while every member reports that it suppo
     cluster.setConfiguration({ type: "tell-configuration", latest, joining: null } as Parameters<
       ClusterState["setConfiguration"]
     >[0]);
-    await world.run(6_000);
+    await harness.run(6_000);
     return switches.splice(0);
   };
   expect(await change("a")).toEqual([]);

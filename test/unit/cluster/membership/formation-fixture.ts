@@ -23,7 +23,7 @@ export const configFrom = (flags: string): Config => configOf(flags.split(" ").f
 
 /** Nodes with a network and without a log. The test sets the leader and the configuration. */
 export class Machines {
-  readonly world = new Loopback();
+  readonly harness = new Loopback();
   readonly nodes = new Map<string, Machine>();
   /** The addresses that DNS returns, not those that the nodes advertise. */
   readonly listed: string[] = [];
@@ -61,7 +61,7 @@ export class Machine {
   readonly network: PeerNetwork;
   readonly formation: Formation;
   readonly stop = new AbortController();
-  readonly said: string[] = [];
+  readonly output: string[] = [];
   readonly clusterIds: string[] = [];
   readonly nonce: string;
   readonly credentials = { own: null };
@@ -82,7 +82,7 @@ export class Machine {
   readonly #machines: Machines;
 
   constructor(machines: Machines, config: Config, members: Configuration) {
-    const { world } = machines;
+    const { harness } = machines;
     this.#machines = machines;
     const { nodeId: id, raftAddress, join } = config;
     const known = config.discovery === null ? join : machines.listed;
@@ -95,10 +95,10 @@ export class Machine {
     this.nonce = id;
     this.committedConfiguration = () => members;
     this.cluster = new ClusterState(id, members);
-    const log = { log: (_module: string, text: string) => this.said.push(text) };
-    const ports = { clock: world.clock, timers: world.timers };
+    const log = { log: (_module: string, text: string) => this.output.push(text) };
+    const ports = { clock: harness.clock, timers: harness.timers };
     this.network = new PeerNetwork(
-      { ...ports, peers: world.peers() },
+      { ...ports, peers: harness.peers() },
       {
         id,
         dataDirId: id,
@@ -112,7 +112,7 @@ export class Machine {
       },
       { raft: () => {}, called: (name, call) => this.#called(name, call), memberStopped: () => {}, log: () => {} },
     );
-    const entropy = { fill: (into: Uint8Array) => into.fill(world.prng.below(256)) };
+    const entropy = { fill: (into: Uint8Array) => into.fill(harness.prng.below(256)) };
     this.formation = new Formation(this, config, { ...ports, entropy, hasher, log }, this.stop.signal);
   }
 
@@ -126,7 +126,7 @@ export class Machine {
     this.clusterIds.push(clusterId);
     const [first] = of.members;
     // The first founder writes the entry, and a majority has it soon.
-    if (first !== undefined) this.#machines.world.later(50, () => this.#machines.lead(first.id, of));
+    if (first !== undefined) this.#machines.harness.later(50, () => this.#machines.lead(first.id, of));
     return Promise.resolve({ type: "completed" } as const);
   }
 

@@ -10,16 +10,16 @@ test("a joining node keeps joining when the replicated log lists an earlier node
   const n4 = await machines.add("n4", "-join n1:4002 -join-attempts 100");
   n1.isOpen = false;
   n4.run();
-  await machines.world.run(1_000);
+  await machines.harness.run(1_000);
   const earlier: Configuration = { members: [voter("n1"), { ...replica("n4"), dataDirId: "lost" }] };
   const latest = { index: logIndex(1), configuration: earlier };
   n4.cluster.setConfiguration({ type: "tell-configuration", latest, joining: null });
   n4.cluster.setRole({ type: "tell-role", role: "follower", term: term(1), leader: nodeId("n1"), ticking: true });
-  await machines.world.run(10_000);
+  await machines.harness.run(10_000);
   expect(n4.end).toBeNull();
   machines.lead(nodeId("n1"), { members: [voter("n1")] });
   n1.isOpen = true;
-  await machines.world.run(10_000);
+  await machines.harness.run(10_000);
   expect([n4.end, n1.joined.map(({ id, dataDirId }) => `${id} ${dataDirId}`)]).toEqual([formed, ["n4 n4"]]);
   n4.stop.abort();
 });
@@ -30,10 +30,10 @@ test("a node that restores from a backup keeps trying to join while the first no
   const n2 = await machines.add("n2", "-join n1:4002");
   n2.isRestoring = () => true;
   n2.run();
-  await machines.world.run(120_000);
+  await machines.harness.run(120_000);
   expect(n2.end).toBeNull();
   machines.lead(nodeId("n1"), { members: [voter("n1")] });
-  await machines.world.run(10_000);
+  await machines.harness.run(10_000);
   expect([n2.end, n1.joined.length]).toEqual([formed, 1]);
   n2.stop.abort();
 });
@@ -75,7 +75,7 @@ test("a node without -join bootstraps a single-node cluster, and becomes its lea
   const machines = new Machines();
   const n1 = await machines.add("n1", "");
   n1.run();
-  await machines.world.run(100);
+  await machines.harness.run(100);
   expect(n1.end).toEqual(formed);
   expect(n1.cluster.role).toBe("leader");
   expect(n1.clusterIds).toEqual([expect.stringMatching(/^[0-9a-f]{16}$/)]);
@@ -89,10 +89,10 @@ describe("joining", () => {
     machines.lead(nodeId("n1"), { members: [voter("n1"), voter("n2")] });
     const n3 = await machines.add("n3", "-join n9:4002,n2:4002");
     n3.run();
-    await machines.world.run(100);
+    await machines.harness.run(100);
     expect(n3.end).toEqual(formed);
     expect(n3.cluster.leader).toBe("n1");
-    expect(n3.said).toEqual([
+    expect(n3.output).toEqual([
       "explicit join addresses are: n9:4002, n2:4002",
       "failed to join via node at n9:4002: dial tcp n9:4002: connect: connection refused",
       "successfully joined cluster at n2:4002",
@@ -104,11 +104,11 @@ describe("joining", () => {
     await machines.add("n2", "");
     const n1 = await machines.add("n1", "-join n2:4002 -join-attempts 3 -join-interval 2s");
     n1.run();
-    await machines.world.run(3_900);
+    await machines.harness.run(3_900);
     expect(n1.end).toBeNull();
-    await machines.world.run(200);
+    await machines.harness.run(200);
     expect(n1.end).toEqual({ type: "failed", reason: "failed to join cluster: failed to join cluster" });
-    expect(n1.said.filter((line) => line.includes("no leader"))).toHaveLength(3);
+    expect(n1.output.filter((line) => line.includes("no leader"))).toHaveLength(3);
   });
 
   test("a join succeeds once the node is a member with a leader, even if no join request succeeded", async () => {
@@ -117,23 +117,23 @@ describe("joining", () => {
     const members = [voter("n1"), voter("n2")];
     const n1 = await machines.add("n1", "-join n2:4002 -join-interval 2s", { members });
     n1.run();
-    await machines.world.run(1_000);
+    await machines.harness.run(1_000);
     machines.lead(nodeId("n2"), { members });
     n1.network.close();
-    await machines.world.run(1_100);
+    await machines.harness.run(1_100);
     expect(n1.end).toEqual(formed);
   });
 
   test("a join fails with a clear error if the -join address serves HTTP", async () => {
     const machines = new Machines();
-    machines.world.listen("web:80", (socket) => ({
+    machines.harness.listen("web:80", (socket) => ({
       received: () => socket.send(new TextEncoder().encode("HTTP/1.1 400 Bad Request\r\n\r\n")),
       drained: () => {},
       closed: () => {},
     }));
     const n1 = await machines.add("n1", "-join web:80");
     n1.run();
-    await machines.world.run(500);
+    await machines.harness.run(500);
     expect(n1.end).toEqual({
       type: "failed",
       reason: "join address web:80 appears to be serving HTTP when it should be Raft",
@@ -144,10 +144,10 @@ describe("joining", () => {
     const machines = new Machines();
     const n1 = await machines.add("n1", "-join nowhere:4002");
     n1.run();
-    await machines.world.run(1_000);
+    await machines.harness.run(1_000);
     machines.lead(nodeId("n2"), { members: ["n1", "n2"].map(voter) });
     n1.stop.abort();
-    await machines.world.run(1);
+    await machines.harness.run(1);
     expect(n1.end).toEqual(formed);
   });
 
@@ -155,9 +155,9 @@ describe("joining", () => {
     const machines = new Machines();
     const n1 = await machines.add("n1", "-join n2:4002");
     n1.run();
-    await machines.world.run(100);
+    await machines.harness.run(100);
     n1.stop.abort();
-    await machines.world.run(0);
+    await machines.harness.run(0);
     expect(n1.end).toEqual({ type: "failed", reason: "join operation canceled" });
   });
 });
@@ -173,12 +173,12 @@ describe.each([
       const machines = new Machines();
       const n2 = await machines.add("n2", flags, { members });
       n2.run();
-      await machines.world.run(60_000);
+      await machines.harness.run(60_000);
       expect(n2.end).toEqual(formed);
       const n1 = await machines.add("n1", "", { members });
-      await machines.world.run(10_000);
+      await machines.harness.run(10_000);
       n1.cluster.setRole({ type: "tell-role", role: "leader", term: term(2), leader: nodeId("n1"), ticking: true });
-      await machines.world.run(10_000);
+      await machines.harness.run(10_000);
       expect(n2.cluster).toMatchObject({ leader: "n1", own: { address: "n2:4002" } });
       n2.stop.abort();
     },
@@ -191,7 +191,7 @@ describe.each([
     n1.refusal = "new voter did not catch up";
     const n2 = await machines.add("n2", "-join n1:4002", { members });
     n2.run();
-    await machines.world.run(60_000);
+    await machines.harness.run(60_000);
     expect(n2.end).toMatchObject({ type: "failed" });
   });
 });
@@ -203,11 +203,11 @@ describe("bootstrapping with -bootstrap-expect", () => {
     const machines = new Machines();
     const nodes = [await machines.add("n1", flags), await machines.add("n2", flags)];
     for (const node of nodes) node.run();
-    await machines.world.run(10_000);
+    await machines.harness.run(10_000);
     expect(nodes.map(({ end }) => end)).toEqual([null, null]);
     const n3 = await machines.add("n3", flags);
     n3.run();
-    await machines.world.run(10_000);
+    await machines.harness.run(10_000);
     const all = [...nodes, n3];
     expect(all.map(({ end }) => end)).toEqual([formed, formed, formed]);
     const ids = new Set(all.flatMap(({ clusterIds }) => clusterIds));
@@ -224,10 +224,10 @@ describe("bootstrapping with -bootstrap-expect", () => {
     n1.clusterId = () => "0123456789abcdef";
     const wiped = [await machines.add("n2", flags), await machines.add("n3", flags)];
     for (const node of [n1, ...wiped]) node.run();
-    await machines.world.run(10_000);
+    await machines.harness.run(10_000);
     expect(wiped.map(({ clusterIds }) => clusterIds)).toEqual([[], []]);
     const text = "n1 at n1:4002 belongs to a cluster already, which has to be joined";
-    expect(wiped.map(({ said }) => said.filter((line) => line === text))).toEqual([[text], [text]]);
+    expect(wiped.map(({ output }) => output.filter((line) => line === text))).toEqual([[text], [text]]);
   });
 
   describe("after the initial members of a larger cluster lose their disks together", () => {
@@ -252,14 +252,14 @@ describe("bootstrapping with -bootstrap-expect", () => {
       }
       if (leader !== null) machines.lead(nodeId(leader), { members: kept });
       const look = (): void => {
-        const { world } = machines;
+        const { harness } = machines;
         for (const { cluster, network } of nodes)
           for (const { id: to } of cluster.others)
             network.send({ type: "timeout-now", from: cluster.id, to, term: term(3) }, null);
-        world.later(1_000 + world.prng.below(1_000), look);
+        harness.later(1_000 + harness.prng.below(1_000), look);
       };
       look();
-      await machines.world.run(10_000);
+      await machines.harness.run(10_000);
       return nodes;
     }
 
@@ -269,7 +269,7 @@ describe("bootstrapping with -bootstrap-expect", () => {
       const nodes = [];
       for (const name of ["n1", "n2", "n3"]) nodes.push(await machines.add(name, startFlags));
       for (const node of nodes) node.run();
-      await machines.world.run(20_000);
+      await machines.harness.run(20_000);
       return nodes;
     }
 
@@ -278,7 +278,9 @@ describe("bootstrapping with -bootstrap-expect", () => {
       await living(machines, ["n4", "n5"], five, null);
       const wiped = await startAnew(machines, flags);
       expect(wiped.map(({ clusterIds }) => clusterIds)).toEqual([[], [], []]);
-      expect(wiped[0]?.said.join()).toMatch(/n[45] at n[45]:4002 belongs to a cluster already, which has to be joined/);
+      expect(wiped[0]?.output.join()).toMatch(
+        /n[45] at n[45]:4002 belongs to a cluster already, which has to be joined/,
+      );
     });
 
     test("wiped initial members don't bootstrap again when a survivor contacts only one of them", async () => {
@@ -318,10 +320,10 @@ describe("bootstrapping with -bootstrap-expect", () => {
     const nodes = [];
     for (const name of ["n1", "n2", "n3"]) nodes.push(await machines.add(name, flags));
     for (const node of nodes) node.run();
-    await machines.world.run(10_000);
+    await machines.harness.run(10_000);
     const n4 = await machines.add("n4", flags);
     n4.run();
-    await machines.world.run(3_000);
+    await machines.harness.run(3_000);
     expect(n4.end).toEqual(formed);
     expect(n4.clusterIds).toEqual([]);
     expect(n4.cluster.configuration.members).toHaveLength(4);
@@ -340,10 +342,10 @@ describe("bootstrapping with -bootstrap-expect", () => {
     n4.cluster.setConfiguration({ type: "tell-configuration", latest, joining: null });
     n4.cluster.setRole({ type: "tell-role", role: "follower", term: term(1), leader: nodeId("n1"), ticking: true });
     n4.run();
-    await machines.world.run(10_000);
+    await machines.harness.run(10_000);
     expect(n4.end).toBeNull();
     n1.isOpen = true;
-    await machines.world.run(3_000);
+    await machines.harness.run(3_000);
     expect([n4.end, n1.joined.map(({ id }) => id)]).toEqual([formed, ["n4"]]);
   });
 
@@ -353,11 +355,11 @@ describe("bootstrapping with -bootstrap-expect", () => {
     const n2 = await machines.add("n2", "-bootstrap-expect 2 -join n1:4002,n2:4002");
     n2.isOpen = false;
     n1.run();
-    await machines.world.run(5_000);
+    await machines.harness.run(5_000);
     expect(n1.end).toBeNull();
     n2.isOpen = true;
     n2.run();
-    await machines.world.run(5_000);
+    await machines.harness.run(5_000);
     expect([n1.end, n2.end]).toEqual([formed, formed]);
   });
 
@@ -367,12 +369,12 @@ describe("bootstrapping with -bootstrap-expect", () => {
     const n2 = await machines.add("n2", flags);
     n1.run();
     n2.run();
-    await machines.world.run(4_900);
+    await machines.harness.run(4_900);
     expect(n1.end).toBeNull();
-    await machines.world.run(200);
+    await machines.harness.run(200);
     expect(n1.end).toEqual({ type: "failed", reason: "boot timeout" });
     n2.stop.abort();
-    await machines.world.run(0);
+    await machines.harness.run(0);
     expect(n2.end).toEqual({ type: "failed", reason: "boot canceled" });
   });
 });

@@ -39,8 +39,8 @@ test("the successor of a leader with a full disk doesn't hand over again while f
 
 /** Returns the leader `a` with a full disk. Its transfers fail. "old": a voter of a release that can't report its free space. */
 function fullLeaderWith(rooms: Record<"b" | "c", number | "old">) {
-  const world = new Loopback();
-  const { clock, timers } = world;
+  const harness = new Loopback();
+  const { clock, timers } = harness;
   const log = { log: () => undefined };
   const cluster = new ClusterState(nodeId("a"), { members: ["a", "b", "c"].map(voter) });
   cluster.setRole({ type: "tell-role", role: "leader", term: term(1), leader: nodeId("a"), ticking: true });
@@ -71,33 +71,33 @@ function fullLeaderWith(rooms: Record<"b" | "c", number | "old">) {
     { clock, timers, log, signal: new AbortController().signal },
   );
   disk.becameFull("the disk is full", false);
-  return { world, host, disk, leader, calls, targets };
+  return { harness, host, disk, leader, calls, targets };
 }
 
 test("a voter of an older release isn't asked for its free space, and counts as full until it is upgraded", async () => {
   const rooms: Parameters<typeof fullLeaderWith>[0] = { b: 100, c: "old" };
-  const { world, leader, calls, targets } = fullLeaderWith(rooms);
-  await world.run(5_000);
+  const { harness, leader, calls, targets } = fullLeaderWith(rooms);
+  await harness.run(5_000);
   expect([leader.isStuck, targets, calls.has("c:4002 disk-room")]).toEqual([true, [], false]);
   rooms.c = 50;
-  await world.run(2_000);
+  await harness.run(2_000);
   expect(targets).toEqual(["c"]);
 });
 
 test("a leader with a full disk rarely retries a failed leadership transfer, and stops once space is freed", async () => {
-  const { world, disk, leader, targets } = fullLeaderWith({ b: 100, c: 200 });
-  await world.run(15_000);
+  const { harness, disk, leader, targets } = fullLeaderWith({ b: 100, c: 200 });
+  await harness.run(15_000);
   expect([leader.isStuck, targets]).toEqual([true, ["b", "b"]]);
   disk.becameFree();
-  await world.run(60_000);
+  await harness.run(60_000);
   expect([leader.isStuck, targets.length]).toEqual([false, 2]);
 });
 
 test("a leader keeps reporting a full disk between rejected writes, until its free space grows", async () => {
-  const { world, host, disk, leader } = fullLeaderWith({ b: 0, c: 0 });
-  await world.run(100);
+  const { harness, host, disk, leader } = fullLeaderWith({ b: 0, c: 0 });
+  await harness.run(100);
   disk.becameFree();
-  await world.run(5_000);
+  await harness.run(5_000);
   expect(leader.isStuck).toBe(true);
   host.roomBytes = 1;
   expect(leader.isStuck).toBe(false);

@@ -15,8 +15,8 @@ test("a stopping leader transfers leadership even while an abandoned transaction
   cluster.setRole({ type: "tell-role", role: "leader", term: term(3), leader: id, ticking: true });
   const host = Object.assign(new HostDouble(), { cluster, network: new NoNetwork() });
   host.writeLock.acquire(() => undefined);
-  const world = new Loopback();
-  const { clock, timers } = world;
+  const harness = new Loopback();
+  const { clock, timers } = harness;
   const local = new LocalOperations(
     host,
     { clock, timers, entropy: { fill: () => undefined } },
@@ -33,6 +33,6 @@ test("a stopping leader transfers leadership even while an abandoned transaction
   };
   const leaving = new GracefulLeave({ host, credentials, local }, configOf([]), clock, timers);
   const events = leaving.leave().then(() => [...host.events]);
-  await world.run(10_000);
+  await harness.run(10_000);
   expect(await events).toMatchObject([{ type: "transfer", target: null }]);
 });

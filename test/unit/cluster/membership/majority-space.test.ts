@@ -8,7 +8,7 @@ import { voter } from "./formation-fixture.ts";
 
 /** Returns a leader whose followers have this much free space. "old": a voter of a release that can't report it. */
 function leaderWith(rooms: (number | "old")[]) {
-  const world = new Loopback();
+  const harness = new Loopback();
   const cluster = new ClusterState(nodeId("a"), { members: ["a", ...rooms.keys()].map(String).map(voter) });
   const asked: string[] = [];
   const call = async (address: string, name: string) => {
@@ -20,11 +20,11 @@ function leaderWith(rooms: (number | "old")[]) {
   const node = { commitIndex: logIndex(1) };
   const network = { call: call as PeerNetwork["call"] };
   const host = { cluster, network, node, databaseBytes: 0, limitGrowth: (bytes: number) => limits.push(bytes) };
-  new MajoritySpace(host, world.timers, new AbortController().signal);
+  new MajoritySpace(host, harness.timers, new AbortController().signal);
   const become = (role: "leader" | "follower") =>
     cluster.setRole({ type: "tell-role", role, term: term(1), leader: nodeId("a"), ticking: true });
   become("leader");
-  return { world, node, asked, limits, become };
+  return { harness, node, asked, limits, become };
 }
 
 test.each([
@@ -35,19 +35,19 @@ test.each([
 ])(
   "with followers whose disks can hold %j bytes, the leader limits the database to the majority's %i",
   async (rooms, bytesMax) => {
-    const { world, limits, become } = leaderWith(rooms);
-    await world.run(3_000);
+    const { harness, limits, become } = leaderWith(rooms);
+    await harness.run(3_000);
     become("follower");
-    await world.run(3_000);
+    await harness.run(3_000);
     expect(limits).toEqual([bytesMax, Number.POSITIVE_INFINITY]);
   },
 );
 
 test("a voter of an older release disables the database size limit, and an idle leader polls free space only once", async () => {
-  const { world, node, asked, limits } = leaderWith([10, "old"]);
-  await world.run(5_000);
+  const { harness, node, asked, limits } = leaderWith([10, "old"]);
+  await harness.run(5_000);
   expect([asked, limits]).toEqual([["0:4002"], []]);
   node.commitIndex = logIndex(2);
-  await world.run(5_000);
+  await harness.run(5_000);
   expect(asked).toEqual(["0:4002", "0:4002"]);
 });

@@ -9,12 +9,12 @@ test("a member whose data directory ID is missing from the configuration registe
   const n1 = await machines.add("n1", "", { members });
   const n2 = await machines.add("n2", "", { members });
   n2.run();
-  await machines.world.run(3_000);
+  await machines.harness.run(3_000);
   machines.lead(nodeId("n1"), { members });
-  await machines.world.run(1_100);
+  await machines.harness.run(1_100);
   expect(n1.joined).toEqual([{ ...voter("n2"), dataDirId: "n2" }]);
   machines.lead(nodeId("n1"), { members: [voter("n1"), { ...voter("n2"), dataDirId: "n2" }] });
-  await machines.world.run(5_000);
+  await machines.harness.run(5_000);
   expect(n1.joined).toHaveLength(1);
 });
 
@@ -26,14 +26,14 @@ test("a member with a new address keeps announcing it until the change is commit
   const n2 = await machines.add("n2", "", before);
   machines.lead(nodeId("n1"), before);
   n1.run();
-  await machines.world.run(500);
+  await machines.harness.run(500);
   expect(n1.end).toEqual(formed);
   // It loses leadership while only its own log has the new address.
   const latest = { index: logIndex(2), configuration: { members: [moved, voter("n2")] } };
   n1.cluster.setConfiguration({ type: "tell-configuration", latest, joining: null });
   n1.cluster.setRole({ type: "tell-role", role: "follower", term: term(1), leader: null, ticking: true });
   n2.cluster.setRole({ type: "tell-role", role: "leader", term: term(2), leader: n2.cluster.id, ticking: true });
-  await machines.world.run(2_000);
+  await machines.harness.run(2_000);
   expect(n2.joined).toEqual([moved]);
   n1.stop.abort();
 });
@@ -48,7 +48,7 @@ describe("one of two voters that restarts while only its own log has its new add
     const latest = { index: logIndex(2), configuration: { members } };
     n1.cluster.setConfiguration({ type: "tell-configuration", latest, joining: null });
     n1.run();
-    await machines.world.run(10_000);
+    await machines.harness.run(10_000);
     expect(n1.end).toEqual(formed);
     const n2 = await machines.add("n2", "", before);
     n2.cluster.setRole({ type: "tell-role", role: "leader", term: term(2), leader: n2.cluster.id, ticking: true });
@@ -57,21 +57,21 @@ describe("one of two voters that restarts while only its own log has its new add
 
   test("a restarted voter announces its uncommitted new address when the only other voter returns", async () => {
     const { machines, n1, n2 } = await restart();
-    await machines.world.run(10_000);
+    await machines.harness.run(10_000);
     expect(n2.joined).toEqual([moved]);
     n1.stop.abort();
   });
 
   test("a restarted voter doesn't rejoin if the uncommitted membership entry doesn't change its address", async () => {
     const { machines, n1, n2 } = await restart({ members: [moved] });
-    await machines.world.run(10_000);
+    await machines.harness.run(10_000);
     expect(n2.joined).toEqual([]);
     n1.stop.abort();
   });
 
   test("a restarted read replica doesn't rejoin to announce an uncommitted new address", async () => {
     const { machines, n1, n2 } = await restart(before, [{ ...moved, voter: false }, voter("n2"), voter("n3")]);
-    await machines.world.run(10_000);
+    await machines.harness.run(10_000);
     expect(n2.joined).toEqual([]);
     n1.stop.abort();
   });
@@ -81,7 +81,7 @@ describe("one of two voters that restarts while only its own log has its new add
     n1.joinAddresses.update = async () => {
       n1.commitIndex = () => logIndex(2);
     };
-    await machines.world.run(10_000);
+    await machines.harness.run(10_000);
     expect([n1.commitIndex(), n2.joined]).toEqual([2, []]);
     n1.stop.abort();
   });
@@ -89,7 +89,7 @@ describe("one of two voters that restarts while only its own log has its new add
   test("a restarted voter stops rejoining once its new address is committed, so that a later removal lasts", async () => {
     const { machines, n1, n2 } = await restart();
     n1.commitIndex = () => logIndex(2);
-    await machines.world.run(10_000);
+    await machines.harness.run(10_000);
     expect(n2.joined).toEqual([]);
     n1.stop.abort();
   });
@@ -102,11 +102,11 @@ test("a removed node logs its removal as soon as it loses its leader", async () 
   const r1 = await machines.add("r1", "-raft-non-voter", { members });
   machines.lead(nodeId("n1"), { members });
   r1.run();
-  await machines.world.run(7_000);
+  await machines.harness.run(7_000);
   n1.removed.add("r1");
   r1.cluster.setRole({ type: "tell-role", role: "follower", term: term(1), leader: null, ticking: true });
-  await machines.world.run(100);
-  expect(r1.said.at(-1)).toMatch(/^this node has been removed from its cluster/);
+  await machines.harness.run(100);
+  expect(r1.output.at(-1)).toMatch(/^this node has been removed from its cluster/);
   r1.stop.abort();
 });
 
@@ -131,21 +131,21 @@ async function removedWhileJoining(): Promise<JoiningReplica> {
 
 test("a read replica that was removed before it learned of its join joins again", async () => {
   const { machines, n1, r1 } = await removedWhileJoining();
-  await machines.world.run(1_000);
+  await machines.harness.run(1_000);
   expect([n1.joined.length, r1.cluster.own]).toEqual([1, null]);
-  await machines.world.run(30_000);
+  await machines.harness.run(30_000);
   expect([n1.joined.length, r1.cluster.own?.id]).toEqual([2, "r1"]);
   r1.stop.abort();
 });
 
 test("a node that is removed right after it rejoined stays removed", async () => {
   const { machines, members, n1, r1 } = await removedWhileJoining();
-  while (n1.joined.length < 2) await machines.world.run(100);
+  while (n1.joined.length < 2) await machines.harness.run(100);
   expect(r1.cluster.leader).toBe("n1");
   const latest = { index: logIndex(2), configuration: { members } };
   r1.cluster.setConfiguration({ type: "tell-configuration", latest, joining: null });
   r1.cluster.setRole({ type: "tell-role", role: "follower", term: term(1), leader: null, ticking: true });
-  await machines.world.run(30_000);
+  await machines.harness.run(30_000);
   expect([n1.joined.length, r1.cluster.own]).toEqual([2, null]);
   r1.stop.abort();
 });
@@ -157,8 +157,8 @@ test("a member without -join logs soon after its start that it was removed while
   const n3 = await machines.add("n3", "", { members });
   n1.removed.add("n3");
   n3.run();
-  await machines.world.run(15_000);
-  expect(n3.said.at(-1)).toMatch(/^this node has been removed from its cluster/);
+  await machines.harness.run(15_000);
+  expect(n3.output.at(-1)).toMatch(/^this node has been removed from its cluster/);
   n3.stop.abort();
 });
 
@@ -171,13 +171,13 @@ describe("a member that started with -join while there was no leader", () => {
     const n1 = await machines.add("n1", "", { members });
     const n3 = await machines.add("n3", "-join n1:4002 -join-attempts 2 -join-interval 1s", { members });
     n3.run();
-    await machines.world.run(10_000);
+    await machines.harness.run(10_000);
     expect([n3.end, n1.joined]).toEqual([formed, []]);
     machines.lead(nodeId("n1"), rest);
     n1.removed.add("n3");
-    await machines.world.run(30_000);
+    await machines.harness.run(30_000);
     expect(n1.joined).toEqual([]);
-    expect(n3.said.at(-1)).toMatch(/^this node has been removed from its cluster/);
+    expect(n3.output.at(-1)).toMatch(/^this node has been removed from its cluster/);
     n3.stop.abort();
   });
 
@@ -186,9 +186,9 @@ describe("a member that started with -join while there was no leader", () => {
     const n1 = await machines.add("n1", "", rest);
     const n3 = await machines.add("n3", "-join n1:4002 -join-attempts 2 -join-interval 1s", { members });
     n3.run();
-    await machines.world.run(10_000);
+    await machines.harness.run(10_000);
     machines.lead(nodeId("n1"), rest);
-    await machines.world.run(30_000);
+    await machines.harness.run(30_000);
     expect(n1.joined.map(({ id }) => id)).toEqual(["n3"]);
     n3.stop.abort();
   });
@@ -197,11 +197,11 @@ describe("a member that started with -join while there was no leader", () => {
     const machines = new Machines();
     const n3 = await machines.add("n3", "-join n1:4002 -join-attempts 2 -join-interval 1s", { members });
     n3.run();
-    await machines.world.run(30_000);
+    await machines.harness.run(30_000);
     const n1 = await machines.add("n1", "", rest);
-    await machines.world.run(10_000);
+    await machines.harness.run(10_000);
     machines.lead(nodeId("n1"), rest);
-    await machines.world.run(30_000);
+    await machines.harness.run(30_000);
     expect(n1.joined.map(({ id }) => id)).toEqual(["n3"]);
     n3.stop.abort();
   });

@@ -4,12 +4,12 @@ import { equalBytes, type LogIndex, logIndex, nodeId } from "../../../../src/cor
 import { RowFeed, type RowFeedHost } from "../../../../src/core/cluster/replication/row-feed.ts";
 import type { ClusterSettings, RowRead } from "../../../../src/core/service/mod.ts";
 import { RowArchiver } from "../../../../src/core/storage/archive/row-archiver.ts";
-import { changesFolder } from "../../../../src/core/storage/files/paths.ts";
+import { changesDir } from "../../../../src/core/storage/files/paths.ts";
 import type { EntryRows, RowPosition } from "../../../../src/core/storage/rows/mod.ts";
 import type { ToBackground } from "../../../../src/core/storage/work/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 import { type LoggedEntry, RowsLog, startAt } from "../../storage/files/rows-fixture.ts";
-import { folder, hasher } from "../../storage/files/storage-fixture.ts";
+import { dir, hasher } from "../../storage/files/storage-fixture.ts";
 import { blobChange, changes, type EncodedChange, streamOf } from "../../storage/rows/changes-fixture.ts";
 
 const mebibyte = 1024 * 1024;
@@ -62,7 +62,7 @@ class Member {
     this.name = name;
     this.committed = cluster.lastIndex;
     this.log = new RowsLog(this.files, cluster.lastIndex);
-    this.#archiver = new RowArchiver({ files: this.files, folder, hasher, log: () => undefined });
+    this.#archiver = new RowArchiver({ files: this.files, dir, hasher, log: () => undefined });
     const host: RowFeedHost = {
       cluster: {
         get leader() {
@@ -207,7 +207,7 @@ describe("a reader of row changes", () => {
     for (let nth = 0; nth < 20; nth++) cluster.append(blobs(2, 100));
     await expectAll(cluster, member, startAt(0));
     expect(member.archiveReads).toBe(0);
-    expect(member.files.list(changesFolder(folder))).toEqual([]);
+    expect(member.files.list(changesDir(dir))).toEqual([]);
   });
 
   test("the row feed serializes archive reads at different positions when memory is short", async () => {
@@ -308,12 +308,12 @@ test("the row feed deletes its archive when change capture is turned off, and re
   const member = cluster.join("leader", { recentBytesMax: 100 });
   for (let nth = 0; nth < 5; nth++) cluster.append(blobs(1, 100));
   await expectAll(cluster, member, startAt(0));
-  expect(member.files.list(changesFolder(folder))).toHaveLength(1);
+  expect(member.files.list(changesDir(dir))).toHaveLength(1);
   member.settings = { capture: null, webhook: null };
   member.feed.settingsChanged();
   member.feed.beforeCheckpoint();
   await new Promise(setImmediate);
-  expect(member.files.list(changesFolder(folder))).toEqual([]);
+  expect(member.files.list(changesDir(dir))).toEqual([]);
   expect(await member.feed.read(startAt(0))).toEqual({ type: "missing", oldest: 6, newest: 5 });
   cluster.append({ type: "unrecorded" });
   member.settings = { capture: { since: member.committed }, webhook: null };

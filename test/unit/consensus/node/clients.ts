@@ -9,14 +9,14 @@ const levels: readonly ReadLevel[] = ["none", "auto", "weak", "linearizable", "s
 
 /** Sources of requests: clients, the operator, and other nodes. */
 export class Clients {
-  readonly #dice: Prng;
+  readonly #rng: Prng;
   readonly #fleet: Fleet;
   readonly #promises: Promises;
   readonly #nowMs: () => number;
   #requests = 0;
 
-  constructor(dice: Prng, fleet: Fleet, promises: Promises, nowMs: () => number) {
-    this.#dice = dice;
+  constructor(rng: Prng, fleet: Fleet, promises: Promises, nowMs: () => number) {
+    this.#rng = rng;
     this.#fleet = fleet;
     this.#promises = promises;
     this.#nowMs = nowMs;
@@ -25,7 +25,7 @@ export class Clients {
   write(): void {
     const host = this.#fleet.believer();
     if (!host.isRunning) return;
-    const choice = this.#dice.below(20);
+    const choice = this.#rng.below(20);
     if (choice === 0) host.give({ type: "install", request: this.#ask(host, "install") });
     else if (choice === 1) this.#changeSettings(host);
     else this.writeTo(host);
@@ -34,7 +34,7 @@ export class Clients {
   /** Some changes are bound to an earlier term, as those of a leader that was deposed meanwhile. */
   #changeSettings(host: ModelHost): void {
     const current = host.node?.raftStatus.hardState.term ?? 0;
-    const bound = term(Math.max(0, current - (this.#dice.chance(1, 4) ? 1 : 0)));
+    const bound = term(Math.max(0, current - (this.#rng.chance(1, 4) ? 1 : 0)));
     const request = this.#ask(host, "settings");
     this.#promises.bound(request, bound);
     host.give({ type: "change-settings", request, term: bound });
@@ -42,19 +42,19 @@ export class Clients {
 
   writeTo(host: ModelHost): void {
     const request = this.#ask(host, "write");
-    host.give({ type: "write", request, bodyBytes: this.#dice.below(300), nowMs: this.#nowMs() });
+    host.give({ type: "write", request, bodyBytes: this.#rng.below(300), nowMs: this.#nowMs() });
   }
 
   read(): void {
-    const host = this.#dice.chance(1, 4) ? this.#fleet.any() : this.#fleet.believer();
+    const host = this.#rng.chance(1, 4) ? this.#fleet.any() : this.#fleet.believer();
     if (!host.isRunning) return;
-    if (this.#dice.chance(1, 4)) {
+    if (this.#rng.chance(1, 4)) {
       const { id, node } = this.#fleet.any();
       const requester = node === null ? null : { id, term: node.raftStatus.hardState.term };
       host.give({ type: "read-index", request: this.#ask(host, "read-index"), requester });
     } else {
-      const level = levels[this.#dice.below(levels.length)] ?? "none";
-      this.#readFrom(host, level, this.#dice.chance(1, 3) ? this.#dice.below(1000) : 0, this.#dice.chance(1, 2));
+      const level = levels[this.#rng.below(levels.length)] ?? "none";
+      this.#readFrom(host, level, this.#rng.chance(1, 3) ? this.#rng.below(1000) : 0, this.#rng.chance(1, 2));
     }
   }
 
@@ -78,7 +78,7 @@ export class Clients {
   transfer(): void {
     const host = this.#fleet.leader();
     if (host?.isRunning !== true) return;
-    const target = this.#dice.chance(1, 2) ? null : this.#fleet.any().id;
+    const target = this.#rng.chance(1, 2) ? null : this.#fleet.any().id;
     host.give({ type: "transfer", request: this.#ask(host, "operation"), target });
   }
 
@@ -86,9 +86,9 @@ export class Clients {
     const host = this.#fleet.leader();
     if (host?.isRunning !== true) return;
     const { id } = this.#fleet.any();
-    const member: Member = { id, address: "", voter: this.#dice.chance(2, 3) };
+    const member: Member = { id, address: "", voter: this.#rng.chance(2, 3) };
     const request = this.#ask(host, "operation");
-    const isRemoval = this.#dice.chance(1, 3);
+    const isRemoval = this.#rng.chance(1, 3);
     host.give({ type: "change", request, change: isRemoval ? { type: "remove", id } : { type: "put", member } });
   }
 
@@ -97,7 +97,7 @@ export class Clients {
     for (const { id } of founders?.members ?? []) {
       const host = this.#fleet.get(id);
       if (host?.isRunning !== true || (host.node?.raftStatus.last.index ?? 0) > 0) continue;
-      if (!all && this.#dice.chance(1, 2)) continue;
+      if (!all && this.#rng.chance(1, 2)) continue;
       const request = this.#ask(host, "operation");
       host.give({ type: "bootstrap", request, configuration: founders ?? noConfiguration });
     }
@@ -107,7 +107,7 @@ export class Clients {
   doSomethingElse(): void {
     const host = this.#fleet.any();
     if (!host.isRunning) return;
-    switch (this.#dice.below(8)) {
+    switch (this.#rng.below(8)) {
       case 0: {
         const [oldest] = [...this.#promises.open].find(([, open]) => open.host === host) ?? [];
         if (oldest !== undefined) this.leave(oldest);
@@ -148,7 +148,7 @@ export class Clients {
   /** Disconnects most clients that wait at this node. */
   leaveMost(host: ModelHost): void {
     for (const [request, open] of [...this.#promises.open])
-      if (open.host === host && this.#dice.chance(3, 4)) this.leave(request);
+      if (open.host === host && this.#rng.chance(3, 4)) this.leave(request);
   }
 
   #ask(host: ModelHost, kind: AskKind, index = logIndex(0)): RequestId {

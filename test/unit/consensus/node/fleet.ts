@@ -3,11 +3,11 @@ import type { ModelHost } from "./model-host.ts";
 
 /** The machines of a cluster, with several ways to choose one. */
 export class Fleet {
-  readonly #dice: Prng;
+  readonly #rng: Prng;
   readonly #hosts = new Map<NodeId, ModelHost>();
 
-  constructor(dice: Prng) {
-    this.#dice = dice;
+  constructor(rng: Prng) {
+    this.#rng = rng;
   }
 
   get all(): readonly ModelHost[] {
@@ -24,7 +24,7 @@ export class Fleet {
 
   any(): ModelHost {
     const { all } = this;
-    const host = all[this.#dice.below(all.length)];
+    const host = all[this.#rng.below(all.length)];
     assert(host !== undefined, "there are nodes");
     return host;
   }
@@ -40,11 +40,11 @@ export class Fleet {
   /** Returns any node that believes to be the leader, or else any node. */
   believer(): ModelHost {
     const believers = this.all.filter((host) => host.leads);
-    return believers[this.#dice.below(Math.max(1, believers.length))] ?? this.any();
+    return believers[this.#rng.below(Math.max(1, believers.length))] ?? this.any();
   }
 
   /** Returns a node for a fault. Prefers leaders, because faults affect them most. */
   victim(): ModelHost {
-    return (this.#dice.chance(1, 2) ? this.leader() : null) ?? this.any();
+    return (this.#rng.chance(1, 2) ? this.leader() : null) ?? this.any();
   }
 }

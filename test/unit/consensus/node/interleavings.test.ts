@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { logIndex, type RequestId } from "../../../../src/core/base/mod.ts";
 import type { ReadLevel } from "../../../../src/core/consensus/node/mod.ts";
-import { NodeWorld } from "./node-harness.ts";
+import { NodeHarness } from "./node-harness.ts";
 
 /** A possible next event. `pick` chooses among several. */
 type Move =
@@ -42,8 +42,8 @@ const move: fc.Arbitrary<Move> = fc.oneof(
 );
 
 /** A node harness that checks every effect against the invariants. */
-class WatchedWorld {
-  readonly world = new NodeWorld({ checkpointEntries: 3, logBytesMax: 1500 });
+class WatchedSimulation {
+  readonly harness = new NodeHarness({ checkpointEntries: 3, logBytesMax: 1500 });
   /** Requests without a result. */
   readonly open = new Set<RequestId>();
   /** Last log index at the arrival of each strong read. */
@@ -59,88 +59,88 @@ class WatchedWorld {
   #lastQueued = 0;
 
   constructor() {
-    this.world.settle();
+    this.harness.settle();
     this.check();
   }
 
   do(move: Move): void {
-    const { world } = this;
+    const { harness } = this;
     switch (move.type) {
       case "write":
-        this.open.add(world.write(move.bodyBytes));
+        this.open.add(harness.write(move.bodyBytes));
         break;
       case "read": {
-        const before = world.lastIndex;
-        const request = world.newRequest();
+        const before = harness.lastIndex;
+        const request = harness.newRequest();
         this.open.add(request);
         if (move.level === "strong") this.strongFrom.set(request, before);
-        const { nowMs } = world;
-        world.give({ type: "read", request, level: move.level, freshnessMs: 0, freshnessStrict: false, nowMs });
+        const { nowMs } = harness;
+        harness.give({ type: "read", request, level: move.level, freshnessMs: 0, freshnessStrict: false, nowMs });
         break;
       }
       case "engine":
-        world.stepEngine(move.changes);
+        harness.stepEngine(move.changes);
         break;
       case "background":
-        world.stepKeeper(move.works);
+        harness.stepKeeper(move.works);
         break;
       case "turn":
-        world.endTurn();
+        harness.endTurn();
         break;
       case "install": {
-        const request = world.newRequest();
+        const request = harness.newRequest();
         this.open.add(request);
-        world.give({ type: "install", request });
+        harness.give({ type: "install", request });
         break;
       }
       case "checkpoint": {
-        const request = world.newRequest();
+        const request = harness.newRequest();
         this.open.add(request);
-        world.give({ type: "checkpoint", request });
+        harness.give({ type: "checkpoint", request });
         break;
       }
       case "due":
-        world.give({ type: "checkpoint-due" });
+        harness.give({ type: "checkpoint-due" });
         break;
       case "pass":
-        world.nowMs += move.timeMs;
-        world.give({ type: "time-passed", nowMs: world.nowMs });
+        harness.nowMs += move.timeMs;
+        harness.give({ type: "time-passed", nowMs: harness.nowMs });
         break;
       case "pin":
-        world.pins.set(++this.#lastPin, world.commitIndex);
-        world.give({ type: "pinned", pin: this.#lastPin, at: logIndex(world.commitIndex) });
+        harness.pins.set(++this.#lastPin, harness.commitIndex);
+        harness.give({ type: "pinned", pin: this.#lastPin, at: logIndex(harness.commitIndex) });
         break;
       case "unpin": {
-        const pin = this.#choose([...world.pins.keys()], move.pick);
+        const pin = this.#choose([...harness.pins.keys()], move.pick);
         if (pin === undefined) break;
-        world.pins.delete(pin);
-        world.give({ type: "unpinned", pin });
+        harness.pins.delete(pin);
+        harness.give({ type: "unpinned", pin });
         break;
       }
       case "join":
-        world.readers.set(++this.#lastReader, world.checkpointIndex);
-        world.give({ type: "reader-joined", reader: this.#lastReader, through: logIndex(world.checkpointIndex) });
+        harness.readers.set(++this.#lastReader, harness.checkpointIndex);
+        harness.give({ type: "reader-joined", reader: this.#lastReader, through: logIndex(harness.checkpointIndex) });
         break;
       case "release": {
-        const reader = this.#choose([...world.dropping.keys()], move.pick);
+        const reader = this.#choose([...harness.dropping.keys()], move.pick);
         if (reader === undefined) break;
-        const through = logIndex(world.dropping.get(reader) ?? 0);
-        world.dropping.delete(reader);
-        world.readers.set(reader, through);
-        world.give({ type: "reader-released", reader, through });
+        const through = logIndex(harness.dropping.get(reader) ?? 0);
+        harness.dropping.delete(reader);
+        harness.readers.set(reader, through);
+        harness.give({ type: "reader-released", reader, through });
         break;
       }
       case "leave": {
-        const reader = this.#choose([...world.readers.keys()], move.pick);
+        const reader = this.#choose([...harness.readers.keys()], move.pick);
         if (reader === undefined) break;
-        world.readers.delete(reader);
-        world.dropping.delete(reader);
-        world.give({ type: "reader-left", reader });
+        harness.readers.delete(reader);
+        harness.dropping.delete(reader);
+        harness.give({ type: "reader-left", reader });
         break;
       }
       case "gone": {
         const request = this.#choose([...this.open], move.pick);
-        if (request !== undefined) world.give({ type: "gone", request });
+        if (request !== undefined) harness.give({ type: "gone", request });
         break;
       }
     }
@@ -157,8 +157,8 @@ class WatchedWorld {
 
   /** Checks the effects since the last call. */
   check(): void {
-    const { world } = this;
-    for (const effect of world.effects.slice(this.#checked)) {
+    const { harness } = this;
+    for (const effect of harness.effects.slice(this.#checked)) {
       switch (effect.type) {
         case "run-group":
         case "install": {
@@ -177,7 +177,7 @@ class WatchedWorld {
         case "release": {
           expect(effect.ticket, "released in order").toBeGreaterThan(this.#lastReleased);
           this.#lastReleased = effect.ticket;
-          expect(world.executedTickets.has(effect.ticket), "released after it was executed").toBe(true);
+          expect(harness.executedTickets.has(effect.ticket), "released after it was executed").toBe(true);
           const requests = this.launched.get(effect.ticket) ?? [];
           this.launched.delete(effect.ticket);
           for (const request of requests) this.#end(request, "a release");
@@ -198,30 +198,30 @@ class WatchedWorld {
           break;
         case "recycle":
           expect(effect.through).toBeGreaterThan(this.#recycled);
-          expect(effect.through).toBeLessThanOrEqual(world.checkpointIndex);
+          expect(effect.through).toBeLessThanOrEqual(harness.checkpointIndex);
           this.#recycled = effect.through;
           break;
         case "note-checkpoint":
-          for (const at of world.pins.values()) expect(effect.through, "what is read stays").toBeLessThanOrEqual(at);
-          expect(effect.through).toBeLessThanOrEqual(world.commitIndex);
+          for (const at of harness.pins.values()) expect(effect.through, "what is read stays").toBeLessThanOrEqual(at);
+          expect(effect.through).toBeLessThanOrEqual(harness.commitIndex);
           break;
         case "lose":
         case "decline":
           expect.unreachable(`a lone leader never has to ${effect.type}`);
       }
     }
-    this.#checked = world.effects.length;
-    for (const [, through] of world.readers)
+    this.#checked = harness.effects.length;
+    for (const [, through] of harness.readers)
       expect(this.#recycled, "no reader needs it").toBeLessThanOrEqual(Math.max(through, 0));
-    const waitingGroups = world.engine.filter(({ type }) => type === "run-group" || type === "install").length;
+    const waitingGroups = harness.engine.filter(({ type }) => type === "run-group" || type === "install").length;
     expect(waitingGroups).toBeLessThanOrEqual(2);
   }
 
   /** Checks that the engine is never idle while a request waits for it. */
   checkBusy(): void {
     this.do({ type: "turn" });
-    const queued = /queue (\d+)/.exec(this.world.node.describe())?.[1];
-    if (queued !== "0") expect(this.world.engine.length).toBeGreaterThan(0);
+    const queued = /queue (\d+)/.exec(this.harness.node.describe())?.[1];
+    if (queued !== "0") expect(this.harness.engine.length).toBeGreaterThan(0);
   }
 }
 
@@ -229,16 +229,16 @@ describe("random event interleavings on a single node", () => {
   test("under any event order, a single node completes each request once, keeps writes in order and respects pins", () => {
     fc.assert(
       fc.property(fc.array(move, { maxLength: 120 }), (moves) => {
-        const watched = new WatchedWorld();
+        const watched = new WatchedSimulation();
         for (const one of moves) watched.do(one);
         watched.checkBusy();
-        const { world } = watched;
-        for (const pin of [...world.pins.keys()]) watched.do({ type: "unpin", pick: pin });
-        while (world.pins.size > 0) watched.do({ type: "unpin", pick: 0 });
-        world.give({ type: "stop" });
+        const { harness } = watched;
+        for (const pin of [...harness.pins.keys()]) watched.do({ type: "unpin", pick: pin });
+        while (harness.pins.size > 0) watched.do({ type: "unpin", pick: 0 });
+        harness.give({ type: "stop" });
         watched.check();
-        for (let step = 0; !world.closed; step++) {
-          expect(step, world.node.describe()).toBeLessThan(500);
+        for (let step = 0; !harness.closed; step++) {
+          expect(step, harness.node.describe()).toBeLessThan(500);
           watched.do({ type: "turn" });
           watched.do({ type: "engine", changes: true });
           watched.do({ type: "background", works: true });

@@ -8,10 +8,10 @@ import {
 import type { Configuration, Message, Snapshot } from "../../../../src/core/consensus/raft/mod.ts";
 import { type ModelEntry, rangeOfEntries } from "../../../simulation/raft/model-log.ts";
 import type { Letter } from "../../../simulation/raft/simulated-node.ts";
-import { ModelStorage, type StorageWorld } from "./model-storage.ts";
+import { ModelStorage, type StorageHarness } from "./model-storage.ts";
 
 /** Observer of a node's effects. */
-export interface HostWorld extends StorageWorld {
+export interface HostHarness extends StorageHarness {
   nowMs(): number;
   post(letter: Letter): void;
   /** Called for each effect before it is carried out. */
@@ -25,7 +25,7 @@ export class ModelHost {
   readonly id: NodeId;
   readonly storage: ModelStorage;
   readonly #options: NodeOptions;
-  readonly #world: HostWorld;
+  readonly #harness: HostHarness;
   /** Null while the process is down. */
   #node: ClusterNode | null = null;
   #events: NodeEvent[] = [];
@@ -48,11 +48,11 @@ export class ModelHost {
   /** True if an event has arrived in this tick of the event loop. */
   #isTurnDue = false;
 
-  constructor(options: NodeOptions, configuration: Configuration, world: HostWorld) {
+  constructor(options: NodeOptions, configuration: Configuration, harness: HostHarness) {
     this.id = options.raft.id;
     this.#options = options;
-    this.#world = world;
-    this.storage = new ModelStorage(configuration, world);
+    this.#harness = harness;
+    this.storage = new ModelStorage(configuration, harness);
   }
 
   get node(): ClusterNode | null {
@@ -66,7 +66,7 @@ export class ModelHost {
   start(): void {
     this.#node = new ClusterNode(this.#options);
     this.isTicking = true;
-    const recovered = this.storage.recover(this.#world.dice.word());
+    const recovered = this.storage.recover(this.#harness.rng.word());
     this.readableIndex = recovered.commitIndex;
     this.give(recovered);
   }
@@ -96,7 +96,7 @@ export class ModelHost {
     try {
       for (let next = this.#events.shift(); next !== undefined; next = this.#events.shift())
         for (const effect of this.#node.handle(next)) {
-          this.#world.effect(this, effect);
+          this.#harness.effect(this, effect);
           this.#do(effect);
         }
     } finally {
@@ -115,11 +115,11 @@ export class ModelHost {
   }
 
   lookAfter(): void {
-    if (this.#node?.isBusy) this.give({ type: "time-passed", nowMs: this.#world.nowMs() });
+    if (this.#node?.isBusy) this.give({ type: "time-passed", nowMs: this.#harness.nowMs() });
   }
 
   receive({ message, bodies }: Letter): void {
-    this.give({ type: "received", message, bodies, nowMs: this.#world.nowMs() });
+    this.give({ type: "received", message, bodies, nowMs: this.#harness.nowMs() });
   }
 
   /** Passes on the storage's next report. Returns false if there is none. */
@@ -141,7 +141,7 @@ export class ModelHost {
     if (fetch === null) return false;
     this.#fetching = null;
     const { from, snapshot } = fetch;
-    const type = arrives && this.#world.holds(from, snapshot) ? "snapshot-fetched" : "snapshot-missed";
+    const type = arrives && this.#harness.holds(from, snapshot) ? "snapshot-fetched" : "snapshot-missed";
     this.give({ type, snapshot });
     return true;
   }
@@ -206,18 +206,18 @@ export class ModelHost {
   /** Sends a message with its entries. Offers of unreadable snapshots are dropped. */
   #send(message: Message): void {
     if (message.type === "install-snapshot") {
-      if (this.#node?.canPin(message.snapshot.index) === true) this.#world.post({ message, bodies: [] });
+      if (this.#node?.canPin(message.snapshot.index) === true) this.#harness.post({ message, bodies: [] });
       else this.#events.push({ type: "snapshot-unsent", to: message.to });
       return;
     }
     if (message.type !== "append-entries") {
-      this.#world.post({ message, bodies: [] });
+      this.#harness.post({ message, bodies: [] });
       return;
     }
     const { first, runs, bytes } = message.entries;
     // Sometimes only a part of the entries is available at once. Raft then retries.
-    const { dice } = this.#world;
-    const count = bytes.length > 1 && dice.chance(1, 30) ? 1 + dice.below(bytes.length) : bytes.length;
+    const { rng } = this.#harness;
+    const count = bytes.length > 1 && rng.chance(1, 30) ? 1 + rng.below(bytes.length) : bytes.length;
     const bodies: ModelEntry[] = [];
     for (let index = first; index < first + count; index = logIndex(index + 1)) {
       const of = runs.findLast((run) => run.first <= index)?.term;
@@ -227,7 +227,7 @@ export class ModelHost {
       bodies.push(entry);
     }
     const entries = count === 0 ? message.entries : rangeOfEntries(first, bodies);
-    this.#world.post({ message: { ...message, entries }, bodies });
+    this.#harness.post({ message: { ...message, entries }, bodies });
   }
 }
 

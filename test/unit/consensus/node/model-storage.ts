@@ -41,8 +41,8 @@ export interface Made {
 }
 
 /** Observer of the storage. */
-export interface StorageWorld {
-  readonly dice: Prng;
+export interface StorageHarness {
+  readonly rng: Prng;
   chainOf(index: LogIndex): string;
   /** Called when an entry is appended. */
   entry(entry: ModelEntry): void;
@@ -65,7 +65,7 @@ const changesPages = ({ body }: ModelEntry): boolean => body.startsWith(prefix);
  * entries of a job are appended, then synced, then reported. A crash keeps a prefix of what was not synced.
  */
 export class ModelStorage {
-  readonly #world: StorageWorld;
+  readonly #harness: StorageHarness;
   #queue: StorageJob[] = [];
   #reports: NodeEvent[] = [];
   /** Report that follows the next sync. */
@@ -86,8 +86,8 @@ export class ModelStorage {
   #planned = logIndex(0);
   #order: LogIndex | null = null;
 
-  constructor(configuration: Configuration, world: StorageWorld) {
-    this.#world = world;
+  constructor(configuration: Configuration, harness: StorageHarness) {
+    this.#harness = harness;
     this.#log = emptyLog(configuration);
     this.#durable = this.#log;
   }
@@ -154,7 +154,7 @@ export class ModelStorage {
   /** Ends the process. The disk keeps one of the possible states. */
   crash(): void {
     const states = [this.#durable, ...this.#unsynced];
-    this.#log = states[this.#world.dice.below(states.length)] ?? this.#durable;
+    this.#log = states[this.#harness.rng.below(states.length)] ?? this.#durable;
     this.#durable = this.#log;
     this.#unsynced = [];
     this.#queue = [];
@@ -208,7 +208,7 @@ export class ModelStorage {
       case "install":
       case "append-settings": {
         const kind = job.type === "install" ? prefix : settingsPrefix;
-        if (this.#world.dice.chance(1, 4))
+        if (this.#harness.rng.chance(1, 4))
           this.#reports.push({ type: "install-refused", ticket: job.ticket, reason: "no room" });
         else this.#own(job.term, job.ticket, [`${kind}${job.request}`], null);
         break;
@@ -235,13 +235,13 @@ export class ModelStorage {
 
   /** Returns the entries for the requests that change something. */
   #run(requests: readonly RequestId[]): readonly string[] {
-    const { dice } = this.#world;
-    const entries: RequestId[][] = Array.from({ length: dice.below(4) }, () => []);
+    const { rng } = this.#harness;
+    const entries: RequestId[][] = Array.from({ length: rng.below(4) }, () => []);
     let at = 0;
     for (const request of requests) {
       // Requests keep their arrival order.
-      if (entries.length > 0) at += dice.below(entries.length - at);
-      if (dice.chance(4, 5)) entries[at]?.push(request);
+      if (entries.length > 0) at += rng.below(entries.length - at);
+      if (rng.chance(4, 5)) entries[at]?.push(request);
     }
     return entries.map((ids) => `${prefix}${ids.join(",")}`);
   }
@@ -264,7 +264,7 @@ export class ModelStorage {
     assert(of <= this.#hardState.term, `an entry of term ${of}, which is not saved: ${this.#hardState.term}`);
     this.#change(appendTo(this.#log, of, body, held));
     const entry = this.#log.entries.at(-1);
-    if (entry !== undefined) this.#world.entry(entry);
+    if (entry !== undefined) this.#harness.entry(entry);
   }
 
   #store({ ticket, truncateFrom, from, bodies }: Of<"store">): void {
@@ -287,7 +287,7 @@ export class ModelStorage {
     const { index, term: of, configuration } = snapshot;
     assert(index > this.#readableFrom, `a snapshot at ${index} is newer than ${this.#readableFrom}`);
     assert(of <= this.#hardState.term, `a snapshot of term ${of}, which is not saved`);
-    this.#change({ base: { index, term: of, chain: this.#world.chainOf(index), configuration }, entries: [] });
+    this.#change({ base: { index, term: of, chain: this.#harness.chainOf(index), configuration }, entries: [] });
     this.#sync();
     this.#restored = index;
     this.#checkpointIndex = index;
@@ -297,7 +297,7 @@ export class ModelStorage {
 
   #plan(upTo: LogIndex): LogIndex | null {
     // The plan may end before a transaction of several entries.
-    const whole = logIndex(Math.max(0, upTo - (this.#world.dice.chance(1, 4) ? this.#world.dice.below(3) : 0)));
+    const whole = logIndex(Math.max(0, upTo - (this.#harness.rng.chance(1, 4) ? this.#harness.rng.below(3) : 0)));
     if (whole < this.#checkpointIndex || whole <= this.#baseIndex || whole < this.#readableFrom) return null;
     this.#readableFrom = whole;
     this.#planned = whole;
@@ -310,7 +310,7 @@ export class ModelStorage {
     if (through >= this.#checkpointIndex) {
       this.#checkpointIndex = through;
       const { index } = this.#log.base;
-      this.#log = compactAt(this.#log, logIndex(index + this.#world.dice.below(through - index + 1)));
+      this.#log = compactAt(this.#log, logIndex(index + this.#harness.rng.below(through - index + 1)));
       this.#durable = this.#log;
     }
     this.#reports.push({ type: "checkpoint-noted", index: through, logStart: this.#log.base.index });

@@ -21,7 +21,7 @@ function configurationOf(ids: readonly string[]): Configuration {
   return made.value;
 }
 
-export interface WorldOptions {
+export interface SimulationOptions {
   readonly members?: readonly string[];
   readonly groupRequestsMax?: number;
   readonly queueRequestsMax?: number;
@@ -49,7 +49,7 @@ type EngineWork = Of<
   | "note-checkpoint"
 >;
 
-export class NodeWorld {
+export class NodeHarness {
   readonly node: ClusterNode;
   /** All effects so far. */
   readonly effects: NodeEffect[] = [];
@@ -71,7 +71,7 @@ export class NodeWorld {
   #lastRequest = 0;
   nowMs = 0;
 
-  constructor(options: WorldOptions = {}) {
+  constructor(options: SimulationOptions = {}) {
     this.lastIndex = options.lastIndex ?? 0;
     this.checkpointIndex = options.checkpointIndex ?? 0;
     this.commitIndex = options.commitIndex ?? this.checkpointIndex;

@@ -7,7 +7,7 @@ import {
   noConfiguration,
 } from "../../../../src/core/consensus/raft/mod.ts";
 import { describeMessage } from "../../../simulation/raft/describe.ts";
-import { drawOptions, drawWeather, type Weather } from "../../../simulation/raft/network-faults.ts";
+import { drawNetworkFaults, drawOptions, type NetworkFaults } from "../../../simulation/raft/network-faults.ts";
 import { PostOffice } from "../../../simulation/raft/post-office.ts";
 import { Clients } from "./clients.ts";
 import { Fleet } from "./fleet.ts";
@@ -28,8 +28,8 @@ const progressTicks = 600;
  * violation.
  */
 export class RandomNodes {
-  readonly #dice: Prng;
-  readonly #weather: Weather;
+  readonly #rng: Prng;
+  readonly #networkFaults: NetworkFaults;
   readonly #fleet: Fleet;
   readonly #post: PostOffice;
   readonly #promises = new Promises();
@@ -39,7 +39,7 @@ export class RandomNodes {
   readonly #founders: Configuration | null;
   /** Percentage of ticks that a node's clock misses. */
   readonly #slowness = new Map<NodeId, number>();
-  readonly #fatePatienceMs: number;
+  readonly #outcomeTimeoutMs: number;
   /** A new leader that will fail at this event. */
   #doomed: { readonly host: ModelHost; readonly event: number } | null = null;
   #nowMs = 0;
@@ -50,23 +50,23 @@ export class RandomNodes {
   /** `trace` receives one line per event. */
   constructor(seed: number, trace: ((line: string) => void) | null = null) {
     this.#trace = trace;
-    this.#dice = new Prng(seed);
-    this.#weather = drawWeather(this.#dice);
-    this.#fleet = new Fleet(this.#dice);
-    this.#clients = new Clients(this.#dice, this.#fleet, this.#promises, () => this.#nowMs);
-    this.#post = new PostOffice(this.#dice, 400);
-    const { lost, doubled, overtaking, servers } = this.#weather;
+    this.#rng = new Prng(seed);
+    this.#networkFaults = drawNetworkFaults(this.#rng);
+    this.#fleet = new Fleet(this.#rng);
+    this.#clients = new Clients(this.#rng, this.#fleet, this.#promises, () => this.#nowMs);
+    this.#post = new PostOffice(this.#rng, 400);
+    const { lost, doubled, overtaking, servers } = this.#networkFaults;
     this.#post.faults = { lost, doubled, overtaking };
     // A short time, so that some writes get an unknown result.
-    this.#fatePatienceMs = this.#dice.chance(1, 2) ? 60_000 : 500 + this.#dice.below(3000);
+    this.#outcomeTimeoutMs = this.#rng.chance(1, 2) ? 60_000 : 500 + this.#rng.below(3000);
     const first = this.#firstConfiguration();
-    this.#founders = this.#dice.chance(1, 3) ? first : null;
+    this.#founders = this.#rng.chance(1, 3) ? first : null;
     for (let number = 1; number <= servers; number++) {
       const id = nodeId(`n${number}`);
       const isKnown = this.#founders === null && first.members.some((member) => member.id === id);
       this.#fleet.add(
         new ModelHost(this.#drawNode(id), isKnown ? first : noConfiguration, {
-          dice: this.#dice,
+          rng: this.#rng,
           nowMs: () => this.#nowMs,
           chainOf: (index) => this.#promises.chainOf(index),
           entry: (entry) => this.#promises.entry(entry),
@@ -75,7 +75,7 @@ export class RandomNodes {
           holds: (from, { index }) => this.#fleet.get(from)?.node?.canPin(index) === true,
         }),
       );
-      this.#slowness.set(id, this.#weather.skewed ? this.#dice.below(90) : 10);
+      this.#slowness.set(id, this.#networkFaults.skewed ? this.#rng.below(90) : 10);
     }
     for (const host of this.#fleet.all) host.start();
   }
@@ -85,7 +85,7 @@ export class RandomNodes {
     for (let tick = 0; tick < ticks; tick++) {
       this.#tick();
       this.#fate();
-      for (let event = 0; event < this.#weather.eventsPerTick; event++) this.#happen();
+      for (let event = 0; event < this.#networkFaults.eventsPerTick; event++) this.#happen();
     }
     this.#comeRight();
     return { digest: this.#digest.toString(16), counts: this.#promises.counts };
@@ -93,9 +93,9 @@ export class RandomNodes {
 
   /** Causes the faults of one tick. */
   #fate(): void {
-    const { crash, restart, cut, heal, change, transfer } = this.#weather;
+    const { crash, restart, cut, heal, change, transfer } = this.#networkFaults;
     const strokes: readonly (readonly [number, () => void])[] = [
-      [crash, () => this.#crash(this.#fleet.victim(), this.#dice.chance(1, 2))],
+      [crash, () => this.#crash(this.#fleet.victim(), this.#rng.chance(1, 2))],
       [restart, () => this.#start(this.#fleet.any())],
       [Math.ceil(crash / 4), () => this.#stop(this.#fleet.victim())],
       [cut, () => this.#cut(this.#fleet.victim())],
@@ -105,32 +105,32 @@ export class RandomNodes {
       [transfer, () => this.#clients.transfer()],
       [100, () => this.#clients.found(this.#founders, false)],
     ];
-    for (const [chance, happen] of strokes) if (this.#dice.chance(chance, 1000)) happen();
+    for (const [chance, happen] of strokes) if (this.#rng.chance(chance, 1000)) happen();
   }
 
   #happen(): void {
     this.#events++;
     if (this.#doomed?.event === this.#events) this.#strike(this.#doomed.host);
-    const draw = this.#dice.below(100);
+    const draw = this.#rng.below(100);
     if (draw < 4) this.#clients.read();
     else if (draw < 12) this.#clients.write();
-    else if (draw < 13) this.#fleet.any().finishFetch(this.#dice.chance(3, 4));
+    else if (draw < 13) this.#fleet.any().finishFetch(this.#rng.chance(3, 4));
     else if (draw < 15) this.#clients.doSomethingElse();
     else this.#work();
   }
 
   /** Does one step of ordinary work on a node or in the network. */
   #work(): void {
-    const what = this.#dice.below(10);
+    const what = this.#rng.below(10);
     const host = this.#fleet.any();
     if (what < 4) this.#deliver();
     else if (host.isPaused) return;
     else if (what < 6) {
-      if (!this.#dice.chance(this.#weather.workDelay, 100)) host.storage.work();
+      if (!this.#rng.chance(this.#networkFaults.workDelay, 100)) host.storage.work();
     } else if (what < 8) this.#report(host);
     else if (what < 9) {
       if (host.isTurnDue) host.endTurn();
-    } else if (!this.#dice.chance(this.#weather.syncDelay, 100)) host.storage.keep(this.#dice.chance(4, 5));
+    } else if (!this.#rng.chance(this.#networkFaults.syncDelay, 100)) host.storage.keep(this.#rng.chance(4, 5));
   }
 
   #report(host: ModelHost): void {
@@ -147,7 +147,7 @@ export class RandomNodes {
     if (host?.isRunning !== true) return;
     host.receive(letter);
     const chances = message.type === "request-vote" ? 100 : 2000;
-    if (!this.#calm && this.#dice.chance(this.#weather.amnesia, chances)) this.#crash(host, true);
+    if (!this.#calm && this.#rng.chance(this.#networkFaults.amnesia, chances)) this.#crash(host, true);
   }
 
   #tick(): void {
@@ -155,9 +155,9 @@ export class RandomNodes {
     for (const host of this.#fleet.all) {
       if (host.isPaused) continue;
       // Clocks run at different rates.
-      const misses = !this.#calm && this.#dice.chance(this.#slowness.get(host.id) ?? 0, 100);
+      const misses = !this.#calm && this.#rng.chance(this.#slowness.get(host.id) ?? 0, 100);
       if (!misses && host.isTicking) host.give({ type: "tick" });
-      if (this.#dice.chance(1, 4)) host.lookAfter();
+      if (this.#rng.chance(1, 4)) host.lookAfter();
     }
   }
 
@@ -172,11 +172,11 @@ export class RandomNodes {
     this.#say(`${host.id} crashes`);
     host.crash();
     this.#promises.ended(host, false);
-    if (this.#dice.chance(1, 2)) this.#post.dropFor(host.id);
+    if (this.#rng.chance(1, 2)) this.#post.dropFor(host.id);
     if (restart) this.#start(host);
     // The node's address refuses connections, or did so for a moment.
     for (const other of this.#fleet.all)
-      if (this.#dice.chance(1, 2) && other.isRunning) other.give({ type: "peer-gone", id: host.id });
+      if (this.#rng.chance(1, 2) && other.isRunning) other.give({ type: "peer-gone", id: host.id });
   }
 
   #stop(host: ModelHost): void {
@@ -195,7 +195,7 @@ export class RandomNodes {
   }
 
   #strike(host: ModelHost): void {
-    const kind = this.#dice.below(4);
+    const kind = this.#rng.below(4);
     if (kind < 2) this.#crash(host, kind === 0);
     else if (kind === 2) this.#cut(host);
     else this.#pause(host);
@@ -216,10 +216,10 @@ export class RandomNodes {
   /** Partitions the network, with `host` on the first side. Messages are lost in one or both directions. */
   #cut(host: ModelHost): void {
     // Mostly one partition at a time, because with several the cluster makes no progress.
-    if (this.#dice.chance(3, 4)) this.#heal();
-    const kind = this.#dice.below(4);
-    const friends = this.#dice.below(3);
-    const inside = this.#fleet.all.filter((one) => one === host || this.#dice.chance(friends, 4));
+    if (this.#rng.chance(3, 4)) this.#heal();
+    const kind = this.#rng.below(4);
+    const friends = this.#rng.below(3);
+    const inside = this.#fleet.all.filter((one) => one === host || this.#rng.chance(friends, 4));
     this.#say(`cut ${inside.map(({ id }) => id).join(" ")} (${["from", "to", "off", "off"][kind]})`);
     for (const from of inside) {
       for (const to of this.#fleet.all) {
@@ -274,7 +274,7 @@ export class RandomNodes {
       this.#settle();
     }
     for (let looks = 0; looks < 2; looks++) {
-      this.#nowMs += 2 * this.#fatePatienceMs;
+      this.#nowMs += 2 * this.#outcomeTimeoutMs;
       for (const host of this.#fleet.all) host.lookAfter();
       this.#settle();
     }
@@ -314,10 +314,10 @@ export class RandomNodes {
     if (this.#trace !== null && effect.type !== "send") this.#trace(`  ${host.id} ${JSON.stringify(effect)}`);
     this.#mix(effect.type);
     this.#promises.effect(host, effect);
-    if (effect.type === "tell-role" && effect.role === "leader" && this.#dice.chance(this.#weather.unrest, 100))
-      this.#doomed = { host, event: this.#events + 1 + this.#dice.below(80) };
+    if (effect.type === "tell-role" && effect.role === "leader" && this.#rng.chance(this.#networkFaults.unrest, 100))
+      this.#doomed = { host, event: this.#events + 1 + this.#rng.below(80) };
     if (effect.type === "tell-index") this.#clients.readAt(effect.index);
-    if (effect.type === "run-read" && this.#dice.chance(1, 4)) host.pin(host.readableIndex);
+    if (effect.type === "run-read" && this.#rng.chance(1, 4)) host.pin(host.readableIndex);
   }
 
   #say(line: string): void {
@@ -332,10 +332,10 @@ export class RandomNodes {
 
   #firstConfiguration(): Configuration {
     const members: Member[] = [];
-    for (let number = 1; number <= this.#weather.servers; number++) {
-      const voter = number <= this.#weather.voters;
+    for (let number = 1; number <= this.#networkFaults.servers; number++) {
+      const voter = number <= this.#networkFaults.voters;
       // Some servers are in no configuration at first.
-      if (voter || this.#dice.chance(1, 2)) members.push({ id: nodeId(`n${number}`), address: "", voter });
+      if (voter || this.#rng.chance(1, 2)) members.push({ id: nodeId(`n${number}`), address: "", voter });
     }
     const built = configuration(members);
     assert(built.ok, "members differ");
@@ -344,20 +344,20 @@ export class RandomNodes {
 
   /** Returns options with low limits, so that runs reach them. */
   #drawNode(id: NodeId): NodeOptions {
-    const dice = this.#dice;
+    const rng = this.#rng;
     return {
-      raft: drawOptions(dice, id, this.#weather.electionTimeoutTicks),
+      raft: drawOptions(rng, id, this.#networkFaults.electionTimeoutTicks),
       writes: {
-        groupsInFlightMax: 1 + dice.below(3),
+        groupsInFlightMax: 1 + rng.below(3),
         earlyGroupRequestsMin: 2,
-        groupRequestsMax: 1 + dice.below(4),
+        groupRequestsMax: 1 + rng.below(4),
         groupBytesMax: 500,
         queueRequestsMax: 6,
         queueBytesMax: 1000,
-        enqueueTimeoutMs: 200 + dice.below(2000),
-        outcomeWaitMsMax: this.#fatePatienceMs,
+        enqueueTimeoutMs: 200 + rng.below(2000),
+        outcomeWaitMsMax: this.#outcomeTimeoutMs,
       },
-      checkpoints: { entries: 1 + dice.below(20), logBytes: dice.below(2) * 50, logBytesMax: 50 + dice.below(500) },
+      checkpoints: { entries: 1 + rng.below(20), logBytes: rng.below(2) * 50, logBytesMax: 50 + rng.below(500) },
     };
   }
 }

@@ -33,11 +33,11 @@ describe("the first election after a quorum recovery, in any start order and wit
   ])("quorum recovery elects the node with the newest log, given %s", (_name, remains, pauseTimeouts) => {
     for (const [seed, order] of ordersOf([...remains.keys()]).entries()) {
       const cluster = new RecoveringCluster(seed, remains);
-      const dice = new Prng(seed);
+      const rng = new Prng(seed);
       for (const [count, at] of order.entries()) {
         cluster.start(at);
         cluster.pass(pauseTimeouts / 2);
-        if (dice.chance(1, 2)) cluster.start(order[dice.below(count + 1)] ?? at);
+        if (rng.chance(1, 2)) cluster.start(order[rng.below(count + 1)] ?? at);
         cluster.pass(pauseTimeouts / 2);
       }
       cluster.pass(30);

@@ -57,9 +57,9 @@ const answerOf = ({ result }: Asked): string | undefined =>
   result?.type === "answered" && result.body instanceof Uint8Array ? textOf(result.body) : result?.type;
 
 /** Creates two connected nodes. The second one responds with the statements it received. */
-async function pair(): Promise<{ world: Loopback; a: TestNode; b: TestNode }> {
-  const world = new Loopback();
-  const [a, b] = await nodesOf(world, "a", "b");
+async function pair(): Promise<{ harness: Loopback; a: TestNode; b: TestNode }> {
+  const harness = new Loopback();
+  const [a, b] = await nodesOf(harness, "a", "b");
   if (a === undefined || b === undefined) throw new Error("two nodes");
   b.answers.statements = ({ args, authorization, body }) => ({
     type: "answered",
@@ -67,12 +67,12 @@ async function pair(): Promise<{ world: Loopback; a: TestNode; b: TestNode }> {
     body: bytesOf(`${args.endpoint} ${args.write?.isRetry} ${authorization} ${textOf(body as Uint8Array)}`),
   });
   ask(a, query, "");
-  await world.run(50);
-  return { world, a, b };
+  await harness.run(50);
+  return { harness, a, b };
 }
 
 test("statements forwarded in one event loop tick share a batch, and each gets its own response", async () => {
-  const { world, a, b } = await pair();
+  const { harness, a, b } = await pair();
   const before = a.network.stats.framesSent + b.network.stats.framesSent;
   const writes: Asked[] = [];
   const queries: Asked[] = [];
@@ -86,7 +86,7 @@ test("statements forwarded in one event loop tick share a batch, and each gets i
     ask(a, query, ""),
     ask(a, query, "long".repeat(10_000)),
   ];
-  await world.run(50);
+  await harness.run(50);
   expect(writes.map(answerOf)).toEqual(writes.map((_, nth) => `execute false null ${"x".repeat(nth)}`));
   expect(writes.map(({ result }) => result?.type === "answered" && result.value)).toEqual(
     writes.map((_, nth) => ({ type: "json", served: true, statements: nth + 1 })),
@@ -103,7 +103,7 @@ test("statements forwarded in one event loop tick share a batch, and each gets i
 });
 
 test("each RPC in a batch can fail, be cancelled or time out on its own", async () => {
-  const { world, a, b } = await pair();
+  const { harness, a, b } = await pair();
   const echo = b.answers.statements;
   const gone: string[] = [];
   b.answers.statements = async (call) => {
@@ -122,35 +122,35 @@ test("each RPC in a batch can fail, be cancelled or time out on its own", async 
       ...(text === "dropped" ? { signal } : {}),
     }),
   );
-  await world.run(50);
+  await harness.run(50);
   expect(asked.map(answerOf)).toEqual(["execute false null a", "failed", undefined, undefined, "execute false null b"]);
   signal.stop();
   expect(asked[3]?.result).toEqual({ type: "unanswered", reason: "cancelled" });
-  await world.run(900);
+  await harness.run(900);
   expect(asked[2]?.result).toBe(null);
-  await world.run(100);
+  await harness.run(100);
   expect(asked[2]?.result).toEqual({ type: "unanswered", reason: "read tcp b:4002: i/o timeout" });
   expect(gone).toEqual(["dropped", "slow"]);
   // A call that is cancelled before it is sent delays no other call.
   const early = new StopSwitch();
   const last = [ask(a, write(8), "c"), ask(a, write(9), "d", { signal: early }), ask(a, write(10), "e")];
   early.stop();
-  await world.run(50);
+  await harness.run(50);
   expect(last.map(answerOf)).toEqual(["execute false null c", "unanswered", "execute false null e"]);
   expect([...asked, ...last].every(({ ends }) => ends === 1)).toBe(true);
 });
 
 test("an RPC batch for a closed connection is sent exactly once over a new one", async () => {
-  const { world, a, b } = await pair();
+  const { harness, a, b } = await pair();
   const asked = Array.from({ length: 9 }, (_, nth) => ask(a, write(nth + 1), `${nth}`));
-  world.pairs[0]?.cut();
-  await world.run(50);
+  harness.pairs[0]?.cut();
+  await harness.run(50);
   expect(asked.map(answerOf)).toEqual(asked.map((_, nth) => `execute false null ${nth}`));
   expect(b.calls.length).toBe(1 + asked.length);
 });
 
 test("a stopping node delivers its pending RPC replies, and reports later calls as unsent", async () => {
-  const { world, a, b } = await pair();
+  const { harness, a, b } = await pair();
   const echo = b.answers.statements;
   const answered: (() => void)[] = [];
   b.answers.statements = async (call) => {
@@ -158,15 +158,15 @@ test("a stopping node delivers its pending RPC replies, and reports later calls 
     return (await echo?.(call)) ?? { type: "unanswered", reason: "" };
   };
   const taken = [ask(a, write(1), "a"), ask(a, write(2), "b")];
-  await world.run(50);
+  await harness.run(50);
   for (const answer of answered) answer();
   // The replies are batched, but not sent yet.
   for (let turn = 0; turn < 20; turn++) await Promise.resolve();
-  world.conduct.latencyMs = 10;
+  harness.conduct.latencyMs = 10;
   const late = ask(a, write(3), "c");
-  await world.run(5);
+  await harness.run(5);
   b.network.close();
-  await world.run(100);
+  await harness.run(100);
   expect(taken.map(answerOf)).toEqual(["execute false null a", "execute false null b"]);
   expect(late.result?.type).toBe("unsent");
 });

@@ -17,9 +17,9 @@ import {
 
 describe("RPCs between nodes", () => {
   test("RPCs between nodes return values, errors and bodies of any size", async () => {
-    const world = new Loopback();
-    world.pieceBytesMax = 700;
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    harness.pieceBytesMax = 700;
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     b.answers = {
       "node-meta": ({ from, authorization }) => ({
@@ -44,7 +44,7 @@ describe("RPCs between nodes", () => {
       ...[0, 5, 262_144, 262_145, 3_000_000].map((size) =>
         network.call("b:4002", "load", {}, { ...withTimeout, body: new Uint8Array(size) }),
       ),
-      world.run(3000),
+      harness.run(3000),
     ]);
     expect(results.slice(0, 5)).toEqual([
       { type: "answered", value: { ...meta, version: "a a:4002 Basic x" }, body: null },
@@ -64,48 +64,48 @@ describe("RPCs between nodes", () => {
   });
 
   test("a thousand concurrent RPCs share one connection, and a slow one blocks no other", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     b.answers.remove = async ({ id, args }: { id?: string; args: { id: string } }) => {
-      if (args.id === "0") await new Promise<void>((resolve) => world.later(1000, resolve));
+      if (args.id === "0") await new Promise<void>((resolve) => harness.later(1000, resolve));
       return { type: "answered", value: {}, body: bytesOf(`${args.id}${id ?? ""}`) };
     };
     const seen = Array.from({ length: 1000 }, (_, nth) =>
       watched(a.network.call("b:4002", "remove", { id: `${nth}` }, withTimeout)),
     );
-    await world.run(50);
+    await harness.run(50);
     expect(seen.filter(({ value }) => value === null).length).toBe(1);
-    await world.run(1000);
+    await harness.run(1000);
     const texts = seen.map(({ value }) =>
       value?.type === "answered" && value.body instanceof Uint8Array ? textOf(value.body) : "",
     );
     expect(texts).toEqual(Array.from({ length: 1000 }, (_, nth) => `${nth}`));
     expect(a.network.stats.callClients).toBe(1);
-    await world.run(61_000);
+    await harness.run(61_000);
     expect([a.network.stats.callClients, b.network.stats.inbound]).toEqual([0, 0]);
   });
 
   test.each([true, false])(
     "an RPC reply's chunks are freed after sending only if isOwned is true: %s",
     async (isOwned) => {
-      const world = new Loopback();
-      const [a, b] = await nodesOf(world, "a", "b");
+      const harness = new Loopback();
+      const [a, b] = await nodesOf(harness, "a", "b");
       if (a === undefined || b === undefined) throw new Error("two nodes");
       // Each chunk takes several frames, and together they exceed the credit.
       const chunks = Array.from({ length: 20 }, () => new Uint8Array(600_000));
       b.answers.load = () => ({ type: "answered", value: {}, body: ReadableStream.from(chunks), isOwned });
       const reply = a.network.call("b:4002", "load", {}, withTimeout);
       const size = reply.then((result) => (result.type === "answered" ? sizeOf(result.body) : -1));
-      await world.run(3000);
+      await harness.run(3000);
       expect(await size).toBe(12_000_000);
       expect(chunks.map(({ buffer }) => buffer.detached)).toEqual(chunks.map(() => isOwned));
     },
   );
 
   test("RPC bodies stream in both directions with backpressure", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     const given = source(1000, 10_000);
     const answered = source(1000, 10_000);
@@ -118,7 +118,7 @@ describe("RPCs between nodes", () => {
     const load = watched(a.network.call("b:4002", "load", {}, { ...withTimeout, body: given.stream }));
     const options = { format: "sql", vacuum: false, tables: [], noleader: false } as const;
     const backup = watched(a.network.call("b:4002", "backup", options, withTimeout));
-    await world.run(1000);
+    await harness.run(1000);
     expect(await readers[0]?.read()).toMatchObject({ done: false });
     // The sender may read one window ahead, and a few chunks more.
     expect(given.taken).toBeLessThan(110);
@@ -128,7 +128,7 @@ describe("RPCs between nodes", () => {
       throw new Error("a stream");
     // Reading the body takes longer than the call's timeout, which no longer counts.
     const size = watched(sizeOf(backup.value.body));
-    await world.run(10_000);
+    await harness.run(10_000);
     expect(size.value).toBe(10_000_000);
     // The load has timed out meanwhile, and the other node knows.
     expect(load.value).toMatchObject({ type: "unanswered" });
@@ -137,25 +137,25 @@ describe("RPCs between nodes", () => {
   });
 
   test("an RPC response may begin while the request body is still streaming", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     b.answers.load = ({ body }) => ({ type: "answered", value: {}, body });
     const [result] = await Promise.all([
       a.network.call("b:4002", "load", {}, { ...withTimeout, body: source(500, 10_000).stream }),
-      world.run(100),
+      harness.run(100),
     ]);
     if (result.type !== "answered") throw new Error(result.type);
     const size = watched(sizeOf(result.body));
-    await world.run(1000);
+    await harness.run(1000);
     expect(size.value).toBe(5_000_000);
-    await world.run(61_000);
+    await harness.run(61_000);
     expect([a.network.stats.callClients, b.network.stats.inbound]).toEqual([0, 0]);
   });
 
   test("an RPC stream's error reaches its reader, and cancelling the stream cancels its source", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     const broken = new ReadableStream<Uint8Array>({
       pull(controller) {
@@ -171,33 +171,33 @@ describe("RPCs between nodes", () => {
       return { type: "failed", error: { type: "refused", message: `${why}` } };
     };
     const load = watched(a.network.call("b:4002", "load", {}, { ...withTimeout, body: broken }));
-    await world.run(50);
+    await harness.run(50);
     expect(load.value).toEqual({ type: "failed", error: { type: "refused", message: "client gone" } });
 
     const answered = source(1000, 10_000);
     b.answers.backup = () => ({ type: "answered", value: {}, body: answered.stream });
     const options = { format: "sql", vacuum: false, tables: [], noleader: false } as const;
-    const backup = await Promise.all([a.network.call("b:4002", "backup", options, withTimeout), world.run(50)]);
+    const backup = await Promise.all([a.network.call("b:4002", "backup", options, withTimeout), harness.run(50)]);
     if (backup[0].type !== "answered" || !(backup[0].body instanceof ReadableStream)) throw new Error("a stream");
-    await Promise.all([backup[0].body.cancel(), world.run(50)]);
+    await Promise.all([backup[0].body.cancel(), harness.run(50)]);
     expect(answered.cancelled).toBe(true);
 
     // The response arrives before the body was read, so the rest is not sent.
     b.answers.load = () => ({ type: "failed", error: { type: "unauthorized" } });
     const given = source(1000, 10_000);
     const refused = watched(a.network.call("b:4002", "load", {}, { ...withTimeout, body: given.stream }));
-    await world.run(50);
+    await harness.run(50);
     expect(refused.value).toEqual({ type: "failed", error: { type: "unauthorized" } });
     expect(given.cancelled).toBe(true);
   });
 
   test("an RPC that can't connect is reported as unsent", async () => {
-    const world = new Loopback();
-    const [a] = await nodesOf(world, "a");
+    const harness = new Loopback();
+    const [a] = await nodesOf(harness, "a");
     if (a === undefined) throw new Error("a node");
     const outcome = async (address: string, timeoutMs: number): Promise<CallResult<"node-meta"> | null> => {
       const result = watched(a.network.call(address, "node-meta", {}, { timeoutMs }));
-      await world.run(40_000);
+      await harness.run(40_000);
       return result.value;
     };
     expect(await outcome("b:4002", 5000)).toEqual({
@@ -210,122 +210,122 @@ describe("RPCs between nodes", () => {
       reason: "dial tcp: address nowhere: missing or invalid port",
     });
     expect(await outcome("b:4002", 0)).toEqual({ type: "unsent", reason: "dial tcp b:4002: i/o timeout" });
-    world.conduct.silent = true;
+    harness.conduct.silent = true;
     expect(await outcome("b:4002", 1000)).toEqual({ type: "unsent", reason: "dial tcp b:4002: i/o timeout" });
     expect(a.network.stats.callClients).toBe(0);
   });
 
   test("an RPC that may have been received is reported as unanswered, and is never resent", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     b.answers["node-meta"] = () => new Promise(() => {});
     const cut = watched(a.network.call("b:4002", "node-meta", {}, withTimeout));
-    await world.run(50);
-    world.pairs[0]?.cut();
-    await world.run(50);
+    await harness.run(50);
+    harness.pairs[0]?.cut();
+    await harness.run(50);
     expect(cut.value).toEqual({ type: "unanswered", reason: "connection reset by peer" });
     const late = watched(a.network.call("b:4002", "node-meta", {}, { timeoutMs: 1000 }));
-    await world.run(999);
+    await harness.run(999);
     expect(late.value).toBe(null);
-    await world.run(10);
+    await harness.run(10);
     expect(late.value).toEqual({ type: "unanswered", reason: "read tcp b:4002: i/o timeout" });
     const stop = new AbortController();
     const given = watched(a.network.call("b:4002", "node-meta", {}, { timeoutMs: 1000, signal: stop.signal }));
-    await world.run(50);
+    await harness.run(50);
     stop.abort();
-    await world.run(50);
+    await harness.run(50);
     expect(given.value).toEqual({ type: "unanswered", reason: "cancelled" });
     expect(b.calls.length).toBe(3);
   });
 
   test("an RPC written to an already closed connection is sent over a new one", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     b.answers["node-meta"] = () => ({ type: "answered", value: meta, body: null });
     const first = watched(a.network.call("b:4002", "node-meta", {}, withTimeout));
-    await world.run(50);
+    await harness.run(50);
     const second = watched(a.network.call("b:4002", "node-meta", {}, withTimeout));
     // Nothing has been written to the socket in this event loop tick.
-    world.pairs[0]?.cut();
-    await world.run(50);
+    harness.pairs[0]?.cut();
+    await harness.run(50);
     expect([first.value?.type, second.value?.type, b.calls.length]).toEqual(["answered", "answered", 2]);
   });
 
   test("an RPC that a stopping peer hadn't accepted is resent on a new connection, or reported as unsent", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     b.answers["node-meta"] = () => new Promise(() => {});
     const taken = watched(a.network.call("b:4002", "node-meta", {}, withTimeout));
-    await world.run(50);
-    world.conduct.latencyMs = 10;
+    await harness.run(50);
+    harness.conduct.latencyMs = 10;
     const late = watched(a.network.call("b:4002", "node-meta", {}, withTimeout));
     const streamed = watched(a.network.call("b:4002", "load", {}, { ...withTimeout, body: source(10, 10).stream }));
-    await world.run(5);
+    await harness.run(5);
     b.network.close();
-    const next = new TestNode(world, "b");
+    const next = new TestNode(harness, "b");
     next.answers["node-meta"] = () => ({ type: "answered", value: meta, body: null });
     await next.network.listen();
-    await world.run(200);
+    await harness.run(200);
     expect(taken.value).toMatchObject({ type: "unanswered" });
     expect([late.value?.type, streamed.value?.type]).toEqual(["answered", "unsent"]);
     expect([b.calls, next.calls]).toEqual([["node-meta"], ["node-meta"]]);
     const again = watched(a.network.call("b:4002", "node-meta", {}, withTimeout));
-    await world.run(5);
+    await harness.run(5);
     next.network.close();
-    await world.run(200);
+    await harness.run(200);
     const reason = "dial tcp b:4002: connect: connection refused";
     expect(again.value).toEqual({ type: "unsent", reason, fault: "no-listener" });
   });
 
   test("an RPC handler's abort signal fires when the caller times out", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     const signals: AbortSignal[] = [];
     b.answers["node-meta"] = ({ signal, deadlineMs }) => {
-      expect(deadlineMs).toBe(world.nowMs + withTimeout.timeoutMs - 3);
+      expect(deadlineMs).toBe(harness.nowMs + withTimeout.timeoutMs - 3);
       signals.push(signal);
       return new Promise(() => {});
     };
     watched(a.network.call("b:4002", "node-meta", {}, withTimeout));
-    await world.run(4000);
+    await harness.run(4000);
     expect(signals.map(({ aborted }) => aborted)).toEqual([false]);
-    await world.run(2000);
+    await harness.run(2000);
     expect(signals.map(({ aborted }) => aborted)).toEqual([true]);
   });
 
   test("both ends of an RPC detect a silent connection, and close it", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     b.answers["node-meta"] = () => new Promise(() => {});
     const result = watched(a.network.call("b:4002", "node-meta", {}, { timeoutMs: 1_000_000 }));
-    await world.run(60_000);
+    await harness.run(60_000);
     expect([result.value, b.network.stats.inbound]).toEqual([null, 1]);
-    world.conduct.silent = true;
-    await world.run(15_000);
+    harness.conduct.silent = true;
+    await harness.run(15_000);
     expect(result.value).toEqual({ type: "unanswered", reason: "no sign of life for 10 s" });
     expect(b.network.stats.inbound).toBe(0);
   });
 
   test("closing the peer network fails pending RPCs, and closes every connection", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     b.answers["node-meta"] = () => new Promise(() => {});
     const sent = watched(a.network.call("b:4002", "node-meta", {}, withTimeout));
     a.network.send(timeoutNow(a, b), null);
-    await world.run(50);
+    await harness.run(50);
     a.network.close();
     const after = watched(a.network.call("b:4002", "node-meta", {}, withTimeout));
     a.network.send(timeoutNow(a, b), null);
-    await world.run(50);
+    await harness.run(50);
     expect(sent.value).toEqual({ type: "unanswered", reason: "the node is stopping" });
     expect(after.value).toEqual({ type: "unsent", reason: "the node is stopping" });
     expect(b.network.stats.inbound).toBe(0);
-    expect(world.pairs.length).toBe(0);
+    expect(harness.pairs.length).toBe(0);
   });
 });

@@ -118,10 +118,10 @@ export class Pair {
   readonly dialler: LoopbackSocket;
   readonly acceptor: LoopbackSocket;
 
-  constructor(world: Loopback, address: string, dialler: PeerSocketEvents) {
+  constructor(harness: Loopback, address: string, dialler: PeerSocketEvents) {
     this.address = address;
-    this.dialler = new LoopbackSocket(world, this, "dialler");
-    this.acceptor = new LoopbackSocket(world, this, "acceptor");
+    this.dialler = new LoopbackSocket(harness, this, "dialler");
+    this.acceptor = new LoopbackSocket(harness, this, "acceptor");
     this.dialler.events = dialler;
   }
 
@@ -141,14 +141,14 @@ class LoopbackSocket implements PeerSocket {
   events: PeerSocketEvents | null = null;
   isOver = false;
   unsentBytes = 0;
-  readonly #world: Loopback;
+  readonly #harness: Loopback;
   readonly #pair: Pair;
   readonly #queue: Uint8Array<ArrayBuffer>[] = [];
   /** Time at which the last chunk arrives. Later chunks never overtake it. */
   #arrivesAtMs = 0;
 
-  constructor(world: Loopback, pair: Pair, end: string) {
-    this.#world = world;
+  constructor(harness: Loopback, pair: Pair, end: string) {
+    this.#harness = harness;
     this.#pair = pair;
     this.remoteAddress = `${end} of ${pair.address}`;
   }
@@ -157,7 +157,7 @@ class LoopbackSocket implements PeerSocket {
     if (this.isOver) return;
     this.#queue.push(bytes);
     this.unsentBytes += bytes.length;
-    if (this.#world.conduct.stalled) this.#world.later(1, () => this.#take());
+    if (this.#harness.conduct.stalled) this.#harness.later(1, () => this.#take());
     else this.#take();
   }
 
@@ -167,30 +167,30 @@ class LoopbackSocket implements PeerSocket {
 
   close(): void {
     this.finish(null);
-    if (!this.#world.conduct.silent) this.#deliver(() => this.#pair.other(this).finish(null));
+    if (!this.#harness.conduct.silent) this.#deliver(() => this.#pair.other(this).finish(null));
   }
 
   finish(reason: string | null, isRefused = false): void {
     if (this.isOver) return;
     this.isOver = true;
-    const at = this.#world.pairs.indexOf(this.#pair);
-    if (at >= 0) this.#world.pairs.splice(at, 1);
+    const at = this.#harness.pairs.indexOf(this.#pair);
+    if (at >= 0) this.#harness.pairs.splice(at, 1);
     this.events?.closed(reason, isRefused);
   }
 
   #take(): void {
     if (this.isOver) return;
-    if (this.#world.conduct.stalled) {
-      this.#world.later(1, () => this.#take());
+    if (this.#harness.conduct.stalled) {
+      this.#harness.later(1, () => this.#take());
       return;
     }
     const hadBytes = this.unsentBytes > 0;
     for (const bytes of this.#queue.splice(0)) {
       this.unsentBytes -= bytes.length;
-      if (this.#world.conduct.silent) continue;
+      if (this.#harness.conduct.silent) continue;
       for (let at = 0; at < bytes.length; ) {
-        const most = Math.min(this.#world.pieceBytesMax, bytes.length - at);
-        const size = most === bytes.length ? most : 1 + Math.floor(this.#world.prng.below(most));
+        const most = Math.min(this.#harness.pieceBytesMax, bytes.length - at);
+        const size = most === bytes.length ? most : 1 + Math.floor(this.#harness.prng.below(most));
         const piece = bytes.slice(at, at + size);
         this.#deliver(() => {
           const other = this.#pair.other(this);
@@ -200,14 +200,14 @@ class LoopbackSocket implements PeerSocket {
       }
     }
     if (hadBytes) {
-      this.#world.later(0, () => {
+      this.#harness.later(0, () => {
         if (this.unsentBytes === 0 && !this.isOver) this.events?.drained();
       });
     }
   }
 
   #deliver(run: () => void): void {
-    this.#arrivesAtMs = Math.max(this.#arrivesAtMs, this.#world.nowMs + this.#world.conduct.latencyMs);
-    this.#world.later(this.#arrivesAtMs - this.#world.nowMs, run);
+    this.#arrivesAtMs = Math.max(this.#arrivesAtMs, this.#harness.nowMs + this.#harness.conduct.latencyMs);
+    this.#harness.later(this.#arrivesAtMs - this.#harness.nowMs, run);
   }
 }

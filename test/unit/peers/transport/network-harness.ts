@@ -30,12 +30,12 @@ export class TestNode {
   clusterId: string | null = "cluster";
   dataDirId: string | undefined = undefined;
 
-  constructor(world: Loopback, name: string, options: Partial<NetworkOptions> = {}) {
+  constructor(harness: Loopback, name: string, options: Partial<NetworkOptions> = {}) {
     this.id = nodeId(name);
     this.address = `${name}:4002`;
     const dataDirId = (): string | undefined => this.dataDirId;
     this.network = new PeerNetwork(
-      { peers: world.peers(), clock: world.clock, timers: world.timers },
+      { peers: harness.peers(), clock: harness.clock, timers: harness.timers },
       {
         id: this.id,
         address: this.address,
@@ -68,8 +68,8 @@ export class TestNode {
 }
 
 /** Creates nodes that listen and have each other as members. */
-export async function nodesOf(world: Loopback, ...names: readonly string[]): Promise<readonly TestNode[]> {
-  const nodes = names.map((name) => new TestNode(world, name));
+export async function nodesOf(harness: Loopback, ...names: readonly string[]): Promise<readonly TestNode[]> {
+  const nodes = names.map((name) => new TestNode(harness, name));
   for (const node of nodes) {
     await node.network.listen();
     node.network.setMembers(nodes);

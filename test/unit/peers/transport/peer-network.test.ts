@@ -18,29 +18,29 @@ import {
 
 describe("Raft messages", () => {
   test("Raft messages are queued until the peer connection opens, and arrive in order", async () => {
-    const world = new Loopback();
-    world.pieceBytesMax = 50;
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    harness.pieceBytesMax = 50;
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     for (let nth = 1; nth <= 40; nth++) a.network.send(timeoutNow(a, b, nth), null);
-    await world.run(100);
+    await harness.run(100);
     for (let nth = 41; nth <= 400; nth++) a.network.send(timeoutNow(a, b, nth), null);
-    await world.run(100);
+    await harness.run(100);
     expect(b.messages.map((message) => message.term)).toEqual(Array.from({ length: 400 }, (_, nth) => nth + 1));
     expect([a.network.stats.links, b.network.stats.links, b.network.stats.inbound]).toEqual([1, 0, 1]);
   });
 
   test("each batch of log entries arrives from a peer intact, in a buffer of its own", async () => {
-    const world = new Loopback();
-    world.pieceBytesMax = 30_000;
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    harness.pieceBytesMax = 30_000;
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     const sizes = [1, 200, 500_000, 3, 64, 70_000];
     a.network.send(timeoutNow(a, b), null);
-    await world.run(20);
+    await harness.run(20);
     for (const [nth, size] of sizes.entries())
       a.network.send(...entries(a, b, nth + 1, new Uint8Array(size).fill(nth)));
-    await world.run(200);
+    await harness.run(200);
     const batches = b.batches.slice(1);
     expect(batches.map((batch) => batch?.bytes.length)).toEqual(sizes);
     expect(batches.map((batch) => batch?.bytes.buffer.byteLength)).toEqual(sizes);
@@ -48,24 +48,24 @@ describe("Raft messages", () => {
   });
 
   test("log entries queued for a connecting peer arrive even if the sender has freed their buffer", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     const bytes = Uint8Array.of(1, 2, 3);
     a.network.send(...entries(a, b, 1, bytes));
     freeBytes(bytes);
-    await world.run(100);
+    await harness.run(100);
     expect(b.batches.map((batch) => batch?.bytes)).toEqual([Uint8Array.of(1, 2, 3)]);
   });
 
   test("Raft messages sent in one event loop tick are coalesced into one socket write", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     a.network.send(timeoutNow(a, b), null);
-    await world.run(20);
+    await harness.run(20);
     let sends = 0;
-    const socket = world.pairs[0]?.dialler;
+    const socket = harness.pairs[0]?.dialler;
     if (socket === undefined) throw new Error("a connection");
     const send = socket.send.bind(socket);
     socket.send = (bytes) => {
@@ -73,99 +73,99 @@ describe("Raft messages", () => {
       send(bytes);
     };
     for (let nth = 0; nth < 100; nth++) a.network.send(timeoutNow(a, b, nth), null);
-    await world.run(20);
+    await harness.run(20);
     expect([sends, b.messages.length]).toEqual([1, 101]);
   });
 
   test("a node reconnects to a peer with backoff after the connection drops", async () => {
-    const world = new Loopback();
-    const a = new TestNode(world, "a");
-    const b = new TestNode(world, "b");
+    const harness = new Loopback();
+    const a = new TestNode(harness, "a");
+    const b = new TestNode(harness, "b");
     a.network.setMembers([a, b]);
     let dials = 0;
-    world.listen("b:4002", () => {
+    harness.listen("b:4002", () => {
       dials++;
       return { received: () => {}, drained: () => {}, closed: () => {} };
     });
     for (let atMs = 0; atMs < 10_000; atMs += 100) {
-      world.pairs[0]?.cut();
+      harness.pairs[0]?.cut();
       a.network.send(timeoutNow(a, b), null);
-      await world.run(100);
+      await harness.run(100);
     }
     expect(dials).toBeGreaterThan(8);
     expect(dials).toBeLessThan(20);
     await b.network.listen();
     a.network.send(timeoutNow(a, b, 99), null);
-    await world.run(1200);
+    await harness.run(1200);
     expect(b.messages.at(-1)?.term).toBe(99);
   });
 
   test("a node backs off from a peer whose connection drops as soon as it opens", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     let breaks = 0;
     for (let atMs = 0; atMs < 10_000; atMs += 5) {
       if (b.network.stats.inbound > 0) {
         breaks++;
-        world.pairs[0]?.cut();
+        harness.pairs[0]?.cut();
       }
       a.network.send(timeoutNow(a, b), null);
-      await world.run(5);
+      await harness.run(5);
     }
     expect(breaks).toBeGreaterThan(8);
     expect(breaks).toBeLessThan(40);
   });
 
   test("a node redials a lost peer immediately, and reports it as stopped once if nothing listens", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     a.network.send(timeoutNow(a, b), null);
-    await world.run(2000);
-    world.pairs[0]?.cut();
-    await world.run(30);
+    await harness.run(2000);
+    harness.pairs[0]?.cut();
+    await harness.run(30);
     expect([a.gone, b.network.stats.inbound]).toEqual([[], 1]);
-    await world.run(2000);
+    await harness.run(2000);
     b.network.close();
-    await world.run(30);
+    await harness.run(30);
     expect(a.gone).toEqual(["b"]);
-    await world.run(10_000);
+    await harness.run(10_000);
     expect(a.gone).toEqual(["b"]);
   });
 
   test("a Raft message that waited too long for a connection is dropped", async () => {
-    const world = new Loopback();
-    const a = new TestNode(world, "a");
-    const b = new TestNode(world, "b");
+    const harness = new Loopback();
+    const a = new TestNode(harness, "a");
+    const b = new TestNode(harness, "b");
     a.network.setMembers([a, b]);
     a.network.send(timeoutNow(a, b, 1), null);
-    await world.run(5000);
+    await harness.run(5000);
     await b.network.listen();
-    await world.run(5000);
+    await harness.run(5000);
     expect(b.messages).toEqual([]);
     expect(a.network.stats.dropped).toBe(1);
     a.network.send(timeoutNow(a, b, 2), null);
-    await world.run(100);
+    await harness.run(100);
     expect(b.messages.map(({ term }) => term)).toEqual([2]);
   });
 
   test("a peer connection that is silent for 5 s is closed and replaced", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     a.network.send(timeoutNow(a, b), null);
-    await world.run(100);
-    world.conduct.silent = true;
+    await harness.run(100);
+    harness.conduct.silent = true;
     for (let nth = 0; nth < 80; nth++) {
       a.network.send(timeoutNow(a, b), null);
-      await world.run(100);
+      await harness.run(100);
     }
     expect(a.log.some((line) => line.includes("no sign of life for 5 s"))).toBe(true);
-    world.conduct.silent = false;
+    harness.conduct.silent = false;
     for (let nth = 0; nth < 60; nth++) {
       a.network.send(timeoutNow(a, b, 5), null);
-      await world.run(100);
+      await harness.run(100);
     }
     expect(b.messages.at(-1)?.term).toBe(5);
     // The new link has replaced the old one.
@@ -173,95 +173,95 @@ describe("Raft messages", () => {
   });
 
   test("a healthy peer connection stays open, whether it is busy or idle", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     for (let nth = 0; nth < 300; nth++) {
       a.network.send(timeoutNow(a, b), null);
-      await world.run(100);
+      await harness.run(100);
     }
-    await world.run(60_000);
+    await harness.run(60_000);
     a.network.send(timeoutNow(a, b), null);
-    await world.run(1000);
+    await harness.run(1000);
     expect([b.messages.length, a.log.length, b.log.length]).toEqual([301, 0, 0]);
   });
 
   test("Raft messages are dropped when a stalled connection's send buffer is full", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     a.network.send(timeoutNow(a, b), null);
-    await world.run(100);
-    world.conduct.stalled = true;
+    await harness.run(100);
+    harness.conduct.stalled = true;
     for (let nth = 1; nth <= 40; nth++) {
       a.network.send(...entries(a, b, nth, new Uint8Array(1024 * 1024)));
-      await world.run(1);
+      await harness.run(1);
     }
     expect(a.network.stats.dropped).toBeGreaterThan(20);
-    world.conduct.stalled = false;
-    await world.run(100);
+    harness.conduct.stalled = false;
+    await harness.run(100);
     expect(b.messages.length).toBe(41 - a.network.stats.dropped);
   });
 
   test("a heartbeat bypasses a Raft connection that is blocked by entries, but never dials an unconnected peer", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     const [message] = entries(a, b, 1, new Uint8Array(0));
     if (message.type !== "append-entries") throw new Error("a heartbeat");
     a.network.sendAhead(message);
-    await world.run(50);
+    await harness.run(50);
     expect([b.calls, a.network.stats.callClients]).toEqual([[], 0]);
     a.network.send(timeoutNow(a, b), null);
-    await world.run(20);
-    const link = world.pairs[0]?.dialler;
+    await harness.run(20);
+    const link = harness.pairs[0]?.dialler;
     if (link === undefined) throw new Error("a connection");
     link.send = () => {};
     a.network.send(...entries(a, b, 1, new Uint8Array(1000)));
     a.network.sendAhead(message);
-    await world.run(50);
+    await harness.run(50);
     expect([b.calls, b.messages.length]).toEqual([["heartbeat"], 1]);
   });
 
   test("a node replies to a non-member at the address from its handshake", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     b.network.setMembers([]);
     b.network.send(timeoutNow(b, a), null);
-    await world.run(10);
+    await harness.run(10);
     expect([a.messages.length, b.network.stats.dropped]).toEqual([0, 1]);
     a.network.send(timeoutNow(a, b), null);
-    await world.run(10);
+    await harness.run(10);
     b.network.send(timeoutNow(b, a), null);
-    await world.run(10);
+    await harness.run(10);
     expect([a.messages.length, b.network.stats.links]).toEqual([1, 1]);
-    await world.run(61_000);
+    await harness.run(61_000);
     expect(b.network.stats.links).toBe(0);
   });
 
   test("a node closes its connection to a peer that is removed from the cluster", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     a.network.send(timeoutNow(a, b), null);
-    await world.run(10);
+    await harness.run(10);
     expect(b.network.stats.inbound).toBe(1);
     a.network.setMembers([a]);
-    await world.run(10);
+    await harness.run(10);
     expect([a.network.stats.links, b.network.stats.inbound]).toEqual([0, 0]);
   });
 });
 
 describe("admission of peers", () => {
   test("nodes of different clusters reject each other's Raft messages and RPCs", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     a.clusterId = "another";
     a.network.send(timeoutNow(a, b), null);
     const result = watched(a.network.call("b:4002", "node-meta", {}, withTimeout));
-    await world.run(1500);
+    await harness.run(1500);
     const reason = "b:4002 belongs to another cluster";
     expect(result.value).toEqual({ type: "unsent", reason, fault: "other-cluster" });
     expect(b.messages).toEqual([]);
@@ -269,19 +269,19 @@ describe("admission of peers", () => {
     a.clusterId = null;
     b.answers["node-meta"] = () => ({ type: "answered", value: meta, body: null });
     const again = watched(a.network.call("b:4002", "node-meta", {}, withTimeout));
-    await world.run(50);
+    await harness.run(50);
     expect(again.value?.type).toBe("answered");
     // The node has joined another cluster since.
     a.clusterId = "another";
     b.clusterId = "cluster";
     const third = watched(a.network.call("b:4002", "node-meta", {}, withTimeout));
-    await world.run(50);
+    await harness.run(50);
     expect(third.value?.type).toBe("answered");
   });
 
   test("a node sends nothing to a member whose data directory ID differs from the configured one", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     for (const node of [a, b]) node.dataDirId = "1";
     const know = (node: TestNode, { id, address }: TestNode, dataDirId: string) =>
@@ -290,14 +290,14 @@ describe("admission of peers", () => {
     know(b, a, "1");
     a.network.send(timeoutNow(a, b), null);
     b.network.send(timeoutNow(b, a), null);
-    await world.run(100);
+    await harness.run(100);
     expect([a.messages.length, b.messages.length]).toEqual([1, 1]);
     // The data directory ID was different, or unknown, when the connection was made.
     b.dataDirId = "2";
     a.network.send(timeoutNow(a, b), null);
-    await world.run(3_000);
+    await harness.run(3_000);
     a.network.send(timeoutNow(a, b), null);
-    await world.run(3_000);
+    await harness.run(3_000);
     expect(b.messages.length).toBe(1);
     expect(a.log).toContain(
       "can't reach node b at b:4002: b:4002 has a different data directory than the member with its ID",
@@ -305,25 +305,25 @@ describe("admission of peers", () => {
     know(a, b, "2");
     expect(a.network.stats.inbound).toBe(0);
     a.network.send(timeoutNow(a, b), null);
-    await world.run(100);
+    await harness.run(100);
     expect(b.messages.length).toBe(2);
   });
 
   test("a node that doesn't yet know that a member was replaced sends it only Raft responses", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     a.dataDirId = "1";
     b.dataDirId = "new";
     a.network.setMembers([{ id: b.id, address: b.address, dataDirId: "old" }]);
     b.network.setMembers([{ id: a.id, address: a.address, dataDirId: "1" }]);
     b.network.send(timeoutNow(b, a), null);
-    await world.run(100);
+    await harness.run(100);
     expect(a.messages.length).toBe(1);
     const { from, to, term } = timeoutNow(a, b);
     a.network.send({ from, to, term, type: "request-vote-response", voteGranted: true }, null);
     a.network.send(timeoutNow(a, b), null);
-    await world.run(3_000);
+    await harness.run(3_000);
     expect(b.messages.map(({ type }) => type)).toEqual(["request-vote-response"]);
   });
 
@@ -336,42 +336,42 @@ describe("admission of peers", () => {
     };
 
     async function moved() {
-      const world = new Loopback();
-      const [a, b] = await nodesOf(world, "a", "b");
+      const harness = new Loopback();
+      const [a, b] = await nodesOf(harness, "a", "b");
       if (a === undefined || b === undefined) throw new Error("two nodes");
       a.network.setMembers([{ id: b.id, address: "old:4002" }]);
       b.network.send(timeoutNow(b, a), null);
-      await world.run(100);
+      await harness.run(100);
       expect(a.messages.length).toBe(1);
       const sendVote = async (): Promise<void> => {
         const { from, to, term } = timeoutNow(a, b);
         a.network.send({ from, to, term, type: "request-vote-response", voteGranted: true }, null);
-        await world.run(3_000);
+        await harness.run(3_000);
       };
-      return { world, a, b, sendVote, received: () => b.messages.map(({ type }) => type) };
+      return { harness, a, b, sendVote, received: () => b.messages.map(({ type }) => type) };
     }
 
     test("a leader at an unknown new address gets AppendEntries responses, but no votes", async () => {
-      const { world, a, b, sendVote, received } = await moved();
+      const { harness, a, b, sendVote, received } = await moved();
       await sendVote();
       a.network.send(appended(a, b, 1), null);
-      await world.run(100);
+      await harness.run(100);
       expect(received()).toEqual(["append-entries-response"]);
     });
 
     test("Raft responses go to a member's configured address if it is reachable, even if it advertises another", async () => {
-      const world = new Loopback();
-      const [a, b] = await nodesOf(world, "a", "b");
+      const harness = new Loopback();
+      const [a, b] = await nodesOf(harness, "a", "b");
       if (a === undefined || b === undefined) throw new Error("two nodes");
-      const elsewhere = new TestNode(world, "b", { address: "a:9" });
+      const elsewhere = new TestNode(harness, "b", { address: "a:9" });
       b.network.close();
       await elsewhere.network.listen();
       elsewhere.network.setMembers([a]);
       elsewhere.network.send(timeoutNow(b, a), null);
-      await world.run(100);
+      await harness.run(100);
       for (let round = 1; round <= 2; round++) {
         a.network.send(appended(a, b, round), null);
-        await world.run(3_000);
+        await harness.run(3_000);
       }
       expect(elsewhere.messages.map(({ type }) => type)).toContain("append-entries-response");
       expect(a.network.addressOf(b.id)).toBe("b:4002");
@@ -395,23 +395,23 @@ describe("admission of peers", () => {
   });
 
   test("no Raft message is sent to an address whose node has an unexpected ID", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     a.network.setMembers([{ id: nodeId("c"), address: "b:4002" }]);
     a.network.send({ ...timeoutNow(a, b), to: nodeId("c") }, null);
-    await world.run(100);
+    await harness.run(100);
     expect(b.messages).toEqual([]);
     expect(a.log[0]).toMatch(/b:4002 is node b, not c$/);
   });
 
   test("a node accepts Raft messages only from peers with its cluster ID, which a joining node learns on contact", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     b.clusterId = null;
     b.network.send(timeoutNow(b, a), null);
-    await world.run(1_500);
+    await harness.run(1_500);
     expect([a.messages, b.log]).toEqual([
       [],
       ["can't reach node a at a:4002: a:4002 accepts only members of its cluster"],
@@ -424,22 +424,22 @@ describe("admission of peers", () => {
     const describe = () => watched(b.network.call("a:4002", "snapshot-describe", pages, withTimeout));
     const before = describe();
     a.network.send(timeoutNow(a, b), null);
-    await world.run(100);
+    await harness.run(100);
     b.network.send(timeoutNow(b, a), null);
     const after = describe();
-    await world.run(1_500);
+    await harness.run(1_500);
     expect([a.messages.length, b.messages.length]).toEqual([1, 1]);
     const refused = (message: string) => ({ type: "failed", error: { type: "refused", message } });
     expect([before.value, after.value]).toEqual([refused("null"), refused("Cluster cluster")]);
   });
 
   test("a node logs the ID mismatch when its own address is configured under another node ID", async () => {
-    const world = new Loopback();
-    const [a] = await nodesOf(world, "a");
+    const harness = new Loopback();
+    const [a] = await nodesOf(harness, "a");
     if (a === undefined) throw new Error("a node");
     a.network.setMembers([{ id: nodeId("z"), address: "a:4002" }]);
     a.network.send({ ...timeoutNow(a, a), to: nodeId("z") }, null);
-    await world.run(100);
+    await harness.run(100);
     expect(a.log[0]).toMatch(/a:4002 is node a, not z$/);
   });
 
@@ -448,16 +448,16 @@ describe("admission of peers", () => {
       [bytesOf("HTTP/1.1 400 Bad Request\r\n\r\n"), /^web:80 appears to be serving HTTP when it should be Raft$/],
       [new Uint8Array([0x15, 3, 3, 0, 2, 2, 70]), /^web:80 expects TLS: .*-cluster-key/],
     ] as const) {
-      const world = new Loopback();
-      world.pieceBytesMax = 3;
-      const [a] = await nodesOf(world, "a");
-      world.listen("web:80", (socket) => ({
+      const harness = new Loopback();
+      harness.pieceBytesMax = 3;
+      const [a] = await nodesOf(harness, "a");
+      harness.listen("web:80", (socket) => ({
         received: () => socket.send(answer.slice()),
         drained: () => {},
         closed: () => {},
       }));
       const result = watched(a?.network.call("web:80", "node-meta", {}, withTimeout) ?? Promise.reject());
-      await world.run(100);
+      await harness.run(100);
       expect(result.value).toEqual({
         type: "unsent",
         reason: expect.stringMatching(reason),
@@ -467,8 +467,8 @@ describe("admission of peers", () => {
   });
 
   test("the Raft port closes connections that speak another protocol, without responding", async () => {
-    const world = new Loopback();
-    const [a] = await nodesOf(world, "a");
+    const harness = new Loopback();
+    const [a] = await nodesOf(harness, "a");
     for (const words of [
       bytesOf("GET /status HTTP/1.1\r\n\r\n"),
       bytesOf("QUOLITE/2"),
@@ -486,51 +486,51 @@ describe("admission of peers", () => {
           heard.closed++;
         },
       };
-      const socket = world.peers().dial({ host: "a", port: 4002, timeoutMs: 1000, tls: null }, events);
-      await world.run(100);
+      const socket = harness.peers().dial({ host: "a", port: 4002, timeoutMs: 1000, tls: null }, events);
+      await harness.run(100);
       expect(heard).toEqual({ bytes: 0, closed: 1 });
     }
     expect([a?.network.stats.inbound, a?.network.stats.refused]).toEqual([0, 4]);
   });
 
   test("the Raft port drops connections without a handshake after ten seconds, or earlier to admit a real peer", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     const silent = { opened: () => {}, received: () => {}, drained: () => {}, closed: () => {} };
     for (let nth = 0; nth < 600; nth++)
-      world.peers().dial({ host: "b", port: 4002, timeoutMs: 1000, tls: null }, silent);
+      harness.peers().dial({ host: "b", port: 4002, timeoutMs: 1000, tls: null }, silent);
     a.network.send(timeoutNow(a, b), null);
-    await world.run(100);
+    await harness.run(100);
     expect([b.network.stats.inbound, b.messages.length]).toEqual([512, 1]);
-    await world.run(10_000);
+    await harness.run(10_000);
     expect(b.network.stats.inbound).toBe(1);
   });
 
   test("a Raft message with a wrong sender ID, or garbage, closes only that connection", async () => {
-    const world = new Loopback();
-    const [a, b] = await nodesOf(world, "a", "b");
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
     if (a === undefined || b === undefined) throw new Error("two nodes");
     a.network.send({ ...timeoutNow(a, b), from: nodeId("z") }, null);
-    await world.run(100);
+    await harness.run(100);
     expect(b.messages).toEqual([]);
     a.network.send(timeoutNow(a, b), null);
-    await world.run(100);
+    await harness.run(100);
     expect(b.messages.length).toBe(1);
-    world.pairs[0]?.dialler.send(new Uint8Array(100).fill(255));
-    await world.run(100);
+    harness.pairs[0]?.dialler.send(new Uint8Array(100).fill(255));
+    await harness.run(100);
     expect([b.network.stats.malformed, b.network.stats.inbound]).toEqual([2, 0]);
     a.network.send(timeoutNow(a, b), null);
-    await world.run(100);
+    await harness.run(100);
     expect(b.messages.length).toBe(2);
   });
 });
 
 test("the simulated peer network is deterministic for a given seed", async () => {
   const run = async (): Promise<unknown> => {
-    const world = new Loopback(7);
-    world.pieceBytesMax = 100;
-    const nodes = await nodesOf(world, "a", "b", "c");
+    const harness = new Loopback(7);
+    harness.pieceBytesMax = 100;
+    const nodes = await nodesOf(harness, "a", "b", "c");
     const seen: unknown[] = [];
     for (const node of nodes) {
       node.answers.load = async ({ body }) => ({
@@ -547,13 +547,13 @@ test("the simulated peer network is deterministic for a given seed", async () =>
           const body = round % 2 === 0 ? source(round, 100).stream : new Uint8Array(round * 100);
           from.network
             .call(to.address, "load", {}, { timeoutMs: 100, body })
-            .then((result) => seen.push([world.nowMs, from.id, to.id, result.type]));
+            .then((result) => seen.push([harness.nowMs, from.id, to.id, result.type]));
         }
       }
-      if (world.prng.chance(1, 4)) world.pairs[world.prng.below(world.pairs.length)]?.cut();
-      await world.run(7);
+      if (harness.prng.chance(1, 4)) harness.pairs[harness.prng.below(harness.pairs.length)]?.cut();
+      await harness.run(7);
     }
-    await world.run(5000);
+    await harness.run(5000);
     return [seen, nodes.map((node) => [node.messages, node.log, node.network.stats])];
   };
   const first = await run();

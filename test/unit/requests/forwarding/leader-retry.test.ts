@@ -17,7 +17,7 @@ const members = [n1, n2, n3].map((id) => ({ id, address: addressOf(id), voter: t
 
 /** Node n1 of three, with a simulated clock. */
 class Node {
-  readonly world = new Loopback();
+  readonly harness = new Loopback();
   readonly cluster: ClusterState;
   readonly watch: LeaderWatch;
   readonly stop = new AbortController();
@@ -26,7 +26,7 @@ class Node {
 
   constructor(configuration = { members }) {
     this.cluster = new ClusterState(n1, configuration);
-    this.watch = new LeaderWatch(this.cluster, this.world.clock, this.world.timers, waitMsMax);
+    this.watch = new LeaderWatch(this.cluster, this.harness.clock, this.harness.timers, waitMsMax);
   }
 
   lead(leader: NodeId | null): void {
@@ -38,9 +38,9 @@ class Node {
     answers: Readonly<Record<string, (nowMs: number) => Attempt<string>>>,
     timeoutMs = 30_000,
   ): Promise<LeaderResult<string>> {
-    const startMs = this.world.nowMs;
+    const startMs = this.harness.nowMs;
     const call = async (id: NodeId): Promise<Attempt<string>> => {
-      const atMs = this.world.nowMs - startMs;
+      const atMs = this.harness.nowMs - startMs;
       this.called.push(`${id}@${atMs}`);
       return answers[id]?.(atMs) ?? { type: "done", value: `by ${id}` };
     };
@@ -60,7 +60,7 @@ async function within<T>(node: Node, forMs: number, promise: Promise<T>): Promis
   promise.then((value) => {
     settled = { value };
   });
-  await node.world.run(forMs);
+  await node.harness.run(forMs);
   if (settled === null) throw new Error("not settled in time");
   return promise;
 }
@@ -82,7 +82,7 @@ describe("a request for the leader", () => {
   test("after a restart, a request waits for a leader for as long as an election takes", async () => {
     const node = new Node();
     const end = node.run({});
-    await node.world.run(700);
+    await node.harness.run(700);
     node.lead(n2);
     expect(await within(node, 0, end)).toEqual({ type: "done", value: "by n2" });
     const alone = new Node();
@@ -95,7 +95,7 @@ describe("a request for the leader", () => {
     const latest = { configuration: { members }, index: logIndex(1) };
     node.cluster.setConfiguration({ type: "tell-configuration", latest, joining: null });
     const end = node.run({});
-    await node.world.run(700);
+    await node.harness.run(700);
     node.lead(n2);
     expect(await within(node, 0, end)).toEqual({ type: "done", value: "by n2" });
   });
@@ -105,7 +105,7 @@ describe("a request for the leader", () => {
     node.lead(n2);
     node.lead(null);
     const end = node.run({});
-    await node.world.run(700);
+    await node.harness.run(700);
     node.lead(n3);
     expect(await within(node, 0, end)).toEqual({ type: "done", value: "by n3" });
   });
@@ -114,7 +114,7 @@ describe("a request for the leader", () => {
     const node = new Node();
     node.lead(n2);
     node.lead(null);
-    await node.world.run(1_500);
+    await node.harness.run(1_500);
     expect(await within(node, 500, node.run({}))).toEqual({ type: "no-leader" });
     expect(await within(node, 0, node.run({}))).toEqual({ type: "no-leader" });
   });
@@ -161,7 +161,7 @@ describe("a request for the leader", () => {
     const node = new Node();
     node.lead(n2);
     const end = node.run({ n2: () => refused() });
-    await node.world.run(10);
+    await node.harness.run(10);
     node.lead(n3);
     expect(await within(node, 0, end)).toEqual({ type: "done", value: "by n3" });
   });
@@ -172,9 +172,9 @@ describe("a request for the leader", () => {
     const unanswered = { type: "unanswered", reason: "broken pipe" } as const;
     const tries = [unanswered, refused(), unanswered];
     const end = node.run({ n2: () => tries.shift() ?? refused() }, 10_000);
-    await node.world.run(3_000);
+    await node.harness.run(3_000);
     node.lead(null);
-    await node.world.run(6_900);
+    await node.harness.run(6_900);
     expect(await within(node, 100, end)).toEqual({ type: "unknown", reason: "broken pipe" });
   });
 
@@ -182,9 +182,9 @@ describe("a request for the leader", () => {
     const node = new Node();
     node.lead(n2);
     const end = node.run({ n2: () => ({ type: "unanswered", reason: "broken pipe" }) }, 30_000);
-    await node.world.run(10);
+    await node.harness.run(10);
     node.lead(null);
-    await node.world.run(8_000);
+    await node.harness.run(8_000);
     node.lead(n3);
     expect(await within(node, 0, end)).toEqual({ type: "done", value: "by n3" });
   });
@@ -193,7 +193,7 @@ describe("a request for the leader", () => {
     const node = new Node();
     node.lead(n2);
     const end = node.run({ n2: () => ({ type: "unanswered", reason: "cancelled" }) });
-    await node.world.run(10);
+    await node.harness.run(10);
     node.stop.abort();
     expect(await within(node, 0, end)).toEqual({ type: "unknown", reason: "cancelled" });
   });
@@ -203,7 +203,7 @@ describe("a request for the leader", () => {
     node.lead(n2);
     node.lead(null);
     const end = node.run({});
-    await node.world.run(10);
+    await node.harness.run(10);
     node.stop.abort();
     expect(await within(node, 0, end)).toEqual({ type: "gone" });
   });

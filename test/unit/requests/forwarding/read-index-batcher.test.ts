@@ -6,8 +6,8 @@ import { Loopback } from "../../peers/transport/loopback.ts";
 
 /** A leader that responds when the test calls `answer`. */
 class Leader {
-  readonly world = new Loopback();
-  readonly batcher = new ReadIndexBatcher<number>(this.world.timers);
+  readonly harness = new Loopback();
+  readonly batcher = new ReadIndexBatcher<number>(this.harness.timers);
   readonly calls: { readonly limitMs: number; answer(attempt: Attempt<number>): void }[] = [];
 
   index(limitMs = 1000, signal = new StopSwitch(), key = "n1"): Promise<Attempt<number>> {
@@ -66,7 +66,7 @@ describe("calls for a read index", () => {
     const [long, short, stopped] = [leader.index(1000), leader.index(100), leader.index(1000, signal)];
     signal.stop();
     expect((await stopped).type).toBe("refused");
-    await leader.world.run(100);
+    await leader.harness.run(100);
     expect((await short).type).toBe("refused");
     await leader.answer(done(3));
     expect(await long).toEqual(done(3));

@@ -39,7 +39,7 @@ const workWith = (options: Partial<typeof plainOptions> = {}): StatementWork => 
 });
 
 /** Formats an outcome as its type and text. */
-function saidBy(reply: IdempotentResult): string {
+function outputOf(reply: IdempotentResult): string {
   if ("reason" in reply) return `${reply.type}: ${reply.reason}`;
   if (reply.type === "json") return new TextDecoder().decode(reply.body);
   return "message" in reply ? `${reply.type}: ${reply.message}` : reply.type;
@@ -55,7 +55,7 @@ beforeEach(() => {
 });
 
 const run = async (ticket = tokenOf(), caller: ConnectionInfo = new Caller(), work = workWith()): Promise<string> =>
-  saidBy(await keyed.run(work, ticket, caller));
+  outputOf(await keyed.run(work, ticket, caller));
 
 /** Completes the current write, and logs an entry with its ID if it changed something. */
 function executed(index: number | null, text = answerText): void {

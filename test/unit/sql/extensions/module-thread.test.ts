@@ -6,12 +6,12 @@ import { afterAll, expect, onTestFinished, test } from "vitest";
 import { importMsMax, ModuleThread } from "../../../../src/core/sql/extensions/module-thread.ts";
 import { ports } from "../../../../src/runtime/node/ports.ts";
 
-const home = mkdtempSync(join(tmpdir(), "quolite-modules-"));
-afterAll(() => rmSync(home, { recursive: true }));
+const tempDir = mkdtempSync(join(tmpdir(), "quolite-modules-"));
+afterAll(() => rmSync(tempDir, { recursive: true }));
 
 /** Returns the URL of a module with this code. */
 function moduleOf(code: string): string {
-  const path = join(home, `module${modules++}.mjs`);
+  const path = join(tempDir, `module${modules++}.mjs`);
   writeFileSync(path, code);
   return pathToFileURL(path).href;
 }

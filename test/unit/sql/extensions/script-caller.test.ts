@@ -13,9 +13,9 @@ import { database, refusal, rows, startSqlite } from "../sqlite/sqlite-fixture.t
 
 const { workers } = nodePorts;
 
-const home = mkdtempSync(join(tmpdir(), "quolite-caller-"));
-afterAll(() => rmSync(home, { recursive: true }));
-const path = join(home, "own.mjs");
+const tempDir = mkdtempSync(join(tmpdir(), "quolite-caller-"));
+afterAll(() => rmSync(tempDir, { recursive: true }));
+const path = join(tempDir, "own.mjs");
 writeFileSync(
   path,
   `let calls = 0;

@@ -13,8 +13,8 @@ import { ports } from "../../../../src/runtime/node/ports.ts";
 import { MemorySnapshots } from "../sqlite/memory-store.ts";
 import { database, prepare, refusal, rows, startSqlite, stepAll, type Value } from "../sqlite/sqlite-fixture.ts";
 
-const home = mkdtempSync(join(tmpdir(), "quolite-scripts-"));
-afterAll(() => rmSync(home, { recursive: true }));
+const tempDir = mkdtempSync(join(tmpdir(), "quolite-scripts-"));
+afterAll(() => rmSync(tempDir, { recursive: true }));
 
 /** Imports modules in this thread, because starting a worker for each test is slow. */
 const workers: Workers = {
@@ -29,8 +29,8 @@ const readPath = (path: string) => readExtensions({ ...ports, workers }, [path],
 
 /** Writes a module and reads it like a file of `-extensions-path`. */
 async function read(name: string, code: string | Uint8Array) {
-  writeFileSync(join(home, name), code);
-  return readPath(join(home, name));
+  writeFileSync(join(tempDir, name), code);
+  return readPath(join(tempDir, name));
 }
 
 async function start(name: string, code: string) {
@@ -40,7 +40,7 @@ async function start(name: string, code: string) {
 }
 
 test("JavaScript SQL functions receive and return every SQL type, and invalid results become errors", async () => {
-  writeFileSync(join(home, "kinds.mjs"), "export const kind = (value) => value?.constructor?.name ?? 'none';");
+  writeFileSync(join(tempDir, "kinds.mjs"), "export const kind = (value) => value?.constructor?.name ?? 'none';");
   const code = `import { kind } from "./kinds.mjs";
     export async function register(db) {
       db.function("kind", kind);
@@ -109,10 +109,10 @@ test("JavaScript aggregates keep separate state for each group, and work as wind
 
 test("a JavaScript aggregate keeps no state for an empty window frame, which SQLite never finalizes", async () => {
   writeFileSync(
-    join(home, "sum.mjs"),
+    join(tempDir, "sum.mjs"),
     "export const register = (db) => db.aggregate('sum_of', { start: 0, step: (a, b) => a + b });",
   );
-  const run = runnerFor(await loadScripts([pathToFileURL(join(home, "sum.mjs")).href]));
+  const run = runnerFor(await loadScripts([pathToFileURL(join(tempDir, "sum.mjs")).href]));
   const call = (step: "value" | "final", isNew: boolean) => run(["sum_of/1", [], { number: 1, step, isNew }]);
   expect(call("value", true)).toBe(0n);
   expect(() => call("final", false)).toThrow("its thread has ended");
@@ -159,8 +159,8 @@ test.each([
 });
 
 test("an extension directory may contain helper modules, node_modules and unrelated files", async () => {
-  const folder = join(home, "folder");
-  mkdirSync(join(folder, "node_modules/two"), { recursive: true });
+  const dir = join(tempDir, "folder");
+  mkdirSync(join(dir, "node_modules/two"), { recursive: true });
   const contents = {
     "node_modules/two/index.js": "module.exports = 2;",
     "node_modules/two/package.json": '{ "name": "two", "version": "1.0.0" }',
@@ -171,8 +171,8 @@ test("an extension directory may contain helper modules, node_modules and unrela
       import two from "two";
       export const register = (db) => db.function("three", () => one + two);`,
   };
-  for (const [name, content] of Object.entries(contents)) writeFileSync(join(folder, name), content);
-  const found = await readPath(folder);
+  for (const [name, content] of Object.entries(contents)) writeFileSync(join(dir, name), content);
+  const found = await readPath(dir);
   if (!found.ok) throw new Error(found.error);
   expect(found.value.map(({ name }) => name)).toEqual(["three.js"]);
   const { writer } = database(

@@ -74,14 +74,14 @@ test("the Hrana parser returns the same statements regardless of whitespace, esc
   const named = fc.array(fc.record({ name: text, value }), short);
   const statements = fc.array(fc.record({ sql, args: fc.array(value, short), named_args: named }), short);
   fc.assert(
-    fc.property(statements, statements, sql, fc.infiniteStream(fc.nat()), (singles, steps, stored, dice) => {
+    fc.property(statements, statements, sql, fc.infiniteStream(fc.nat()), (singles, steps, stored, rng) => {
       const requests = [
         ...singles.map((stmt) => ({ type: "execute", stmt })),
         { type: "batch", batch: { steps: steps.map((stmt) => ({ stmt, condition: { type: "is_autocommit" } })) } },
         { type: "sequence", sql: null, sql_id: 7 },
       ];
       const baton = encodeBaton({ ...newStream, texts: new Map([[7, stored]]) });
-      const body = spelt({ baton, requests }, () => dice.next().value);
+      const body = spelt({ baton, requests }, () => rng.next().value);
       expect(parse(body)).toEqual([...singles, ...steps, { sql: stored, args: [], named_args: [] }]);
     }),
     { numRuns: 300 },

@@ -2,7 +2,7 @@ import { isUtf8 } from "node:buffer";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
-import { Dice } from "../../../support/rng.ts";
+import { Rng } from "../../../support/rng.ts";
 import { bodyOf, type Options, show, startSqlite, TestDatabase } from "../executor/database.ts";
 
 const database = new TestDatabase(await startSqlite());
@@ -30,13 +30,12 @@ function expectedOf(column: readonly Value[], { blobArray }: Options) {
 }
 
 test("random untyped columns are encoded identically when streamed, buffered, after an error and from RETURNING", () => {
-  const dice = new Dice(1, "untyped columns");
+  const rng = new Rng(1, "untyped columns");
   database.execute(["CREATE TABLE t(a, b, c)"]);
   for (let round = 0; round < 200; round++) {
-    const options = { pretty: dice.chance(0.5), blobArray: dice.chance(0.5), associative: dice.chance(0.5) };
-    const length = 1 + dice.below(6);
-    const draw = (): Value =>
-      dice.chance(0.8) ? (blobs[dice.below(blobs.length)] ?? null) : dice.pick([null, 7, "A"]);
+    const options = { pretty: rng.chance(0.5), blobArray: rng.chance(0.5), associative: rng.chance(0.5) };
+    const length = 1 + rng.below(6);
+    const draw = (): Value => (rng.chance(0.8) ? (blobs[rng.below(blobs.length)] ?? null) : rng.pick([null, 7, "A"]));
     const columns = [0, 1, 2].map(() => Array.from({ length }, draw));
     const rows = Array.from({ length }, (_, row) => `(${columns.map((column) => literalOf(column[row] ?? null))})`);
     const insert = `INSERT INTO t VALUES ${rows} RETURNING *`;

@@ -4,13 +4,13 @@ import { type LogIndex, logIndex, Prng } from "../../../../src/core/base/mod.ts"
 import { FileError } from "../../../../src/core/ports/mod.ts";
 import type { FoundPieces, LaterPieces } from "../../../../src/core/storage/archive/row-archive.ts";
 import { type ArchiveCommand, RowArchiver } from "../../../../src/core/storage/archive/row-archiver.ts";
-import { changesFolder, logFolder, rowFilePath } from "../../../../src/core/storage/files/paths.ts";
-import { InspectedFolder } from "../../../../src/core/storage/inspection/inspected-folder.ts";
+import { changesDir, logDir, rowFilePath } from "../../../../src/core/storage/files/paths.ts";
+import { InspectedDir } from "../../../../src/core/storage/inspection/inspected-folder.ts";
 import { segmentHeaderBytes } from "../../../../src/core/storage/log/mod.ts";
 import type { RowPosition } from "../../../../src/core/storage/rows/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 import { expectChanges, type LoggedEntry, RowsLog, startAt } from "../files/rows-fixture.ts";
-import { folder, hasher, mustDo, mustOpen, openStorage } from "../files/storage-fixture.ts";
+import { dir, hasher, mustDo, mustOpen, openStorage } from "../files/storage-fixture.ts";
 import { blobChange, changes, type EncodedChange } from "../rows/changes-fixture.ts";
 
 const mebibyte = 1024 * 1024;
@@ -54,8 +54,8 @@ class Node {
 
   /** Starts again after a power loss, or after a SIGKILL if `seed` is null. */
   restart(seed: number | null): void {
-    const dice = new Prng(seed ?? 1);
-    if (seed !== null) this.files.crash(() => dice.below(1000) / 1000);
+    const rng = new Prng(seed ?? 1);
+    if (seed !== null) this.files.crash(() => rng.below(1000) / 1000);
     this.log.reopen();
     this.archiver = this.#start();
   }
@@ -68,7 +68,7 @@ class Node {
   }
 
   #start(): RowArchiver {
-    return new RowArchiver({ files: this.files, folder, hasher, log: (text) => this.told.push(text) });
+    return new RowArchiver({ files: this.files, dir, hasher, log: (text) => this.told.push(text) });
   }
 }
 
@@ -149,7 +149,7 @@ describe("reading the row change archive", () => {
       node.files.failAt = Number.POSITIVE_INFINITY;
       node.restart(null);
       node.checkpoint();
-      node.files.syncFolder(logFolder(folder));
+      node.files.syncDir(logDir(dir));
       node.files.crash(() => 0);
       node.restart(null);
       node.expectAll();
@@ -173,7 +173,7 @@ describe("damage and gaps in the row change archive", () => {
   for (let nth = 0; nth < 4; nth++) small.log.append({ type: "rows", changes: blobs(nth, 3 + nth), cuts: [] });
   small.checkpoint();
   small.log.append({ type: "rows", changes: blobs(2, 5), cuts: [] });
-  const path = rowFilePath(folder, logIndex(1));
+  const path = rowFilePath(dir, logIndex(1));
   const whole = small.files.bytes(path);
 
   /** Reads everything that a node with this file still has. */
@@ -220,7 +220,7 @@ describe("damage and gaps in the row change archive", () => {
   test("inspecting a data directory detects a corrupt change archive file without writing anything", () => {
     const files = new FaultyFiles();
     mustOpen(openStorage(files, 8192)).close();
-    const check = () => mustDo(InspectedFolder.open(files, folder, hasher)).readChanges();
+    const check = () => mustDo(InspectedDir.open(files, dir, hasher)).readChanges();
     expect(check()).toBe(null);
     files.put(path, whole);
     expect(check()).toEqual({ after: 0, through: 4, sizeBytes: whole.length, damage: [] });
@@ -233,8 +233,8 @@ describe("damage and gaps in the row change archive", () => {
   test("a corrupt log segment leaves a reported gap in the change archive, and later changes are still archived", () => {
     const node = new Node();
     for (let nth = 0; nth < 3; nth++) node.log.append({ type: "rows", changes: blobs(1, 1_000), cuts: [] });
-    const [segment = ""] = node.files.list(logFolder(folder));
-    node.files.flip(`${logFolder(folder)}/${segment}`, segmentHeaderBytes + 1_500, 1);
+    const [segment = ""] = node.files.list(logDir(dir));
+    node.files.flip(`${logDir(dir)}/${segment}`, segmentHeaderBytes + 1_500, 1);
     expect(node.read(startAt(1))).toEqual({ type: "later", after: 3 });
     expect(node.told).toEqual([expect.stringMatching(/has no row changes of entries 2 to 3$/)]);
     for (let nth = 0; nth < 12; nth++) node.log.append({ type: "rows", changes: blobs(1, 1_000), cuts: [] });
@@ -259,8 +259,8 @@ describe("damage and gaps in the row change archive", () => {
     node.bytesMax = mebibyte;
     for (let nth = 0; nth < 12; nth++) node.log.append({ type: "rows", changes: blobs(1, 50_000), cuts: [] });
     node.expectAll();
-    const [, second = ""] = node.files.list(changesFolder(folder));
-    node.files.flip(`${changesFolder(folder)}/${second}`, 3000, 1);
+    const [, second = ""] = node.files.list(changesDir(dir));
+    node.files.flip(`${changesDir(dir)}/${second}`, 3000, 1);
     node.restart(null);
     expect(pieces(node.read(startAt(0))).end.index).toBeLessThan(4);
     const found = node.read(startAt(3));
@@ -278,9 +278,7 @@ describe("size limits of the row change archive", () => {
     }
   };
   const archiveBytes = ({ files }: Node): number =>
-    files
-      .list(changesFolder(folder))
-      .reduce((sum, name) => sum + files.bytes(`${changesFolder(folder)}/${name}`).length, 0);
+    files.list(changesDir(dir)).reduce((sum, name) => sum + files.bytes(`${changesDir(dir)}/${name}`).length, 0);
 
   test("the change archive evicts its oldest changes to stay within its size limit", () => {
     const node = new Node();
@@ -349,7 +347,7 @@ describe("size limits of the row change archive", () => {
     node.files.roomBytes = node.files.usedBytes();
     node.archiver.catchUp(node.command());
     node.files.roomBytes = Number.POSITIVE_INFINITY;
-    const [first = "", ...later] = node.files.list(logFolder(folder)).map((name) => `${logFolder(folder)}/${name}`);
+    const [first = "", ...later] = node.files.list(logDir(dir)).map((name) => `${logDir(dir)}/${name}`);
     const open = node.files.open.bind(node.files);
     const opened: string[] = [];
     node.files.open = (path, mode) => {
@@ -365,7 +363,7 @@ describe("size limits of the row change archive", () => {
     const node = new Node();
     append(node, 3, 10);
     node.archiver.remove();
-    expect(node.files.list(changesFolder(folder))).toEqual([]);
+    expect(node.files.list(changesDir(dir))).toEqual([]);
     node.log.append({ type: "unrecorded" });
     node.log.append({ type: "noop" });
     node.after = node.log.lastIndex;

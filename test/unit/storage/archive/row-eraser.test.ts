@@ -4,7 +4,7 @@ import { RowArchive } from "../../../../src/core/storage/archive/row-archive.ts"
 import { eraseDropped } from "../../../../src/core/storage/archive/row-eraser.ts";
 import { type ResetReason, RowDecoder, RowEncoder } from "../../../../src/core/storage/rows/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
-import { folder, hasher } from "../files/storage-fixture.ts";
+import { dir, hasher } from "../files/storage-fixture.ts";
 
 const table = {
   name: "t",
@@ -12,7 +12,7 @@ const table = {
   isInternal: false,
   columns: [{ name: "v", isVirtual: false, isReal: false, keyPosition: 1 }],
 };
-const options = () => ({ files: new FaultyFiles(), folder, hasher, log: () => undefined });
+const options = () => ({ files: new FaultyFiles(), dir, hasher, log: () => undefined });
 
 /** Adds an entry. A change is a database, empty for the first one, and a reset or the number that it inserts. */
 function append(archive: RowArchive, entry: string): void {

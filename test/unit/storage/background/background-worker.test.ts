@@ -23,16 +23,16 @@ import { makeImage } from "./image-fixture.ts";
 
 const cells = createCancelTokens();
 const cell: CancelToken = { slot: 0, key: 1 };
-let folder = "";
+let dir = "";
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "quolite-keeper-"));
+  dir = mkdtempSync(join(tmpdir(), "quolite-keeper-"));
   queueCancelToken(cells, cell);
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(dir, { recursive: true }));
 
 const startBackground = (files?: Files): WorkerDouble<ToBackground, FromBackground> =>
-  new WorkerDouble("background", { folder, cells, wasm, sqlBytesMax: 10_000 }, files);
+  new WorkerDouble("background", { dir, cells, wasm, sqlBytesMax: 10_000 }, files);
 
 let lastId = 0;
 async function upload(background: WorkerDouble<ToBackground, FromBackground>, image: Uint8Array, chunkBytes = 10_000) {
@@ -67,21 +67,21 @@ describe("database file uploads", () => {
         },
         warning: null,
       });
-      expect(readdirSync(folder)).toEqual(["image-1.sqlite", "image-1.sums"]);
-      expect(Buffer.compare(readFileSync(join(folder, "image-1.sqlite")), image)).toBe(0);
+      expect(readdirSync(dir)).toEqual(["image-1.sqlite", "image-1.sums"]);
+      expect(Buffer.compare(readFileSync(join(dir, "image-1.sqlite")), image)).toBe(0);
       background.post({ type: "image-drop", file: "image-1.sqlite" });
-      expect(readdirSync(folder)).toEqual([]);
+      expect(readdirSync(dir)).toEqual([]);
     },
   );
 
   test("an uploaded WAL-mode database is switched to rollback journal mode and stored under an unused file name", async () => {
     const image = makeImage(await sqlite());
-    writeFileSync(join(folder, "image-6.sqlite"), "");
+    writeFileSync(join(dir, "image-6.sqlite"), "");
     setJournalVersion(image, 2);
     const background = startBackground();
     await upload(background, image);
     expect((await background.next("upload-checked")).image.file).toBe("image-7.sqlite");
-    expect([...readFileSync(join(folder, "image-7.sqlite")).subarray(18, 20)]).toEqual([1, 1]);
+    expect([...readFileSync(join(dir, "image-7.sqlite")).subarray(18, 20)]).toEqual([1, 1]);
   });
 
   test("an upload accepts an empty database, and trims trailing pages beyond the size in the header", async () => {
@@ -95,7 +95,7 @@ describe("database file uploads", () => {
     await upload(background, longer);
     const { file, pageCount } = (await background.next("upload-checked")).image;
     expect(pageCount).toBe(image.length / 4096);
-    expect(statSync(join(folder, file)).size).toBe(image.length);
+    expect(statSync(join(dir, file)).size).toBe(image.length);
   });
 
   test("an uploaded database is accepted even if a row violates a CHECK constraint", async () => {
@@ -145,7 +145,7 @@ describe("database file uploads", () => {
     const id = await upload(background, image);
     const refused = await background.next("upload-refused");
     expect(refused).toMatchObject({ id, kind: "unsound", reason: expect.stringMatching(reason) });
-    expect(readdirSync(folder)).toEqual([]);
+    expect(readdirSync(dir)).toEqual([]);
   });
 
   test("an uploaded database is rejected if any single page is corrupt", async () => {
@@ -156,7 +156,7 @@ describe("database file uploads", () => {
       await upload(background, image.slice().fill(0xee, page * 1024, page * 1024 + 1024), image.length);
       await background.next("upload-refused");
     }
-    expect(readdirSync(folder)).toEqual([]);
+    expect(readdirSync(dir)).toEqual([]);
   });
 
   test("a canceled upload is reported as stopped and its file is deleted", async () => {
@@ -164,7 +164,7 @@ describe("database file uploads", () => {
     reclaimCancelToken(cells, cell);
     await upload(background, makeImage(await sqlite()));
     expect((await background.next("upload-refused")).kind).toBe("stopped");
-    expect(readdirSync(folder)).toEqual([]);
+    expect(readdirSync(dir)).toEqual([]);
   });
 
   test("aborting an upload midway deletes its temporary file, and later chunks are ignored", async () => {
@@ -173,12 +173,12 @@ describe("database file uploads", () => {
     background.post({ type: "upload-begin", id });
     background.post({ type: "upload-chunk", id, bytes: new Uint8Array(100) });
     await background.next("upload-credit");
-    expect(readdirSync(folder)).toEqual([`upload-${id}.tmp`]);
+    expect(readdirSync(dir)).toEqual([`upload-${id}.tmp`]);
     background.post({ type: "upload-drop", id });
     background.post({ type: "upload-chunk", id, bytes: new Uint8Array(100) });
     background.post({ type: "upload-end", id, cancelToken: cell });
     await background.next("upload-credit");
-    expect(readdirSync(folder)).toEqual([]);
+    expect(readdirSync(dir)).toEqual([]);
   });
 
   test("a full disk fails an upload and a spare log segment, but the background thread keeps working", async () => {
@@ -189,11 +189,11 @@ describe("database file uploads", () => {
     background.post({ type: "upload-begin", id });
     background.post({ type: "upload-chunk", id, bytes: new Uint8Array(2000) });
     expect(await background.next("upload-refused")).toMatchObject({ id, kind: "no-room" });
-    background.post({ type: "make-spare", path: `${folder}/log/spare-1`, sizeBytes: 4096 });
-    expect(await background.next("spare-failed")).toMatchObject({ path: `${folder}/log/spare-1` });
-    expect(disk.list(folder)).toEqual([]);
-    expect(disk.list(`${folder}/log`)).toEqual([]);
-    background.post({ type: "make-spare", path: `${folder}/log/spare-2`, sizeBytes: 512 });
+    background.post({ type: "make-spare", path: `${dir}/log/spare-1`, sizeBytes: 4096 });
+    expect(await background.next("spare-failed")).toMatchObject({ path: `${dir}/log/spare-1` });
+    expect(disk.list(dir)).toEqual([]);
+    expect(disk.list(`${dir}/log`)).toEqual([]);
+    background.post({ type: "make-spare", path: `${dir}/log/spare-2`, sizeBytes: 512 });
     await background.next("spare-made");
   });
 
@@ -212,18 +212,18 @@ describe("database file uploads", () => {
 });
 
 test("the background thread measures the sizes of the data directory, the database and the log", async () => {
-  mkdirSync(join(folder, "log"));
+  mkdirSync(join(dir, "log"));
   for (const [name, text] of [
     ["db.sqlite", "four"],
     ["checkpoint", "x"],
     ["log/0000000000000001.log", "seven.."],
   ] as const) {
-    writeFileSync(join(folder, name), text);
+    writeFileSync(join(dir, name), text);
   }
   const background = startBackground();
   background.post({ type: "measure" });
   expect(await background.next("measured")).toMatchObject({
-    sizes: { folderBytes: 12, databaseBytes: 4, logBytes: 7 },
+    sizes: { dirBytes: 12, databaseBytes: 4, logBytes: 7 },
   });
 });
 

@@ -23,24 +23,24 @@ function pagesOf({ storage }: GroupEngine): Buffer[] {
 const pagesWith = (text: string): number => pagesOf(engine).filter((page) => page.includes(text)).length;
 
 /** Returns statements that add, shorten and delete rows of all sizes, which consist of a word. */
-function churn(word: string, dice: Prng): string[] {
-  const value = `replace(hex(zeroblob(${[1, 10, 100, 900][dice.below(4)]})), '00', '${word}')`;
+function churn(word: string, rng: Prng): string[] {
+  const value = `replace(hex(zeroblob(${[1, 10, 100, 900][rng.below(4)]})), '00', '${word}')`;
   return [
     "CREATE TABLE IF NOT EXISTS t(v)",
     "CREATE INDEX IF NOT EXISTS i ON t(substr(v, 1, 40))",
-    `INSERT INTO t SELECT ${value} || value FROM json_each('[${"1,".repeat(dice.below(30))}1]')`,
-    `DELETE FROM t WHERE rowid % 13 = ${dice.below(13)}`,
-    `UPDATE t SET v = substr(v, 1, ${dice.below(6000)}) WHERE rowid % 7 = ${dice.below(7)}`,
+    `INSERT INTO t SELECT ${value} || value FROM json_each('[${"1,".repeat(rng.below(30))}1]')`,
+    `DELETE FROM t WHERE rowid % 13 = ${rng.below(13)}`,
+    `UPDATE t SET v = substr(v, 1, ${rng.below(6000)}) WHERE rowid % 7 = ${rng.below(7)}`,
   ];
 }
 
 /** Writes alternately to the default database and two named ones, so that their rows share and swap pages. */
 function interleave(): void {
-  const dice = new Prng(1);
+  const rng = new Prng(1);
   for (let round = 0; round < 60; round++) {
-    engine.in("gone", ...churn("SECRET", dice));
-    engine.in("kept", ...churn("public", dice));
-    engine.run({ sql: churn("first", dice) });
+    engine.in("gone", ...churn("SECRET", rng));
+    engine.in("kept", ...churn("public", rng));
+    engine.run({ sql: churn("first", rng) });
   }
 }
 

@@ -5,9 +5,9 @@ import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts"
 import type { Storage } from "../../../../src/core/storage/files/storage.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 import {
+  dir,
   filledPage,
   firstTerm,
-  folder,
   hasher,
   mustOpen,
   openStorage,
@@ -18,23 +18,23 @@ import {
 
 const pageSize = 4096;
 const pageCount = 600; // More than one block of page hashes.
-const database = `${folder}/db.sqlite`;
-const sums = `${folder}/db.sums`;
+const database = `${dir}/db.sqlite`;
+const sums = `${dir}/db.sums`;
 
 /** Returns a data directory with a checkpoint of random pages, and a newer version of page 7 in the log. */
-function filledFolder(): FaultyFiles {
+function filledDir(): FaultyFiles {
   const files = new FaultyFiles();
-  const dice = new Prng(1);
+  const rng = new Prng(1);
   const storage = mustOpen(openStorage(files, 16 * 1024 * 1024));
   storage.saveHardState(firstTerm, "n1");
-  for (let pgno = 1; pgno <= pageCount; pgno++) storage.writerStore.writePage(pgno, randomPage(dice, pageSize));
+  for (let pgno = 1; pgno <= pageCount; pgno++) storage.writerStore.writePage(pgno, randomPage(rng, pageSize));
   storage.appendPending(firstTerm);
   storage.flush();
   const order = storage.planCheckpoint(storage.lastIndex);
   if (order === null) throw new Error("nothing to do");
-  runCheckpoint(files, folder, hasher, order);
+  runCheckpoint(files, dir, hasher, order);
   storage.checkpointed(order.index);
-  storage.writerStore.writePage(7, filledPage(dice, pageSize));
+  storage.writerStore.writePage(7, filledPage(rng, pageSize));
   storage.appendPending(firstTerm);
   storage.flush();
   storage.close();
@@ -44,7 +44,7 @@ function filledFolder(): FaultyFiles {
 const opened = (files: FaultyFiles): Storage => mustOpen(openStorage(files, 16 * 1024 * 1024));
 
 describe("corrupt pages in db.sqlite", () => {
-  const files = filledFolder();
+  const files = filledDir();
   files.flip(database, 555 * pageSize + 17, 1);
   files.flip(database, 6 * pageSize + 99, 128);
   const storage = opened(files);
@@ -78,7 +78,7 @@ describe("corrupt pages in db.sqlite", () => {
 
 describe("page checksums at startup", () => {
   const sound = (files: FaultyFiles): bigint =>
-    checksumOf(hashPages(files, folder, hasher, { base: "db.sqlite", pageSize, pageCount }));
+    checksumOf(hashPages(files, dir, hasher, { base: "db.sqlite", pageSize, pageCount }));
 
   test.each<[what: string, harm: (files: FaultyFiles) => void]>([
     ["damaged", (files) => files.flip(sums, 4_000, 2)],
@@ -86,14 +86,14 @@ describe("page checksums at startup", () => {
     ["too short", (files) => files.put(sums, files.bytes(sums).slice(0, 80))],
     ["too long", (files) => files.put(sums, new Uint8Array(pageCount * 8 + 8))],
   ])("startup rebuilds the page checksum file if it is %s", (_, harm) => {
-    const files = filledFolder();
+    const files = filledDir();
     harm(files);
     opened(files).close();
-    expect(sumsChecksum(files, folder, "db.sqlite", pageCount)).toBe(sound(files));
+    expect(sumsChecksum(files, dir, "db.sqlite", pageCount)).toBe(sound(files));
   });
 
   test("startup rejects a corrupt db.sqlite without a page checksum file, and explains how to recover", () => {
-    const files = filledFolder();
+    const files = filledDir();
     files.flip(database, 3_000, 4);
     files.remove(sums);
     const refused = openStorage(files, 16 * 1024 * 1024);

@@ -8,9 +8,9 @@ import { FaultyFiles } from "../../../support/faulty-files.ts";
 import {
   difference,
   differenceAtEnd,
+  dir,
   filledPage,
   firstTerm,
-  folder,
   hasher,
   mustDo,
   mustOpen,
@@ -27,12 +27,12 @@ const segmentBytes = 1 << 20;
 class Node {
   readonly files = new FaultyFiles();
   readonly storage = mustOpen(openStorage(this.files, segmentBytes));
-  readonly #dice = new Prng(5);
+  readonly #rng = new Prng(5);
   version: Version = { index: logIndex(0), pageSize, pages: [] };
 
   constructor(pageCount: number) {
     this.storage.saveHardState(firstTerm, "n1");
-    this.#commit(Array.from({ length: pageCount }, () => filledPage(this.#dice, pageSize)));
+    this.#commit(Array.from({ length: pageCount }, () => filledPage(this.#rng, pageSize)));
     this.checkpoint();
   }
 
@@ -40,7 +40,7 @@ class Node {
   update(...pgnos: readonly number[]): boolean[] {
     const pages = this.version.pages.map((old, nth) => {
       if (!pgnos.includes(nth + 1)) return old;
-      const at = this.#dice.below(pageSize - 100);
+      const at = this.#rng.below(pageSize - 100);
       return old.map((byte, place) => (place >= at && place < at + 100 ? byte + 1 : byte));
     });
     return this.#commit(pages);
@@ -48,7 +48,7 @@ class Node {
 
   /** Keeps the entries in the log. */
   checkpoint(upTo: LogIndex = this.storage.lastIndex): void {
-    runCheckpoint(this.files, folder, hasher, present(this.storage.planCheckpoint(upTo), "there are changes"));
+    runCheckpoint(this.files, dir, hasher, present(this.storage.planCheckpoint(upTo), "there are changes"));
     this.storage.checkpointed(upTo, logIndex(0));
   }
 
@@ -122,18 +122,18 @@ test("pages logged as diffs survive power loss at any step of two consecutive ch
   for (let seed = 0; seed < 150; seed++) {
     const node = new Node(4);
     const { files } = node;
-    const old = files.bytes(`${folder}/db.sqlite`);
+    const old = files.bytes(`${dir}/db.sqlite`);
     for (let round = 0; round < 6; round++) node.update(1 + (round % 2), 3 + (round % 2));
     const target = node.version;
     node.update(1, 4);
-    const dice = new Prng(seed);
+    const rng = new Prng(seed);
     let { storage } = node;
     for (const upTo of [target.index, node.version.index]) {
       files.failAt = files.calls + 1 + (seed % 10);
       const order = present(storage.planCheckpoint(upTo), "there are changes");
-      expect(() => runCheckpoint(files, folder, hasher, order)).toThrow(/output error/);
-      files.crash(() => dice.below(1000) / 1000);
-      const page = files.part(`${folder}/db.sqlite`, 0, pageSize);
+      expect(() => runCheckpoint(files, dir, hasher, order)).toThrow(/output error/);
+      files.crash(() => rng.below(1000) / 1000);
+      const page = files.part(`${dir}/db.sqlite`, 0, pageSize);
       const known = [old.subarray(0, pageSize), ...target.pages, ...node.version.pages];
       if (known.every((other) => Buffer.compare(page, other) !== 0)) torn++;
       storage = reopened(files);
@@ -173,9 +173,9 @@ test("a corrupt base page or page diff is detected before it reaches a reader, a
   const { files, storage } = node;
   const { index } = storage.versions;
   const location = index.find(1, index.newest);
-  const segment = `${folder}/log/${String(index.segmentOf(location)).padStart(16, "0")}.log`;
+  const segment = `${dir}/log/${String(index.segmentOf(location)).padStart(16, "0")}.log`;
   const places = [
-    [`${folder}/db.sqlite`, pageSize - 1],
+    [`${dir}/db.sqlite`, pageSize - 1],
     [segment, index.positionOf(location) + 40],
   ] as const;
   const order = present(storage.planCheckpoint(storage.lastIndex), "there are changes");
@@ -183,7 +183,7 @@ test("a corrupt base page or page diff is detected before it reaches a reader, a
     files.flip(path, position, 4);
     const read = (): unknown => difference(snapshotAt(storage.versions, index.newest), node.version);
     expect(read).toThrow(/page 1 of the database or the log is corrupt/);
-    expect(() => runCheckpoint(files, folder, hasher, order)).toThrow(/page 1 of/);
+    expect(() => runCheckpoint(files, dir, hasher, order)).toThrow(/page 1 of/);
     if (path === segment) expect(() => storage.readEntries(index.newest, index.newest, 1)).toThrow(/damaged/);
     files.flip(path, position, 4);
   }

@@ -7,9 +7,9 @@ import type { Storage } from "../../../../src/core/storage/files/storage.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 import {
   differenceAtEnd,
+  dir,
   fillSpares,
   firstTerm,
-  folder,
   hasher,
   mustDo,
   mustOpen,
@@ -25,20 +25,20 @@ class Disk {
   readonly files = new FaultyFiles();
   readonly pages: Uint8Array[] = [];
   readonly #wanted: { path: string; sizeBytes: number }[] = [];
-  readonly #dice = new Prng(1);
+  readonly #rng = new Prng(1);
   storage: Storage;
 
   constructor(roomBytes: number) {
     this.files.roomBytes = roomBytes;
     this.storage = mustOpen(openStorage(this.files, segmentBytes, 1, this.#wanted));
     this.storage.saveHardState(firstTerm, "n1");
-    makeReserve(this.files, folder, segmentBytes);
+    makeReserve(this.files, dir, segmentBytes);
     fillSpares(this.files, this.storage, this.#wanted);
   }
 
   /** Writes pages as one transaction. Returns the refusal, or null. */
   write(...pgnos: readonly number[]): string | null {
-    const pages = pgnos.map((pgno) => [pgno, randomPage(this.#dice, pageSize)] as const);
+    const pages = pgnos.map((pgno) => [pgno, randomPage(this.#rng, pageSize)] as const);
     for (const [pgno, page] of pages) this.storage.writerStore.writePage(pgno, page);
     const appended = this.storage.appendPending(firstTerm);
     if (!appended.ok) {
@@ -54,11 +54,11 @@ class Disk {
   tidy(): void {
     const order = this.storage.planCheckpoint(this.storage.lastIndex);
     if (order !== null) {
-      runCheckpoint(this.files, folder, hasher, order);
+      runCheckpoint(this.files, dir, hasher, order);
       this.storage.checkpointed(order.index);
       this.storage.recycle(order.index);
     }
-    makeReserve(this.files, folder, segmentBytes);
+    makeReserve(this.files, dir, segmentBytes);
     try {
       fillSpares(this.files, this.storage, this.#wanted);
     } catch (error) {
@@ -126,15 +126,15 @@ describe.each(["at-write", "at-sync"] as const)("a full copy-on-write file syste
 
   test("on a full copy-on-write disk without a reserve file, the log deletes its spare segments before it fails", () => {
     const disk = new Disk(2 * 1024 * 1024);
-    disk.files.remove(`${folder}/reserve`);
+    disk.files.remove(`${dir}/reserve`);
     expect(disk.write(1, 2)).toBeNull();
     disk.files.copiesOnWrite = copiesOnWrite;
     disk.files.roomBytes = disk.files.usedBytes();
     expect(disk.write(2)).toBeNull();
     disk.expectWhole();
-    for (const name of disk.files.list(`${folder}/log`).filter((name) => name.startsWith("spare")))
-      disk.files.remove(`${folder}/log/${name}`);
-    disk.files.remove(`${folder}/reserve-spent`);
+    for (const name of disk.files.list(`${dir}/log`).filter((name) => name.startsWith("spare")))
+      disk.files.remove(`${dir}/log/${name}`);
+    disk.files.remove(`${dir}/reserve-spent`);
     disk.files.roomBytes = disk.files.usedBytes();
     expect(() => disk.write(1)).toThrow("no space left");
   });
@@ -146,11 +146,11 @@ test("a checkpoint and a restart both succeed on a full disk by releasing the re
   disk.files.roomBytes = disk.files.usedBytes();
   const order = disk.storage.planCheckpoint(disk.storage.lastIndex);
   if (order === null) throw new Error("nothing to do");
-  runCheckpoint(disk.files, folder, hasher, order);
-  expect(disk.files.exists(`${folder}/reserve`)).toBe(false);
+  runCheckpoint(disk.files, dir, hasher, order);
+  expect(disk.files.exists(`${dir}/reserve`)).toBe(false);
   disk.files.roomBytes = Number.POSITIVE_INFINITY;
-  makeReserve(disk.files, folder, segmentBytes);
-  disk.files.remove(`${folder}/truncation`);
+  makeReserve(disk.files, dir, segmentBytes);
+  disk.files.remove(`${dir}/truncation`);
   disk.files.roomBytes = disk.files.usedBytes();
   disk.expectWhole();
 });
@@ -159,9 +159,9 @@ test("the reserve file is smaller on a small disk, and is not created on a full 
   const sizeOn = (roomBytes: number): number | null => {
     const files = new FaultyFiles();
     files.roomBytes = roomBytes;
-    makeReserve(files, folder, segmentBytes);
-    expect(files.exists(`${folder}/reserve.tmp`)).toBe(false);
-    return files.exists(`${folder}/reserve`) ? files.bytes(`${folder}/reserve`).length : null;
+    makeReserve(files, dir, segmentBytes);
+    expect(files.exists(`${dir}/reserve.tmp`)).toBe(false);
+    return files.exists(`${dir}/reserve`) ? files.bytes(`${dir}/reserve`).length : null;
   };
   expect([Number.POSITIVE_INFINITY, 320_000, 1000].map(sizeOn)).toEqual([segmentBytes, 20_000, null]);
 });

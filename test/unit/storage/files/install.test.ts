@@ -13,7 +13,7 @@ import type { FaultyFiles } from "../../../support/faulty-files.ts";
 import {
   difference,
   differenceAtEnd,
-  folder,
+  dir,
   hasher,
   mustOpen,
   openStorage,
@@ -52,14 +52,14 @@ test("installing a snapshot replaces the database and the log, while pinned read
   expect(difference(old, versionAt(run.versions, run.lastIndex))).toBe(null);
   // A checkpoint through the image completes everything.
   const order = present(storage.planCheckpoint(snapshot.index), "there is something to settle");
-  runCheckpoint(files, folder, hasher, order);
+  runCheckpoint(files, dir, hasher, order);
   storage.checkpointed(order.index);
   storage.recycle(order.index);
-  expect(files.list(`${folder}/log`).filter((name) => name.endsWith(".log")).length).toBe(1);
+  expect(files.list(`${dir}/log`).filter((name) => name.endsWith(".log")).length).toBe(1);
   storage.close();
-  expect(files.list(folder)).toEqual(["checkpoint", "db.sqlite", "db.sums", "hard-state", "snapshot", "truncation"]);
+  expect(files.list(dir)).toEqual(["checkpoint", "db.sqlite", "db.sums", "hard-state", "snapshot", "truncation"]);
   // Nodes of version 0.1 read this file, too, and know no settings.
-  const left = SlotFile.open(files, folder, "snapshot", SlotKind.snapshot, hasher);
+  const left = SlotFile.open(files, dir, "snapshot", SlotKind.snapshot, hasher);
   expect(left.ok && left.value.payload?.[0]).toBe(2);
   const again = mustOpen(openStorage(files, segmentBytes, 6));
   expect([again.lastIndex, again.checkpointIndex, again.cut]).toEqual([next.index, snapshot.index, null]);
@@ -76,7 +76,7 @@ test("a reader can open an installed snapshot's file at any point of a concurren
     versions.index.add(storage.installSnapshot(snapshot, putImage(files)));
     const order = present(storage.planCheckpoint(snapshot.index), "there is something to settle");
     const between = <T>(call: () => T): T => {
-      if (reader.calls++ === before) runCheckpoint(files, folder, hasher, order);
+      if (reader.calls++ === before) runCheckpoint(files, dir, hasher, order);
       return call();
     };
     reader.files.open = (path, mode) => between(() => files.open(path, mode));
@@ -91,7 +91,7 @@ test("a crash at any step of a snapshot installation leaves either the complete 
   for (const seed of [1, 2, 3, 4, 5, 6]) {
     let isThrough = false;
     for (let step = 1; !isThrough; step++) {
-      const dice = new Prng(seed * 100 + step);
+      const rng = new Prng(seed * 100 + step);
       const files = run.files.clone();
       const storage = mustOpen(openStorage(files, segmentBytes, 5));
       const image = putImage(files);
@@ -103,14 +103,14 @@ test("a crash at any step of a snapshot installation leaves either the complete 
       } catch (error) {
         if (!(error instanceof FileError)) throw error;
       }
-      files.crash(() => dice.below(1000) / 1000);
-      files.failAt = files.calls + 1 + dice.below(10);
+      files.crash(() => rng.below(1000) / 1000);
+      files.failAt = files.calls + 1 + rng.below(10);
       try {
         openStorage(files, segmentBytes, 6);
       } catch (error) {
         if (!(error instanceof FileError)) throw error;
       }
-      files.crash(() => dice.below(1000) / 1000);
+      files.crash(() => rng.below(1000) / 1000);
       const recovered = mustOpen(openStorage(files, segmentBytes, 7));
       const isOld = recovered.lastIndex === run.lastIndex;
       outcomes[isOld ? "old" : "new"]++;
@@ -136,12 +136,12 @@ test("a running checkpoint of the old database does not affect a newly installed
     const order = present(storage.planCheckpoint(run.lastIndex), "there is something to copy");
     storage.installSnapshot({ ...snapshot, index: logIndex(run.lastIndex + 1) }, putImage(files));
     const next = goOn(storage, installed);
-    runCheckpoint(files, folder, hasher, order);
+    runCheckpoint(files, dir, hasher, order);
     if (!isStopped) {
       storage.checkpointed(order.index);
       storage.recycle(order.index);
       const through = present(storage.planCheckpoint(next.index), "there is something to settle");
-      runCheckpoint(files, folder, hasher, through);
+      runCheckpoint(files, dir, hasher, through);
       storage.checkpointed(through.index);
       storage.recycle(through.index);
     }
@@ -166,9 +166,9 @@ test("startup detects an interrupted checkpoint that followed a snapshot install
   const next = goOn(storage, installed);
   const order = present(storage.planCheckpoint(next.index), "there is something to copy");
   files.onChange = (what) => {
-    if (what.startsWith(`dataSync ${folder}/image-7.sqlite`)) files.failAt = 0;
+    if (what.startsWith(`dataSync ${dir}/image-7.sqlite`)) files.failAt = 0;
   };
-  expect(() => runCheckpoint(files, folder, hasher, order)).toThrow(/input\/output/);
+  expect(() => runCheckpoint(files, dir, hasher, order)).toThrow(/input\/output/);
   files.onChange = () => {};
   files.crash(() => 0.99);
   const again = mustOpen(openStorage(files, segmentBytes, 6));
@@ -183,9 +183,9 @@ test("startup detects an interrupted checkpoint that followed a snapshot install
 test("a snapshot fetch rejects a chunk that omits a page which the receiver does not already have", () => {
   const files = run.files.clone();
   const { pageCount, checksum, file } = putImage(files);
-  const source = new FilePages(files.open(`${folder}/${file}`, "read"), pageSize);
+  const source = new FilePages(files.open(`${dir}/${file}`, "read"), pageSize);
   const whole = { first: 1, hashes: BigUint64Array.from(pages, (page, at) => pageHash(hasher, at + 1, page)) };
-  const fetch = new SnapshotFetch(files, folder, hasher, { pageSize, pageCount, checksum }, "db.sqlite");
+  const fetch = new SnapshotFetch(files, dir, hasher, { pageSize, pageCount, checksum }, "db.sqlite");
   const [ask] = fetch.asks();
   expect(fetch.take(encodePageChunk(source, whole, hasher))).toEqual({ ok: false, error: "page 1 was not sent" });
   expect(fetch.isWhole).toBe(false);
@@ -194,7 +194,7 @@ test("a snapshot fetch rejects a chunk that omits a page which the receiver does
     ok: true,
     value: { file: "image-8.sqlite", pageSize, pageCount, checksum },
   });
-  expect(Uint8Array.from(files.bytes(`${folder}/image-8.sqlite`))).toEqual(
+  expect(Uint8Array.from(files.bytes(`${dir}/image-8.sqlite`))).toEqual(
     Uint8Array.from(pages.flatMap((page) => [...page])),
   );
 });

@@ -3,7 +3,7 @@ import { type LogIndex, present } from "../../../../src/core/base/mod.ts";
 import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts";
 import { PendingPages, PendingRows, SnapshotPages, TransactionPages } from "../../../../src/core/storage/files/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
-import { firstTerm, folder, hasher, mustDo, mustOpen, openStorage, putImage } from "./storage-fixture.ts";
+import { dir, firstTerm, hasher, mustDo, mustOpen, openStorage, putImage } from "./storage-fixture.ts";
 
 /** Returns a database whose pages are each filled with one byte. Every `read` is that of another session. */
 function start() {
@@ -30,12 +30,12 @@ function start() {
       return storage.lastIndex;
     },
     checkpoint(): void {
-      runCheckpoint(files, folder, hasher, present(storage.planCheckpoint(storage.lastIndex), "there are changes"));
+      runCheckpoint(files, dir, hasher, present(storage.planCheckpoint(storage.lastIndex), "there are changes"));
       storage.checkpointed(storage.lastIndex);
     },
     read(pgno: number, at = storage.lastIndex): number {
-      const pending = new PendingPages(files, `${folder}/session`, 4096, 1 << 20);
-      const pages = new TransactionPages(storage.versions, at, pending, new PendingRows(files, `${folder}/rows`, 1));
+      const pending = new PendingPages(files, `${dir}/session`, 4096, 1 << 20);
+      const pages = new TransactionPages(storage.versions, at, pending, new PendingRows(files, `${dir}/rows`, 1));
       pages.pin();
       const page = new Uint8Array(pages.pageSize);
       pages.readPage(pgno, page);

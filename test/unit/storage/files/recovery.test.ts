@@ -2,14 +2,14 @@ import { expect, test } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 import { strideFor } from "../../../support/tier.ts";
-import { differenceAtEnd, firstTerm, folder, mustDo, mustOpen, openStorage } from "./storage-fixture.ts";
+import { differenceAtEnd, dir, firstTerm, mustDo, mustOpen, openStorage } from "./storage-fixture.ts";
 import { goOn, recordRun, segmentBytes, versionAt } from "./storage-recording.ts";
 
 const run = recordRun();
 const segments = run.files
-  .list(`${folder}/log`)
+  .list(`${dir}/log`)
   .filter((name) => name.endsWith(".log"))
-  .map((name) => `${folder}/log/${name}`);
+  .map((name) => `${dir}/log/${name}`);
 const lastGroup = run.groups.at(-1);
 /** Odd, so that every run meets all bytes of a word. */
 const step = strideFor(7);
@@ -57,7 +57,7 @@ test("a log truncated at any byte recovers the entries before that byte, or is r
       for (const later of segments.slice(number + 1)) files.remove(later);
       files.put(path, bytes.slice().fill(0, at));
       // As in a directory of an earlier release, nothing records that there were later segments.
-      files.remove(`${folder}/truncation`);
+      files.remove(`${dir}/truncation`);
       const judged = judge(files, `cut at ${at} of ${path}`, at % 101 === 0);
       const isBefore = (end: { path: string; position: number }): boolean =>
         end.path < path || (end.path === path && end.position <= at);
@@ -94,10 +94,10 @@ test("recovery detects the loss of the only log segment, even in a data director
   storage.flush();
   storage.close();
   const upgraded = files.clone();
-  upgraded.remove(`${folder}/truncation`);
+  upgraded.remove(`${dir}/truncation`);
   mustOpen(openStorage(upgraded, segmentBytes)).close();
   for (const disk of [files, upgraded]) {
-    disk.remove(`${folder}/log/0000000000000001.log`);
+    disk.remove(`${dir}/log/0000000000000001.log`);
     expect(openStorage(disk, segmentBytes)).toEqual({ ok: false, error: expect.stringMatching(lost) });
   }
 });
@@ -138,7 +138,7 @@ test("with a corrupt byte anywhere in the log, recovery either refuses to start 
 
 test("recovery tolerates a corrupt byte anywhere in the checkpoint record or the hard state file", () => {
   for (const name of ["checkpoint", "hard-state"]) {
-    const path = `${folder}/${name}`;
+    const path = `${dir}/${name}`;
     const bytes = run.files.bytes(path);
     for (let at = 0; at < bytes.length; at++) {
       // The unused ends of slots are long and all alike.
@@ -176,7 +176,7 @@ test("entries that recovery discarded after a torn write never reappear", () => 
   storage.saveHardState(firstTerm, null);
   mustDo(storage.appendNoop(firstTerm));
   storage.flush();
-  const path = `${folder}/log/${"1".padStart(16, "0")}.log`;
+  const path = `${dir}/log/${"1".padStart(16, "0")}.log`;
   mustDo(storage.appendNoop(firstTerm));
   storage.writerStore.writePage(1, new Uint8Array(4096).fill(1));
   mustDo(storage.appendPending(firstTerm));

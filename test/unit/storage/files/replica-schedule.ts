@@ -9,7 +9,7 @@ import { Replica } from "./replica.ts";
  * third node, which is not modelled, may form a majority with the leader.
  */
 export class ReplicaSchedule {
-  readonly #dice: Prng;
+  readonly #rng: Prng;
   #term: Term = term(1);
   #leader: Replica;
   #follower: Replica;
@@ -27,7 +27,7 @@ export class ReplicaSchedule {
   };
 
   constructor(seed: number) {
-    this.#dice = new Prng(seed);
+    this.#rng = new Prng(seed);
     this.#leader = new Replica(seed * 2);
     this.#follower = new Replica(seed * 2 + 1);
     this.#newTerm();
@@ -36,12 +36,12 @@ export class ReplicaSchedule {
 
   run(steps: number): void {
     for (let step = 0; step < steps; step++) {
-      const victim = this.#dice.chance(1, 5) ? (this.#dice.chance(1, 2) ? this.#leader : this.#follower) : null;
-      if (victim !== null) victim.files.failAt = victim.files.calls + 1 + this.#dice.below(14);
+      const victim = this.#rng.chance(1, 5) ? (this.#rng.chance(1, 2) ? this.#leader : this.#follower) : null;
+      if (victim !== null) victim.files.failAt = victim.files.calls + 1 + this.#rng.below(14);
       try {
         this.#step();
         if (victim !== null) victim.files.failAt = Number.POSITIVE_INFINITY;
-        if (victim !== null && this.#dice.chance(1, 3)) this.#crash(victim);
+        if (victim !== null && this.#rng.chance(1, 3)) this.#crash(victim);
       } catch (error) {
         if (victim === null || !(error instanceof FileError && error.code === "EIO")) throw error;
         this.#crash(victim);
@@ -62,28 +62,28 @@ export class ReplicaSchedule {
 
   #step(): void {
     const leader = this.#leader;
-    const choice = this.#dice.below(24);
+    const choice = this.#rng.below(24);
     if (choice < 7) leader.transaction(this.#term);
     else if (choice < 8) leader.noop(this.#term);
     else if (choice < 9) leader.membership(this.#term);
     else if (choice < 10) this.#image();
     else if (choice < 12) leader.flush();
-    else if (choice < 14) leader.committed = leader.committed + this.#dice.below(leader.flushed - leader.committed + 1);
+    else if (choice < 14) leader.committed = leader.committed + this.#rng.below(leader.flushed - leader.committed + 1);
     else if (choice < 19) this.#replicate();
     else if (choice < 20) this.#changeLeader();
-    else if (choice < 23) this.#checkpoint(this.#dice.chance(2, 3) ? leader : this.#follower);
+    else if (choice < 23) this.#checkpoint(this.#rng.chance(2, 3) ? leader : this.#follower);
     else for (const node of [leader, this.#follower]) node.fillSpares();
   }
 
   #image(): void {
-    if (!this.#dice.chance(1, 2)) return;
+    if (!this.#rng.chance(1, 2)) return;
     this.counts.images++;
     this.#leader.image(this.#term);
   }
 
   #checkpoint(node: Replica): void {
     const isDone = node.checkpoint(() => {
-      if (!this.#dice.chance(1, 4)) return;
+      if (!this.#rng.chance(1, 4)) return;
       if (node === this.#leader) node.transaction(this.#term);
       else this.#replicate();
     });
@@ -106,14 +106,14 @@ export class ReplicaSchedule {
     assert(matching >= follower.committed, "what is committed is the leader's too");
     if (matching === leader.flushed && matching === follower.log.length) return;
     const from = logIndex(matching + 1);
-    const through = logIndex(from + this.#dice.below(6));
+    const through = logIndex(from + this.#rng.below(6));
     const made = leader.made(from, logIndex(Math.min(through, leader.flushed)));
-    if (made.count > 0 && this.#dice.chance(2, 3)) {
+    if (made.count > 0 && this.#rng.chance(2, 3)) {
       this.#send(matching, made.bytes, made.count, []);
       this.counts.asMade++;
       return;
     }
-    const batch = leader.storage.readEntries(from, through, this.#dice.chance(1, 2) ? 1 : 20_000);
+    const batch = leader.storage.readEntries(from, through, this.#rng.chance(1, 2) ? 1 : 20_000);
     if (batch === "compacted") {
       this.#sendSnapshot();
       return;

@@ -12,9 +12,9 @@ import { FaultyFiles } from "../../../support/faulty-files.ts";
 import {
   difference,
   differenceAtEnd,
+  dir,
   emptyVersion,
   fillSpares,
-  folder,
   hasher,
   mustDo,
   mustOpen,
@@ -37,7 +37,7 @@ const pagesMax = 30;
 /** Storage of one node, with a model of its expected content. */
 export class Replica {
   readonly files = new FaultyFiles();
-  readonly #dice: Prng;
+  readonly #rng: Prng;
   readonly #segmentBytes: number;
   readonly #wanted: { path: string; sizeBytes: number }[] = [];
   storage: Storage;
@@ -53,8 +53,8 @@ export class Replica {
   #otherEnd: { readonly lastIndex: number; readonly log: readonly ModelEntry[] } | null = null;
 
   constructor(seed: number) {
-    this.#dice = new Prng(seed);
-    this.#segmentBytes = [4096, 8192, 32_768][this.#dice.below(3)] ?? 4096;
+    this.#rng = new Prng(seed);
+    this.#segmentBytes = [4096, 8192, 32_768][this.#rng.below(3)] ?? 4096;
     this.storage = mustOpen(openStorage(this.files, this.#segmentBytes, seed, this.#wanted));
   }
 
@@ -99,15 +99,15 @@ export class Replica {
     const store = this.storage.writerStore;
     const { pageSize } = store;
     const pages = this.versionAt(this.log.length).pages.slice();
-    for (let writes = 1 + this.#dice.below(this.#dice.chance(1, 6) ? 30 : 4); writes > 0; writes--) {
-      if (this.#dice.chance(1, 14)) {
-        const pageCount = this.#dice.below(pages.length + 1);
+    for (let writes = 1 + this.#rng.below(this.#rng.chance(1, 6) ? 30 : 4); writes > 0; writes--) {
+      if (this.#rng.chance(1, 14)) {
+        const pageCount = this.#rng.below(pages.length + 1);
         store.truncate(pageCount);
         pages.length = pageCount;
         continue;
       }
-      const pgno = 1 + this.#dice.below(Math.min(pagesMax, pages.length + 2));
-      const page = randomPage(this.#dice, pageSize);
+      const pgno = 1 + this.#rng.below(Math.min(pagesMax, pages.length + 2));
+      const page = randomPage(this.#rng, pageSize);
       store.writePage(pgno, page);
       while (pages.length < pgno) pages.push(new Uint8Array(pageSize));
       pages[pgno - 1] = page;
@@ -127,15 +127,15 @@ export class Replica {
   }
 
   membership(term: Term): void {
-    mustDo(this.storage.appendMembership(term, Uint8Array.of(this.#dice.below(256))));
+    mustDo(this.storage.appendMembership(term, Uint8Array.of(this.#rng.below(256))));
     this.log.push({ term, version: null });
     this.#keepMade();
   }
 
   image(term: Term): void {
-    const pageSize = this.#dice.chance(1, 2) ? 512 : 1024;
-    const pages = Array.from({ length: this.#dice.below(12) }, () => randomPage(this.#dice, pageSize));
-    const file = this.#imageNames.next(this.files.list(folder));
+    const pageSize = this.#rng.chance(1, 2) ? 512 : 1024;
+    const pages = Array.from({ length: this.#rng.below(12) }, () => randomPage(this.#rng, pageSize));
+    const file = this.#imageNames.next(this.files.list(dir));
     const entryFrames = mustDo(this.storage.appendImage(term, putImage(this.files, file, pageSize, pages)));
     this.log.push({ term, version: { pageSize, pages } });
     this.#frames.push(entryFrames);
@@ -150,7 +150,7 @@ export class Replica {
   /** Returns the pages of the database at a committed index. */
   snapshot(at: number): PageSource {
     const { base } = this.storage.versions.index;
-    const reader = new PageVersions(this.files, folder, hasher, base);
+    const reader = new PageVersions(this.files, dir, hasher, base);
     for (const entryFrames of this.#frames)
       if (entryFrames.index > base.index && entryFrames.index <= at) reader.index.add(entryFrames);
     return snapshotAt(reader, logIndex(at));
@@ -178,21 +178,21 @@ export class Replica {
   /** Fetches a database. Some chunks arrive late, twice or damaged. */
   fetch(pages: PageSource, checksum: bigint): CheckedImage {
     const { pageSize, pageCount } = pages;
-    let fetch = new SnapshotFetch(this.files, folder, hasher, { pageSize, pageCount, checksum }, "db.sqlite");
+    let fetch = new SnapshotFetch(this.files, dir, hasher, { pageSize, pageCount, checksum }, "db.sqlite");
     let asks = [...fetch.asks()];
     while (!fetch.isWhole) {
-      if (this.#dice.chance(1, 20)) {
+      if (this.#rng.chance(1, 20)) {
         // Restarts the transfer with the existing file.
         fetch.close();
-        fetch = new SnapshotFetch(this.files, folder, hasher, { pageSize, pageCount, checksum }, "db.sqlite");
+        fetch = new SnapshotFetch(this.files, dir, hasher, { pageSize, pageCount, checksum }, "db.sqlite");
         asks = [...fetch.asks()];
       }
-      const ask = asks.splice(this.#dice.below(asks.length), 1)[0];
+      const ask = asks.splice(this.#rng.below(asks.length), 1)[0];
       if (ask === undefined) continue;
       const chunk = encodePageChunk(pages, ask, hasher);
-      if (this.#dice.chance(1, 10)) {
+      if (this.#rng.chance(1, 10)) {
         const wrong = chunk.slice();
-        const at = this.#dice.below(wrong.length);
+        const at = this.#rng.below(wrong.length);
         wrong[at] = (wrong[at] ?? 0) ^ 1;
         assert(!fetch.take(wrong).ok, "a damaged chunk is refused");
       }
@@ -204,7 +204,7 @@ export class Replica {
 
   /** Returns a file of this node as pages. */
   imagePages(file: string, pageSize: number): PageSource {
-    return new FilePages(this.files.open(`${folder}/${file}`, "read"), pageSize);
+    return new FilePages(this.files.open(`${dir}/${file}`, "read"), pageSize);
   }
 
   install(leader: Replica, at: LogIndex): void {
@@ -224,11 +224,11 @@ export class Replica {
   /** Runs a checkpoint like the background thread. Calls `midway` between its steps. */
   checkpoint(midway: () => void): boolean {
     const order = this.storage.planCheckpoint(
-      logIndex(Math.max(0, this.committed - (this.#dice.chance(1, 2) ? 0 : this.#dice.below(3)))),
+      logIndex(Math.max(0, this.committed - (this.#rng.chance(1, 2) ? 0 : this.#rng.below(3)))),
     );
     if (order === null) return false;
     midway();
-    runCheckpoint(this.files, folder, hasher, order);
+    runCheckpoint(this.files, dir, hasher, order);
     midway();
     this.storage.checkpointed(order.index);
     this.storage.recycle(order.index);
@@ -243,19 +243,19 @@ export class Replica {
 
   /** Crashes and restarts the machine. Sometimes the start is interrupted too. */
   crash(term: Term): void {
-    this.files.crash(() => this.#dice.below(1000) / 1000);
+    this.files.crash(() => this.#rng.below(1000) / 1000);
     this.#wanted.length = 0;
-    if (this.#dice.chance(1, 3)) {
-      this.files.failAt = this.files.calls + 1 + this.#dice.below(8);
+    if (this.#rng.chance(1, 3)) {
+      this.files.failAt = this.files.calls + 1 + this.#rng.below(8);
       try {
-        openStorage(this.files, this.#segmentBytes, this.#dice.word(), this.#wanted);
+        openStorage(this.files, this.#segmentBytes, this.#rng.word(), this.#wanted);
       } catch (error) {
         if (!(error instanceof FileError && error.code === "EIO")) throw error;
       }
-      this.files.crash(() => this.#dice.below(1000) / 1000);
+      this.files.crash(() => this.#rng.below(1000) / 1000);
       this.#wanted.length = 0;
     }
-    this.storage = mustOpen(openStorage(this.files, this.#segmentBytes, this.#dice.word(), this.#wanted));
+    this.storage = mustOpen(openStorage(this.files, this.#segmentBytes, this.#rng.word(), this.#wanted));
     const { lastIndex } = this.storage;
     const isOther = lastIndex === this.#otherEnd?.lastIndex && this.#isOtherEnd(lastIndex);
     assert(isOther || lastIndex >= this.flushed, `${lastIndex} is recovered, ${this.flushed} was flushed`);
@@ -296,7 +296,7 @@ export class Replica {
 
   #readerThrough(at: number): PageVersions {
     const { base } = this.storage.versions.index;
-    const reader = new PageVersions(this.files, folder, hasher, base);
+    const reader = new PageVersions(this.files, dir, hasher, base);
     for (const entryFrames of this.#frames)
       if (entryFrames.index > base.index && entryFrames.index <= at) reader.index.add(entryFrames);
     return reader;

@@ -8,9 +8,9 @@ import { FaultyFiles } from "../../../support/faulty-files.ts";
 import { databaseChecksum } from "../pages/database-checksum.ts";
 import {
   differenceAtEnd,
+  dir,
   filledPage,
   firstTerm,
-  folder,
   hasher,
   mustDo,
   mustOpen,
@@ -50,7 +50,7 @@ function image(files: FaultyFiles, file: string, count: number): { image: Checke
 
 /** Writes transactions of the leader, given by their pages, and flushes each entry. Returns the database. */
 function write(storage: Storage, transactions: readonly (readonly number[])[], seed = 1): Version {
-  const dice = new Prng(seed);
+  const rng = new Prng(seed);
   const pages: Uint8Array[] = [];
   for (let pgno = 1; pgno <= storage.writerStore.pageCount; pgno++) {
     const page = new Uint8Array(pageSize);
@@ -59,7 +59,7 @@ function write(storage: Storage, transactions: readonly (readonly number[])[], s
   }
   for (const pgnos of transactions) {
     for (const pgno of pgnos) {
-      const page = (seed === filledSeed ? filledPage : randomPage)(dice, pageSize);
+      const page = (seed === filledSeed ? filledPage : randomPage)(rng, pageSize);
       pages[pgno - 1] = page;
       storage.writerStore.writePage(pgno, page);
     }
@@ -208,7 +208,7 @@ test("reading log entries respects index and byte limits, reports compacted entr
   expect(read(5, all, 100 * entry)).toBe(1);
   const order = leader.storage.planCheckpoint(logIndex(3));
   if (order === null) throw new Error("nothing to do");
-  runCheckpoint(leader.files, folder, hasher, order);
+  runCheckpoint(leader.files, dir, hasher, order);
   leader.storage.checkpointed(order.index);
   expect(read(3, all, 1)).toBe("compacted");
   expect(read(4, all, 100 * entry)).toBe(2);

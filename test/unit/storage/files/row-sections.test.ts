@@ -51,13 +51,13 @@ function sectionsOf(storage: Storage): readonly Uint8Array[] {
 
 test("captured row changes replicate with their log entry, are split if large, and survive a restart", () => {
   const [leader, follower] = [new Node(), new Node()];
-  const dice = new Prng(3);
+  const rng = new Prng(3);
   leader.storage.shareEntries(true);
   mustDo(leader.storage.appendSettings(firstTerm, { capture: true }));
   const lengths = [0, 100, 20_000, 70_000, 400_000];
   for (const length of lengths) {
     const { writerStore, pendingRows } = leader.storage;
-    for (const pgno of [1, 2, 3]) writerStore.writePage(pgno, randomPage(dice, pageSize));
+    for (const pgno of [1, 2, 3]) writerStore.writePage(pgno, randomPage(rng, pageSize));
     if (length > 0) pendingRows.encoder.blob(new Uint8Array(length).fill(length % 251), 0, length);
     pendingRows.ended();
     pendingRows.commit();

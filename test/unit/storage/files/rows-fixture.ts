@@ -3,7 +3,7 @@ import { equalBytes, type LogIndex, logIndex, Prng, segmentId, term } from "../.
 import type { Files } from "../../../../src/core/ports/mod.ts";
 import type { FoundPieces, LaterPieces } from "../../../../src/core/storage/archive/row-archive.ts";
 import { EntryLog } from "../../../../src/core/storage/files/entry-log.ts";
-import { databaseFile, logFolder, segmentIdsOf, segmentPath } from "../../../../src/core/storage/files/paths.ts";
+import { databaseFile, logDir, segmentIdsOf, segmentPath } from "../../../../src/core/storage/files/paths.ts";
 import { recoverLog } from "../../../../src/core/storage/files/recovery.ts";
 import { Spares } from "../../../../src/core/storage/files/spare-segments.ts";
 import {
@@ -15,7 +15,7 @@ import {
 } from "../../../../src/core/storage/log/mod.ts";
 import { decodePiece, type RowPosition } from "../../../../src/core/storage/rows/mod.ts";
 import { type EncodedChange, streamOf } from "../rows/changes-fixture.ts";
-import { folder, hasher, mustDo } from "./storage-fixture.ts";
+import { dir, hasher, mustDo } from "./storage-fixture.ts";
 
 /** An entry of the log. `cuts`: where the stream of changes is cut to be spread over several entries. */
 export type LoggedEntry =
@@ -42,10 +42,10 @@ export class RowsLog {
   constructor(files: Files, start: LogIndex | CheckpointRecord = logIndex(0)) {
     this.#files = files;
     this.#record = typeof start === "object" ? start : recordAt(start);
-    files.makeFolder(folder);
-    files.makeFolder(logFolder(folder));
-    files.open(`${folder}/${imageFile}`, "create").close();
-    files.open(`${folder}/${databaseFile}`, "create").close();
+    files.makeDir(dir);
+    files.makeDir(logDir(dir));
+    files.open(`${dir}/${imageFile}`, "create").close();
+    files.open(`${dir}/${databaseFile}`, "create").close();
     this.#log = this.#open();
   }
 
@@ -82,8 +82,8 @@ export class RowsLog {
   checkpoint(index: LogIndex): void {
     this.#record = { ...this.#record, ...this.#log.table.at(index), target: index };
     this.#log.dropThrough(index);
-    for (const id of segmentIdsOf(this.#files.list(logFolder(folder))))
-      if (id < this.#record.segment) this.#files.remove(segmentPath(folder, id));
+    for (const id of segmentIdsOf(this.#files.list(logDir(dir))))
+      if (id < this.#record.segment) this.#files.remove(segmentPath(dir, id));
   }
 
   /** Returns the log of a node with a copy of the files. */
@@ -112,10 +112,10 @@ export class RowsLog {
   }
 
   #open(): EntryLog {
-    const options = { files: this.#files, folder, hasher, segmentBytes: 8192, wantSpare: () => undefined };
-    const dice = new Prng(7);
-    const entropy = { fill: (into: Uint8Array) => into.set(into.map(() => dice.below(256))) };
-    const log = mustDo(recoverLog(this.#files, folder, hasher, this.#record));
+    const options = { files: this.#files, dir, hasher, segmentBytes: 8192, wantSpare: () => undefined };
+    const rng = new Prng(7);
+    const entropy = { fill: (into: Uint8Array) => into.set(into.map(() => rng.below(256))) };
+    const log = mustDo(recoverLog(this.#files, dir, hasher, this.#record));
     return new EntryLog({ ...options, entropy, spares: new Spares(options) }, log, this.#record);
   }
 }

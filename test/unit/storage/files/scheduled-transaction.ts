@@ -6,7 +6,7 @@ import { PendingRows } from "../../../../src/core/storage/files/pending-rows.ts"
 import type { Storage } from "../../../../src/core/storage/files/storage.ts";
 import { TransactionPages } from "../../../../src/core/storage/files/transaction-pages.ts";
 import type { FaultyFiles } from "../../../support/faulty-files.ts";
-import { folder, randomPage, type Version } from "./storage-fixture.ts";
+import { dir, randomPage, type Version } from "./storage-fixture.ts";
 
 const memoryBytes = 2048;
 const pagesReadMax = 3;
@@ -22,11 +22,11 @@ export class ScheduledTransaction {
   readonly #written = new Map<number, Uint8Array>();
 
   /** `before` is the database at index `since`. It has at least two pages. */
-  constructor(dice: Prng, files: FaultyFiles, versions: PageVersions, since: LogIndex, before: Version) {
+  constructor(rng: Prng, files: FaultyFiles, versions: PageVersions, since: LogIndex, before: Version) {
     const { pageSize } = before;
     this.since = since;
     this.#before = before;
-    const path = `${folder}/transaction-1.tmp`;
+    const path = `${dir}/transaction-1.tmp`;
     const rows = new PendingRows(files, `${path}-rows`, memoryBytes);
     rows.capture(true);
     const pages = new TransactionPages(versions, since, new PendingPages(files, path, pageSize, memoryBytes), rows);
@@ -36,11 +36,11 @@ export class ScheduledTransaction {
     pages.readPage(1, page);
     pages.writePage(1, page);
     for (let left = pagesReadMax; left > 0; left--) {
-      const pgno = 2 + dice.below(before.pages.length - 1);
+      const pgno = 2 + rng.below(before.pages.length - 1);
       this.#read.add(pgno);
       pages.readPage(pgno, page);
       if (left > 1) continue;
-      this.#written.set(pgno, randomPage(dice, pageSize));
+      this.#written.set(pgno, randomPage(rng, pageSize));
     }
     for (const [pgno, written] of this.#written) pages.writePage(pgno, written);
     this.#changes = present(pages.takeChanges(), "a page has changed");

@@ -18,7 +18,7 @@ import { pageHash } from "../../../../src/core/storage/pages/mod.ts";
 import type { FaultyFiles } from "../../../support/faulty-files.ts";
 import { databaseChecksum } from "../pages/database-checksum.ts";
 
-export const folder = "data";
+export const dir = "data";
 export const hasher: Hasher = await createHasher();
 
 /** A database as a list of pages, with which snapshots are compared. */
@@ -39,18 +39,18 @@ export function openStorage(
   transactionPagesMax = Number.POSITIVE_INFINITY,
   transactionBytes = 1 << 26,
 ): Outcome<Storage> {
-  const dice = new Prng(seed);
+  const rng = new Prng(seed);
   let nowMs = 1_700_000_000_000;
   const opened = Storage.open({
     files,
-    folder,
+    dir,
     hasher,
     segmentBytes,
     keptBytesMax: 1 << 20,
     transactionBytes,
     memory: { sizes: { transactionPagesMax } },
     clock: { nowMs: () => nowMs++, monotonicMs: () => nowMs },
-    entropy: { fill: (into) => into.set(into.map(() => dice.below(256))) },
+    entropy: { fill: (into) => into.set(into.map(() => rng.below(256))) },
     wantSpare: (path, sizeBytes) => wanted.push({ path, sizeBytes }),
     wantCheckpoint: () => undefined,
   });
@@ -79,14 +79,14 @@ export function fillSpares(files: FaultyFiles, storage: Storage, wanted: { path:
 }
 
 /** Returns a page that has no word in common with others, so the log keeps it whole. */
-export const filledPage = (dice: Prng, pageSize: number): Uint8Array<ArrayBuffer> =>
-  new Uint8Array(new Uint32Array(pageSize / 4).fill(dice.word()).buffer);
+export const filledPage = (rng: Prng, pageSize: number): Uint8Array<ArrayBuffer> =>
+  new Uint8Array(new Uint32Array(pageSize / 4).fill(rng.word()).buffer);
 
 /** Returns a page with few words, so the log may keep it as a difference from another such page. */
-export function randomPage(dice: Prng, pageSize: number): Uint8Array<ArrayBuffer> {
+export function randomPage(rng: Prng, pageSize: number): Uint8Array<ArrayBuffer> {
   const page = new Uint8Array(pageSize);
   const words = new Uint32Array(page.buffer);
-  for (let i = 0; i < 8; i++) words[dice.below(words.length)] = dice.word();
+  for (let i = 0; i < 8; i++) words[rng.below(words.length)] = rng.word();
   return page;
 }
 
@@ -98,14 +98,14 @@ export function putImage(
   pages: readonly Uint8Array[],
 ): CheckedImage {
   const hashes = BigUint64Array.from(pages, (page, at) => pageHash(hasher, at + 1, page));
-  files.put(`${folder}/${file}`, Buffer.concat(pages));
-  files.put(`${folder}/${sumsNameOf(file)}`, new Uint8Array(hashes.buffer));
+  files.put(`${dir}/${file}`, Buffer.concat(pages));
+  files.put(`${dir}/${sumsNameOf(file)}`, new Uint8Array(hashes.buffer));
   return { file, pageSize, pageCount: pages.length, checksum: checksumOf(hashes) };
 }
 
 /** Returns a new reader of the storage's latest state. */
 export function readerOf(files: FaultyFiles, storage: Storage): PageVersions {
-  const reader = new PageVersions(files, folder, hasher, storage.versions.index.base);
+  const reader = new PageVersions(files, dir, hasher, storage.versions.index.base);
   for (const entryFrames of storage.frames) reader.index.add(entryFrames);
   return reader;
 }

@@ -3,10 +3,10 @@ import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts"
 import type { Storage } from "../../../../src/core/storage/files/storage.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 import {
+  dir,
   emptyVersion,
   filledPage,
   firstTerm,
-  folder,
   hasher,
   mustDo,
   mustOpen,
@@ -40,7 +40,7 @@ export interface Recording {
 /** Records a short run: an image of small pages, groups of one to three entries, and a checkpoint in the middle. */
 export function recordRun(): Recording {
   const files = new FaultyFiles();
-  const dice = new Prng(7);
+  const rng = new Prng(7);
   const storage = mustOpen(openStorage(files, segmentBytes));
   storage.saveHardState(firstTerm, "n1");
   const versions: Version[] = [emptyVersion];
@@ -51,7 +51,7 @@ export function recordRun(): Recording {
   const transaction = (...pgnos: readonly number[]): void => {
     pages = pages.slice();
     for (const pgno of pgnos) {
-      const page = (pgno % 3 === 0 ? randomPage : filledPage)(dice, pageSize);
+      const page = (pgno % 3 === 0 ? randomPage : filledPage)(rng, pageSize);
       pages[pgno - 1] = page;
       storage.writerStore.writePage(pgno, page);
     }
@@ -74,7 +74,7 @@ export function recordRun(): Recording {
     groups.push({ index: storage.lastIndex, beganIn: last.path, beganAt: last.position, end });
   };
   const image = (count: number): void => {
-    pages = Array.from({ length: count }, () => randomPage(dice, pageSize));
+    pages = Array.from({ length: count }, () => randomPage(rng, pageSize));
     const entryFrames = mustDo(storage.appendImage(firstTerm, putImage(files, "image-1.sqlite", pageSize, pages)));
     versions.push({ index: entryFrames.index, pageSize, pages });
   };
@@ -82,7 +82,7 @@ export function recordRun(): Recording {
     const order = storage.planCheckpoint(storage.lastIndex);
     if (order === null) return;
     checkpoint = order.index;
-    runCheckpoint(files, folder, hasher, order);
+    runCheckpoint(files, dir, hasher, order);
     storage.checkpointed(order.index);
   };
 
@@ -126,8 +126,8 @@ export const versionAt = (versions: readonly Version[], at: LogIndex): Version =
 
 /** Appends and flushes another transaction. Returns the version after it. */
 export function goOn(storage: Storage, before: Version): Version {
-  const dice = new Prng(99);
-  const page = randomPage(dice, storage.writerStore.pageSize);
+  const rng = new Prng(99);
+  const page = randomPage(rng, storage.writerStore.pageSize);
   storage.writerStore.writePage(1, page);
   const entryFrames = mustDo(storage.appendPending(storage.hardState.term));
   storage.flush();

@@ -11,10 +11,10 @@ import { ScheduledTransaction } from "./scheduled-transaction.ts";
 import {
   difference,
   differenceAtEnd,
+  dir,
   emptyVersion,
   fillSpares,
   firstTerm,
-  folder,
   hasher,
   mustDo,
   mustOpen,
@@ -36,7 +36,7 @@ const lastSizeByte = 31;
  * versions.
  */
 export class StorageSchedule {
-  readonly #dice: Prng;
+  readonly #rng: Prng;
   readonly #seed: number;
   readonly files = new FaultyFiles();
   readonly #segmentBytes: number;
@@ -75,8 +75,8 @@ export class StorageSchedule {
 
   constructor(seed: number) {
     this.#seed = seed;
-    this.#dice = new Prng(seed);
-    this.#segmentBytes = [4096, 8192, 32_768][this.#dice.below(3)] ?? 4096;
+    this.#rng = new Prng(seed);
+    this.#segmentBytes = [4096, 8192, 32_768][this.#rng.below(3)] ?? 4096;
     this.#storage = mustOpen(openStorage(this.files, this.#segmentBytes, seed, this.#wanted));
     this.#reader = readerOf(this.files, this.#storage);
     this.#storage.saveHardState(firstTerm, "n1");
@@ -84,11 +84,11 @@ export class StorageSchedule {
 
   run(steps: number): void {
     for (let step = 0; step < steps; step++) {
-      const crashing = this.#dice.chance(1, 6);
-      if (crashing) this.files.failAt = this.files.calls + 1 + this.#dice.below(12);
+      const crashing = this.#rng.chance(1, 6);
+      if (crashing) this.files.failAt = this.files.calls + 1 + this.#rng.below(12);
       try {
         this.#step();
-        if (crashing && this.#dice.chance(1, 2)) this.#crash();
+        if (crashing && this.#rng.chance(1, 2)) this.#crash();
         this.files.failAt = Number.POSITIVE_INFINITY;
       } catch (error) {
         if (!(error instanceof FileError && error.code === "EIO")) throw error;
@@ -99,7 +99,7 @@ export class StorageSchedule {
   }
 
   #step(): void {
-    const choice = this.#dice.below(28);
+    const choice = this.#rng.below(28);
     if (choice < 9) this.#transaction();
     else if (choice < 12) this.#flush();
     else if (choice < 13) this.#noop();
@@ -109,7 +109,7 @@ export class StorageSchedule {
     else if (choice < 19) this.#checkpoint();
     else if (choice < 20) fillSpares(this.files, this.#storage, this.#wanted);
     else if (choice < 22)
-      this.#commit(logIndex(this.#committed + this.#dice.below(this.#flushed - this.#committed + 1)));
+      this.#commit(logIndex(this.#committed + this.#rng.below(this.#flushed - this.#committed + 1)));
     else if (choice < 23) this.#truncate();
     else if (choice < 24) this.#membership();
     else if (choice < 25) this.#changeSettings();
@@ -130,12 +130,12 @@ export class StorageSchedule {
       while (pages.length < pageCount) pages.push(new Uint8Array(pageSize));
       pages.length = pageCount;
     };
-    for (let writes = 1 + this.#dice.below(this.#dice.chance(1, 8) ? 30 : 4); writes > 0; writes--) {
-      if (this.#dice.chance(1, 12)) {
-        cutOff(this.#dice.below(pages.length + 1));
+    for (let writes = 1 + this.#rng.below(this.#rng.chance(1, 8) ? 30 : 4); writes > 0; writes--) {
+      if (this.#rng.chance(1, 12)) {
+        cutOff(this.#rng.below(pages.length + 1));
         continue;
       }
-      const pgno = 1 + this.#dice.below(Math.min(pagesMax, pages.length + (this.#dice.chance(1, 6) ? 4 : 1)));
+      const pgno = 1 + this.#rng.below(Math.min(pagesMax, pages.length + (this.#rng.chance(1, 6) ? 4 : 1)));
       const old = pages[pgno - 1];
       const page = this.#nextPage(pgno, old, pageSize);
       store.writePage(pgno, page);
@@ -143,16 +143,16 @@ export class StorageSchedule {
       pages[pgno - 1] = page;
     }
     const probe = new Uint8Array(pageSize);
-    const probed = 1 + this.#dice.below(pages.length + 1);
+    const probed = 1 + this.#rng.below(pages.length + 1);
     if (probed <= pages.length) {
       store.readPage(probed, probe);
       assert(equalBytes(probe, pages[probed - 1] ?? probe), `the open transaction shows its own page ${probed}`);
     }
-    if (this.#dice.chance(1, 10)) {
+    if (this.#rng.chance(1, 10)) {
       this.#storage.discardPending();
       return;
     }
-    if (this.#dice.chance(1, 12)) this.files.roomBytes = 0;
+    if (this.#rng.chance(1, 12)) this.files.roomBytes = 0;
     const before = this.#storage.lastIndex;
     const appended = this.#storage.appendPending(firstTerm);
     this.files.roomBytes = Number.POSITIVE_INFINITY;
@@ -177,7 +177,7 @@ export class StorageSchedule {
 
   /** Returns a page to write: the old one, page 1 with another size of the database, or any. */
   #nextPage(pgno: number, old: Uint8Array | undefined, pageSize: number): Uint8Array {
-    if (old === undefined || this.#dice.chance(3, 5)) return randomPage(this.#dice, pageSize);
+    if (old === undefined || this.#rng.chance(3, 5)) return randomPage(this.#rng, pageSize);
     return pgno === 1 ? old.map((byte, at) => (at === lastSizeByte ? byte + 1 : byte)) : old;
   }
 
@@ -185,11 +185,11 @@ export class StorageSchedule {
   #begin(): void {
     const before = this.#versionAt(this.#committed);
     if (before.pages.length < 2 || this.#committed < this.#storage.readableFrom) return;
-    this.#open = new ScheduledTransaction(this.#dice, this.files, this.#reader, this.#committed, before);
+    this.#open = new ScheduledTransaction(this.#rng, this.files, this.#reader, this.#committed, before);
   }
 
   #commitOpen(open: ScheduledTransaction): void {
-    if (this.#dice.chance(1, 4)) {
+    if (this.#rng.chance(1, 4)) {
       open.isPinned = false;
       return;
     }
@@ -212,10 +212,10 @@ export class StorageSchedule {
   }
 
   #image(): void {
-    if (!this.#dice.chance(1, 3)) return;
+    if (!this.#rng.chance(1, 3)) return;
     this.counts.images++;
-    const pageSize = this.#dice.chance(1, 2) ? 512 : 1024;
-    const pages = Array.from({ length: this.#dice.below(12) }, () => randomPage(this.#dice, pageSize));
+    const pageSize = this.#rng.chance(1, 2) ? 512 : 1024;
+    const pages = Array.from({ length: this.#rng.below(12) }, () => randomPage(this.#rng, pageSize));
     const file = `image-${++this.#images}.sqlite`;
     const entryFrames = mustDo(this.#storage.appendImage(firstTerm, putImage(this.files, file, pageSize, pages)));
     this.#versions.push({ index: entryFrames.index, pageSize, pages });
@@ -223,25 +223,25 @@ export class StorageSchedule {
   }
 
   #membership(): void {
-    const body = Uint8Array.of(this.#dice.below(256), this.#dice.below(256));
+    const body = Uint8Array.of(this.#rng.below(256), this.#rng.below(256));
     const index = mustDo(this.#storage.appendMembership(firstTerm, body));
     this.#memberships.push({ index, term: firstTerm, body });
     this.counts.memberships++;
   }
 
   #changeSettings(): void {
-    const webhook = this.#dice.chance(1, 3) ? null : { through: this.#committed, timeMs: this.#dice.below(1000) };
-    const change = this.#dice.chance(1, 3) ? { capture: this.#dice.chance(1, 2) } : { webhook };
+    const webhook = this.#rng.chance(1, 3) ? null : { through: this.#committed, timeMs: this.#rng.below(1000) };
+    const change = this.#rng.chance(1, 3) ? { capture: this.#rng.chance(1, 2) } : { webhook };
     this.#settings.push(mustDo(this.#storage.appendSettings(firstTerm, change)));
     this.counts.settings++;
   }
 
   #flush(): void {
     // The write may be complete or partial, and the sync fails.
-    if (this.#dice.chance(1, 6)) this.files.failAt = Math.min(this.files.failAt, this.files.calls + 2);
+    if (this.#rng.chance(1, 6)) this.files.failAt = Math.min(this.files.failAt, this.files.calls + 2);
     this.#storage.flush();
     this.#flushed = this.#storage.lastIndex;
-    if (this.#dice.chance(2, 3)) this.#commit(this.#flushed);
+    if (this.#rng.chance(2, 3)) this.#commit(this.#flushed);
   }
 
   #commit(through: LogIndex): void {
@@ -259,7 +259,7 @@ export class StorageSchedule {
   #truncate(): void {
     const { lastIndex } = this.#storage;
     if (lastIndex === this.#committed) return;
-    const index = logIndex(this.#committed + 1 + this.#dice.below(lastIndex - this.#committed));
+    const index = logIndex(this.#committed + 1 + this.#rng.below(lastIndex - this.#committed));
     this.#cuttingTo = logIndex(index - 1);
     this.#storage.truncateFrom(index);
     this.#cuttingTo = null;
@@ -287,7 +287,7 @@ export class StorageSchedule {
   #pin(): void {
     const from = Math.max(this.#storage.readableFrom, this.#reader.index.base.index);
     if (from > this.#committed) return;
-    const at = logIndex(from + this.#dice.below(this.#committed - from + 1));
+    const at = logIndex(from + this.#rng.below(this.#committed - from + 1));
     this.#pins.push({ snapshot: snapshotAt(this.#reader, at), version: this.#versionAt(at) });
     this.counts.pinned++;
     this.#judgePins();
@@ -295,7 +295,7 @@ export class StorageSchedule {
 
   #unpin(): void {
     this.#judgePins();
-    if (this.#pins.length > 0) this.#pins.splice(this.#dice.below(this.#pins.length), 1);
+    if (this.#pins.length > 0) this.#pins.splice(this.#rng.below(this.#pins.length), 1);
   }
 
   #judgePins(): void {
@@ -308,15 +308,15 @@ export class StorageSchedule {
   #checkpoint(): void {
     const open = this.#open?.isPinned ? [this.#open.since] : [];
     const lowest = Math.min(this.#committed, ...open, ...this.#pins.map(({ snapshot }) => snapshot.pinned ?? 0));
-    const upTo = this.#dice.chance(2, 3) ? lowest : this.#dice.below(lowest + 1);
+    const upTo = this.#rng.chance(2, 3) ? lowest : this.#rng.below(lowest + 1);
     const order = this.#storage.planCheckpoint(logIndex(upTo));
     if (order === null) return;
-    if (this.#dice.chance(1, 3)) this.#midway(() => this.#transaction());
+    if (this.#rng.chance(1, 3)) this.#midway(() => this.#transaction());
     this.counts.checkpoints++;
-    runCheckpoint(this.files, folder, hasher, order);
+    runCheckpoint(this.files, dir, hasher, order);
     this.#judgePins();
-    if (this.#dice.chance(1, 3)) this.#midway(() => this.#transaction());
-    if (this.#open !== null && this.#dice.chance(1, 3)) this.#commitOpen(this.#open);
+    if (this.#rng.chance(1, 3)) this.#midway(() => this.#transaction());
+    if (this.#open !== null && this.#rng.chance(1, 3)) this.#commitOpen(this.#open);
     this.#storage.checkpointed(order.index);
     this.#reader.dropThrough(order.index);
     this.#judgePins();
@@ -340,14 +340,14 @@ export class StorageSchedule {
 
   #midway(act: () => void): void {
     act();
-    if (this.#dice.chance(1, 2)) this.#flush();
+    if (this.#rng.chance(1, 2)) this.#flush();
   }
 
   /** Kills the process, whose unsynced changes stay with the system, or also turns off the power. */
   #end(): void {
     this.files.failAt = Number.POSITIVE_INFINITY;
     this.files.roomBytes = Number.POSITIVE_INFINITY;
-    if (this.#dice.chance(2, 3)) this.files.crash(() => this.#dice.below(1000) / 1000);
+    if (this.#rng.chance(2, 3)) this.files.crash(() => this.#rng.below(1000) / 1000);
     else this.counts.kills++;
   }
 
@@ -359,17 +359,17 @@ export class StorageSchedule {
     this.#open = null;
     this.#unread = [];
     // Opening may be interrupted too, and is then repeated.
-    if (this.#dice.chance(1, 3)) {
-      this.files.failAt = this.files.calls + 1 + this.#dice.below(6);
+    if (this.#rng.chance(1, 3)) {
+      this.files.failAt = this.files.calls + 1 + this.#rng.below(6);
       try {
-        openStorage(this.files, this.#segmentBytes, this.#dice.word(), this.#wanted);
+        openStorage(this.files, this.#segmentBytes, this.#rng.word(), this.#wanted);
       } catch (error) {
         if (!(error instanceof FileError && error.code === "EIO")) throw error;
       }
       this.#end();
       this.#wanted.length = 0;
     }
-    const storage = mustOpen(openStorage(this.files, this.#segmentBytes, this.#dice.word(), this.#wanted));
+    const storage = mustOpen(openStorage(this.files, this.#segmentBytes, this.#rng.word(), this.#wanted));
     this.#storage = storage;
     this.#reader = readerOf(this.files, storage);
     if (storage.cut !== null) this.counts.cuts++;

@@ -10,9 +10,9 @@ import { FaultyFiles } from "../../../support/faulty-files.ts";
 import { databaseChecksum } from "../pages/database-checksum.ts";
 import {
   difference,
+  dir,
   fillSpares,
   firstTerm,
-  folder,
   hasher,
   mustDo,
   mustOpen,
@@ -40,12 +40,12 @@ function write(storage: Storage, pages: Readonly<Record<number, number>>): void 
 function checkpoint(files: FaultyFiles, storage: Storage): void {
   const order = storage.planCheckpoint(storage.lastIndex);
   if (order === null) throw new Error("nothing to do");
-  runCheckpoint(files, folder, hasher, order);
+  runCheckpoint(files, dir, hasher, order);
   storage.checkpointed(order.index);
 }
 
 const segmentsIn = (files: FaultyFiles): readonly string[] =>
-  files.list(`${folder}/log`).filter((name) => name.endsWith(".log"));
+  files.list(`${dir}/log`).filter((name) => name.endsWith(".log"));
 
 describe("opening storage", () => {
   test("opening an empty data directory creates an empty database and no log segment", () => {
@@ -54,9 +54,9 @@ describe("opening storage", () => {
     expect([storage.lastIndex, storage.lastTerm, storage.checkpointIndex, storage.logBytes]).toEqual([0, 0, 0, 0]);
     expect(storage.hardState).toEqual({ term: 0, votedFor: null });
     expect([storage.writerStore.pageSize, storage.writerStore.pageCount]).toEqual([4096, 0]);
-    expect(files.list(folder)).toEqual(["checkpoint", "db.sqlite", "db.sums", "hard-state", "truncation"]);
-    expect(files.list(`${folder}/log`)).toEqual([]);
-    expect(files.bytes(`${folder}/db.sqlite`).length).toBe(0);
+    expect(files.list(dir)).toEqual(["checkpoint", "db.sqlite", "db.sums", "hard-state", "truncation"]);
+    expect(files.list(`${dir}/log`)).toEqual([]);
+    expect(files.bytes(`${dir}/db.sqlite`).length).toBe(0);
   });
 
   test("Raft's saved term and vote survive a power loss", () => {
@@ -72,10 +72,10 @@ describe("opening storage", () => {
     [
       "a data directory from before state files were preallocated",
       (files: FaultyFiles) => {
-        const path = `${folder}/hard-state`;
+        const path = `${dir}/hard-state`;
         const bytes = files.bytes(path);
         files.put(path, bytes.subarray(0, bytes.findLastIndex((byte) => byte !== 0) + 1));
-        files.remove(`${folder}/truncation`);
+        files.remove(`${dir}/truncation`);
       },
     ],
   ])("saving the term and vote and truncating the log work on a full disk, in %s", (_name, age) => {
@@ -99,18 +99,18 @@ describe("opening storage", () => {
   test("startup repairs state files whose creation was interrupted by a crash, and discards a torn first save", () => {
     for (let seed = 1; seed <= 200; seed++) {
       const files = new FaultyFiles();
-      const dice = new Prng(seed);
-      files.failAt = 1 + dice.below(20);
+      const rng = new Prng(seed);
+      files.failAt = 1 + rng.below(20);
       try {
         mustOpen(openStorage(files, megabyte)).saveHardState(term(7), "some node");
       } catch (error) {
         if (!(error instanceof FileError)) throw error;
       }
-      files.crash(() => dice.below(1000) / 1000);
+      files.crash(() => rng.below(1000) / 1000);
       const storage = mustOpen(openStorage(files, megabyte));
       expect([0, 7]).toContain(storage.hardState.term);
       for (const name of ["checkpoint", "hard-state", "truncation"]) {
-        const bytes = files.bytes(`${folder}/${name}`);
+        const bytes = files.bytes(`${dir}/${name}`);
         const isBlank = bytes.every((byte) => byte === 0);
         expect([bytes.length, isBlank]).toEqual([slotFileBytes, name !== "hard-state" || storage.hardState.term === 0]);
       }
@@ -120,23 +120,23 @@ describe("opening storage", () => {
   const refusals: readonly [name: string, damage: (files: FaultyFiles) => void, reason: RegExp][] = [
     [
       "a database without a checkpoint record",
-      (files) => files.remove(`${folder}/checkpoint`),
+      (files) => files.remove(`${dir}/checkpoint`),
       /has no checkpoint record/,
     ],
-    ["a missing database file", (files) => files.remove(`${folder}/db.sqlite`), /db.sqlite is shorter .* or missing/],
-    ["a truncated database file", (files) => files.put(`${folder}/db.sqlite`, filled(1)), /db.sqlite is shorter/],
+    ["a missing database file", (files) => files.remove(`${dir}/db.sqlite`), /db.sqlite is shorter .* or missing/],
+    ["a truncated database file", (files) => files.put(`${dir}/db.sqlite`, filled(1)), /db.sqlite is shorter/],
     [
       "a missing log segment",
-      (files) => files.remove(`${folder}/log/${segmentsIn(files)[0]}`),
+      (files) => files.remove(`${dir}/log/${segmentsIn(files)[0]}`),
       /segment 1 of the log.*is missing/,
     ],
-    ["a missing hard state file", (files) => files.remove(`${folder}/hard-state`), /hard-state is older than the log/],
+    ["a missing hard state file", (files) => files.remove(`${dir}/hard-state`), /hard-state is older than the log/],
     [
       "no intact copy of the checkpoint record",
       (files) =>
         files.put(
-          `${folder}/checkpoint`,
-          files.bytes(`${folder}/checkpoint`).map((byte) => byte ^ 1),
+          `${dir}/checkpoint`,
+          files.bytes(`${dir}/checkpoint`).map((byte) => byte ^ 1),
         ),
       /the file checkpoint is damaged/,
     ],
@@ -180,7 +180,7 @@ describe("opening storage", () => {
 
   test("a power loss during recovery does not make a killed process's unsynced entries look like corruption", () => {
     for (let seed = 1; seed <= 30; seed++) {
-      const dice = new Prng(seed);
+      const rng = new Prng(seed);
       const files = new FaultyFiles();
       const storage = opened(files);
       for (const byte of [1, 2, 3]) {
@@ -197,14 +197,14 @@ describe("opening storage", () => {
       };
       expect(() => openStorage(files, megabyte)).toThrow("no power");
       files.onChange = () => {};
-      files.crash(() => dice.below(1000) / 1000);
+      files.crash(() => rng.below(1000) / 1000);
       expect(mustOpen(openStorage(files, megabyte)).lastIndex).toBeGreaterThanOrEqual(2);
     }
   });
 
   test("storage refuses to open a directory that contains only a foreign db.sqlite", () => {
     const files = new FaultyFiles();
-    files.put(`${folder}/db.sqlite`, filled(1));
+    files.put(`${dir}/db.sqlite`, filled(1));
     const storage = openStorage(files, megabyte);
     expect(storage.ok ? "opened" : storage.error).toMatch(/has no checkpoint record/);
   });
@@ -348,7 +348,7 @@ describe("log segments", () => {
       storage.recycle(storage.checkpointIndex);
       fillSpares(files, storage, wanted);
     }
-    const names = files.list(`${folder}/log`);
+    const names = files.list(`${dir}/log`);
     expect(names.length).toBeLessThan(8);
     expect(segmentsIn(files).at(-1)).toBe("0000000000000018.log");
     const again = mustOpen(openStorage(files, 32_768));
@@ -366,10 +366,10 @@ describe("log segments", () => {
     checkpoint(files, storage);
     storage.close();
     expect(segmentsIn(files).length).toBe(3);
-    makeSpare(files, `${folder}/log/spare-77`, 100);
+    makeSpare(files, `${dir}/log/spare-77`, 100);
     const again = mustOpen(openStorage(files, 16_384));
     expect(segmentsIn(files)).toEqual(["0000000000000003.log"]);
-    expect(files.exists(`${folder}/log/spare-77`)).toBe(false);
+    expect(files.exists(`${dir}/log/spare-77`)).toBe(false);
     expect(again.lastIndex).toBe(8);
   });
 
@@ -406,7 +406,7 @@ describe("checkpoints", () => {
     checkpoint(files, storage);
     const expected = new Uint8Array(3 * pageSize);
     for (const [at, byte] of [9, 2, 3].entries()) expected.set(filled(byte), at * pageSize);
-    expect(files.bytes(`${folder}/db.sqlite`)).toEqual(expected);
+    expect(files.bytes(`${dir}/db.sqlite`)).toEqual(expected);
     expect(storage.planCheckpoint(storage.lastIndex)).toBe(null);
     expect(storage.logBytes).toBe(0);
   });
@@ -434,10 +434,10 @@ describe("checkpoints", () => {
     const order = storage.planCheckpoint(storage.lastIndex);
     let writes = 0;
     files.onChange = (what) => {
-      if (what.startsWith(`write ${folder}/db.sqlite`)) writes++;
-      if (what.startsWith(`dataSync ${folder}/db.sqlite`)) files.failAt = 0;
+      if (what.startsWith(`write ${dir}/db.sqlite`)) writes++;
+      if (what.startsWith(`dataSync ${dir}/db.sqlite`)) files.failAt = 0;
     };
-    if (order !== null) expect(() => runCheckpoint(files, folder, hasher, order)).toThrow(/input\/output/);
+    if (order !== null) expect(() => runCheckpoint(files, dir, hasher, order)).toThrow(/input\/output/);
     expect(writes).toBe(1);
     files.onChange = () => {};
     files.crash(() => 0.99);
@@ -445,7 +445,7 @@ describe("checkpoints", () => {
     expect([again.checkpointIndex, again.readableFrom]).toEqual([0, 1]);
     // The file may already contain some of its pages. Without the entry, the file's content would be unknown.
     again.close();
-    const path = `${folder}/log/${segmentsIn(files)[0]}`;
+    const path = `${dir}/log/${segmentsIn(files)[0]}`;
     files.put(path, files.bytes(path).fill(0, 64));
     const refused = openStorage(files, megabyte);
     expect(refused.ok ? "opened" : refused.error).toMatch(/the log ends at entry 0, but entry 1 was committed before/);
@@ -465,9 +465,9 @@ describe("checkpoints", () => {
     storage.flush();
     const order = storage.planCheckpoint(storage.lastIndex);
     files.onChange = (what) => {
-      if (what.startsWith(`dataSync ${folder}/db.sqlite`)) files.failAt = 0;
+      if (what.startsWith(`dataSync ${dir}/db.sqlite`)) files.failAt = 0;
     };
-    if (order !== null) expect(() => runCheckpoint(files, folder, hasher, order)).toThrow(/input\/output/);
+    if (order !== null) expect(() => runCheckpoint(files, dir, hasher, order)).toThrow(/input\/output/);
     files.onChange = () => {};
     files.crash(() => 0.99);
     // The file is already shortened, so entry 2 is unreadable: some of its pages were only there.
@@ -475,7 +475,7 @@ describe("checkpoints", () => {
     expect([again.checkpointIndex, again.readableFrom, again.lastIndex]).toEqual([1, 3, 3]);
     expect(again.planCheckpoint(logIndex(2))).toBe(null);
     checkpoint(files, again);
-    expect(files.bytes(`${folder}/db.sqlite`)).toEqual(filled(9));
+    expect(files.bytes(`${dir}/db.sqlite`)).toEqual(filled(9));
   });
 
   test("a loaded database file replaces the database, while open snapshots still read the old one", () => {
@@ -495,7 +495,7 @@ describe("checkpoints", () => {
     expect(difference(old, oldVersion)).toBe(null);
     const isolated = readerOf(files, mustOpen(openStorage(files, megabyte)));
     checkpoint(files, storage);
-    expect(files.list(folder)).toEqual(["checkpoint", "hard-state", "image-1.sqlite", "image-1.sums", "truncation"]);
+    expect(files.list(dir)).toEqual(["checkpoint", "hard-state", "image-1.sqlite", "image-1.sums", "truncation"]);
     // The old file stays readable for threads that have it open, although no checkpoint should go beyond a pin.
     expect(difference(old, oldVersion)).toBe(null);
     old.release();
@@ -523,7 +523,7 @@ describe("checkpoints", () => {
       expect(difference(snapshotAt(reader, logIndex(at)), { index: logIndex(at), pageSize: 1024, pages })).toBe(null);
     }
     checkpoint(files, storage);
-    expect(files.list(folder)).toEqual(["checkpoint", "hard-state", "image-3.sqlite", "image-3.sums", "truncation"]);
+    expect(files.list(dir)).toEqual(["checkpoint", "hard-state", "image-3.sqlite", "image-3.sums", "truncation"]);
     expect(reader.dropThrough(logIndex(3))).toEqual(["db.sqlite", "image-1.sqlite", "image-2.sqlite"]);
     const last = { index: logIndex(3), pageSize: 1024, pages: [filled(3, 1024)] };
     expect(difference(snapshotAt(reader, logIndex(3)), last)).toBe(null);

@@ -5,7 +5,7 @@ import { PendingPages } from "../../../../src/core/storage/files/pending-pages.t
 import { PendingRows } from "../../../../src/core/storage/files/pending-rows.ts";
 import { TransactionPages } from "../../../../src/core/storage/files/transaction-pages.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
-import { firstTerm, folder, hasher, mustDo, mustOpen, openStorage, putImage } from "./storage-fixture.ts";
+import { dir, firstTerm, hasher, mustDo, mustOpen, openStorage, putImage } from "./storage-fixture.ts";
 
 const pageSize = 4096;
 
@@ -34,7 +34,7 @@ test("a transaction whose snapshot is no longer pinned fails to commit once a ch
   };
   const checkpoint = (): void => {
     const order = present(storage.planCheckpoint(storage.lastIndex), "there is something to copy");
-    runCheckpoint(files, folder, hasher, order);
+    runCheckpoint(files, dir, hasher, order);
   };
   write(1, 1);
   write(2, 1);

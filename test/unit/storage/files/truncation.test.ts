@@ -5,9 +5,9 @@ import { settingsOf } from "../../../../src/core/storage/log/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 import {
   differenceAtEnd,
+  dir,
   filledPage,
   firstTerm,
-  folder,
   mustDo,
   mustOpen,
   openStorage,
@@ -54,18 +54,18 @@ test("a crash at any step of a log truncation leaves either the old or the new e
     for (const seed of [1, 2, 3]) {
       let isThrough = false;
       for (let step = 1; !isThrough; step++) {
-        const dice = new Prng(seed * 1000 + step);
+        const rng = new Prng(seed * 1000 + step);
         const files = run.files.clone();
         isThrough = cutUntil(files, from, step);
-        files.crash(() => dice.below(1000) / 1000);
+        files.crash(() => rng.below(1000) / 1000);
         // Recovery, which continues the truncation, may be interrupted too.
-        files.failAt = files.calls + 1 + dice.below(8);
+        files.failAt = files.calls + 1 + rng.below(8);
         try {
           openStorage(files, segmentBytes, 6);
         } catch (error) {
           if (!(error instanceof FileError)) throw error;
         }
-        files.crash(() => dice.below(1000) / 1000);
+        files.crash(() => rng.below(1000) / 1000);
         const ends: readonly LogIndex[] = isThrough ? [logIndex(from - 1)] : [logIndex(from - 1), run.lastIndex];
         const recovered = mustOpen(openStorage(files, segmentBytes, 7));
         expect(ends).toContain(recovered.lastIndex);
@@ -118,19 +118,19 @@ test("rewriting an identical entry after a log truncation does not revive the en
 
 test("the log never reuses a segment ID after a truncation", () => {
   const files = new FaultyFiles();
-  const dice = new Prng(3);
+  const rng = new Prng(3);
   const storage = mustOpen(openStorage(files, 16_384));
   storage.saveHardState(firstTerm, null);
   const fill = (): void => {
     for (let entry = 0; entry < 8; entry++) {
-      storage.writerStore.writePage(1, filledPage(dice, 4096));
+      storage.writerStore.writePage(1, filledPage(rng, 4096));
       mustDo(storage.appendPending(firstTerm));
       storage.flush();
     }
   };
   const segments = (): string =>
     files
-      .list(`${folder}/log`)
+      .list(`${dir}/log`)
       .filter((name) => name.endsWith(".log"))
       .map((name) => Number(name.slice(0, 16)))
       .join(" ");
@@ -172,7 +172,7 @@ test("truncating the log entry of a database load deletes the loaded file", () =
   expect(storage.writerStore.pageSize).toBe(512);
   storage.truncateFrom(logIndex(2));
   expect([storage.writerStore.pageSize, storage.writerStore.pageCount]).toEqual([4096, 0]);
-  expect(files.exists(`${folder}/image-1.sqlite`)).toBe(false);
+  expect(files.exists(`${dir}/image-1.sqlite`)).toBe(false);
 });
 
 test("membership entries before a truncation point remain in the log and survive a restart", () => {

@@ -17,16 +17,16 @@ function contentOf(files: Files): readonly string[] {
   });
 }
 
-function change(files: Files, dice: Prng): void {
-  const path = `d/${names[dice.below(3)]}`;
-  const other = `d/${names[dice.below(3)]}`;
-  const kind = dice.below(6);
+function change(files: Files, rng: Prng): void {
+  const path = `d/${names[rng.below(3)]}`;
+  const other = `d/${names[rng.below(3)]}`;
+  const kind = rng.below(6);
   if (kind === 0) files.remove(path);
   else if (kind === 1 && files.exists(path) && path !== other) files.rename(path, other);
   else {
     const handle = files.open(path, "create");
-    if (kind === 2) handle.truncate(dice.below(30));
-    else handle.writeAt(new Uint8Array(dice.below(9)).fill(1 + dice.below(200)), dice.below(40));
+    if (kind === 2) handle.truncate(rng.below(30));
+    else handle.writeAt(new Uint8Array(rng.below(9)).fill(1 + rng.below(200)), rng.below(40));
     handle.close();
   }
 }
@@ -35,7 +35,7 @@ test("the in-memory file overlay for inspections shows writes as if they were on
   for (let seed = 1; seed <= 200; seed++) {
     const [disk, model] = [new FaultyFiles(), new FaultyFiles()];
     for (const files of [disk, model]) {
-      files.makeFolder("d");
+      files.makeDir("d");
       files.put(
         "d/a",
         Uint8Array.from({ length: 20 }, (_, at) => at),
@@ -44,10 +44,10 @@ test("the in-memory file overlay for inspections shows writes as if they were on
     }
     const before = contentOf(disk);
     const drafts = new DraftFiles(disk);
-    const dice = [new Prng(seed), new Prng(seed)] as const;
+    const rng = [new Prng(seed), new Prng(seed)] as const;
     for (let step = 0; step < 20; step++) {
-      change(drafts, dice[0]);
-      change(model, dice[1]);
+      change(drafts, rng[0]);
+      change(model, rng[1]);
       expect(contentOf(drafts), `seed ${seed}`).toEqual(contentOf(model));
     }
     expect(contentOf(disk)).toEqual(before);

@@ -35,12 +35,12 @@ const entries = fc.record({
 type Entry = typeof entries extends fc.Arbitrary<infer T> ? T : never;
 
 function shortened({ seed, pageSize, rowBytes, pages }: Entry) {
-  const dice = new Prng(seed);
-  const before = pages.map(() => new Uint8Array(new Uint32Array(pageSize / 4).map(() => dice.word()).buffer));
+  const rng = new Prng(seed);
+  const before = pages.map(() => new Uint8Array(new Uint32Array(pageSize / 4).map(() => rng.word()).buffer));
   const after = before.map((old, nth) => {
     const page = old.slice();
     for (let left = Math.min(pageSize, pages[nth]?.changedBytes ?? 0); left > 0; left--)
-      page[dice.below(pageSize)] = dice.below(256);
+      page[rng.below(pageSize)] = rng.below(256);
     return page;
   });
   const pgnos = Uint32Array.from(pages, (_, nth) => nth + 1);
@@ -57,14 +57,14 @@ function shortened({ seed, pageSize, rowBytes, pages }: Entry) {
   };
   const buffer = whole.slice();
   const stored = new DifferenceWriter(bases).shorten(buffer, headBytes);
-  return { dice, before, after, hashes, whole, bases, stored, body: buffer.subarray(0, stored?.bodyBytes) };
+  return { rng, before, after, hashes, whole, bases, stored, body: buffer.subarray(0, stored?.bodyBytes) };
 }
 
 test("a logged page diff restores the new page from any mixture of its old and new bytes", () => {
   let differences = 0;
   fc.assert(
     fc.property(entries, (entry) => {
-      const { dice, before, after, hashes, whole, stored, body } = shortened(entry);
+      const { rng, before, after, hashes, whole, stored, body } = shortened(entry);
       if (stored === null) {
         expect(Buffer.compare(body, whole)).toBe(0);
         return;
@@ -78,7 +78,7 @@ test("a logged page diff restores the new page from any mixture of its old and n
         if (isDifference(at)) {
           differences++;
           expect(entry.pages[nth]?.isTaken).toBe(true);
-          page = wanted.map((byte, place) => (dice.chance(1, 2) ? byte : (before[nth]?.[place] ?? 0)));
+          page = wanted.map((byte, place) => (rng.chance(1, 2) ? byte : (before[nth]?.[place] ?? 0)));
           expect(applyRecord(wordsOf(body.subarray(at - 1)), wordsOf(page))).toBe(hashes[nth]);
         }
         expect(Buffer.compare(page, wanted)).toBe(0);

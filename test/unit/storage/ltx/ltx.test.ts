@@ -47,8 +47,8 @@ test("the LTX reader decodes pages from both LZ4 frames and LZ4 blocks", () => {
 describe("replicas written by Litestream", () => {
   test.each(["litestream-frames", "litestream-blocks"])(
     "the LTX reader accepts every file of the Litestream replica %s",
-    (folder) => {
-      const paths = ltxFiles(folder);
+    (dir) => {
+      const paths = ltxFiles(dir);
       expect(paths.length).toBeGreaterThan(15);
       for (const path of paths) {
         const file = readFixture(path);

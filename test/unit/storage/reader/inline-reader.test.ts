@@ -23,11 +23,11 @@ let quick: InlineReader;
 let known = 0;
 
 async function startQuick(slowMs = Number.POSITIVE_INFINITY): Promise<InlineReader> {
-  const { folder, files, base } = node;
+  const { dir, files, base } = node;
   const bounds = { sqlBytesMax: 1e9, resultBytesMax: 1 << 29 };
   const memory = sqlMemory.share();
   const data = {
-    folder,
+    dir,
     wasm,
     extensions: { packs: [], files: [] },
     memory,

@@ -117,7 +117,7 @@ test("a large transaction across named databases commits and leaves no spill fil
   );
   expect(await client.send("COMMIT")).not.toMatch(failed);
   await client.end();
-  expect(node.files.list(node.folder).filter((name) => name.startsWith("transaction"))).toEqual([]);
+  expect(node.files.list(node.dir).filter((name) => name.startsWith("transaction"))).toEqual([]);
   const state = "SELECT count(*), (SELECT * FROM pragma_quick_check) FROM t";
   expect([await run("large", state), await run("larger", state)]).toEqual([[[21, "ok"]], [[41, "ok"]]]);
 });

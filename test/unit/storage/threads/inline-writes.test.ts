@@ -52,7 +52,7 @@ let requests: number;
 let speak: (message: FromEngine) => void;
 let hear: (message: FromEngine) => void;
 /** The message that the worker sends at each sync. */
-let said: FromEngine | null;
+let output: FromEngine | null;
 
 const program: InlineWriteWorker = {
   get isShared() {
@@ -87,7 +87,7 @@ const program: InlineWriteWorker = {
   },
   sync: () => {
     told.push("sync");
-    if (said !== null) speak(said);
+    if (output !== null) speak(output);
   },
   end: () => ({
     entries: new EntryTable(last).columns,
@@ -154,7 +154,7 @@ beforeEach(async () => {
   hasSqlite = false;
   isFull = false;
   isInQuorum = false;
-  [hear, said] = [() => undefined, null];
+  [hear, output] = [() => undefined, null];
   quick = new InlineWrites(
     { clock: { nowMs: () => 0, monotonicMs: () => nowMs }, timers: { soon: (run) => soon.push(run) } },
     history,
@@ -266,7 +266,7 @@ describe("inline writes", () => {
       isShared = false;
       writeDirect(2);
       writeDirect(3);
-      said = { type: "executed", syncMs: 0 } as FromEngine;
+      output = { type: "executed", syncMs: 0 } as FromEngine;
       hear = () => {
         hear = () => undefined;
         write();
@@ -375,7 +375,7 @@ describe("inline writes", () => {
   test("the write lease is returned only once when a slow sync ends inline writing", () => {
     lent();
     write();
-    said = { type: "executed", syncMs: 80 } as FromEngine;
+    output = { type: "executed", syncMs: 80 } as FromEngine;
     hear = (message) => {
       if (message.type === "executed") quick.synced(message.syncMs);
       if (!told.includes("plan-checkpoint")) ask({ type: "plan-checkpoint", upTo: logIndex(4) });

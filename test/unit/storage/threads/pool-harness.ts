@@ -159,7 +159,7 @@ export class ReadDouble implements ReadJob {
   }
 }
 
-export class PoolWorld {
+export class PoolHarness {
   readonly cells = new CancelTokenPool();
   readonly history = new FrameHistory({ index: logIndex(0), file: "db.sqlite", pageSize: 4096, pageCount: 0 }, 0n, []);
   readonly threads: ThreadDouble[] = [];
@@ -174,7 +174,7 @@ export class PoolWorld {
 
   constructor(readersMin = 1, readersMax = 4, startsLate = false) {
     const data = {
-      folder: "/data",
+      dir: "/data",
       foreignKeys: false,
       bounds: { sqlBytesMax: 1e6, resultBytesMax: 1e6 },
       cells: this.cells.flags,

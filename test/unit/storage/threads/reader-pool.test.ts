@@ -4,108 +4,109 @@ import { logIndex } from "../../../../src/core/base/mod.ts";
 import type { SessionStep } from "../../../../src/core/sql/executor/mod.ts";
 import { memorySizes } from "../../../../src/core/storage/work/mod.ts";
 import { watchCollections } from "../../../support/collected.ts";
-import { PoolWorld, type ReadDouble } from "./pool-harness.ts";
+import { PoolHarness, type ReadDouble } from "./pool-harness.ts";
 
 /** Returns a pool whose initial threads are ready. */
-function poolOf(readersMin = 1, readersMax = 4): PoolWorld {
-  const world = new PoolWorld(readersMin, readersMax);
-  for (const thread of world.threads) thread.ready();
-  return world;
+function poolOf(readersMin = 1, readersMax = 4): PoolHarness {
+  const harness = new PoolHarness(readersMin, readersMax);
+  for (const thread of harness.threads) thread.ready();
+  return harness;
 }
 
 const bytes = (length: number): Uint8Array<ArrayBuffer> => new Uint8Array(length);
 
 test("a lazily started reader pool starts its first thread at the first read", () => {
-  const world = new PoolWorld(1, 4, true);
-  expect(world.threads.length).toBe(0);
-  const read = world.add();
-  world.pool.dispatch();
-  expect(world.threads.length).toBe(1);
-  world.thread(0).ready();
-  world.thread(0).work();
+  const harness = new PoolHarness(1, 4, true);
+  expect(harness.threads.length).toBe(0);
+  const read = harness.add();
+  harness.pool.dispatch();
+  expect(harness.threads.length).toBe(1);
+  harness.thread(0).ready();
+  harness.thread(0).work();
   expect(read.told).toEqual(["json"]);
 });
 
 test("a session's snapshot stays pinned until its reader thread confirms that the session has ended", () => {
-  const world = poolOf();
+  const harness = poolOf();
   const steps: string[] = [];
   const events = { stepped: ({ type }: SessionStep) => steps.push(type), broken: () => steps.push("broken") };
-  const session = world.pool.openSession(events);
-  world.thread(0).say({ type: "session", id: 1, step: { type: "lock" } });
+  const session = harness.pool.openSession(events);
+  harness.thread(0).say({ type: "session", id: 1, step: { type: "lock" } });
   session?.command({ type: "end" }, false);
-  world.thread(0).say({ type: "session", id: 1, step: { type: "stopped" } });
-  expect([steps, world.pins.size]).toEqual([["lock"], 1]);
-  world.thread(0).say({ type: "session-ended", id: 1 });
-  expect(world.pins.size).toBe(0);
+  harness.thread(0).say({ type: "session", id: 1, step: { type: "stopped" } });
+  expect([steps, harness.pins.size]).toEqual([["lock"], 1]);
+  harness.thread(0).say({ type: "session-ended", id: 1 });
+  expect(harness.pins.size).toBe(0);
 });
 
 test.each<SessionStep>([
   { type: "done", reply: { type: "json", body: new Uint8Array(0), failure: null }, isOpen: false, isResting: true },
   { type: "snapshot" },
 ])("a session pins no snapshot between two transactions (after step $type)", (step) => {
-  const world = poolOf();
-  const session = world.pool.openSession({ stepped: () => undefined, broken: () => undefined });
-  world.thread(0).say({ type: "session", id: 1, step });
-  world.pass(5);
-  expect([world.pins.size, world.pool.snapshotAgeMs]).toEqual([0, 0]);
+  const harness = poolOf();
+  const session = harness.pool.openSession({ stepped: () => undefined, broken: () => undefined });
+  harness.thread(0).say({ type: "session", id: 1, step });
+  harness.pass(5);
+  expect([harness.pins.size, harness.pool.snapshotAgeMs]).toEqual([0, 0]);
   session?.command({ type: "resume", error: null }, true);
-  world.pass(3);
-  expect([world.pins.size, world.pool.snapshotAgeMs]).toEqual([1, 3]);
+  harness.pass(3);
+  expect([harness.pins.size, harness.pool.snapshotAgeMs]).toEqual([1, 3]);
 });
 
 test("a transaction is aborted when more pages have changed since its snapshot than the node can index", () => {
-  const world = poolOf();
+  const harness = poolOf();
   const broken: string[] = [];
-  const open = (name: string) => world.pool.openSession({ stepped: () => undefined, broken: () => broken.push(name) });
+  const open = (name: string) =>
+    harness.pool.openSession({ stepped: () => undefined, broken: () => broken.push(name) });
   open("old");
   open("committing");
-  world.thread(0).say({ type: "session", id: 2, step: { type: "commit", body: null } });
-  world.commit(1, 60);
-  world.pool.limitSnapshots();
+  harness.thread(0).say({ type: "session", id: 2, step: { type: "commit", body: null } });
+  harness.commit(1, 60);
+  harness.pool.limitSnapshots();
   open("young");
   expect(broken).toEqual([]);
-  world.commit(2, 60);
-  world.pool.limitSnapshots();
+  harness.commit(2, 60);
+  harness.pool.limitSnapshots();
   expect(broken).toEqual(["old"]);
 });
 
 test("the reader pool reports the age of the oldest open transaction's snapshot", () => {
-  const world = poolOf(2);
-  expect(world.pool.snapshotAgeMs).toBe(0);
+  const harness = poolOf(2);
+  expect(harness.pool.snapshotAgeMs).toBe(0);
   const events = { stepped: () => undefined, broken: () => undefined };
-  const transaction = world.pool.openSession(events);
-  world.pass(10);
-  world.pool.openSession(events);
-  world.pass(5);
-  expect(world.pool.snapshotAgeMs).toBe(15);
+  const transaction = harness.pool.openSession(events);
+  harness.pass(10);
+  harness.pool.openSession(events);
+  harness.pass(5);
+  expect(harness.pool.snapshotAgeMs).toBe(15);
   transaction?.command({ type: "end" }, false);
-  world.thread(0).say({ type: "session-ended", id: 1 });
-  expect(world.pool.snapshotAgeMs).toBe(5);
+  harness.thread(0).say({ type: "session-ended", id: 1 });
+  expect(harness.pool.snapshotAgeMs).toBe(5);
 });
 
 test("the reader pool waits a second before it treats a CPU-starved thread as stuck and starts another", () => {
-  const world = poolOf();
-  world.thread(0).progress[0] = 3;
-  const read = world.add();
-  world.pool.dispatch();
-  world.thread(0).begin(read.id);
-  world.add();
-  world.pool.openSession({ stepped: () => undefined, broken: () => undefined }, "other");
-  world.pass(950);
-  expect([world.threads.length, read.lane]).toEqual([1, "fresh"]);
-  world.pass(100);
-  expect(world.threads.length).toBe(2);
+  const harness = poolOf();
+  harness.thread(0).progress[0] = 3;
+  const read = harness.add();
+  harness.pool.dispatch();
+  harness.thread(0).begin(read.id);
+  harness.add();
+  harness.pool.openSession({ stepped: () => undefined, broken: () => undefined }, "other");
+  harness.pass(950);
+  expect([harness.threads.length, read.lane]).toEqual([1, "fresh"]);
+  harness.pass(100);
+  expect(harness.threads.length).toBe(2);
 });
 
 test.each([false, true])(
   "large results trigger garbage collection on the main thread only if memory is low (low: %s)",
   (isShort) => {
     const collect = watchCollections().mockImplementation(() => undefined);
-    const world = Object.assign(poolOf(), { mayBeFull: isShort });
+    const harness = Object.assign(poolOf(), { mayBeFull: isShort });
     for (let count = 0; count < 10; count++) {
-      const { id } = world.add();
-      world.pool.dispatch();
-      world.thread(0).answer([{ type: "json", id, body: bytes(200_000), failure: null, statements: 1 }], true);
+      const { id } = harness.add();
+      harness.pool.dispatch();
+      harness.thread(0).answer([{ type: "json", id, body: bytes(200_000), failure: null, statements: 1 }], true);
     }
     expect(collect).toHaveBeenCalledTimes(isShort ? 2 : 0);
   },
@@ -113,93 +114,93 @@ test.each([false, true])(
 
 describe("batching in the reader pool", () => {
   test("the reader pool spreads waiting reads evenly over its idle threads", () => {
-    const world = poolOf(2);
-    const reads = Array.from({ length: 6 }, () => world.add());
-    expect(world.thread(0).received).toEqual([]);
-    world.pool.dispatch();
-    expect([world.thread(0).batch.length, world.thread(1).batch.length]).toEqual([3, 3]);
-    world.thread(0).work();
-    world.thread(1).work();
+    const harness = poolOf(2);
+    const reads = Array.from({ length: 6 }, () => harness.add());
+    expect(harness.thread(0).received).toEqual([]);
+    harness.pool.dispatch();
+    expect([harness.thread(0).batch.length, harness.thread(1).batch.length]).toEqual([3, 3]);
+    harness.thread(0).work();
+    harness.thread(1).work();
     expect(reads.map(({ told }) => told)).toEqual(reads.map(() => ["json"]));
   });
 
   test("a batch for a reader thread holds at most 64 reads, and the rest wait for the next idle thread", () => {
-    const world = poolOf();
-    for (let count = 0; count < 70; count++) world.add();
-    world.pool.dispatch();
-    expect(world.thread(0).batch).toHaveLength(64);
-    world.add();
-    world.pool.dispatch();
-    world.thread(0).work();
-    expect(world.thread(0).batch).toHaveLength(7);
+    const harness = poolOf();
+    for (let count = 0; count < 70; count++) harness.add();
+    harness.pool.dispatch();
+    expect(harness.thread(0).batch).toHaveLength(64);
+    harness.add();
+    harness.pool.dispatch();
+    harness.thread(0).work();
+    expect(harness.thread(0).batch).toHaveLength(7);
   });
 
   test("reader threads receive each commit once and in order, before the reads that depend on it", () => {
-    const world = poolOf();
-    world.commit(1);
-    world.commit(2);
-    world.add();
-    world.pool.dispatch();
-    expect(world.thread(0).received).toMatchObject([{ type: "read", at: 2 }]);
-    world.thread(0).work();
-    world.commit(3);
-    world.add();
-    world.pool.dispatch();
-    expect(world.thread(0).frames).toEqual([1, 2, 3]);
+    const harness = poolOf();
+    harness.commit(1);
+    harness.commit(2);
+    harness.add();
+    harness.pool.dispatch();
+    expect(harness.thread(0).received).toMatchObject([{ type: "read", at: 2 }]);
+    harness.thread(0).work();
+    harness.commit(3);
+    harness.add();
+    harness.pool.dispatch();
+    expect(harness.thread(0).frames).toEqual([1, 2, 3]);
   });
 
   test("idle reader threads receive the commits that they missed before a checkpoint discards them", () => {
-    const world = poolOf(2);
-    world.commit(1);
-    world.commit(2);
+    const harness = poolOf(2);
+    harness.commit(1);
+    harness.commit(2);
     const base = { index: logIndex(2), file: "db.sqlite", pageSize: 4096, pageCount: 2 };
-    world.pool.dropVersions(base);
-    world.history.dropThrough(base);
-    world.commit(3);
-    for (let count = 0; count < 2; count++) world.add();
-    world.pool.dispatch();
-    for (const thread of world.threads) expect(thread.frames).toEqual([1, 2, 3]);
-    world.thread(0).say({ type: "released", through: logIndex(2) });
-    expect(world.events.at(-1)).toBe("released 1 2");
+    harness.pool.dropVersions(base);
+    harness.history.dropThrough(base);
+    harness.commit(3);
+    for (let count = 0; count < 2; count++) harness.add();
+    harness.pool.dispatch();
+    for (const thread of harness.threads) expect(thread.frames).toEqual([1, 2, 3]);
+    harness.thread(0).say({ type: "released", through: logIndex(2) });
+    expect(harness.events.at(-1)).toBe("released 1 2");
   });
 
   test("a snapshot stays pinned from the dispatch of a read until its streamed result ends", () => {
-    const world = poolOf();
-    world.commit(1);
-    const read = world.add();
-    world.pool.dispatch();
-    world.commit(2);
-    expect([...world.pins.values()]).toEqual([1]);
-    world.thread(0).begin(read.id);
-    world.thread(0).answer([{ type: "stream", id: read.id, body: bytes(3), statements: 1 }], true);
-    expect([...world.pins.values()]).toEqual([1]);
-    world.thread(0).say({ type: "chunk", id: read.id, bytes: bytes(0), state: "done" });
-    expect(world.pins.size).toBe(0);
+    const harness = poolOf();
+    harness.commit(1);
+    const read = harness.add();
+    harness.pool.dispatch();
+    harness.commit(2);
+    expect([...harness.pins.values()]).toEqual([1]);
+    harness.thread(0).begin(read.id);
+    harness.thread(0).answer([{ type: "stream", id: read.id, body: bytes(3), statements: 1 }], true);
+    expect([...harness.pins.values()]).toEqual([1]);
+    harness.thread(0).say({ type: "chunk", id: read.id, bytes: bytes(0), state: "done" });
+    expect(harness.pins.size).toBe(0);
   });
 });
 
 describe("streamed results in the reader pool", () => {
   /** Starts a streamed result whose first chunk has this size. */
   function streaming(firstBytes: number) {
-    const world = poolOf();
-    const read = world.add();
-    world.pool.dispatch();
-    const thread = world.thread(0);
+    const harness = poolOf();
+    const read = harness.add();
+    harness.pool.dispatch();
+    const thread = harness.thread(0);
     thread.begin(read.id);
     thread.answer([{ type: "stream", id: read.id, body: bytes(firstBytes), statements: 1 }], true);
     const credits = (): number => thread.received.filter(({ type }) => type === "credit").length;
-    return { world, read, thread, credits };
+    return { harness, read, thread, credits };
   }
 
   test("a streamed result gets credit for only one chunk at a time while its chunks are large", () => {
-    const { world, read, thread, credits } = streaming(2 << 20);
+    const { harness, read, thread, credits } = streaming(2 << 20);
     expect(credits()).toBe(1);
     thread.say({ type: "chunk", id: read.id, bytes: bytes(2 << 20), state: "more" });
     expect(credits()).toBe(1);
-    world.pool.credit(read.id);
+    harness.pool.credit(read.id);
     expect(credits()).toBe(2);
     thread.say({ type: "chunk", id: read.id, bytes: bytes(5), state: "more" });
-    world.pool.credit(read.id);
+    harness.pool.credit(read.id);
     expect(credits()).toBe(6);
   });
 
@@ -209,9 +210,9 @@ describe("streamed results in the reader pool", () => {
   });
 
   test("a streamed result starts with credit for four chunks, and delivers its chunks in order until it ends", () => {
-    const { world, read, thread, credits } = streaming(3);
+    const { harness, read, thread, credits } = streaming(3);
     expect(credits()).toBe(4);
-    world.pool.credit(read.id);
+    harness.pool.credit(read.id);
     expect(credits()).toBe(5);
     thread.say({ type: "chunk", id: read.id, bytes: bytes(5), state: "more" });
     thread.say({ type: "chunk", id: read.id, bytes: bytes(6), state: "done" });
@@ -219,10 +220,10 @@ describe("streamed results in the reader pool", () => {
   });
 
   test("stream credit is deferred to the next event loop tick, so that a fast client can't starve other work", () => {
-    const { world, read, credits } = streaming(3);
+    const { harness, read, credits } = streaming(3);
     const deferred: (() => void)[] = [];
-    world.soon = (run) => void deferred.push(run);
-    world.pool.credit(read.id);
+    harness.soon = (run) => void deferred.push(run);
+    harness.pool.credit(read.id);
     expect(credits()).toBe(4);
     for (const run of deferred) run();
     expect(credits()).toBe(5);
@@ -236,102 +237,102 @@ describe("streamed results in the reader pool", () => {
   });
 
   test("stopping a streamed backup cancels it in the reader thread and unpins its snapshot", () => {
-    const world = poolOf();
-    const read = world.addBackup();
-    world.pool.dispatch();
-    const thread = world.thread(0);
+    const harness = poolOf();
+    const read = harness.addBackup();
+    harness.pool.dispatch();
+    const thread = harness.thread(0);
     expect(thread.received).toMatchObject([{ type: "backup", id: read.id }]);
     thread.begin(read.id);
     thread.answer([{ type: "stream", id: read.id, body: bytes(3), statements: 1 }], true);
-    world.pool.stop(read);
+    harness.pool.stop(read);
     expect(thread.isStopped(read.id)).toBe(true);
     expect(thread.received.at(-1)).toEqual({ type: "cancel-stream", id: read.id });
     thread.say({ type: "broken", id: read.id, reason: "stopped" });
     expect(read.told).toEqual(["stream", "broken: stopped"]);
-    expect(world.pins.size).toBe(0);
+    expect(harness.pins.size).toBe(0);
   });
 });
 
 describe("stuck reader threads", () => {
   test("reads queued behind a stuck query move to another reader thread", () => {
-    const world = poolOf(2);
-    const reads = Array.from({ length: 4 }, () => world.add());
-    world.pool.dispatch();
-    world.thread(1).work();
-    const [stuck] = world.thread(0).batch;
+    const harness = poolOf(2);
+    const reads = Array.from({ length: 4 }, () => harness.add());
+    harness.pool.dispatch();
+    harness.thread(1).work();
+    const [stuck] = harness.thread(0).batch;
     if (stuck === undefined) throw new Error("a batch");
-    world.thread(0).begin(stuck);
-    world.pass(60);
-    expect(world.thread(1).batch).toHaveLength(1);
-    world.thread(1).work();
+    harness.thread(0).begin(stuck);
+    harness.pass(60);
+    expect(harness.thread(1).batch).toHaveLength(1);
+    harness.thread(1).work();
     expect(reads.filter(({ told }) => told.length === 0).map(({ id }) => id)).toEqual([stuck]);
   });
 
   test("a long read is preempted for new reads, and restarts once another reader thread is available", () => {
-    const world = poolOf(1, 3);
-    const long = world.add();
-    world.pool.dispatch();
-    world.thread(0).begin(long.id);
-    world.pass(10);
-    const fresh = world.add();
-    world.pool.dispatch();
-    world.pass(60);
-    expect(world.thread(0).isStopped(long.id)).toBe(true);
-    world.thread(0).answer([{ type: "stopped", id: long.id }], true);
+    const harness = poolOf(1, 3);
+    const long = harness.add();
+    harness.pool.dispatch();
+    harness.thread(0).begin(long.id);
+    harness.pass(10);
+    const fresh = harness.add();
+    harness.pool.dispatch();
+    harness.pass(60);
+    expect(harness.thread(0).isStopped(long.id)).toBe(true);
+    harness.thread(0).answer([{ type: "stopped", id: long.id }], true);
     expect(long.told).toEqual([]);
-    expect(world.thread(0).batch).toEqual([fresh.id]);
-    world.thread(0).work();
+    expect(harness.thread(0).batch).toEqual([fresh.id]);
+    harness.thread(0).work();
     expect(fresh.told).toEqual(["json"]);
     // The only reader is kept free for new reads. The long read restarts once there is a second one.
-    expect(world.thread(0).batch).toEqual([]);
-    world.pass(60);
-    world.thread(1).ready();
-    const runner = world.threads.find(({ batch }) => batch.includes(long.id));
+    expect(harness.thread(0).batch).toEqual([]);
+    harness.pass(60);
+    harness.thread(1).ready();
+    const runner = harness.threads.find(({ batch }) => batch.includes(long.id));
     runner?.work();
     expect(long.told).toEqual(["json"]);
   });
 
   test("a read that finishes just as it is preempted does not get two responses", () => {
     for (const kind of ["json", "stream"] as const) {
-      const world = poolOf(1, 3);
-      const long = world.add();
-      world.pool.dispatch();
-      world.thread(0).begin(long.id);
-      world.add();
-      world.pool.dispatch();
-      world.pass(60);
+      const harness = poolOf(1, 3);
+      const long = harness.add();
+      harness.pool.dispatch();
+      harness.thread(0).begin(long.id);
+      harness.add();
+      harness.pool.dispatch();
+      harness.pass(60);
       const answer = { id: long.id, body: bytes(2), statements: 1 };
-      world
+      harness
         .thread(0)
         .answer([kind === "json" ? { type: "json", ...answer, failure: null } : { type: "stream", ...answer }], true);
       expect(long.told).toEqual(kind === "json" ? ["json"] : []);
-      if (kind === "stream") expect(world.thread(0).received).toContainEqual({ type: "cancel-stream", id: long.id });
+      if (kind === "stream") expect(harness.thread(0).received).toContainEqual({ type: "cancel-stream", id: long.id });
     }
   });
 
   test("a stuck read starts an extra reader thread up to the limit, which is stopped after a long idle time", () => {
-    const world = poolOf(1, 2);
-    const runaway = world.add();
-    world.pool.dispatch();
-    world.thread(0).begin(runaway.id);
-    world.pass(200);
-    expect(world.threads).toHaveLength(2);
-    world.thread(1).ready();
-    world.pass(1000);
-    expect(world.threads).toHaveLength(2);
-    world.pass(40_000);
-    expect(world.thread(1).terminated).toBe(true);
-    expect(world.events).toContain("left 2");
-    expect(world.threads).toHaveLength(3);
+    const harness = poolOf(1, 2);
+    const runaway = harness.add();
+    harness.pool.dispatch();
+    harness.thread(0).begin(runaway.id);
+    harness.pass(200);
+    expect(harness.threads).toHaveLength(2);
+    harness.thread(1).ready();
+    harness.pass(1000);
+    expect(harness.threads).toHaveLength(2);
+    harness.pass(40_000);
+    expect(harness.thread(1).terminated).toBe(true);
+    expect(harness.events).toContain("left 2");
+    expect(harness.threads).toHaveLength(3);
   });
 
   test("an idle reader pool sets no timers", () => {
-    const world = poolOf();
-    world.add();
-    world.pool.dispatch();
-    world.thread(0).work();
-    world.pass(100);
-    expect(world.hasTimers).toBe(false);
+    const harness = poolOf();
+    harness.add();
+    harness.pool.dispatch();
+    harness.thread(0).work();
+    harness.pass(100);
+    expect(harness.hasTimers).toBe(false);
   });
 });
 
@@ -340,10 +341,10 @@ describe("fairness between databases in the reader pool", () => {
   const resume = { type: "resume", error: null } as const;
 
   /** Lets threads start and work. The reads in `endless` end only when they are stopped. */
-  function run(world: PoolWorld, endless: readonly ReadDouble[], timeMs: number): void {
+  function run(harness: PoolHarness, endless: readonly ReadDouble[], timeMs: number): void {
     for (let passedMs = 0; passedMs < timeMs; passedMs += 10) {
-      world.pool.dispatch();
-      for (const thread of world.threads) {
+      harness.pool.dispatch();
+      for (const thread of harness.threads) {
         if (!thread.isReady) thread.ready();
         for (const id of thread.batch) {
           thread.begin(id);
@@ -351,107 +352,107 @@ describe("fairness between databases in the reader pool", () => {
           thread.finishFirst();
         }
       }
-      world.pass(10);
+      harness.pass(10);
     }
   }
 
   test("one database's long reads get at most half of the reader threads, and other databases' reads go first", () => {
-    const world = poolOf(1, 8);
-    const endless = Array.from({ length: 100 }, () => world.add("a"));
-    run(world, endless, 100);
-    const early = world.add("b");
+    const harness = poolOf(1, 8);
+    const endless = Array.from({ length: 100 }, () => harness.add("a"));
+    run(harness, endless, 100);
+    const early = harness.add("b");
     // This read takes a while too, but is not preempted for the endless ones.
-    run(world, [...endless, early], 250);
-    run(world, endless, 10);
+    run(harness, [...endless, early], 250);
+    run(harness, endless, 10);
     expect([early.told, early.lane]).toEqual([["json"], "fresh"]);
     for (let count = 0; count < 10; count++) {
-      endless.push(world.add("a"));
-      run(world, endless, 300);
+      endless.push(harness.add("a"));
+      run(harness, endless, 300);
     }
-    expect(world.pool.readersInUse).toBe(4);
-    for (const read of endless) world.pool.stop(read);
-    run(world, endless, 100);
+    expect(harness.pool.readersInUse).toBe(4);
+    for (const read of endless) harness.pool.stop(read);
+    run(harness, endless, 100);
     expect(endless.map(({ told }) => told)).toEqual(endless.map(() => ["stopped"]));
   });
 
   test("a long read moves to another thread when another database's transaction needs its reader thread", () => {
-    const world = poolOf();
-    const session = world.pool.openSession(events, "b");
-    const long = world.add("a");
-    run(world, [long], 1000);
-    expect(world.thread(0).batch).toEqual([long.id]);
+    const harness = poolOf();
+    const session = harness.pool.openSession(events, "b");
+    const long = harness.add("a");
+    run(harness, [long], 1000);
+    expect(harness.thread(0).batch).toEqual([long.id]);
     session?.command(resume, true);
-    run(world, [long], 300);
-    expect(world.threads.map(({ batch }) => batch)).toEqual([[], [long.id]]);
+    run(harness, [long], 300);
+    expect(harness.threads.map(({ batch }) => batch)).toEqual([[], [long.id]]);
   });
 
   test("new transactions avoid a reader thread that is busy with another database's long statement", () => {
-    const world = poolOf();
-    world.pool.openSession(events, "a")?.command(resume, true);
-    world.pass(60);
-    for (const database of ["b", "a", "b"]) world.pool.openSession(events, database)?.command(resume, true);
-    world.add();
-    run(world, [], 40_000);
-    const sessions = world.threads.map(({ received }) =>
+    const harness = poolOf();
+    harness.pool.openSession(events, "a")?.command(resume, true);
+    harness.pass(60);
+    for (const database of ["b", "a", "b"]) harness.pool.openSession(events, database)?.command(resume, true);
+    harness.add();
+    run(harness, [], 40_000);
+    const sessions = harness.threads.map(({ received }) =>
       received.flatMap((one) => (one.type === "session" ? one.id : [])),
     );
-    expect([sessions[0], sessions[1], world.thread(1).terminated]).toEqual([[1, 3], [2, 4], false]);
+    expect([sessions[0], sessions[1], harness.thread(1).terminated]).toEqual([[1, 3], [2, 4], false]);
   });
 });
 
 describe("user-defined functions in reader threads", () => {
   test("a reader thread stuck in a user-defined function is replaced, and its reads restart with that function disabled", () => {
-    const world = poolOf();
-    const [done, stopped, begun] = [world.add(), world.add(), world.add()];
+    const harness = poolOf();
+    const [done, stopped, begun] = [harness.add(), harness.add(), harness.add()];
     let broken = "";
-    world.pool.openSession({
+    harness.pool.openSession({
       stepped: () => undefined,
       broken: (reason) => {
         broken = reason;
       },
     });
-    world.pool.dispatch();
-    const first = world.thread(0);
+    harness.pool.dispatch();
+    const first = harness.thread(0);
     for (const { id } of [done, stopped, begun]) first.begin(id);
     first.answer([{ type: "json", id: done.id, body: bytes(2), failure: null, statements: 1 }], false);
-    world.pool.stop(stopped);
+    harness.pool.stop(stopped);
     // The transaction may go on if the function returns within 5 seconds.
-    first.calls?.run(7, () => world.pass(4000));
+    first.calls?.run(7, () => harness.pass(4000));
     expect([first.terminated, first.calls?.mayRun(7)]).toEqual([false, false]);
-    first.calls?.run(7, () => world.pass(6000));
-    expect([first.terminated, world.pins.size]).toEqual([true, 0]);
+    first.calls?.run(7, () => harness.pass(6000));
+    expect([first.terminated, harness.pins.size]).toEqual([true, 0]);
     expect(broken).toBe("reader thread ended: a SQL function took too long");
-    expect(world.events).toContain(`log: ${broken}`);
-    const next = world.threads.at(-1);
+    expect(harness.events).toContain(`log: ${broken}`);
+    const next = harness.threads.at(-1);
     expect([next?.calls?.mayRun(7), next?.calls?.mayRun(8)]).toEqual([false, true]);
-    for (const thread of world.threads.slice(1)) thread.ready();
-    for (const thread of world.threads.slice(1)) thread.work();
+    for (const thread of harness.threads.slice(1)) thread.ready();
+    for (const thread of harness.threads.slice(1)) thread.work();
     expect([done, stopped, begun].map(({ told }) => told)).toEqual([["json"], ["stopped"], ["json"]]);
   });
 
   test("many short calls of a user-defined function don't trip the reader thread's watchdog", () => {
-    const world = poolOf();
-    const read = world.add();
-    world.pool.dispatch();
-    world.thread(0).begin(read.id);
-    for (let call = 0; call < 50; call++) world.thread(0).calls?.run(7, () => world.pass(40));
-    world.thread(0).work();
-    world.pass(40_000);
-    expect([read.told, world.thread(0).terminated, world.hasTimers]).toEqual([["json"], false, false]);
+    const harness = poolOf();
+    const read = harness.add();
+    harness.pool.dispatch();
+    harness.thread(0).begin(read.id);
+    for (let call = 0; call < 50; call++) harness.thread(0).calls?.run(7, () => harness.pass(40));
+    harness.thread(0).work();
+    harness.pass(40_000);
+    expect([read.told, harness.thread(0).terminated, harness.hasTimers]).toEqual([["json"], false, false]);
     // The watchdog has stopped, and restarts with the next call.
-    world.thread(0).calls?.run(7, () => world.pass(2000));
-    expect(world.thread(0).terminated).toBe(true);
+    harness.thread(0).calls?.run(7, () => harness.pass(2000));
+    expect(harness.thread(0).terminated).toBe(true);
   });
 
   test("user-defined functions are disabled in all reader threads after one thread exits unexpectedly", () => {
-    const world = poolOf(2);
-    world.thread(0).die("a promise of a function was rejected");
-    expect(world.events).toContain("log: reader thread ended: a promise of a function was rejected");
-    expect(world.thread(1).calls?.mayRun(7)).toBe(false);
-    expect(world.thread(2).calls).toBe(null);
-    world.thread(2).ready();
+    const harness = poolOf(2);
+    harness.thread(0).die("a promise of a function was rejected");
+    expect(harness.events).toContain("log: reader thread ended: a promise of a function was rejected");
+    expect(harness.thread(1).calls?.mayRun(7)).toBe(false);
+    expect(harness.thread(2).calls).toBe(null);
+    harness.thread(2).ready();
     // A module may end a thread that has just loaded it.
-    const other = new PoolWorld();
+    const other = new PoolHarness();
     other.thread(0).die("a promise of a module was rejected");
     other.thread(1).ready();
     expect(other.events.filter((event) => event.startsWith("failed"))).toEqual([]);
@@ -460,41 +461,41 @@ describe("user-defined functions in reader threads", () => {
 
 describe("cancellation and thread failures in the reader pool", () => {
   test("canceling a read removes it from the queue if it is waiting, and interrupts it if it is running", () => {
-    const world = poolOf();
-    const running = world.add();
-    world.pool.dispatch();
-    const waiting = world.add();
-    world.thread(0).begin(running.id);
-    world.pool.stop(running);
-    world.pool.stop(waiting);
+    const harness = poolOf();
+    const running = harness.add();
+    harness.pool.dispatch();
+    const waiting = harness.add();
+    harness.thread(0).begin(running.id);
+    harness.pool.stop(running);
+    harness.pool.stop(waiting);
     expect(waiting.told).toEqual(["stopped"]);
-    expect(world.thread(0).isStopped(running.id)).toBe(true);
-    world.thread(0).answer([{ type: "stopped", id: running.id }], true);
+    expect(harness.thread(0).isStopped(running.id)).toBe(true);
+    harness.thread(0).answer([{ type: "stopped", id: running.id }], true);
     expect(running.told).toEqual(["stopped"]);
   });
 
   test("a crashed reader thread is replaced, its running reads fail, and its queued reads run elsewhere", () => {
-    const world = poolOf();
-    const reads = [world.add(), world.add(), world.add()];
-    world.pool.dispatch();
+    const harness = poolOf();
+    const reads = [harness.add(), harness.add(), harness.add()];
+    harness.pool.dispatch();
     const [first, second, third] = reads;
     if (!first || !second || !third) throw new Error("three reads");
-    world.thread(0).begin(first.id);
-    world.thread(0).answer([{ type: "stream", id: first.id, body: bytes(1), statements: 1 }], false);
-    world.thread(0).begin(second.id);
-    world.thread(0).die("out of memory");
+    harness.thread(0).begin(first.id);
+    harness.thread(0).answer([{ type: "stream", id: first.id, body: bytes(1), statements: 1 }], false);
+    harness.thread(0).begin(second.id);
+    harness.thread(0).die("out of memory");
     expect(first.told).toEqual(["stream", "broken: reader thread ended: out of memory"]);
     expect(second.told).toEqual(["broken: reader thread ended: out of memory"]);
-    expect(world.pins.size).toBe(0);
-    world.thread(1).ready();
-    world.thread(1).work();
+    expect(harness.pins.size).toBe(0);
+    harness.thread(1).ready();
+    harness.thread(1).work();
     expect(third.told).toEqual(["json"]);
   });
 
   test("the node fails if a reader thread repeatedly can't start or reports a fatal error", () => {
-    const world = new PoolWorld();
-    for (const start of [0, 1]) world.thread(start).die("no such file");
-    expect(world.events.at(-1)).toBe("failed: reader thread ended: no such file");
+    const harness = new PoolHarness();
+    for (const start of [0, 1]) harness.thread(start).die("no such file");
+    expect(harness.events.at(-1)).toBe("failed: reader thread ended: no such file");
     const other = poolOf();
     other.thread(0).say({ type: "failed", reason: "EIO" });
     expect(other.events.at(-1)).toBe("failed: EIO");
@@ -527,30 +528,30 @@ describe("the reader pool under random schedules", () => {
   test("under any schedule, the reader pool gives every read exactly one result and leaves no snapshot pinned", () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
-        const world = poolOf(2, 5);
+        const harness = poolOf(2, 5);
         const reads: ReadDouble[] = [];
-        const living = () => world.threads.filter(({ terminated }) => !terminated);
+        const living = () => harness.threads.filter(({ terminated }) => !terminated);
         const wake = (): void => {
           for (const thread of living()) if (thread.received.length === 0 && thread.batch.length === 0) thread.ready();
         };
         for (const one of steps) {
           switch (one.type) {
             case "add":
-              reads.push(world.add());
+              reads.push(harness.add());
               break;
             case "backup":
-              reads.push(world.addBackup());
+              reads.push(harness.addBackup());
               break;
             case "dispatch":
-              world.pool.dispatch();
+              harness.pool.dispatch();
               break;
             case "pass":
-              world.pass(one.timeMs);
+              harness.pass(one.timeMs);
               break;
             case "stop": {
               const open = reads.filter(({ told }) => told.length === 0);
               const read = open[one.pick % Math.max(1, open.length)];
-              if (read !== undefined) world.pool.stop(read);
+              if (read !== undefined) harness.pool.stop(read);
               break;
             }
             default: {
@@ -558,7 +559,7 @@ describe("the reader pool under random schedules", () => {
               const thread = busy[one.pick % Math.max(1, busy.length)];
               if (thread === undefined) break;
               if (one.type === "die") thread.die("killed");
-              else if (one.type === "hang") thread.calls?.run(one.pick, () => world.pass(1200));
+              else if (one.type === "hang") thread.calls?.run(one.pick, () => harness.pass(1200));
               else if (one.type === "work") thread.work();
               else for (const id of thread.batch.slice(0, 1)) thread.begin(id);
             }
@@ -568,12 +569,12 @@ describe("the reader pool under random schedules", () => {
           reads.every(({ told }) => told.length > 0) && living().every(({ batch }) => batch.length === 0);
         for (let round = 0; round < 200 && !isQuiet(); round++) {
           wake();
-          world.pool.dispatch();
+          harness.pool.dispatch();
           for (const thread of living()) if (thread.batch.length > 0) thread.work();
-          world.pass(60);
+          harness.pass(60);
         }
         for (const { id, told } of reads) expect(told, `read ${id}`).toHaveLength(1);
-        expect(world.pins.size).toBe(0);
+        expect(harness.pins.size).toBe(0);
       }),
       { numRuns: 300 },
     );
@@ -584,21 +585,21 @@ describe("reading snapshot pages through the reader pool", () => {
   const list = { pgnos: Uint32Array.of(1, 2) };
 
   test("snapshot pages can be read only once a reader thread is ready", () => {
-    const world = new PoolWorld();
-    expect(world.pool.readPages(1, logIndex(0), list)).toBe(false);
-    world.thread(0).ready();
-    expect(world.pool.readPages(2, logIndex(0), list)).toBe(true);
-    world.thread(0).say({ type: "snapshot-chunk", id: 2, bytes: bytes(8192) });
-    expect(world.events.at(-1)).toBe("pages for 2: 8192");
+    const harness = new PoolHarness();
+    expect(harness.pool.readPages(1, logIndex(0), list)).toBe(false);
+    harness.thread(0).ready();
+    expect(harness.pool.readPages(2, logIndex(0), list)).toBe(true);
+    harness.thread(0).say({ type: "snapshot-chunk", id: 2, bytes: bytes(8192) });
+    expect(harness.events.at(-1)).toBe("pages for 2: 8192");
   });
 
   test("a pending read of snapshot pages is reported as failed if its reader thread dies", () => {
-    const world = poolOf();
-    world.pool.readPages(1, logIndex(0), list);
-    world.pool.readPages(2, logIndex(0), list);
-    world.thread(0).say({ type: "snapshot-chunk", id: 1, bytes: bytes(8192) });
-    world.thread(0).die("out of memory");
-    expect(world.events.filter((event) => event.startsWith("pages"))).toEqual([
+    const harness = poolOf();
+    harness.pool.readPages(1, logIndex(0), list);
+    harness.pool.readPages(2, logIndex(0), list);
+    harness.thread(0).say({ type: "snapshot-chunk", id: 1, bytes: bytes(8192) });
+    harness.thread(0).die("out of memory");
+    expect(harness.events.filter((event) => event.startsWith("pages"))).toEqual([
       "pages for 1: 8192",
       "pages for 2: undefined",
     ]);

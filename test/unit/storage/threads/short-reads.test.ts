@@ -18,7 +18,7 @@ const baseAt = (index: number): BaseShape => ({
 const work: InlineRequest = { endpoint: "query", format: "json", body: new Uint8Array(2), options: plainOptions };
 
 /** Short reads over a fake reader. `end` sets the outcome of each read, and `tookMs` its duration. */
-class World implements InlineReadWorker {
+class Simulation implements InlineReadWorker {
   declare readonly sessions: InlineReadWorker["sessions"];
   readonly told: string[] = [];
   readonly events: string[] = [];
@@ -52,14 +52,14 @@ class World implements InlineReadWorker {
     );
   }
 
-  static async loaded(): Promise<World> {
-    const world = new World();
+  static async loaded(): Promise<Simulation> {
+    const harness = new Simulation();
     for (let reads = 0; reads < 8; reads++) {
-      expect([world.turn(), world.events]).toEqual([0, []]);
+      expect([harness.turn(), harness.events]).toEqual([0, []]);
       await Promise.resolve();
     }
-    expect(world.events).toEqual(["joined at 0"]);
-    return world;
+    expect(harness.events).toEqual(["joined at 0"]);
+    return harness;
   }
 
   /**
@@ -108,18 +108,18 @@ class World implements InlineReadWorker {
 
 describe("scheduling of inline reads", () => {
   test("inline reads run at the latest commit, across commits and checkpoints", async () => {
-    const world = await World.loaded();
-    world.commit(1);
-    world.commit(2);
-    expect([world.turn(), world.turn()]).toEqual([1, 1]);
-    world.commit(3);
-    world.reads.dropVersions(baseAt(2));
-    world.history.dropThrough(baseAt(2));
-    expect(world.turn()).toBe(1);
-    expect(world.told).toEqual(["frames 1,2", "read at 2", "read at 2", "frames 3", "drop 2", "read at 3"]);
-    expect(world.events.at(-1)).toBe("released 2");
-    expect(world.turn(3, () => world.reads.close())).toBe(1);
-    expect(world.told.at(-1)).toBe("closed");
+    const harness = await Simulation.loaded();
+    harness.commit(1);
+    harness.commit(2);
+    expect([harness.turn(), harness.turn()]).toEqual([1, 1]);
+    harness.commit(3);
+    harness.reads.dropVersions(baseAt(2));
+    harness.history.dropThrough(baseAt(2));
+    expect(harness.turn()).toBe(1);
+    expect(harness.told).toEqual(["frames 1,2", "read at 2", "read at 2", "frames 3", "drop 2", "read at 3"]);
+    expect(harness.events.at(-1)).toBe("released 2");
+    expect(harness.turn(3, () => harness.reads.close())).toBe(1);
+    expect(harness.told.at(-1)).toBe("closed");
   });
 
   test.each([
@@ -129,123 +129,123 @@ describe("scheduling of inline reads", () => {
   ])(
     "slow inline reads move to reader threads unless the disk is ruled out as the cause (delayed by %s)",
     async (_cause, diskBytes, count) => {
-      const world = await World.loaded();
-      Object.assign(world, { diskBytes, tookMs: 5 });
-      for (let turn = 0; turn < 100; turn++) world.turn();
-      expect(world.reads.answeredTotal).toBe(count);
+      const harness = await Simulation.loaded();
+      Object.assign(harness, { diskBytes, tookMs: 5 });
+      for (let turn = 0; turn < 100; turn++) harness.turn();
+      expect(harness.reads.answeredTotal).toBe(count);
     },
   );
 
   test("reads stay inline even if the first inline read was very slow", async () => {
-    const world = await World.loaded();
-    Object.assign(world, { end: "wasted", tookMs: 700 });
-    world.turn();
-    Object.assign(world, { end: "answered", tookMs: 0 });
-    expect(world.turn()).toBe(1);
+    const harness = await Simulation.loaded();
+    Object.assign(harness, { end: "wasted", tookMs: 700 });
+    harness.turn();
+    Object.assign(harness, { end: "answered", tookMs: 0 });
+    expect(harness.turn()).toBe(1);
   });
 
   test("dropping caches replaces the inline reader, unless a session is using it", async () => {
-    const world = await World.loaded();
-    world.commit(1);
-    world.turn();
+    const harness = await Simulation.loaded();
+    harness.commit(1);
+    harness.turn();
     for (const hasSessions of [true, false]) {
-      world.hasSessions = hasSessions;
-      await world.reads.dropCaches();
-      expect(world.turn()).toBe(1);
+      harness.hasSessions = hasSessions;
+      await harness.reads.dropCaches();
+      expect(harness.turn()).toBe(1);
     }
-    expect(world.told).toEqual(["frames 1", "read at 1", "read at 1", "closed", "frames 1", "read at 1"]);
-    expect(world.events).toEqual(["joined at 0"]);
+    expect(harness.told).toEqual(["frames 1", "read at 1", "read at 1", "closed", "frames 1", "read at 1"]);
+    expect(harness.events).toEqual(["joined at 0"]);
   });
 
   test("an urgent internal query runs inline after a commit of any size, even if inline reads are off for clients", async () => {
-    const world = new World(true);
-    await world.reads.load();
-    expect([world.turn(20), world.events]).toEqual([0, []]);
-    world.commit(1, 30_000);
-    expect(await world.reads.urgentQuery("SELECT", [])).toEqual([{ at: 1 }]);
-    expect([world.turn(), world.reads.query("SELECT", [], 25), world.reads.sessions()]).toEqual([0, null, null]);
+    const harness = new Simulation(true);
+    await harness.reads.load();
+    expect([harness.turn(20), harness.events]).toEqual([0, []]);
+    harness.commit(1, 30_000);
+    expect(await harness.reads.urgentQuery("SELECT", [])).toEqual([{ at: 1 }]);
+    expect([harness.turn(), harness.reads.query("SELECT", [], 25), harness.reads.sessions()]).toEqual([0, null, null]);
   });
 
   test("embedded queries run inline at the latest commit, and fall back to a thread once the inline reader crashes", async () => {
-    const world = new World();
-    const query = (): readonly DirectRow[] | null => world.reads.query("SELECT", [], 25);
+    const harness = new Simulation();
+    const query = (): readonly DirectRow[] | null => harness.reads.query("SELECT", [], 25);
     expect(query()).toBeNull();
-    await world.reads.load();
-    world.commit(1);
+    await harness.reads.load();
+    harness.commit(1);
     expect(query()).toEqual([{ at: 1 }]);
-    world.commit(2, 30_000);
+    harness.commit(2, 30_000);
     expect(query()).toBeNull();
-    world.end = new RangeError("a trap");
-    world.reads.dropVersions(baseAt(2));
+    harness.end = new RangeError("a trap");
+    harness.reads.dropVersions(baseAt(2));
     expect([query(), query()]).toEqual([null, null]);
-    expect(world.told).toEqual(["frames 1", "SELECT at 1", "restart 2", "SELECT at 2", "closed"]);
-    expect(world.events.at(-1)).toBe("left");
+    expect(harness.told).toEqual(["frames 1", "SELECT at 1", "restart 2", "SELECT at 2", "closed"]);
+    expect(harness.events.at(-1)).toBe("left");
   });
 
   test("the inline reader catches up with many commits gradually, and waits for a checkpoint after a huge commit", async () => {
-    const world = await World.loaded();
-    for (const index of [1, 2, 3]) world.commit(index, 900);
-    expect([world.turn(5), world.turn()]).toEqual([0, 1]);
-    world.commit(4, 12_000);
-    expect(world.turn()).toBe(1);
-    world.commit(5, 30_000);
-    expect([world.turn(), world.turn()]).toEqual([0, 0]);
-    world.reads.dropVersions(baseAt(5));
-    expect(world.turn()).toBe(1);
+    const harness = await Simulation.loaded();
+    for (const index of [1, 2, 3]) harness.commit(index, 900);
+    expect([harness.turn(5), harness.turn()]).toEqual([0, 1]);
+    harness.commit(4, 12_000);
+    expect(harness.turn()).toBe(1);
+    harness.commit(5, 30_000);
+    expect([harness.turn(), harness.turn()]).toEqual([0, 0]);
+    harness.reads.dropVersions(baseAt(5));
+    expect(harness.turn()).toBe(1);
     const told = ["frames 1,2", "frames 3", "read at 3", "frames 4", "read at 4", "restart 5", "read at 5"];
-    expect(world.told).toEqual(told);
+    expect(harness.told).toEqual(told);
   });
 
   test("a single client's inline read runs at once, while those of many clients wait for the end of the event loop tick", async () => {
-    const world = await World.loaded();
+    const harness = await Simulation.loaded();
     const early: number[] = [];
-    for (const count of [1, 100, 100, 1, 1]) expect(world.turn(count, (ended) => early.push(ended))).toBe(count);
+    for (const count of [1, 100, 100, 1, 1]) expect(harness.turn(count, (ended) => early.push(ended))).toBe(count);
     expect(early).toEqual([1, 1, 0, 0, 1]);
   });
 
   test("inline reads get 1 ms per event loop tick, and the remaining reads go to a reader thread", async () => {
-    const world = await World.loaded();
-    world.tookMs = 0.25;
-    expect([world.turn(10), world.turn(10)]).toEqual([4, 4]);
-    world.end = "passed";
-    expect(world.turn(3)).toBe(0);
-    expect(world.told).toHaveLength(11);
+    const harness = await Simulation.loaded();
+    harness.tookMs = 0.25;
+    expect([harness.turn(10), harness.turn(10)]).toEqual([4, 4]);
+    harness.end = "passed";
+    expect(harness.turn(3)).toBe(0);
+    expect(harness.told).toHaveLength(11);
   });
 
   test("an aborted inline read ends inline reading for the tick, and much wasted time suspends it for a while", async () => {
-    const world = await World.loaded();
-    world.end = "wasted";
-    world.tookMs = 0.1;
-    expect(world.turn(5)).toBe(0);
-    expect(world.told).toHaveLength(1);
-    world.tookMs = 100;
-    expect(world.turn()).toBe(0);
-    world.end = "answered";
-    expect(world.turn()).toBe(0);
-    world.nowMs += 5_000;
-    expect(world.turn()).toBe(1);
+    const harness = await Simulation.loaded();
+    harness.end = "wasted";
+    harness.tookMs = 0.1;
+    expect(harness.turn(5)).toBe(0);
+    expect(harness.told).toHaveLength(1);
+    harness.tookMs = 100;
+    expect(harness.turn()).toBe(0);
+    harness.end = "answered";
+    expect(harness.turn()).toBe(0);
+    harness.nowMs += 5_000;
+    expect(harness.turn()).toBe(1);
   });
 
   test("a crashed inline reader is closed, and is replaced after many more reads", async () => {
-    const world = await World.loaded();
-    world.end = new RangeError("a trap");
-    expect([world.turn(2), world.turn()]).toEqual([0, 0]);
-    expect(world.told).toEqual(["read at 0", "closed"]);
-    expect(world.events.at(-1)).toBe("left");
-    world.end = "answered";
+    const harness = await Simulation.loaded();
+    harness.end = new RangeError("a trap");
+    expect([harness.turn(2), harness.turn()]).toEqual([0, 0]);
+    expect(harness.told).toEqual(["read at 0", "closed"]);
+    expect(harness.events.at(-1)).toBe("left");
+    harness.end = "answered";
     let answered = 0;
     for (let reads = 0; reads < 100; reads++) {
-      answered += world.turn();
+      answered += harness.turn();
       await Promise.resolve();
     }
     expect(answered).toBeGreaterThan(30);
-    expect(world.events.at(-1)).toBe("joined at 0");
+    expect(harness.events.at(-1)).toBe("joined at 0");
   });
 
   test("an assertion failure in an inline read fails the node", async () => {
-    const world = await World.loaded();
-    world.end = new AssertionError("a page is missing");
-    expect(world.turn()).toBe(0);
-    expect(world.events.at(-1)).toBe("failed");
+    const harness = await Simulation.loaded();
+    harness.end = new AssertionError("a page is missing");
+    expect(harness.turn()).toBe(0);
+    expect(harness.events.at(-1)).toBe("failed");
   });
 });

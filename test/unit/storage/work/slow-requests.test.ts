@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseBody } from "../../../../src/core/sql/request/mod.ts";
 import { SlowRequests } from "../../../../src/core/storage/work/mod.ts";
-import { PoolWorld } from "../threads/pool-harness.ts";
+import { PoolHarness } from "../threads/pool-harness.ts";
 
 test("the slow query log shows the duration, the first statement and the number of suppressed lines", () => {
   const lines: string[] = [];
@@ -19,7 +19,7 @@ test("the slow query log shows the duration, the first statement and the number 
 });
 
 test("the reader pool forwards slow query reports from its threads", () => {
-  const world = new PoolWorld();
-  world.thread(0).say({ type: "slow", text: "20ms: SELECT ?" });
-  expect(world.events.at(-1)).toBe("slow: 20ms: SELECT ?");
+  const harness = new PoolHarness();
+  harness.thread(0).say({ type: "slow", text: "20ms: SELECT ?" });
+  expect(harness.events.at(-1)).toBe("slow: 20ms: SELECT ?");
 });

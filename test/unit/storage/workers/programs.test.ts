@@ -70,7 +70,7 @@ describe("the engine thread", () => {
         [20 * (round + 1), 60_000 * (round + 1)],
       ]);
     }
-    expect(readFileSync(join(node.folder, "db.sqlite")).length).toBe(node.base.pageCount * 4096);
+    expect(readFileSync(join(node.dir, "db.sqlite")).length).toBe(node.base.pageCount * 4096);
     const recovered = await node.restart();
     expect(recovered.frames).toEqual([]);
     expect(recovered.cut).toBeNull();
@@ -94,7 +94,7 @@ describe("the engine thread", () => {
       expect(rowsOf(await ask(again, "SELECT count(*) FROM docs WHERE docs MATCH 'name'"))).toEqual([[300]]);
       expect(rowsOf(await ask(again, "PRAGMA integrity_check"))).toEqual([["ok"]]);
       await node.restart();
-      expect(readdirSync(node.folder).filter((name) => name.startsWith("image-"))).toEqual([]);
+      expect(readdirSync(node.dir).filter((name) => name.startsWith("image-"))).toEqual([]);
       expect(rowsOf(await ask(await node.reader(), "SELECT name FROM t WHERE id = 301"))).toEqual([["one more"]]);
     },
   );
@@ -111,19 +111,19 @@ describe("the engine thread", () => {
   test("startup deletes the upload, vacuum and image files that an earlier process left behind", async () => {
     await node.stop();
     for (const name of ["image-3.sqlite", "upload-7.tmp", "vacuum-9.tmp", "other.tmp"]) {
-      writeFileSync(join(node.folder, name), "");
+      writeFileSync(join(node.dir, name), "");
     }
-    const before = readdirSync(node.folder);
+    const before = readdirSync(node.dir);
     await node.crash();
-    const gone = before.filter((name) => !readdirSync(node.folder).includes(name));
+    const gone = before.filter((name) => !readdirSync(node.dir).includes(name));
     expect(gone.sort()).toEqual(["image-3.sqlite", "upload-7.tmp", "vacuum-9.tmp"]);
   });
 
   test("the engine thread fails to start if the data directory has a corrupt checkpoint file", async () => {
     await node.stop();
-    writeFileSync(join(node.folder, "checkpoint"), "nonsense".repeat(1000));
+    writeFileSync(join(node.dir, "checkpoint"), "nonsense".repeat(1000));
     const engine = new WorkerDouble("engine", {
-      folder: node.folder,
+      dir: node.dir,
       cells: node.cells,
       wasm,
       foreignKeys: false,
@@ -319,14 +319,14 @@ describe("backups", () => {
     expect([...vacuumed.subarray(18, 20)]).toEqual([1, 1]);
     expect(await opened(vacuumed, "PRAGMA integrity_check")).toBe("ok");
     expect(await opened(vacuumed, "SELECT count(*) FROM t")).toBe("1500");
-    expect(node.files.list(node.folder).filter((name) => name.startsWith("vacuum"))).toEqual([]);
+    expect(node.files.list(node.dir).filter((name) => name.startsWith("vacuum"))).toEqual([]);
   });
 
   test("a vacuumed backup fails cleanly on a full disk, and the reader thread keeps working", async () => {
     const reader = await node.reader();
     if (node.files instanceof FaultyFiles) node.files.roomBytes = 1;
     expect(await node.backup(reader, { vacuum: true })).toBe("database or disk is full");
-    expect(node.files.list(node.folder).filter((name) => name.startsWith("vacuum"))).toEqual([]);
+    expect(node.files.list(node.dir).filter((name) => name.startsWith("vacuum"))).toEqual([]);
     expect(rowsOf(await ask(reader, "SELECT 1"))).toEqual([[1]]);
   });
 
@@ -357,7 +357,7 @@ describe("backups", () => {
       [{ type: "stopped", id }],
       [{ type: "stopped", id }],
     ]);
-    expect(node.files.list(node.folder).filter((name) => name.startsWith("vacuum"))).toEqual([]);
+    expect(node.files.list(node.dir).filter((name) => name.startsWith("vacuum"))).toEqual([]);
   });
 });
 

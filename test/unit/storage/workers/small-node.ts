@@ -44,7 +44,7 @@ const bounds = { sqlBytesMax: 1e9, resultBytesMax: 1 << 29 };
 
 /** The programs of the storage threads on real files, with the parts of a host that they need. */
 export class SmallNode {
-  readonly folder: string;
+  readonly dir: string;
   readonly files: Files;
   readonly cells = createCancelTokens();
   engine: WorkerDouble<ToEngine, FromEngine>;
@@ -61,12 +61,12 @@ export class SmallNode {
 
   readonly #segmentBytes: number;
 
-  private constructor(folder: string, files: Files, segmentBytes = 256 * 1024) {
-    this.folder = folder;
+  private constructor(dir: string, files: Files, segmentBytes = 256 * 1024) {
+    this.dir = dir;
     this.files = files;
     this.#segmentBytes = segmentBytes;
     this.engine = this.#startEngine();
-    this.background = new WorkerDouble("background", { folder, cells: this.cells, wasm, ...bounds }, files);
+    this.background = new WorkerDouble("background", { dir, cells: this.cells, wasm, ...bounds }, files);
   }
 
   /** Starts with a new temporary directory on disk. */
@@ -87,11 +87,11 @@ export class SmallNode {
   readonly appendsPosted = createAppendsPosted();
 
   #startEngine(): WorkerDouble<ToEngine, FromEngine> {
-    const { folder, cells } = this;
+    const { dir, cells } = this;
     return new WorkerDouble(
       "engine",
       {
-        folder,
+        dir,
         cells,
         wasm,
         foreignKeys: false,
@@ -136,7 +136,7 @@ export class SmallNode {
   }
 
   remove(): void {
-    if (this.files === realFiles) rmSync(this.folder, { recursive: true });
+    if (this.files === realFiles) rmSync(this.dir, { recursive: true });
   }
 
   request({ endpoint = "execute", sql, options, forwardId = null }: Ask): StatementRequest {
@@ -245,8 +245,8 @@ export class SmallNode {
   }
 
   async reader(own: object = {}): Promise<Reader> {
-    const { folder, cells, base, frames } = this;
-    const data = { folder, cells, wasm, foreignKeys: false, bounds, slowMs: Number.POSITIVE_INFINITY, base, frames };
+    const { dir, cells, base, frames } = this;
+    const data = { dir, cells, wasm, foreignKeys: false, bounds, slowMs: Number.POSITIVE_INFINITY, base, frames };
     const reader: Reader = new WorkerDouble("reader", { ...data, progress: new Int32Array(1), ...own }, this.files);
     await reader.next("ready");
     this.#known.set(reader, this.committed);

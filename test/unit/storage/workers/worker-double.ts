@@ -4,13 +4,13 @@ import { runWorker } from "../../../../src/core/storage/workers/mod.ts";
 import { clock, files as realFiles } from "../../../../src/runtime/shared/mod.ts";
 import { wasm } from "../../sql/sqlite/sqlite-fixture.ts";
 
-let dice = 1;
+let rng = 1;
 /** A deterministic source of random bytes. */
 export const entropy: Entropy = {
   fill: (into) => {
     for (let at = 0; at < into.length; at++) {
-      dice = (Math.imul(dice, 1_664_525) + 1_013_904_223) >>> 0;
-      into[at] = dice >>> 24;
+      rng = (Math.imul(rng, 1_664_525) + 1_013_904_223) >>> 0;
+      into[at] = rng >>> 24;
     }
   },
 };

@@ -40,7 +40,7 @@ export const clock: Clock = new StillClock();
 /** Settings and ports of a writer that reports nothing. */
 export const writerParts = {
   files: new FaultyFiles(),
-  folder: "/data",
+  dir: "/data",
   hasher: await createHasher(),
   clock,
   entropy,

@@ -19,19 +19,19 @@ const hasher = await createHasher();
 
 let node: SmallNode;
 let inline: InlineWriter;
-let said: FromEngine[];
+let output: FromEngine[];
 
 /** Runs `write` under a write lease, and then hands the new entries to the engine. */
 async function during(write: () => void, isCapturing = false): Promise<void> {
   node.engine.post({ type: "request-write-lease" });
   const { lease } = await node.engine.next("write-lease", "want-spare");
   if (lease === null) throw new Error("the log can be lent");
-  const saidBefore = said.length;
+  const outputBefore = output.length;
   inline.begin({ ...lease, isCapturing }, node.base, node.frames);
   write();
   inline.sync();
   const written = inline.end();
-  for (const message of said.slice(saidBefore))
+  for (const message of output.slice(outputBefore))
     if (message.type === "executed" || message.type === "appended") node.frames.push(...message.frames);
   if (written === null) return;
   node.engine.post({ type: "return-write-lease", ...written });
@@ -49,16 +49,16 @@ const run = (...asks: Ask[]): boolean =>
 
 /** Returns the responses so far. */
 const answers = (): string[] =>
-  said.flatMap((message) => (message.type === "executed" ? [...unpackResults(message.results)].map(resultText) : []));
+  output.flatMap((message) => (message.type === "executed" ? [...unpackResults(message.results)].map(resultText) : []));
 
 /** Returns the results of the last group of direct writes. */
 function effects() {
   inline.sync();
-  return said.findLast((message) => message.type === "executed")?.results.effects;
+  return output.findLast((message) => message.type === "executed")?.results.effects;
 }
 
 const inlineData = (segmentBytes = 256 * 1024) => ({
-  folder: node.folder,
+  dir: node.dir,
   wasm,
   extensions: { packs: [], files: [] },
   memory: new SqlMemory(1 << 29).share(),
@@ -72,8 +72,10 @@ async function start(segmentBytes: number): Promise<void> {
   [clock.pollMs, clock.passedMs] = [0, 0];
   node = await SmallNode.startInMemory(segmentBytes);
   const { files } = node;
-  said = [];
-  inline = await loadInlineWriter(inlineData(segmentBytes), { files, clock, entropy }, (message) => said.push(message));
+  output = [];
+  inline = await loadInlineWriter(inlineData(segmentBytes), { files, clock, entropy }, (message) =>
+    output.push(message),
+  );
   await inline.loadSqlite();
   await node.execute({ sql: ["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT UNIQUE, n INT DEFAULT 1)"] });
 }
@@ -98,9 +100,9 @@ test.each(["engine", "inline writer"])(
     if (writer === "engine") {
       const requests = packRequests([node.request(unchanged)]).packed;
       node.engine.post({ type: "run-group", ticket: 7, term: term(1), requests });
-      said.push(await node.engine.next("executed", "want-spare", "logged"));
+      output.push(await node.engine.next("executed", "want-spare", "logged"));
     } else await during(() => expect(run(unchanged)).toBe(true));
-    expect(said.at(-1)).toMatchObject({ type: "executed", lastIndex, frames: [] });
+    expect(output.at(-1)).toMatchObject({ type: "executed", lastIndex, frames: [] });
   },
 );
 
@@ -131,7 +133,7 @@ describe("the inline writer", () => {
       entropy.fill(into);
     };
     inline = await loadInlineWriter(inlineData(), { files: node.files, clock, entropy: { fill } }, (message) =>
-      said.push(message),
+      output.push(message),
     );
     await inline.loadSqlite();
     const random: Ask = { sql: ["INSERT INTO t(n) VALUES(random() * 0)"] };
@@ -427,9 +429,9 @@ describe("the inline writer", () => {
       expect(inline.append({ ...message, from, bytes: new Uint8Array(200) })).toBe(false);
       expect(inline.append({ ...message, truncateFrom: from, from, bytes: entries.bytes })).toBe(false);
       expect(inline.append({ ...message, from, bytes: entries.bytes })).toBe(true);
-      expect(said).toEqual([]);
+      expect(output).toEqual([]);
     });
-    expect(said).toEqual([expect.objectContaining({ type: "appended", ticket: 3, lastIndex: from, lastTerm: 1 })]);
+    expect(output).toEqual([expect.objectContaining({ type: "appended", ticket: 3, lastIndex: from, lastTerm: 1 })]);
     expect(await rows()).toContain("[[1,1,1]]");
   });
 

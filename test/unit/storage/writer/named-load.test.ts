@@ -21,7 +21,7 @@ test("a load into a named database is invisible until its last chunk, and sweeps
   await node.execute({ sql: ["CREATE TABLE t(v)", fill(100)], options: { database: "source" } });
   const bytes = await node.backup(reader, { database: "source", format: "delete" });
   if (typeof bytes === "string") throw new Error(bytes);
-  const handle = node.files.open(`${node.folder}/file`, "create");
+  const handle = node.files.open(`${node.dir}/file`, "create");
   handle.writeAt(bytes, 0);
   handle.close();
   await node.command({ type: "drop", name: "source" });
