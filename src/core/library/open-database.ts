@@ -17,7 +17,7 @@ import { NodeServer } from "../server/mod.ts";
 import { NodeTransport } from "./node-transport.ts";
 import type { OpenOptions } from "./open-options.ts";
 import { flagsOf, optionError, unknownOption } from "./option-flags.ts";
-import { openShared, type Started } from "./shared-folders.ts";
+import { openShared, type Started } from "./shared-dirs.ts";
 
 type Remote = RemoteOptions<string | AuthFunction>;
 

@@ -39,7 +39,7 @@ import { IdleMemory } from "./idle-memory.ts";
 import { isMarkedSecured, markSecured, missingKeyError, watchForTokens } from "./missing-key.ts";
 import { Monitoring, Profiles } from "./monitoring/mod.ts";
 import { NodeServices } from "./node-services.ts";
-import { type DataDir, openDataDir } from "./open-data-folder.ts";
+import { type DataDir, openDataDir } from "./open-data-dir.ts";
 import { OwnedPorts } from "./owned-ports.ts";
 import { exposureWarning, type PeerSecurity, securePeers } from "./peer-security.ts";
 

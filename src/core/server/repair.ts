@@ -4,7 +4,7 @@ import { removeFromOutside, setAside } from "../cluster/membership/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { FileError, type Logger, type RuntimePorts } from "../ports/mod.ts";
 import { createNetwork } from "./network.ts";
-import { openDataDir } from "./open-data-folder.ts";
+import { openDataDir } from "./open-data-dir.ts";
 import { securePeers } from "./peer-security.ts";
 
 /**

@@ -1,5 +1,5 @@
 // @module-tag gate
-/** Data directories that earlier releases wrote open in this one with all their data. `scripts/check/save-data-folders.ts` made them. */
+/** Data directories that earlier releases wrote open in this one with all their data. `scripts/check/save-data-dirs.ts` made them. */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 
-/** Data directories of earlier releases, which `scripts/check/save-data-folders.ts` made. */
+/** Data directories of earlier releases, which `scripts/check/save-data-dirs.ts` made. */
 export const savedDirs = join(import.meta.dirname, "../../fixtures/data-folders");
 
 /** Writes the files of a saved data directory to `tempDir` unchanged, and returns its path. */

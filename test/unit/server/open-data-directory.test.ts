@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { createHasher, done } from "../../../src/core/base/mod.ts";
-import { openDataDir } from "../../../src/core/server/open-data-folder.ts";
+import { openDataDir } from "../../../src/core/server/open-data-dir.ts";
 import { ports } from "../../../src/runtime/node/ports.ts";
 import { configOf } from "../../support/config-fixture.ts";
 import { FaultyFiles } from "../../support/faulty-files.ts";

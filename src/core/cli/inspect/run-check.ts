@@ -1,7 +1,7 @@
 import { friendlySize } from "../../base/mod.ts";
 import type { RuntimePorts } from "../../ports/mod.ts";
 import { importDirInspection } from "../../storage/background/mod.ts";
-import { inspectStopped } from "./stopped-folder.ts";
+import { inspectStopped } from "./stopped-dir.ts";
 
 /**
  * Checks a stopped node's data directory, and changes nothing. Returns the exit code: 0 if the directory is sound, 1 if it is

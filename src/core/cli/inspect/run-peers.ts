@@ -4,7 +4,7 @@ import { bool } from "../../config/mod.ts";
 import type { Member } from "../../consensus/raft/mod.ts";
 import type { RuntimePorts } from "../../ports/mod.ts";
 import { importDirInspection } from "../../storage/background/mod.ts";
-import { inspectStopped } from "./stopped-folder.ts";
+import { inspectStopped } from "./stopped-dir.ts";
 
 export const peersOptions = {
   json: bool(false, "Print the list as raft/peers.json needs it to replace a cluster's members."),

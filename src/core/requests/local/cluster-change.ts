@@ -2,7 +2,7 @@ import { nodeId } from "../../base/mod.ts";
 import type { ClusterState } from "../../consensus/node/mod.ts";
 import { memberOf } from "../../consensus/raft/mod.ts";
 import { lossTexts, refusalReply } from "./refusal-reply.ts";
-import type { ClusterOutcome } from "./task-ends.ts";
+import type { ClusterOutcome } from "./task-outcomes.ts";
 
 /** Outcome of a membership change or a leadership transfer. */
 export type ChangeResult =

@@ -37,7 +37,7 @@ import {
   type IndexOutcome,
   indexOutcome,
   settingsError,
-} from "./task-ends.ts";
+} from "./task-outcomes.ts";
 import { type FindUser, type TokenWatch, Transactions } from "./transactions.ts";
 import { type HeldUpload, type UploadOutcome, UploadTask } from "./upload-task.ts";
 

@@ -1,5 +1,5 @@
 import { takeOut } from "../../base/mod.ts";
-import { LockRequest } from "./write-turn.ts";
+import { LockRequest } from "./lock-request.ts";
 
 /**
  * The write lock of one database: ordinary writes share it, and an open transaction holds it exclusively. For fairness, all waiting writes

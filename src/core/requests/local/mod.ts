@@ -35,7 +35,7 @@ export {
 } from "./request-routing.ts";
 export { RequestTable } from "./request-table.ts";
 export { Task } from "./task.ts";
-export type { ClusterOutcome } from "./task-ends.ts";
+export type { ClusterOutcome } from "./task-outcomes.ts";
 export { Transactions } from "./transactions.ts";
 export { type UploadOutcome, UploadTask } from "./upload-task.ts";
 export { WriteLock } from "./write-lock.ts";

@@ -9,10 +9,10 @@ import type { TransactionMode } from "../../sql/words/mod.ts";
 import type { ReaderSession, SessionEvents } from "../../storage/threads/mod.ts";
 import type { CommitWork, SessionCommand, SessionStep } from "../../storage/work/mod.ts";
 import { EventTask, type TaskEvent } from "./event-task.ts";
+import type { LockRequest } from "./lock-request.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { StatementWork } from "./request-routing.ts";
 import { impatient } from "./request-routing.ts";
-import type { LockRequest } from "./write-turn.ts";
 
 /** How often the lock holder checks for waiting writes, and whether the client's node is still alive. */
 const lockCheckMs = 250;

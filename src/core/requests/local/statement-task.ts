@@ -14,6 +14,7 @@ import {
   type WorkRequest,
 } from "../../storage/work/mod.ts";
 import type { DirectEffect, DirectWrite } from "../../storage/writer/mod.ts";
+import type { LockRequest } from "./lock-request.ts";
 import { ReadTask } from "./read-task.ts";
 import {
   canceled,
@@ -27,8 +28,7 @@ import type { RequestContext } from "./request-context.ts";
 import type { NodeWork, ValuesWork } from "./request-routing.ts";
 import { isWrite, mustMove, summaryOfWork } from "./request-routing.ts";
 import type { NodeReply } from "./task.ts";
-import { indexOutcome } from "./task-ends.ts";
-import type { LockRequest } from "./write-turn.ts";
+import { indexOutcome } from "./task-outcomes.ts";
 
 /**
  * What became of a request, for a caller that may retry it. `written`: the engine ran it. `refused` (by the node) and `stopped`

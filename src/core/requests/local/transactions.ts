@@ -29,7 +29,7 @@ import type { LocalReply, NotLeader } from "./refusal-reply.ts";
 import { copyOf, ReplyCache } from "./reply-cache.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
 import { mayArriveAgain, type NodeWork, type StatementWork } from "./request-routing.ts";
-import type { IndexOutcome } from "./task-ends.ts";
+import type { IndexOutcome } from "./task-outcomes.ts";
 
 /** Maximum number of errors remembered for clients whose transaction the server aborted. */
 const endedMax = 1_000;

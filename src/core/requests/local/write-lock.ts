@@ -1,5 +1,5 @@
 import { LockQueue } from "./lock-queue.ts";
-import { LockRequest } from "./write-turn.ts";
+import { LockRequest } from "./lock-request.ts";
 import type { WriterShares } from "./writer-shares.ts";
 
 /** Joins one lock queue, and calls `reached` when the lock is granted. */

@@ -1,6 +1,6 @@
 import type { Clock, Timers } from "../../ports/mod.ts";
 import type { WriterUse } from "../../storage/work/mod.ts";
-import { LockRequest } from "./write-turn.ts";
+import { LockRequest } from "./lock-request.ts";
 
 /** Maximum number of databases counted as active writers. Those without a `writerShare` get equal shares of the time. */
 const writersMax = 10;

@@ -1,5 +1,5 @@
 import { type DatabaseIdentity, databaseIdentity } from "../../base/mod.ts";
-import type { DatabaseLimits } from "./database-order.ts";
+import type { DatabaseLimits } from "./database-command.ts";
 
 /**
  * The low bits of `sqlite_pages.id` hold the page number, and the rest the database ID. This is a fixed format: 28 bits cover 1

@@ -14,6 +14,16 @@ export { bindHrana, bindParameters, bindValues, notEnough } from "./binder.ts";
 export { parseBody, refusedBody } from "./body-parser.ts";
 export type { ParseMemory } from "./body-reader.ts";
 export {
+  type DatabaseCommand,
+  type DatabaseCommandReply,
+  type DatabaseLimits,
+  fileTooLarge,
+  type LimitChanges,
+  noSuchDatabase,
+  type TokenCommand,
+  type TokenRow,
+} from "./database-command.ts";
+export {
   isListMissing,
   type ListedDatabase,
   type ListRange,
@@ -23,16 +33,6 @@ export {
   markedQuery,
   pgnoBits,
 } from "./database-list.ts";
-export {
-  type DatabaseCommand,
-  type DatabaseCommandReply,
-  type DatabaseLimits,
-  fileTooLarge,
-  type LimitChanges,
-  noSuchDatabase,
-  type TokenCommand,
-  type TokenRow,
-} from "./database-order.ts";
 export { disallowedPragma } from "./disallowed-pragma.ts";
 export { parseHrana } from "./hrana-parser.ts";
 export {
@@ -67,7 +67,7 @@ export {
   limitRules,
   limitsOverHttp,
   parseDatabaseCommand,
-} from "./parse-order.ts";
+} from "./parse-database-command.ts";
 export {
   type BatchPart,
   foreignKeysOf,

@@ -26,10 +26,17 @@ export {
 export { changedError, hranaSqlError } from "./hrana-error.ts";
 export { emptyResult, HranaJson } from "./hrana-json.ts";
 export { HranaProtobuf } from "./hrana-protobuf.ts";
+export {
+  answerTooLong,
+  idempotencyKeyOf,
+  isAutomatic,
+  keyLengthMax,
+  resumedKey,
+  sessionWrite,
+} from "./idempotency-key.ts";
 export { JsonOutput } from "./json-output.ts";
 export { jsonString } from "./json-string.ts";
 export { type DirectRow, ObjectSink } from "./object-sink.ts";
-export { answerTooLong, idempotencyKeyOf, isAutomatic, keyLengthMax, resumedKey, sessionWrite } from "./once.ts";
 export {
   type BodyFormat,
   choiceOf,

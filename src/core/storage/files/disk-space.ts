@@ -1,7 +1,7 @@
 import { done, failed, type Outcome, type SegmentId } from "../../base/mod.ts";
 import { reservedSpaceBytes } from "../log/mod.ts";
 import type { EntryAppender } from "./entry-appender.ts";
-import type { StorageOptions } from "./open-folder.ts";
+import type { StorageOptions } from "./open-dir.ts";
 import type { PageVersions } from "./page-versions.ts";
 import { isReserveSpent } from "./reserve.ts";
 import type { Spares } from "./spare-segments.ts";

@@ -27,7 +27,7 @@ import { ChangeFinder } from "./change-finder.ts";
 import type { EntryLog } from "./entry-log.ts";
 import { hasOnlyNewSizes } from "./first-page.ts";
 import { readIncoming } from "./incoming-entry.ts";
-import type { StorageOptions } from "./open-folder.ts";
+import type { StorageOptions } from "./open-dir.ts";
 import type { PageVersions } from "./page-versions.ts";
 import { PendingPages } from "./pending-pages.ts";
 import { PendingRows } from "./pending-rows.ts";

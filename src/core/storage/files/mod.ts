@@ -6,7 +6,7 @@ export { type AppendedEntries, EntryAppender } from "./entry-appender.ts";
 export { EntryLog } from "./entry-log.ts";
 export { FilePages, openUnlessGone } from "./file-pages.ts";
 export { hasOnlyNewSizes, sizeFieldOffsets } from "./first-page.ts";
-export { type OpenedDir, openDir } from "./open-folder.ts";
+export { type OpenedDir, openDir } from "./open-dir.ts";
 export { OverlaidPages } from "./overlaid-pages.ts";
 export { PageVersions } from "./page-versions.ts";
 export {

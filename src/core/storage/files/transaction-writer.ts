@@ -14,7 +14,7 @@ import {
 import type { EntryFrames } from "../pages/mod.ts";
 import type { Changes } from "./change-finder.ts";
 import type { EntryLog } from "./entry-log.ts";
-import type { StorageOptions } from "./open-folder.ts";
+import type { StorageOptions } from "./open-dir.ts";
 import type { PendingPages } from "./pending-pages.ts";
 import type { PendingRows } from "./pending-rows.ts";
 

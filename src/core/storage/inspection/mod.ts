@@ -1,2 +1,2 @@
 /** storage/inspection: opens the data directory of a stopped node without changing it. */
-export { InspectedDir, membershipAtCheckpoint } from "./inspected-folder.ts";
+export { InspectedDir, membershipAtCheckpoint } from "./inspected-dir.ts";

@@ -1,6 +1,6 @@
 /** storage/threads: the main thread's side of the worker threads; short reads and inline writes. */
 export { CancelTokenPool } from "./cancel-tokens.ts";
-export { DataDirSizes } from "./data-folder-sizes.ts";
+export { DataDirSizes } from "./data-dir-sizes.ts";
 export { FilePacker } from "./file-packer.ts";
 export { FrameHistory, framesAfter } from "./frame-history.ts";
 export type { ReaderPoolEvents, ReaderPoolOptions, ReadJob, ReadJobState } from "./read-job.ts";

@@ -1,7 +1,7 @@
 import { logIndex, term } from "../../../../src/core/base/mod.ts";
 import type { ClusterState } from "../../../../src/core/consensus/node/mod.ts";
 import { type StatementWork, summaryOfWork, Transactions } from "../../../../src/core/requests/local/mod.ts";
-import type { IndexOutcome } from "../../../../src/core/requests/local/task-ends.ts";
+import type { IndexOutcome } from "../../../../src/core/requests/local/task-outcomes.ts";
 import type { Caller, Reply } from "../../../../src/core/service/mod.ts";
 import type {} from "../../../../src/core/sql/executor/mod.ts";
 import { failureOfBody, type JsonReply, plainOptions } from "../../../../src/core/sql/results/mod.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import type { LockRequest } from "../../../../src/core/requests/local/lock-request.ts";
 import { WriteLock } from "../../../../src/core/requests/local/write-lock.ts";
-import type { LockRequest } from "../../../../src/core/requests/local/write-turn.ts";
 import { writtenDatabases } from "../../../../src/core/sql/request/mod.ts";
 
 /** A queue of writes and transactions, and the order in which they began. */

@@ -5,7 +5,7 @@ import { FileError } from "../../../../src/core/ports/mod.ts";
 import type { FoundPieces, LaterPieces } from "../../../../src/core/storage/archive/row-archive.ts";
 import { type ArchiveCommand, RowArchiver } from "../../../../src/core/storage/archive/row-archiver.ts";
 import { changesDir, logDir, rowFilePath } from "../../../../src/core/storage/files/paths.ts";
-import { InspectedDir } from "../../../../src/core/storage/inspection/inspected-folder.ts";
+import { InspectedDir } from "../../../../src/core/storage/inspection/inspected-dir.ts";
 import { segmentHeaderBytes } from "../../../../src/core/storage/log/mod.ts";
 import type { RowPosition } from "../../../../src/core/storage/rows/mod.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";

@@ -1,6 +1,6 @@
 /**
  * Saves the data directories that a release writes. Later releases must open them (`test/e2e/upgrade`).
- * `node scripts/check/save-data-folders.ts test/fixtures/data-folders/NAME [CHECKOUT]`, where CHECKOUT is a clone of the release
+ * `node scripts/check/save-data-dirs.ts test/fixtures/data-folders/NAME [CHECKOUT]`, where CHECKOUT is a clone of the release
  * with its dependencies, by default this one.
  *
  * Run it for each release that changes a format on disk. Each file is compressed separately.
@@ -250,5 +250,5 @@ async function main(target: string, checkout: string | undefined): Promise<void>
 
 const { positionals } = parseArgs({ allowPositionals: true });
 const [target, checkout] = positionals;
-if (target === undefined) throw new Error("usage: node scripts/check/save-data-folders.ts FOLDER [CHECKOUT]");
+if (target === undefined) throw new Error("usage: node scripts/check/save-data-dirs.ts FOLDER [CHECKOUT]");
 await main(target, checkout === undefined ? undefined : resolve(checkout));

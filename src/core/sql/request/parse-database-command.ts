@@ -7,7 +7,7 @@ import {
   type Outcome,
   parseJson,
 } from "../../base/mod.ts";
-import type { DatabaseCommand, DatabaseLimits, LimitChanges } from "./database-order.ts";
+import type { DatabaseCommand, DatabaseLimits, LimitChanges } from "./database-command.ts";
 
 const timeoutMsMax = 24 * 3_600_000;
 const isCount = (value: number): boolean => Number.isSafeInteger(value) && value > 0;
