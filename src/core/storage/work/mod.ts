@@ -1,6 +1,5 @@
 /** storage/work: the messages, cancel tokens, limits and memory that all threads share. */
 
-export { memorySizes } from "../../base/mod.ts";
 export type { BackgroundData, DirSizes, FromBackground, ToBackground } from "./background-messages.ts";
 export {
   beginCancelToken,

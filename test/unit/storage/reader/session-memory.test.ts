@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
+import { memorySizes } from "../../../../src/core/base/mod.ts";
 import { SessionMemory } from "../../../../src/core/storage/reader/session-memory.ts";
-import { memorySizes, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
+import { SqlMemory } from "../../../../src/core/storage/work/mod.ts";
 import { SmallNode } from "../workers/small-node.ts";
 import { SessionClient } from "./session-client.ts";
 

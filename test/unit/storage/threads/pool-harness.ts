@@ -1,5 +1,5 @@
 /** A reader pool with fake threads, a manually advanced clock, and a record of all its events. */
-import { logIndex, type RequestId, requestId } from "../../../../src/core/base/mod.ts";
+import { logIndex, memorySizes, type RequestId, requestId } from "../../../../src/core/base/mod.ts";
 import type { WorkerEvents } from "../../../../src/core/ports/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { EntryFrames } from "../../../../src/core/storage/pages/mod.ts";
@@ -13,7 +13,6 @@ import {
   type CancelToken,
   type FromReader,
   isStopped,
-  memorySizes,
   type ReaderData,
   ResultPacker,
   SqlMemory,

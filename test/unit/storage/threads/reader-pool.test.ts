@@ -1,8 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { logIndex } from "../../../../src/core/base/mod.ts";
+import { logIndex, memorySizes } from "../../../../src/core/base/mod.ts";
 import type { SessionStep } from "../../../../src/core/sql/executor/mod.ts";
-import { memorySizes } from "../../../../src/core/storage/work/mod.ts";
 import { watchCollections } from "../../../support/collected.ts";
 import { PoolHarness, type ReadDouble } from "./pool-harness.ts";
 

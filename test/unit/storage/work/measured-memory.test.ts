@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { Budget, present } from "../../../../src/core/base/mod.ts";
+import { Budget, memorySizes, present } from "../../../../src/core/base/mod.ts";
 import { WasmMemory } from "../../../../src/core/sql/sqlite/wasm-memory.ts";
 import { SessionMemory } from "../../../../src/core/storage/reader/session-memory.ts";
-import { MeasuredMemory, memorySizes, SqlMemory, ThreadMemory } from "../../../../src/core/storage/work/mod.ts";
+import { MeasuredMemory, SqlMemory, ThreadMemory } from "../../../../src/core/storage/work/mod.ts";
 import { watchCollections } from "../../../support/collected.ts";
 import { FaultyFiles } from "../../../support/faulty-files.ts";
 import { database, startSqlite } from "../../sql/sqlite/sqlite-fixture.ts";

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { garbage } from "../../../../src/core/base/mod.ts";
+import { garbage, memorySizes } from "../../../../src/core/base/mod.ts";
 import { RunContext } from "../../../../src/core/sql/executor/run-context.ts";
 import { outOfMemory, type Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { PendingRows } from "../../../../src/core/storage/files/mod.ts";
-import { MeasuredMemory, memorySizes, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
+import { MeasuredMemory, SqlMemory } from "../../../../src/core/storage/work/mod.ts";
 import { ThreadMemory } from "../../../../src/core/storage/work/sql-memory.ts";
 import { SqliteRecycler } from "../../../../src/core/storage/work/sqlite-recycler.ts";
 import { RowCapture } from "../../../../src/core/storage/writer/row-capture.ts";

@@ -1,4 +1,4 @@
-import { createHasher, present, requestId, term } from "../../../../src/core/base/mod.ts";
+import { createHasher, memorySizes, present, requestId, term } from "../../../../src/core/base/mod.ts";
 import type { Clock } from "../../../../src/core/ports/mod.ts";
 import { parseBody } from "../../../../src/core/sql/request/mod.ts";
 import { plainOptions, type StatementOptions, type StopReason } from "../../../../src/core/sql/results/mod.ts";
@@ -11,7 +11,6 @@ import {
   stopCancelToken,
 } from "../../../../src/core/storage/work/cancel-tokens.ts";
 import {
-  memorySizes,
   type StatementRequest,
   type UnpackedResult,
   unpackResults,
