@@ -45,8 +45,6 @@ const slow = {
   setupFiles: ["test/support/failure-logs.ts", "test/support/own-environment.ts"],
 };
 
-const simulator = "test/simulation/seeds.test.ts";
-
 // `quick` tests single modules in this process. The other projects start real processes. `slow` often waits for them, so three
 // files run side by side. `alone` runs one file at a time.
 export default defineConfig({
@@ -67,7 +65,6 @@ export default defineConfig({
           name: "quick",
           env: { ...env, ...compileCache },
           include: ["test/{unit,integration,simulation,stress,repo}/**/*.test.ts"],
-          exclude: [simulator],
           globalSetup: ["scripts/build/console-bundle.ts", "test/support/thread-program.ts"],
           setupFiles: "test/support/property-seed.ts",
           maxWorkers: "100%",
@@ -77,7 +74,7 @@ export default defineConfig({
         test: {
           ...slow,
           name: "slow",
-          include: ["test/e2e/**/*.test.ts", simulator],
+          include: ["test/e2e/**/*.test.ts"],
           exclude: alone,
           maxWorkers: 3,
           sequence: { groupOrder: 1 },

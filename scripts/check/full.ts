@@ -64,7 +64,7 @@ const quick = [...vitest, "--project=quick"];
 
 /** Tests of what the package promises on every supported version. The others run the source, which needs a current runtime. */
 const onOldest = [
-  ...["golden", "command-line", "starting", "stopping", "shell", "credentials", "watch", "extensions", "old-deno"].map(
+  ...["command-line", "starting", "stopping", "shell", "credentials", "watch", "extensions", "old-deno"].map(
     (name) => `test/e2e/node/${name}.test.ts`,
   ),
   ...[
@@ -74,6 +74,7 @@ const onOldest = [
     "test/e2e/node/package.test.ts",
   ],
   "test/e2e/runtimes/library.test.ts",
+  "test/e2e/smoke/golden.test.ts",
 ];
 
 const coreTests = ["test/unit/", "test/integration/"];
@@ -89,10 +90,9 @@ const steps: readonly Step[] = [
   lint,
   ...buildChecks,
   files("quick tests", ["node", ...quick, "--coverage"]),
-  ...["runtimes", "node", "cluster", "upgrade", "browser", "clients"].map((dir) =>
+  ...["runtimes", "node", "cluster", "upgrade", "browser", "clients", "smoke", "simulation"].map((dir) =>
     files(`${dir} tests`, slow, `test/e2e/${dir}/`),
   ),
-  files("simulation tests", slow, "test/simulation/"),
   ...["default", "named"].map((kind) =>
     files(`1 GB in the ${kind} database`, ["env", "QUOLITE_MEGABYTES=1000", ...slow], `large-data/${kind}-database`),
   ),
@@ -110,7 +110,7 @@ const steps: readonly Step[] = [
     "serving threads",
     ["env", "QUOLITE_HTTP_THREADS=3", ...slow],
     "test/e2e/runtimes/http-server",
-    "test/e2e/node/golden",
+    "test/e2e/smoke/golden",
   ),
   ...smokeTests,
   script("smoke on arm64", "check/smoke-arm64"),

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { jsonToProtobuf } from "../../../../src/core/api/hrana/protobuf-encoder.ts";
 import { cursorEntry, pipelineResponse } from "../../../../src/core/api/hrana/protobuf-schema.ts";
 import { parseBody } from "../../../../src/core/sql/request/mod.ts";
-import { goldenCases } from "../../../e2e/node/golden-cases.ts";
+import { goldenCases } from "../../../e2e/smoke/golden-cases.ts";
 import { anyCharacter } from "../../../support/characters.ts";
 import { startSqlite, TestDatabase } from "../../sql/executor/database.ts";
 

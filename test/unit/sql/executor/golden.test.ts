@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { type GoldenCase, goldenCases, staleCounterCases } from "../../../e2e/node/golden-cases.ts";
+import { type GoldenCase, goldenCases, staleCounterCases } from "../../../e2e/smoke/golden-cases.ts";
 import { type Options, startSqlite, TestDatabase } from "./database.ts";
 
 const sqlite = await startSqlite();

@@ -1,14 +1,14 @@
 // @module-tag gate
 import { beforeAll, expect, test } from "vitest";
-import { isFullTier } from "../support/tier.ts";
-import { Coverage } from "./harness/coverage.ts";
-import { buildSimulator } from "./mutants/build-simulator.ts";
-import { catchMutant } from "./mutants/catch-mutant.ts";
-import { mutants } from "./mutants/mutants.ts";
-import type { SeedRange, SeedResult } from "./seed-runner.ts";
-import { runInProcess } from "./sim-process.ts";
-import { sometimes } from "./sometimes.ts";
-import type { Overrides } from "./swarm.ts";
+import { Coverage } from "../../simulation/harness/coverage.ts";
+import { buildSimulator } from "../../simulation/mutants/build-simulator.ts";
+import { catchMutant } from "../../simulation/mutants/catch-mutant.ts";
+import { mutants } from "../../simulation/mutants/mutants.ts";
+import type { SeedRange, SeedResult } from "../../simulation/seed-runner.ts";
+import { runInProcess } from "../../simulation/sim-process.ts";
+import { sometimes } from "../../simulation/sometimes.ts";
+import type { Overrides } from "../../simulation/swarm.ts";
+import { isFullTier } from "../../support/tier.ts";
 
 /** Number of seeds that run without overrides. */
 const freeSeeds = isFullTier ? 24 : 4;
