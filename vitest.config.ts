@@ -45,8 +45,8 @@ const slow = {
   setupFiles: ["test/support/failure-logs.ts", "test/support/own-environment.ts"],
 };
 
-// `quick` tests single modules in this process. The other projects start real processes. `slow` often waits for them, so three
-// files run side by side. `alone` runs one file at a time.
+// `quick` tests single modules in this process. The other projects start real processes: `smoke` from the source, so that it needs
+// no build. `slow` often waits for them, so four files run side by side. `alone` runs one file at a time.
 export default defineConfig({
   test: {
     experimental,
@@ -76,8 +76,17 @@ export default defineConfig({
           name: "slow",
           include: ["test/e2e/**/*.test.ts"],
           exclude: alone,
-          maxWorkers: 3,
+          maxWorkers: 4,
           sequence: { groupOrder: 1 },
+        },
+      },
+      {
+        test: {
+          ...common,
+          name: "smoke",
+          env: { ...env, ...compileCache },
+          setupFiles: slow.setupFiles,
+          include: ["test/e2e/smoke/*.test.ts"],
         },
       },
       { test: { ...slow, name: "alone", include: alone, fileParallelism: false, sequence: { groupOrder: 2 } } },

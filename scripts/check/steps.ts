@@ -1,4 +1,4 @@
-/** The steps that both tiers of checks are made of, and the summary of their results. */
+/** The steps that all tiers of checks are made of, and the summary of their results. */
 import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -75,6 +75,18 @@ export const command = (name: string, ...words: string[]): Step => ({
 
 export const script = (name: string, path: string, ...args: string[]): Step =>
   command(name, "node", `scripts/${path}.ts`, ...args);
+
+/** Returns a step for a command whose last line is a summary, as that of `summarize`. */
+export const summarized = (name: string, ...words: string[]): Step => ({
+  name,
+  async run(output) {
+    const [code, end] = await run(output, words);
+    const [, passed = 0, failed = 0, skipped = 0] =
+      /(\d+) passed, (\d+) failed, (\d+) skipped\s*$/.exec(end)?.map(Number) ?? [];
+    if (code === 0) return { ...nothing, passed, skipped };
+    return { passed, failed: Math.max(1, failed), skipped, failures: [{ message: end }] };
+  },
+});
 
 export const vitest: readonly string[] = ["node_modules/vitest/vitest.mjs", "run"];
 
@@ -171,7 +183,6 @@ export const sourceChecks: readonly Step[] = [
   script("flags", "build/flags-table", "--check"),
 ];
 
-/** The linter comes first, because it reads the directory in which the builds work. */
 export const lint: Step = command("lint", "biome", "check", "--error-on-warnings", ".");
 
 /** The package and the executable, which later steps run. */
@@ -210,6 +221,27 @@ export async function perform(step: Step, output: Output): Promise<Result> {
   const verdict = result.failed > 0 ? "FAILED" : isSkipped(result) ? "SKIPPED" : "ok";
   console.log(`== ${step.name}: ${verdict} in ${seconds} s`);
   return result;
+}
+
+/** The lanes of a phase run side by side, and the steps of a lane one after another. Only the first lane prints as it runs. */
+export type Phases = readonly (readonly (readonly Step[])[])[];
+
+export async function performPhases(
+  phases: Phases,
+  isChosen: (step: Step) => boolean,
+): Promise<ReadonlyMap<string, Result>> {
+  const results = new Map<string, Result>();
+  const runLane = async (lane: readonly Step[], index: number): Promise<void> => {
+    for (const step of lane) results.set(step.name, await perform(step, index === 0 ? "live" : "buffered"));
+  };
+  for (const lanes of phases)
+    await Promise.all(
+      lanes
+        .map((lane) => lane.filter(isChosen))
+        .filter((lane) => lane.length > 0)
+        .map(runLane),
+    );
+  return results;
 }
 
 /** Sets the exit code, and repeats all failures, because a long output is often cut off at its beginning. */

@@ -1,5 +1,5 @@
 /**
- * The gate: the checks that every commit must pass, always the same ones. `npm test`
+ * The checks that every commit must pass, always the same ones: `npm test`, the builds and the end-to-end tests. `npm run test:ci`
  * The last line of the output is `N passed, N failed, N skipped`.
  *
  *   --only a,b,…     these steps
@@ -17,16 +17,15 @@ import {
   buildChecks,
   builds,
   chosenNames,
-  lint,
-  perform,
-  type Result,
+  type Phases,
+  performPhases,
   root,
   type Step,
   script,
   shardOf,
   smokeTests,
-  sourceChecks,
   summarize,
+  summarized,
   tests,
   vitest,
 } from "./steps.ts";
@@ -46,11 +45,10 @@ delete process.env.QUOLITE_SEED;
 
 const forbidsSkips = values["forbid-skips"];
 const runner = ["node", ...vitest, `--shard=${values.shard}`];
-/** These tests mostly compute, so they use the time in which the others wait. A lower priority would starve their embedded nodes. */
-const quick = tests("quick tests", [...runner, "--project=quick"], { forbidsSkips });
+const local = summarized("npm test", "npm", "test", "--silent", "--", ...(forbidsSkips ? ["--forbid-skips"] : []));
 /** Without the list, vitest would import every file in order to find its tags. */
 const slowFiles = ["--project=slow", "--project=alone", ...gateFiles()];
-const tagged = tests("gate tests", [...runner, ...slowFiles], { tag: "gate", forbidsSkips });
+const tagged = tests("end-to-end tests", [...runner, ...slowFiles], { tag: "gate", forbidsSkips });
 const afterInstall: Step = {
   name: tagged.name,
   async run(output) {
@@ -62,10 +60,10 @@ const afterInstall: Step = {
 /** `npm ci` builds the package too. */
 const isBuilt = values.only === undefined && isFresh(join(root, "dist/npm/start.js"));
 
-/** The lanes of a phase run side by side, and the steps of a lane one after another. Only the first lane prints as it runs. */
-const phases: readonly (readonly (readonly Step[])[])[] = [
-  [sourceChecks, [lint, ...builds.filter(({ name }) => name !== "build" || !isBuilt), ...buildChecks]],
-  [[afterInstall], [quick]],
+const phases: Phases = [
+  [[local]],
+  [builds.filter(({ name }) => name !== "build" || !isBuilt), buildChecks],
+  [[afterInstall]],
   [
     [script("nemesis", "stress/nemesis", "--runtime", "mixed", "--minutes", "0.5", "--seed", "1")],
     [
@@ -77,16 +75,8 @@ const phases: readonly (readonly (readonly Step[])[])[] = [
 ];
 
 const steps = phases.flat(2);
-const inEveryShard = [...builds, quick, afterInstall];
+const inEveryShard = [...builds, afterInstall];
 const inOneShard = steps.filter((step) => !inEveryShard.includes(step));
 const own = new Set([...inEveryShard, ...shardOf(inOneShard, values.shard)]);
 const chosen = chosenNames(steps, values.only);
-const results = new Map<string, Result>();
-for (const lanes of phases) {
-  const runLane = async (lane: readonly Step[], place: number): Promise<void> => {
-    for (const step of lane) results.set(step.name, await perform(step, place === 0 ? "live" : "buffered"));
-  };
-  const ownLanes = lanes.map((lane) => lane.filter((step) => own.has(step) && chosen.has(step.name)));
-  await Promise.all(ownLanes.filter((lane) => lane.length > 0).map(runLane));
-}
-summarize(results);
+summarize(await performPhases(phases, (step) => own.has(step) && chosen.has(step.name)));

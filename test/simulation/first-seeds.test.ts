@@ -1,0 +1,16 @@
+/** A few seeds for `npm test`. CI runs more of them, in test/e2e/simulation. */
+import { expect, test } from "vitest";
+import { buildSimulator } from "./mutants/build-simulator.ts";
+import type { SeedResult } from "./seed-runner.ts";
+import { runInProcess } from "./sim-process.ts";
+
+test("simulated clusters of three nodes violate no property under the faults of two seeds", async () => {
+  const violations: SeedResult["violation"][] = [];
+  const seeds = { first: 1, count: 2, stride: 1, overrides: { voters: 3, replicas: 0 } };
+  const options = { msMax: Number.MAX_SAFE_INTEGER, shows: "nothing", checksDeterminism: false } as const;
+  await runInProcess(await buildSimulator(null), { ...seeds, ...options }, ({ violation }) => {
+    violations.push(violation);
+    return "go on";
+  });
+  expect(violations, "npm run sim -- --seeds 2 --voters 3 --replicas 0").toEqual([null, null]);
+});
