@@ -2,7 +2,6 @@ import type { Unchecked } from "../base/mod.ts";
 import type { Logger, Timers, WorkerHandle, Workers } from "../ports/mod.ts";
 import type { CheckPassword, PasswordChecked } from "./password-worker.ts";
 
-/** A password to compare with a hash. */
 export interface PasswordCheck {
   /** Identifies the combination of name and password. */
   readonly digest: string;

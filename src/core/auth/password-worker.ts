@@ -5,7 +5,6 @@ export interface CheckPassword {
   readonly hash: string;
 }
 
-/** The worker's reply. */
 export interface PasswordChecked {
   readonly matches: boolean;
 }

@@ -15,7 +15,6 @@ export const clientPermissions = [
 
 const permissions = [...clientPermissions, "join", "join-read-only"] as const;
 
-/** The permissions that a user can have. */
 export type Permission = (typeof permissions)[number];
 
 export const dataPermissions: readonly Permission[] = ["execute", "query", "backup", "load"];

@@ -44,7 +44,6 @@ export class FeedForm implements ChangeSelection {
   }
 }
 
-/** The node whose changes are sent. */
 export interface FeedNode {
   readonly rowChanges: RowChanges;
   /** Names the history of the committed entries. Another cluster has another one, and so has this cluster after a recovery. */

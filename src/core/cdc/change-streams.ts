@@ -55,7 +55,6 @@ async function historyStart(
 
 const retryMs = 1_000;
 
-/** The node whose changes are sent. */
 interface ChangingNode extends FeedNode {
   readonly settings: SettingsService;
   /** Index of the newest committed entry on this node. */

@@ -9,7 +9,6 @@ const heartbeatMs = 15_000;
 
 const encoder = new TextEncoder();
 
-/** Reason for the end of a stream. */
 export type EndReason = "stopping" | "busy" | "denied" | "unavailable";
 
 /** Source of one client's events. */

@@ -24,7 +24,6 @@ export function placeOf(id: string, history: string): RowPosition | null {
 /** `sse`: server-sent events, for `EventSource`. `ndjson`: one JSON object per line. */
 export type EventFormat = "sse" | "ndjson";
 
-/** One event for clients. */
 interface EventParts {
   readonly type: string;
   /** A reconnecting client sends this back. If it is null, the client keeps the previous ID. */

@@ -4,7 +4,6 @@ import type { ChangesCall, RowPosition } from "../service/mod.ts";
 import { type ChangeFeed, FeedForm, type FeedPlace } from "./change-feed.ts";
 import type { EventSource } from "./event-stream.ts";
 
-/** The callbacks that a client of `/db/changes` uses. */
 interface FollowingClientEvents {
   /** Returns the newest committed entry on this node. */
   index(): LogIndex;

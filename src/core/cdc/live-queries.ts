@@ -26,7 +26,6 @@ const retryMs = 1_000;
 /** Extra memory that lets existing results grow once new clients are being refused. */
 const growthBytes = 4 * 1024 * 1024;
 
-/** The node whose database is watched. */
 interface LiveQueriesNode {
   readonly committedLog: CommittedLog;
   readonly snapshots: Snapshots;
@@ -34,7 +33,6 @@ interface LiveQueriesNode {
   readonly processMemory: ProcessMemory;
 }
 
-/** The ports that live queries use. */
 interface LiveQueriesPorts {
   readonly clock: Clock;
   readonly timers: Timers;

@@ -8,7 +8,6 @@ import type { QueryResult } from "./query-result.ts";
 
 const encoder = new TextEncoder();
 
-/** The callbacks that a client and its queries use. */
 interface WatchingClientEvents {
   /** Returns the newest committed entry on this node. */
   index(): LogIndex;

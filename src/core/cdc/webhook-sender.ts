@@ -11,7 +11,6 @@ import {
 import type { WebhookBatch } from "./webhook-batches.ts";
 import type { RetryPlan, WebhookEndpoint } from "./webhook-plan.ts";
 
-/** The ports that the webhook uses. */
 export interface WebhookPorts {
   readonly clock: Clock;
   readonly timers: Timers;

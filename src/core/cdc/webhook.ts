@@ -5,7 +5,6 @@ import { WebhookBatches } from "./webhook-batches.ts";
 import type { WebhookPlan } from "./webhook-plan.ts";
 import { logModule, type WebhookCounters, type WebhookPorts, WebhookSender } from "./webhook-sender.ts";
 
-/** The node whose changes are sent. */
 interface WebhookNode {
   readonly id: string;
   readonly rowChanges: RowChanges;

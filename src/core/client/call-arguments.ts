@@ -3,7 +3,6 @@ import type { CallOptions, CallParameters, Sql, SqlParameters } from "./database
 import { isSql } from "./sql-template.ts";
 import { invalidArgument } from "./values.ts";
 
-/** The arguments of a call. */
 export interface Call {
   readonly text: string;
   readonly values: SqlParameters;

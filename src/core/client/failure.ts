@@ -18,7 +18,6 @@ export function ownError<E extends Error>(error: E): E {
   return error;
 }
 
-/** Creates a `DatabaseError`. */
 export const failure = (code: string, message: string, extendedCode?: string): DatabaseError =>
   ownError(Object.assign(new Error(message), extendedCode === undefined ? { code } : { code, extendedCode }));
 
@@ -38,11 +37,9 @@ export function refusalCode(status: number, message: string): string {
   return status === 503 ? "UNAVAILABLE" : "FAILED";
 }
 
-/** Returns whether an error has this code. */
 export const hasCode = (error: unknown, code: string): boolean =>
   error instanceof Error && "code" in error && error.code === code;
 
-/** Returns the error of calls after `close`. */
 export const closedFailure = (): DatabaseError => failure("CLOSED", "the database is closed");
 
 /**

@@ -68,7 +68,6 @@ export type NodeEvent = { readonly id?: string } & (
 /** A response from `/db/import`. */
 export type ImportResponse = { readonly result: ImportResult } | { readonly status: number; readonly message: string };
 
-/** Returns the format of a request's body. */
 export function formatOf(request: HranaRequest): "single" | "cursor" | "pipeline" {
   if ("stmt" in request) return "single";
   return "batch" in request ? "cursor" : "pipeline";

@@ -84,7 +84,6 @@ export function encodeScript(sql: string): StreamRequest {
   return { type: "sequence", sql };
 }
 
-/** Creates the error for an invalid argument. */
 export const invalidArgument = (message: string): TypeError =>
   ownError(Object.assign(new TypeError(message), { code: "ARGS_INVALID" }));
 

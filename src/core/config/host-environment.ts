@@ -25,7 +25,6 @@ export interface HostEnvironment {
   exists(path: string): boolean;
 }
 
-/** Returns the facts about this process. */
 export function hostEnvironmentOf({
   process: system,
   files,

@@ -62,7 +62,6 @@ export function parseGoDurationValue(text: string): Outcome<bigint, ValueError> 
 /** Go's flag types. Durations are nanoseconds. */
 type OptionType = "bool" | "string" | "int" | "uint" | "duration";
 
-/** Optional properties of a flag. */
 interface OptionDetails {
   /** Reason why this version refuses other values than the default, as the end of a sentence. */
   readonly missing?: string;
@@ -88,7 +87,6 @@ interface Option<T extends boolean | string | bigint> extends OptionDetails {
 }
 
 export type AnyOption = Option<boolean> | Option<string> | Option<bigint>;
-/** Flags by name. */
 export type Options = Readonly<Record<string, AnyOption>>;
 type ValueOf<O> = O extends Option<infer T> ? T : never;
 /** The value of each flag: the last one given, or the default. */

@@ -1,7 +1,6 @@
 import { done, failed, type Outcome } from "../base/mod.ts";
 import { FileError, type Files, readText, type Timers } from "../ports/mod.ts";
 
-/** The file operations used here. */
 export type ReadFiles = Pick<Files, "exists" | "open" | "readPipe" | "modifiedMs">;
 
 /** Interval between two checks for changed files. */

@@ -9,7 +9,6 @@ interface Allocator {
   realloc(pointer: number, bytes: number): number;
 }
 
-/** The services that our libc needs. */
 interface LibraryPorts extends Allocator {
   readonly heap: Heap;
   nowMs(): number;

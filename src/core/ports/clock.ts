@@ -6,7 +6,6 @@ export interface Clock {
   monotonicMs(): number;
 }
 
-/** Timers of the event loop. */
 export interface Timers {
   /** Calls `run` once. Returns a function that cancels it. A timer in the `background` does not keep the process running. */
   after(delayMs: number, run: () => void, background?: "background"): () => void;

@@ -1,7 +1,6 @@
 import { andThen, codeOf, messageOf, type ProcessMemory } from "../base/mod.ts";
 import type { ServerTls } from "./peers.ts";
 
-/** The connection of a request. */
 export interface ConnectionInfo {
   /**
    * Returns whether the client has closed the connection. Cheap enough for long requests to poll. With `evenHalf`, a half-closed connection

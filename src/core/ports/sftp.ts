@@ -55,7 +55,6 @@ export interface SftpSession {
   close(): void;
 }
 
-/** An open file. */
 export interface SftpFile {
   /** Reads bytes at `position` and resolves to their number. It is below `into.length` only at the end of the file. */
   readAt(into: Uint8Array<ArrayBuffer>, position: number): Promise<number>;
@@ -67,7 +66,6 @@ export interface SftpFile {
   close(): Promise<void>;
 }
 
-/** A file or directory on the server. */
 export interface SftpEntry {
   readonly name: string;
   readonly isDir: boolean;

@@ -75,7 +75,6 @@ export interface ClientListener {
   readonly boundAddress: string;
 }
 
-/** Creates the HTTP API of a node. */
 export const createHttpApi = (options: HttpApiOptions): App => createApp(options.service, httpConfig(options));
 
 function apiSettings({ config, keys }: HttpApiOptions): ApiSettings {

@@ -40,7 +40,6 @@ const optimize: MaintenanceJob = {
   counters: ["num_auto_optimizes", "num_auto_optimizes_failed", "auto_optimize_duration"],
 };
 
-/** The node whose database is maintained. */
 export interface MaintainedNode {
   readonly isLeader: boolean;
   /** Index of the last log entry. */

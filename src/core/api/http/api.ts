@@ -7,7 +7,6 @@ import { RequestRecorder } from "./request-recorder.ts";
 import { Targets } from "./target.ts";
 import { unknownParameterLog } from "./unknown-parameters.ts";
 
-/** Everything that all requests share. */
 export interface Api {
   readonly service: Service;
   readonly config: HttpConfig;
@@ -18,7 +17,6 @@ export interface Api {
   readonly recorder: RequestRecorder;
 }
 
-/** Creates the shared state of one app. */
 export function createApi(service: Service, config: HttpConfig): Api {
   const guard = new PageGuard(service, config);
   return {

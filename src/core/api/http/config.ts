@@ -16,7 +16,6 @@ export interface AnsweredRequest {
   readonly user: string | null;
 }
 
-/** Settings of the HTTP API, and the objects that it uses. */
 export interface HttpConfig {
   /** The value of `X-Rqlite-Version`. An empty string is sent as "unknown". */
   readonly versionHeader: string;

@@ -7,7 +7,6 @@ import type { HttpConfig } from "./config.ts";
 import type { Parameters } from "./parameters.ts";
 import type { Target } from "./target.ts";
 
-/** Everything that a route needs besides the request. */
 export interface RouteContext {
   readonly service: Service;
   readonly config: HttpConfig;

@@ -118,7 +118,6 @@ export function refusalResponse(
   }
 }
 
-/** Sends the usual response to a refusal by the service. */
 export const refuse = (c: ApiContext, refusal: Refusal, notOpen?: NotOpen): Response =>
   send(c, refusalResponse(refusal, c.var, notOpen));
 

@@ -150,7 +150,6 @@ export const importFile: ApiHandler = async (c) => send(c, await runImport(c.req
 /** Imports a file for the embedding application. That is an in-process call, so the rules of `Exchange` don't apply. */
 export type ImportAs = (caller: Caller, request: Request) => Promise<ApiResponse>;
 
-/** Creates the `ImportAs` function of an API. */
 export const importWithin =
   ({ service, config, bodyMemory, targets }: Api): ImportAs =>
   async (caller, request) => {

@@ -3,7 +3,6 @@ import type { CommittedLog, LogFollower, Snapshots } from "../../service/mod.ts"
 import type { BackedUpState } from "../scheduled/mod.ts";
 import { ChangeHistory } from "./change-history.ts";
 
-/** The node whose state is compared with a backup's. */
 export interface LineageNode {
   readonly committedLog: CommittedLog;
   readonly snapshots: Snapshots;

@@ -13,7 +13,6 @@ import { ShippingSession } from "./shipping-session.ts";
 import { defendEveryMs, type Recovery, Succession } from "./succession.ts";
 import { type OwnedReplica, Takeover } from "./takeover.ts";
 
-/** The node whose commits are shipped. */
 export interface ShippedNode extends LineageNode {
   readonly packer: FilePacker;
   /** Read this only on the leader, because a node that has just joined still has to learn the ID from the log. */
@@ -38,7 +37,6 @@ export interface ShippingOptions {
   readonly historyBytesMax: number;
 }
 
-/** The ports that shipping uses itself. */
 interface ShippingPorts {
   readonly clock: Clock;
   readonly timers: Timers;

@@ -12,7 +12,6 @@ import { changesLevel, isRestorable, newestOf, snapshotLevel } from "./replica-f
 import { Retention } from "./retention.ts";
 import type { ShippingReport } from "./shipping-report.ts";
 
-/** The dependencies of a shipping session. */
 interface ShippingSessionParts {
   readonly replica: BackupReplica;
   readonly snapshots: Snapshots;

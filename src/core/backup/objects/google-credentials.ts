@@ -24,7 +24,6 @@ const renewalMs = 2 * 60_000;
 const lifetimeSeconds = 3600;
 const scope = "https://www.googleapis.com/auth/devstorage.read_write";
 
-/** Parses a key file. */
 export function parseServiceAccount(text: string): Outcome<ServiceAccount> {
   const parsed = parseJson(text);
   if (!parsed.ok) return parsed;

@@ -9,7 +9,6 @@ export interface ByteRange {
   readonly to: number | null;
 }
 
-/** One object of a listing. */
 export interface ObjectInfo {
   readonly key: string;
   readonly sizeBytes: number;

@@ -7,7 +7,6 @@ import { xmlText } from "./xml-text.ts";
 
 type Headers = Readonly<Record<string, string>>;
 
-/** A request to a bucket. */
 export interface S3Call {
   readonly method: string;
   /** Empty for a request to the bucket itself. */
@@ -39,7 +38,6 @@ interface Bucket {
   readonly timers: Timers;
 }
 
-/** An object to store. */
 interface S3Upload {
   readonly key: string;
   readonly ifAbsent: boolean;

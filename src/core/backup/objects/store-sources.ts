@@ -12,7 +12,6 @@ import {
 import type { ObjectStore, StorePorts } from "./object-store.ts";
 import { S3Store } from "./s3-store.ts";
 
-/** The dependencies needed to open a store. */
 export interface StoreSources {
   readonly ports: StorePorts;
   /** As in the `Process` port. */

@@ -10,7 +10,6 @@ export interface CheckedFile {
   drop(): void;
 }
 
-/** The node into which a backup is restored. */
 export interface RestoredNode {
   /** Whether its log has never changed the database. */
   isEmpty(): boolean;

@@ -8,7 +8,6 @@ import { observed } from "./body-streams.ts";
 import type { BackupPlan } from "./plans.ts";
 import { type BackedUpState, StoredBackups, type StoredState } from "./stored-backups.ts";
 
-/** The node whose database is backed up. */
 export interface BackedUpNode {
   readonly service: Pick<Service, "backup">;
   /** Whether this process has initialized the cluster from a backup. */

@@ -3,7 +3,6 @@ import { joinBytes } from "../mod.ts";
 /** Compressed bytes to decompress at a time. They can expand a thousandfold, and Deno buffers all of the output. */
 const packedBytesMax = 4 * 1024;
 
-/** Compresses a stream. */
 export const gzip = (body: ReadableStream<Uint8Array>): ReadableStream<Uint8Array> =>
   transformed(body, new CompressionStream("gzip"), Number.POSITIVE_INFINITY, () => undefined);
 

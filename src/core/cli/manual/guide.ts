@@ -1,6 +1,5 @@
 import { type ListedOption, nodeFlags, optionsText } from "../../config/mod.ts";
 
-/** The description of a command. */
 export interface DocumentedCommand {
   /** Words after the name, for the help. */
   readonly usage: string;

@@ -20,7 +20,6 @@ export const restoreOptions = {
   ),
 };
 
-/** The order of one command line. */
 export interface RestoreCommand {
   readonly url: string;
   readonly target: RestoreTarget;

@@ -98,7 +98,6 @@ export interface ShellWork {
   readonly database: string | null;
 }
 
-/** Settings of a session. */
 export interface ShellSettings {
   /** `host:port`; the first is asked first. */
   readonly hosts: readonly string[];

@@ -53,7 +53,6 @@ function mentionsTemporary(stream: Stream | null, sql: string): boolean {
   return /\btemp\b|sqlite_temp_/i.test(sql) || stream.temporaryNames.some((name) => text.includes(comparable(name)));
 }
 
-/** The options that all adapters have. */
 export interface AdapterOptions {
   readonly transactionMode?: TransactionMode | undefined;
 }

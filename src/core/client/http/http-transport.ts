@@ -90,7 +90,6 @@ interface Named {
   readonly root: HttpTransport;
 }
 
-/** Sends requests to remote nodes. */
 export class HttpTransport implements Transport {
   readonly direct = null;
   readonly #sender: Sender;

@@ -2,7 +2,6 @@ import type { Entropy } from "../../ports/mod.ts";
 import { closedFailure } from "../mod.ts";
 import { NodeSocket, type SocketPorts } from "./node-socket.ts";
 
-/** The standard `fetch` function. */
 export type Fetch = (url: string, options: RequestInit) => Promise<Response>;
 
 /** The ports that the client needs, all of which browsers can provide. */

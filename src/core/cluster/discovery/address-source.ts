@@ -24,7 +24,6 @@ export interface JoinAddresses {
   status(): PlainObject | null;
 }
 
-/** Ports for all discovery modes. */
 export interface DiscoveryPorts {
   readonly files: Pick<Files, "exists" | "open" | "modifiedMs" | "list">;
   readonly clock: Clock;

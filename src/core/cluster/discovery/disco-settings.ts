@@ -3,7 +3,6 @@ import { type Parsed, parseConfig, parseObject, type Shape } from "../../base/sc
 import { type DiscoveryConfig, readNamedFile } from "../../config/mod.ts";
 import type { Files, Logger, Process } from "../../ports/mod.ts";
 
-/** Files and variables that settings may name. */
 export interface SettingsPorts {
   readonly files: Pick<Files, "exists" | "open" | "modifiedMs" | "list">;
   readonly process: Pick<Process, "env">;

@@ -20,7 +20,6 @@ export interface LeaderRegistry {
   write(record: LeaderRecord): Promise<void>;
 }
 
-/** Ports of a registry over HTTP. */
 export interface RegistryPorts {
   readonly httpClient: HttpClient;
   readonly timers: Timers;

@@ -107,7 +107,6 @@ export interface Identity {
   readonly notices: readonly string[];
 }
 
-/** Ports for reading and creating an identity. */
 interface IdentityPorts {
   readonly files: Files;
   readonly entropy: Entropy;

@@ -29,7 +29,6 @@ interface LifeCycleParts {
   startReaders(): void;
 }
 
-/** Callbacks for the node's state changes. */
 export interface LifeCycleEvents {
   /** The node accepts requests. */
   opened(): void;

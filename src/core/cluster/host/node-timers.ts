@@ -4,7 +4,6 @@ import { type TickReceiver, TickTimer, type TickTiming } from "./tick-timer.ts";
 /** A node event that is driven by a timer. */
 export type NodeTimerEvent = "turn-ended" | "group-delay-passed" | "checkpoint-due";
 
-/** Callbacks of a node's timers. */
 interface NodeTimersEvents extends TickReceiver {
   passed(type: NodeTimerEvent): void;
   /** Checks the requests in progress. Returns whether any are left. */

@@ -19,7 +19,6 @@ import { loadInlineReader } from "../../storage/workers/mod.ts";
 
 export type RecoveredStore = Extract<FromEngine, { type: "recovered" }>;
 
-/** Settings and shared parts of an open store. */
 interface OpenStoreOptions {
   readonly ports: Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files" | "workers">;
   readonly cancelTokens: CancelTokenPool;

@@ -7,7 +7,6 @@ export interface TickTiming {
   readonly stallTicks: number;
 }
 
-/** The node that receives the ticks. */
 export interface TickReceiver {
   ticks(count: number): void;
   /** How many of the next ticks may be delivered late, as one batch, if no event arrives first. */

@@ -10,7 +10,6 @@ import { callLeader } from "../../requests/forwarding/mod.ts";
 import type { ChangeResult, ClusterOutcome } from "../../requests/local/mod.ts";
 import type { JoinAddresses } from "../discovery/mod.ts";
 
-/** The parts of a node that form a cluster. */
 export interface FormingNode {
   readonly cluster: ClusterState;
   readonly network: Pick<PeerNetwork, "call" | "claim" | "dialMembers" | "memberAddress">;
@@ -30,7 +29,6 @@ export interface FormingNode {
   recordSelf(): Promise<ChangeResult>;
 }
 
-/** Ports of the runtime that form a cluster. */
 export interface FormationPorts {
   readonly clock: Clock;
   readonly timers: Timers;
@@ -170,7 +168,6 @@ interface CallFault {
   readonly isRefusal?: true;
 }
 
-/** Returns the reason why a call failed. */
 export function faultOf<N extends CallName>(result: Exclude<CallResult<N>, { type: "answered" }>): CallFault {
   if (result.type === "unanswered") return { reason: result.reason };
   if (result.type === "unsent") return { reason: result.reason, code: result.fault };

@@ -5,7 +5,6 @@ import type { LocalOperations } from "../../requests/local/mod.ts";
 import type { NodeHost } from "../host/mod.ts";
 import { faultOf } from "./join-client.ts";
 
-/** Parts of the node that take part in leaving. */
 interface LeaveContext {
   readonly host: Pick<NodeHost, "cluster" | "network">;
   readonly credentials: NodeCredentials;

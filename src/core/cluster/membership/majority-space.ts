@@ -13,7 +13,6 @@ const needed: Ability = "database-room";
 const nearBytes = 1024 * 1024 * 1024;
 const noLimit = Number.POSITIVE_INFINITY;
 
-/** The parts of a node that the limit concerns. */
 interface LeadingNode {
   readonly cluster: ClusterState;
   readonly network: Pick<PeerNetwork, "call">;

@@ -7,7 +7,6 @@ import type { FrameHistory } from "../../storage/threads/mod.ts";
 const entryBytes = 256;
 const pageBytes = 16;
 
-/** The node whose log is followed. */
 interface LogFeedHost {
   history(): FrameHistory;
   log(text: string): void;

@@ -18,7 +18,6 @@ export const supersedes = (entry: EntryId, forced: LogIndex, base: EntryId): boo
   entry.index > forced ||
   (base.index > forced && eraOf(base.term) > 0 && eraOf(entry.term) === eraOf(base.term));
 
-/** Encodes the body of a membership entry. */
 export function encodeConfiguration({ clusterId, configuration }: StoredConfiguration): Uint8Array<ArrayBuffer> {
   const members = configuration.members.map(({ id, address, voter, dataDirId }) => [id, address, voter, dataDirId]);
   return new TextEncoder().encode(JSON.stringify({ version, cluster: clusterId, members }));

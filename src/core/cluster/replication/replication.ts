@@ -69,7 +69,6 @@ type EffectType =
 /** Effects that involve peers, or entries received from them. */
 type ReplicationEffect = Extract<NodeEffect, { type: EffectType }>;
 
-/** The node that owns this part. */
 interface ReplicationHost {
   readonly node: ClusterNode;
   readonly cluster: ClusterState;

@@ -12,7 +12,6 @@ import { isBefore, RowBlock } from "./row-block.ts";
 type Found = Extract<FromBackground, { type: "rows-read" }>["found"];
 type Missing = Extract<RowRead, { type: "missing" }>;
 
-/** The node whose changes are read. */
 export interface RowFeedHost {
   readonly cluster: Pick<ClusterState, "others" | "leader">;
   readonly network: Pick<PeerNetwork, "call">;

@@ -14,7 +14,6 @@ interface StoredBodies {
   readonly images: readonly CheckedImage[];
 }
 
-/** Clock and network for downloads. */
 interface SnapshotReceiverPorts {
   readonly clock: Clock;
   readonly timers: Timers;
@@ -22,7 +21,6 @@ interface SnapshotReceiverPorts {
   addressOf(id: NodeId): string | null;
 }
 
-/** The node and its background thread. */
 interface SnapshotReceiverEvents {
   /** Returns whether the message passes Raft's consistency check against the node's log. */
   continuesLog(message: AppendEntries): boolean;

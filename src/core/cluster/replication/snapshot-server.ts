@@ -7,7 +7,6 @@ import type { FrameHistory } from "../../storage/threads/mod.ts";
 import type { ToBackground, ToEngine } from "../../storage/work/mod.ts";
 import { supersedes } from "./membership-codec.ts";
 
-/** The node whose database is read. */
 interface SnapshotServerHost {
   history(): FrameHistory;
   nowMs(): number;

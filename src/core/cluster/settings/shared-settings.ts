@@ -14,7 +14,6 @@ const leaderMsMax = 15_000;
 /** Timeout for the leader's settings entry to reach this node. */
 const arrivalMsMax = 5_000;
 
-/** The parts of the node that change settings. */
 interface SettingsContext {
   readonly host: {
     readonly cluster: Pick<ClusterState, "role" | "term" | "watch">;

@@ -7,7 +7,6 @@ import type { PendingRaftRequests } from "./pending-raft-requests.ts";
 
 type Transfer = Extract<NodeEvent, { type: "transfer" }>;
 
-/** The parts of the node that a transfer uses. */
 interface TransferContext {
   readonly effects: NodeEffect[];
   readonly inFlight: InFlightWrites;

@@ -50,7 +50,6 @@ export class UncommittedItems<T extends { readonly index: LogIndex }> {
 type OutputOf<Type extends RaftOutput["type"]> = Extract<RaftOutput, { type: Type }>;
 type EventOf<Type extends PeerEvent["type"]> = Extract<PeerEvent, { type: Type }>;
 
-/** The parts of the node that the log uses. */
 interface LogContext {
   readonly effects: NodeEffect[];
   readonly inFlight: InFlightWrites;

@@ -82,7 +82,6 @@ export class WaitingReads {
 
 const none: readonly RequestId[] = [];
 
-/** The parts of the node that reads use. */
 interface ReadContext {
   readonly effects: NodeEffect[];
   readonly log: NodeLog;

@@ -56,7 +56,6 @@ interface SingleWrite {
   readonly request: RequestId;
 }
 
-/** The parts of the node that writes use. */
 interface WriteContext {
   readonly effects: NodeEffect[];
   readonly inFlight: InFlightWrites;

@@ -65,7 +65,6 @@ const bodyBytesMax = 256 * 1024 * 1024;
 
 const answersText = "expected a call, found a reply";
 
-/** Handler of incoming calls. */
 export interface CallHandler {
   nowMs(): number;
   called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>>;

@@ -2,7 +2,6 @@ import type { StopSignal } from "../../base/streams/mod.ts";
 import type { CallArguments, CallError, CallName, CallValues, NodeAddress, ReasonCode } from "../wire/mod.ts";
 import type { ConnectionFault } from "./handshake.ts";
 
-/** Body of a call or of a reply. */
 export type CallBody = Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array>;
 
 export interface CallOptions {
@@ -14,7 +13,6 @@ export interface CallOptions {
   readonly signal?: StopSignal;
 }
 
-/** Call from another node. */
 export interface IncomingCall<N extends CallName> {
   readonly name: N;
   readonly args: CallArguments[N];
@@ -30,7 +28,6 @@ export interface IncomingCall<N extends CallName> {
   readonly signal: AbortSignal;
 }
 
-/** Reply to a call. */
 export type OutgoingReply<N extends CallName> =
   | {
       readonly type: "answered";
@@ -49,7 +46,6 @@ export type CallHandlers<Name extends CallName> = {
   readonly [N in Name]: (call: IncomingCall<N>) => Promise<OutgoingReply<N>>;
 };
 
-/** Outcome of a call. */
 export type CallResult<N extends CallName> =
   | OutgoingReply<N>
   /** The call never left this node. */

@@ -6,7 +6,6 @@ import { clusterError, otherDataDirText, type Peer } from "./handshake.ts";
 import type { ConnectionEvents, Ending, PeerConnection } from "./peer-connection.ts";
 import type { EntryPayload } from "./raft-link.ts";
 
-/** Handler of what an accepted connection delivers. */
 interface InboundEvents extends CallHandler {
   readonly id: NodeId;
   /** Undefined until the data directory is open. */

@@ -20,7 +20,6 @@ export interface MembershipClaim {
   readonly by: NodeAddress;
 }
 
-/** Handler of what other nodes send. */
 interface InboundHandler {
   raft(message: Message, batch: EntryPayload | null): void;
   called<N extends CallName>(name: N, call: IncomingCall<N>): Promise<OutgoingReply<N>>;

@@ -2,7 +2,6 @@ import { freeBytes, messageOf } from "../../base/mod.ts";
 import { bodyWindowBytes, chunkBytesMax, chunkCost } from "../wire/mod.ts";
 import type { CallBody } from "./call-types.ts";
 
-/** Receiver of a body's chunks. */
 export interface BodySink {
   /** True under backpressure. Call `pump` again once the connection has drained. */
   readonly isFull: boolean;

@@ -31,7 +31,6 @@ export interface ConnectionPorts {
   readonly counters: NetworkCounters;
 }
 
-/** Reason why a connection has ended. */
 export interface Ending {
   readonly reason: string;
   readonly fault?: ConnectionFault | undefined;

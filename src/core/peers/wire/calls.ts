@@ -221,7 +221,7 @@ export type CallError =
   /** The node is starting or stopping. */
   | { readonly type: "not-open" }
   | { readonly type: "refused"; readonly message: string; readonly code?: ReasonCode | undefined }
-  /** The token is too old for the leader to tell whether the write was applied. Retry with a new token from this index. */
+  /** The forward ID is too old for the leader to tell whether the write was applied. Retry with a new one from this index. */
   | { readonly type: "outdated"; readonly index: LogIndex }
   /** The node does not know this call. */
   | { readonly type: "unsupported" };

@@ -17,7 +17,6 @@ import {
 } from "./leader-retry.ts";
 import type { LeaderWatch } from "./leader-watch.ts";
 
-/** The parts of the node that forwarding uses. */
 export interface ForwardingHost extends RequestContext {
   readonly cluster: ClusterState;
   readonly network: Network;

@@ -59,7 +59,7 @@ export class LockQueue {
     return lockRequest;
   }
 
-  /** Takes the lock exclusively, from `granted` until the turn's `leave`. `isFirst` goes ahead of all waiting transactions. */
+  /** Takes the lock exclusively, from `granted` until `LockRequest.leave`. `isFirst` goes ahead of all waiting transactions. */
   acquire(granted: () => void, isFirst = false, isPatient = false): LockRequest {
     const lockRequest = new LockRequest(granted, this.#transactionLeft);
     lockRequest.isPatient = isPatient;

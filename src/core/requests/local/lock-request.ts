@@ -6,7 +6,7 @@ export class LockRequest {
   readonly #begin: (lockRequest: LockRequest) => void;
   readonly #left: (lockRequest: LockRequest, hasBegun: boolean) => void;
 
-  /** `begin` notifies the owner that its turn has come, and `left` notifies the queue that the turn is over. */
+  /** `begin` notifies the owner that the request is granted, and `left` notifies the queue that the owner has left. */
   constructor(begin: (lockRequest: LockRequest) => void, left: (lockRequest: LockRequest, hasBegun: boolean) => void) {
     this.#begin = begin;
     this.#left = left;

@@ -45,7 +45,6 @@ interface Locks {
   readonly lockRequest: LockRequest | null;
 }
 
-/** The parts of the node that a transaction uses. */
 interface OpenTransactionParts {
   readonly host: RequestContext;
   readonly timers: Pick<Timers, "after">;

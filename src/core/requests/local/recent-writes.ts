@@ -14,7 +14,6 @@ export interface RecentWrite {
     | { readonly type: "given"; readonly reply: Reply | null };
 }
 
-/** Size limits of the reply cache. */
 interface RecentWritesLimits {
   readonly writesMax: number;
   readonly bytesMax: number;

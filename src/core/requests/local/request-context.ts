@@ -10,7 +10,6 @@ import type { Task } from "./task.ts";
 import type { WriteLock } from "./write-lock.ts";
 import type { WriterShares } from "./writer-shares.ts";
 
-/** The parts of the node that requests in progress use. */
 export interface RequestContext {
   readonly cancelTokens: CancelTokenPool;
   readonly pool: Pick<ReaderPool, "add" | "stop" | "credit" | "openSession"> & {

@@ -18,7 +18,6 @@ export type IndexOutcome =
   | NotLeader
   | { readonly type: "refused"; readonly reason: string };
 
-/** Maps the final event of a cluster operation to its outcome. */
 export function clusterOutcome(event: TaskEvent): ClusterOutcome {
   if (event.type === "completed") return { type: "completed" };
   if (event.type !== "refused")
@@ -27,7 +26,6 @@ export function clusterOutcome(event: TaskEvent): ClusterOutcome {
   return { type: "declined", reason: event.reason === "full" ? "full" : "shutdown" };
 }
 
-/** Maps the final event of a ReadIndex request to its outcome. */
 export function indexOutcome(event: TaskEvent): IndexOutcome {
   if (event.type === "tell-index") return { type: "index", index: event.index };
   const reason = reasonOf(event);
@@ -35,7 +33,6 @@ export function indexOutcome(event: TaskEvent): IndexOutcome {
   return { type: "refused", reason: event.type === "decline" ? `${protocolTexts.unverifiedLeader}${reason}` : reason };
 }
 
-/** Maps the final event of a checkpoint request to its result. */
 export function checkpointOutcome(event: TaskEvent): CheckpointResult {
   if (event.type === "answer-checkpoint") return event.result;
   if (event.type === "refused" && event.reason !== "full") return { type: "failed", reason: event.reason };

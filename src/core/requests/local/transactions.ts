@@ -54,7 +54,7 @@ const elsewhere = failure(
 );
 const unknownCommit = failure("it is unknown whether this transaction was committed", "OUTCOME_UNKNOWN");
 
-/** Returns the idempotency token logged with a transaction's entry. A request that commits several times uses consecutive tokens. */
+/** Returns the forward ID logged with a transaction's entry. A request that commits several times uses consecutive ones. */
 const commitToken = (id: string, place = 0): bigint =>
   BigInt.asUintN(64, BigInt(`0x${id.slice(0, 16)}`) + BigInt(place)) || 1n;
 
@@ -70,7 +70,6 @@ export interface TokenWatch {
   watch(authorization: string | null, end: () => void): () => void;
 }
 
-/** The operations of this node that transactions use. */
 interface TransactionOperations {
   readonly userOf: FindUser;
   readonly revocations: TokenWatch | null;
@@ -246,7 +245,7 @@ export class Transactions {
         database,
         commit: async (work) => {
           const error = await this.#commit(commitToken(stream.id, stream.commits), stream, work);
-          // After a definite error no entry has this token. Reuse it, so that the first entry always has the first token.
+          // After a definite error no entry has this forward ID. Reuse it, so that the first entry always has the first one.
           if (error === null || kindOf(error).effect === "unknown") stream.commits++;
           return error;
         },
@@ -418,8 +417,8 @@ export class Transactions {
   }
 
   /**
-   * Finds the outcome of a transaction that this node doesn't have. If a former leader committed it, its token is in the log. Otherwise it
-   * can never commit, because this node has committed an entry in its own term.
+   * Finds the outcome of a transaction that this node doesn't have. If a former leader committed it, its forward ID is in the log.
+   * Otherwise it can never commit, because this node has committed an entry in its own term.
    */
   async #findOutcome(baton: string, work: StatementWork, caller: ConnectionInfo): Promise<LocalReply> {
     const [, id = "", , since] = baton.split(".");

@@ -16,7 +16,6 @@ import type { RequestContext } from "./request-context.ts";
 import type { NodeReply } from "./task.ts";
 import { Task } from "./task.ts";
 
-/** The outcome of an upload. */
 export type UploadOutcome =
   /** `warning` is a message for the uploader, or null. */
   | { readonly type: "installed"; readonly warning: string | null }

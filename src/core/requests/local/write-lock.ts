@@ -45,7 +45,7 @@ export class WriteLock {
     return new Promise((begin) => this.enter(begin, names));
   }
 
-  /** Takes exclusive locks on these databases, from `granted` until the turn's `leave`. */
+  /** Takes exclusive locks on these databases, from `granted` until `LockRequest.leave`. */
   acquire(granted: () => void, names = noNames, isPatient = false): LockRequest {
     const queue: Queue = (lockQueue, reached) => lockQueue.acquire(reached, false, isPatient);
     return names.length === 0 ? queue(this.#first, granted) : this.#pass(names.toSorted(), queue, granted);

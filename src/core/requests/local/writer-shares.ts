@@ -67,7 +67,7 @@ export class WriterShares {
     return [...(this.#accounts.get(name)?.waiting ?? [])].some(({ isPatient }) => !isPatient);
   }
 
-  /** Charges the time that a group used. Must be called before the group's writes leave their turns. */
+  /** Charges the time that a group used. Must be called before the group's writes call `LockRequest.leave`. */
   used(uses: readonly WriterUse[]): void {
     const nowMs = this.#ports.clock.monotonicMs();
     for (const { name, ms, requests, share } of uses) {

@@ -28,7 +28,6 @@ interface QueuedWrite extends DatabaseChoice {
 /** A submitted write. `isHeld` keeps it in the queue while its database's identity is being looked up. */
 type AddedWrite = Omit<QueuedWrite, "identity"> & { identity?: DatabaseIdentity; isHeld: boolean };
 
-/** A write in the queue. */
 interface QueueItem {
   readonly write: AddedWrite;
   readonly sequenceNumber: bigint;

@@ -33,7 +33,6 @@ const eventBytesLeast = 1024 * 1024;
 /** Timeout for catching up with the leader. */
 const catchUpMsMax = 10_000;
 
-/** The parts of the node that streams use. */
 interface StreamedNode {
   readonly host: NodeHost;
   readonly local: LocalOperations;

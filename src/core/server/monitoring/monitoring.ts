@@ -13,7 +13,6 @@ const intervalMsMax = 16_000;
 /** A node that uses at most this fraction of a core counts as idle. */
 const idleShareMax = 0.03;
 
-/** Clocks and timers of the runtime. */
 interface LoopLagPorts {
   readonly clock: Clock;
   readonly timers: Timers;

@@ -29,7 +29,6 @@ export type ListenSettings = Omit<HttpServerOptions, "https" | "webSockets"> & {
 /** Indexes of the shared counters that the main thread increments when reads need a new view, and when the users have changed. */
 export const [readsCell, usersCell] = [0, 1];
 
-/** Startup data of a serving thread. */
 export interface ServingData {
   readonly api: ApiSettings;
   readonly hasUsers: boolean;

@@ -15,7 +15,6 @@ import { createCommitRing, writeCommit } from "./commit-ring.ts";
 import { type ApiSettings, type ListenSettings, readsCell, type ServingData, usersCell } from "./messages.ts";
 import { type ServedNode, ServingThread } from "./serving-thread.ts";
 
-/** The node, and the settings of its serving threads. */
 interface ServingThreadsParts extends ServedNode, Pick<ServingData, "polls" | "wasm"> {
   readonly ports: Pick<RuntimePorts, "timers" | "workers" | "peers" | "process">;
   readonly credentials: NodeCredentials;

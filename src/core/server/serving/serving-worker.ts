@@ -10,7 +10,6 @@ import { relayingApp } from "./relay.ts";
 import { RemoteUsers, remoteService } from "./remote-service.ts";
 import { ThreadReads } from "./thread-reads.ts";
 
-/** The ports of a serving thread. */
 export type ServingPorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files" | "serveHttp">;
 
 const onMainOnly = (): never => {

@@ -9,7 +9,6 @@ import type { Pause } from "./run-statement.ts";
 import { isPlainRead, isWrite, Scope } from "./scope.ts";
 import { replay, Tape, type TransactionRecord } from "./transaction-record.ts";
 
-/** Options for one request in a session. */
 export interface SessionOptions {
   /** The next baton, if the transaction stays open. */
   readonly baton: string;

@@ -192,7 +192,6 @@ export async function loadScript(url: string): Promise<readonly ScriptFunction[]
   return functions;
 }
 
-/** Returns the functions of several modules. */
 export async function loadScripts(urls: readonly string[]): Promise<readonly ScriptFunction[]> {
   return (await Promise.all(urls.map(loadScript))).flatMap((functions) => functions ?? []);
 }

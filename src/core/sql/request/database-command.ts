@@ -80,7 +80,6 @@ export interface DatabaseCommandReply {
   readonly marked?: string;
 }
 
-/** Returns the error reply for an unknown database. */
 export const noSuchDatabase = (name: string): TextReply =>
   refusal("NO_SUCH_DATABASE", `${protocolTexts.noSuchDatabase}: ${name}`);
 

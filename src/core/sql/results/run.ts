@@ -65,7 +65,6 @@ export const move = <To extends "thread" | "writer" | "group" | "alone">(to: To,
   touched,
 });
 
-/** Result of a write. */
 export type GroupRunResult =
   /** In a group, all changes are in the outer transaction and may be committed. */
   | { readonly type: "done"; readonly result: RunResult }

@@ -22,7 +22,6 @@ export const ResultCode = {
   ioErrorClose: 10 | (16 << 8),
 } as const;
 
-/** Flags of functions. */
 export const FunctionFlag = {
   /** `SQLITE_UTF8 | SQLITE_INNOCUOUS`, as SQLite's own functions have. */
   builtIn: 0x20_0001,

@@ -68,7 +68,6 @@ export interface LaterPieces {
   readonly after: LogIndex;
 }
 
-/** Limits for the size of the archive. */
 export interface ArchiveLimits {
   readonly bytesMax: number;
   /** Entries after this one are still needed by the webhook, and are kept up to `neededBytesMax`. Null if none are. */

@@ -55,7 +55,7 @@ export class RowArchiver {
     if (!this.#tryOnDisk(() => this.#archive?.sync())) this.#drop(through);
   }
 
-  /** See `RowArchive.read`. Call `catchUp` with the same order first. */
+  /** See `RowArchive.read`. Call `catchUp` with the same command first. */
   read({ through }: ArchiveCommand, after: RowPosition, bytesMax: number): FoundPieces | LaterPieces {
     return this.#archive?.read(after, bytesMax) ?? { type: "later", after: through };
   }

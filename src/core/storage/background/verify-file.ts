@@ -13,7 +13,6 @@ export interface VerifiedFile {
   readonly pageCount: number;
 }
 
-/** The ports that an instance of SQLite needs. */
 export type VerifyPorts = Pick<RuntimePorts, "clock" | "entropy">;
 
 /** Bytes that an extraction writes at once. */

@@ -43,7 +43,7 @@ function copyToBase(files: Files, dir: string, hasher: Hasher, command: Checkpoi
   }
 }
 
-/** Copies the order's pages and their hashes to the base file, adjusts the length of both, and syncs them. */
+/** Copies the command's pages and their hashes to the base file, adjusts the length of both, and syncs them. */
 function copyPages(files: Files, dir: string, hasher: Hasher, command: CheckpointCommand): void {
   const { pageSize, pageCount, pgnos } = command;
   const segments = new LogPages(files, dir, hasher);

@@ -72,7 +72,6 @@ class NewRows {
   }
 }
 
-/** The result of appending replicated entries. */
 export interface AppendedEntries {
   readonly frames: readonly EntryFrames[];
   /** The stored replies of those entries that have any. */

@@ -32,7 +32,6 @@ const bufferBytes = 256 * 1024;
 /** The log is synced in the middle of a group once this many bytes are unsynced. A larger entry is synced on its own. */
 const unsyncedBytesMax = 4 * 1024 * 1024;
 
-/** Objects and options for writing the log. */
 export interface LogWriterOptions {
   readonly files: Files;
   readonly dir: string;

@@ -39,7 +39,6 @@ export interface StorageOptions {
   readonly wantCheckpoint: () => void;
 }
 
-/** The recovered state of a data directory. */
 export interface OpenedDir {
   readonly record: CheckpointRecord;
   readonly log: RecoveredLog;

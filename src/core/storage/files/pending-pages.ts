@@ -10,7 +10,6 @@ const chunksKept = 64;
 /** A chunk that one session passes on to the next. Allocating one for each transaction makes V8 collect its whole heap every second. */
 let spareChunk: Uint8Array<ArrayBuffer> | undefined;
 
-/** Further limits for pending pages. */
 interface PendingLimits {
   /** Is charged for the pages in memory. Once it can't grow, further pages spill to the file. */
   readonly reservation?: Reservation;

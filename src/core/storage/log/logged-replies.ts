@@ -14,7 +14,7 @@ const wordBytes = 8;
 
 /** The reply to an idempotent request that may have changed data. It is stored in the entry with the changed pages, for retries. */
 export interface LoggedReply {
-  /** The 64-bit forward ID, chosen by the forwarding node. All attempts of the request have the same forward ID. */
+  /** The 64-bit forward ID, chosen by the forwarding node. It is the same for all attempts of the request. */
   readonly forwardId: bigint;
   /**
    * `json`: a response body without `raft_index`. `text`: the message of a response with status 500. Null: the response

@@ -10,7 +10,6 @@ const magic = 0x47535151; // "QQSG"
 const version = 1;
 const at = { magic: 0, version: 4, id: 8, firstIndex: 16, previousChecksum: 24, salt: 32, checksum: 40 } as const;
 
-/** Header of a segment. */
 export interface SegmentHeader {
   /**
    * The same number as in the file's name. In a recycled file with its old header the two differ, and the segment is

@@ -41,7 +41,6 @@ interface EntryMark {
   readonly checksum: bigint;
 }
 
-/** The header of an LTX file. */
 export interface LtxHeader extends TxidRange {
   readonly pageSize: number;
   /** Number of pages in the database after this file. */

@@ -64,7 +64,6 @@ export class ScratchPages extends OverlaidPages {
 /** A dump's row is aborted only after this many overdue checks. Time alone is not enough, because the process may have been paused. */
 const lateChecksMax = 30;
 
-/** What a vacuumed backup needs. */
 interface VacuumTools {
   /** A dedicated instance, because the WASM memory that VACUUM uses is only freed with the instance. */
   readonly sqlite: Sqlite;

@@ -8,7 +8,6 @@ import type { RowCapture } from "../writer/mod.ts";
 import { NamedSessionPages } from "./named-session-pages.ts";
 import type { SnapshotConnection, SnapshotConnections } from "./snapshot-connections.ts";
 
-/** What a `NamedSession` needs from its thread and its session. */
 interface NamedSessionParts {
   /** Connections to the default database. */
   readonly connections: SnapshotConnections;

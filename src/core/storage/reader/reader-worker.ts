@@ -44,7 +44,6 @@ const gatherMs = 2;
 
 type BackupMessage = Extract<ToReader, { type: "backup" }>;
 
-/** The start data and ports of a reader thread. */
 interface ReaderParts extends ReaderData, ThreadPorts<FromReader> {
   /** Loads a dedicated instance for one vacuumed backup, which may be as large as the disk allows. */
   loadForVacuum(): Promise<Sqlite>;

@@ -25,7 +25,6 @@ export type InlineWriteWorker = Pick<
 /** Loads the inline writer into the main thread. `post` receives the messages that the engine thread would otherwise send. */
 export type LoadInlineWriter = (post: (message: FromEngine) => void) => Promise<InlineWriteWorker>;
 
-/** The runtime ports that inline writes need. */
 export interface InlineWritesPorts {
   readonly clock: Clock;
   readonly timers: Pick<Timers, "soon">;

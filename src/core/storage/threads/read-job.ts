@@ -32,7 +32,6 @@ export interface ReadJob {
   broken(reason: string): void;
 }
 
-/** Settings of a reader pool. */
 export interface ReaderPoolOptions {
   /** Number of permanent threads. They start with `start`, or with the first read that needs one. */
   readonly readersMin: number;

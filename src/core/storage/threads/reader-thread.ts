@@ -57,7 +57,6 @@ export interface ReaderThreadParts {
   readonly slowFunctions: Int32Array<SharedArrayBuffer> | null;
 }
 
-/** Callbacks of a reader thread. */
 interface ReaderThreadEvents extends Pick<ReaderPoolEvents, "ran" | "slow" | "pagesRead" | "failed"> {
   /** Keeps the snapshot `at` readable. Returns a function that unpins it. */
   pin(at: LogIndex): () => void;
@@ -101,7 +100,6 @@ export interface ReaderSession {
   runDirect?(statement: DirectStatement): DirectResult | null;
 }
 
-/** Receiver of a session's steps. */
 export interface SessionEvents {
   stepped(step: SessionStep): void;
   /** The transaction can't continue, because its thread has ended or its snapshot is too old. */

@@ -12,7 +12,6 @@ export type InlineReadWorker = Pick<
   "add" | "restart" | "dropThrough" | "read" | "query" | "sessions" | "hasSessions" | "close"
 >;
 
-/** The dependencies of one thread's short reads. */
 export interface ShortReadsParts {
   readonly history: Pick<FrameHistory, "base" | "newest" | "since">;
   /** Time budget for all short reads in one event loop iteration. */

@@ -38,7 +38,6 @@ const quietLogBytes = 256 * 1024;
 /** The inline writer's ID among the readers of the log. Reader threads are numbered from 1. */
 const inlineWriter = -1;
 
-/** The runtime ports that inline writes need. */
 type InlinePorts = Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files">;
 
 /** The node that owns the log. */

@@ -7,7 +7,6 @@ import type { RowPosition } from "../rows/mod.ts";
 import type { CancelToken } from "./cancel-tokens.ts";
 import type { SqliteData } from "./thread-data.ts";
 
-/** Start data of the background thread. */
 export interface BackgroundData extends SqliteData {
   readonly cells: Int32Array<SharedArrayBuffer>;
   /** See `StatementLimits`. Also applies to the statements in an uploaded database's schema. */
@@ -90,7 +89,7 @@ export type ToBackground =
     }
   /** Deletes the archive, because change capture was turned off. No reply. */
   | { readonly type: "drop-rows" }
-  /** Erases more of the dropped databases from the archive. `order` is null if there is no archive. Reply: `rows-erased`. */
+  /** Erases more of the dropped databases from the archive. `command` is null if there is no archive. Reply: `rows-erased`. */
   | { readonly type: "erase-rows"; readonly command: ArchiveCommand | null }
   /** Measures the file sizes for `/status`. */
   | { readonly type: "measure" };

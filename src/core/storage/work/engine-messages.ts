@@ -38,7 +38,6 @@ export function countAppend(posted: AppendsPosted): void {
 export const hasMoreAppends = (posted: AppendsPosted, taken: number): boolean =>
   ((Atomics.load(posted, 0) - taken) | 0) > 0;
 
-/** Start data of the engine thread. */
 export interface EngineData extends ThreadData {
   readonly segmentBytes: number;
   /** Maximum bytes of entries retained in the log after a checkpoint. */

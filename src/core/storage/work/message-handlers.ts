@@ -5,7 +5,6 @@ export type MessageHandlers<Message extends { readonly type: string }> = {
   readonly [Type in Message["type"]]: (message: Extract<Message, { readonly type: Type }>) => unknown;
 };
 
-/** Calls the function for the message's type. */
 export function handleMessage<Message extends { readonly type: string }>(
   handlers: MessageHandlers<Message>,
   message: Message,

@@ -2,7 +2,6 @@ import type { Clock } from "../../ports/mod.ts";
 import type { RunLimit, StopReason } from "../../sql/results/mod.ts";
 import { type CancelToken, isStopped } from "./cancel-tokens.ts";
 
-/** What a `RequestLimit` needs from its thread. */
 export interface LimitParts {
   /** The cells of the cancel tokens. */
   readonly cells: Int32Array;

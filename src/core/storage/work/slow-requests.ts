@@ -9,7 +9,6 @@ export interface SlowRequest {
   readonly text: string;
 }
 
-/** What the slow query log needs from its thread. */
 export interface SlowParts {
   /** Shortest reported duration. Infinity turns the reports off. */
   readonly slowMs: number;

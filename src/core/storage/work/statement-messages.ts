@@ -16,7 +16,6 @@ import {
 import type { CancelToken } from "./cancel-tokens.ts";
 import type { PageChanges } from "./page-changes.ts";
 
-/** The result of one live query. */
 export interface WatchedResult {
   /** Its entry in the body of a response: `{"columns":…}` or `{"error":…}`. */
   readonly entry: Uint8Array<ArrayBuffer>;

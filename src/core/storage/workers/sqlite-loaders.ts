@@ -34,7 +34,6 @@ const scratchDiskOf = (handle: TemporaryFile): ScratchDisk => ({
   close: () => handle.close(),
 });
 
-/** The runtime ports that workers need. */
 export type WorkerPorts = Pick<RuntimePorts, "files" | "clock" | "entropy">;
 
 type ExtensionPorts = Pick<SqlitePorts, "functions" | "loadExtensions">;

@@ -45,7 +45,6 @@ const transactionBytes = 4 * 1024 * 1024;
 /** The kinds of replicated entries that the inline writer can append. */
 const ordinaryKinds: readonly EntryKind[] = [EntryKind.pages, EntryKind.changes, EntryKind.noop];
 
-/** Settings of the inline writer. */
 export interface InlineWriterOptions extends StatementSettings {
   readonly segmentBytes: number;
 }

@@ -52,7 +52,6 @@ export const foreignKeysIn = ({ record, body }: Job): true | null => record?.for
 
 export const hasHugeBody = ({ request: { body } }: Job): boolean => "length" in body && body.length >= hugeBodyBytes;
 
-/** Returns a job that has not run. */
 export function createJob(request: WorkRequest, body = noStatements): Job {
   const { endpoint, options } = request;
   return {

@@ -44,7 +44,6 @@ const hashedBytesMax = 64 * 1024;
 const encoder = new TextEncoder();
 const ignoreRow = (): null => null;
 
-/** The ports and the setting that keys need. */
 export type KeyParts = Pick<DirPorts & StatementSettings, "clock" | "hasher" | "keysKeepMs">;
 
 /** The database in which a request runs. */

@@ -3,7 +3,6 @@ import { ownerFinder, type SqlConnection, textRows } from "../../sql/sqlite/mod.
 import { quotedName } from "../../sql/words/mod.ts";
 import type { ChangedTable } from "../rows/mod.ts";
 
-/** A table of the schema. */
 export interface CatalogTable extends ChangedTable {
   /** The text of its CREATE statement. */
   readonly sql: string;

@@ -16,7 +16,6 @@ import {
 } from "./numbers.ts";
 import { Occurrences, Warnings } from "./warnings.ts";
 
-/** The types that a column may get. */
 export const columnTypes = ["INTEGER", "REAL", "TEXT", "BLOB"] as const;
 export type ColumnType = (typeof columnTypes)[number];
 
