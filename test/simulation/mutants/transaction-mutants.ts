@@ -42,7 +42,7 @@ export const transactionMutants: readonly Mutant[] = [
     name: "commit-not-looked-up",
     about: "a client is told that its transaction has failed, although a former leader has committed it",
     file: "src/core/requests/local/transactions.ts",
-    from: "const known = recent.find(commitToken(id));",
+    from: "const known = recent.find(commitForwardId(id));",
     to: "const known = recent.find(0n);",
     where: { ...three, opensOften: true, favors: ["transaction"] },
     seedsMax: 80,

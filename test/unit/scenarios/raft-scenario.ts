@@ -298,8 +298,8 @@ export class RaftScenario {
 }
 
 function memberFrom(word: string): Member {
-  const [id = "", dir] = word.replace("*", "").split("/");
-  return { id: nodeId(id), address: "", voter: !word.endsWith("*"), dataDirId: dir };
+  const [id = "", dataDirId] = word.replace("*", "").split("/");
+  return { id: nodeId(id), address: "", voter: !word.endsWith("*"), dataDirId };
 }
 
 function built(members: Parameters<typeof configuration>[0]): Configuration {

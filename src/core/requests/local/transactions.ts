@@ -55,7 +55,7 @@ const elsewhere = failure(
 const unknownCommit = failure("it is unknown whether this transaction was committed", "OUTCOME_UNKNOWN");
 
 /** Returns the forward ID logged with a transaction's entry. A request that commits several times uses consecutive ones. */
-const commitToken = (id: string, place = 0): bigint =>
+const commitForwardId = (id: string, place = 0): bigint =>
   BigInt.asUintN(64, BigInt(`0x${id.slice(0, 16)}`) + BigInt(place)) || 1n;
 
 /** Returns a string that is equal for requests that can access the same databases. */
@@ -244,7 +244,7 @@ export class Transactions {
         limits: this.#limits,
         database,
         commit: async (work) => {
-          const error = await this.#commit(commitToken(stream.id, stream.commits), stream, work);
+          const error = await this.#commit(commitForwardId(stream.id, stream.commits), stream, work);
           // After a definite error no entry has this forward ID. Reuse it, so that the first entry always has the first one.
           if (error === null || kindOf(error).effect === "unknown") stream.commits++;
           return error;
@@ -426,7 +426,7 @@ export class Transactions {
     if (end.type === "not-leader") return { type: "not-leader", isRead: false };
     if (end.type === "refused") return errorReply(unknownOutcome(end.reason));
     const { recent } = this.#host;
-    const known = recent.find(commitToken(id));
+    const known = recent.find(commitForwardId(id));
     if (known === null) {
       const isEarlier = this.#led !== null && Number(since) <= this.#led.since;
       const lost = isEarlier ? failure(lostStream(baton), expired.code) : expired;
@@ -439,8 +439,12 @@ export class Transactions {
     return body === null ? failedReply(answerLost) : { type: "json", body, failure: null, statements: 1 };
   }
 
-  async #commit(token: bigint, { term, database, startByMs }: OpenStream, work: CommitWork): Promise<Failure | null> {
-    const write = { forwardId: token, isAllowed: () => leadsIn(this.#host, term) };
+  async #commit(
+    forwardId: bigint,
+    { term, database, startByMs }: OpenStream,
+    work: CommitWork,
+  ): Promise<Failure | null> {
+    const write = { forwardId, isAllowed: () => leadsIn(this.#host, term) };
     const requestOptions = internalOptions("weak", database === null ? plainOptions : { ...plainOptions, database });
     const reply = await this.#operations.statements({ ...work, requestOptions, write, startByMs }, ownCaller);
     if (reply.type === "json") return reply.failure;

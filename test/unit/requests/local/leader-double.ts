@@ -33,7 +33,7 @@ export const replyOf = (text: string, failed = false): JsonReply => ({
   failure: failed ? failureOfBody(Buffer.from(text)) : null,
 });
 
-const batonIn = (order: SessionCommand): string => (order.type === "run" ? order.request.baton : "");
+const batonIn = (command: SessionCommand): string => (command.type === "run" ? command.request.baton : "");
 
 /** A leader with transactions. The test plays the thread that runs them, and the time. */
 export class Leader {
@@ -52,8 +52,8 @@ export class Leader {
   #nowMs = 0;
   #changed = (): void => undefined;
   /** Responds to a session command. */
-  answer = (order: SessionCommand): SessionStep | null =>
-    order.type === "end" ? null : { type: "done", reply: replyOf(batonIn(order)), isOpen: true };
+  answer = (command: SessionCommand): SessionStep | null =>
+    command.type === "end" ? null : { type: "done", reply: replyOf(batonIn(command)), isOpen: true };
 
   constructor(limits: Partial<typeof transactionLimits> = {}) {
     const { host } = this;
@@ -62,9 +62,9 @@ export class Leader {
       return () => undefined;
     };
     host.pool.openSession = (events) => ({
-      command: (order) => {
-        this.orders.push(order);
-        const step = this.answer(order);
+      command: (command) => {
+        this.orders.push(command);
+        const step = this.answer(command);
         if (step !== null) queueMicrotask(() => events.stepped(step));
       },
     });

@@ -31,8 +31,8 @@ test("a transaction's baton works only once, except for a retry of the same requ
 test("a retried request in a transaction gets ANSWER_TOO_LONG if its response was too long to cache", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN");
-  leader.answer = (order) =>
-    order.type === "end" ? null : { type: "done", reply: replyOf(" ".repeat(70_000)), isOpen: true };
+  leader.answer = (command) =>
+    command.type === "end" ? null : { type: "done", reply: replyOf(" ".repeat(70_000)), isOpen: true };
   expect(await leader.send("SELECT 1", baton)).toHaveLength(70_000);
   expect(await leader.send("SELECT 1", baton)).toContain("ANSWER_TOO_LONG");
   expect(await leader.send("SELECT 2", baton)).toContain("this baton was used before");
@@ -41,11 +41,12 @@ test("a retried request in a transaction gets ANSWER_TOO_LONG if its response wa
 test("the cache of responses for finished transactions is bounded, and evicts the oldest", async () => {
   const leader = new Leader();
   const batons: string[] = [];
-  const isCommit = (order: SessionCommand): boolean =>
-    order.type === "run" && new TextDecoder().decode(order.request.body).includes("COMMIT");
+  const isCommit = (command: SessionCommand): boolean =>
+    command.type === "run" && new TextDecoder().decode(command.request.body).includes("COMMIT");
   const begin = leader.answer;
   const answer = "x".repeat(60_000);
-  leader.answer = (order) => (isCommit(order) ? { type: "done", reply: replyOf(answer), isOpen: false } : begin(order));
+  leader.answer = (command) =>
+    isCommit(command) ? { type: "done", reply: replyOf(answer), isOpen: false } : begin(command);
   for (let transactions = 0; transactions < 100; transactions++) {
     const baton = await leader.send("BEGIN");
     batons.push(baton);
@@ -67,9 +68,9 @@ test("a COMMIT stays OUTCOME_UNKNOWN, not rolled back, if the leader changes dur
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
   leader.commitReply = { type: "error", code: "FAILED", message: "leadership lost" };
-  leader.answer = (order) => {
-    if (order.type === "run") return { type: "commit", body: changedPages };
-    if (order.type === "resume") leader.depose();
+  leader.answer = (command) => {
+    if (command.type === "run") return { type: "commit", body: changedPages };
+    if (command.type === "resume") leader.depose();
     return null;
   };
   expect(await leader.send("COMMIT", baton)).toContain("OUTCOME_UNKNOWN");
@@ -83,8 +84,8 @@ test("a successful COMMIT gets ANSWER_LOST if the leader changes while its reque
   const leader = new Leader();
   const sql = "COMMIT; DELETE FROM t; BEGIN IMMEDIATE";
   const baton = await leader.send("BEGIN IMMEDIATE");
-  leader.answer = (order) => {
-    if (order.type === "end") return null;
+  leader.answer = (command) => {
+    if (command.type === "end") return null;
     if (leader.commits.length === 2) {
       leader.host.writeLock.acquire(() => undefined);
       return { type: "lock" };
@@ -105,9 +106,9 @@ test("a successful COMMIT gets ANSWER_LOST if the leader changes while its reque
 test("a successful COMMIT gets ANSWER_LOST, not a failure, if the rest of its request fails", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN");
-  leader.answer = (order) => {
-    if (order.type === "run") return { type: "commit", body: changedPages };
-    return order.type === "end" ? null : { type: "done", reply: replyOf("too big", true), isOpen: false };
+  leader.answer = (command) => {
+    if (command.type === "run") return { type: "commit", body: changedPages };
+    return command.type === "end" ? null : { type: "done", reply: replyOf("too big", true), isOpen: false };
   };
   expect(await leader.send("COMMIT; SELECT * FROM t", baton)).toContain("ANSWER_LOST");
 });
@@ -117,10 +118,11 @@ test("a new leader detects a write that was committed after a rejected COMMIT in
   const baton = await leader.send("BEGIN CONCURRENT");
   const committed = leader.commitReply;
   leader.commitReply = refusedCommit;
-  leader.answer = (order) => {
-    if (order.type === "end") return null;
-    if (order.type === "resume" && order.error === null) return { type: "done", reply: replyOf("over"), isOpen: false };
-    if (order.type === "resume") leader.commitReply = committed;
+  leader.answer = (command) => {
+    if (command.type === "end") return null;
+    if (command.type === "resume" && command.error === null)
+      return { type: "done", reply: replyOf("over"), isOpen: false };
+    if (command.type === "resume") leader.commitReply = committed;
     return { type: "commit", body: changedPages };
   };
   expect(await leader.send("COMMIT; DELETE FROM t", baton)).toBe("over");
@@ -261,9 +263,9 @@ test("the configured limits on open and idle transactions apply, and metrics cou
   leader.pass(50);
   expect(await leader.send("SELECT 1", idle)).toContain("STREAM_EXPIRED");
   const open = await leader.send("BEGIN IMMEDIATE");
-  leader.answer = (order) => {
-    if (order.type === "run") return { type: "commit", body: changedPages };
-    return order.type === "end" ? null : { type: "done", reply: replyOf("{}"), isOpen: false };
+  leader.answer = (command) => {
+    if (command.type === "run") return { type: "commit", body: changedPages };
+    return command.type === "end" ? null : { type: "done", reply: replyOf("{}"), isOpen: false };
   };
   await leader.send("COMMIT", open);
   const { transactions } = leader.host.metrics;
@@ -275,9 +277,12 @@ test("the configured limits on open and idle transactions apply, and metrics cou
 
 test("temporary tables outlive a transaction, but not an idle timeout or a leader change", async () => {
   const leader = new Leader({ openMax: 1 });
-  const restingIn = (order: SessionCommand): string => (order.type === "run" ? (order.request.restingBaton ?? "") : "");
-  leader.answer = (order) =>
-    order.type === "end" ? null : { type: "done", reply: replyOf(restingIn(order)), isOpen: false, isResting: true };
+  const restingIn = (command: SessionCommand): string =>
+    command.type === "run" ? (command.request.restingBaton ?? "") : "";
+  leader.answer = (command) =>
+    command.type === "end"
+      ? null
+      : { type: "done", reply: replyOf(restingIn(command)), isOpen: false, isResting: true };
   const first = await leader.send("CREATE TEMP TABLE t(x)");
   expect(first).toMatch(/^2\./);
   expect(await leader.send("BEGIN")).toContain("TRANSACTION_BUSY");
@@ -302,10 +307,10 @@ test("temporary tables outlive a transaction, but not an idle timeout or a leade
 test("metrics count the outcome of each transaction in a session with temporary tables", async () => {
   const leader = new Leader();
   let resting = "";
-  leader.answer = (order) => {
-    if (order.type === "end") return null;
-    if (order.type === "run") resting = order.request.restingBaton ?? "";
-    const isCommit = order.type === "run" && new TextDecoder().decode(order.request.body).includes("COMMIT");
+  leader.answer = (command) => {
+    if (command.type === "end") return null;
+    if (command.type === "run") resting = command.request.restingBaton ?? "";
+    const isCommit = command.type === "run" && new TextDecoder().decode(command.request.body).includes("COMMIT");
     if (isCommit) return { type: "commit", body: changedPages };
     return { type: "done", reply: replyOf(resting), isOpen: false, isResting: true };
   };
@@ -326,11 +331,11 @@ test("a transaction that begins after a COMMIT in the same request is counted in
   const leader = new Leader();
   const first = await leader.send("BEGIN IMMEDIATE");
   let next = "";
-  leader.answer = (order) => {
-    if (order.type === "run") next = order.request.nextBaton;
-    if (order.type === "run") return { type: "commit", body: changedPages };
+  leader.answer = (command) => {
+    if (command.type === "run") next = command.request.nextBaton;
+    if (command.type === "run") return { type: "commit", body: changedPages };
     const open = { isOpen: true, isNext: true } as const;
-    return order.type === "end" ? null : { type: "done", reply: replyOf(next), ...open };
+    return command.type === "end" ? null : { type: "done", reply: replyOf(next), ...open };
   };
   const second = await leader.send("COMMIT; BEGIN", first);
   expect(await leader.send("COMMIT; BEGIN", second)).toBe(next);
@@ -352,7 +357,7 @@ test("a BEGIN IMMEDIATE waits until the previous write transaction ends", async 
   leader.pass(8_000);
   expect(await second).toMatch(/^1\./);
   const third = leader.send("BEGIN IMMEDIATE");
-  leader.answer = (order) => (order.type === "end" ? null : { type: "stopped" });
+  leader.answer = (command) => (command.type === "end" ? null : { type: "stopped" });
   await leader.send("ROLLBACK", await second);
   expect(await third).toContain("STREAM_EXPIRED");
 });
@@ -360,9 +365,9 @@ test("a BEGIN IMMEDIATE waits until the previous write transaction ends", async 
 test("a client's busy_timeout shortens its wait for the write lock", async () => {
   const leader = new Leader();
   await leader.send("BEGIN IMMEDIATE");
-  leader.answer = (order) => {
-    if (order.type === "run") return { type: "lock", waitMsMax: 50 };
-    return order.type === "end" ? null : { type: "done", reply: replyOf(JSON.stringify(order)), isOpen: true };
+  leader.answer = (command) => {
+    if (command.type === "run") return { type: "lock", waitMsMax: 50 };
+    return command.type === "end" ? null : { type: "done", reply: replyOf(JSON.stringify(command)), isOpen: true };
   };
   const second = leader.send("BEGIN IMMEDIATE", '0.0.0.0.[["busy_timeout","50"]]');
   await expect.poll(() => leader.orders.length).toBe(2);
@@ -374,9 +379,9 @@ test("a client that disconnects while waiting for the write lock leaves no open 
   const leader = new Leader();
   const first = await leader.send("BEGIN IMMEDIATE");
   const gone = leader.send("BEGIN IMMEDIATE", null, halfClosed);
-  leader.answer = (order) => {
-    if (order.type !== "run") return null;
-    const isOpen = new TextDecoder().decode(order.request.body).includes("BEGIN");
+  leader.answer = (command) => {
+    if (command.type !== "run") return null;
+    const isOpen = new TextDecoder().decode(command.request.body).includes("BEGIN");
     return { type: "done", reply: replyOf(""), isOpen };
   };
   await leader.send("ROLLBACK", first);
@@ -391,9 +396,9 @@ test("a client that disconnects while waiting for the write lock leaves no open 
 test("a COMMIT responds after its changes are committed, and a retry doesn't commit them again", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
-  leader.answer = (order) => {
-    if (order.type === "run") return { type: "commit", body: changedPages };
-    return order.type === "end" ? null : { type: "done", reply: replyOf("committed"), isOpen: false };
+  leader.answer = (command) => {
+    if (command.type === "run") return { type: "commit", body: changedPages };
+    return command.type === "end" ? null : { type: "done", reply: replyOf("committed"), isOpen: false };
   };
   expect(await leader.send("COMMIT", baton)).toBe("committed");
   expect(leader.commits).toMatchObject([{ endpoint: "commit", body: changedPages }]);
@@ -405,7 +410,7 @@ test("a COMMIT responds after its changes are committed, and a retry doesn't com
 test("a read that follows COMMIT in the same request holds no write lock, and can be cancelled", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
-  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
+  leader.answer = (command) => (command.type === "run" ? { type: "commit", body: changedPages } : null);
   void leader.send("COMMIT", baton);
   await expect.poll(() => leader.orders.at(-1)?.type).toBe("resume");
   let hasBegun = false;
@@ -421,10 +426,10 @@ test("a read that follows COMMIT in the same request holds no write lock, and ca
 test("a statement that follows ROLLBACK in the same request holds no write lock, but must verify leadership", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
-  leader.answer = (order) => {
-    if (order.type === "run") return { type: "snapshot" };
-    return order.type === "resume"
-      ? { type: "done", reply: replyOf(order.error?.message ?? "ran"), isOpen: true }
+  leader.answer = (command) => {
+    if (command.type === "run") return { type: "snapshot" };
+    return command.type === "resume"
+      ? { type: "done", reply: replyOf(command.error?.message ?? "ran"), isOpen: true }
       : null;
   };
   leader.indexOutcome = { type: "refused", reason: "failed to verify leader" };
@@ -439,7 +444,7 @@ test("a statement that follows ROLLBACK in the same request holds no write lock,
 test("a COMMIT that finds the request queue full fails definitively with TRANSACTION_BUSY", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
-  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
+  leader.answer = (command) => (command.type === "run" ? { type: "commit", body: changedPages } : null);
   const { message, status } = refusalReply("full");
   leader.commitReply = { type: "text", code: codeOfStatus(status), status, message };
   void leader.send("COMMIT", baton);
@@ -451,7 +456,7 @@ test("a COMMIT that finds the request queue full fails definitively with TRANSAC
 test("a transaction can't commit in a later Raft term than the one in which it began", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
-  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
+  leader.answer = (command) => (command.type === "run" ? { type: "commit", body: changedPages } : null);
   void leader.send("COMMIT", baton);
   await expect.poll(() => leader.commits.length).toBe(1);
   const { isAllowed } = leader.commits[0]?.write ?? {};
@@ -464,7 +469,7 @@ test("the next leader knows from its log whether a transaction was committed", a
   const [leader, next] = [new Leader(), new Leader()];
   next.become(4);
   const [committed, open] = [await leader.send("BEGIN IMMEDIATE"), await leader.send("BEGIN")];
-  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
+  leader.answer = (command) => (command.type === "run" ? { type: "commit", body: changedPages } : null);
   void leader.send("COMMIT", committed);
   await expect.poll(() => leader.commits.length).toBe(1);
   const token = leader.commits[0]?.write?.forwardId ?? 0n;
@@ -482,7 +487,7 @@ test("the baton of a finished transaction is reported as expired, not as lost in
   leader.become(4);
   leader.host.commit(12);
   const baton = await leader.send("BEGIN");
-  leader.answer = (order) => (order.type === "end" ? null : { type: "done", reply: replyOf("{}"), isOpen: false });
+  leader.answer = (command) => (command.type === "end" ? null : { type: "done", reply: replyOf("{}"), isOpen: false });
   await leader.send("ROLLBACK", baton);
   expect(await leader.send("SELECT 1", baton)).toContain("expired due to inactivity");
 });
@@ -490,9 +495,9 @@ test("the baton of a finished transaction is reported as expired, not as lost in
 test("a request on rqlite's API that continues an already committed transaction gets ANSWER_LOST", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN");
-  leader.answer = (order) => {
-    if (order.type === "run") return { type: "commit", body: changedPages };
-    return order.type === "end" ? null : { type: "done", reply: replyOf("{}"), isOpen: false };
+  leader.answer = (command) => {
+    if (command.type === "run") return { type: "commit", body: changedPages };
+    return command.type === "end" ? null : { type: "done", reply: replyOf("{}"), isOpen: false };
   };
   await leader.send("COMMIT", baton);
   leader.host.recent.given(leader.commits[0]?.write?.forwardId ?? 0n, { type: "error", code: "FAILED", message: "" });
@@ -504,7 +509,7 @@ test("a request on rqlite's API that continues an already committed transaction 
 test("a COMMIT that is retried after an election gets its real outcome, not a reused-baton error", async () => {
   const leader = new Leader();
   const [committed, lost] = [await leader.send("BEGIN"), await leader.send("BEGIN")];
-  leader.answer = (order) => (order.type === "run" ? { type: "commit", body: changedPages } : null);
+  leader.answer = (command) => (command.type === "run" ? { type: "commit", body: changedPages } : null);
   leader.commitReply = new Promise(() => undefined);
   for (const baton of [committed, lost]) void leader.send("COMMIT", baton);
   await expect.poll(() => leader.commits.length).toBe(2);
@@ -519,10 +524,10 @@ test("a new leader doesn't mistake a COMMIT for that of an earlier transaction i
   const [leader, next] = [new Leader(), new Leader()];
   const first = await leader.send("BEGIN");
   let baton = "";
-  leader.answer = (order) => {
-    if (order.type === "end") return null;
-    if (order.type === "resume") return { type: "done", reply: replyOf(baton), isOpen: true, isNext: true };
-    baton = order.type === "run" ? order.request.nextBaton : "";
+  leader.answer = (command) => {
+    if (command.type === "end") return null;
+    if (command.type === "resume") return { type: "done", reply: replyOf(baton), isOpen: true, isNext: true };
+    baton = command.type === "run" ? command.request.nextBaton : "";
     return { type: "commit", body: changedPages };
   };
   const second = await leader.send("COMMIT; BEGIN", first);

@@ -13,11 +13,11 @@ const fields = {
 };
 
 test.each([
-  { from: "of a", to: { id: b, dir: "of b" }, counts: true },
+  { from: "of a", to: { id: b, dataDirId: "of b" }, counts: true },
   { from: undefined, to: { id: b }, counts: true },
-  { from: "of a", to: { id: b, dir: "before its disk was lost" }, counts: false },
-  { from: "of a", to: { id: a, dir: "of b" }, counts: false },
-  { from: "since its disk was lost", to: { id: b, dir: "of b" }, counts: false },
+  { from: "of a", to: { id: b, dataDirId: "before its disk was lost" }, counts: false },
+  { from: "of a", to: { id: a, dataDirId: "of b" }, counts: false },
+  { from: "since its disk was lost", to: { id: b, dataDirId: "of b" }, counts: false },
 ])(
   "a heartbeat is accepted only if the node and data directory IDs of both ends match (from $from to $to)",
   ({ from, to, counts }) => {

@@ -18,7 +18,7 @@ const answer = (needsSweep: boolean, needsErasure = false): Reply => ({
 });
 
 /** Returns the duties of a node whose writer is `statements`. */
-function setUp(statements: (order: Record<string, unknown>) => LocalReply, announceErasure = async () => true) {
+function setUp(statements: (command: Record<string, unknown>) => LocalReply, announceErasure = async () => true) {
   const [time, cluster] = [new VirtualTime(), new ClusterState(self, noConfiguration)];
   const history = new SettingsHistory([], logIndex(0));
   const peers: { state: string; isSilent: boolean }[] = [];
@@ -77,7 +77,7 @@ test("the leader cleans up dropped databases until done: after its election, aft
   ];
   const onlyFrees: boolean[] = [];
   const { time, cluster, history, databases } = setUp(
-    (order) => replies[onlyFrees.push(order.onlyFrees === true) - 1] ?? answer(true),
+    (command) => replies[onlyFrees.push(command.onlyFrees === true) - 1] ?? answer(true),
   );
   const sweepsAfter = (ms: number): Promise<number> => time.pass(ms).then(() => onlyFrees.length);
 

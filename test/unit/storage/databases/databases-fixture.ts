@@ -6,14 +6,14 @@ import { type Ask, GroupEngine, resultText } from "../writer/group-fixture.ts";
 
 /** A writer with named databases. */
 export class DatabasesEngine extends GroupEngine {
-  commandRequest(order: DatabaseCommand): WorkRequest {
-    return { ...this.request({ sql: JSON.stringify(order) }), endpoint: "catalog", format: null };
+  commandRequest(command: DatabaseCommand): WorkRequest {
+    return { ...this.request({ sql: JSON.stringify(command) }), endpoint: "catalog", format: null };
   }
 
   /** Runs the catalog commands as one group. Returns the last response. */
   command(...orders: DatabaseCommand[]): string {
     return resultText(
-      present(this.runRequests(orders.map((order) => this.commandRequest(order))).at(-1), "an order ran"),
+      present(this.runRequests(orders.map((command) => this.commandRequest(command))).at(-1), "an command ran"),
     );
   }
 

@@ -44,7 +44,7 @@ export class SessionClient {
     } as const;
     const { cancelToken } = this.#node.request({ sql: [] });
     const { hasLock, isCapturing } = this;
-    let step = await this.#order({ type: "run", request, cancelToken, hasLock, isCapturing });
+    let step = await this.#command({ type: "run", request, cancelToken, hasLock, isCapturing });
     for (;;) {
       if (step.type === "done") {
         this.isResting = step.isResting === true;
@@ -53,7 +53,7 @@ export class SessionClient {
       }
       const next = await this.#next(step);
       this.#at = null;
-      step = await this.#order(next);
+      step = await this.#command(next);
     }
   }
 
@@ -75,9 +75,9 @@ export class SessionClient {
     return { type: "resume", error: result?.failure ?? null };
   }
 
-  #order(order: SessionCommand): Promise<SessionStep> {
+  #command(command: SessionCommand): Promise<SessionStep> {
     this.#at ??= this.#node.committed;
-    return this.#node.commandSession(this.#reader, this.#id, order, this.#at);
+    return this.#node.commandSession(this.#reader, this.#id, command, this.#at);
   }
 
   /** Ends it as the pool does. */

@@ -166,7 +166,11 @@ export class SmallNode {
   /** Changes the list of named databases. */
   command(...orders: DatabaseCommand[]): Promise<UnpackedResult[]> {
     return this.#write(
-      orders.map((order) => ({ ...this.request({ sql: JSON.stringify(order) }), endpoint: "catalog", format: null })),
+      orders.map((command) => ({
+        ...this.request({ sql: JSON.stringify(command) }),
+        endpoint: "catalog",
+        format: null,
+      })),
     );
   }
 
@@ -226,22 +230,22 @@ export class SmallNode {
   /** Brings `db.sqlite` to this committed entry. */
   async checkpoint(readers: readonly Reader[], upTo = this.committed): Promise<void> {
     this.engine.post({ type: "plan-checkpoint", upTo });
-    const { command: order } = await this.engine.next("checkpoint-plan", "want-spare");
-    if (order === null) return;
+    const { command } = await this.engine.next("checkpoint-plan", "want-spare");
+    if (command === null) return;
     this.background.post({
       type: "checkpoint",
-      command: order,
-      receipts: { index: order.index, forgottenSeq: 0, replies: new Uint8Array() },
+      command,
+      receipts: { index: command.index, forgottenSeq: 0, replies: new Uint8Array() },
     });
     await this.background.next("checkpoint-done");
-    this.engine.post({ type: "checkpointed", through: order.index, keepAfter: order.index });
+    this.engine.post({ type: "checkpointed", through: command.index, keepAfter: command.index });
     this.base = (await this.engine.next("checkpoint-noted", "want-spare")).base;
     for (const reader of readers) {
       reader.post({ type: "drop-versions", frames: this.#news(reader), base: this.base });
       await reader.next("released");
     }
-    this.frames = this.frames.filter((entryFrames) => entryFrames.index > order.index);
-    this.engine.post({ type: "recycle", through: order.index });
+    this.frames = this.frames.filter((entryFrames) => entryFrames.index > command.index);
+    this.engine.post({ type: "recycle", through: command.index });
   }
 
   async reader(own: object = {}): Promise<Reader> {
@@ -260,8 +264,8 @@ export class SmallNode {
   }
 
   /** Sends a command to an open transaction, which sees the newest snapshot from now on. */
-  async commandSession(reader: Reader, id: number, order: SessionCommand, at: LogIndex): Promise<SessionStep> {
-    reader.post({ type: "session", frames: this.#news(reader), at, id, command: order });
+  async commandSession(reader: Reader, id: number, command: SessionCommand, at: LogIndex): Promise<SessionStep> {
+    reader.post({ type: "session", frames: this.#news(reader), at, id, command });
     return (await reader.next("session")).step;
   }
 
@@ -278,9 +282,9 @@ export class SmallNode {
   }
 
   /** Returns a complete backup, or the text of an error. */
-  async backup(reader: Reader, order: Partial<BackupCommand>): Promise<Uint8Array | string> {
+  async backup(reader: Reader, command: Partial<BackupCommand>): Promise<Uint8Array | string> {
     const { id, cancelToken: cell } = this.request({ sql: [] });
-    const whole = { format: "binary" as const, vacuum: false, tables: [], ...order };
+    const whole = { format: "binary" as const, vacuum: false, tables: [], ...command };
     reader.post({
       type: "backup",
       frames: this.#news(reader),
