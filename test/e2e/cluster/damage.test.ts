@@ -16,6 +16,7 @@ import {
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { raftTimeouts } from "../../support/raft-timeouts.ts";
 import { commandFor } from "../../support/server-process.ts";
+import { skip } from "../../support/skip.ts";
 import { SmallDisk } from "../../support/small-disk.ts";
 
 const count = "SELECT count(*) FROM foo";
@@ -135,7 +136,7 @@ test.each(["tmpfs", "btrfs"] as const)(
     const cluster = await idleCluster(threeNodes, rather);
     const follower = cluster.node(3);
     const disk = SmallDisk.mount(follower.dir, kind);
-    if (disk === null) return;
+    if (disk === null) skip("mounting a disk needs root");
     onTestFinished(() => disk.unmount());
     await cluster.formUp();
     const leader = await cluster.leader(() => [cluster.node(1), cluster.node(2)]);
@@ -187,7 +188,7 @@ test("a leader with a full disk transfers leadership, so that the database can k
   const cluster = await idleCluster(threeNodes, rather);
   const full = cluster.node(1);
   const disk = SmallDisk.mount(full.dir);
-  if (disk === null) return;
+  if (disk === null) skip("mounting a disk needs root");
   onTestFinished(() => disk.unmount());
   await cluster.formUp();
   await handOver(cluster, full);

@@ -4,6 +4,7 @@ import { idleCluster } from "../../support/cluster-fixture.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import type { ServerProcess } from "../../support/server-process.ts";
+import { skip } from "../../support/skip.ts";
 import { SmallDisk } from "../../support/small-disk.ts";
 
 const insert = "INSERT INTO t(data) VALUES(randomblob(100000))";
@@ -31,7 +32,7 @@ test("the leader stops the database's growth before its followers' smaller disks
   const cluster = await idleCluster(["bun", "bun", "bun"], longRaftTimeouts);
   for (const { dir } of cluster.nodes.slice(1)) {
     const disk = SmallDisk.mount(dir);
-    if (disk === null) return;
+    if (disk === null) skip("mounting a disk needs root");
     onTestFinished(() => disk.unmount());
   }
   await cluster.formUp();
@@ -49,7 +50,7 @@ test.each(["tmpfs", "btrfs"] as const)(
     const tempDir = workspace();
     const dir = join(tempDir, "disk");
     const disk = SmallDisk.mount(dir, kind);
-    if (disk === null) return;
+    if (disk === null) skip("mounting a disk needs root");
     onTestFinished(() => disk.unmount());
     const node = await startNode("node", join(dir, "data"));
     await write(node, "CREATE TABLE t(id INTEGER PRIMARY KEY, data BLOB)");

@@ -8,6 +8,7 @@ import { Crowd } from "../../support/crowd-clients.ts";
 import { MemoryGroup } from "../../support/memory-group.ts";
 import { post, workspace } from "../../support/node-fixture.ts";
 import { commandFor, type RuntimeName, ServerProcess } from "../../support/server-process.ts";
+import { skip } from "../../support/skip.ts";
 
 interface Started {
   readonly environment: string;
@@ -53,7 +54,7 @@ test.each<[runtime: RuntimeName, smallMb: number, ...settings: string[]]>([
     vi.stubEnv("DENO_V8_FLAGS", ownOption);
     const small = await startWith(runtime, smallMb);
     const ample = await startWith(runtime, 1024);
-    if (small === null || ample === null) return;
+    if (small === null || ample === null) skip("no memory cgroup can be created");
     for (const setting of settings) {
       expect(small.environment).toContain(`\0${setting}\0`);
       expect(ample.environment).not.toContain(setting);
@@ -65,7 +66,7 @@ test.each<[runtime: RuntimeName, smallMb: number, ...settings: string[]]>([
 
 test("a thousand unfinished requests don't crash a node with 192 MiB on Deno", async () => {
   const group = MemoryGroup.create(192 * 1024 * 1024);
-  if (group === null) return;
+  if (group === null) skip("no memory cgroup can be created");
   onTestFinished(() => group.remove());
   const server = await ServerProcess.start({
     runtime: "deno",
@@ -84,8 +85,8 @@ test("a thousand unfinished requests don't crash a node with 192 MiB on Deno", a
   expect((await fetch(`${server.url}/readyz`)).status).toBe(200);
 });
 
-test("the executable keeps 200 small transactions open with 128 MiB", async ({ skip }) => {
-  const group = MemoryGroup.create(128 * 1024 * 1024) ?? skip();
+test("the executable keeps 200 small transactions open with 128 MiB", async () => {
+  const group = MemoryGroup.create(128 * 1024 * 1024) ?? skip("no memory cgroup can be created");
   onTestFinished(() => group.remove());
   const server = await ServerProcess.start({
     runtime: "compiled",
@@ -120,7 +121,7 @@ test.for(["named-transactions", "temp-views"])(
   },
 );
 
-test("bulk requests within the limits don't get a node with 128 MiB killed", async ({ skip }) => {
+test("bulk requests within the limits don't get a node with 128 MiB killed", async () => {
   const stdout = await greedyClients(skip, "--body=1990000", "--only=bulk,empty,parameters");
   expect(stdout).toMatch(/^bulk .* 1x 200\nempty .* 1x 200\nparameters .* 1x 503\nit lived$/m);
 });

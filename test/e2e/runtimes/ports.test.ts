@@ -79,6 +79,7 @@ describe.each(runtimes)("system calls and signals on %s", (runtime) => {
         const mount = [...ownMounts, `mount --bind ${file} /dev/urandom && exec "$@"`, "sh"];
         const child = new Child(runtime, "fixture.ts", [runtime, "entropy"], ["timeout", "20", ...mount]);
         expect(await child.ended, child.error).toBe(0);
+        expect(readVerdicts(child.out)).not.toEqual([]);
         for (const { name, error } of readVerdicts(child.out)) expect.soft(error, name).toBeNull();
       } finally {
         rmSync(dir, { recursive: true, force: true });

@@ -28,8 +28,8 @@ test.each([
   expect(readText(disk, "/text")).toBe(text);
 });
 
-test("readText reads files that report a size of 0, such as those in /proc", () => {
-  if (files.exists("/proc/self/limits")) expect(readText(files, "/proc/self/limits")).toMatch(/Max open files/);
+test.runIf(process.platform === "linux")("readText reads files that report a size of 0, such as those in /proc", () => {
+  expect(readText(files, "/proc/self/limits")).toMatch(/Max open files/);
 });
 
 test("a text file that was replaced with fsync survives a power loss", () => {

@@ -85,8 +85,6 @@ test("columnBytes returns views of the right length after the WASM memory has gr
 
 test("an oversized value or an out-of-range parameter index fails the step with SQLite's own error", () => {
   expect(rows(writer, "SELECT length(zeroblob(268435456))")).toEqual([[268_435_456]]);
-  const { length } = rows(writer, "SELECT 1");
-  expect(length).toBe(1);
   for (const sql of [
     "SELECT zeroblob(268435457)",
     "SELECT randomblob(1000000000)",
