@@ -36,7 +36,7 @@ const common = {
 };
 
 /** Slow tests that compare durations, keep the disk busy, or write generated source that others run. */
-const alone = ["test/e2e/node/{release,streaming}.test.ts", "test/e2e/cluster/catching-up.test.ts"];
+const alone = ["test/e2e/node/{release,streaming}.long.test.ts", "test/e2e/cluster/catching-up.long.test.ts"];
 
 /** Options of all tests that start real processes. */
 const slow = {

@@ -70,7 +70,7 @@ const onOldest = [
   ...[
     "test/e2e/node/crash.test.ts",
     "test/e2e/cluster/https.test.ts",
-    "test/e2e/cluster/runtimes.test.ts",
+    "test/e2e/cluster/runtimes.long.test.ts",
     "test/e2e/node/package.test.ts",
   ],
   "test/e2e/runtimes/library.test.ts",

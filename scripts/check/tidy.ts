@@ -155,7 +155,7 @@ export function checkTidy(sources: readonly SourceFile[]): readonly Finding[] {
       }
     }
     const name = path.slice(path.lastIndexOf("/") + 1);
-    if (!/^[a-z0-9]+(?:-[a-z0-9]+)*(?:\.(?:test|config|d))*\.tsx?$/.test(name)) {
+    if (!/^[a-z0-9]+(?:-[a-z0-9]+)*(?:\.(?:ci|long|test|config|d))*\.tsx?$/.test(name)) {
       findings.push({ path, line: 1, message: "name files in kebab-case" });
     }
     if (vagueName.test(path))
