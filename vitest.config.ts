@@ -20,13 +20,10 @@ const compileCache = process.argv.includes("--coverage")
 /** All runtimes load TypeScript themselves. Vite's transforms would cost time for each file, and make each use of an import a call. */
 const experimental = { viteModuleRunner: false, nodeLoader: false };
 
-const tags = [{ name: "gate", description: "A test with real processes that runs for every commit." }];
-
 /** Options of all projects. A worker runs one file after another, so that it loads and optimizes their common code once. */
 const common = {
   env,
   experimental,
-  tags,
   execArgv: [...roomyHeap],
   isolate: false,
   // The limits only end what hangs: a busy machine takes many times as long.
@@ -38,6 +35,17 @@ const common = {
 /** Slow tests that compare durations, keep the disk busy, or write generated source that others run. */
 const alone = ["test/e2e/node/{release,streaming}.long.test.ts", "test/e2e/cluster/catching-up.long.test.ts"];
 
+const inProcessDirs = "test/{unit,integration,simulation,stress,repo}";
+
+/** Options of the tests that start no nodes as processes. */
+const inProcess = {
+  ...common,
+  env: { ...env, ...compileCache },
+  globalSetup: ["scripts/build/console-bundle.ts", "test/support/thread-program.ts"],
+  setupFiles: "test/support/property-seed.ts",
+  maxWorkers: "100%",
+};
+
 /** Options of all tests that start real processes. */
 const slow = {
   ...common,
@@ -45,12 +53,15 @@ const slow = {
   setupFiles: ["test/support/failure-logs.ts", "test/support/own-environment.ts"],
 };
 
-// `quick` tests single modules in this process. The other projects start real processes: `smoke` from the source, so that it needs
-// no build. `slow` often waits for them, so four files run side by side. `alone` runs one file at a time.
+/** These tests often wait for their processes, so more files than cores run at a time. */
+const sideBySide = { maxWorkers: 4, sequence: { groupOrder: 1 } };
+const long = "test/e2e/**/*.long.test.ts";
+
+// `quick` and `heavy` run in this process. The other projects start real processes: `smoke` from the source, so that it needs
+// no build, and the others from the builds. `alone` runs one file at a time.
 export default defineConfig({
   test: {
     experimental,
-    tags,
     sequence: { sequencer: LongestFirst },
     coverage: {
       include: ["src/core/**/*.ts"],
@@ -60,29 +71,15 @@ export default defineConfig({
     },
     projects: [
       {
-        test: {
-          ...common,
-          name: "quick",
-          env: { ...env, ...compileCache },
-          include: ["test/{unit,integration,simulation,stress,repo}/**/*.test.ts"],
-          globalSetup: ["scripts/build/console-bundle.ts", "test/support/thread-program.ts"],
-          setupFiles: "test/support/property-seed.ts",
-          maxWorkers: "100%",
-        },
+        test: { ...inProcess, name: "quick", include: [`${inProcessDirs}/**/*.test.ts`], exclude: ["**/*.ci.test.ts"] },
       },
-      {
-        test: {
-          ...slow,
-          name: "slow",
-          include: ["test/e2e/**/*.test.ts"],
-          exclude: alone,
-          maxWorkers: 4,
-          sequence: { groupOrder: 1 },
-        },
-      },
+      { test: { ...inProcess, name: "heavy", include: [`${inProcessDirs}/**/*.ci.test.ts`] } },
+      { test: { ...slow, name: "slow", include: ["test/e2e/**/*.test.ts"], exclude: [long], ...sideBySide } },
+      { test: { ...slow, name: "long", include: [long], exclude: alone, ...sideBySide } },
       {
         test: {
           ...common,
+          ...sideBySide,
           name: "smoke",
           env: { ...env, ...compileCache },
           setupFiles: slow.setupFiles,

@@ -12,7 +12,6 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { parseArgs } from "node:util";
 import { isFresh } from "../../test/support/compiled-program.ts";
-import { gateFiles } from "../../test/support/gate-files.ts";
 import {
   buildChecks,
   builds,
@@ -39,21 +38,22 @@ const { values } = parseArgs({
   },
 });
 const input = values["await-input"] ? text(process.stdin) : Promise.resolve("");
-// The environment must not change what the gate checks.
+// The environment must not change what is checked.
 delete process.env.QUOLITE_TIER;
 delete process.env.QUOLITE_SEED;
 
 const forbidsSkips = values["forbid-skips"];
 const runner = ["node", ...vitest, `--shard=${values.shard}`];
 const local = summarized("npm test", "npm", "test", "--silent", "--", ...(forbidsSkips ? ["--forbid-skips"] : []));
-/** Without the list, vitest would import every file in order to find its tags. */
-const slowFiles = ["--project=slow", "--project=alone", ...gateFiles()];
-const tagged = tests("end-to-end tests", [...runner, ...slowFiles], { tag: "gate", forbidsSkips });
+const heavy = tests("heavy tests", [...runner, "--project=heavy"], { forbidsSkips });
+const endToEnd = tests("end-to-end tests", [...runner, "--project=slow"], {
+  forbidsSkips,
+});
 const afterInstall: Step = {
-  name: tagged.name,
+  name: endToEnd.name,
   async run(output) {
     console.log(await input);
-    return tagged.run(output);
+    return endToEnd.run(output);
   },
 };
 
@@ -63,7 +63,8 @@ const isBuilt = values.only === undefined && isFresh(join(root, "dist/npm/start.
 const phases: Phases = [
   [[local]],
   [builds.filter(({ name }) => name !== "build" || !isBuilt), buildChecks],
-  [[afterInstall]],
+  // The heavy tests only compute, so they use the time in which the others wait.
+  [[afterInstall], [heavy]],
   [
     [script("nemesis", "stress/nemesis", "--runtime", "mixed", "--minutes", "0.5", "--seed", "1")],
     [
@@ -75,7 +76,7 @@ const phases: Phases = [
 ];
 
 const steps = phases.flat(2);
-const inEveryShard = [...builds, afterInstall];
+const inEveryShard = [...builds, afterInstall, heavy];
 const inOneShard = steps.filter((step) => !inEveryShard.includes(step));
 const own = new Set([...inEveryShard, ...shardOf(inOneShard, values.shard)]);
 const chosen = chosenNames(steps, values.only);

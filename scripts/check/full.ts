@@ -59,8 +59,8 @@ function files(name: string, words: readonly string[], ...filters: string[]): St
   return tests(name, [...words, ...(isPartial ? new Set(failed) : filters)]);
 }
 
-const slow = ["node", ...vitest, "--project=slow", "--project=alone"];
-const quick = [...vitest, "--project=quick"];
+const slow = ["node", ...vitest, "--project=slow", "--project=long", "--project=alone"];
+const quick = [...vitest, "--project=quick", "--project=heavy"];
 
 /** Tests of what the package promises on every supported version. The others run the source, which needs a current runtime. */
 const onOldest = [

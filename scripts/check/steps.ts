@@ -91,8 +91,6 @@ export const summarized = (name: string, ...words: string[]): Step => ({
 export const vitest: readonly string[] = ["node_modules/vitest/vitest.mjs", "run"];
 
 interface TestOptions {
-  /** Runs only the tests with this tag. The others don't count as skipped. */
-  readonly tag?: string;
   /** Counts a skipped test as a failed one. */
   readonly forbidsSkips?: boolean;
 }
@@ -104,8 +102,7 @@ export const tests = (name: string, words: readonly string[], options: TestOptio
     const dir = mkdtempSync(join(tmpdir(), "quolite-check-"));
     const file = join(dir, "report.json");
     const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${file}`];
-    const filter = options.tag === undefined ? [] : [`--tagsFilter=${options.tag}`];
-    const [code, end] = await run(output, [...words, ...reporters, ...filter]);
+    const [code, end] = await run(output, [...words, ...reporters]);
     const report = existsSync(file) ? readReport(readFileSync(file, "utf8"), options) : null;
     rmSync(dir, { recursive: true });
     if (report === null) return withFailure(`vitest has written no report\n${end}`);
@@ -128,7 +125,6 @@ const Report = z.object({
         z.object({
           status: z.string(),
           fullName: z.string(),
-          tags: z.array(z.string()),
           failureMessages: z.array(z.string()).nullish(),
         }),
       ),
@@ -145,7 +141,7 @@ function printSlowest({ testResults }: z.infer<typeof Report>): void {
 
 const forbiddenSkip = "expected the test to run, but it was skipped; install what it needs in .ci/run";
 
-function readReport(json: string, { tag, forbidsSkips = false }: TestOptions): Result {
+function readReport(json: string, { forbidsSkips = false }: TestOptions): Result {
   const report = Report.parse(JSON.parse(json));
   printSlowest(report);
   const result: Result = { ...nothing, failures: [] };
@@ -154,7 +150,7 @@ function readReport(json: string, { tag, forbidsSkips = false }: TestOptions): R
     // A file that could not be loaded, or whose hook failed, has a message of its own.
     if (status === "failed" && !assertionResults.some((test) => test.status === "failed"))
       result.failures.push({ file, message: shortened(message) });
-    for (const test of assertionResults.filter(({ tags }) => tag === undefined || tags.includes(tag))) {
+    for (const test of assertionResults) {
       if (test.status === "passed") result.passed++;
       else if (test.status !== "failed" && !forbidsSkips) result.skipped++;
       else {

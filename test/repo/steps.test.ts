@@ -24,28 +24,22 @@ function reporting(status: string, assertionResults: readonly object[], ending =
 withShell(
   "an error outside of all tests is a failure without a file, so that a resumed run repeats every file",
   async () => {
-    const vitest = reporting(
-      "failed",
-      [{ status: "failed", fullName: "one", tags: [] }],
-      "echo ' Errors  1 error'; exit 1",
-    );
+    const vitest = reporting("failed", [{ status: "failed", fullName: "one" }], "echo ' Errors  1 error'; exit 1");
     const { failures } = await tests("all", vitest).run("buffered");
     expect(failures.map(({ file }) => file === undefined)).toEqual([false, true]);
   },
 );
 
 withShell.each([
-  [{}, { failed: 0, skipped: 2 }],
-  [{ tag: "gate" }, { failed: 0, skipped: 1 }],
+  [{}, { failed: 0, skipped: 1 }],
   [
-    { tag: "gate", forbidsSkips: true },
+    { forbidsSkips: true },
     { failed: 1, skipped: 0, failures: [{ message: expect.stringMatching(/^two\n.*skipped/) }] },
   ],
 ])("skipped tests are counted with the options %j", async (options, expected) => {
   const vitest = reporting("passed", [
-    { status: "passed", fullName: "one", tags: ["gate"] },
-    { status: "skipped", fullName: "two", tags: ["gate"] },
-    { status: "skipped", fullName: "three", tags: [] },
+    { status: "passed", fullName: "one" },
+    { status: "skipped", fullName: "two" },
   ]);
   expect(await tests("all", vitest, options).run("buffered")).toMatchObject({ passed: 1, ...expected });
 });

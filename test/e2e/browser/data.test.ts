@@ -15,9 +15,7 @@ describe.skipIf(!hasChromium)("the console's Data view", () => {
   const open = sharedBrowser();
   const { at, sql } = sharedDatabase();
 
-  test("the data grid shows values as stored, and updates live until the user pauses it", {
-    tags: "gate",
-  }, async () => {
+  test("the data grid shows values as stored, and updates live until the user pauses it", async () => {
     await sql(...music);
     const tab = await open(at());
     await expect.poll(() => tab.row(1)).toEqual(["1", "Sinnerman", "Nina Simone1", "1.5", "1965-10-01"]);
@@ -329,10 +327,8 @@ describe.skipIf(!hasChromium)("the console's Data view", () => {
     expect(Math.max(...(await Promise.all(sizes)))).toBeLessThan(10_000);
   });
 
-  test.runIf(isFullTier)(
-    "the data grid scrolls to, filters and edits the last of ten million rows",
-    { timeout: 900_000 },
-    async () => {
+  if (isFullTier)
+    test("the data grid scrolls to, filters and edits the last of ten million rows", { timeout: 900_000 }, async () => {
       await sql(
         "CREATE TABLE huge (id INTEGER PRIMARY KEY, note)",
         `${numbers(10_000_000)} INSERT INTO huge SELECT i, i % 1000 FROM n`,
@@ -370,8 +366,7 @@ describe.skipIf(!hasChromium)("the console's Data view", () => {
       await tab.shows(tab.cell(15_010, 1), /^5010001$/);
       await tab.press("/", ..."note = 'last'", "Enter");
       await expect.poll(() => tab.row(1)).toEqual(["9999999", "last"]);
-    },
-  );
+    });
 
   test("the data grid updates live in four browser tabs, and a hidden tab catches up when it is shown", async () => {
     await sql(...music);

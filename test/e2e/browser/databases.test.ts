@@ -9,7 +9,7 @@ import { sharedBrowser, telephone } from "./tab.ts";
 describe.skipIf(!hasChromium)("the console", () => {
   const open = sharedBrowser();
 
-  test("the console lists named databases, and reads and writes in the selected one", { tags: "gate" }, async () => {
+  test("the console lists named databases, and reads and writes in the selected one", async () => {
     const { url } = (await startCluster(["bun"])).node(1);
     const db = await connect({ url, schema: "CREATE TABLE artist(name); INSERT INTO artist VALUES('first')" });
     await db.databases.create("template");

@@ -12,9 +12,7 @@ describe.skipIf(!hasChromium)("editing cells", () => {
   const open = sharedBrowser();
   const { at, sql } = sharedDatabase();
 
-  test("the cell editor parses a decimal comma, and asks before it stores text in a numeric column", {
-    tags: "gate",
-  }, async () => {
+  test("the cell editor parses a decimal comma, and asks before it stores text in a numeric column", async () => {
     await sql(...music);
     const tab = await open(at("data/track"));
     await tab.cell(1, 4).click();

@@ -71,7 +71,6 @@ describe.skipIf(!hasChromium)("the console", () => {
     ...(isFullTier ? ([["the keyboard only", keys, ["deno", "bun", "bun"]]] as const) : []),
   ] as const)(
     "a new user can edit, chart, import and watch a failover in the console with %s",
-    { tags: "gate" },
     async (_, hands, runtimes) => {
       const cluster = await startCluster(runtimes);
       const tempDir = await cluster.leader();
@@ -215,14 +214,15 @@ describe.skipIf(!hasChromium)("the console", () => {
     expect(await rowsOf(node.url, "SELECT * FROM done")).toEqual([[7.5], ["Blue"]]);
   });
 
-  test.runIf(isFullTier)("the console fails over from a hung node, and saves edits through another node", async () => {
-    const cluster = await startCluster(["bun", "bun", "bun"]);
-    const leader = await cluster.leader();
-    const tab = await edit(cluster, leader.url);
-    leader.pause();
-    await tab.press("Control+s");
-    await tab.shows(".notice, .fault", "Saved 2 rows");
-    leader.resume();
-    expect(await rowsOf((await cluster.leader()).url, "SELECT * FROM done")).toEqual([[7.5], ["Blue"]]);
-  });
+  if (isFullTier)
+    test("the console fails over from a hung node, and saves edits through another node", async () => {
+      const cluster = await startCluster(["bun", "bun", "bun"]);
+      const leader = await cluster.leader();
+      const tab = await edit(cluster, leader.url);
+      leader.pause();
+      await tab.press("Control+s");
+      await tab.shows(".notice, .fault", "Saved 2 rows");
+      leader.resume();
+      expect(await rowsOf((await cluster.leader()).url, "SELECT * FROM done")).toEqual([[7.5], ["Blue"]]);
+    });
 });

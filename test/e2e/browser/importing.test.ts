@@ -20,9 +20,7 @@ describe.skipIf(!hasChromium)("the import dialog", () => {
     await tab.shows(".notice, .fault", /^Imported/);
   }
 
-  test("the import dialog decompresses a gzipped CSV file, and can rename and omit its columns", {
-    tags: "gate",
-  }, async () => {
+  test("the import dialog decompresses a gzipped CSV file, and can rename and omit its columns", async () => {
     const tab = await drop("Orders.csv.gz", gzipSync("Item,Note,Qty\ntea,x,2\nmilk,y,3\n"));
     await tab.page.getByLabel("Import Note").uncheck();
     await tab.page.getByLabel("Name of Qty").fill("item");

@@ -11,9 +11,7 @@ describe.skipIf(!hasChromium)("the console", () => {
   const { at, sql } = sharedDatabase();
 
   describe("in the Query view", () => {
-    test("the SQL editor can stop a running query, and a slow response never replaces a newer result", {
-      tags: "gate",
-    }, async () => {
+    test("the SQL editor can stop a running query, and a slow response never replaces a newer result", async () => {
       const tab = await open(at("query"));
       await tab.run(endless);
       await tab.shows(".count", "Running…");

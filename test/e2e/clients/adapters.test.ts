@@ -18,7 +18,6 @@ const orms = [
 
 test.for(orms)(
   "the $name adapter works with the real ORM, and its types compile",
-  { tags: "gate" },
   async ({ name, packages }, { skip }) => {
     const tempDir = await application(packages, "links").catch((error) =>
       skip(`${name} can't be had here: ${messageOf(error)}`),

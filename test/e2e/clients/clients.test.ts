@@ -64,7 +64,7 @@ describe.each(logins)("published clients with %s, on three nodes", (login) => {
 
   test.for(tried)(
     "the client $name keeps working over $scheme when the leader is killed",
-    { tags: "gate", timeout: 3 * limitMs },
+    { timeout: 3 * limitMs },
     async (client, { skip }) => {
       let dir = "";
       try {

@@ -62,9 +62,7 @@ const mistakes = [
   'await drizzle(db).transaction(async () => 1, { behavior: "fast" });',
 ];
 
-test("programs written against each earlier release still pass the type checker", { tags: "gate" }, async ({
-  skip,
-}) => {
+test("programs written against each earlier release still pass the type checker", async ({ skip }) => {
   const tempDir = await application(["drizzle-orm@0.45.4"], "links").catch((error) =>
     skip(`Drizzle can't be had here: ${messageOf(error)}`),
   );

@@ -30,23 +30,19 @@ async function projectWith(packages: readonly string[], skip: TestContext["skip"
   return { dir, node };
 }
 
-test.for(runtimesFor("deno"))(
-  "/openapi.json from a node on %s is valid OpenAPI 3.1",
-  { tags: "gate" },
-  async (runtime, { skip }) => {
-    const { dir, node } = await projectWith(validator, skip);
-    const { url } = await startNode(runtime);
-    writeFileSync(join(dir, "openapi.json"), await (await fetch(`${url}/openapi.json`)).text());
-    const program = `import { Validator } from "@seriousme/openapi-schema-validator";
+test.for(runtimesFor("deno"))("/openapi.json from a node on %s is valid OpenAPI 3.1", async (runtime, { skip }) => {
+  const { dir, node } = await projectWith(validator, skip);
+  const { url } = await startNode(runtime);
+  writeFileSync(join(dir, "openapi.json"), await (await fetch(`${url}/openapi.json`)).text());
+  const program = `import { Validator } from "@seriousme/openapi-schema-validator";
     const validator = new Validator();
     console.log(JSON.stringify({ ...(await validator.validate("openapi.json")), version: validator.version }));`;
-    expect(JSON.parse(await node("--input-type=module", "-e", program))).toEqual({ valid: true, version: "3.1" });
-  },
-);
+  expect(JSON.parse(await node("--input-type=module", "-e", program))).toEqual({ valid: true, version: "3.1" });
+});
 
-test("a client generated from /openapi.json passes the type checker and runs the README's example", {
-  tags: "gate",
-}, async ({ skip }) => {
+test("a client generated from /openapi.json passes the type checker and runs the README's example", async ({
+  skip,
+}) => {
   const { dir, node } = await projectWith(generator, skip);
   const { url } = await startNode("node");
   await node("node_modules/openapi-typescript/bin/cli.js", `${url}/openapi.json`, "-o", "quolite.d.ts");

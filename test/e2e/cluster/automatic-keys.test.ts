@@ -6,7 +6,6 @@ import { ask, handOver, later, numberOf, sharedCluster, startCluster, write } fr
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { open } from "../../support/packaged-library.ts";
 
-const gate = { tags: "gate" };
 const bump = "UPDATE counter SET n = n + 1 RETURNING n";
 const newKey = () => [`quolite-at-${crypto.randomUUID().replaceAll("-", "")}`, Date.now() * 1000] as const;
 
@@ -44,30 +43,26 @@ describe("the client's automatic idempotency keys", () => {
   const count = async () => numberOf(await shared.cluster.leader(), "SELECT n FROM counter");
   afterEach(() => void vi.restoreAllMocks());
 
-  test(
-    "automatic idempotency keys deduplicate writes and imports that a proxy repeats, and create no table",
-    gate,
-    async () => {
-      const node = await shared.cluster.follower();
-      const db = await behindProxy(node);
-      await ask(node, "/databases/acme", { method: "POST" });
-      for (const [one, query] of [
-        [db, ""],
-        [db.database("acme"), "?db=acme"],
-      ] as const) {
-        await expect(one.execute("INSERT INTO counter VALUES(1)")).rejects.toThrow("no such table");
-        await one.exec("CREATE TABLE counter AS SELECT 0 AS n");
-        expect(await one.query(bump)).toEqual([{ n: 1 }]);
-        expect(await one.import("people", "name\nAda\n")).toMatchObject({ created: true, rows: 1 });
-        await (await one.lock("job")).release();
-        expect(await one.query("SELECT count(*) AS n FROM people")).toEqual([{ n: 1 }]);
-        const backup = await ask(node, `/db/backup${query}`);
-        expect(backup.text).toMatch(/^(?!.*sqlite_requests).*people/s);
-      }
-    },
-  );
+  test("automatic idempotency keys deduplicate writes and imports that a proxy repeats, and create no table", async () => {
+    const node = await shared.cluster.follower();
+    const db = await behindProxy(node);
+    await ask(node, "/databases/acme", { method: "POST" });
+    for (const [one, query] of [
+      [db, ""],
+      [db.database("acme"), "?db=acme"],
+    ] as const) {
+      await expect(one.execute("INSERT INTO counter VALUES(1)")).rejects.toThrow("no such table");
+      await one.exec("CREATE TABLE counter AS SELECT 0 AS n");
+      expect(await one.query(bump)).toEqual([{ n: 1 }]);
+      expect(await one.import("people", "name\nAda\n")).toMatchObject({ created: true, rows: 1 });
+      await (await one.lock("job")).release();
+      expect(await one.query("SELECT count(*) AS n FROM people")).toEqual([{ n: 1 }]);
+      const backup = await ask(node, `/db/backup${query}`);
+      expect(backup.text).toMatch(/^(?!.*sqlite_requests).*people/s);
+    }
+  });
 
-  test("an automatic idempotency key is scoped to one database", gate, async () => {
+  test("an automatic idempotency key is scoped to one database", async () => {
     const [once, node] = [newKey(), await shared.cluster.follower()];
     for (const name of ["ab", "ba"]) await ask(node, `/databases/${name}`, { method: "POST" });
     const queries = ["", "?db=ab", "?db=ba"];
@@ -77,7 +72,7 @@ describe("the client's automatic idempotency keys", () => {
     }
   });
 
-  test("automatic idempotency keys stay valid after their database is renamed or copied", gate, async () => {
+  test("automatic idempotency keys stay valid after their database is renamed or copied", async () => {
     const { cluster } = shared;
     const [early, late, node] = [newKey(), newKey(), await cluster.follower()];
     await createCounter(node, "first");
@@ -97,7 +92,7 @@ describe("the client's automatic idempotency keys", () => {
   test.each([
     ["a dropped database", "dropped"],
     ["a renamed database", "renamed"],
-  ])("automatic idempotency keys don't carry over to a database that reuses the name of %s", gate, async (_, name) => {
+  ])("automatic idempotency keys don't carry over to a database that reuses the name of %s", async (_, name) => {
     const [once, node] = [newKey(), await shared.cluster.follower()];
     await createCounter(node, name);
     await send(node, once, bump, `?db=${name}`);
@@ -110,33 +105,28 @@ describe("the client's automatic idempotency keys", () => {
     }
   });
 
-  test(
-    "automatic idempotency keys stay with their database through a name swap, a checkpoint and a restart",
-    gate,
-    async () => {
-      const { cluster } = shared;
-      const [once, node] = [newKey(), await cluster.follower()];
-      for (const name of ["draft", "green"]) await createCounter(node, name);
-      await send(node, once, bump, "?db=draft");
-      await rename(node, "draft", "blue");
-      await rename(node, "blue", "spare");
-      await rename(node, "green", "blue");
-      await rename(node, "spare", "green");
-      await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?db=green&level=none")).toBe(1);
-      await ask(node, "/snapshot", { method: "POST" });
-      await node.kill();
-      await node.start();
-      await handOver(cluster, node);
-      for (const query of ["?db=green", "?db=blue"]) {
-        await send(node, once, bump, query);
-        expect(await numberOf(node, "SELECT n FROM counter", query)).toBe(1);
-      }
-    },
-  );
+  test("automatic idempotency keys stay with their database through a name swap, a checkpoint and a restart", async () => {
+    const { cluster } = shared;
+    const [once, node] = [newKey(), await cluster.follower()];
+    for (const name of ["draft", "green"]) await createCounter(node, name);
+    await send(node, once, bump, "?db=draft");
+    await rename(node, "draft", "blue");
+    await rename(node, "blue", "spare");
+    await rename(node, "green", "blue");
+    await rename(node, "spare", "green");
+    await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?db=green&level=none")).toBe(1);
+    await ask(node, "/snapshot", { method: "POST" });
+    await node.kill();
+    await node.start();
+    await handOver(cluster, node);
+    for (const query of ["?db=green", "?db=blue"]) {
+      await send(node, once, bump, query);
+      expect(await numberOf(node, "SELECT n FROM counter", query)).toBe(1);
+    }
+  });
 
   test.each([-86_400_000, 86_400_000])(
     "automatic idempotency keys work for a client whose clock is off by %i ms",
-    gate,
     async (offsetMs) => {
       const { now } = Date;
       vi.spyOn(Date, "now").mockImplementation(() => now() + offsetMs);
@@ -147,52 +137,44 @@ describe("the client's automatic idempotency keys", () => {
     },
   );
 
-  test(
-    "automatic idempotency keys survive an election and a full restart, even for writes that changed nothing",
-    gate,
-    async () => {
-      const { cluster } = shared;
-      const [changed, unchanged] = [newKey(), newKey()];
-      const late = `UPDATE counter SET n = -1 WHERE n = ${(await count()) + 2}`;
-      const node = await cluster.follower();
-      const sendBoth = async () => [await send(node, changed), await send(node, unchanged, late)];
-      const first = await sendBoth();
-      await write(node, bump);
-      const before = await count();
-      await handOver(cluster, node);
-      expect(await sendBoth()).toEqual(first);
-      const nodes = cluster.up;
-      for (const one of nodes) await ask(one, "/snapshot", { method: "POST" });
-      await Promise.all(nodes.map((one) => one.kill()));
-      await Promise.all(nodes.map((one) => one.start()));
-      await cluster.leader();
-      expect(await sendBoth()).toEqual(first);
-      expect(await send(node, changed, late)).toMatchObject({ status: 422 });
-      expect(await send(node, [changed[0], changed[1] - 1])).toMatchObject({ status: 409 });
-      expect(await count()).toBe(before);
-    },
-  );
+  test("automatic idempotency keys survive an election and a full restart, even for writes that changed nothing", async () => {
+    const { cluster } = shared;
+    const [changed, unchanged] = [newKey(), newKey()];
+    const late = `UPDATE counter SET n = -1 WHERE n = ${(await count()) + 2}`;
+    const node = await cluster.follower();
+    const sendBoth = async () => [await send(node, changed), await send(node, unchanged, late)];
+    const first = await sendBoth();
+    await write(node, bump);
+    const before = await count();
+    await handOver(cluster, node);
+    expect(await sendBoth()).toEqual(first);
+    const nodes = cluster.up;
+    for (const one of nodes) await ask(one, "/snapshot", { method: "POST" });
+    await Promise.all(nodes.map((one) => one.kill()));
+    await Promise.all(nodes.map((one) => one.start()));
+    await cluster.leader();
+    expect(await sendBoth()).toEqual(first);
+    expect(await send(node, changed, late)).toMatchObject({ status: 422 });
+    expect(await send(node, [changed[0], changed[1] - 1])).toMatchObject({ status: 409 });
+    expect(await count()).toBe(before);
+  });
 
-  test(
-    "a leader that has lost its receipts file rejects a retried write with 409 instead of running it twice",
-    gate,
-    async () => {
-      const { cluster } = shared;
-      const [once, node] = [newKey(), await cluster.follower()];
-      await send(node, once);
-      const before = await count();
-      await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?level=none")).toBe(before);
-      await ask(node, "/snapshot", { method: "POST" });
-      await node.kill();
-      rmSync(join(node.dir, "receipts"));
-      await node.start();
-      await handOver(cluster, node);
-      expect(await send(node, once)).toMatchObject({ status: 409 });
-      const db = await behindProxy(node);
-      await db.execute(bump);
-      expect(await count()).toBe(before + 1);
-    },
-  );
+  test("a leader that has lost its receipts file rejects a retried write with 409 instead of running it twice", async () => {
+    const { cluster } = shared;
+    const [once, node] = [newKey(), await cluster.follower()];
+    await send(node, once);
+    const before = await count();
+    await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?level=none")).toBe(before);
+    await ask(node, "/snapshot", { method: "POST" });
+    await node.kill();
+    rmSync(join(node.dir, "receipts"));
+    await node.start();
+    await handOver(cluster, node);
+    expect(await send(node, once)).toMatchObject({ status: 409 });
+    const db = await behindProxy(node);
+    await db.execute(bump);
+    expect(await count()).toBe(before + 1);
+  });
 });
 
 /** Returns a client whose next `bump` is sent twice by a proxy, with `between` in between. With `isLost`, the client gets no response to it. */
@@ -221,48 +203,40 @@ const backupOf = async ({ url }: MemberProcess, query = "") =>
 const unknown = { code: "OUTCOME_UNKNOWN", key: expect.any(String) };
 
 describe("duplicate delivery of a client's write", () => {
-  test(
-    "a write is applied once if its duplicate reaches a leader that has just installed a snapshot",
-    gate,
-    async () => {
-      const cluster = await startCluster(["node"], ["-raft-snap", "1"]);
-      const first = cluster.node(1);
-      const { db, proxy } = await interrupted(first);
-      await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
-      proxy.between = async () => {
-        await ask(first, "/snapshot", { method: "POST" });
-        proxy.target = await cluster.add("bun");
-        await proxy.target.start(["-join", first.raftAddress]);
-        expect(proxy.target.server.output).toContain("fetching snapshot");
-        await handOver(cluster, proxy.target);
-      };
-      expect(await db.query(bump)).toEqual([{ n: 1 }]);
-      expect(await db.query(bump)).toEqual([{ n: 2 }]);
-    },
-  );
+  test("a write is applied once if its duplicate reaches a leader that has just installed a snapshot", async () => {
+    const cluster = await startCluster(["node"], ["-raft-snap", "1"]);
+    const first = cluster.node(1);
+    const { db, proxy } = await interrupted(first);
+    await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
+    proxy.between = async () => {
+      await ask(first, "/snapshot", { method: "POST" });
+      proxy.target = await cluster.add("bun");
+      await proxy.target.start(["-join", first.raftAddress]);
+      expect(proxy.target.server.output).toContain("fetching snapshot");
+      await handOver(cluster, proxy.target);
+    };
+    expect(await db.query(bump)).toEqual([{ n: 1 }]);
+    expect(await db.query(bump)).toEqual([{ n: 2 }]);
+  });
 
-  test(
-    "a retried write reports OUTCOME_UNKNOWN and is not reapplied after the cluster is booted from a backup",
-    gate,
-    async () => {
-      const node = (await startCluster(["bun"])).node(1);
-      const { db, proxy } = await interrupted(node);
-      await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
-      proxy.between = async () => {
-        const body = await backupOf(node);
-        await node.kill();
-        node.wipe();
-        await node.start();
-        expect((await ask(node, "/boot", { method: "POST", body })).status).toBe(200);
-      };
-      const error = await db.query(bump).catch((reason) => reason);
-      expect(error).toMatchObject(unknown);
-      await expect(db.query(bump, { key: error.key })).rejects.toMatchObject({ ...unknown, key: error.key });
-      expect(await db.query(bump)).toEqual([{ n: 2 }]);
-    },
-  );
+  test("a retried write reports OUTCOME_UNKNOWN and is not reapplied after the cluster is booted from a backup", async () => {
+    const node = (await startCluster(["bun"])).node(1);
+    const { db, proxy } = await interrupted(node);
+    await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
+    proxy.between = async () => {
+      const body = await backupOf(node);
+      await node.kill();
+      node.wipe();
+      await node.start();
+      expect((await ask(node, "/boot", { method: "POST", body })).status).toBe(200);
+    };
+    const error = await db.query(bump).catch((reason) => reason);
+    expect(error).toMatchObject(unknown);
+    await expect(db.query(bump, { key: error.key })).rejects.toMatchObject({ ...unknown, key: error.key });
+    expect(await db.query(bump)).toEqual([{ n: 2 }]);
+  });
 
-  test("a client that waits for a lock acquires it after the cluster is wiped and recreated", gate, async () => {
+  test("a client that waits for a lock acquires it after the cluster is wiped and recreated", async () => {
     const node = (await startCluster(["bun"])).node(1);
     const [holder, standby] = [await open({ url: node.url }), await open({ url: node.url })];
     onTestFinished(() => standby.close());
@@ -276,27 +250,22 @@ describe("duplicate delivery of a client's write", () => {
     await holder.close();
   });
 
-  test(
-    "a write is not reapplied when an older client sends error.key as an ordinary Idempotency-Key",
-    gate,
-    async () => {
-      const node = (await startCluster(["node"])).node(1);
-      const { db, proxy } = await interrupted(node);
-      await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
-      Object.assign(proxy, { isLost: true, between: async () => undefined });
-      const { key } = await db.query(bump).catch((reason) => reason);
-      const headers = { "content-type": "application/json", "idempotency-key": key };
-      expect((await ask(node, "/db/execute", { method: "POST", headers, body: JSON.stringify([bump]) })).status).toBe(
-        422,
-      );
-      expect(await db.query(bump, { key })).toEqual([{ n: 1 }]);
-      expect(await numberOf(node, "SELECT n FROM counter")).toBe(1);
-    },
-  );
+  test("a write is not reapplied when an older client sends error.key as an ordinary Idempotency-Key", async () => {
+    const node = (await startCluster(["node"])).node(1);
+    const { db, proxy } = await interrupted(node);
+    await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
+    Object.assign(proxy, { isLost: true, between: async () => undefined });
+    const { key } = await db.query(bump).catch((reason) => reason);
+    const headers = { "content-type": "application/json", "idempotency-key": key };
+    expect((await ask(node, "/db/execute", { method: "POST", headers, body: JSON.stringify([bump]) })).status).toBe(
+      422,
+    );
+    expect(await db.query(bump, { key })).toEqual([{ n: 1 }]);
+    expect(await numberOf(node, "SELECT n FROM counter")).toBe(1);
+  });
 
   test.each(["", "&fmt=sql"])(
     "a retry with error.key reports OUTCOME_UNKNOWN after a load (%s) has moved or undone the write",
-    gate,
     async (format) => {
       const node = (await startCluster(["node"])).node(1);
       const { db, proxy } = await interrupted(node);

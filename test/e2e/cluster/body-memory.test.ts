@@ -83,7 +83,7 @@ describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 Mi
     return cluster;
   }
 
-  test("loading a 200 MiB SQL script keeps only one copy of it in each node's memory", { tags: "gate" }, async () => {
+  test("loading a 200 MiB SQL script keeps only one copy of it in each node's memory", async () => {
     const [cluster, file] = [await start(), script()];
     for (const route of isFullTier ? routes : routes.filter((_, at) => at % 3 === 0))
       await send(cluster, "/db/load?", file, route);

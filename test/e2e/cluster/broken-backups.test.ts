@@ -46,9 +46,7 @@ function expectOutcomes({ server }: MemberProcess, ...outcomes: readonly string[
   return eventually(() => expect(found()).toEqual(outcomes));
 }
 
-test("the audit log records outcome=ok only for a backup that was downloaded completely", {
-  tags: "gate",
-}, async () => {
+test("the audit log records outcome=ok only for a backup that was downloaded completely", async () => {
   const [leader, follower] = await filledCluster();
   const complete = await beginBackup(follower);
   for (const node of [leader, follower]) await expectOutcomes(node, "started");
@@ -78,7 +76,7 @@ test("a forwarded backup is aborted on both nodes when an endless query starves 
   await finish(await beginBackup(follower));
 });
 
-test("a backup completes while an endless query runs on a node with -readers=1", { tags: "gate" }, async () => {
+test("a backup completes while an endless query runs on a node with -readers=1", async () => {
   const [leader] = await filledCluster(["-readers=1"]);
   const body = await beginBackup(leader);
   const stop = await beginEndlessQuery(leader);

@@ -24,9 +24,7 @@ async function insertRows(cluster: ClusterProcess, from: number, count: number):
   return ids;
 }
 
-test("a change stream and a webhook miss no change when nodes die or the webhook's receiver fails", {
-  tags: "gate",
-}, async () => {
+test("a change stream and a webhook miss no change when nodes die or the webhook's receiver fails", async () => {
   const receiver = await WebhookReceiver.start();
   const config = JSON.stringify({
     endpoint: receiver.url,

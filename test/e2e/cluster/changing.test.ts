@@ -32,9 +32,7 @@ const remove = (node: MemberProcess, id: string): Promise<Answer> =>
 describe("read replicas", () => {
   const shared = sharedCluster(["node", "bun"], rather);
 
-  test("a read replica joins as a non-voter, serves reads, and forwards writes to the leader", {
-    tags: "gate",
-  }, async () => {
+  test("a read replica joins as a non-voter, serves reads, and forwards writes to the leader", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     await write(leader, table, insert);

@@ -62,9 +62,7 @@ async function untilOnSocket(proxy: { readonly posts: number }, tx: Transaction)
   }
 }
 
-test("the client upgrades a transaction to a WebSocket, and COMMIT applies once if that socket drops", {
-  tags: "gate",
-}, async () => {
+test("the client upgrades a transaction to a WebSocket, and COMMIT applies once if that socket drops", async () => {
   const node = shared.cluster.node(1);
   const proxy = await proxyTo(node);
   const db = await opened({ url: [proxy.url, node.url] });
@@ -76,9 +74,7 @@ test("the client upgrades a transaction to a WebSocket, and COMMIT applies once 
   expect(await stored(db)).toBe(1);
 });
 
-test("a parallel transaction retries after a conflict, and takes the write lock after three conflicts", {
-  tags: "gate",
-}, async () => {
+test("a parallel transaction retries after a conflict, and takes the write lock after three conflicts", async () => {
   const db = await opened({ url: shared.cluster.node(1).url });
   let [runs, other]: [number, Promise<unknown> | null] = [0, null];
   const double = async (tx: Transaction): Promise<number> => {

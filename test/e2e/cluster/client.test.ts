@@ -3,9 +3,7 @@ import { open } from "../../../src/runtime/web/client.ts";
 import { startCluster, threeNodes } from "../../support/cluster-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 
-test("a client that knows only the leader's URL survives its death without errors, duplicates or missed changes", {
-  tags: "gate",
-}, async () => {
+test("a client that knows only the leader's URL survives its death without errors, duplicates or missed changes", async () => {
   const cluster = await startCluster(threeNodes, longRaftTimeouts);
   const leader = await cluster.leader();
   const db = await open({ url: leader.url, schema: "CREATE TABLE foo(n, place)" });

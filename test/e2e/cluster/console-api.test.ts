@@ -32,9 +32,7 @@ async function follow(url: string): Promise<Event[]> {
 describe("the console's HTTP endpoints", () => {
   const shared = sharedCluster(["node", "bun", "deno"]);
 
-  test("/db/tables lists the tables, and estimates the row counts that it can't compute in time", {
-    tags: "gate",
-  }, async () => {
+  test("/db/tables lists the tables, and estimates the row counts that it can't compute in time", async () => {
     const node = await shared.cluster.follower();
     await write(
       node,

@@ -45,7 +45,7 @@ describe("a cluster with credentials", () => {
     await shared.cluster.formUp();
   });
 
-  test("a node can join only with a -join-as user that has the permission for its role", { tags: "gate" }, async () => {
+  test("a node can join only with a -join-as user that has the permission for its role", async () => {
     const first = nodeOf(1);
     const through = ["-join", first.raftAddress, "-join-attempts", "1"];
     const nobody = await refusedStart(await add("node", ""), through);

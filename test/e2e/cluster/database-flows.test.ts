@@ -103,9 +103,7 @@ function fileOf(sql: string): Buffer {
   return readFileSync(path);
 }
 
-test("a transaction blocks only its own named database, and survives copies and writes to other databases", {
-  tags: "gate",
-}, async () => {
+test("a transaction blocks only its own named database, and survives copies and writes to other databases", async () => {
   await create("ada", "bob");
   expect(await run("", table, "INSERT INTO t VALUES(1, 100)")).toEqual([]);
   const [ada, first] = [await begin("ada"), await begin("", "deferred")];

@@ -21,9 +21,7 @@ async function as(user: string, node: MemberProcess, request: string, body?: unk
   return `${status} ${text.trim()}`;
 }
 
-test("named databases work through followers, confine a user to one database, and survive SIGKILL", {
-  tags: "gate",
-}, async () => {
+test("named databases work through followers, confine a user to one database, and survive SIGKILL", async () => {
   const file = join(workspace(), "users");
   writeFileSync(file, JSON.stringify(users));
   const cluster = await startCluster(["bun", "bun", "bun"], ["-auth", file, ...longRaftTimeouts]);

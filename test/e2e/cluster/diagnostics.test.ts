@@ -14,9 +14,7 @@ async function samplesOf(node: MemberProcess, start: string): Promise<Readonly<R
   return Object.fromEntries(lines.map((line) => [line.slice(0, line.lastIndexOf(" ")), Number(line.split(" ").pop())]));
 }
 
-test("/status, /nodes, /readyz and /metrics report each node's role, and the loss of the leader", {
-  tags: "gate",
-}, async () => {
+test("/status, /nodes, /readyz and /metrics report each node's role, and the loss of the leader", async () => {
   const cluster = await idleCluster(["node", "bun", "deno"], longRaftTimeouts);
   const [leader, follower, replica] = cluster.nodes;
   if (leader === undefined || follower === undefined || replica === undefined) throw new Error("three nodes");

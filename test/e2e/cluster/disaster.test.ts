@@ -20,9 +20,7 @@ const loadMs = 6_000;
 const lagMsMax = 1_200;
 const lostMsMax = 2_000;
 
-test("after all nodes and disks are lost under load, -restore-from recovers all but the last two seconds", {
-  tags: "gate",
-}, async () => {
+test("after all nodes and disks are lost under load, -restore-from recovers all but the last two seconds", async () => {
   const url = `file://${join(workspace(), "replica")}`;
   const old = await startCluster(threeNodes, ["-replicate", url, ...longRaftTimeouts]);
   const leader = await old.leader();

@@ -83,7 +83,6 @@ describe("automatic node discovery, through a registered leader", () => {
   ] as const;
   test.each(registries.filter(([mode]) => hasEtcd || mode !== "etcd-kv"))(
     "three nodes that start together with -disco-mode %s form one cluster",
-    { tags: "gate" },
     async (mode, start) => {
       vi.stubEnv("DISCO_TOKEN", "secret");
       const settings = JSON.stringify(await start());

@@ -49,9 +49,9 @@ async function metric(node: MemberProcess, name: string): Promise<number> {
 
 const stalled = /^503 \[\+\]disk stalled: /;
 
-test("a leader whose disk hangs is replaced, reports the stall in /readyz, and catches up afterwards", {
-  tags: "gate",
-}, async ({ skip }) => {
+test("a leader whose disk hangs is replaced, reports the stall in /readyz, and catches up afterwards", async ({
+  skip,
+}) => {
   const { cluster, leader, follower } = await clusterWithTable();
   const resume = await hang(leader, skip);
   const sinceMs = performance.now();
@@ -109,7 +109,7 @@ test("a long-running statement causes no election, and is not reported as a hung
   expect(await leader.view()).toMatchObject({ state: "Leader", term });
 });
 
-test("a joining read replica is not ready before its membership is on its disk", { tags: "gate" }, async ({ skip }) => {
+test("a joining read replica is not ready before its membership is on its disk", async ({ skip }) => {
   if (spawnSync("strace", ["--trace=none", "true"]).status !== 0) skip("strace can't trace a node");
   const cluster = await startCluster(["bun"]);
   const leader = cluster.node(1);
@@ -122,9 +122,7 @@ test("a joining read replica is not ready before its membership is on its disk",
   expect(await metric(replica, "quolite_raft_last_index")).toBeGreaterThan(before);
 });
 
-test("a follower without disk space for the leader's snapshot is not ready until space is freed", {
-  tags: "gate",
-}, async ({ skip }) => {
+test("a follower without disk space for the leader's snapshot is not ready until space is freed", async ({ skip }) => {
   const cluster = await idleCluster(["bun", "bun"], ["-raft-log-segment", "1048576"]);
   const [leader, replica] = [cluster.node(1), cluster.node(2)];
   const disk = SmallDisk.mount(replica.dir) ?? skip("only root can mount a small disk");

@@ -28,9 +28,7 @@ async function changesUntil(node: MemberProcess, search: string, text: string): 
   return read;
 }
 
-test("/erase removes a dropped database from every node's files, and other databases keep their change history", {
-  tags: "gate",
-}, async () => {
+test("/erase removes a dropped database from every node's files, and other databases keep their change history", async () => {
   const cluster = await startCluster(["bun", "node", "deno"], longRaftTimeouts);
   const [leader, absent] = [await cluster.leader(), await cluster.follower()];
   const write = (name: string, word: string, bytes = 10): Promise<string> =>

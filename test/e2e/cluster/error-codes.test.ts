@@ -1,4 +1,3 @@
-// @module-tag gate
 import { expect, test } from "vitest";
 import { startCluster, write } from "../../support/cluster-fixture.ts";
 

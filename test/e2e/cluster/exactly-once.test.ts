@@ -76,9 +76,7 @@ async function expectOnce(node: MemberProcess, { answers }: Writers): Promise<vo
     if (isDone(answer)) expect(answer, name).toContain(`"values":[[${rows.get(name)},"${name}"]]`);
 }
 
-test("writes through followers succeed exactly once while the leader is killed repeatedly", {
-  tags: "gate",
-}, async () => {
+test("writes through followers succeed exactly once while the leader is killed repeatedly", async () => {
   const cluster = await startCluster(threeNodes, longRaftTimeouts);
   await write(await cluster.leader(), table);
   for (let round = 0; round < 3; round++) {

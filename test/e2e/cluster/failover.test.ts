@@ -24,7 +24,7 @@ describe("leader failover under write load", () => {
     return found;
   }
 
-  test("writes resume before the election timeout when the leader's process is killed", { tags: "gate" }, async () => {
+  test("writes resume before the election timeout when the leader's process is killed", async () => {
     const { cluster } = shared;
     const found = await gaps("kill");
     // The best run counts, because another job on the machine may take the processor for a second.

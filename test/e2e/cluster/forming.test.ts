@@ -23,7 +23,7 @@ const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
 
 describe("forming a cluster", () => {
-  test("one node bootstraps a cluster, two join it, and every node serves requests", { tags: "gate" }, async () => {
+  test("one node bootstraps a cluster, two join it, and every node serves requests", async () => {
     const cluster = await startCluster();
     const { nodes } = cluster;
     await write(cluster.node(1), table);

@@ -23,9 +23,7 @@ const count = "SELECT count(*) FROM foo";
 describe("requests that need the leader", () => {
   const shared = sharedCluster(threeNodes, longRaftTimeouts);
 
-  test("a follower forwards a request to the leader, and the response names the node that served it", {
-    tags: "gate",
-  }, async () => {
+  test("a follower forwards a request to the leader, and the response names the node that served it", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     const follower = await cluster.follower();

@@ -52,7 +52,6 @@ function shownBy({ ports }: MemberProcess): Promise<readonly [commonName: string
 
 describe.each(runtimesFor("bun"))("HTTPS for clients on %s", (runtime) => {
   test("HTTPS verifies client certificates, reloads a renewed certificate, and is advertised to peers", {
-    tags: "gate",
     // Deno before 2.8 refuses -http-verify-client, which old-deno.test.ts checks.
     skip: runtime === "deno" && usesOldestRuntimes,
   }, async () => {

@@ -21,7 +21,6 @@ async function post(node: { url: string }, path: string, body: unknown, key: str
 
 describe("Idempotency-Key", () => {
   const shared = sharedCluster(["node", "bun", "deno"]);
-  const gate = { tags: "gate" };
   const count = async (query = "") => numberOf(await shared.cluster.leader(), "SELECT n FROM counter", query);
   const roles = async () => {
     const leader = await shared.cluster.leader();
@@ -44,7 +43,6 @@ describe("Idempotency-Key", () => {
     ["/v3/cursor", { batch: { steps: [{ stmt: { sql: bump } }] } }],
   ])(
     "a request to %s with an Idempotency-Key runs once, however many duplicates reach the nodes",
-    gate,
     async (path, body) => {
       const query = path.includes("acme") ? "?db=acme" : "";
       const before = await count(query);
@@ -56,78 +54,69 @@ describe("Idempotency-Key", () => {
     },
   );
 
-  test(
-    "an invalid or reused idempotency key is rejected with a clear error, and nothing is written",
-    gate,
-    async () => {
-      const { leader, follower } = await roles();
-      const numbered = (seq: string) => ({ "idempotency-key": "numbered", "idempotency-seq": seq });
-      await post(leader, "/db/execute", [bump], "used");
-      await post(leader, "/db/execute", [bump], numbered("5"));
-      const before = await count();
-      const { tx } = JSON.parse((await post(leader, "/db/transaction?mode=readonly", {})).text);
-      for (const [path, body, key, status, message] of [
-        ["/db/execute", [bump, bump], "used", 422, "other statements"],
-        ["/db/execute?pretty", [bump], "used", 422, "or options"],
-        ["/v1/execute", { stmt: { sql: bump } }, "used", 422, "IDEMPOTENCY_KEY_REUSED"],
-        ["/db/execute", [bump], numbered("4"), 409, "at least 5 for this idempotency key, found 4"],
-        ["/db/execute", [bump], numbered("-1"), 400, "whole number"],
-        ["/db/execute", [bump], { "idempotency-seq": "1" }, 400, "needs the header"],
-        ["/db/execute", { once: [""], request: [bump] }, {}, 400, "1 to 255"],
-        [`/db/execute?tx=${tx}&seq=1`, { once: ["new"], request: [bump] }, {}, 400, "with tx"],
-        [
-          "/v2/pipeline",
-          { once: ["new"], request: { requests: [stmt(bump), stmt("BEGIN")] } },
-          {},
-          501,
-          "transaction open",
-        ],
-        ["/db/execute", { once: [7], request: [bump] }, {}, 400, "expected"],
-      ] as const)
-        for (const node of [leader, follower])
-          expect(await post(node, path, body, key), path).toMatchObject({
-            status,
-            text: expect.stringContaining(message),
-          });
-      await post(leader, `/db/transaction/rollback?tx=${tx}&seq=1`, {});
-      expect(await count()).toBe(before);
-    },
-  );
-
-  test(
-    "a request that can't honour an Idempotency-Key runs without it, and the response omits the header",
-    gate,
-    async () => {
-      const { leader, follower } = await roles();
-      for (const node of [leader, follower]) {
-        const before = await count();
-        const { tx } = JSON.parse((await post(node, "/db/transaction", {})).text);
-        const inTransaction = await post(node, `/db/execute?tx=${tx}&seq=1`, [bump], "ignored");
-        await post(node, `/db/transaction/commit?tx=${tx}&seq=2`, {}, "ignored");
-        const load = await fetch(`${node.url}/db/load`, {
-          method: "POST",
-          headers: { "idempotency-key": "k" },
-          body: bump,
+  test("an invalid or reused idempotency key is rejected with a clear error, and nothing is written", async () => {
+    const { leader, follower } = await roles();
+    const numbered = (seq: string) => ({ "idempotency-key": "numbered", "idempotency-seq": seq });
+    await post(leader, "/db/execute", [bump], "used");
+    await post(leader, "/db/execute", [bump], numbered("5"));
+    const before = await count();
+    const { tx } = JSON.parse((await post(leader, "/db/transaction?mode=readonly", {})).text);
+    for (const [path, body, key, status, message] of [
+      ["/db/execute", [bump, bump], "used", 422, "other statements"],
+      ["/db/execute?pretty", [bump], "used", 422, "or options"],
+      ["/v1/execute", { stmt: { sql: bump } }, "used", 422, "IDEMPOTENCY_KEY_REUSED"],
+      ["/db/execute", [bump], numbered("4"), 409, "at least 5 for this idempotency key, found 4"],
+      ["/db/execute", [bump], numbered("-1"), 400, "whole number"],
+      ["/db/execute", [bump], { "idempotency-seq": "1" }, 400, "needs the header"],
+      ["/db/execute", { once: [""], request: [bump] }, {}, 400, "1 to 255"],
+      [`/db/execute?tx=${tx}&seq=1`, { once: ["new"], request: [bump] }, {}, 400, "with tx"],
+      [
+        "/v2/pipeline",
+        { once: ["new"], request: { requests: [stmt(bump), stmt("BEGIN")] } },
+        {},
+        501,
+        "transaction open",
+      ],
+      ["/db/execute", { once: [7], request: [bump] }, {}, 400, "expected"],
+    ] as const)
+      for (const node of [leader, follower])
+        expect(await post(node, path, body, key), path).toMatchObject({
+          status,
+          text: expect.stringContaining(message),
         });
-        const temporary = [stmt(bump), stmt("CREATE TEMP TABLE s(x)"), { type: "close" }];
-        const answers = [
-          inTransaction,
-          { status: load.status, key: load.headers.get("idempotency-key") },
-          await post(node, "/db/execute", [bump], ""),
-          await post(node, "/db/execute", [bump], "x".repeat(4097)),
-          await post(node, "/db/execute?queue&wait", [bump], "ignored"),
-          await post(node, "/v2/pipeline", { requests: temporary }, "ignored"),
-        ];
-        for (const answer of answers) expect(answer).toMatchObject({ status: 200, key: null });
-        expect(await count()).toBe(before + answers.length);
-        expect(node.server.output).toContain("an idempotency key is ignored with queue");
-      }
-    },
-  );
+    await post(leader, `/db/transaction/rollback?tx=${tx}&seq=1`, {});
+    expect(await count()).toBe(before);
+  });
+
+  test("a request that can't honour an Idempotency-Key runs without it, and the response omits the header", async () => {
+    const { leader, follower } = await roles();
+    for (const node of [leader, follower]) {
+      const before = await count();
+      const { tx } = JSON.parse((await post(node, "/db/transaction", {})).text);
+      const inTransaction = await post(node, `/db/execute?tx=${tx}&seq=1`, [bump], "ignored");
+      await post(node, `/db/transaction/commit?tx=${tx}&seq=2`, {}, "ignored");
+      const load = await fetch(`${node.url}/db/load`, {
+        method: "POST",
+        headers: { "idempotency-key": "k" },
+        body: bump,
+      });
+      const temporary = [stmt(bump), stmt("CREATE TEMP TABLE s(x)"), { type: "close" }];
+      const answers = [
+        inTransaction,
+        { status: load.status, key: load.headers.get("idempotency-key") },
+        await post(node, "/db/execute", [bump], ""),
+        await post(node, "/db/execute", [bump], "x".repeat(4097)),
+        await post(node, "/db/execute?queue&wait", [bump], "ignored"),
+        await post(node, "/v2/pipeline", { requests: temporary }, "ignored"),
+      ];
+      for (const answer of answers) expect(answer).toMatchObject({ status: 200, key: null });
+      expect(await count()).toBe(before + answers.length);
+      expect(node.server.output).toContain("an idempotency key is ignored with queue");
+    }
+  });
 
   test.each(["é", "x".repeat(300)])(
     "a non-ASCII or very long idempotency key deduplicates requests (case %#)",
-    gate,
     async (key) => {
       const { follower } = await roles();
       await post(follower, "/db/execute", [bump], key);
@@ -137,7 +126,6 @@ describe("Idempotency-Key", () => {
 
   test.each([["small", 3], ...(isFullTier ? [["staged", 5000] as [string, number]] : [])])(
     "a %s import with an idempotency key is applied once, and a failed import doesn't consume the key",
-    gate,
     async (table, rows) => {
       const { leader, follower } = await roles();
       const file = `n,text\n${Array.from({ length: rows }, (_, at) => `${at},${"x".repeat(1000)}\n`).join("")}`;
@@ -158,7 +146,7 @@ describe("Idempotency-Key", () => {
     },
   );
 
-  test("a write that exceeded a size or time limit can be retried with the same idempotency key", gate, async () => {
+  test("a write that exceeded a size or time limit can be retried with the same idempotency key", async () => {
     const { leader, follower } = await roles();
     await post(leader, "/databases/limited", { limits: { bytes_max: 65536, timeout_ms: 50 } });
     await post(leader, "/db/execute?db=limited", ["CREATE TABLE t(x)"]);
@@ -194,7 +182,6 @@ describe("Idempotency-Key", () => {
     ["a dump that fails", "", "BEGIN; DROP TABLE t; CREATE TABLE t(x; COMMIT;", true],
   ])(
     "after loading %s, an idempotency key is replayed only if its write still exists",
-    gate,
     async (_, before, body, isKept) => {
       const { leader, follower } = await roles();
       const db = crypto.randomUUID();
@@ -209,7 +196,7 @@ describe("Idempotency-Key", () => {
     },
   );
 
-  test("a load that creates no table keeps the idempotency keys of a database without tables", gate, async () => {
+  test("a load that creates no table keeps the idempotency keys of a database without tables", async () => {
     const { leader } = await roles();
     await post(leader, "/databases/bare", undefined);
     const send = () => post(leader, "/db/execute?db=bare", ["CREATE VIEW v AS SELECT 1"], "key");
@@ -218,7 +205,7 @@ describe("Idempotency-Key", () => {
     expect(await send()).toMatchObject({ isReplayed: true });
   });
 
-  test("/db/import ignores a ?once parameter that is not a valid idempotency key, as 0.2.0 did", gate, async () => {
+  test("/db/import ignores a ?once parameter that is not a valid idempotency key, as 0.2.0 did", async () => {
     const { leader } = await roles();
     const values = ["", "7", "true", '[""]', '["k",-1]'];
     for (const value of values)
@@ -226,7 +213,7 @@ describe("Idempotency-Key", () => {
     expect(await numberOf(leader, "SELECT count(*) FROM unkeyed")).toBe(values.length);
   });
 
-  test("a backup's schema can be loaded as SQL even though it includes the idempotency key table", gate, async () => {
+  test("a backup's schema can be loaded as SQL even though it includes the idempotency key table", async () => {
     const { leader } = await roles();
     const path = join(workspace(), "backup.sqlite");
     writeFileSync(path, Buffer.from(await (await fetch(`${leader.url}/db/backup`)).arrayBuffer()));
@@ -237,7 +224,7 @@ describe("Idempotency-Key", () => {
     expect((await ask(leader, "/db/load?db=schema", { method: "POST", body })).text).not.toContain("error");
   });
 
-  test("reads and the requests of an open libSQL transaction ignore Idempotency-Key", gate, async () => {
+  test("reads and the requests of an open libSQL transaction ignore Idempotency-Key", async () => {
     const { follower } = await roles();
     for (const path of ["/db/query", "/db/request", "/db/request?level=strong"]) {
       const read = () => post(follower, path, ["SELECT random()"], "read");
@@ -249,51 +236,43 @@ describe("Idempotency-Key", () => {
     expect(await count()).toBe(before + 1);
   });
 
-  test(
-    "the idempotency key table is hidden from listings, dumps and change streams, and is read-only",
-    gate,
-    async () => {
-      const { leader } = await roles();
-      await post(leader, "/databases/fresh", undefined);
-      await post(leader, "/db/execute?db=fresh", ["CREATE TABLE counter AS SELECT 0 AS n"]);
-      for (const query of ["", "db=fresh"]) {
-        const changes = await fetch(`${leader.url}/db/changes?${query}`);
-        await post(leader, `/db/execute?${query}`, { once: ["é\n", 1], request: [bump] });
-        await post(leader, `/db/execute?${query}`, ["CREATE TABLE last_change(x)"], "last");
-        let events = "";
-        for await (const text of changes.body?.pipeThrough(new TextDecoderStream()) ?? []) {
-          events += text;
-          if (events.includes("last_change")) break;
-        }
-        expect(events).toMatch(/^(?!.*sqlite_requests).*UPDATE/s);
-        for (const path of [
-          "/db/tables?",
-          "/db/backup?fmt=sql&",
-          "/db/query?q=SELECT+*+FROM+sqlite_master&",
-          "/db/query?q=PRAGMA+table_list&",
-        ])
-          expect((await ask(leader, path + query)).text).toMatch(/^(?!.*sqlite_requests).*counter/s);
-        for (const sql of ["DELETE FROM sqlite_requests", "DROP TABLE sqlite_requests"])
-          expect((await post(leader, `/db/execute?${query}`, [sql])).text).toContain("may not be");
+  test("the idempotency key table is hidden from listings, dumps and change streams, and is read-only", async () => {
+    const { leader } = await roles();
+    await post(leader, "/databases/fresh", undefined);
+    await post(leader, "/db/execute?db=fresh", ["CREATE TABLE counter AS SELECT 0 AS n"]);
+    for (const query of ["", "db=fresh"]) {
+      const changes = await fetch(`${leader.url}/db/changes?${query}`);
+      await post(leader, `/db/execute?${query}`, { once: ["é\n", 1], request: [bump] });
+      await post(leader, `/db/execute?${query}`, ["CREATE TABLE last_change(x)"], "last");
+      let events = "";
+      for await (const text of changes.body?.pipeThrough(new TextDecoderStream()) ?? []) {
+        events += text;
+        if (events.includes("last_change")) break;
       }
-    },
-  );
+      expect(events).toMatch(/^(?!.*sqlite_requests).*UPDATE/s);
+      for (const path of [
+        "/db/tables?",
+        "/db/backup?fmt=sql&",
+        "/db/query?q=SELECT+*+FROM+sqlite_master&",
+        "/db/query?q=PRAGMA+table_list&",
+      ])
+        expect((await ask(leader, path + query)).text).toMatch(/^(?!.*sqlite_requests).*counter/s);
+      for (const sql of ["DELETE FROM sqlite_requests", "DROP TABLE sqlite_requests"])
+        expect((await post(leader, `/db/execute?${query}`, [sql])).text).toContain("may not be");
+    }
+  });
 
-  test(
-    "a write is rejected as a whole if the database's quota leaves no space for its idempotency key",
-    gate,
-    async () => {
-      const { leader } = await roles();
-      const fillers = Array.from({ length: 14 }, (_, at) => `CREATE TABLE t${at}(x)`);
-      await post(leader, "/databases/full", { limits: { bytes_max: 16 * 4096 } });
-      await post(leader, "/db/execute?db=full", ["CREATE TABLE counter AS SELECT 0 AS n", ...fillers]);
-      const refused = await post(leader, "/db/execute?db=full", [bump], "key");
-      expect(refused).toMatchObject({ status: 501, text: expect.stringContaining("is full") });
-      expect(await count("?db=full")).toBe(0);
-    },
-  );
+  test("a write is rejected as a whole if the database's quota leaves no space for its idempotency key", async () => {
+    const { leader } = await roles();
+    const fillers = Array.from({ length: 14 }, (_, at) => `CREATE TABLE t${at}(x)`);
+    await post(leader, "/databases/full", { limits: { bytes_max: 16 * 4096 } });
+    await post(leader, "/db/execute?db=full", ["CREATE TABLE counter AS SELECT 0 AS n", ...fillers]);
+    const refused = await post(leader, "/db/execute?db=full", [bump], "key");
+    expect(refused).toMatchObject({ status: 501, text: expect.stringContaining("is full") });
+    expect(await count("?db=full")).toBe(0);
+  });
 
-  test("/db/load rejects a file in which a view has the name of the idempotency key table", gate, async () => {
+  test("/db/load rejects a file in which a view has the name of the idempotency key table", async () => {
     const path = join(workspace(), "view.sqlite");
     const file = new DatabaseSync(path);
     file.exec("CREATE VIEW zqlite_requests AS WITH c(key) AS (SELECT 1 UNION ALL SELECT 1 FROM c) SELECT * FROM c");
@@ -303,29 +282,25 @@ describe("Idempotency-Key", () => {
     expect(refused).toMatchObject({ status: 400, text: expect.stringContaining("sqlite_requests is not the one") });
   });
 
-  test(
-    "VACUUM gives databases of different sizes identical schemas again, and keeps their idempotency keys",
-    gate,
-    async () => {
-      const { leader } = await roles();
-      const tenants = ["small", "large"];
-      const inEach = (path: string, sql: string, key?: string) =>
-        Promise.all(tenants.map((name) => post(leader, `${path}?db=${name}`, [sql], key)));
-      const schemaCount = async () =>
-        new Set((await inEach("/db/query", `SELECT * FROM ${wholeSchema}`)).map(({ text }) => text)).size;
-      for (const [at, name] of tenants.entries()) {
-        await post(leader, `/databases/${name}`, undefined);
-        await post(leader, `/db/execute?db=${name}`, [`CREATE TABLE counter AS SELECT 0 n, zeroblob(${at * 9000}) b`]);
-      }
-      await inEach("/db/execute", bump, "first");
-      expect(await schemaCount()).toBe(2);
-      await inEach("/db/execute", "VACUUM");
-      expect(await schemaCount()).toBe(1);
-      expect(await inEach("/db/execute", bump, "first")).toMatchObject([{ isReplayed: true }, { isReplayed: true }]);
-    },
-  );
+  test("VACUUM gives databases of different sizes identical schemas again, and keeps their idempotency keys", async () => {
+    const { leader } = await roles();
+    const tenants = ["small", "large"];
+    const inEach = (path: string, sql: string, key?: string) =>
+      Promise.all(tenants.map((name) => post(leader, `${path}?db=${name}`, [sql], key)));
+    const schemaCount = async () =>
+      new Set((await inEach("/db/query", `SELECT * FROM ${wholeSchema}`)).map(({ text }) => text)).size;
+    for (const [at, name] of tenants.entries()) {
+      await post(leader, `/databases/${name}`, undefined);
+      await post(leader, `/db/execute?db=${name}`, [`CREATE TABLE counter AS SELECT 0 n, zeroblob(${at * 9000}) b`]);
+    }
+    await inEach("/db/execute", bump, "first");
+    expect(await schemaCount()).toBe(2);
+    await inEach("/db/execute", "VACUUM");
+    expect(await schemaCount()).toBe(1);
+    expect(await inEach("/db/execute", bump, "first")).toMatchObject([{ isReplayed: true }, { isReplayed: true }]);
+  });
 
-  test("the CORS preflight allows the Idempotency-Key and Idempotency-Seq headers", gate, async () => {
+  test("the CORS preflight allows the Idempotency-Key and Idempotency-Seq headers", async () => {
     const init = { method: "OPTIONS", headers: { "access-control-request-headers": "idempotency-key" } };
     const { headers } = await fetch(`${(await roles()).leader.url}/db/execute`, init);
     expect(headers.get("access-control-allow-headers")).toMatch(/Authorization.*Idempotency-Key, Idempotency-Seq/);

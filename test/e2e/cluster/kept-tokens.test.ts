@@ -23,7 +23,6 @@ writeFileSync(
   ]),
 );
 const flags = ["-cluster-key", keyFile, "-auth", usersFile];
-const gate = { tags: "gate" };
 
 type Node = { url: string };
 
@@ -65,59 +64,50 @@ describe("access tokens", () => {
   const expectAll = (secret: string, status: number, query = "") =>
     expect.poll(() => statuses(secret, query)).toEqual([status, status, status]);
 
-  test(
-    "an access token works on every node at once, with only its permissions, until it is revoked",
-    gate,
-    async () => {
-      const node = await follower();
-      const secret = await create(node, "app");
-      expect(await statuses(secret)).toEqual([200, 200, 200]);
-      expect([await statusOf(node, `app:${secret}`), await statusOf(node, `ada:${secret}`)]).toEqual([200, 401]);
-      expect((await call(node, "POST /db/execute", ["CREATE TABLE t(x)"], secret)).text).toBe('{"results":[{}]}');
-      expect((await call(node, "POST /db/execute", ["DELETE FROM sqlite_tokens"], secret)).text).toContain(
-        "may not be modified",
-      );
-      expect((await call(node, "GET /tokens", undefined, secret)).status).toBe(401);
-      expect((await call(node, "GET /db/backup?fmt=sql")).text).toMatch(/^(?!.*sqlite_tokens).*TABLE t/s);
-      const { dir } = await shared.cluster.leader();
-      for (const entry of readdirSync(dir, { recursive: true, withFileTypes: true }))
-        if (entry.isFile())
-          expect(readFileSync(join(entry.parentPath, entry.name)).includes(secret.slice(4))).toBe(false);
-      expect((await call(node, "DELETE /tokens/app")).status).toBe(200);
-      await expectAll(secret, 401);
-      const query = await call(node, "POST /db/query", ["SELECT 1"], secret);
-      const hrana = await call(node, "POST /v1/execute", { stmt: { sql: "SELECT 1" } }, secret);
-      for (const { text } of [query, hrana]) expect(text).toContain("the token is unknown, expired or withdrawn");
-      expect(shared.cluster.output).not.toMatch(/ql[atnk]_[0-9a-f]{8}/);
-    },
-  );
+  test("an access token works on every node at once, with only its permissions, until it is revoked", async () => {
+    const node = await follower();
+    const secret = await create(node, "app");
+    expect(await statuses(secret)).toEqual([200, 200, 200]);
+    expect([await statusOf(node, `app:${secret}`), await statusOf(node, `ada:${secret}`)]).toEqual([200, 401]);
+    expect((await call(node, "POST /db/execute", ["CREATE TABLE t(x)"], secret)).text).toBe('{"results":[{}]}');
+    expect((await call(node, "POST /db/execute", ["DELETE FROM sqlite_tokens"], secret)).text).toContain(
+      "may not be modified",
+    );
+    expect((await call(node, "GET /tokens", undefined, secret)).status).toBe(401);
+    expect((await call(node, "GET /db/backup?fmt=sql")).text).toMatch(/^(?!.*sqlite_tokens).*TABLE t/s);
+    const { dir } = await shared.cluster.leader();
+    for (const entry of readdirSync(dir, { recursive: true, withFileTypes: true }))
+      if (entry.isFile())
+        expect(readFileSync(join(entry.parentPath, entry.name)).includes(secret.slice(4))).toBe(false);
+    expect((await call(node, "DELETE /tokens/app")).status).toBe(200);
+    await expectAll(secret, 401);
+    const query = await call(node, "POST /db/query", ["SELECT 1"], secret);
+    const hrana = await call(node, "POST /v1/execute", { stmt: { sql: "SELECT 1" } }, secret);
+    for (const { text } of [query, hrana]) expect(text).toContain("the token is unknown, expired or withdrawn");
+    expect(shared.cluster.output).not.toMatch(/ql[atnk]_[0-9a-f]{8}/);
+  });
 
-  test(
-    "an access token follows its database through a rename, and is deleted when the database is dropped",
-    gate,
-    async () => {
-      const node = await follower();
-      await call(node, "POST /databases/one");
-      const secret = await create(node, "tenant", { db: "one", perms: ["all"] });
-      await create(node, "tenant2", { db: "one" });
-      await expectAll(secret, 200, "&db=one");
-      expect((await call(node, "POST /tokens/more", { perms: ["all"] }, secret)).status).toBe(401);
-      await call(node, "PATCH /databases/one", { name: "two" });
-      await expectAll(secret, 200, "&db=two");
-      await expectAll(secret, 401, "&db=one");
-      expect(JSON.parse((await call(node, "GET /tokens?db=two&limit=1")).text)).toEqual({
-        tokens: [{ name: "tenant", perms: ["all"], db: "two", expires: null, subject: null }],
-        next: "tenant",
-      });
-      await call(node, "DELETE /databases/two");
-      await expectAll(secret, 401);
-      expect((await call(node, "GET /tokens?db=two")).text).toBe('{"tokens":[],"next":null}');
-    },
-  );
+  test("an access token follows its database through a rename, and is deleted when the database is dropped", async () => {
+    const node = await follower();
+    await call(node, "POST /databases/one");
+    const secret = await create(node, "tenant", { db: "one", perms: ["all"] });
+    await create(node, "tenant2", { db: "one" });
+    await expectAll(secret, 200, "&db=one");
+    expect((await call(node, "POST /tokens/more", { perms: ["all"] }, secret)).status).toBe(401);
+    await call(node, "PATCH /databases/one", { name: "two" });
+    await expectAll(secret, 200, "&db=two");
+    await expectAll(secret, 401, "&db=one");
+    expect(JSON.parse((await call(node, "GET /tokens?db=two&limit=1")).text)).toEqual({
+      tokens: [{ name: "tenant", perms: ["all"], db: "two", expires: null, subject: null }],
+      next: "tenant",
+    });
+    await call(node, "DELETE /databases/two");
+    await expectAll(secret, 401);
+    expect((await call(node, "GET /tokens?db=two")).text).toBe('{"tokens":[],"next":null}');
+  });
 
   test.for([0, 1])(
     "a dropped database's token can't access a new database with the same name, with %i serving threads",
-    gate,
     async (threads) => {
       const node =
         threads === 0
@@ -136,7 +126,7 @@ describe("access tokens", () => {
     },
   );
 
-  test("DELETE /tokens with ?db revokes a token only if it is bound to that database", gate, async () => {
+  test("DELETE /tokens with ?db revokes a token only if it is bound to that database", async () => {
     const node = await follower();
     for (const name of ["mine", "yours"]) await call(node, `POST /databases/${name}`);
     const [bound, unbound] = [await create(node, "yours", { db: "yours" }), await create(node, "unbound")];
@@ -152,7 +142,7 @@ describe("access tokens", () => {
     for (const name of ["mine", "yours"]) await call(node, `DELETE /databases/${name}`);
   });
 
-  test("an access token can be revoked even if a user table shadows pragma_table_info", gate, async () => {
+  test("an access token can be revoked even if a user table shadows pragma_table_info", async () => {
     const node = await follower();
     const secret = await create(node, "stubborn");
     await call(node, "POST /db/execute", ["CREATE TABLE pragma_table_info(x)"], secret);
@@ -161,7 +151,7 @@ describe("access tokens", () => {
     expect(status, text).toBe(200);
   });
 
-  test("/db/load rejects a file with a modified definition of the token table", gate, async () => {
+  test("/db/load rejects a file with a modified definition of the token table", async () => {
     const node = await follower();
     await create(node, "loader");
     const file = edited(
@@ -172,7 +162,7 @@ describe("access tokens", () => {
     expect((await call(node, "POST /db/load", file, "ada:pw")).text).toContain("not the one that quolite creates");
   });
 
-  test("/tokens rejects invalid requests with the reason, and changes nothing", gate, async () => {
+  test("/tokens rejects invalid requests with the reason, and changes nothing", async () => {
     const node = await follower();
     const perms = ["query"];
     await create(node, "robot", { subject: "r2" });
@@ -198,7 +188,7 @@ describe("access tokens", () => {
     expect(await call(node, "GET /tokens")).toEqual(before);
   });
 
-  test("loading a backup keeps the current access tokens, and doesn't revive revoked ones", gate, async () => {
+  test("loading a backup keeps the current access tokens, and doesn't revive revoked ones", async () => {
     const node = await follower();
     const withdrawn = await create(node, "withdrawn");
     const other = edited(new Uint8Array(), "PRAGMA page_size=512; PRAGMA auto_vacuum=1; CREATE TABLE u(x)");
@@ -219,7 +209,7 @@ describe("access tokens", () => {
     expect((await call(node, "POST /db/query", ["PRAGMA integrity_check"])).text).toContain('[["ok"]]');
   });
 
-  test("the commands of docs/tokens.md create, use and list an access token", gate, async () => {
+  test("the commands of docs/tokens.md create, use and list an access token", async () => {
     const page = readFileSync(join(import.meta.dirname, "../../../docs/tokens.md"), "utf8");
     const script = /```sh\n(.*?)```/s.exec(page)?.[1]?.replaceAll("localhost:4001", (await follower()).httpAddress);
     const output = execFileSync("sh", ["-ec", script ?? ""], {
@@ -268,23 +258,19 @@ describe("access tokens", () => {
     expect(tokens.filter((token: object) => "invalid" in token)).toMatchObject([{ name: "forged", invalid: true }]);
   });
 
-  test(
-    "access tokens are rejected and listed as invalid once the cluster key that sealed them is replaced",
-    gate,
-    async () => {
-      const file = join(tempDir, "replaced.key");
-      writeFileSync(file, oldKey);
-      const node = (await startCluster(["bun"], ["-cluster-key", file])).node(1);
-      const secret = await create(node, "orphan");
-      writeFileSync(file, newKey);
-      await expect.poll(() => statusOf(node, secret)).toBe(401);
-      const newAdmin = Object(parseClusterKeys(newKey)).value[0].adminSecret;
-      expect(JSON.parse((await call(node, "GET /tokens", undefined, newAdmin)).text).tokens).toMatchObject([
-        { name: "orphan", invalid: true },
-      ]);
-      expect((await call(node, "DELETE /tokens/orphan", undefined, newAdmin)).status).toBe(200);
-    },
-  );
+  test("access tokens are rejected and listed as invalid once the cluster key that sealed them is replaced", async () => {
+    const file = join(tempDir, "replaced.key");
+    writeFileSync(file, oldKey);
+    const node = (await startCluster(["bun"], ["-cluster-key", file])).node(1);
+    const secret = await create(node, "orphan");
+    writeFileSync(file, newKey);
+    await expect.poll(() => statusOf(node, secret)).toBe(401);
+    const newAdmin = Object(parseClusterKeys(newKey)).value[0].adminSecret;
+    expect(JSON.parse((await call(node, "GET /tokens", undefined, newAdmin)).text).tokens).toMatchObject([
+      { name: "orphan", invalid: true },
+    ]);
+    expect((await call(node, "DELETE /tokens/orphan", undefined, newAdmin)).status).toBe(200);
+  });
 
   test("an embedded node that has the cluster key needs no access token", async () => {
     const { cluster } = shared;

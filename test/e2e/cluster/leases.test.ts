@@ -21,9 +21,7 @@ const users = [
   { username: "reader", password: "1", perms: ["query"] },
 ];
 
-test("leases are granted, renewed and released through a follower, and still expire after a leader change", {
-  tags: "gate",
-}, async () => {
+test("leases are granted, renewed and released through a follower, and still expire after a leader change", async () => {
   const file = join(workspace(), "users");
   writeFileSync(file, JSON.stringify(users));
   const cluster = await startCluster(["bun", "bun", "bun"], ["-auth", file, ...longRaftTimeouts]);
@@ -86,9 +84,7 @@ function lockAt(node: MemberProcess, query: string) {
 const everyDatabase = ["", "?db=acme"];
 const backupOf = async ({ url }: MemberProcess) => (await fetch(`${url}/db/backup`)).bytes();
 
-test("loading a backup neither revives nor ends a lease, even if the leader dies right afterwards", {
-  tags: "gate",
-}, async () => {
+test("loading a backup neither revives nor ends a lease, even if the leader dies right afterwards", async () => {
   const cluster = await startCluster();
   const follower = await cluster.follower();
   await ask(follower, "/databases/acme", { method: "POST" });

@@ -62,9 +62,7 @@ test("the loop in docs/limits.md deletes old rows in batches", async () => {
 });
 
 describe("writes that wait behind a long statement fail without effect", () => {
-  test("a write queued behind a long statement fails without effect after -raft-apply-timeout", {
-    tags: "gate",
-  }, async () => {
+  test("a write queued behind a long statement fails without effect after -raft-apply-timeout", async () => {
     const node = await (await startCluster(["bun"], ["-raft-apply-timeout", "1s"])).leader();
     await write(node, table);
     const release = await occupy(node);

@@ -1,4 +1,3 @@
-// @module-tag gate
 /** A data directory that a cluster key has secured, opened without the key. */
 import { readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

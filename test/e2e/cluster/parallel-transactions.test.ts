@@ -1,5 +1,4 @@
 /** Tests transactions that commit by replay, and the connections that sessions reuse, through a follower. */
-// @module-tag gate
 import { describe, expect, test } from "vitest";
 import { ask, sharedCluster, threeNodes } from "../../support/cluster-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";

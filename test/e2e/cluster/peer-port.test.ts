@@ -88,9 +88,7 @@ const rng = (count: number): Uint8Array => {
 describe("the Raft port", () => {
   const shared = sharedCluster(threeNodes, longRaftTimeouts);
 
-  test("the Raft port closes connections that send malformed data, and the cluster keeps accepting writes", {
-    tags: "gate",
-  }, async () => {
+  test("the Raft port closes connections that send malformed data, and the cluster keeps accepting writes", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     await write(leader, "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)");

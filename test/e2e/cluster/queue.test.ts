@@ -54,9 +54,7 @@ async function expectInOrder(reader: MemberProcess, { label, rows, others }: Que
   expect(written.map(([name]) => name)).toEqual(rows);
 }
 
-test("queued writes on any node are applied once and in order, even if the leader is killed or stopped", {
-  tags: "gate",
-}, async () => {
+test("queued writes on any node are applied once and in order, even if the leader is killed or stopped", async () => {
   const cluster = await startCluster(threeNodes, longRaftTimeouts);
   const leader = await cluster.leader();
   await write(leader, "CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT)");

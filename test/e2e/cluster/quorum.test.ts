@@ -54,9 +54,7 @@ describe("losing nodes", () => {
     },
   );
 
-  test("the cluster stays writable after losing a minority, and restarted nodes catch up", {
-    tags: "gate",
-  }, async () => {
+  test("the cluster stays writable after losing a minority, and restarted nodes catch up", async () => {
     const cluster = await startCluster(threeNodes, rather);
     await fill(await cluster.leader());
     const follower = await cluster.follower();
@@ -73,9 +71,7 @@ describe("losing nodes", () => {
     expect(await numberOf(leader, count, "?level=linearizable")).toBe(22);
   });
 
-  test("without a quorum only level=none reads succeed, and writes resume when a majority returns", {
-    tags: "gate",
-  }, async () => {
+  test("without a quorum only level=none reads succeed, and writes resume when a majority returns", async () => {
     const cluster = await startCluster(threeNodes, rather);
     const leader = await cluster.leader();
     await fill(leader);
@@ -107,7 +103,7 @@ describe("losing nodes", () => {
     expect([status, text]).toEqual([200, `{"results":[],"error":"${reason}"}`]);
   });
 
-  test("acknowledged writes survive a simultaneous crash of all nodes", { tags: "gate" }, async () => {
+  test("acknowledged writes survive a simultaneous crash of all nodes", async () => {
     const cluster = await startCluster(threeNodes, rather);
     await fill(await cluster.leader());
     const views = async () => (await Promise.all(cluster.up.map((node) => node.view()))).map((view) => view?.term);
@@ -193,9 +189,7 @@ describe("recovering a quorum with raft/peers.json", () => {
     await expectSame(cluster, ["n1", "n2", "n3"]);
   });
 
-  test("in a peers.json recovery, a node with unacknowledged writes saves a copy and follows the new leader", {
-    tags: "gate",
-  }, async () => {
+  test("in a peers.json recovery, a node with unacknowledged writes saves a copy and follows the new leader", async () => {
     const cluster = await startCluster(threeNodes, raftTimeouts("1s"));
     const deposed = await cluster.leader();
     await write(deposed, table);
@@ -227,9 +221,7 @@ describe("recovering a quorum with raft/peers.json", () => {
     saved.close();
   });
 
-  test("a change stream gets a reset event after each peers.json recovery, even with the same members", {
-    tags: "gate",
-  }, async () => {
+  test("a change stream gets a reset event after each peers.json recovery, even with the same members", async () => {
     const node = (await startCluster(["bun"])).node(1);
     await write(node, table);
     /** Returns the first event of a stream that resumes after `id`. */

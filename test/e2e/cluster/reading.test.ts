@@ -18,9 +18,7 @@ const count = "SELECT count(*) FROM foo";
 describe("reading through any node", () => {
   const shared = sharedCluster(threeNodes, longRaftTimeouts);
 
-  test("followers serve none and linearizable reads locally, and forward weak, auto and strong reads", {
-    tags: "gate",
-  }, async () => {
+  test("followers serve none and linearizable reads locally, and forward weak, auto and strong reads", async () => {
     const { cluster } = shared;
     const leader = await cluster.leader();
     await write(leader, table, insert);

@@ -12,9 +12,7 @@ const users = [
   { username: "ada", password: "1", perms: ["all"], db: "acme" },
 ];
 
-test("streams, transactions and queued writes don't carry over to a new database that reuses a name", {
-  tags: "gate",
-}, async () => {
+test("streams, transactions and queued writes don't carry over to a new database that reuses a name", async () => {
   const file = join(workspace(), "users");
   writeFileSync(file, JSON.stringify(users));
   // Queued writes wait until their batch is full.

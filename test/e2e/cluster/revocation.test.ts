@@ -84,7 +84,7 @@ async function withdraw(node: MemberProcess, name: string): Promise<void> {
   expect(response.status, await response.text()).toBe(200);
 }
 
-test("revoking a token ends its streams, WebSockets, downloads and transaction", { tags: "gate" }, async () => {
+test("revoking a token ends its streams, WebSockets, downloads and transaction", async () => {
   const cluster = await idleCluster([], [...longRaftTimeouts, ...noTimeouts, ...keyedFlags()]);
   const node = await cluster.add("bun", ["-http-threads", "1"]);
   await cluster.formUp();
@@ -118,7 +118,6 @@ function holdBack(token: string, node: MemberProcess, path: string, body: string
 
 test.for(runtimesFor("bun").flatMap((runtime) => [0, 1].map((threads) => [runtime, threads] as const)))(
   "a request whose body arrives after its token was revoked is not executed, on %s with %i serving threads",
-  { tags: "gate" },
   async ([runtime, threads]) => {
     const cluster = await idleCluster([], [...longRaftTimeouts, ...keyedFlags()]);
     const node = await cluster.add(runtime, ["-http-threads", `${threads}`]);

@@ -1,4 +1,3 @@
-// @module-tag gate
 import { get } from "node:https";
 import { expect, test } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";

@@ -42,9 +42,7 @@ function shownBy({ ports }: MemberProcess): Promise<string> {
 }
 
 describe.each(runtimesFor("deno"))("TLS between nodes on %s", (runtime) => {
-  test("mutual TLS between nodes verifies both sides, and reloads a renewed certificate without a restart", {
-    tags: "gate",
-  }, async () => {
+  test("mutual TLS between nodes verifies both sides, and reloads a renewed certificate without a restart", async () => {
     const dir = mkdtempSync(join(tmpdir(), "quolite-tls-"));
     onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
     const [cert, key] = [join(dir, "cert.pem"), join(dir, "key.pem")];

@@ -23,7 +23,6 @@ const oneReader = [
 
 test.for(oneReader.map((flags) => ({ flags })))(
   "access tokens are verified while a query occupies the only reader thread ($flags)",
-  { tags: "gate" },
   async ({ flags }) => {
     const cluster = await startCluster(["bun", "bun"], [...longRaftTimeouts, ...keyedFlags(), ...flags]);
     for (const node of cluster.nodes)
@@ -46,7 +45,6 @@ test.for(oneReader.map((flags) => ({ flags })))(
 
 test.for(runtimesFor("bun"))(
   "a node on %s trusts NODE_EXTRA_CA_CERTS for an identity provider, a webhook and an S3 bucket",
-  { tags: "gate" },
   async (runtime) => {
     const [issuer, port, paths] = [new TokenIssuer(), await freePort(), new Set<string>()];
     const keys = JSON.stringify({ keys: [createPublicKey(issuer.publicKey).export({ format: "jwk" })] });

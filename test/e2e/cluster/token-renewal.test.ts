@@ -15,9 +15,7 @@ const lifeSeconds = 4;
 /** Longer than any token lasts. */
 const expiryMs = 1_000 * (lifeSeconds + 1.5);
 
-test("the client renews expiring tokens without interrupting streams, locks, transactions or WebSockets", {
-  tags: "gate",
-}, async () => {
+test("the client renews expiring tokens without interrupting streams, locks, transactions or WebSockets", async () => {
   const [issuer, port] = [new TokenIssuer(), await freePort()];
   const keys = [createPublicKey(issuer.publicKey).export({ format: "jwk" })];
   const provider = createServer((_, response) => response.end(JSON.stringify({ keys })));

@@ -51,9 +51,7 @@ class Transaction {
 const balance = "SELECT balance FROM account WHERE id = 1";
 const paid = "UPDATE account SET balance = balance - 10 WHERE id = 1";
 
-test("a transaction's requests can go to any node, and a repeated COMMIT applies only once", {
-  tags: "gate",
-}, async () => {
+test("a transaction's requests can go to any node, and a repeated COMMIT applies only once", async () => {
   const cluster = await startCluster(threeNodes, [...longRaftTimeouts, "-tx-idle-max=100s"]);
   const leader = await cluster.leader();
   const nodes = [...(await cluster.followers()), leader];

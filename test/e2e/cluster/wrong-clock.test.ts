@@ -8,9 +8,7 @@ import { restore } from "../node/restore-command.ts";
 
 const yearMs = 365 * 86_400_000;
 
-test("a new leader with a wrong clock timestamps restore points by its peers' clocks", {
-  tags: "gate",
-}, async () => {
+test("a new leader with a wrong clock timestamps restore points by its peers' clocks", async () => {
   const tempDir = workspace();
   const [clock, replica] = [new WrongClock(tempDir), `file://${tempDir}/replica`];
   const cluster = await idleCluster(

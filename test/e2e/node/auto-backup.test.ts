@@ -6,7 +6,7 @@ import { eventually, startCluster, threeNodes } from "../../support/cluster-fixt
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { ServerProcess } from "../../support/server-process.ts";
-import { runtimesFor } from "../../support/tier.ts";
+import { isFullTier, runtimesFor } from "../../support/tier.ts";
 import { type StoreServers, StoreServices } from "../runtimes/store-servers.ts";
 
 /** Writes a configuration file for backups into a directory, and returns both. */
@@ -25,31 +25,27 @@ async function varsOf(url: string): Promise<Readonly<Record<string, number>>> {
   return uploader;
 }
 
-test.each(runtimesFor("deno"))(
-  "-auto-backup writes a changed database to a directory, on %s",
-  { tags: "gate" },
-  async (runtime) => {
-    const { file, dir } = dirPlan();
-    const server = await startNode(runtime, undefined, ["-auto-backup", file]);
-    await eventually(async () => expect((await varsOf(server.url)).num_uploads_skipped).toBeGreaterThan(1));
-    expect(namesIn(dir)).toEqual([]);
-    await post(server.url, "/db/execute", ["CREATE TABLE t (a)"]);
-    await eventually(() => expect(namesIn(dir)).toEqual(["METADATA.json", "db.gz"]));
-    const backup = gunzipSync(readFileSync(join(dir, "db.gz")));
-    expect(backup.subarray(0, 13).toString()).toBe("SQLite format");
-    expect(statSync(join(dir, "db.gz")).mode & 0o777).toBe(0o600);
-    await eventually(async () => {
-      const status = await (await fetch(`${server.url}/status?key=auto_backups`)).json();
-      expect(status).toMatchObject({
-        upload_destination: `dir:${dir}, file:db.gz`,
-        upload_interval: "200ms",
-        last_index: JSON.parse(readFileSync(join(dir, "METADATA.json"), "utf8")).id,
-      });
+test.each(runtimesFor("deno"))("-auto-backup writes a changed database to a directory, on %s", async (runtime) => {
+  const { file, dir } = dirPlan();
+  const server = await startNode(runtime, undefined, ["-auto-backup", file]);
+  await eventually(async () => expect((await varsOf(server.url)).num_uploads_skipped).toBeGreaterThan(1));
+  expect(namesIn(dir)).toEqual([]);
+  await post(server.url, "/db/execute", ["CREATE TABLE t (a)"]);
+  await eventually(() => expect(namesIn(dir)).toEqual(["METADATA.json", "db.gz"]));
+  const backup = gunzipSync(readFileSync(join(dir, "db.gz")));
+  expect(backup.subarray(0, 13).toString()).toBe("SQLite format");
+  expect(statSync(join(dir, "db.gz")).mode & 0o777).toBe(0o600);
+  await eventually(async () => {
+    const status = await (await fetch(`${server.url}/status?key=auto_backups`)).json();
+    expect(status).toMatchObject({
+      upload_destination: `dir:${dir}, file:db.gz`,
+      upload_interval: "200ms",
+      last_index: JSON.parse(readFileSync(join(dir, "METADATA.json"), "utf8")).id,
     });
-    expect(await varsOf(server.url)).toMatchObject({ num_uploads_ok: 1, num_uploads_fail: 0 });
-    expect(server.output).toMatch(/\[uploader\] .* completed auto upload of \d+ B to dir:/);
-  },
-);
+  });
+  expect(await varsOf(server.url)).toMatchObject({ num_uploads_ok: 1, num_uploads_fail: 0 });
+  expect(server.output).toMatch(/\[uploader\] .* completed auto upload of \d+ B to dir:/);
+});
 
 test("/db/backup returns a complete database that another node can load", async () => {
   const { url } = await startNode("bun");
@@ -294,15 +290,17 @@ describe("scheduled backups to object storage", () => {
     expect(headers.get("x-amz-meta-x-rqlite-auto-backup-id")).toMatch(/^\d+$/);
   });
 
-  test("-auto-backup uploads to Google Cloud Storage", async ({ skip }) => {
-    const { gcs, bucket } = servers;
-    if (gcs === null) return skip("no server for Google Cloud Storage");
-    const key = join(workspace(), "key.json");
-    writeFileSync(key, gcs.keyFile);
-    const sub = { endpoint: gcs.url, bucket, name: "db", credentials_path: key };
-    const { file } = dirPlan({ type: "gcs", sub });
-    const { url } = await startNode("bun", undefined, ["-auto-backup", file]);
-    await post(url, "/db/execute", ["CREATE TABLE t (a)"]);
-    await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
-  });
+  // Only the full tier builds that server.
+  if (isFullTier)
+    test("-auto-backup uploads to Google Cloud Storage", async ({ skip }) => {
+      const { gcs, bucket } = servers;
+      if (gcs === null) return skip("no server for Google Cloud Storage");
+      const key = join(workspace(), "key.json");
+      writeFileSync(key, gcs.keyFile);
+      const sub = { endpoint: gcs.url, bucket, name: "db", credentials_path: key };
+      const { file } = dirPlan({ type: "gcs", sub });
+      const { url } = await startNode("bun", undefined, ["-auto-backup", file]);
+      await post(url, "/db/execute", ["CREATE TABLE t (a)"]);
+      await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
+    });
 });

@@ -42,7 +42,6 @@ async function refusedStart(directory: string, flags: readonly string[]): Promis
 
 test.each(runtimesFor("node"))(
   "-auto-restore loads a backup into a new node on %s, and is skipped once the node has data",
-  { tags: "gate" },
   async (runtime) => {
     const directory = join(workspace(), "data");
     const flags = restoring({ db: gzipSync(backup) });

@@ -43,7 +43,6 @@ const rowsIn = (file: string): number => Number(execFileSync("sqlite3", [file, "
 
 test.each([4 * dayMs, -4 * dayMs])(
   "restore points keep their true times while the leader's clock is off by %i ms",
-  { tags: "gate" },
   async (errorMs) => {
     const node = new NodeWithClock();
     const replica = `file://${node.tempDir}/replica`;
@@ -70,7 +69,6 @@ test.each([4 * dayMs, -4 * dayMs])(
 
 test.each([dayMs, -dayMs])(
   "backup retention and restores follow upload order after a node starts with its clock off by %i ms",
-  { tags: "gate" },
   async (errorMs) => {
     const node = new NodeWithClock();
     const [file, dir] = [join(node.tempDir, "backup.json"), join(node.tempDir, "backups")];
@@ -106,9 +104,7 @@ test.each([dayMs, -dayMs])(
   },
 );
 
-test("quolite restore -verify dates a scheduled backup by its last change, not by its upload", {
-  tags: "gate",
-}, async () => {
+test("quolite restore -verify dates a scheduled backup by its last change, not by its upload", async () => {
   const tempDir = workspace();
   const [file, backup] = [join(tempDir, "backup.json"), join(tempDir, "backups/db.gz")];
   writeFileSync(
@@ -128,7 +124,6 @@ test("quolite restore -verify dates a scheduled backup by its last change, not b
 
 test.each([0, 9])(
   "quolite restore -verify fails if a new replica's first LTX file at level %i is corrupt",
-  { tags: "gate" },
   async (level) => {
     const dir = join(workspace(), "replica");
     const server = await startNode("bun", undefined, ["-replicate", `file://${dir}`]);

@@ -4,9 +4,7 @@ import { postOf, startNode } from "../../support/node-fixture.ts";
 import { commandFor } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
 
-test("quolite bench runs its statements and reports throughput and latency on each runtime", {
-  tags: "gate",
-}, async () => {
+test("quolite bench runs its statements and reports throughput and latency on each runtime", async () => {
   const { port, url } = await startNode("node");
   for (const runtime of runtimesFor("bun")) await measure(runtime, port, url);
 });

@@ -59,7 +59,7 @@ describe.each(runtimesFor("deno"))("the command line on %s", (runtime) => {
     return { code: run.status, out: run.stdout, error: run.stderr };
   };
 
-  test("invalid flags, -help and -version print the expected message and exit code", { tags: "gate" }, () => {
+  test("invalid flags, -help and -version print the expected message and exit code", () => {
     const tempDir = workspace();
     for (const { line, code, error } of cases) {
       const output = say(line, tempDir);

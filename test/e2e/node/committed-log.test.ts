@@ -80,9 +80,7 @@ class DatabaseFile {
   }
 }
 
-test("a snapshot plus the pages changed by later log entries equals the database, byte for byte", {
-  tags: "gate",
-}, async () => {
+test("a snapshot plus the pages changed by later log entries equals the database, byte for byte", async () => {
   const [httpPort, raftPort] = [await freePort(), await freePort()];
   const address = `127.0.0.1:${httpPort}`;
   const flags = [`-http-addr=${address}`, `-raft-addr=127.0.0.1:${raftPort}`, "-raft-snap=20", "-raft-snap-int=50ms"];

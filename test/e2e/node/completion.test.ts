@@ -29,7 +29,7 @@ const cases: readonly (readonly [line: string, completed: readonly string[]])[] 
   ["rqlite -s ", ["http", "https"]],
 ];
 
-test("bash completes commands, flags and their values", { tags: "gate" }, () => {
+test("bash completes commands, flags and their values", () => {
   const lines = cases.map(([line]) => {
     const words = line.split(" ").map((word) => `'${word}'`);
     return `COMP_WORDS=(${words.join(" ")}); COMP_CWORD=${words.length - 1}; _quolite ${words[0]}; echo "\${COMPREPLY[*]}"`;

@@ -6,7 +6,7 @@ async function counters(url: string): Promise<Record<string, Record<string, numb
   return (await fetch(`${url}/debug/vars`)).json() as Promise<Record<string, Record<string, number>>>;
 }
 
-test("/debug/vars counts statements, failed statements and transactions", { tags: "gate" }, async () => {
+test("/debug/vars counts statements, failed statements and transactions", async () => {
   const { url } = await startNode("node");
   const before = await counters(url);
   await post(url, "/db/execute", ["CREATE TABLE t (a INTEGER PRIMARY KEY)", "INSERT INTO t VALUES (1)", "nonsense"]);

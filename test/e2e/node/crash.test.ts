@@ -9,7 +9,6 @@ const rounds = Number(process.env.QUOLITE_CRASH_ROUNDS ?? "5");
 
 describe.each(runtimesFor("bun"))("crash recovery on %s", (runtime) => {
   test(`a node loses no acknowledged write when it is killed ${rounds} times under ${clientCount} writing clients`, {
-    tags: "gate",
     timeout: 300_000,
   }, async () => {
     const tempDir = mkdtempSync(join(tmpdir(), "quolite-crash-"));

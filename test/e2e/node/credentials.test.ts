@@ -54,9 +54,7 @@ const basic = (text: string): string => `Authorization: Basic ${Buffer.from(text
 const headerOf = (name: string): string => basic(`${name}:of ${name}`);
 
 describe.each(runtimesFor("node"))("credentials on %s", (runtime) => {
-  test("every route requires its permissions, and changes to the credentials file apply without a restart", {
-    tags: "gate",
-  }, async () => {
+  test("every route requires its permissions, and changes to the credentials file apply without a restart", async () => {
     const file = join(workspace(), "users.json");
     const write = (entries: readonly Entry[]): void => writeFileSync(file, JSON.stringify(entries));
     write([...users, { username: "*", perms: ["ready"] }]);

@@ -30,9 +30,7 @@ async function send(server: ServerProcess, route: string, body: Bytes): Promise<
   };
 }
 
-test("/boot and /db/load accept a valid SQLite file, and warn about features that won't work", {
-  tags: "gate",
-}, async () => {
+test("/boot and /db/load accept a valid SQLite file, and warn about features that won't work", async () => {
   const server = await startNode("bun");
   const plain = fileOf(plants);
   const collated = plants.replace("name TEXT", "name TEXT COLLATE NOCASE");

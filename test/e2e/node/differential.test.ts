@@ -7,9 +7,7 @@ import { PlainSqlite } from "./plain-sqlite.ts";
 const statementsPerRequest = 25;
 const requests = Number(process.env.QUOLITE_REQUESTS ?? "200");
 
-test(`${requests * statementsPerRequest} generated statements (seed ${seed}) return the same results as plain SQLite, byte for byte`, {
-  tags: "gate",
-}, async () => {
+test(`${requests * statementsPerRequest} generated statements (seed ${seed}) return the same results as plain SQLite, byte for byte`, async () => {
   const server = await startNode("node");
   const plain = await PlainSqlite.create();
   onTestFinished(() => plain.close());

@@ -81,9 +81,7 @@ const cases: readonly EntryCase[] = [
   },
 ];
 
-test("the Docker entrypoint turns arguments and environment variables into flags as rqlite's image does", {
-  tags: "gate",
-}, () => {
+test("the Docker entrypoint turns arguments and environment variables into flags as rqlite's image does", () => {
   const bin = workspace();
   const program = (name: string, lines: string): void =>
     writeFileSync(join(bin, name), `#!/bin/sh\n${lines}\n`, { mode: 0o755 });

@@ -7,7 +7,7 @@ import { describe, expect, test, vi } from "vitest";
 import { eventually, startCluster, threeNodes, write } from "../../support/cluster-fixture.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
-import { runtimesFor } from "../../support/tier.ts";
+import { isFullTier, runtimesFor } from "../../support/tier.ts";
 import { StoreServices } from "../runtimes/store-servers.ts";
 import { filesOf, restoreDir } from "./replica-directory.ts";
 import { restore } from "./restore-command.ts";
@@ -56,7 +56,6 @@ async function backedUp(runtime: "node" | "bun" | "deno") {
 describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () => {
   test.each(runtimesFor("bun"))(
     "age and quolite restore decrypt encrypted scheduled backups and replicas, on %s",
-    { tags: "gate" },
     async (runtime) => {
       const { key, backups } = await backedUp(runtime);
       const decrypt = (path: string) => execFileSync("age", ["--decrypt", "-i", key.identity, path]);
@@ -109,9 +108,7 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     }
   });
 
-  test("repeated -identity and -backup-identity flags use the keys from all of their files", {
-    tags: "gate",
-  }, async () => {
+  test("repeated -identity and -backup-identity flags use the keys from all of their files", async () => {
     const [{ key, backups }, other] = [await backedUp("bun"), newKey()];
     const flags = (flag: string, ...paths: string[]) => paths.flatMap((path) => [flag, path]);
     const verify = (...paths: string[]) => restore("bun", ...flags("-identity", ...paths), "-verify", backups.url);
@@ -179,7 +176,7 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     expect(second.server.output).not.toContain("shipping the whole database");
   });
 
-  test.for(["s3", "gcs", "ssh"] as const)(
+  test.for(isFullTier ? (["s3", "gcs", "ssh"] as const) : (["s3", "ssh"] as const))(
     "a large encrypted backup is uploaded to %s and restored from there",
     async (type, context) => {
       const services = new StoreServices();

@@ -1,4 +1,3 @@
-// @module-tag gate
 import { connect } from "node:http2";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";

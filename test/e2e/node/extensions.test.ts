@@ -7,7 +7,6 @@ import { runtimesFor, usesOldestRuntimes } from "../../support/tier.ts";
 
 test.each(runtimesFor("deno"))(
   "built-in extensions work in schemas, queries, writes and transactions, on %s",
-  { tags: "gate" },
   async (runtime) => {
     const dir = join(workspace(), "data");
     const first = await startNode(runtime, dir, ["-extensions", "builtin"]);

@@ -1,4 +1,3 @@
-// @module-tag gate
 import { spawnSync } from "node:child_process";
 import { closeSync, openSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -37,7 +37,6 @@ function flip(path: string, position: number): void {
 
 test.each(runtimesFor("node"))(
   "quolite check on %s accepts an intact data directory without modifying it",
-  { tags: "gate" },
   (runtime) => {
     const dir = unpack(release, "killed", workspace());
     const before = stateOf(dir);

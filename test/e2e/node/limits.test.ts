@@ -19,9 +19,7 @@ const limits = [
 ];
 
 describe.each(runtimesFor("node"))("the limits of a node on %s", (runtime) => {
-  test("a node enforces its limits on bodies, headers, SQL length, result size, memory and request time", {
-    tags: "gate",
-  }, async () => {
+  test("a node enforces its limits on bodies, headers, SQL length, result size, memory and request time", async () => {
     const { port, url } = await startNode(runtime, undefined, limits);
     const tooLong = await ask(port, "/db/query", "POST", "Content-Length: 20001\r\n", `["${"x".repeat(19_997)}"]`);
     expect([tooLong.status, tooLong.body.toString()]).toEqual([400, "request body is larger than 20000 bytes\n"]);
@@ -130,9 +128,7 @@ describe.each(runtimes)("connections on %s", (runtime) => {
     expect((await ask(server.port, "/readyz")).status).toBe(200);
   });
 
-  test("pipelined HTTP writes are applied in order, and all get responses even if garbage follows them", {
-    tags: "gate",
-  }, async () => {
+  test("pipelined HTTP writes are applied in order, and all get responses even if garbage follows them", async () => {
     const server = await startNode(runtime);
     const inserts = [70_000, 1, 20_000, 1].map((padding, i) => `INSERT INTO t VALUES(${i}) -- ${"x".repeat(padding)}`);
     const bodies = ["CREATE TABLE t(a)", ...inserts].map((sql) => JSON.stringify([sql]));

@@ -5,7 +5,7 @@ import { post, startNode, workspace } from "../../support/node-fixture.ts";
 
 const mib = 1024 * 1024;
 
-test("-raft-log-segment keeps the log files small, and can change between restarts", { tags: "gate" }, async () => {
+test("-raft-log-segment keeps the log files small, and can change between restarts", async () => {
   const dir = join(workspace(), "data");
   const logBytes = (): number =>
     readdirSync(join(dir, "log")).reduce((sum, name) => sum + statSync(join(dir, "log", name)).size, 0);

@@ -17,7 +17,7 @@ async function nodeWithTable() {
   return { dir, node };
 }
 
-test("a node without its newest log segment refuses to start, and fails quolite check", { tags: "gate" }, async () => {
+test("a node without its newest log segment refuses to start, and fails quolite check", async () => {
   const { dir, node } = await nodeWithTable();
   for (let row = 0; row < 3; row++) expect(await insert(node, 400_000)).toContain('"rows_affected":1');
   await node.end("SIGKILL");
@@ -39,7 +39,7 @@ async function expectStop(path: string, writesBefore: number): Promise<void> {
   expect([await node.ended, node.output]).toEqual([1, expect.stringContaining("ENOENT")]);
 }
 
-test("a node whose data directory is deleted stops acknowledging writes", { tags: "gate" }, () => expectStop(".", 0));
+test("a node whose data directory is deleted stops acknowledging writes", () => expectStop(".", 0));
 
 test.each(["log/0000000000000001.log", "db.sqlite", "hard-state"])(
   "a node that writes on its main thread stops when %s is deleted",

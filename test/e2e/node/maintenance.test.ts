@@ -2,9 +2,7 @@ import { expect, test } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";
 import { post, startNode } from "../../support/node-fixture.ts";
 
-test("/snapshot and /reap write a checkpoint, and report whether there was anything new", {
-  tags: "gate",
-}, async () => {
+test("/snapshot and /reap write a checkpoint, and report whether there was anything new", async () => {
   const { url } = await startNode("node", undefined, ["-raft-snap-int=1h"]);
   const ask = async (path: string): Promise<readonly [number, string]> => {
     const response = await fetch(url + path, { method: "POST" });

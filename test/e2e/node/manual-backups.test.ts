@@ -1,4 +1,3 @@
-// @module-tag gate
 /** The manual's commands that save a backup, pasted into a shell without `set -e`, against a server that fails. */
 import { execFile } from "node:child_process";
 import { once } from "node:events";

@@ -1,4 +1,3 @@
-// @module-tag gate
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

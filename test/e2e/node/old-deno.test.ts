@@ -30,7 +30,7 @@ async function launch(flags: readonly string[]): Promise<ServerProcess> {
   return server;
 }
 
-test("a node on an old Deno serves queries with -memory-max at 300 MiB", { tags: "gate" }, async () => {
+test("a node on an old Deno serves queries with -memory-max at 300 MiB", async () => {
   const server = await launch([`-memory-max=${300 << 20}`]);
   await server.ready("/readyz");
   expect(await post(server.url, "/db/query", ["SELECT 7"])).toContain("[[7]]");

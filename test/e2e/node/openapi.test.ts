@@ -215,48 +215,42 @@ async function runOthers(api: DescribedClient): Promise<void> {
   for (const id of ["refuseSyncInfo", "refuseSyncExport", "refuseSync"]) await api.call(id, "", { status: 404 });
 }
 
-test.for(runtimesFor("bun"))(
-  "every operation's responses on %s match /openapi.json",
-  { tags: "gate" },
-  async (runtime) => {
-    const file = join(workspace(), "users.json");
-    writeFileSync(file, JSON.stringify(users));
-    const cluster = await idleCluster([runtime, runtime], ["-auth", file, "-cluster-key", keyFile]);
-    const [first, second] = [cluster.node(1), cluster.node(2)];
-    await (await first.launch()).ready("/openapi.json");
-    const api = new DescribedClient(first.url, await (await fetch(`${first.url}/openapi.json`)).text());
-    await eventually(() => api.call("getReadiness"));
-    for (const run of [runStatements, runStreams, runFiles, runDatabases, runLeases, runTokens, runOthers])
-      await run(api);
-    const ofCluster = ["stepDown", "removeNode"];
-    for (const { operationId: id } of api.operations)
-      if (!api.used.has(id) && !ofCluster.includes(id)) await api.call(id);
+test.for(runtimesFor("bun"))("every operation's responses on %s match /openapi.json", async (runtime) => {
+  const file = join(workspace(), "users.json");
+  writeFileSync(file, JSON.stringify(users));
+  const cluster = await idleCluster([runtime, runtime], ["-auth", file, "-cluster-key", keyFile]);
+  const [first, second] = [cluster.node(1), cluster.node(2)];
+  await (await first.launch()).ready("/openapi.json");
+  const api = new DescribedClient(first.url, await (await fetch(`${first.url}/openapi.json`)).text());
+  await eventually(() => api.call("getReadiness"));
+  for (const run of [runStatements, runStreams, runFiles, runDatabases, runLeases, runTokens, runOthers])
+    await run(api);
+  const ofCluster = ["stepDown", "removeNode"];
+  for (const { operationId: id } of api.operations)
+    if (!api.used.has(id) && !ofCluster.includes(id)) await api.call(id);
 
-    for (const { operationId: id, security, parameters } of api.operations) {
-      await api.call(id, "", { headers: { Origin: "http://foreign.example" }, status: 403 });
-      const query = parameters.some(({ name, required }) => name === "tx" && required)
-        ? await openTransaction(api)
-        : "";
-      if (security.length > 0) await api.call(id, query, { user: null, status: 401 });
-    }
+  for (const { operationId: id, security, parameters } of api.operations) {
+    await api.call(id, "", { headers: { Origin: "http://foreign.example" }, status: 403 });
+    const query = parameters.some(({ name, required }) => name === "tx" && required) ? await openTransaction(api) : "";
+    if (security.length > 0) await api.call(id, query, { user: null, status: 401 });
+  }
 
-    await second.launch(["-join", first.raftAddress]);
-    await eventually(() => api.call("getReadiness", "", { url: second.url }));
-    await api.call("execute", "redirect", { url: second.url, status: 301 });
-    await eventually(() => api.call("stepDown", "wait", { body: { id: second.id } }));
-    await eventually(() => api.call("removeNode", "", { body: { id: "unknown" } }));
-    await second.kill();
-    for (const query of ["nonvoters", "ver=2"]) await api.call("listNodes", query);
-    await api.call("getCluster");
-    await api.call("getReadiness", "", { status: 503 });
+  await second.launch(["-join", first.raftAddress]);
+  await eventually(() => api.call("getReadiness", "", { url: second.url }));
+  await api.call("execute", "redirect", { url: second.url, status: 301 });
+  await eventually(() => api.call("stepDown", "wait", { body: { id: second.id } }));
+  await eventually(() => api.call("removeNode", "", { body: { id: "unknown" } }));
+  await second.kill();
+  for (const query of ["nonvoters", "ver=2"]) await api.call("listNodes", query);
+  await api.call("getCluster");
+  await api.call("getReadiness", "", { status: 503 });
 
-    const names = api.operations.flatMap(({ operationId, parameters }) => [
-      operationId,
-      ...parameters.filter((parameter) => parameter.in === "query").map(({ name }) => name),
-    ]);
-    expect(api.used).toEqual(new Set(names));
-  },
-);
+  const names = api.operations.flatMap(({ operationId, parameters }) => [
+    operationId,
+    ...parameters.filter((parameter) => parameter.in === "query").map(({ name }) => name),
+  ]);
+  expect(api.used).toEqual(new Set(names));
+});
 
 async function openTransaction(api: DescribedClient): Promise<string> {
   return `tx=${JSON.parse(String(await api.call("beginTransaction", "mode=readonly"))).tx}&seq=1`;

@@ -30,9 +30,7 @@ const metricsIn = ({ scopeMetrics }: Export) =>
   new Map(scopeMetrics.flatMap(({ metrics }) => metrics.map((metric) => [metric.name, metric])));
 
 describe.each(runtimesFor("deno"))("OTLP metrics export on %s", (runtime) => {
-  test("the OTLP exporter pushes rqlite's counters and quolite's histograms, and flushes them on shutdown", {
-    tags: "gate",
-  }, async () => {
+  test("the OTLP exporter pushes rqlite's counters and quolite's histograms, and flushes them on shutdown", async () => {
     const collector = await startCollector();
     const server = await startNode(runtime, undefined, [
       ...sendsTo(collector.endpoint, "-otlp-insecure"),

@@ -23,9 +23,7 @@ function say(tempDir: string, command: string, args: readonly string[], input = 
   return output.stdout + output.stderr;
 }
 
-test("the npm package installs the server and the shell without dependencies, and stopping npx stops the node", {
-  tags: "gate",
-}, async () => {
+test("the npm package installs the server and the shell without dependencies, and stopping npx stops the node", async () => {
   const tempDir = installedOnce(packageDir);
   expect(readdirSync(join(tempDir, "node_modules")).filter((name) => !name.startsWith("."))).toEqual(["quolite"]);
   const raft = await freePort();
@@ -46,9 +44,7 @@ test("the npm package installs the server and the shell without dependencies, an
   expect(readdirSync(join(tempDir, "quolite-data"))).toContain("db.sqlite");
 });
 
-test("the npm package's server uses Deno's native workers, so a 150 MB load doesn't crash it", {
-  tags: "gate",
-}, async () => {
+test("the npm package's server uses Deno's native workers, so a 150 MB load doesn't crash it", async () => {
   const deno = commandFor("deno", "").slice(0, -1);
   const [dir, raft] = [workspace(), await freePort()];
   const server = await ServerProcess.start({

@@ -1,5 +1,4 @@
 /** Key and configuration files that come from pipes. */
-// @module-tag gate
 import { execFileSync, spawnSync } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
 import { renameSync, statSync, utimesSync, writeFileSync } from "node:fs";

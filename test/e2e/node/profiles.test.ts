@@ -11,7 +11,6 @@ const heapSnapshot = /^\{"snapshot":\{"meta":\{"node_fields":.*\}\s*$/s;
 
 test.each(runtimesFor("node"))(
   "a node on %s produces CPU and heap profiles through /debug/pprof and through flags",
-  { tags: "gate" },
   async (runtime) => {
     const tempDir = workspace();
     const [cpuFile, heapFile] = [join(tempDir, "run.cpuprofile"), join(tempDir, "run.heapsnapshot")];

@@ -18,7 +18,7 @@ const oneBatch = ["-write-queue-timeout=0", "-write-queue-batch-size=3"];
 
 const insert = (a: number): readonly unknown[] => ["INSERT INTO t VALUES (?)", a];
 
-test("queued writes are acknowledged at once, and written in order", { tags: "gate" }, async () => {
+test("queued writes are acknowledged at once, and written in order", async () => {
   const { url } = await startNode("bun");
   await post(url, "/db/execute", ["CREATE TABLE t (a UNIQUE)"]);
   const numbers: bigint[] = [];

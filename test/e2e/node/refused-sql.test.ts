@@ -28,7 +28,7 @@ const refused = [
 /** The whole request is refused. */
 const disallowed = ["PRAGMA wal_checkpoint", "pragma MAIN.wal_checkpoint(FULL)", "PRAGMA query_only = 0"] as const;
 
-test("SQL that would access files, load extensions or corrupt the schema is rejected", { tags: "gate" }, async () => {
+test("SQL that would access files, load extensions or corrupt the schema is rejected", async () => {
   const tempDir = workspace();
   const server = await startNode("bun", join(tempDir, "data"));
   await post(server.url, "/db/execute", ["CREATE TABLE kept(a)", "INSERT INTO kept VALUES(1)"]);

@@ -29,7 +29,6 @@ const statusOf = async (url: string) => (await fetch(`${url}/status?key=replicat
 
 test.each(runtimesFor("bun"))(
   "-replicate ships every change to a directory, from which the database can be restored, on %s",
-  { tags: "gate" },
   async (runtime) => {
     const dir = join(workspace(), "replica");
     const server = await startNode(runtime, undefined, ["-replicate", `file://${dir}`, ...fast]);

@@ -7,7 +7,7 @@ import { post, startNode, workspace } from "../../support/node-fixture.ts";
 /** Counts far enough to take a while on any machine. */
 const counting = "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 300000)";
 
-test("-slow-query logs slow statements without their literals and parameters", { tags: "gate" }, async () => {
+test("-slow-query logs slow statements without their literals and parameters", async () => {
   const server = await startNode("bun", undefined, ["-slow-query", "10ms"]);
   await post(server.url, "/db/execute", ["CREATE TABLE t (a)"]);
   const summary = "WITH RECURSIVE n(i) AS (VALUES (?) UNION ALL SELECT i + ? FROM n WHERE i < ?)";
@@ -31,7 +31,7 @@ test("-http-log logs each request without its query string", async () => {
   expect(server.output).not.toContain("secret");
 });
 
-test("the audit log records who changed databases and members, and contains no secrets", { tags: "gate" }, async () => {
+test("the audit log records who changed databases and members, and contains no secrets", async () => {
   const file = join(workspace(), "users.json");
   const perms = { "ada\nl": ["all"], reader: ["query"], peer: ["join", "remove"] };
   const users = Object.entries(perms).map(([username, perms]) => ({ username, password: "hunter2", perms }));

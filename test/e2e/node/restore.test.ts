@@ -20,19 +20,15 @@ const [newest = "", newestState] = states.at(-1) ?? [];
 
 const sha256 = (path: string): string => createHash("sha256").update(readFileSync(path)).digest("hex");
 
-test.each(runtimesFor("node"))(
-  "quolite restore writes the same file as litestream restore, on %s",
-  { tags: "gate" },
-  (runtime) => {
-    const output = join(workspace(), "out.db");
-    expect(restore(runtime, "-o", output, url)).toMatchObject({
-      status: 0,
-      stdout: expect.stringMatching(`^restored ${output}: state ${newest} of .*Z, 4.1 kB\n$`),
-      stderr: "checking the database\n",
-    });
-    expect(sha256(output)).toBe(newestState?.sha256);
-  },
-);
+test.each(runtimesFor("node"))("quolite restore writes the same file as litestream restore, on %s", (runtime) => {
+  const output = join(workspace(), "out.db");
+  expect(restore(runtime, "-o", output, url)).toMatchObject({
+    status: 0,
+    stdout: expect.stringMatching(`^restored ${output}: state ${newest} of .*Z, 4.1 kB\n$`),
+    stderr: "checking the database\n",
+  });
+  expect(sha256(output)).toBe(newestState?.sha256);
+});
 
 test("quolite restore lists restore points, and restores one by -txid or -timestamp", () => {
   const tempDir = workspace();
@@ -61,7 +57,7 @@ test("quolite restore overwrites a database and its -wal and -shm files only wit
   });
 });
 
-test("quolite restore keeps the write-ahead log of a database that it can't replace", { tags: "gate" }, () => {
+test("quolite restore keeps the write-ahead log of a database that it can't replace", () => {
   const tempDir = workspace();
   const output = join(tempDir, "out.db");
   // A directory makes the rename fail, as an open file does on Windows.
@@ -84,9 +80,7 @@ test("quolite restore refuses to replace the database of a running node", async 
   expect(restore("node", "-force", "-o", output, url).status).toBe(0);
 });
 
-test("quolite restore -if-db-not-exists leaves an existing file alone, without opening the replica", {
-  tags: "gate",
-}, () => {
+test("quolite restore -if-db-not-exists leaves an existing file alone, without opening the replica", () => {
   const output = join(workspace(), "out.db");
   expect(restore("bun", "-if-db-not-exists", "-if-replica-exists", "-o", output, url).status).toBe(0);
   expect(sha256(output)).toBe(newestState?.sha256);
@@ -98,9 +92,7 @@ test("quolite restore -if-db-not-exists leaves an existing file alone, without o
   expect(readFileSync(output, "utf8")).toBe("mine");
 });
 
-test("quolite restore -if-replica-exists ignores a missing replica, but fails on an unusable one", {
-  tags: "gate",
-}, () => {
+test("quolite restore -if-replica-exists ignores a missing replica, but fails on an unusable one", () => {
   const tempDir = workspace();
   for (const dir of ["empty/ltx/0", "old/generations/1", "gap/ltx/0", "cut/ltx/9"])
     mkdirSync(join(tempDir, dir), { recursive: true });
@@ -115,7 +107,7 @@ test("quolite restore -if-replica-exists ignores a missing replica, but fails on
   expect(readdirSync(tempDir)).toEqual(["cut", "empty", "file", "gap", "old"]);
 });
 
-test("quolite restore creates its output file according to the umask", { tags: "gate" }, () => {
+test("quolite restore creates its output file according to the umask", () => {
   const tempDir = workspace();
   writeFileSync(join(tempDir, "usual"), "", { mode: 0o644 });
   restore("bun", "-o", join(tempDir, "out.db"), url);
@@ -144,20 +136,16 @@ test("quolite restore leaves no file behind if the replica is damaged or missing
   expect(readdirSync(tempDir)).toEqual(["replica"]);
 });
 
-test.each(runtimesFor("bun"))(
-  "the command in the backup drill CronJob verifies a replica, on %s",
-  { tags: "gate" },
-  (runtime) => {
-    const { spec } = parse(readFileSync(join(import.meta.dirname, "../../../deploy/backup-drill.yaml"), "utf8"));
-    const { command }: { command: string[] } = spec.jobTemplate.spec.template.spec.containers[0];
-    expect(command.slice(0, 2)).toEqual(["quolite", "restore"]);
-    expect(restore(runtime, ...command.slice(2, -1), url)).toMatchObject({
-      status: 0,
-      stdout: expect.stringMatching(`state ${newest}.: 4.1 kB, 0 named databases, restore point .*Z, age -?\\d.*s\n$`),
-      stderr: "",
-    });
-  },
-);
+test.each(runtimesFor("bun"))("the command in the backup drill CronJob verifies a replica, on %s", (runtime) => {
+  const { spec } = parse(readFileSync(join(import.meta.dirname, "../../../deploy/backup-drill.yaml"), "utf8"));
+  const { command }: { command: string[] } = spec.jobTemplate.spec.template.spec.containers[0];
+  expect(command.slice(0, 2)).toEqual(["quolite", "restore"]);
+  expect(restore(runtime, ...command.slice(2, -1), url)).toMatchObject({
+    status: 0,
+    stdout: expect.stringMatching(`state ${newest}.: 4.1 kB, 0 named databases, restore point .*Z, age -?\\d.*s\n$`),
+    stderr: "",
+  });
+});
 
 test("quolite restore -verify checks the named databases in backups and replicas, and leaves no temporary file", async () => {
   const [tempDir, scratch] = [workspace(), workspace()];

@@ -18,9 +18,7 @@ async function slowest(tries: number, request: () => Promise<unknown>): Promise<
 }
 
 describe.each(runtimesFor("bun"))("runaway statements on %s", (runtime) => {
-  test("a statement stuck in a function times out, and other databases lose neither writes nor transactions", {
-    tags: "gate",
-  }, async () => {
+  test("a statement stuck in a function times out, and other databases lose neither writes nor transactions", async () => {
     const { url } = await startNode(runtime, undefined, ["-readers", "1"]);
     const stuck = stuckQueries.instr;
     await fetch(`${url}/databases/slow`, { method: "POST", body: `{"limits": {"timeout_ms": 100}}` });

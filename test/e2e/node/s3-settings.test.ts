@@ -1,5 +1,4 @@
 /** Settings of Litestream, against an S3 server with an untrusted certificate. */
-// @module-tag gate
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";

@@ -12,9 +12,7 @@ const pairs = [
 ] as const;
 
 describe.each(pairs)("a data directory in use by a node on %s", (first, second) => {
-  test(`a node on ${second} can't open a data directory that is in use, but can after its owner is killed`, {
-    tags: "gate",
-  }, async () => {
+  test(`a node on ${second} can't open a data directory that is in use, but can after its owner is killed`, async () => {
     const dir = join(workspace(), "data");
     const owner = await startNode(first, dir);
     const { url } = owner;

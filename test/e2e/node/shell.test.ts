@@ -46,7 +46,7 @@ function rqliteIn(tempDir: string, runtime: "node" | "bun" | "deno"): readonly s
 }
 
 describe.each(runtimesFor("node"))("the shell on %s", (runtime) => {
-  test("the shell prints the same output for a piped script as rqlite's shell", { tags: "gate" }, async () => {
+  test("the shell prints the same output for a piped script as rqlite's shell", async () => {
     const { port } = await startNode("node");
     const tempDir = workspace();
     writeFileSync(join(tempDir, "more.sql"), "-- a comment\n\nSELECT 1 AS one\nDELETE FROM foo\nWHERE id = 1;\n");

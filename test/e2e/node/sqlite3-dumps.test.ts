@@ -18,7 +18,7 @@ async function contentOf(url: string): Promise<Record<string, unknown>> {
   return Object.fromEntries(queries.map((sql, at) => [sql, results[at]?.error ?? results[at]?.values?.[0]?.[0]]));
 }
 
-test("dumps from several sqlite3 versions load with the same content as in SQLite", { tags: "gate" }, async () => {
+test("dumps from several sqlite3 versions load with the same content as in SQLite", async () => {
   expect(dumps.length).toBeGreaterThan(3);
   for (const name of dumps) {
     const { url } = await startNode("node");

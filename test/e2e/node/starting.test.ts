@@ -46,9 +46,7 @@ class Speaker {
 }
 
 describe.each(runtimes)("the server process on %s", (runtime) => {
-  test("a node prints its banner to stdout, and logs its startup and shutdown to stderr", {
-    tags: "gate",
-  }, async () => {
+  test("a node prints its banner to stdout, and logs its startup and shutdown to stderr", async () => {
     const [http, raft] = [await freePort(), await freePort()];
     const dir = join(workspace(), "data");
     const flags = ["-http-addr", `localhost:${http}`, "-raft-addr", `localhost:${raft}`, dir];

@@ -2,9 +2,7 @@ import { expect, test } from "vitest";
 import { idleCluster } from "../../support/cluster-fixture.ts";
 import { post, startNode } from "../../support/node-fixture.ts";
 
-test("/status reports the current size of the database, not that of its last checkpoint", {
-  tags: "gate",
-}, async () => {
+test("/status reports the current size of the database, not that of its last checkpoint", async () => {
   const { url } = await startNode("node");
   await post(url, "/db/execute", ["CREATE TABLE t (a)", "INSERT INTO t VALUES (zeroblob(100000))"]);
   const report: unknown = await (await fetch(`${url}/status?key=store.sqlite3`)).json();
@@ -14,7 +12,7 @@ test("/status reports the current size of the database, not that of its last che
   expect(db_size).toBeGreaterThan(100_000);
 });
 
-test("/status counts the bytes and connections between nodes", { tags: "gate" }, async () => {
+test("/status counts the bytes and connections between nodes", async () => {
   const cluster = await idleCluster(["node", "bun"]);
   const [first, second] = [cluster.node(1), cluster.node(2)];
   const mux = async ({ url }: typeof first) => JSON.parse(await (await fetch(`${url}/status?key=mux`)).text());

@@ -5,7 +5,6 @@ import { BusyClients } from "../runtimes/busy-clients.ts";
 
 test.each(["node", "bun", "deno"] as const)(
   "a stopping node on %s fails /readyz, and drains busy clients without dropping a request",
-  { tags: "gate" },
   async (runtime) => {
     const server = await startNode(runtime);
     await post(server.url, "/db/execute", ["CREATE TABLE t (a)"]);

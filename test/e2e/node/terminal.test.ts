@@ -46,7 +46,6 @@ class Pane {
 
 test.runIf(hasTmux)(
   "the interactive shell supports pasting, history search, line editing and completion in a terminal",
-  { tags: "gate" },
   async () => {
     const { port } = await startNode("node");
     for (const runtime of runtimesFor("bun")) await converse(runtime, port);

@@ -1,4 +1,3 @@
-// @module-tag gate
 /** Tokens in quolite's own clients. */
 import { spawnSync } from "node:child_process";
 import { Readable } from "node:stream";

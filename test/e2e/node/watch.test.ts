@@ -27,9 +27,7 @@ class EventText {
 }
 
 describe.each(runtimesFor("node"))("/db/watch on %s", (runtime) => {
-  test("/db/watch streams a query's new result, and sends an end event when the node stops", {
-    tags: "gate",
-  }, async () => {
+  test("/db/watch streams a query's new result, and sends an end event when the node stops", async () => {
     const node = await startNode(runtime);
     await post(node.url, "/db/execute", ["CREATE TABLE foo(name TEXT)"]);
     const response = await fetch(`${node.url}/db/watch?q=SELECT+name+FROM+foo`);

@@ -10,7 +10,6 @@ const canFilter = process.arch === "x64" && spawnSync("python3", [...under.slice
 
 test.skipIf(!canFilter).each(["node", "bun", "deno"] as const)(
   "a node on %s can listen on 0.0.0.0 on a system without IPv6",
-  { tags: "gate" },
   async (runtime) => {
     const ports = { http: await freePort(), raft: await freePort() };
     const flags = [

@@ -19,7 +19,7 @@ function runHidden(tempDir: string): SpawnSyncReturns<string> {
   return spawnSync("unshare", command, { cwd: tempDir, encoding: "utf8", timeout: 60_000 });
 }
 
-test.skipIf(!canHide)("a node works without /proc, /sys and /dev/shm", { tags: "gate" }, async () => {
+test.skipIf(!canHide)("a node works without /proc, /sys and /dev/shm", async () => {
   const server = await ServerProcess.start({ runtime: "node", dir: join(workspace(), "data"), under });
   onTestFinished(async () => {
     await server.end("SIGKILL");
@@ -34,7 +34,7 @@ test.skipIf(!canHide)("a node works without /proc, /sys and /dev/shm", { tags: "
   expect(await server.end("SIGTERM")).toBe(0);
 });
 
-test.skipIf(!canHide)("the embedded library works without /proc, /sys and /dev/shm", { tags: "gate" }, () => {
+test.skipIf(!canHide)("the embedded library works without /proc, /sys and /dev/shm", () => {
   const tempDir = workspace();
   writeFileSync(
     join(tempDir, "app.mjs"),
@@ -50,7 +50,7 @@ test.skipIf(!canHide)("the embedded library works without /proc, /sys and /dev/s
   expect({ status, stdout }, stderr).toEqual({ status: 0, stdout: '[{"n":7}]\n[{"n":7}]\n' });
 });
 
-test.skipIf(!canHide)("an unknown memory limit does not shrink the heaps of Node's threads", { tags: "gate" }, () => {
+test.skipIf(!canHide)("an unknown memory limit does not shrink the heaps of Node's threads", () => {
   const tempDir = workspace();
   writeFileSync(
     join(tempDir, "app.mjs"),

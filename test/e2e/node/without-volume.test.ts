@@ -38,7 +38,6 @@ async function startOwner() {
 
 test.each(runtimesFor("deno"))(
   "a node without a persistent volume takes over the replica after its predecessor stops or crashes, on %s",
-  { tags: "gate" },
   async (runtime) => {
     const { owner, flags } = await startOwner();
     let server = owner;
@@ -59,9 +58,7 @@ test.each(runtimesFor("deno"))(
   },
 );
 
-test("in an overlapping deployment, the new node ships its writes to the replica once the old node stops", {
-  tags: "gate",
-}, async () => {
+test("in an overlapping deployment, the new node ships its writes to the replica once the old node stops", async () => {
   const { owner, has, flags } = await startOwner();
   const next = await startNode("bun", undefined, flags);
   await insert(next, "second-row");
@@ -69,9 +66,7 @@ test("in an overlapping deployment, the new node ships its writes to the replica
   expect(has("second-row")).toBe(true);
 });
 
-test("a second node can't ship to a replica whose owner is running, and exits with 1 if it has unshipped writes", {
-  tags: "gate",
-}, async () => {
+test("a second node can't ship to a replica whose owner is running, and exits with 1 if it has unshipped writes", async () => {
   const { owner, has, flags } = await startOwner();
   const [reader, drill] = await Promise.all([startNode("bun", undefined, flags), startNode("bun", undefined, flags)]);
   await insert(drill, "drill-row");

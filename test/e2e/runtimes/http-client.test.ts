@@ -1,4 +1,3 @@
-// @module-tag gate
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { proxyWarning } from "../../../src/runtime/node/proxy-warning.ts";
 import { Child, runtimes } from "./child.ts";

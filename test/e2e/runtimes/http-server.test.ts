@@ -1,5 +1,3 @@
-// @module-tag gate
-
 import { request } from "node:http";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import {

@@ -1,4 +1,3 @@
-// @module-tag gate
 import { connect } from "node:http2";
 import { text as textOf } from "node:stream/consumers";
 import { setTimeout as later } from "node:timers/promises";

@@ -1,5 +1,3 @@
-// @module-tag gate
-
 import { type ClientHttp2Session, connect as connectH2, constants } from "node:http2";
 import { Agent, request } from "node:https";
 import { connect } from "node:tls";

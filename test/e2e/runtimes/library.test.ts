@@ -1,4 +1,3 @@
-// @module-tag gate
 import { test } from "vitest";
 import { runtimesFor, usesOldestRuntimes } from "../../support/tier.ts";
 import { Child, runtimes } from "./child.ts";

@@ -1,5 +1,3 @@
-// @module-tag gate
-
 import { test } from "vitest";
 import { runtimesFor } from "../../support/tier.ts";
 import { Child } from "./child.ts";

@@ -1,4 +1,3 @@
-// @module-tag gate
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Child, runtimes } from "./child.ts";
 import { type StoreServers, StoreServices } from "./store-servers.ts";

@@ -1,5 +1,3 @@
-// @module-tag gate
-
 import { type AddressInfo, createServer } from "node:net";
 import { connect } from "node:tls";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";

@@ -1,4 +1,3 @@
-// @module-tag gate
 import { beforeAll, expect, test } from "vitest";
 import { Coverage } from "../../simulation/harness/coverage.ts";
 import { buildSimulator } from "../../simulation/mutants/build-simulator.ts";

@@ -1,4 +1,3 @@
-// @module-tag gate
 import { describe, expect, test } from "vitest";
 import { startNode } from "../../support/node-fixture.ts";
 import { runtimesFor } from "../../support/tier.ts";

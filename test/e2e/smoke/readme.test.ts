@@ -1,4 +1,3 @@
-// @module-tag gate
 import { expect, test } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";
 import { workspace } from "../../support/node-fixture.ts";

@@ -1,4 +1,3 @@
-// @module-tag gate
 /** The corpus gets the answers that each release gave. `scripts/check/record-corpus.ts` has recorded them. */
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";

@@ -1,4 +1,3 @@
-// @module-tag gate
 /** Data directories that earlier releases wrote open in this one with all their data. `scripts/check/save-data-dirs.ts` made them. */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";

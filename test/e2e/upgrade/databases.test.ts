@@ -21,9 +21,7 @@ const startTimeoutMs = 120_000;
 const tokenlessCheckoutFor = releaseCheckout("0.1.0");
 const checkoutFor = releaseCheckout("second");
 
-test("named databases need all nodes to be upgraded, and afterwards an old release can't join or start", {
-  tags: "gate",
-}, async (context) => {
+test("named databases need all nodes to be upgraded, and afterwards an old release can't join or start", async (context) => {
   const checkout = await checkoutFor(context);
   const cluster = await idleCluster(["node", "node", "node"], longRaftTimeouts);
   const [node, oldNode, late] = [cluster.node(1), cluster.node(2), cluster.node(3)];

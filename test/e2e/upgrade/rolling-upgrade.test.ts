@@ -90,10 +90,8 @@ async function upgradeUnderLoad(checkout: string): Promise<void> {
   expect(databases).toMatchObject([{ name: "acme" }, { name: "copy" }]);
 }
 
-test(
-  "a cluster of the last release is upgraded node by node under load",
-  { tags: "gate", timeout: 400_000 },
-  async (context) => upgradeUnderLoad(await checkoutFor(context)),
+test("a cluster of the last release is upgraded node by node under load", { timeout: 400_000 }, async (context) =>
+  upgradeUnderLoad(await checkoutFor(context)),
 );
 
 for (const [version, earlierCheckoutFor] of Object.entries(earlierCheckouts)) {

@@ -1,4 +1,3 @@
-// @module-tag gate
 import { describeWaysInAndOut } from "./ways-in-and-out.ts";
 
 describeWaysInAndOut(null, ["node", "bun", "deno"]);
