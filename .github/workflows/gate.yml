@@ -1,4 +1,4 @@
-# The gate: the same checks for every commit (docs/contributing/testing.md).
+# The same checks for every commit (docs/contributing/testing.md).
 name: Gate
 on:
   push:

@@ -1,4 +1,4 @@
-# What the gate can't check in its Linux container: real Windows and macOS, and the executable of `deno compile`.
+# What gate.yml can't check in its Linux container: real Windows and macOS, and the executable of `deno compile`.
 name: Platforms
 on:
   push:

@@ -1,5 +1,5 @@
 /**
- * The two tiers of tests (docs/contributing/testing.md). The gate runs fixed variants of a test, and the full tier runs all of them.
+ * The tiers of tests (docs/contributing/testing.md). CI runs fixed variants of a test, and the full tier runs all of them.
  * `QUOLITE_TIER=full` selects the full tier.
  */
 export const isFullTier: boolean = process.env.QUOLITE_TIER === "full";
@@ -10,11 +10,11 @@ export const usesOldestRuntimes: boolean = process.env.QUOLITE_RUNTIMES === "old
 const allRuntimes = ["node", "bun", "deno"] as const;
 type Runtime = (typeof allRuntimes)[number];
 
-/** Returns the runtimes for a test: all in the full tier, and otherwise `inGate`. */
-export const runtimesFor = (inGate: Runtime): readonly Runtime[] => (isFullTier ? allRuntimes : [inGate]);
+/** Returns the runtimes for a test: all in the full tier, and otherwise `inCi`. */
+export const runtimesFor = (inCi: Runtime): readonly Runtime[] => (isFullTier ? allRuntimes : [inCi]);
 
 /** Returns the distance between the cases that a search tries: the full tier tries every one. */
-export const strideFor = (inGate: number): number => (isFullTier ? 1 : inGate);
+export const strideFor = (inCi: number): number => (isFullTier ? 1 : inCi);
 
 /** The first seed of generated tests. The full tier draws a fresh one, and prints it. */
 export const firstSeed: number = Number(process.env.QUOLITE_SEED ?? 1);

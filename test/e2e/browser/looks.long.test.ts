@@ -1,6 +1,6 @@
 /**
- * Each view for screen readers, and as pictures. `npm run test:console` writes the pictures to `dist/pictures` and compares their
- * hashes with the known ones. Look at a changed picture, then accept it with `npm run test:console -- --update`.
+ * Each view for screen readers, and as pictures. `QUOLITE_TIER=full QUOLITE_PICTURES=compare` writes the pictures to `dist/pictures` and compares their
+ * hashes with the known ones. Look at a changed picture, then accept it with vitest's `--update`.
  */
 
 import { createHash } from "node:crypto";

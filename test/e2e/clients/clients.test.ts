@@ -10,7 +10,7 @@ import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { isFullTier } from "../../support/tier.ts";
 import { broughtPackage, clientPackages } from "./packages.ts";
 
-/** The gate has one client of rqlite, and libSQL's own over HTTP and over a WebSocket. */
+/** CI has one client of rqlite, and libSQL's own over HTTP and over a WebSocket. */
 const clients = clientPackages.filter(({ name }) => isFullTier || /^(?:rqlite-js|@libsql\/client)@/.test(name));
 const limitMs = 120_000;
 

@@ -1,4 +1,4 @@
-/** Runs the recipes of `docs/frameworks.md` with hot reloading and as production builds. `npm run test:frameworks` */
+/** Runs the recipes of `docs/frameworks.md` with hot reloading and as production builds. */
 
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";

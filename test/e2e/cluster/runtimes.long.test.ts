@@ -57,6 +57,6 @@ async function exercise(cluster: ClusterProcess): Promise<void> {
   for (const node of [...cluster.nodes].reverse()) expect(await node.stop()).toBe(0);
 }
 
-/** Each runtime meets each other one and itself: here, in the clusters of other tests, or in the nemesis of the gate. */
+/** Each runtime meets each other one and itself: here, in the clusters of other tests, or in the nemesis of CI. */
 test("a cluster that mixes Node and Deno replicates, forwards and fails over with each node as leader", async () =>
   exercise(await startCluster(["node", "deno", "deno"], flags)));

@@ -95,7 +95,7 @@ export function describeWaysInAndOut(database: string | null, runtimes: Runtimes
   });
 }
 
-/** For the slowest operations, the gate goes only through the follower, which also runs the leader's part. */
+/** For the slowest operations, CI goes only through the follower, which also runs the leader's part. */
 const slowRoles = isFullTier ? roles : (["follower"] as const);
 
 function fileLoads(sweep: Sweep): void {
