@@ -39,20 +39,23 @@ test.each(["library", "client"])("%s.d.ts and its examples compile", (name) => {
   });
 });
 
-test.each(examplesOf(published.library).filter((code) => /\bdb\./.test(code)))("runs: %s", async (code) => {
-  const schema = "CREATE TABLE users(id INTEGER PRIMARY KEY, name TEXT); INSERT INTO users VALUES (1, 'Ada')";
-  const hasTokens = code.includes("db.tokens");
-  const db = await open({ memory: true, schema, clusterKey: hasTokens ? keyFile : undefined });
-  onTestFinished(() => db.close());
-  await db.databases.create("acme");
-  if (hasTokens) await db.tokens.create("reports", { perms: ["query"] });
-  const printed: unknown[] = [];
-  // Closing the database ends the examples that would loop forever.
-  const log = (value: unknown): void => {
-    printed.push(value);
-    void db.close();
-  };
-  const run = new Function("db", "sql", "console", `return (async () => { ${code.replace(/<\{.*?\}>/, "")} })()`);
-  await run(db, sql, { log });
-  expect(printed.length > 0).toBe(code.includes("console.log"));
-});
+test.each(examplesOf(published.library).filter((code) => /\bdb\./.test(code)))(
+  "the example in the published types runs without an error: %s",
+  async (code) => {
+    const schema = "CREATE TABLE users(id INTEGER PRIMARY KEY, name TEXT); INSERT INTO users VALUES (1, 'Ada')";
+    const hasTokens = code.includes("db.tokens");
+    const db = await open({ memory: true, schema, clusterKey: hasTokens ? keyFile : undefined });
+    onTestFinished(() => db.close());
+    await db.databases.create("acme");
+    if (hasTokens) await db.tokens.create("reports", { perms: ["query"] });
+    const printed: unknown[] = [];
+    // Closing the database ends the examples that would loop forever.
+    const log = (value: unknown): void => {
+      printed.push(value);
+      void db.close();
+    };
+    const run = new Function("db", "sql", "console", `return (async () => { ${code.replace(/<\{.*?\}>/, "")} })()`);
+    await run(db, sql, { log });
+    expect(printed.length > 0).toBe(code.includes("console.log"));
+  },
+);

@@ -16,7 +16,7 @@ describe("load", () => {
     seconds: 1,
   };
 
-  test("a request is whole before its random number is known", () => {
+  test("a benchmark request's Content-Length is fixed before its random key is filled in", () => {
     const text = requestText("localhost:4001", load);
     expect(text).toBe(
       `POST /db/query?level=none HTTP/1.1\r\nHost: localhost:4001\r\nContent-Type: application/json\r\nContent-Length: 18\r\n\r\n${load.body}`,
@@ -57,16 +57,19 @@ describe("load", () => {
   const all = Array.from({ length: 9 }, (_, i) => `POST /db/query?level=none ["SELECT 000000${i + 1}"]`);
 
   if (isFullTier)
-    test.skipIf(!hasWrk)("wrk draws every random number and counts errors", async () => {
-      const asked = await withServer(async (url) => {
-        const result = await drive(url, load);
-        expect(result.requests).toBeGreaterThan(100);
-        expect(result.errors / result.requests).toBeCloseTo(0.1, 1);
-      });
-      expect(asked).toEqual(all);
-    });
+    test.skipIf(!hasWrk)(
+      "the wrk load generator requests every key in its range, and counts error responses",
+      async () => {
+        const asked = await withServer(async (url) => {
+          const result = await drive(url, load);
+          expect(result.requests).toBeGreaterThan(100);
+          expect(result.errors / result.requests).toBeCloseTo(0.1, 1);
+        });
+        expect(asked).toEqual(all);
+      },
+    );
 
-  test("so does the client that stands in for it", async () => {
+  test("the fallback load generator requests every key in its range, and counts error responses", async () => {
     const asked = await withServer(async (url) => {
       const client = join(import.meta.dirname, "../../scripts/bench/client.ts");
       const child = spawn(process.execPath, [client, url, JSON.stringify(load)], {
@@ -86,11 +89,11 @@ describe("figures", () => {
   const read = (page: string): string => readFileSync(join(import.meta.dirname, "../..", page), "utf8");
   const page = read("docs/benchmarks.md");
 
-  test("the README repeats the benchmark page", () => {
+  test("the README's figures equal those of docs/benchmarks.md", () => {
     expect(figuresOf(read("README.md"))).toBe(summaryOf(figuresOf(page)));
   });
 
-  test("a ratio is the median of the turns' ratios, not the ratio of the medians", () => {
+  test("a benchmark's ratio is the median of its rounds' ratios, not the ratio of the medians", () => {
     const [ours, theirs] = [
       [20_000, 30_049, 80_000],
       [10_000, 30_000, 40_000],
@@ -102,7 +105,7 @@ describe("figures", () => {
     ]);
   });
 
-  test("a longer time is a ratio below 1", () => {
+  test("the benchmark table shows a longer duration as a ratio below 1", () => {
     const results = [
       {
         name: "scan",
@@ -118,12 +121,12 @@ describe("figures", () => {
     );
   });
 
-  test("a row without a plain case has no ratio and an empty cell", () => {
+  test("a benchmark row without a baseline has no ratio and an empty cell", () => {
     const text = table(["features", "ours", "plain"], [{ name: "copy", unit: " ms", turns: [[4]] }]);
     expect(text.split("\n").at(-1)).toBe("| copy | 4 ms |  |");
   });
 
-  test("writing changes only the text between the markers", () => {
+  test("updating a page's benchmark figures changes only the text between the markers", () => {
     const written = withFigures(page, "$& new");
     expect(figuresOf(written)).toBe("$& new");
     expect(withFigures(written, figuresOf(page))).toBe(page);
@@ -138,7 +141,7 @@ test.each([
   { flags: ["--http-threads", "2", "--only", "nonsense"], says: "matches none of the rows" },
   { flags: ["--features", "--write"], says: "--write needs a complete run" },
   { flags: ["--http-threads", "2", "--write"], says: "--write needs a complete run" },
-])("the bench refuses $flags", ({ flags, says }) => {
+])("the benchmark script rejects the flags $flags with exit code 2", ({ flags, says }) => {
   const run = spawnSync(process.execPath, [join(import.meta.dirname, "../../scripts/bench/bench.ts"), ...flags], {
     encoding: "utf8",
   });

@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { bundleClient } from "../../scripts/build/package-bundle.ts";
 
-test("quolite/client is one file of under 30 kB with gzip, which needs nothing of a runtime", async () => {
+test("quolite/client is one file of under 30 kB with gzip, and uses no runtime-specific API", async () => {
   const dir = mkdtempSync(join(tmpdir(), "quolite-client-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   await bundleClient(dir);

@@ -4,18 +4,18 @@ import { expect, test } from "vitest";
 import { flagsPage } from "../../scripts/build/flags-table.ts";
 import { optionNames, optionTable } from "../../src/core/config/option-table.ts";
 
-test("docs/flags.md is what the table of options says", () => {
+test("docs/flags.md equals the page generated from the option table", () => {
   expect(readFileSync(join(import.meta.dirname, "../../docs/flags.md"), "utf8")).toBe(flagsPage());
 });
 
-test("docs/compatibility.md says of each flag that is refused what to use instead, and of no other", () => {
+test("docs/compatibility.md names an alternative for exactly the unsupported flags", () => {
   const page = readFileSync(join(import.meta.dirname, "../../docs/compatibility.md"), "utf8");
   const rows = page.slice(page.indexOf("### Unsupported flags")).match(/^\| `-.*?\|/gm) ?? [];
   const listed = rows.flatMap((row) => [...row.matchAll(/`-([a-z-]+)`/g)].map(([, name]) => name));
   expect(listed.sort()).toEqual(optionNames.filter((name) => optionTable[name].missing !== undefined));
 });
 
-test("the page has every flag once", () => {
+test("docs/flags.md lists every flag exactly once", () => {
   const shown = [...flagsPage().matchAll(/^\| `-([a-z-]+)` \|/gm)].map(([, name]) => name);
   expect(shown.sort()).toEqual(optionNames);
 });

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
-test("npm installs before a start only while something is missing or outdated", () => {
+test("the pre-start script runs npm install only if a package is missing or outdated", () => {
   const root = mkdtempSync(join(tmpdir(), "quolite-clone-"));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const write = (path: string, text: string): void => {
@@ -32,7 +32,10 @@ test("npm installs before a start only while something is missing or outdated", 
   expect(run()).toMatchObject(installs);
 });
 
-test.each(["pack", "compile", "build", "start", "test"])("npm installs what %s needs in a fresh clone", (command) => {
-  const { scripts } = JSON.parse(readFileSync(join(import.meta.dirname, "../../package.json"), "utf8"));
-  expect(scripts[`pre${command}`]).toBe("node scripts/build/install-missing.mjs");
-});
+test.each(["pack", "compile", "build", "start", "test"])(
+  "the npm command %s installs missing packages first, so that it works in a fresh clone",
+  (command) => {
+    const { scripts } = JSON.parse(readFileSync(join(import.meta.dirname, "../../package.json"), "utf8"));
+    expect(scripts[`pre${command}`]).toBe("node scripts/build/install-missing.mjs");
+  },
+);

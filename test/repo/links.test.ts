@@ -24,7 +24,7 @@ const linksOf = (page: string): readonly (readonly [path: string, anchor: string
   ]);
 
 test.each(["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "examples/README.md", ...docs])(
-  "the links of %s lead somewhere",
+  "%s has no broken links",
   (page) => {
     const broken = linksOf(page).filter(
       ([path, anchor]) => !existsSync(join(root, path)) || (anchor !== undefined && !anchorsOf(path).includes(anchor)),
@@ -33,12 +33,12 @@ test.each(["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "examp
   },
 );
 
-test("the alerts lead to sections of the troubleshooting page", () => {
+test("the Prometheus alerts link to existing sections of the troubleshooting page", () => {
   const anchors = textOf("deploy/alerts.yaml").match(/(?<=troubleshooting\.md#)[\w-]+/g) ?? ["none"];
   expect(anchorsOf("docs/troubleshooting.md")).toEqual(expect.arrayContaining(anchors));
 });
 
-test("README.md leads to every page of the manual", () => {
+test("README.md links to every page of the manual", () => {
   const linked = linksOf("README.md").map(([path]) => path);
   expect(docs.filter((page) => !linked.includes(page))).toEqual([]);
 });

@@ -30,14 +30,14 @@ const locked = z.object({
 });
 const lock = locked.parse(JSON.parse(read("package-lock.json")));
 
-test("every script file that a manifest names exists", () => {
+test("every script file that package.json or deno.json names exists", () => {
   for (const command of [...Object.values(npm.scripts), ...Object.values(deno.tasks)]) {
     for (const [file] of command.matchAll(/\b(?:scripts|src)\/[\w/.-]+\.ts\b/g))
       expect(existsSync(join(root, file)), file).toBe(true);
   }
 });
 
-test("versions are exact, and the lock holds the same", () => {
+test("dependency versions are pinned exactly, and match package-lock.json", () => {
   for (const [name, wanted] of Object.entries(npm.devDependencies)) {
     // A package may have another name here.
     const version = wanted.replace(/^npm:.+@/, "");
@@ -47,16 +47,16 @@ test("versions are exact, and the lock holds the same", () => {
   expect(lock.version).toBe(npm.version);
 });
 
-test("the published package needs no other, because it is a bundle", () => {
+test("the published package has no dependencies, because it is a bundle", () => {
   expect(npm.dependencies).toBeUndefined();
 });
 
-test("the lock names no host", () => {
+test("package-lock.json contains no registry URLs", () => {
   expect(Object.values(lock.packages).filter((entry) => entry.resolved !== undefined)).toEqual([]);
   expect(read("package-lock.json")).not.toMatch(/"resolved"/);
 });
 
-test("each package with an install script is decided on", () => {
+test("allowScripts allows or denies every package that has an install script", () => {
   const decided = new Set(Object.keys(npm.allowScripts));
   for (const [path, entry] of Object.entries(lock.packages)) {
     const name = path.replace(/^.*node_modules\//, "");

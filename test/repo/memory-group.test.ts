@@ -24,15 +24,18 @@ test.each([
   ["v1", "4:memory:/own\n0::/\n", undefined, "memory/own", "limit_in_bytes", "total_rss"],
   ["v2", "0::/\n", undefined, "", "max", "anon"],
   ["v2 with a chosen parent", "0::/own\n", "/", "", "max", "anon"],
-])("sets the limit and reads the usage in cgroup %s", (_, groups, chosen, parent, limit, usage) => {
-  const root = machine(groups);
-  const group = MemoryGroup.create(4096, root, chosen);
-  const dir = join(root, "sys/fs/cgroup", parent, `quolite-${process.pid}`);
-  expect(readFileSync(`${dir}/memory.${limit}`, "utf8")).toBe("4096");
-  writeFileSync(`${dir}/memory.stat`, `active_anon 1\n${usage} 7\n`);
-  expect(group?.privateBytes).toBe(7);
-});
+])(
+  "the MemoryGroup helper sets the limit and reads the usage in cgroup %s",
+  (_, groups, chosen, parent, limit, usage) => {
+    const root = machine(groups);
+    const group = MemoryGroup.create(4096, root, chosen);
+    const dir = join(root, "sys/fs/cgroup", parent, `quolite-${process.pid}`);
+    expect(readFileSync(`${dir}/memory.${limit}`, "utf8")).toBe("4096");
+    writeFileSync(`${dir}/memory.stat`, `active_anon 1\n${usage} 7\n`);
+    expect(group?.privateBytes).toBe(7);
+  },
+);
 
-test("there is no group if its parent can't limit it", () => {
+test("the MemoryGroup helper returns null if the parent cgroup has no memory controller", () => {
   expect(MemoryGroup.create(4096, machine("0::/own\n"), "/own")).toBeNull();
 });

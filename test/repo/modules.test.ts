@@ -13,7 +13,7 @@ function messages(path: string, text: string): readonly string[] {
   return checkModules([...entries.map(entry), { path, text }]).map((finding) => finding.message);
 }
 
-describe("allowed", () => {
+describe("allowed imports", () => {
   test.each([
     ["src/core/consensus/raft/leader.ts", `import { term } from "../../base/mod.ts";`],
     ["src/core/consensus/raft/leader.ts", `import { quorum } from "./quorum.ts";`],
@@ -26,10 +26,10 @@ describe("allowed", () => {
       `import { openSync } from "node:fs";\nimport { FileError } from "../../core/ports/mod.ts";`,
     ],
     ["src/runtime/node/files.ts", `import { PosixFiles } from "../shared/mod.ts";`],
-  ])("%s %s", (path, text) => expect(messages(path, text)).toEqual([]));
+  ])("the module check accepts in %s: %s", (path, text) => expect(messages(path, text)).toEqual([]));
 });
 
-describe("refused, with a hint", () => {
+describe("forbidden imports", () => {
   test.each([
     [
       "src/core/consensus/raft/a.ts",
@@ -56,10 +56,12 @@ describe("refused, with a hint", () => {
     ["src/runtime/bun/main.ts", `import { x } from "../shared/threads.ts";`, "through its mod.ts"],
     ["src/runtime/qjs/main.ts", `export {};`, "the runtimes are node, bun, deno"],
     ["src/main.ts", `import "./core/base/mod.ts";`, "outside the modules"],
-  ])("%s %s", (path, text, message) => expect(messages(path, text).join("\n")).toContain(message));
+  ])("the module check rejects in %s, with a hint: %s", (path, text, message) =>
+    expect(messages(path, text).join("\n")).toContain(message),
+  );
 
   test.each([`import { a } from "./a.ts";`, `import type { A } from "./a.ts";`, `await import("./a.ts");`])(
-    "a cycle between files: %s",
+    "the module check reports an import cycle between files: %s",
     (text) => {
       const findings = checkModules([
         entry("ports"),
@@ -73,7 +75,7 @@ describe("refused, with a hint", () => {
   );
 });
 
-test("a cycle among modules, and one among top-level folders, even of types only", () => {
+test("the module check reports cycles among modules and top-level directories, even through types", () => {
   const found = (imports: Readonly<Record<string, readonly string[]>>): readonly string[] =>
     tableCycles(
       Object.fromEntries(Object.entries(imports).map(([module, types]) => [module, { modules: [], types }])),
@@ -83,7 +85,7 @@ test("a cycle among modules, and one among top-level folders, even of types only
   expect(found({ a: [], "a/x": ["a"], "a/y": ["a/x"], b: ["a/y", "a"] })).toEqual([]);
 });
 
-test("the graph names each module with the modules that it really imports", () => {
+test("the module graph lists each module with the modules that it really imports", () => {
   const sources = [
     entry("base"),
     entry("consensus/raft"),
@@ -94,7 +96,7 @@ test("the graph names each module with the modules that it really imports", () =
   );
 });
 
-test("a module has 40 files at most", () => {
+test("the module check reports a module with more than 40 files", () => {
   const module = (count: number) => [
     entry("base"),
     ...Array.from({ length: count - 1 }, (_, nth) => ({ path: `src/core/base/f${nth}.ts`, text: "" })),

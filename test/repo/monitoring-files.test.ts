@@ -7,13 +7,16 @@ const read = (path: string): string => readFileSync(join(import.meta.dirname, ".
 const page = read("docs/monitoring.md");
 
 // `test/e2e/node/monitoring-page.test.ts` compares the page's list with a node's answer.
-test.each(["deploy/alerts.yaml", "deploy/grafana-dashboard.json"])("each metric in %s exists", (path) => {
-  const names = read(path).match(/\b(?:quolite|process)_\w+/g) ?? [];
-  expect(names.length).toBeGreaterThan(8);
-  expect(names.filter((name) => !page.includes(`| \`${name.replace(/_(?:bucket|sum|count)$/, "")}\` |`))).toEqual([]);
-});
+test.each(["deploy/alerts.yaml", "deploy/grafana-dashboard.json"])(
+  "every metric that %s uses is a documented one",
+  (path) => {
+    const names = read(path).match(/\b(?:quolite|process)_\w+/g) ?? [];
+    expect(names.length).toBeGreaterThan(8);
+    expect(names.filter((name) => !page.includes(`| \`${name.replace(/_(?:bucket|sum|count)$/, "")}\` |`))).toEqual([]);
+  },
+);
 
-test("Prometheus loads the alerts for its job, and the page names each of them", () => {
+test("the Prometheus configuration loads the alerts for its job, and the manual names each of them", () => {
   const { rule_files: files, scrape_configs: jobs } = parse(read("deploy/prometheus.yaml"));
   const text = read(`deploy/${files[0]}`);
   expect(new Set(text.match(/(?<=job=")\w+/g))).toEqual(new Set([jobs[0].job_name]));

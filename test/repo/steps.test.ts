@@ -9,7 +9,7 @@ beforeEach(() => {
 /** The steps of these tests are commands for `sh`. */
 const withShell = test.skipIf(process.platform === "win32");
 
-withShell("a step that this machine can't run is reported as skipped", async () => {
+withShell("a CI step that exits with 77 is reported as skipped", async () => {
   const result = await perform(command("limits", "sh", "-c", "exit 77"), "live");
   expect(result).toEqual({ passed: 0, failed: 0, skipped: 1, failures: [] });
   expect(console.log).toHaveBeenLastCalledWith(expect.stringContaining("limits: SKIPPED"));
@@ -22,7 +22,7 @@ function reporting(status: string, assertionResults: readonly object[], ending =
 }
 
 withShell(
-  "an error outside of all tests is a failure without a file, so that a resumed run repeats every file",
+  "a CI step reports an error outside of any test as a failure, so that --resume repeats every file",
   async () => {
     const vitest = reporting("failed", [{ status: "failed", fullName: "one" }], "echo ' Errors  1 error'; exit 1");
     const { failures } = await tests("all", vitest).run("buffered");
@@ -36,7 +36,7 @@ withShell.each([
     { forbidsSkips: true },
     { failed: 1, skipped: 0, failures: [{ message: expect.stringMatching(/^two\n.*skipped/) }] },
   ],
-])("skipped tests are counted with the options %j", async (options, expected) => {
+])("a CI step counts a skipped test as failed only with forbidsSkips: %j", async (options, expected) => {
   const vitest = reporting("passed", [
     { status: "passed", fullName: "one" },
     { status: "skipped", fullName: "two" },
@@ -44,7 +44,7 @@ withShell.each([
   expect(await tests("all", vitest, options).run("buffered")).toMatchObject({ passed: 1, ...expected });
 });
 
-test("each step belongs to exactly one shard", () => {
+test("each CI step belongs to exactly one shard", () => {
   const steps = [..."abcde"].map((name) => command(name, "true"));
   const namesIn = (part: string) => shardOf(steps, part).map(({ name }) => name);
   expect(["1/3", "2/3", "3/3"].map(namesIn)).toEqual([["a", "d"], ["b", "e"], ["c"]]);

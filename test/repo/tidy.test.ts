@@ -6,7 +6,7 @@ const messages = (path: string, text: string): string =>
     .map((finding) => `${finding.line}: ${finding.message}`)
     .join("\n");
 
-describe("banned, with what to use instead", () => {
+describe("banned code", () => {
   test.each([
     ["src/core/consensus/raft/a.ts", "const t = Date.now();", "use the Clock port"],
     ["src/core/consensus/raft/a.ts", "const t = new Date();", "use the Clock port"],
@@ -31,10 +31,12 @@ describe("banned, with what to use instead", () => {
     ["src/core/consensus/raft/a.ts", "\n".repeat(1000), "split the file by concept"],
     ["src/runtime/http/a.ts", "class PartingServer {}", "the field's own term"],
     ["src/core/client/a.ts", "const patienceMs = 1;", "the field's own term"],
-  ])("%s %s", (path, text, message) => expect(messages(path, text)).toContain(message));
+  ])("the convention check rejects in %s, with an alternative: %s", (path, text, message) =>
+    expect(messages(path, text)).toContain(message),
+  );
 });
 
-describe("fine", () => {
+describe("allowed code", () => {
   test.each([
     ["src/core/consensus/raft/a.ts", "// Date.now() is banned here"],
     ["src/core/consensus/raft/a.ts", `const text = "console.log";`],
@@ -46,9 +48,9 @@ describe("fine", () => {
     ["src/core/cluster/host/a.ts", "const x = async () => 1;"],
     ["src/runtime/node/clock.ts", "const nowMs = Date.now();"],
     ["src/core/consensus/raft/a.ts", "interface A { timeoutMs: number }"],
-  ])("%s %s", (path, text) => expect(messages(path, text)).toBe(""));
+  ])("the convention check accepts in %s: %s", (path, text) => expect(messages(path, text)).toBe(""));
 });
 
-test("a finding has the number of its line", () => {
+test("the convention check reports the line number of each finding", () => {
   expect(messages("src/core/consensus/raft/a.ts", "const a = 1;\n\nconst b = Date.now();\n")).toMatch(/^3: /);
 });

@@ -50,7 +50,7 @@ function expectRecorded(
 }
 
 describe.each(runtimesFor("node"))("on %s", (name) => {
-  test.each(partNames)("the part %s gets the answers of each release", async (part) => {
+  test.each(partNames)("the %s requests of the corpus get the same responses as from each release", async (part) => {
     const answers = await answersOf(part, {
       program: commandFor(name, `src/runtime/${name}/main.ts`),
       runtime: commandFor(name, "").slice(0, -1),
@@ -84,7 +84,7 @@ test.each(differences)(
 
 const cases = [...apiCases, ...followerCases, ...libsqlCases, ...userCases, ...keyCases, ...retryCases];
 
-test("every route has a case for each of its methods", () => {
+test("the compatibility corpus has a request for every route and method", () => {
   const table = routeTable({} as Api);
   const fits = (route: string, path: string) =>
     path.endsWith("/*") ? route.startsWith(path.slice(0, -1)) : route === path;
@@ -99,7 +99,7 @@ test("every route has a case for each of its methods", () => {
   expect(routes.filter((route) => !covered.includes(route))).toEqual([]);
 });
 
-test("every parameter has a case", () => {
+test("the compatibility corpus has a request for every URL parameter", () => {
   const used = cases.flatMap(({ path }) => [...new URL(path, "http://localhost").searchParams.keys()]);
   expect(knownNames.filter((name) => !used.includes(name))).toEqual([]);
 });
