@@ -28,6 +28,8 @@ jobs:
           node-version: 24
       # As in a fresh clone, this installs the packages first.
       - run: npm test -- --only "quick tests"
+        shell: bash
+      - run: npx vitest run --project=heavy
 
   # Each step has one command, because PowerShell would ignore the failure of all but the last.
   smoke:

@@ -60,7 +60,7 @@ function count(option: "turns" | "seconds" | "rows" | "http-threads"): number {
   return Number(text);
 }
 
-for (const option of ["rqlite", "baseline", "single-file", "folder"] as const) {
+for (const option of ["rqlite", "baseline", "single-file", "dir"] as const) {
   const path = values[option];
   if (path !== undefined && !existsSync(path)) throw new Error(`--${option}: expected a path, but ${path} is missing`);
 }

@@ -1,7 +1,7 @@
 /**
  * Measures how far one long request lets a new node grow, for two lengths of its body. The slope between them is the memory for each
  * further byte, without the garbage that any long request leaves.
- * `npm run bench -- memory [--runtime node] [--only value,texts] [--megabytes 20,80] [--program dist/quolite] [--checkout FOLDER]`
+ * `npm run bench -- memory [--runtime node] [--only value,texts] [--megabytes 20,80] [--program dist/quolite] [--checkout DIR]`
  * Exits with 1 if a slope is above the limit of its case. Needs Linux.
  */
 import { mkdtempSync, rmSync } from "node:fs";

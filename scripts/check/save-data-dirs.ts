@@ -250,5 +250,5 @@ async function main(target: string, checkout: string | undefined): Promise<void>
 
 const { positionals } = parseArgs({ allowPositionals: true });
 const [target, checkout] = positionals;
-if (target === undefined) throw new Error("usage: node scripts/check/save-data-dirs.ts FOLDER [CHECKOUT]");
+if (target === undefined) throw new Error("usage: node scripts/check/save-data-dirs.ts DIR [CHECKOUT]");
 await main(target, checkout === undefined ? undefined : resolve(checkout));

@@ -10,7 +10,7 @@
  *   --clients C            (5)
  *   --thinkers T           further clients, which pause between the statements of their transactions (1)
  *   --pause MS             mean pause of a client between two operations (40)
- *   --home FOLDER          directory for data, logs and the history (a temporary one, deleted after a good run)
+ *   --dir DIR              directory for data, logs and the history (a temporary one, deleted after a good run)
  *   --judge FILE           checks a recorded history again and starts nothing
  */
 import { mkdtempSync, rmSync } from "node:fs";
@@ -32,13 +32,13 @@ const { values } = parseArgs({
     clients: { type: "string", default: "5" },
     thinkers: { type: "string", default: "1" },
     pause: { type: "string", default: "40" },
-    tempDir: { type: "string" },
+    dir: { type: "string" },
     judge: { type: "string" },
   },
 });
 
-const ownTempDir = values.judge === undefined && values.tempDir === undefined;
-const tempDir = values.tempDir ?? (ownTempDir ? mkdtempSync(join(tmpdir(), "quolite-nemesis-")) : "");
+const ownTempDir = values.judge === undefined && values.dir === undefined;
+const tempDir = values.dir ?? (ownTempDir ? mkdtempSync(join(tmpdir(), "quolite-nemesis-")) : "");
 const isRight = judged(values.judge ?? (await run()));
 if (isRight && ownTempDir) rmSync(tempDir, { recursive: true, force: true });
 process.exitCode = isRight ? 0 : 1;

@@ -1,4 +1,4 @@
-/** Runs the commands of docs/schema-tools.md, and checks its warning. Prisma is in schema-tools.test.ts. */
+/** Runs the commands of docs/schema-tools.md, and checks its warning. Prisma is in schema-tools.long.test.ts. */
 import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";

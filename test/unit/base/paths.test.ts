@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { fileNameError, fileUrlOf, isAbsolute, parentOf, homeOf, withSlashes } from "../../../src/core/base/mod.ts";
+import { fileNameError, fileUrlOf, homeOf, isAbsolute, parentOf, withSlashes } from "../../../src/core/base/mod.ts";
 import { programNamed } from "../../../src/core/ports/mod.ts";
 
 test.each([

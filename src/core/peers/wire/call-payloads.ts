@@ -42,7 +42,12 @@ function statementsCodec(
   return {
     write: ({ endpoint, format, requestOptions, write }) => {
       const rules = endpoint === "catalog" ? "execute" : endpoint;
-      const fields = [rules, format ?? "databases", ...writeForwardedOptions(requestOptions), writeToken(write)];
+      const fields = [
+        rules,
+        format ?? "databases",
+        ...writeForwardedOptions(requestOptions),
+        writeForwardAttempt(write),
+      ];
       const { database, isConfined = false } = requestOptions.options;
       // Older nodes reject extra fields.
       return database === undefined ? fields : [...fields, database, isConfined];
@@ -56,7 +61,7 @@ function statementsCodec(
       const given = readForwardedOptions(reader);
       const isForSession = given.level === "strong" && (format === "pipeline" || format === "cursor");
       const requestOptions = isForSession ? { ...given, isForSession } : given;
-      const write = readToken(reader);
+      const write = readForwardAttempt(reader);
       if (reader.isAtEnd) return { endpoint, format, requestOptions, write };
       const options = { ...requestOptions.options, ...readChoice(reader) };
       return { endpoint, format, requestOptions: { ...requestOptions, options }, write };
@@ -413,10 +418,10 @@ const readEntry = (reader: HeadReader): StoredEntry | null =>
     return entry;
   });
 
-const writeToken = (forwardId: ForwardAttempt | null): HeadValue =>
+const writeForwardAttempt = (forwardId: ForwardAttempt | null): HeadValue =>
   forwardId === null ? null : [forwardId.id, forwardId.sinceIndex, forwardId.term, forwardId.isRetry];
 
-const readToken = (reader: HeadReader): ForwardAttempt | null =>
+const readForwardAttempt = (reader: HeadReader): ForwardAttempt | null =>
   reader.orNull(() => {
     reader.enter();
     const id = reader.uint64();

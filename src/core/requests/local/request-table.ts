@@ -31,10 +31,10 @@ export class RequestTable {
   add(task: Task): boolean {
     const database = task.namedDatabase;
     const count = database === undefined ? 0 : (this.#counts.get(database) ?? 0);
-    const forwardId = mayTakeMore(count, cancelTokensMax - this.#tasks.size) ? this.#cancelTokens.take() : null;
-    if (forwardId === null) return false;
+    const cancelToken = mayTakeMore(count, cancelTokensMax - this.#tasks.size) ? this.#cancelTokens.take() : null;
+    if (cancelToken === null) return false;
     task.id = requestId(++this.#lastId);
-    task.cancelToken = forwardId;
+    task.cancelToken = cancelToken;
     if (database !== undefined) this.#counts.set(database, count + 1);
     this.#tasks.add(task.id, task);
     return true;

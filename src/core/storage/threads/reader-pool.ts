@@ -167,10 +167,10 @@ export class ReaderPool {
     const counts = this.#findGreedy();
     for (const database of this.#longReads.map(databaseOf)) counts.set(database, (counts.get(database) ?? 0) + 1);
     const countOf = (read: ReadJob): number => counts.get(databaseOf(read)) ?? 0;
-    const command: ReadOrder = (left, right) => countOf(left) - countOf(right);
-    for (const read of this.#heldBack.splice(0).concat(this.#queue.splice(0)).sort(command)) this.#enqueue(read);
-    this.#longReads.sort(command);
-    return command;
+    const order: ReadOrder = (left, right) => countOf(left) - countOf(right);
+    for (const read of this.#heldBack.splice(0).concat(this.#queue.splice(0)).sort(order)) this.#enqueue(read);
+    this.#longReads.sort(order);
+    return order;
   }
 
   /** Removes up to `count` statement requests, or one backup, from the queue. */
@@ -359,7 +359,7 @@ export class ReaderPool {
       }
     }
     const free = this.#readers.size - stuck;
-    const command = this.#sortReads();
+    const order = this.#sortReads();
     const next = this.#longReads.find((read) => !this.#greedy.has(databaseOf(read)));
     const isAvoided = (reader: ReaderThread): boolean =>
       reader.longRead !== undefined || (next !== undefined && reader.isNeededBesides(next));
@@ -367,7 +367,7 @@ export class ReaderPool {
     const needsThread = stuckForLong === this.#readers.size || isCrowded;
     if (needsThread && !isStarting && this.#readers.size < this.#readersMax) this.#startReader(true);
     const canPreempt = free === 0 || (free === 1 && isStarting);
-    if (canPreempt && this.#queue[0] !== undefined) this.#preempt(this.#queue[0], command);
+    if (canPreempt && this.#queue[0] !== undefined) this.#preempt(this.#queue[0], order);
     this.dispatch();
     if (mustWatch) this.#watch();
   }
@@ -379,14 +379,14 @@ export class ReaderPool {
   }
 
   /** Preempts a stuck read in favour of `next`. Picks the most recent read of the database with the most long reads. */
-  #preempt(next: ReadJob, command: ReadOrder): void {
+  #preempt(next: ReadJob, order: ReadOrder): void {
     let youngest: { readonly read: ReadJob; readonly sinceMs: number } | null = null;
     for (const reader of this.#readers.values()) {
       for (const read of reader.batch.values()) {
         // Preempt only one read at a time.
         if (read.lane === "yielding") return;
-        if (!mayYield(read) || (databaseOf(read) !== databaseOf(next) && command(read, next) <= 0)) continue;
-        if (youngest === null || (command(read, youngest.read) || reader.lastActiveMs - youngest.sinceMs) > 0)
+        if (!mayYield(read) || (databaseOf(read) !== databaseOf(next) && order(read, next) <= 0)) continue;
+        if (youngest === null || (order(read, youngest.read) || reader.lastActiveMs - youngest.sinceMs) > 0)
           youngest = { read, sinceMs: reader.lastActiveMs };
       }
     }
