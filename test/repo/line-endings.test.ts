@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { packageTypes } from "../../scripts/build/package-types.ts";
 
-test("source files with CRLF give the same published types", async () => {
+test("the build generates the same type declarations from source files with CRLF line endings", async () => {
   const copy = mkdtempSync(join(tmpdir(), "quolite-crlf-"));
   onTestFinished(() => rmSync(copy, { recursive: true }));
   const script = "scripts/build/package-types.ts";

@@ -10,12 +10,12 @@ describe("codeOnly", () => {
     ["x = /[/'\"]/.test(y)", "x = /     /.test(y)"],
     ["x = a / b / c", "x = a / b / c"],
   ];
-  test.each(cases)("codeOnly blanks the comments and strings in %s", (text, code) => {
+  test.each(cases)("the lint scripts' source scanner blanks the comments and strings in %s", (text, code) => {
     expect(codeOnly(text)).toHaveLength(text.length);
     expect(codeOnly(text)).toBe(code);
   });
 
-  test("codeOnly keeps a template literal's expressions, and blanks its text", () => {
+  test("the lint scripts' source scanner keeps a template literal's expressions, and blanks its text", () => {
     const code = codeOnly("x = `console ${Date.now() + `${{ a: 1 }.a} inner`} tail`; y");
     expect(code).toContain("Date.now()");
     expect(code).toContain("a: 1");
@@ -26,7 +26,7 @@ describe("codeOnly", () => {
   });
 });
 
-test("importsOf finds every kind of import, and marks the type-only ones", () => {
+test("the lint scripts' source scanner finds every kind of import, and marks the type-only ones", () => {
   const text = [
     `import a from "./a.ts";`,
     `import type { B } from "./b.ts";`,

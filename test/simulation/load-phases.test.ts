@@ -12,7 +12,7 @@ async function delayAt(nowMs: number, busyMs: number): Promise<number> {
   return loadPhases.delay(busyMs);
 }
 
-test("a workload delay counts only busy phases, and is extended by the idle phases between them", async () => {
+test("a simulated client's delay counts only busy load phases, and is extended by the idle phases between them", async () => {
   expect(await delayAt(0, 5)).toBe(5);
   expect(await delayAt(3, 6)).toBe(6);
   expect(await delayAt(3, 8)).toBe(98);
@@ -22,7 +22,7 @@ test("a workload delay counts only busy phases, and is extended by the idle phas
   expect(await delayAt(103, 6)).toBe(6);
 });
 
-test("a workload delay is unchanged if there are no idle phases", () => {
+test("a simulated client's delay is unchanged if the load has no idle phases", () => {
   const sim = new Simulation(1, new Trace());
   expect(new LoadPhases(sim, { busyMs: 10, calmMs: 0 }).delay(1_234)).toBe(1_234);
 });

@@ -171,7 +171,7 @@ describe.skipIf(!hasChromium)("the console", () => {
       await tab.shows(".count, .fault", "The first 10,000 rows");
     });
 
-  test("the console updates live on a production node without enabling change capture until the user asks", async () => {
+  test("on a non-loopback node, the console shows new rows without enabling change capture until the user asks for it", async () => {
     const node = await startNode("bun");
     await rowsOf(node.url, ...music);
     const isRecording = async (): Promise<unknown> =>

@@ -188,7 +188,7 @@ describe.skipIf(!hasChromium)("the console's Data view", () => {
     expect(await head.getAttribute("aria-sort")).toBe(null);
   });
 
-  test("the console previews the example's SQL, and never changes user tables that replaced the example's", async () => {
+  test("the console's sample shop neither writes to nor drops user tables that have replaced its own", async () => {
     const tab = await open("about:blank");
     // Without its stream the page keeps the old schema, as a hidden tab does.
     await tab.page.route(/db\/(?:changes|watch)/, () => undefined);

@@ -70,7 +70,7 @@ describe.skipIf(!hasChromium)("the console", () => {
     ["the mouse", mouse, ["node", "deno", "bun"]],
     ...(isFullTier ? ([["the keyboard only", keys, ["deno", "bun", "bun"]]] as const) : []),
   ] as const)(
-    "a new user can edit, chart, import and watch a failover in the console with %s",
+    "a new user can edit data, draw a chart, import a file and watch a failover in the console, using %s",
     async (_, hands, runtimes) => {
       const cluster = await startCluster(runtimes);
       const tempDir = await cluster.leader();

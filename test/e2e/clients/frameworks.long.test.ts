@@ -143,7 +143,7 @@ describe.runIf(isFullTier)("the framework recipes of the manual", { timeout: 900
   }, 1_200_000);
 
   test.for(servers)(
-    "the $heading recipe keeps its data across a reload under $commands.0, and in a production build",
+    "the manual's $heading app keeps its data across a hot reload under $commands.0, and in a production build",
     async ({ heading, files = {}, lastLine, commands }) => {
       const port = await freePort();
       const project = new Project(tempDir, heading, files, { PORT: String(port) });

@@ -43,7 +43,7 @@ describe("the client's automatic idempotency keys", () => {
   const count = async () => numberOf(await shared.cluster.leader(), "SELECT n FROM counter");
   afterEach(() => void vi.restoreAllMocks());
 
-  test("automatic idempotency keys deduplicate writes and imports that a proxy repeats, and create no table", async () => {
+  test("the client's automatic idempotency keys deduplicate writes and imports that a proxy repeats, and create no table", async () => {
     const node = await shared.cluster.follower();
     const db = await behindProxy(node);
     await ask(node, "/databases/acme", { method: "POST" });
@@ -62,7 +62,7 @@ describe("the client's automatic idempotency keys", () => {
     }
   });
 
-  test("an automatic idempotency key is scoped to one database", async () => {
+  test("the same client-generated idempotency key runs a write once in each database", async () => {
     const [once, node] = [newKey(), await shared.cluster.follower()];
     for (const name of ["ab", "ba"]) await ask(node, `/databases/${name}`, { method: "POST" });
     const queries = ["", "?db=ab", "?db=ba"];
@@ -72,7 +72,7 @@ describe("the client's automatic idempotency keys", () => {
     }
   });
 
-  test("automatic idempotency keys stay valid after their database is renamed or copied", async () => {
+  test("a write retried with a client-generated idempotency key isn't reapplied after its database is renamed or copied", async () => {
     const { cluster } = shared;
     const [early, late, node] = [newKey(), newKey(), await cluster.follower()];
     await createCounter(node, "first");
@@ -92,7 +92,7 @@ describe("the client's automatic idempotency keys", () => {
   test.each([
     ["a dropped database", "dropped"],
     ["a renamed database", "renamed"],
-  ])("automatic idempotency keys don't carry over to a database that reuses the name of %s", async (_, name) => {
+  ])("client-generated idempotency keys don't carry over to a database that reuses the name of %s", async (_, name) => {
     const [once, node] = [newKey(), await shared.cluster.follower()];
     await createCounter(node, name);
     await send(node, once, bump, `?db=${name}`);
@@ -105,7 +105,7 @@ describe("the client's automatic idempotency keys", () => {
     }
   });
 
-  test("automatic idempotency keys stay with their database through a name swap, a checkpoint and a restart", async () => {
+  test("client-generated idempotency keys stay with their database through a name swap, a checkpoint and a restart", async () => {
     const { cluster } = shared;
     const [once, node] = [newKey(), await cluster.follower()];
     for (const name of ["draft", "green"]) await createCounter(node, name);
@@ -126,7 +126,7 @@ describe("the client's automatic idempotency keys", () => {
   });
 
   test.each([-86_400_000, 86_400_000])(
-    "automatic idempotency keys work for a client whose clock is off by %i ms",
+    "the client's writes are still deduplicated if its clock is off by %i ms",
     async (offsetMs) => {
       const { now } = Date;
       vi.spyOn(Date, "now").mockImplementation(() => now() + offsetMs);
@@ -137,7 +137,7 @@ describe("the client's automatic idempotency keys", () => {
     },
   );
 
-  test("automatic idempotency keys survive an election and a full restart, even for writes that changed nothing", async () => {
+  test("client-generated idempotency keys survive an election and a full restart, even for writes that changed nothing", async () => {
     const { cluster } = shared;
     const [changed, unchanged] = [newKey(), newKey()];
     const late = `UPDATE counter SET n = -1 WHERE n = ${(await count()) + 2}`;
@@ -159,7 +159,7 @@ describe("the client's automatic idempotency keys", () => {
     expect(await count()).toBe(before);
   });
 
-  test("a leader that has lost its receipts file rejects a retried write with 409 instead of running it twice", async () => {
+  test("a leader that has lost its file of idempotency records rejects a retried write with 409 instead of rerunning it", async () => {
     const { cluster } = shared;
     const [once, node] = [newKey(), await cluster.follower()];
     await send(node, once);
@@ -250,7 +250,7 @@ describe("duplicate delivery of a client's write", () => {
     await holder.close();
   });
 
-  test("a write is not reapplied when an older client sends error.key as an ordinary Idempotency-Key", async () => {
+  test("a write with an unknown outcome isn't reapplied if its error's key is resent as a plain Idempotency-Key header", async () => {
     const node = (await startCluster(["node"])).node(1);
     const { db, proxy } = await interrupted(node);
     await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
@@ -265,7 +265,7 @@ describe("duplicate delivery of a client's write", () => {
   });
 
   test.each(["", "&fmt=sql"])(
-    "a retry with error.key reports OUTCOME_UNKNOWN after a load (%s) has moved or undone the write",
+    "a retry with the failed call's idempotency key gets OUTCOME_UNKNOWN after a load (%s) moved or undid the write",
     async (format) => {
       const node = (await startCluster(["node"])).node(1);
       const { db, proxy } = await interrupted(node);

@@ -74,7 +74,7 @@ test("the client upgrades a transaction to a WebSocket, and COMMIT applies once 
   expect(await stored(db)).toBe(1);
 });
 
-test("a parallel transaction retries after a conflict, and takes the write lock after three conflicts", async () => {
+test("an optimistic (parallel) transaction retries after a conflict, and takes the write lock after three conflicts", async () => {
   const db = await opened({ url: shared.cluster.node(1).url });
   let [runs, other]: [number, Promise<unknown> | null] = [0, null];
   const double = async (tx: Transaction): Promise<number> => {
@@ -152,7 +152,7 @@ test.for([
   await expectHttp(await proxyTo(shared.cluster.node(1), (text) => text.replace(pattern, replacement)));
 });
 
-test("a client with its own fetch opens no WebSocket", async () => {
+test("a client that is given a custom fetch function uses HTTP instead of opening a WebSocket", async () => {
   await expectHttp(await proxyTo(shared.cluster.node(1)), { fetch });
 });
 

@@ -133,7 +133,7 @@ test.each(runtimeNames)(
 );
 
 test.each(runtimeNames.flatMap((runtime) => [0, 1].map((threads) => [runtime, threads] as const)))(
-  "-http-cert auto issues a new certificate when the cluster key rotates, on %s with %i serving threads",
+  "-http-cert auto issues a new certificate when the cluster key rotates, on %s with %i HTTP threads",
   async (runtime, threads) => {
     const node = (await idleCluster([runtime])).node(1);
     await node.launch([giveKeys(node, oldKey), "-http-cert=auto", `-http-threads=${threads}`]);

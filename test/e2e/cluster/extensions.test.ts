@@ -5,7 +5,7 @@ import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 const flags = ["-extensions-path", "test/fixtures/extensions/rot13.wasm,test/fixtures/extensions/keep.wasm"];
 const lacking = "no such function: rot13";
 
-test("a node that lacks an extension still replicates, and as leader reports the missing function", async () => {
+test("a node that lacks a SQLite extension still replicates, and as leader reports the missing function", async () => {
   const cluster = await idleCluster(["node", "node", "node"], longRaftTimeouts);
   const [first, second, bare] = [cluster.node(1), cluster.node(2), cluster.node(3)];
   await first.start(flags);

@@ -181,7 +181,7 @@ describe("Idempotency-Key", () => {
     ["a drop in another schema", "", "DROP TABLE IF EXISTS temp.t;", true],
     ["a dump that fails", "", "BEGIN; DROP TABLE t; CREATE TABLE t(x; COMMIT;", true],
   ])(
-    "after loading %s, an idempotency key is replayed only if its write still exists",
+    "after loading %s, a keyed write's retry is deduplicated only if the load has kept that write",
     async (_, before, body, isKept) => {
       const { leader, follower } = await roles();
       const db = crypto.randomUUID();
@@ -196,7 +196,7 @@ describe("Idempotency-Key", () => {
     },
   );
 
-  test("a load that creates no table keeps the idempotency keys of a database without tables", async () => {
+  test("a keyed write's retry is still deduplicated after a SQL load that creates no table, in a database without tables", async () => {
     const { leader } = await roles();
     await post(leader, "/databases/bare", undefined);
     const send = () => post(leader, "/db/execute?db=bare", ["CREATE VIEW v AS SELECT 1"], "key");
@@ -282,7 +282,7 @@ describe("Idempotency-Key", () => {
     expect(refused).toMatchObject({ status: 400, text: expect.stringContaining("sqlite_requests is not the one") });
   });
 
-  test("VACUUM gives databases of different sizes identical schemas again, and keeps their idempotency keys", async () => {
+  test("VACUUM realigns the schemas of tenants whose idempotency key tables start at different pages, and keeps the keys", async () => {
     const { leader } = await roles();
     const tenants = ["small", "large"];
     const inEach = (path: string, sql: string, key?: string) =>
@@ -332,7 +332,7 @@ describe("Idempotency-Key", () => {
   });
 });
 
-test("idempotency keys are scoped to the user, also on serving threads, and expire after -request-keys-keep", async () => {
+test("idempotency keys are scoped to the user, also with -http-threads, and expire after -request-keys-keep", async () => {
   const file = join(workspace(), "users.json");
   const users = ["ann", "bob"].map((username) => ({ username, password: "secret", perms: ["execute"] }));
   writeFileSync(file, JSON.stringify([...users, { username: "*", perms: ["status", "ready", "query"] }]));

@@ -107,7 +107,7 @@ describe("access tokens", () => {
   });
 
   test.for([0, 1])(
-    "a dropped database's token can't access a new database with the same name, with %i serving threads",
+    "a dropped database's token can't access a new database with the same name, with %i HTTP threads",
     async (threads) => {
       const node =
         threads === 0

@@ -104,21 +104,24 @@ test("loading a backup neither revives nor ends a lease, even if the leader dies
 test.each([
   ["-auto-restore", 404],
   ["-restore-from", 200],
-])("after %s, renewing a lock from the backup returns %i, and the lock is free one TTL later", async (flag, status) => {
-  const dir = workspace();
-  const [replica, plan] = [`file://${dir}/replica`, join(dir, "plan.json")];
-  const lost = (await startCluster(["bun"], ["-replicate", replica])).node(1);
-  await ask(lost, "/databases/acme", { method: "POST" });
-  const ids = await Promise.all(everyDatabase.map((query) => lockAt(lost, query).grant("10s")));
-  writeFileSync(join(dir, "db.sqlite"), await backupOf(lost));
-  writeFileSync(plan, JSON.stringify({ version: 1, type: "file", sub: { dir: dir, name: "db.sqlite" } }));
-  await lost.stop();
-  const node = (await startCluster(["node"], [flag, flag === "-auto-restore" ? plan : replica])).node(1);
-  const locks = everyDatabase.map((query) => lockAt(node, query));
-  for (const [at, lock] of locks.entries())
-    expect([await lock.renew(ids[at] ?? 0), (await lock.ask("1s")).status]).toEqual([status, 409]);
-  for (const [at, { grant }] of locks.entries()) expect(await grant("1s")).toBeGreaterThan(ids[at] ?? 0);
-});
+])(
+  "after a restore with %s, renewing a distributed lock from the backup returns %i, and the lock expires after its TTL",
+  async (flag, status) => {
+    const dir = workspace();
+    const [replica, plan] = [`file://${dir}/replica`, join(dir, "plan.json")];
+    const lost = (await startCluster(["bun"], ["-replicate", replica])).node(1);
+    await ask(lost, "/databases/acme", { method: "POST" });
+    const ids = await Promise.all(everyDatabase.map((query) => lockAt(lost, query).grant("10s")));
+    writeFileSync(join(dir, "db.sqlite"), await backupOf(lost));
+    writeFileSync(plan, JSON.stringify({ version: 1, type: "file", sub: { dir: dir, name: "db.sqlite" } }));
+    await lost.stop();
+    const node = (await startCluster(["node"], [flag, flag === "-auto-restore" ? plan : replica])).node(1);
+    const locks = everyDatabase.map((query) => lockAt(node, query));
+    for (const [at, lock] of locks.entries())
+      expect([await lock.renew(ids[at] ?? 0), (await lock.ask("1s")).status]).toEqual([status, 409]);
+    for (const [at, { grant }] of locks.entries()) expect(await grant("1s")).toBeGreaterThan(ids[at] ?? 0);
+  },
+);
 
 test("locks stay exclusive and fencing tokens never decrease while holders and leaders are killed or paused", {
   timeout: 300_000,

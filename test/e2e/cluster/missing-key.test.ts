@@ -35,7 +35,7 @@ async function served(options: OpenOptions): Promise<readonly [number, string]> 
   return [status, lines.filter((line) => line.includes("warning")).join()];
 }
 
-test("a secured data directory is served without its cluster key only with -auth or withoutClusterKey", async () => {
+test("a node refuses to serve a data directory without its cluster key, unless -auth or withoutClusterKey is set", async () => {
   const dir = await securedDir(false);
   await expect(served({ dir })).rejects.toThrow(refusal);
   await expect(open({ dir, raftAddr: await address() })).rejects.toThrow(refusal);
@@ -45,13 +45,13 @@ test("a secured data directory is served without its cluster key only with -auth
   expect(await served({ dir, clusterKey: keyFile() })).toEqual([401, ""]);
 });
 
-test("a data directory from 0.2.0 without the marker file is recognized as secured by its tokens", async () => {
+test("a node refuses to serve a 0.2.0 data directory that has access tokens if the cluster key is missing", async () => {
   const dir = await securedDir(true);
   rmSync(join(dir, "raft/secured"));
   await expect(served({ dir })).rejects.toThrow(refusal);
 });
 
-test("an embedded node without ports can query a secured directory without the key, but fetch() returns 403", async () => {
+test("without its cluster key, an embedded node with no ports still runs queries, but db.fetch() returns 403", async () => {
   const db = await open({ dir: await securedDir(false) });
   expect(await db.query("SELECT count(*) AS n FROM t")).toEqual([{ n: 0 }]);
   const response = await db.fetch("/db/query?q=SELECT+1");

@@ -67,7 +67,7 @@ describe.each(["", "?db=acme"])("/v3/pipeline%s", (choice) => {
   });
 
   test.each(["", "AUTOINCREMENT"])(
-    "parallel transactions with inserts and blind updates commit in any order alongside other writers %s",
+    "optimistic (parallel) transactions with inserts and blind updates commit in any order alongside other writers %s",
     async (key) => {
       await table(key);
       const insert = "INSERT INTO t(n) VALUES(0) RETURNING id";
@@ -133,16 +133,19 @@ describe.each(["", "?db=acme"])("/v3/pipeline%s", (choice) => {
       ["INSERT INTO t(n) VALUES(5)"],
       ["INSERT INTO t(n) SELECT 6", "DELETE FROM t WHERE n = 6"],
     ],
-  ])("a parallel transaction rolls back with a conflict when a concurrent write %s", async (_, statements, others) => {
-    await table("AUTOINCREMENT");
-    const send = await parallel("UPDATE t SET n = 100 WHERE id = 1");
-    for (const sql of statements) await send(sql).catch((error) => expect(error.message).toContain("UNIQUE"));
-    const before = await run(...others, "SELECT * FROM t");
-    await expect(send("COMMIT")).rejects.toThrow(conflict);
-    expect(await run("SELECT * FROM t")).toBe(before);
-  });
+  ])(
+    "an optimistic (parallel) transaction rolls back with a conflict when a concurrent write %s",
+    async (_, statements, others) => {
+      await table("AUTOINCREMENT");
+      const send = await parallel("UPDATE t SET n = 100 WHERE id = 1");
+      for (const sql of statements) await send(sql).catch((error) => expect(error.message).toContain("UNIQUE"));
+      const before = await run(...others, "SELECT * FROM t");
+      await expect(send("COMMIT")).rejects.toThrow(conflict);
+      expect(await run("SELECT * FROM t")).toBe(before);
+    },
+  );
 
-  test("a parallel transaction checks deferred foreign keys both on its snapshot and in its replay at commit", async () => {
+  test("an optimistic (parallel) transaction checks deferred foreign keys on its snapshot, and again when it is replayed at commit", async () => {
     await table();
     await run("CREATE TABLE child(t REFERENCES t DEFERRABLE INITIALLY DEFERRED)");
     const send = await parallel("INSERT INTO child VALUES(9)");
@@ -153,7 +156,7 @@ describe.each(["", "?db=acme"])("/v3/pipeline%s", (choice) => {
     await run("DROP TABLE child");
   });
 
-  test("a parallel transaction fails with a conflict if its replay at commit would never finish", async () => {
+  test("an optimistic (parallel) transaction fails with a conflict if replaying its statements at commit would never finish", async () => {
     await table();
     const endless = "WITH r(i) AS (SELECT 1 FROM t WHERE n = 0 UNION ALL SELECT 1 FROM r) SELECT count(*) FROM r";
     const send = await parallel("UPDATE t SET u = 1 WHERE id = 1", endless);
@@ -161,7 +164,7 @@ describe.each(["", "?db=acme"])("/v3/pipeline%s", (choice) => {
     await expect(send("COMMIT")).rejects.toThrow(conflict);
   });
 
-  test("a parallel transaction that is too large to replay commits its modified pages instead", async () => {
+  test("an optimistic (parallel) transaction that is too large to replay at commit still stores the values that its client saw", async () => {
     await table();
     const send = await parallel("INSERT INTO t(n) VALUES(randomblob(2000000))");
     const start = "SELECT hex(substr(n, 1, 8)) FROM t WHERE id > 2";

@@ -40,7 +40,7 @@ async function fill(node: MemberProcess): Promise<void> {
 
 describe("losing nodes", () => {
   test.each(["lost its quorum", "been removed"])(
-    "a node that has %s can't leave the cluster on shutdown, and exits with an error",
+    "with -raft-cluster-remove-shutdown, a node that has %s fails to remove itself, and exits with 1",
     async (cause) => {
       const cluster = await startCluster(["node", "node"], [...rather, "-raft-cluster-remove-shutdown"]);
       const [leader, follower] = [await cluster.leader(), await cluster.follower()];

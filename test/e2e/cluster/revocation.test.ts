@@ -117,7 +117,7 @@ function holdBack(token: string, node: MemberProcess, path: string, body: string
 }
 
 test.for(runtimesFor("bun").flatMap((runtime) => [0, 1].map((threads) => [runtime, threads] as const)))(
-  "a request whose body arrives after its token was revoked is not executed, on %s with %i serving threads",
+  "a request whose body arrives after its token was revoked is not executed, on %s with %i HTTP threads",
   async ([runtime, threads]) => {
     const cluster = await idleCluster([], [...longRaftTimeouts, ...keyedFlags()]);
     const node = await cluster.add(runtime, ["-http-threads", `${threads}`]);

@@ -6,7 +6,7 @@ import { workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
 
-test("a libSQL JWT can access only its namespaces, even through a follower's serving thread", async () => {
+test("a libSQL JWT can access only its namespaces, even through a follower's HTTP thread", async () => {
   const [old, current, tempDir] = [new TokenIssuer(), new TokenIssuer(), workspace()];
   const users = [
     { username: "admin", password: "pw", perms: ["all"] },

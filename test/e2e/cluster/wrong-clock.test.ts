@@ -8,7 +8,7 @@ import { restore } from "../node/restore-command.ts";
 
 const yearMs = 365 * 86_400_000;
 
-test("a new leader with a wrong clock timestamps restore points by its peers' clocks", async () => {
+test("a new leader with a wrong clock uses its peers' clocks to timestamp the backup's restore points", async () => {
   const tempDir = workspace();
   const [clock, replica] = [new WrongClock(tempDir), `file://${tempDir}/replica`];
   const cluster = await idleCluster(

@@ -167,7 +167,7 @@ describe("scheduled backups on an idle leader", () => {
     await eventually(async () => expect((await varsOf(url)).num_uploads_fail).toBeGreaterThan(1));
   });
 
-  test("an idle leader reports that a restored test cluster replaced its backup, and takes over after a write", async () => {
+  test("an idle leader logs that a restored test cluster has overwritten its backup, and reclaims it after the next write", async () => {
     const { file, dir } = dirPlan({ interval: "1s" });
     const production = await idle(file);
     const drill = await startNode("bun", undefined, ["-auto-backup", file, "-auto-restore", file]);
@@ -179,7 +179,7 @@ describe("scheduled backups on an idle leader", () => {
     expect(textIn(dir)).not.toContain("drill");
   });
 
-  test("an idle leader never overwrites the backup of the cluster that has succeeded it", async () => {
+  test("an idle leader never overwrites a scheduled backup that a successor cluster has uploaded to the same location", async () => {
     const { file, dir } = dirPlan();
     const { url } = await idle(file);
     await idle(file, "successor");

@@ -42,7 +42,7 @@ class NodeWithClock {
 const rowsIn = (file: string): number => Number(execFileSync("sqlite3", [file, "SELECT count(*) FROM t"]));
 
 test.each([4 * dayMs, -4 * dayMs])(
-  "restore points keep their true times while the leader's clock is off by %i ms",
+  "point-in-time restores return the right rows although the leader's clock was off by %i ms for a while",
   async (errorMs) => {
     const node = new NodeWithClock();
     const replica = `file://${node.tempDir}/replica`;

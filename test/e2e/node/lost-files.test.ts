@@ -42,7 +42,7 @@ async function expectStop(path: string, writesBefore: number): Promise<void> {
 test("a node whose data directory is deleted stops acknowledging writes", () => expectStop(".", 0));
 
 test.each(["log/0000000000000001.log", "db.sqlite", "hard-state"])(
-  "a node that writes on its main thread stops when %s is deleted",
+  "a node that runs writes on its main thread shuts down when its file %s is deleted",
   (path) => expectStop(path, 300),
 );
 

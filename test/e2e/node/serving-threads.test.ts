@@ -6,9 +6,9 @@ import { runtimesFor } from "../../support/tier.ts";
 
 const [writers, rounds, pages] = [4, 150, 20];
 
-describe.runIf(process.platform === "linux").each(runtimesFor("deno"))("serving threads on %s", (runtime) => {
+describe.runIf(process.platform === "linux").each(runtimesFor("deno"))("HTTP threads on %s", (runtime) => {
   // The commits fill the ring twice.
-  test("a read on any serving thread sees the complete write that was acknowledged before it", async () => {
+  test("a read on any HTTP thread sees the complete write that was acknowledged before it", async () => {
     const { url } = await startNode(runtime, undefined, ["-http-threads=2"]);
     const rows = `WITH RECURSIVE c(x) AS (SELECT 0 UNION ALL SELECT x + 1 FROM c WHERE x < ${writers * pages - 1})`;
     await post(url, "/db/execute", [

@@ -46,7 +46,7 @@ export const clockCases = ({ clock, timers }: { readonly clock: Clock; readonly 
     for (const cancel of cancels) cancel();
     assert.equal(fired, 0);
   },
-  "timers.soon runs its callback once, after microtasks and before a later timer": async () => {
+  "the runtime's timers.soon() runs its callback once, after microtasks and before a later timer": async () => {
     const order: string[] = [];
     const over = new Promise<void>((resolve) => {
       timers.after(1_000, () => {

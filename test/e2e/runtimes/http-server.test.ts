@@ -205,18 +205,21 @@ describe.each(servers)("the HTTP server on %s", (_, runtime, scheme) => {
     expect(readResponses(connection.received).length).toBe(901);
   });
 
-  test.runIf(isShared)("buffered pipelined requests have one limit across all connections", async () => {
-    const pipeline = Buffer.from("GET /held HTTP/1.1\r\nHost: x\r\n\r\n".repeat(10_000));
-    const connections = Array.from({ length: 400 }, () => new RawConnection(port).send(pipeline));
-    await expect.poll(() => connections.some(({ socket }) => socket.closed), { timeout: 10_000 }).toBe(true);
-    expect(connections.every(({ socket }) => socket.closed)).toBe(false);
-    for (const { socket } of connections) socket.destroy();
-    await ask(port, "/go-on");
-  });
+  test.runIf(isShared)(
+    "the HTTP server closes some connections when their pipelined requests together exceed its buffer limit",
+    async () => {
+      const pipeline = Buffer.from("GET /held HTTP/1.1\r\nHost: x\r\n\r\n".repeat(10_000));
+      const connections = Array.from({ length: 400 }, () => new RawConnection(port).send(pipeline));
+      await expect.poll(() => connections.some(({ socket }) => socket.closed), { timeout: 10_000 }).toBe(true);
+      expect(connections.every(({ socket }) => socket.closed)).toBe(false);
+      for (const { socket } of connections) socket.destroy();
+      await ask(port, "/go-on");
+    },
+  );
 
   // Serving threads of the fixture pass every request on.
   test.runIf(isShared && !isRelayed)(
-    "a connection returns to the HTTP fast path after a request that needed the full parser",
+    "a connection returns to the fast HTTP parser after a request that needed the full parser",
     async () => {
       const connection = new RawConnection(port);
       const post = (target: string, length: number): string =>

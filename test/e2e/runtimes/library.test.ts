@@ -11,7 +11,7 @@ test.concurrent.for([
   ...runtimes.map((runtime) => ({ runtime, place: "embedded", count: 29 })),
   ...runtimesFor("node").map((runtime) => ({ runtime, place: "remote", count: 26 })),
 ])(
-  "a program on $runtime passes all library cases with the $place database, and exits by itself",
+  "the library's API tests pass on $runtime with the $place database, and the process then exits by itself",
   async ({ runtime, place, count }, { expect, skip }) => {
     // Some cases need what Deno 2.5 lacks: the event `exit` of a worker, and a `node:http` that can break a connection.
     skip(runtime === "deno" && usesOldestRuntimes);

@@ -270,13 +270,14 @@ export const nodesCases = (ports: RuntimePorts, tempDir: string): Cases => ({
       assert.deepEqual(end, stopped);
     for (const member of members) await member.expectPortsFree();
   },
-  "serving threads own their port, see new writes and passwords, and restart after a crash": async () => {
-    if (ports.process.os === "linux") await serveInThreads(ports, tempDir);
-  },
-  "when two nodes with serving threads start on one port at once, only the first gets it": async () => {
+  "HTTP worker threads hold their port exclusively, see new writes and passwords, and restart after a crash":
+    async () => {
+      if (ports.process.os === "linux") await serveInThreads(ports, tempDir);
+    },
+  "when two nodes with HTTP threads start on one port at once, only the first gets it": async () => {
     if (ports.process.os === "linux") await raceForPort(ports, tempDir);
   },
-  "a serving thread accepts a WebSocket from another member's origin, but not from a foreign one": async () => {
+  "an HTTP worker thread accepts a WebSocket from another member's origin, but not from a foreign one": async () => {
     if (ports.process.os === "linux") await admitMembersPage(ports, tempDir);
   },
   "a leader that was suspended doesn't serve a weak read before it confirms its leadership": () =>

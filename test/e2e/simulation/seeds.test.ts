@@ -34,7 +34,7 @@ beforeAll(async () => {
   program = await buildSimulator(null);
 });
 
-test("simulated clusters violate no invariant under injected faults, and the seeds reach the coverage probes", {
+test("simulated clusters violate no invariant under injected faults, and the runs reach the expected rare states", {
   timeout: 1_800_000,
 }, async () => {
   const coverage = new Coverage();

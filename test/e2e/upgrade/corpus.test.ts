@@ -75,7 +75,7 @@ describe.each(runtimesFor("node"))("on %s", (name) => {
 });
 
 test.each(differences)(
-  "the difference from $version in $name has a recorded case and a reason",
+  "the allowed difference from release $version in the response to $name has a recorded response and a reason",
   ({ version, part, name, today, reason }) => {
     expect([...readAnswers(version, part).keys()]).toContain(name);
     expect([today, reason]).not.toContain("");

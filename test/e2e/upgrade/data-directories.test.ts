@@ -162,7 +162,7 @@ describe.each(readdirSync(savedDirs))("data directories written by release %s", 
   });
 });
 
-test("a 0.3.0 data directory without its receipts file recovers receipts from the log, and repeats no write", async () => {
+test("a 0.3.0 data directory without its idempotency record file rebuilds the records from the log, and repeats no write", async () => {
   const [release, tempDir] = [releaseCommits["0.3.0"], workspace()];
   rmSync(join(unpack(release, "killed", tempDir), "receipts"));
   const node = await member("killed", "node", tempDir);

@@ -40,7 +40,7 @@ async function failing(answer: () => Response) {
 }
 
 test.for(Object.entries(answers))(
-  "a parallel transaction commits exactly once despite %s, at any request of any attempt",
+  "an optimistic (parallel) transaction commits exactly once despite %s, at any request of any attempt",
   async ([, answer]) => {
     const { db, interfere, failAt, total } = await failing(answer);
     for (const failingRun of [1, 2, 3, 4])
@@ -67,20 +67,23 @@ test.for([
     1,
   ],
   ["has already committed some writes fails without a retry", "COMMIT; BEGIN", "STREAM_EXPIRED", 1],
-] as const)("after a failover, a parallel transaction that %s", async ([, sql, expected, expectedRuns]) => {
-  const { db, failAt, total } = await failing(answers["a new leader"]);
-  let runs = 0;
-  const work = async (tx: Transaction): Promise<void> => {
-    await tx.execute("UPDATE c SET total = total + 1");
-    await (sql.includes(";") ? tx.exec(sql) : tx.query(sql));
-    if (++runs === 1) failAt(0);
-  };
-  const outcome = await db.transaction(work, "parallel").then(
-    () => "done",
-    ({ code }) => code,
-  );
-  expect([outcome, runs, await total()]).toEqual([expected, expectedRuns, 1]);
-});
+] as const)(
+  "after a failover, an optimistic (parallel) transaction that %s",
+  async ([, sql, expected, expectedRuns]) => {
+    const { db, failAt, total } = await failing(answers["a new leader"]);
+    let runs = 0;
+    const work = async (tx: Transaction): Promise<void> => {
+      await tx.execute("UPDATE c SET total = total + 1");
+      await (sql.includes(";") ? tx.exec(sql) : tx.query(sql));
+      if (++runs === 1) failAt(0);
+    };
+    const outcome = await db.transaction(work, "parallel").then(
+      () => "done",
+      ({ code }) => code,
+    );
+    expect([outcome, runs, await total()]).toEqual([expected, expectedRuns, 1]);
+  },
+);
 
 test("a parallel transaction fails with STREAM_EXPIRED after 20 attempts that are all lost to a failover", async () => {
   const { db, failAt } = await failing(answers["a new leader"]);

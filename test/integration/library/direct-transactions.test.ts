@@ -16,7 +16,7 @@ const statement = fc.constantFrom(
 const value = fc.constantFrom(null, 1, 1.5, 2n ** 60n, "", "é\0", Uint8Array.of(0, 255), true);
 
 // A named database has neither direct statements nor inline sessions.
-test("a transaction's statements have the same results and effects on the direct fast path as through requests", async () => {
+test("an embedded transaction has the same results and effects whether or not its statements bypass JSON encoding", async () => {
   const db = await open({ memory: true });
   onTestFinished(() => db.close());
   await db.databases.create("plain");
@@ -55,7 +55,7 @@ test("a PRAGMA that takes effect despite a syntax error doesn't leak into other 
 });
 
 // The main thread would keep the text in its cache, and its WASM memory would never shrink again.
-test("a large statement or parameter in a transaction bypasses the direct fast path", async () => {
+test("a large statement or parameter in an embedded transaction skips the fast path, and still returns its result", async () => {
   const db = await open({ memory: true });
   const runIn = vi.spyOn(DirectRunner.prototype, "runIn");
   onTestFinished(() => {

@@ -141,7 +141,7 @@ test("the URL parameter pragmas rejects an unsupported PRAGMA, and lists the sup
   expect([response.status, await response.text()]).toEqual([400, expect.stringContaining("case_sensitive_like")]);
 });
 
-test("the client omits PRAGMAs that can't affect a read, so that the read stays on the fast path", async () => {
+test("the client omits connection PRAGMAs that can't affect a read, so that the read needs no stream state", async () => {
   const node = await open({ memory: true });
   const bodies: string[] = [];
   const fetch = (url: string, init: RequestInit): Promise<Response> => {

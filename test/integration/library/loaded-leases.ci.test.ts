@@ -125,7 +125,7 @@ describe.each([
   });
 });
 
-test("a lock loaded from another cluster or database can't be renewed but stays taken, unlike one in a copy", async () => {
+test("a distributed lock restored from another cluster or database stays taken but can't be renewed, unlike one in a copy", async () => {
   const [source, target] = [await started(), await started()];
   const acme = await source.databases.create("acme");
   const ids = { main: await grant(source, "job"), acme: await grant(acme, "job") };
@@ -152,7 +152,7 @@ test("loading a file that fills a database's quota keeps the live leases", async
   expect(await renew(db, id)).toBe(200);
 });
 
-test("a load skips a cascading delete that takes too long, and still ends the foreign leases", async () => {
+test("loading another database's backup invalidates its leases even if their cascading delete would take too long", async () => {
   const node = await started();
   const [db, target] = [await node.databases.create("many"), await node.databases.create("target")];
   const id = await grant(db, "job");
@@ -164,7 +164,7 @@ test("a load skips a cascading delete that takes too long, and still ends the fo
   expect(await column(target, `SELECT count(*) FROM quolite_leases WHERE id > ${id} + 1999`)).toEqual([2_000]);
 });
 
-test("a load skips an endless trigger on the lease table at the tenant's timeout, and keeps live leases", async () => {
+test("restoring a backup keeps the live leases even if a trigger on the lease table exceeds the database's timeout", async () => {
   const node = await started();
   const slow = await node.databases.create("slow", { limits: { timeoutMs: 200 } });
   const id = await grant(slow, "job");
@@ -184,7 +184,7 @@ test("a load skips an endless trigger on the lease table at the tenant's timeout
   }
 });
 
-test("triggers on leases that a load ends can't grow a database beyond its quota", async () => {
+test("delete triggers that fire when a restore ends leases can't grow a database beyond its quota", async () => {
   const node = await started();
   const source = await node.databases.create("source");
   await grant(source, "job");

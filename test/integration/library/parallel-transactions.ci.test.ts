@@ -116,7 +116,9 @@ describe.each([
     return commits / rounds;
   }
 
-  test("random overlapping transactions are serializable", { timeout: seeds * 10_000 }, async () => {
+  test("randomly generated overlapping transactions are serializable, and most of them commit", {
+    timeout: seeds * 10_000,
+  }, async () => {
     let share = 0;
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++) share += (await play(seed, "random")) / seeds;
     expect(share).toBeGreaterThan(0.5);
@@ -129,7 +131,7 @@ describe.each([
       expect(await play(seed, "overtaking")).toBeGreaterThan(0.5);
   });
 
-  test("parallel transfers, increments, audit trails and independent inserts never conflict", async () => {
+  test("optimistic (parallel) transactions never conflict on transfers, increments, audit trails or independent inserts", async () => {
     for (const seed of [firstSeed, firstSeed + 1, firstSeed + 2, firstSeed + 3])
       expect(await play(seed, "independent")).toBe(1);
   });
@@ -288,17 +290,20 @@ describe.each([
       () => `INSERT INTO t(v) VALUES${Array(200).fill("(1)")}`,
     ],
     ["a REPLACE of new R-Tree entries", virtual("rtree(id, a, b)", "REPLACE INTO x VALUES(new.id, 0, 0)"), () => ""],
-  ])("parallel inserts with %s can commit out of row ID order", async (_, schema, more) => {
-    const statements = (n: number): string[] =>
-      `INSERT INTO t(v) VALUES(${10 * n}); ${more(n)}`.split("; ").filter(Boolean);
-    expect(await overtaken(schema, statements(1), statements(2))).toBe(true);
-  });
+  ])(
+    "concurrent optimistic (parallel) transactions that insert rows with %s can commit out of row ID order",
+    async (_, schema, more) => {
+      const statements = (n: number): string[] =>
+        `INSERT INTO t(v) VALUES(${10 * n}); ${more(n)}`.split("; ").filter(Boolean);
+      expect(await overtaken(schema, statements(1), statements(2))).toBe(true);
+    },
+  );
 
   test.each([
     ["after its INSERT", [draft, touch("10")], [final, touch("20")]],
     ["before its INSERT", [touch("10"), draft], [touch("20"), final]],
   ])(
-    "a parallel transaction conflicts if it copies a value of its new row to a shared row %s",
+    "an optimistic (parallel) transaction that is overtaken by another conflicts if it copies its new row's value to a shared row %s",
     async (_, own, other) => {
       expect(await overtaken(shops, own, other)).toBe(false);
     },
@@ -324,7 +329,7 @@ describe.each([
     },
   );
 
-  test("in a parallel transaction, a BEFORE INSERT trigger sees -1 or the explicit ID, and row IDs stay reserved", async () => {
+  test("in an optimistic (parallel) transaction, a BEFORE INSERT trigger sees -1 or the explicit row ID, and assigned IDs stay reserved", async () => {
     await table("CREATE TRIGGER seen INSERT ON t BEGIN INSERT INTO c(rowid, v) VALUES(new.v, new.id); END");
     const { tx, end } = await begin(db);
     await tx.execute("INSERT INTO t(v) VALUES(2)");
@@ -367,7 +372,7 @@ describe("a parallel insert and a write from another database", () => {
     ["only inserts into an attached table", true, [attach, "INSERT INTO s.other VALUES(1)"]],
     ["is too long to be analyzed", true, [`UPDATE mark SET v = '${"x".repeat(140_000)}'`]],
   ])(
-    "after a write from another database that %s, an insert with an older row ID commits: %s",
+    "after another database's write that %s, an open transaction's insert with an older row ID commits: %s",
     async (_, commits, other) => {
       await reports.exec("CREATE TABLE IF NOT EXISTS mark AS SELECT 0 AS v");
       await db.exec(`CREATE TABLE IF NOT EXISTS other(v); DROP TABLE IF EXISTS t;

@@ -214,7 +214,7 @@ test("the version checker requires one value per register version, and monotonic
   expect(judge([1, 7, "n1#1"], [0, 5, "n1#1"])).toThrow("n1#1");
 });
 
-test("the epoch checker rejects a read of the old database after a load, or of the new one before it", () => {
+test("the history checker rejects a read of the old database after a load, or of the new one before it", () => {
   const judge = (...seen: [epoch: number, calledAt: number, returnedAt: number][]) => {
     const history = new EpochHistory();
     history.loaded(0, span(1, 2));

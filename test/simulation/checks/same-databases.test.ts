@@ -12,6 +12,6 @@ test.each([
   ["rejects different bytes at one log index, even if another node lags", [at(5, 1), at(6, 2), at(6, 3)], false],
   ["rejects a node that has lost a settled entry", [at(4, 1), at(5, 2)], false],
   ["rejects a single node without a database", [{ name: "n", stored: null }], false],
-])("the comparison of the nodes' databases %s", (_, nodes, mayBeLag) => {
+])("the simulator's check that all nodes have identical databases %s", (_, nodes, mayBeLag) => {
   expect(compareDatabases(nodes, 5)?.mayBeLag).toBe(mayBeLag);
 });

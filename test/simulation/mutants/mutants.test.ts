@@ -14,7 +14,7 @@ test.each(mutants)("the patch of mutant $name applies to the current source", (m
   expect(mutated(mutant, source)).not.toBe(source);
 });
 
-test("every seed in last-catches.json belongs to an existing mutant", () => {
+test("every simulator seed that is recorded as catching a mutant refers to an existing mutant", () => {
   expect(mutants.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys(lastCatches())));
 });
 

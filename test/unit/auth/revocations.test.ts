@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { Revocations } from "../../../src/core/auth/mod.ts";
 import { Loopback } from "../peers/transport/loopback.ts";
 
-test("each watched API token is checked for revocation five times a second, and passwords are not", async () => {
+test("the API token of an open stream is checked for revocation five times a second, but a password is not", async () => {
   const [harness, isRevoked, open, closed] = [new Loopback(), vi.fn(() => false), vi.fn(), vi.fn()];
   const revocations = new Revocations(isRevoked, harness.timers);
   const token = `Bearer qlt_${"0".repeat(64)}`;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Budget, Reservation } from "../../../src/core/base/mod.ts";
 
-test("one database may use the whole memory budget, and the others then share the headroom", () => {
+test("one database may use the whole memory budget, and other databases can still reserve memory from extra headroom", () => {
   const budget = new Budget(1000, { headroomBytes: 400 });
   expect([budget.reserve(1000, "greedy"), budget.reserve(1, "greedy")]).toEqual([true, false]);
   expect([budget.reserve(201, "second"), budget.reserve(200, "second")]).toEqual([false, true]);

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { IdMap } from "../../../src/core/base/mod.ts";
 
-test("IdMap has the same entries as a Map, even when IDs collide in a slot", () => {
+test("the map for increasing IDs holds the same entries as a standard Map, even when IDs collide in a slot", () => {
   const steps = fc.array(fc.tuple(fc.boolean(), fc.nat(9)), { minLength: 30, maxLength: 60 });
   const property = fc.property(fc.constantFrom(0, 2 ** 31 - 20, 2 ** 40), steps, (first, drawn) => {
     const [map, model] = [new IdMap<number, object>(4), new Map<number, object>()];
@@ -21,7 +21,7 @@ test("IdMap has the same entries as a Map, even when IDs collide in a slot", () 
   fc.assert(property);
 });
 
-test("iterating over an IdMap skips entries that are deleted or added meanwhile", () => {
+test("iterating over the map for increasing IDs skips entries that are deleted or added meanwhile", () => {
   const map = new IdMap<number, object>(2);
   for (const id of [1, 2, 3]) map.add(id, {});
   const seen: number[] = [];

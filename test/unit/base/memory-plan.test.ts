@@ -10,7 +10,7 @@ const [names = [], ...rows] = readFileSync(join(import.meta.dirname, "../../fixt
   .map((line) => line.split("\t"));
 
 test.each(rows)(
-  "the memory plan for a system of %s bytes, a process of %s and a runtime of %s has the recorded limits",
+  "the memory limits for a machine of %s bytes, a process limit of %s and a runtime of %s match the tuned values",
   (...row) => {
     const [systemBytes = 0, processBytes, runtimeBytes] = row.map(Number);
     const { sizes, ...decisions } = planMemory(systemBytes, processBytes, runtimeBytes);

@@ -330,7 +330,7 @@ describe("change stream clients", () => {
     expect(events.map(({ index }) => index)).toEqual(Array.from({ length: 500 }, (_, nth) => nth + 1));
   });
 
-  test("a change stream renews change capture until its client disconnects", async () => {
+  test("a change stream keeps change capture enabled by periodic renewals until its client disconnects", async () => {
     const client = await follow();
     await client.read(600_000);
     expect(renewals).toBe(11);

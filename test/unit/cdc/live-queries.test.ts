@@ -191,7 +191,7 @@ describe("a live query client", () => {
     expect(values).toEqual(valuesOf(await node.ask("SELECT * FROM foo")));
   });
 
-  test("a live query with rows_max has its own result, which is sent in full when `more` changes", async () => {
+  test("a live query with rows_max is truncated separately from an unlimited one, and is resent when rows are first omitted", async () => {
     await node.commit("INSERT INTO foo VALUES(1, 'fiona')");
     const whole = await watch(["SELECT * FROM foo"]);
     const cut = await watch(["SELECT * FROM foo"], { patch: true, options: { ...plainOptions, rowsMax: 1 } });

@@ -271,7 +271,7 @@ describe("the webhook across leader changes", () => {
     expect(cluster.indexes).toEqual([[1]]);
   });
 
-  test("the webhook counts as starting only until change capture is enabled or rejected", async () => {
+  test("the change webhook reports that it is starting only until change capture is enabled or refused", async () => {
     const begun = cluster.start();
     expect(begun.isBeginning).toBe(false);
     cluster.settings = { capture: null, webhook: null };

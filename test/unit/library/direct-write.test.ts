@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { directWrite } from "../../../src/core/library/direct-write.ts";
 
 test.each([Buffer.from([1]), new Uint8Array([1])])(
-  "a direct write copies its BLOB parameter, whether it is a Buffer or a Uint8Array",
+  "an embedded write copies its BLOB parameter, so that the caller can modify the Buffer or Uint8Array afterwards",
   (blob) => {
     const sql = "INSERT INTO foo VALUES(:blob)";
     const [inOrder, named] = [directWrite(sql, [blob]), directWrite(sql, [{ blob }])];

@@ -131,7 +131,7 @@ test.for<Reply>([
   }
 });
 
-test("writes that start together keep their order on a node that can't run them directly", async () => {
+test("embedded writes that start together keep their order when the node can't use the fast path for them", async () => {
   const { db, seen } = openNoting();
   const statements = ["INSERT INTO t VALUES(1)", "CREATE TABLE u(a)", "INSERT INTO t VALUES(2)"];
   await Promise.allSettled(statements.map((sql) => db.execute(sql)));

@@ -37,7 +37,7 @@ describe.each(["rot13.wasm", "rot13-direct.wasm"])("the extension %s", async (na
     writer.close();
   });
 
-  test("an extension's functions are not authorized on the connections reserved for short statements", () => {
+  test("an extension's functions are not authorized on the connections that run short statements on the main thread", () => {
     const { store, writer } = database(sqlite, "CREATE TABLE t(a, b AS (rot13(a))); INSERT INTO t(a) VALUES ('Hello')");
     const short = sqlite.openReader(new MemorySnapshots(store), { foreignKeys: false, isShort: true });
     expect(stepAll(prepare(short, "SELECT a FROM t"))).toEqual([["Hello"]]);

@@ -29,16 +29,19 @@ function started(isEmbedded = false) {
 test.each([
   [false, ["everything"]],
   [true, ["all", "other threads"]],
-])("a node that has grown frees memory after half a minute of idling (embedded: %s)", async (isEmbedded, collected) => {
-  const collect = watchCollections().mockImplementation(() => undefined);
-  const node = started(isEmbedded);
-  node.megabytes = 300;
-  await node.pass(10, 1_000);
-  await node.pass(2, 100);
-  expect(node.drops).toBe(0);
-  await node.pass(100, 100);
-  expect([node.drops, collect.mock.calls.flat()]).toEqual([1, collected]);
-});
+])(
+  "a node whose memory use has grown drops its caches after half a minute of idling (embedded: %s)",
+  async (isEmbedded, collected) => {
+    const collect = watchCollections().mockImplementation(() => undefined);
+    const node = started(isEmbedded);
+    node.megabytes = 300;
+    await node.pass(10, 1_000);
+    await node.pass(2, 100);
+    expect(node.drops).toBe(0);
+    await node.pass(100, 100);
+    expect([node.drops, collect.mock.calls.flat()]).toEqual([1, collected]);
+  },
+);
 
 test("a lightly loaded node drops its caches at most every ten minutes, and a stopped node never does", async () => {
   watchCollections().mockImplementation(() => undefined);

@@ -65,7 +65,7 @@ test("the leader runs the automatic VACUUM on schedule, even across restarts", a
   expect(harness.start(files, ...hourly).maintenance.vacuums?.lastMs).toBeNull();
 });
 
-test("automatic maintenance is briefly postponed during writes, and isn't retried early after a failure", async () => {
+test("a scheduled PRAGMA optimize is briefly postponed during writes, and isn't retried early after a failure", async () => {
   const harness = new Simulation();
   harness.isBusy = true;
   harness.fault = "no room for the log: ENOSPC";

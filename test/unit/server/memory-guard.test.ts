@@ -104,7 +104,7 @@ test("the memory guard collects garbage before it rejects a request", () => {
   expect(collectedInThreads).toBe(0);
 });
 
-test("the memory guard collects garbage before a lone request, and admits it even if memory stays low", () => {
+test("under memory pressure, a node collects garbage before its only request, and admits it even if little is freed", () => {
   use(900);
   garbageKb = 50;
   expect(send()).toBeInstanceOf(Promise);
@@ -130,7 +130,7 @@ test("the memory guard collects garbage in worker threads if the main thread's c
   expect(send()).toBeInstanceOf(Promise);
 });
 
-test("the memory guard collects garbage without its usual pause when critical memory usage keeps growing", async () => {
+test("a node collects garbage again without the usual pause if its critically high memory usage keeps growing", async () => {
   use(900);
   send();
   await time.pass(20);

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { open } from "../../../support/this-runtime.ts";
 
 test.for([false, true])(
-  "a waiting no-op schema script doesn't time out a long migration, but a write does (named database: %s)",
+  "a long transaction is timed out by a waiting write, but not by a no-op CREATE IF NOT EXISTS (named database: %s)",
   async (isNamed) => {
     const first = await open({ memory: true, txLockMax: "1ms" });
     onTestFinished(() => first.close());
@@ -27,7 +27,7 @@ test.for([false, true])(
   },
 );
 
-test("a waiting write times out a long transaction even if no-op schema scripts fill the database's write queue", async () => {
+test("a waiting write times out a long transaction even behind 400 queued no-op CREATE IF NOT EXISTS statements", async () => {
   const first = await open({ memory: true, txLockMax: "1ms" });
   onTestFinished(() => first.close());
   const db = await first.databases.create("named");
@@ -41,7 +41,7 @@ test("a waiting write times out a long transaction even if no-op schema scripts 
 });
 
 test.for([false, true])(
-  "an active migration keeps the write lock beyond -tx-lock-max while writes wait (named database: %s)",
+  "a busy transaction that changed the schema keeps the write lock beyond -tx-lock-max (named database: %s)",
   async (isNamed) => {
     const first = await open({ memory: true, txLockMax: "1500ms" });
     onTestFinished(() => first.close());
@@ -60,7 +60,7 @@ test.for([false, true])(
   },
 );
 
-test("an idle migration times out when a write waits for the lock", async () => {
+test("an idle transaction that changed the schema times out when another write waits for the write lock", async () => {
   const db = await open({ memory: true, txLockMax: "1ms" });
   onTestFinished(() => db.close());
   const migration = db.transaction(async (tx) => {

@@ -45,7 +45,7 @@ test("a failing script reports SQLite's error, and keeps the writes before its B
   expect(await values()).toEqual([1, 1]);
 });
 
-test("the transaction of a failed script stays open on its stream, as in SQLite", async () => {
+test("a transaction that a failed libSQL script has begun stays open and can be committed, as in SQLite", async () => {
   const { client, values } = await start();
   expect(await client.send(script(failing))).toEqual(missing);
   expect(await values()).toEqual([1]);
@@ -61,7 +61,7 @@ test("writes before a BEGIN in the same pipeline survive a later ROLLBACK", asyn
   expect(await values()).toEqual([1]);
 });
 
-test("a pipeline moves to a session when a stored or long body turns out to need a transaction or temp table", async () => {
+test("a libSQL pipeline keeps its transaction or temp table even if the SQL for it is stored or in a long body", async () => {
   const { client, values } = await start();
   const long = execute("INSERT INTO t VALUES(length(?))", "x".repeat(70_000));
   await client.send({ type: "store_sql", sql_id: 1, sql: "BEGIN" });
@@ -76,7 +76,7 @@ test("a pipeline moves to a session when a stored or long body turns out to need
   expect(await values()).toEqual([70_000, 70_000, 70_000, 3]);
 });
 
-test("a request that writes before its BEGIN isn't retried, but counts as repeatable if an older node forwards it", () => {
+test("a request that writes before its BEGIN is never retried, but a duplicate is expected if an older node forwards it", () => {
   const body = new TextEncoder().encode(JSON.stringify({ requests: [execute("DELETE FROM t"), execute("BEGIN")] }));
   const own = { ...workOf(""), body };
   const summary = summaryOfWork(own);

@@ -14,7 +14,7 @@ async function pass(leader: Leader, ms: number): Promise<void> {
 
 const waitingWrite = ({ host }: Leader) => host.writeLock.enter(() => undefined);
 
-test("a yielding transaction releases the write lock to a waiting write after one second, and can still read", async () => {
+test("a yielding transaction gives up its speculative write lock to a waiting write after 1 s, and can still read", async () => {
   const leader = new Leader();
   const baton = await leader.send(beginSql.yielding);
   const write = waitingWrite(leader);
@@ -26,14 +26,14 @@ test("a yielding transaction releases the write lock to a waiting write after on
   expect(await leader.send("SELECT 1", baton)).toMatch(/^1\./);
 });
 
-test("a yielding transaction keeps the write lock while no write is waiting", async () => {
+test("a yielding transaction keeps its speculative write lock while no other write is waiting", async () => {
   const leader = new Leader();
   await leader.send(beginSql.yielding);
   await pass(leader, 7_000);
   expect(leader.host.writeLock.isTaken).toBe(true);
 });
 
-test("a yielding transaction that has written keeps the write lock until the normal timeout", async () => {
+test("once a yielding transaction has written, it keeps its speculative write lock until the normal timeout", async () => {
   const leader = new Leader();
   const first = await leader.send(beginSql.yielding);
   const { answer } = leader;
@@ -50,20 +50,23 @@ test.each([
   ["an immediate transaction after one second", beginSql.immediate, false, 1_000],
   ["another yielding transaction after five idle seconds", beginSql.yielding, false, 5_000],
   ["another yielding transaction after five seconds, even if it keeps reading", beginSql.yielding, true, 5_000],
-])("a yielding transaction hands the write lock to %s", async (_, begin, keepsReading, ms) => {
-  const leader = new Leader();
-  let baton = await leader.send(beginSql.yielding);
-  let hasBegun = false;
-  void leader.send(begin).then(() => (hasBegun = true));
-  await pass(leader, ms - 250);
-  if (keepsReading) baton = await leader.send("SELECT 1", baton);
-  expect(hasBegun).toBe(false);
-  await pass(leader, 250);
-  expect(hasBegun).toBe(true);
-  expect(await leader.send("SELECT 2", baton)).toMatch(/^1\./);
-});
+])(
+  "a yielding transaction that has only read hands its speculative write lock to %s",
+  async (_, begin, keepsReading, ms) => {
+    const leader = new Leader();
+    let baton = await leader.send(beginSql.yielding);
+    let hasBegun = false;
+    void leader.send(begin).then(() => (hasBegun = true));
+    await pass(leader, ms - 250);
+    if (keepsReading) baton = await leader.send("SELECT 1", baton);
+    expect(hasBegun).toBe(false);
+    await pass(leader, 250);
+    expect(hasBegun).toBe(true);
+    expect(await leader.send("SELECT 2", baton)).toMatch(/^1\./);
+  },
+);
 
-test("a yielding transaction begins without the write lock if it can't acquire it in time", async () => {
+test("a yielding transaction begins without its speculative write lock if it can't acquire the lock in time", async () => {
   const leader = new Leader({ lockMsMax: 60_000 });
   await leader.send(beginSql.immediate);
   const begun = leader.send(beginSql.yielding);
@@ -71,7 +74,7 @@ test("a yielding transaction begins without the write lock if it can't acquire i
   expect(await begun).toMatch(/^1\./);
 });
 
-test("a yielding transaction of a read-only user doesn't take the write lock", async () => {
+test("a read-only user's yielding transaction doesn't take the write lock speculatively", async () => {
   const leader = new Leader();
   await leader.run({ ...workOf(beginSql.yielding), endpoint: "query" }, caller);
   expect([leader.host.metrics.transactions.open, leader.host.writeLock.isTaken]).toEqual([1, false]);
@@ -99,7 +102,7 @@ describe.for([
     return { db, begin };
   }
 
-  test("yielding read-modify-write transactions all commit alongside concurrent writes", async () => {
+  test("read-modify-write transactions that take the write lock speculatively all commit alongside concurrent writes", async () => {
     const { db, begin } = await start("5s");
     const increment = async (): Promise<void> => {
       const { run, read, finish } = await begin();
@@ -114,7 +117,7 @@ describe.for([
     expect(await db.query("SELECT n FROM counter")).toEqual([{ n: 2020 }]);
   });
 
-  test("a yielding transaction keeps its snapshot after releasing the lock, and can't overwrite a newer write", async () => {
+  test("a transaction that has yielded its speculative write lock keeps its snapshot, and can't overwrite a newer write", async () => {
     const { db, begin } = await start("1ms");
     const { run, read, finish } = await begin();
     expect(await read()).toBe(0);
@@ -125,7 +128,7 @@ describe.for([
     expect(await db.query("SELECT n FROM counter")).toEqual([{ n: 5 }]);
   });
 
-  test("a yielding transaction can still commit after releasing the lock to a write of another table", async () => {
+  test("a transaction that has yielded its speculative write lock to a write of another table can still commit", async () => {
     const { db, begin } = await start("1ms");
     const { run, read, finish } = await begin();
     const before = await read();

@@ -139,7 +139,7 @@ test("after restarts, PRAGMA foreign_keys=OFF still applies only to the user who
   expect(await session("ann", again, "DROP TABLE parents")).toBe(1);
 });
 
-test("after foreign_keys=OFF, a restart and ON, a DROP TABLE that would cascade is rejected", async () => {
+test("a cascading DROP TABLE is rejected if PRAGMA foreign_keys was set OFF before a restart and ON after it", async () => {
   const dir = temporaryDir();
   for (const statements of [[...schema, off], [on]]) {
     const earlier = await open({ dir });
@@ -184,7 +184,7 @@ test("a new database doesn't inherit foreign_keys=OFF from a dropped one of the 
   await expectCascade(await db.databases.create("b"));
 });
 
-test("after a restart with more open migrations than the log records, a cascading DROP TABLE is rejected", async () => {
+test("a cascading DROP TABLE is rejected after a restart if more databases had foreign_keys=OFF than the log can record", async () => {
   const db = await restartedAfter(async (first) => {
     for (const name of "abcdefgh") await (await first.databases.create(name)).execute(off);
     await first.execute(off);

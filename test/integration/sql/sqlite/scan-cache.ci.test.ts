@@ -54,7 +54,7 @@ test("a repeated scan of 43 MB fetches only the pages that have changed", async 
   }
 });
 
-test("a backup doesn't enlarge a reader's scan cache, but the next table scan does", async () => {
+test("a backup doesn't fill a reader thread's page cache, but the next table scan does", async () => {
   const { node, reader, query } = await started(42_000);
   await node.backup(reader, { format: "sql" });
   const reads = countReads();
@@ -101,7 +101,7 @@ test.each([
   [1024, undefined, false],
   [2048, "tenant", true],
 ])(
-  "a scanned table stays in the page cache (node memory: %i MiB, named database: %s, expected: %s)",
+  "whether a scanned table stays in the page cache depends on memory (%i MiB, named database: %s, cached: %s)",
   async (size, name, isCached) => {
     const { db, reads } = await warm(size * mib, name);
     await db.query(scanSql);
@@ -109,7 +109,7 @@ test.each([
   },
 );
 
-test("a warm scan cache shrinks for open transactions, and doesn't reduce the memory limit of statements", async () => {
+test("a reader's large page cache shrinks for open transactions, and doesn't reduce the memory limit of statements", async () => {
   const { db, reads } = await warm(2048 * mib);
   const build = (size: number) => db.query(`SELECT length(randomblob(${size * mib})) AS n`);
   await db.transaction(async (first) => {

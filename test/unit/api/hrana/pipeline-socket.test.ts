@@ -35,7 +35,7 @@ function connected(config: Partial<HttpConfig> = {}) {
 
 const requests = (count: number): string[] => Array.from({ length: count }, (_, id) => `${id + 1} \n{}`);
 
-test("a pipeline WebSocket client cancels one request with a message, and all requests by disconnecting", async () => {
+test("a client of the SQL pipeline WebSocket cancels one request with a message, and all requests by disconnecting", async () => {
   const { calls, listener, say } = connected();
   await say("1 \n{}\n2 \n{}\n", "9 \n\n1 \n\n");
   expect(calls.map(({ caller }) => caller.isClosed())).toEqual([true, false]);
@@ -66,7 +66,7 @@ test("a pipeline WebSocket closes with 'unauthorized', as in 0.2.0, when a reque
   expect(close).toHaveBeenCalledWith(1008, "unauthorized");
 });
 
-test("the pipeline WebSocket checks authorization for every request", async () => {
+test("the SQL pipeline WebSocket returns 401 for the next request once the user has lost permission", async () => {
   let isAllowed = true;
   const { calls, heard, say } = connected({ authorizer: () => (isAllowed ? "allow" : "deny") });
   await say("1 \n{}");

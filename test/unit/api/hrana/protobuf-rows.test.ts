@@ -40,7 +40,7 @@ function expectSameBytes(...texts: readonly string[]): void {
 const numbers = (count: number): string =>
   `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count})`;
 
-test("rows encoded directly as protobuf have the same bytes as rows converted from JSON", () => {
+test("result rows that are encoded straight to protobuf have the same bytes as rows converted from JSON", () => {
   expect(answer("pipeline", ["SELECT 1"], true)).toContain('"rows":["EgQKAhAC"]');
   const queries = goldenCases.flatMap(({ path, body }) =>
     path.startsWith("/db/query") && Array.isArray(body) ? body.filter((sql) => typeof sql === "string") : [],
@@ -49,14 +49,14 @@ test("rows encoded directly as protobuf have the same bytes as rows converted fr
   for (const sql of queries) expectSameBytes(sql);
 });
 
-test("direct protobuf rows match converted JSON for large results, large values, invalid UTF-8 and errors", () => {
+test("encoding rows straight to protobuf matches converting JSON for large results and values, invalid UTF-8 and errors", () => {
   expectSameBytes(`${numbers(3_000)} SELECT i, -i, i / 7.0, printf('%050d', i), NULL FROM n`, "SELECT 1 WHERE 0");
   expectSameBytes(`${numbers(6)} SELECT i, zeroblob(i % 3 * 30000), CAST(iif(i = 3, x'61ff', 'ä') AS TEXT) FROM n`);
   expectSameBytes(`${numbers(5)} SELECT abs(-9223372036854775805 - i) FROM n`, "SELECT 2");
   expectSameBytes("SELECT 9e999, -9e999, -0.0, '', x'', char(0xfeff, 0), -9223372036854775808, 9223372036854775807");
 });
 
-test("random SQL values have the same bytes in direct protobuf rows as when converted from JSON", () => {
+test("random SQL values have the same bytes when encoded straight to protobuf as when converted from JSON", () => {
   const literal = fc.oneof(
     fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }).map(String),
     fc.maxSafeInteger().map(String),

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { responseTooLarge } from "../../../../src/core/api/hrana/response-text.ts";
 
-test("an oversized response gets ANSWER_TOO_LONG once the pipeline's body was transferred to the engine thread", () => {
+test("an oversized Hrana response gets ANSWER_TOO_LONG if the request's body can no longer be checked for writes", () => {
   const body = new TextEncoder().encode('{"requests":[{"type":"execute","stmt":{"sql":"SELECT 1"}}]}');
   expect(responseTooLarge(body).code).toBe("RESPONSE_TOO_LARGE");
   body.buffer.transfer();

@@ -127,7 +127,7 @@ test.each([
   [hugeBodyBytes, 1],
   [2 * hugeBodyBytes + 1, 1],
 ])(
-  "a request body of %i bytes without a length gets an exactly sized buffer, and drops the caches %i times",
+  "a request body of %i bytes without Content-Length is read into an exactly sized buffer, after %i cache flushes",
   async (bytes, drops) => {
     let dropped = 0;
     const drop = (): void => void dropped++;

@@ -75,7 +75,7 @@ describe.each(requests.filter(({ isInDatabase }) => isInDatabase))("$method $pat
 });
 
 test.each(requests.filter(({ isInDatabase }) => !isInDatabase))(
-  "$method $path gives a user who is bound to one database no access to the node's services",
+  "$method $path performs no node-wide operation for a user who is restricted to one database",
   async (route) => {
     const node = nodeWith(bound);
     const status = await statusOf(node, route.method, route.path, "&db=acme");

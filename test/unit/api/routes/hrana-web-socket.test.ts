@@ -401,7 +401,7 @@ test.each(["/dev/", "/dev/Acme/", "/dev/a/b/", "/dev/acme/?level=wrong"])(
   },
 );
 
-test("stored SQL that a WebSocket batch references many times is stored on the stream instead of inlined", async () => {
+test("a Hrana WebSocket passes on stored SQL once, instead of copying it into each batch step that references it", async () => {
   const sql = "x".repeat(200_000);
   const batch = { steps: Array.from({ length: 2_000 }, () => ({ stmt: { sql_id: 3 } })) };
   const client = new Client([ok("0.1.1"), ok("0.2.2"), ok("0.3.3")]).say({ type: "hello" });
@@ -451,7 +451,7 @@ test("a Hrana WebSocket is closed with 1013 when a partially received message ex
   expect([client.listener.receiving?.(40_000_000), client.closedWith]).toEqual([false, 1013]);
 });
 
-test("unauthenticated WebSocket clients can't exhaust the memory share of the database in their URL", async () => {
+test("unauthenticated WebSocket clients can't use up the memory quota of the database that their URL names", async () => {
   const tenant = new Client([], {}, "hrana3", "/dev/acme/").say({ type: "hello" });
   await tenant.hears(1);
   const peer = { remoteAddress: "127.0.0.1", subprotocol: "hrana3", unsentBytes: 0, send: () => {}, close: () => {} };

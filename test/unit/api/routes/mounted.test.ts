@@ -135,7 +135,7 @@ describe.each(Object.entries(ways))("the API mounted in a Hono app, called %s", 
     expect((await ask("/own")).headers.has("x-rqlite-version")).toBe(false);
   });
 
-  test("the API mounted in a Hono app checks permissions", async () => {
+  test("the API mounted in a Hono app returns 401 without credentials, and 200 for an authorized user", async () => {
     const denied = await ask("/secured/db/execute", { method: "POST", body: "[]", headers: asJson });
     expect([denied.status, denied.headers.get("www-authenticate")]).toEqual([401, 'Basic realm="rqlite"']);
     const headers = { ...asJson, Authorization: "execute" };

@@ -9,7 +9,7 @@ const failure = (code: string) => {
   return { type: "json", body, failure: failureOfBody(body), statements: 0 } as const;
 };
 
-test("/db/transaction returns a transaction ID, which later requests with seq turn into Hrana batons", async () => {
+test("/db/transaction returns a transaction ID, and a later request with that ID and seq continues the transaction", async () => {
   const begun = bytesOf(`{"baton":"1.${id}.1.7","results":[{"type":"ok"}]}`);
   const node = new FakeNode({ submit: () => ({ type: "json", body: begun, failure: null, statements: 1 }) });
   const response = await node.post("/db/transaction?mode=IMMEDIATE", "");
@@ -54,7 +54,7 @@ test.each([
   }
 });
 
-test("ANSWER_LOST counts as success for a transaction's commit, but as 409 for a statement", async () => {
+test("a lost result (ANSWER_LOST) returns 200 for a transaction's commit, but 409 for a statement", async () => {
   const node = new FakeNode({ submit: () => failure("ANSWER_LOST") });
   expect((await node.post(`/db/transaction/commit?${tx}&seq=2`, "")).status).toBe(200);
   expect((await node.post(`/db/execute?${tx}&seq=3`, '["x"]')).status).toBe(409);

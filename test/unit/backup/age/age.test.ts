@@ -61,7 +61,7 @@ test.each([
   expect(JSON.stringify(parsed)).not.toContain(text);
 });
 
-test("decryption rejects an endless age header after 1 MiB, but accepts the longest label", async () => {
+test("backup decryption rejects an endless age header after 1 MiB, but accepts one with 70 kB of metadata", async () => {
   let sentBytes = 0;
   const read = async () => {
     const text = sentBytes === 0 ? "age-encryption.org/v1\n-> quolite 0\n" : `${"A".repeat(64)}\n`.repeat(1000);
@@ -106,7 +106,7 @@ test.each([50, 100_000])(
   },
 );
 
-test("encryption reads on demand, and cancels its source", async () => {
+test("backup encryption reads its source stream only on demand, and cancels it when the output is cancelled", async () => {
   let reads = 0;
   const cancelled = Promise.withResolvers();
   const endless = pulled(
@@ -124,7 +124,7 @@ test("encryption reads on demand, and cancels its source", async () => {
   expect(reads).toBeLessThan(5);
 });
 
-test("any prefix of an encrypted file's label can be read without the key", async () => {
+test("the plaintext metadata of an encrypted backup can be read from the file's first bytes without the key", async () => {
   await fc.assert(
     fc.asyncProperty(fc.uint8Array({ maxLength: 300, size: "max" }), fc.nat(300), async (label, wanted) => {
       const file = await bytesOf(recipients.encrypt(streamOf(plain.subarray(0, 9)), label));
@@ -160,7 +160,7 @@ test.each([0, 3, 16_384, 16_385])(
   },
 );
 
-test("only a mix of post-quantum and classic age recipients gets a warning", async () => {
+test("age encryption warns only if post-quantum and classic recipients are mixed", async () => {
   const hybrid = await identityToRecipient(await generateHybridIdentity());
   expect((await recipientsOf(`${key}\n${hybrid}`)).warning).toContain("not quantum-safe");
   for (const text of [hybrid, `${key}\n${otherKey}`]) expect((await recipientsOf(text)).warning).toBeNull();

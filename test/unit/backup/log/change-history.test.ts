@@ -11,7 +11,7 @@ const pagesOf = (history: ChangeHistory, index: number): readonly number[] | nul
     : [...changed.lists({ pageSize: 512, pageCount: 1_000 }, 1_000)].flatMap((list) => [...list]);
 };
 
-test("the change history returns the pages changed since a version, plus at most ten seconds of earlier changes", () => {
+test("the log shipper's history returns the pages changed since a version, plus at most 10 s of earlier changes", () => {
   const history = new ChangeHistory(versionAt(3), ample);
   expect(pagesOf(history, 3)).toEqual([]);
   history.add(entryAt(4, [1, 2]), 0);
@@ -25,7 +25,7 @@ test("the change history returns the pages changed since a version, plus at most
   expect(history.newest).toEqual({ ...versionAt(9), timeMs: 9000, receivedMs: 10_000 });
 });
 
-test("the change history counts every page as changed after a database is loaded", () => {
+test("the log shipper's history counts every page as changed after a database is loaded", () => {
   const history = new ChangeHistory(versionAt(0), ample);
   history.add(entryAt(1, [1]), 0);
   history.add(entryAt(2, "all"), 20_000);
@@ -33,7 +33,7 @@ test("the change history counts every page as changed after a database is loaded
   expect(history.since(versionAt(2).checksum)?.isEmpty).toBe(true);
 });
 
-test("under any memory limit, the change history returns either all pages changed since a version or null", () => {
+test("under any memory limit, the log shipper's history returns either all pages changed since a version or null", () => {
   const step = record({ pages: array(integer({ min: 1, max: 900 }), { minLength: 1 }), afterMs: nat(12_000) });
   assert(
     property(array(step), nat(20_000), (steps, memoryBytesMax) => {

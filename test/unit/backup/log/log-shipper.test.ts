@@ -29,7 +29,7 @@ test("the log shipper uploads one file for each interval with changes, and none 
   expect(lines).toEqual(["replicating to memory every 1s", "shipping the whole database (1.5 kB) to memory"]);
 });
 
-test("three nodes that all act as leader ship one chain of files without gaps, despite object store faults", async () => {
+test("three nodes that all act as leader upload one gapless chain of backup files, despite object store faults", async () => {
   for (let seed = 1; seed <= 12; seed++) {
     const random = new Prng(seed);
     const chance = (probability: number): boolean => random.word() / 2 ** 32 < probability;
@@ -145,7 +145,7 @@ describe("a copy of a data directory", () => {
     },
   );
 
-  test("a diverged node still ships nothing after a restart, when its history no longer reaches back to the backup", async () => {
+  test("a node that has diverged from its backup still uploads nothing after a restart has cleared its page history", async () => {
     const { store, log, end } = await shippedCluster();
     await end();
     const { own, node } = copyOf(log, 1, 5);
@@ -159,7 +159,7 @@ describe("a copy of a data directory", () => {
     await shipper.finish(0);
   });
 
-  test("with takeover enabled, a stale node ships a new snapshot, and earlier restore points remain", async () => {
+  test("with -replicate-takeover, a node that is behind the backup uploads a new snapshot, and older restore points remain", async () => {
     const { store, log, end } = await shippedCluster();
     await end();
     const { own, node } = copyOf(log, 1, 0);
@@ -188,7 +188,7 @@ describe("a recovered cluster", () => {
     ["was recovered twice", 1, 3, ["one", "two", "three"]],
     ["kept its ID and lacks the latest changes", 1, 0, ["zero", "one"]],
   ])(
-    "a recovered cluster that %s continues the backup, and earlier restore points remain",
+    "after a quorum recovery, a cluster that %s continues its backup, and earlier restore points remain",
     async (_, index, changes, clusterIds) => {
       const { store, log, end } = await shippedCluster();
       await end();
@@ -203,7 +203,7 @@ describe("a recovered cluster", () => {
     },
   );
 
-  test("a cluster that was recovered twice continues the backup even if its leader started empty", async () => {
+  test("after two quorum recoveries, a cluster continues its backup even if its leader started with no data", async () => {
     const { store, log, end } = await shippedCluster();
     await end();
     const survivor = recovered(log, 2, 0, ["one", "two"]).node;
@@ -221,7 +221,7 @@ describe("a recovered cluster", () => {
     for (const shipper of shippers) await shipper.finish(0);
   });
 
-  test("a recovered cluster never takes over the backup from a predecessor that was still running after the recovery", async () => {
+  test("after a quorum recovery, a cluster never takes over the backup if the original cluster was still running", async () => {
     const { store, log, end } = await shippedCluster();
     await time.pass(100_000);
     const { node } = recovered(log, 1, 1, ["one", "two"]);
@@ -239,7 +239,7 @@ describe("a recovered cluster", () => {
   test.each([
     ["of an unrelated cluster", ["other", "two"], 0, "it belongs to the cluster one"],
     ["that another copy has written since the recovery", ["zero", "one"], 60_000, "is behind the backup"],
-  ])("a recovered cluster doesn't write to a backup %s", async (_, clusterIds, agoMs, reason) => {
+  ])("after a quorum recovery, a cluster doesn't write to a backup %s", async (_, clusterIds, agoMs, reason) => {
     const { store, log, end } = await shippedCluster();
     await end();
     const { node } = recovered(log, 1, 0, clusterIds);

@@ -4,7 +4,7 @@ import { PageSet } from "../../../../src/core/backup/log/page-set.ts";
 
 const pgno = integer({ min: 1, max: 20_000 });
 
-test("a page set yields each page once, in order, up to the last page of the database", () => {
+test("the backup's set of changed pages yields each page once, in order, up to the last page of the database", () => {
   assert(
     property(array(array(pgno)), pgno, integer({ min: 1, max: 50 }), (added, pageCount, countMax) => {
       const set = new PageSet();
@@ -22,7 +22,7 @@ test("a page set yields each page once, in order, up to the last page of the dat
   );
 });
 
-test("a page set that contains all pages still does after further additions", () => {
+test("once the backup's set of changed pages covers all pages, it still does after more pages are added", () => {
   assert(
     property(tuple(array(pgno), boolean()), ([pgnos, comesFirst]) => {
       const [set, all] = [new PageSet(), new PageSet()];
@@ -39,14 +39,14 @@ test("a page set that contains all pages still does after further additions", ()
   );
 });
 
-test("a page set takes less than 45 kB for each GB of a database", () => {
+test("the backup's set of changed pages takes less than 45 kB for each GB of a database", () => {
   const set = new PageSet();
   const pageCount = 2 ** 18;
   set.add(Uint32Array.from({ length: pageCount }, (_, at) => at + 1));
   expect(set.memoryBytes).toBeLessThan(45_000);
 });
 
-test("a page set never lists SQLite's lock page", () => {
+test("the backup's set of changed pages never lists SQLite's lock page", () => {
   const set = new PageSet();
   set.add("all");
   const pages = [...set.lists({ pageSize: 65_536, pageCount: 16_386 }, 20_000)].flatMap((list) => [...list]);

@@ -244,7 +244,7 @@ test.each([0, 2_000])(
   },
 );
 
-test("on shutdown, a restored cluster waits out an older release's claim on the backup, and then ships", async () => {
+test("a restored cluster that is shutting down waits until an older release's claim on the backup expires, then uploads", async () => {
   const owner = await startOwner();
   owner.store.objects.delete("quolite-presence");
   const next = startSuccessor(owner.store, owner.log);

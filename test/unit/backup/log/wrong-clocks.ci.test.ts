@@ -100,7 +100,7 @@ describe.each(errors)("a leader whose clock is %s", (direction, errorMs) => {
     },
   );
 
-  test("restore points from before and after a brief clock jump stay correct without a reference clock", async () => {
+  test("point-in-time restores to before and after a brief jump of a single node's clock return the right state", async () => {
     const cluster = await new Cluster("none").restart();
     for (const nodeMs of [0, errorMs, 0]) {
       cluster.errorsMs.node = nodeMs;
@@ -114,7 +114,7 @@ describe.each(errors)("a leader whose clock is %s", (direction, errorMs) => {
   });
 
   test.each<Others>(["none", "the store", "two members"])(
-    "a leader that starts with a skewed clock deletes and misdates no restore points (reference clocks: %s)",
+    "a leader that starts with a skewed clock loses no backup history, and causes no wrong restore (other clocks: %s)",
     async (others) => {
       const cluster = await new Cluster(others).restart();
       for (const nodeMs of [0, errorMs, 0]) {

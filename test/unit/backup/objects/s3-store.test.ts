@@ -186,7 +186,7 @@ test.each<[string, readonly Answer[], string | null]>([
     "unknown",
   ],
   ["accepts a store without multipart uploads", [taken, {}], null],
-])("the probe for conditional writes %s", async (_, answers, fault) => {
+])("the S3 store's check for conditional write support %s", async (_, answers, fault) => {
   const { harness, store } = storeWith(answers, compatible);
   expect(await store.conditionError("k", never)).toBe(fault);
   expect(harness.isOver).toBe(true);
@@ -202,7 +202,7 @@ describe("a multipart upload", () => {
   });
 
   test.each([conflict, { status: 404, body: error("NoSuchUpload") }])(
-    "a conditional multipart upload that ends in status $status doesn't claim an existing object of the same size",
+    "a conditional multipart upload that ends in status $status reports a conflict, even if the existing object has its size",
     async (end) => {
       const { put } = storeWith([
         begun,

@@ -29,7 +29,7 @@ test.each([
   expect(await timestampedKeys(place, signal)).toEqual(keys);
 });
 
-test("the recorded order of backups still holds after the clock passes a wrong timestamp in a file name", async () => {
+test("backups are still listed in upload order after the clock passes the future timestamp in one file's name", async () => {
   const { time, place, keys } = await uploaded([
     [dayMs, 0],
     [0, 0],
@@ -39,7 +39,7 @@ test("the recorded order of backups still holds after the clock passes a wrong t
   expect(await timestampedKeys(place, signal)).toEqual(keys);
 });
 
-test("no file with the order of backups is written while the clocks are correct", async () => {
+test("scheduled backups need no extra file to record their upload order while the clocks are correct", async () => {
   const { store, place, keys } = await uploaded([
     [0, 0],
     [0, 0],
@@ -48,7 +48,7 @@ test("no file with the order of backups is written while the clocks are correct"
   expect([...store.objects.keys()]).toEqual(keys);
 });
 
-test("a backup gets the next free second if a clock has gone back to an older backup's name", async () => {
+test("a backup's file name gets the next free second if the clock was set back to an existing backup's timestamp", async () => {
   const { keys } = await uploaded([
     [0, 0],
     [-60_000, 0],

@@ -7,7 +7,7 @@ function reportedBody() {
   return { events, source, ...reported(source.stream, (reason) => events.push(reason)) };
 }
 
-test("a monitored stream reports success when it is read to the end, and drops empty chunks", async () => {
+test("a download stream reports success once it is read to the end, and drops empty chunks", async () => {
   const { events, source, body, ended } = reportedBody();
   for (const length of [0, 0, 2, 0]) source.chunk(new Uint8Array(length));
   source.end();
@@ -16,14 +16,14 @@ test("a monitored stream reports success when it is read to the end, and drops e
   expect([await ended, lengths, events]).toEqual(["ok", [2], []]);
 });
 
-test("a monitored stream reports a failure of its source even without a reader", async () => {
+test("a download stream reports a failure of its source even if no client is reading", async () => {
   const { events, source, body, ended } = reportedBody();
   source.fail("disk error");
   expect([await ended, events]).toEqual(["error", ["disk error"]]);
   await expect(body.getReader().read()).rejects.toThrow("disk error");
 });
 
-test("a monitored stream reports an error when it is cancelled during a read", async () => {
+test("a download stream reports an error when it is cancelled during a read", async () => {
   const { events, body, ended } = reportedBody();
   const reader = body.getReader();
   void reader.read();

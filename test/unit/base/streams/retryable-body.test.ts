@@ -34,7 +34,7 @@ test("a retryable request body that was cancelled unread can be sent again in fu
   expect(body.isRead).toBe(true);
 });
 
-test("cancelling a partly read retryable body cancels its source", async () => {
+test("cancelling a partly read retryable request body cancels its source stream", async () => {
   const { stream, wasCancelled } = source();
   const body = new RetryableBody(stream);
   const reader = body.open().getReader();
@@ -44,7 +44,7 @@ test("cancelling a partly read retryable body cancels its source", async () => {
   expect(wasCancelled()).toBe(true);
 });
 
-test("cancelling a retryable body that was never opened cancels its source", () => {
+test("cancelling a retryable request body that was never opened cancels its source stream", () => {
   const { stream, wasCancelled } = source();
   new RetryableBody(stream).cancel();
   expect(wasCancelled()).toBe(true);

@@ -75,13 +75,13 @@ test.each([["a"], [null]])(
   },
 );
 
-test("a streamed body can consist of only its first chunk", async () => {
+test("a streamed body that ends right after its first chunk delivers that chunk", async () => {
   const { body: made } = body("whole");
   made.end();
   expect(await new Response(made.stream).text()).toBe("whole");
 });
 
-test("a streamed body reports its cancellation, and ignores later chunks", async () => {
+test("a streamed body notifies its producer when it is cancelled, and ignores later chunks", async () => {
   const { body: made, told } = body("a");
   await made.stream.cancel();
   expect(told).toEqual(["cancelled"]);

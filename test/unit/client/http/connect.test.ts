@@ -125,7 +125,7 @@ test.for<readonly [Fault, string]>([
   [200, "OUTCOME_UNKNOWN"],
   ["half", "OUTCOME_UNKNOWN"],
 ])(
-  "after the fault %s, the client retries reads and keyed writes on the next node; an unkeyed write ends as %s",
+  "after the fault %s, the client retries reads and idempotent writes on the next node; any other write ends as %s",
   async ([fault, code]) => {
     for (const [sql, expected, isOld] of [
       ["WITH t AS (SELECT 1) SELECT * FROM t", "done", true],
@@ -193,7 +193,7 @@ test.for([
   ["https://a", ["https://a", "http://b"], "UNAVAILABLE"],
   ["http://a", ["http://a", "http://localhost:4001"], "UNAVAILABLE"],
 ] as const)(
-  "when its node dies, a query by a client of %s that discovered the members %j ends as %s",
+  "a client of %s fails over only to discovered members that it can trust: with the members %j, a query ends as %s",
   async ([url, members, code]) => {
     const { db, faults, outcome } = await client(url, members);
     faults.set("a", "refused");
@@ -201,7 +201,7 @@ test.for([
   },
 );
 
-test("the client reuses an idempotency key with rising sequence numbers, until OUTCOME_UNKNOWN hands it to the caller", async () => {
+test("the client numbers its writes under one idempotency key, and switches to a new key after OUTCOME_UNKNOWN", async () => {
   const { db, time, faults, keys } = await client("http://a");
   await db.execute("DELETE FROM foo");
   faults.set("a", "reset");
@@ -225,7 +225,7 @@ test("a write whose idempotency key is rejected as stale ends as OUTCOME_UNKNOWN
   expect([error.code, error.key]).toEqual(["OUTCOME_UNKNOWN", ...keys.map((once) => once.join("#"))]);
 });
 
-test("concurrent writes share the leader's ticket for idempotency keys, and a later write fetches a new one", async () => {
+test("concurrent writes share one request for the log position in their idempotency keys, and a later write refetches it", async () => {
   const { db, time, keys, tickets } = await client("http://a");
   await Promise.all([1, 2].map(() => db.execute("DELETE FROM foo")));
   tickets.current = `${"b".repeat(22)}0`;
@@ -234,7 +234,7 @@ test("concurrent writes share the leader's ticket for idempotency keys, and a la
   expect([tickets.asked.length, keys.map(([key]) => key.at(-2))]).toEqual([2, ["a", "a", "b"]]);
 });
 
-test("the client sends no write while no leader issues a ticket for its idempotency key", async () => {
+test("the client sends no write, and fails with UNAVAILABLE, if no leader supplies the log position for its idempotency key", async () => {
   const { db, seen, tickets, outcome } = await client("http://a");
   tickets.faults.set("a", "no leader");
   expect([await outcome(db.execute("DELETE FROM foo")), seen]).toEqual(["UNAVAILABLE", []]);

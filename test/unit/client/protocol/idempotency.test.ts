@@ -24,7 +24,7 @@ test.each([
   "SELECT 1; DELETE FROM t",
   "PRAGMA user_version = 2",
   "PRAGMA table_info(t); DELETE FROM t",
-])("every retry of `%s` carries the same idempotency key, which includes the leader's ticket", async (sql) => {
+])("every retry of `%s` carries the same idempotency key, which includes the leader's log position", async (sql) => {
   const [first, ...others] = await keysOf(sql);
   expect([first, others]).toEqual([expect.stringContaining(`${ticket}#`), [first]]);
 });
@@ -36,7 +36,7 @@ test.each(["SELECT 1;", "PRAGMA foreign_keys=ON", "PRAGMA table_info(t)", "EXPLA
   },
 );
 
-test("an idempotency key whose sequence number is ahead of the leader's corrected clock is not reused", async () => {
+test("the client switches to a new idempotency key if the leader's clock falls behind the key's sequence number", async () => {
   let [made, nowMs] = [0, 0];
   const slots = new KeySlots(
     () => String(made++).padStart(32, "0"),

@@ -17,6 +17,9 @@ test.each([
   [["-raft-commit-timeout", "500ms"], { tickMs: 50, commitTicks: 10 }],
   [["-raft-commit-timeout", "20ms"], { tickMs: 20, commitTicks: 1 }],
   [["-raft-commit-timeout", "1ms"], { tickMs: 5, commitTicks: 1 }],
-])("flags %j set the interval between commit messages", (flags, { tickMs, commitTicks }) => {
-  expect(raftSettings(configOf(flags), nodeId("n1"))).toMatchObject({ tickMs, options: { commitTicks } });
-});
+])(
+  "the flags %j set the Raft tick length and how often the leader announces its commit index",
+  (flags, { tickMs, commitTicks }) => {
+    expect(raftSettings(configOf(flags), nodeId("n1"))).toMatchObject({ tickMs, options: { commitTicks } });
+  },
+);

@@ -63,13 +63,13 @@ describe("the state that a node starts with", () => {
     expect(configurations.map(({ index }) => index)).toEqual([0, 1, 6]);
   });
 
-  test("on startup, a forced membership replaces all membership entries in the log", () => {
+  test("on startup, the membership from peers.json replaces all membership entries in the log", () => {
     const { base, bytes, configurations, commitIndex } = found(known(10, true));
     expect([base, bytes, commitIndex]).toEqual([{ index: 10, term: 3 }, [], 10]);
     expect(configurations).toEqual([{ index: 10, configuration: members("a") }]);
   });
 
-  test("entries before a forced membership are not sent to other nodes", () => {
+  test("after a peers.json recovery, the log that Raft can replicate starts at the recovery's index", () => {
     for (const index of [3, 4, 5, 7, 10]) {
       const { base, bytes, runs, configurations, clusterId, commitIndex } = found(known(index));
       const isOld = index < 6;

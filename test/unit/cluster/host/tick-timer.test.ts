@@ -19,7 +19,7 @@ class TickingNode {
   );
 }
 
-test("the Raft tick timer delivers the ticks missed during a process suspension once, on catch-up", async () => {
+test("after a process suspension, the Raft timer delivers the missed ticks once, in a single batch", async () => {
   const node = new TickingNode();
   const { harness, timer, ticks } = node;
   timer.turn(true);

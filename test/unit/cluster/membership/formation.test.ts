@@ -54,7 +54,7 @@ describe("the cluster formation plan", () => {
     ["-join a:1 -bootstrap-expect 3", noConfiguration, "boot"],
     ["-join a:1 -bootstrap-expect 3", three, "boot"],
   ])(
-    'a node with the flags "%s" and the stored membership %o chooses the formation plan "%s"',
+    'whether a node bootstraps or joins follows from the flags "%s" and the stored membership %o: "%s"',
     (flags, known, type) => {
       expect(formationPlan(configFrom(`-node-id n1 ${flags}`), nodeId("n1"), known)).toEqual({ type });
     },

@@ -74,7 +74,7 @@ function fullLeaderWith(rooms: Record<"b" | "c", number | "old">) {
   return { harness, host, disk, leader, calls, targets };
 }
 
-test("a voter of an older release isn't asked for its free space, and counts as full until it is upgraded", async () => {
+test("a leader with a full disk doesn't hand over to a voter of an older release until that voter is upgraded", async () => {
   const rooms: Parameters<typeof fullLeaderWith>[0] = { b: 100, c: "old" };
   const { harness, leader, calls, targets } = fullLeaderWith(rooms);
   await harness.run(5_000);

@@ -42,7 +42,7 @@ test.each([
   ["opening", "node opening at opening:4002 is not ready"],
   ["dead", "node dead at dead:4002 does not answer: connection refused"],
 ])(
-  'the first cluster settings are written only if every member supports them (one member is "%s")',
+  "the log's first settings entry is written only if every member's version can read it (one member is \"%s\")",
   async (name, fault) => {
     const { guard } = guarded("new", name);
     let writes = 0;
@@ -55,7 +55,7 @@ test.each([
   },
 );
 
-test("a joining node's version is checked only once the log has cluster settings, and members aren't rechecked", async () => {
+test("a node of an older release may join only until the log contains a settings entry that it can't read", async () => {
   const { guard, node, asked } = guarded("old");
   expect(await guard.admit(member("old"), joined)).toEqual({ type: "done" });
   node.store.settings.isUsed = true;
@@ -65,7 +65,7 @@ test("a joining node's version is checked only once the log has cluster settings
   expect(await guard.admit(member("old"), joined)).toEqual({ type: "refused", reason: tooOld("old") });
 });
 
-test("an outdated node is detected even if it joins while the first cluster settings are being written", async () => {
+test("an older node that joins while the log's first settings entry is being prepared blocks that entry", async () => {
   const { guard, node } = guarded("new");
   const joining = Promise.withResolvers<void>();
   const before = guard.admit(member("old"), async () => {

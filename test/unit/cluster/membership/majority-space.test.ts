@@ -43,7 +43,7 @@ test.each([
   },
 );
 
-test("a voter of an older release disables the database size limit, and an idle leader polls free space only once", async () => {
+test("the leader sets no disk-based size limit if a voter is too old to report free space, and polls only once while idle", async () => {
   const { harness, node, asked, limits } = leaderWith([10, "old"]);
   await harness.run(5_000);
   expect([asked, limits]).toEqual([["0:4002"], []]);

@@ -91,14 +91,17 @@ test.each([
   ["n2 n3", "n2@b:1", false],
   ["n1 n2", "n1@b:1", false],
   ["n1 n2", "n3@b:1", false],
-])("without a leader, n1 in the cluster [%s] accepts the address change %s: %s", (members, joiner, follows) => {
-  const known = { members: configurationOf(members).members.map((one) => ({ ...one, dataDirId: one.id })) };
-  const moved = member(joiner);
-  expect(mayFollow(known, nodeId("n1"), { ...moved, dataDirId: moved.id })).toBe(follows);
-  // A node that has lost its disk counts as a different node.
-  expect(mayFollow(known, nodeId("n1"), { ...moved, dataDirId: "new" })).toBe(false);
-  expect(mayFollow(configurationOf(members), nodeId("n1"), moved)).toBe(false);
-});
+])(
+  "without a leader, node n1 of the cluster [%s] accepts a member's move to the address %s: %s",
+  (members, joiner, follows) => {
+    const known = { members: configurationOf(members).members.map((one) => ({ ...one, dataDirId: one.id })) };
+    const moved = member(joiner);
+    expect(mayFollow(known, nodeId("n1"), { ...moved, dataDirId: moved.id })).toBe(follows);
+    // A node that has lost its disk counts as a different node.
+    expect(mayFollow(known, nodeId("n1"), { ...moved, dataDirId: "new" })).toBe(false);
+    expect(mayFollow(configurationOf(members), nodeId("n1"), moved)).toBe(false);
+  },
+);
 
 describe("the initial members of a cluster", () => {
   const founder = (id: string, address = `${id}:4002`, nonce = "0") => ({ id: nodeId(id), address, nonce });
@@ -168,16 +171,16 @@ describe("reaping", () => {
   const whom = (silent: Readonly<Record<string, number>>, of = limits, role: RaftStatus["role"] = "leader") =>
     findSilentMember(status(silent, role), 10, of)?.id ?? null;
 
-  test("reaping picks a member that has been silent too long, with separate timeouts for voters and read replicas", () => {
+  test("the leader picks a long-unreachable member for removal, with separate timeouts for voters and read replicas", () => {
     expect(whom({ n2: 100, n3: 101, r1: 5 })).toBe("n3");
     expect(whom({ n2: 100, n3: 100, r1: 21 })).toBe("r1");
     expect(whom({ n2: 100, n3: 100, r1: 20 })).toBeNull();
   });
-  test("a reap timeout of 0 disables reaping for that kind of member", () => {
+  test("a reap timeout of 0 disables the automatic removal of unreachable members of that kind", () => {
     expect(whom({ n2: 999, r1: 999 }, { reapTimeoutMs: 0, reapReadOnlyTimeoutMs: 0 })).toBeNull();
     expect(whom({ n2: 999, r1: 999 }, { reapTimeoutMs: 0, reapReadOnlyTimeoutMs: 200 })).toBe("r1");
   });
-  test("only the leader reaps, and only members of the current configuration", () => {
+  test("only the leader removes unreachable nodes, and only those in the current configuration", () => {
     expect(whom({ n2: 999 }, limits, "follower")).toBeNull();
     expect(whom({ gone: 999 })).toBeNull();
   });

@@ -133,7 +133,7 @@ describe("log entries on disk", () => {
   });
 });
 
-test("an entry with a database image ends its AppendEntries message, whether it is cached or read from disk", () => {
+test("a log entry that loads a database file is the last in its AppendEntries message, whether cached or read from disk", () => {
   const post = new Post();
   post.courier.appended(batch(5, 3, [6]), term(3));
   post.courier.send(entriesMessage(5, 3));

@@ -59,7 +59,7 @@ function follow(index: number, follower: LogFollower): LogSubscription {
   return subscription;
 }
 
-test("the log feed can be followed from its start, which advances with a checkpoint or an installed snapshot", async () => {
+test("the oldest index that a log subscriber can start from advances with a checkpoint or an installed snapshot", async () => {
   const follower = new FollowerDouble();
   commit(5, entryFrames(3), entryFrames(4));
   expect(feed.start).toEqual({ index: 2, pageSize: 4096, pageCount: 2, checksum: 2n });

@@ -179,7 +179,7 @@ describe("a reader of row changes", () => {
     { weight: 1, arbitrary: fc.constant({ type: "load" as const }) },
   );
 
-  test("the row feed returns every change from a peer, the archive and memory, during concurrent writes", async () => {
+  test("the change feed returns every row change from a peer, the on-disk archive and memory, during concurrent writes", async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.tuple(...[0, 1, 2].map(() => fc.array(entry, { minLength: 1, maxLength: 12 }))),
@@ -201,7 +201,7 @@ describe("a reader of row changes", () => {
     );
   });
 
-  test("the row feed serves the newest changes without reading the archive", async () => {
+  test("the change feed serves the newest row changes from memory, without reading the on-disk archive", async () => {
     const cluster = new Cluster();
     const member = cluster.join("leader");
     for (let nth = 0; nth < 20; nth++) cluster.append(blobs(2, 100));
@@ -210,7 +210,7 @@ describe("a reader of row changes", () => {
     expect(member.files.list(changesDir(dir))).toEqual([]);
   });
 
-  test("the row feed serializes archive reads at different positions when memory is short", async () => {
+  test("the change feed reads its on-disk archive for one subscriber at a time when memory is short", async () => {
     const cluster = new Cluster();
     const member = cluster.join("leader", { recentBytesMax: 1000 });
     for (let nth = 0; nth < 20; nth++) cluster.append(blobs(2, 100));
@@ -218,7 +218,7 @@ describe("a reader of row changes", () => {
     expect(member.openReadsMost).toBe(1);
   });
 
-  test("the row feed asks the leader first for missing changes, and retries while the leader is unreachable", async () => {
+  test("the change feed asks the leader first for missing row changes, and retries while the leader is unreachable", async () => {
     const cluster = new Cluster();
     cluster.join("follower", { archiveBytesMax: 0 });
     cluster.join("leader");
@@ -237,7 +237,7 @@ describe("a reader of row changes", () => {
     expect(await reading).toEqual([]);
   });
 
-  test("the row feed waits for missing changes while there is no leader", async () => {
+  test("the change feed waits for row changes that this node lacks while there is no leader", async () => {
     const cluster = new Cluster();
     cluster.join("leader");
     cluster.append(blobs(1, 10));
@@ -252,7 +252,7 @@ describe("a reader of row changes", () => {
     expect(await reading).toEqual([]);
   });
 
-  test("a row feed read that waits for a leader doesn't block other reads of the archive", async () => {
+  test("a change feed read that waits for a leader doesn't block reads of the local archive", async () => {
     const cluster = new Cluster();
     cluster.join("leader");
     cluster.append(blobs(1, 10));
@@ -267,7 +267,7 @@ describe("a reader of row changes", () => {
     expect(await waiting).toEqual([]);
   });
 
-  test("the row feed withholds a multi-entry transaction until its last entry is committed", async () => {
+  test("the change feed withholds a transaction that spans several log entries until the last one is committed", async () => {
     const cluster = new Cluster();
     const member = cluster.join("leader");
     member.log.append({ type: "rows", changes: [blobChange(1, 100)], cuts: [50] });
@@ -278,7 +278,7 @@ describe("a reader of row changes", () => {
     expect(await member.feed.read(startAt(0))).toMatchObject({ type: "rows", index: 2 });
   });
 
-  test("the row feed reports evicted changes as missing, with the oldest index that is still available", async () => {
+  test("the change feed reports evicted row changes as missing, with the oldest index that is still available", async () => {
     const cluster = new Cluster();
     const member = cluster.join("leader", { archiveBytesMax: 200_000, recentBytesMax: 100_000 });
     cluster.join("follower", { archiveBytesMax: 400_000 });
@@ -291,7 +291,7 @@ describe("a reader of row changes", () => {
     expect(await expectAll(cluster, member, startAt(oldest - 1))).toEqual([]);
   });
 
-  test("the row feed ignores lagging members when it reports the oldest available change", async () => {
+  test("the change feed ignores lagging members when it reports the oldest available row change", async () => {
     const cluster = new Cluster();
     const member = cluster.join("leader", { archiveBytesMax: 200_000, recentBytesMax: 100_000 });
     const lagging = cluster.join("follower");
@@ -303,7 +303,7 @@ describe("a reader of row changes", () => {
   });
 });
 
-test("the row feed deletes its archive when change capture is turned off, and reports the gap", async () => {
+test("the change feed deletes its on-disk archive when change capture is turned off, and reports the gap", async () => {
   const cluster = new Cluster();
   const member = cluster.join("leader", { recentBytesMax: 100 });
   for (let nth = 0; nth < 5; nth++) cluster.append(blobs(1, 100));
@@ -322,7 +322,7 @@ test("the row feed deletes its archive when change capture is turned off, and re
   expect(await member.feed.read(startAt(6))).toMatchObject({ type: "rows", index: 7 });
 });
 
-test("the row feed drops its in-memory changes when change capture is turned off", async () => {
+test("the change feed drops its in-memory row changes when change capture is turned off", async () => {
   const cluster = new Cluster();
   const member = cluster.join("leader");
   for (let nth = 0; nth < 5; nth++) cluster.append(blobs(1, 100));

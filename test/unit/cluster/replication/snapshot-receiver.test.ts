@@ -62,7 +62,7 @@ class Follower {
   }
 }
 
-test("a follower downloads the database images of two load entries in log order", () => {
+test("a follower downloads the database files of two log entries that load a database one at a time, in log order", () => {
   const follower = new Follower(24);
   const { receiver } = follower;
   const [first, second] = [loadAt(25), loadAt(40)];

@@ -131,7 +131,7 @@ test("log metadata finds the first received entry that is missing from the log o
   );
 });
 
-test("the suffix of an entry range keeps the terms and sizes of its entries", () => {
+test("slicing a range of log entries from an index keeps the terms and sizes of the remaining entries", () => {
   fc.assert(
     fc.property(fc.array(fc.nat(2), { maxLength: 12 }), fc.nat(12), (rises, skipped) => {
       let of = 1;

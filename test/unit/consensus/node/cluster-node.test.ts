@@ -34,7 +34,7 @@ describe("node startup", () => {
     expect(harness.all("append-noop")).toMatchObject([{ term: 2 }]);
   });
 
-  test("a node that restarts during a checkpoint treats the checkpoint's target as committed, and can redo it", () => {
+  test("a node that restarts during a checkpoint treats its target log index as committed, and can redo the checkpoint", () => {
     const harness = new NodeHarness({ members: ["n2"], lastIndex: 7, checkpointIndex: 3, commitIndex: 5 });
     expect(harness.node.commitIndex).toBe(5);
     harness.give({ type: "checkpoint", request: null });
@@ -56,14 +56,14 @@ describe("node startup", () => {
 });
 
 describe("writes on a single leader", () => {
-  test("writes that arrive in the same event loop tick form one group", () => {
+  test("writes that arrive in the same event loop tick share one group commit", () => {
     const harness = leader();
     const requests = [harness.write(), harness.write(), harness.write()];
     expect(harness.engine).toEqual([]);
     expect(harness.endTurn()).toMatchObject([{ type: "run-group", requests }]);
   });
 
-  test("at most two write groups are in flight, and waiting writes form the next group when one finishes", () => {
+  test("at most two group commits are in flight, and waiting writes form the next one when one finishes", () => {
     const harness = leader();
     harness.write();
     harness.endTurn();
@@ -78,7 +78,7 @@ describe("writes on a single leader", () => {
     expect(harness.all("run-group").at(-1)?.requests).toEqual(waiting);
   });
 
-  test("a write group's results are released only after its entry commits", () => {
+  test("the results of a group commit are sent to clients only after its log entry commits", () => {
     const harness = leader();
     harness.write();
     harness.endTurn();
@@ -89,14 +89,14 @@ describe("writes on a single leader", () => {
     ]);
   });
 
-  test("on a single node, a write group that changed nothing is released without a new commit", () => {
+  test("on a single node, a group commit that changed nothing responds without committing a log entry", () => {
     const harness = leader();
     harness.write();
     harness.endTurn();
     expect(harness.stepEngine(false)).toEqual([{ type: "release", ticket: firstTicket }]);
   });
 
-  test("write groups are limited in requests and bytes, and an oversized request forms its own group", () => {
+  test("a group commit is limited in requests and bytes, and an oversized request runs on its own", () => {
     const harness = leader({ groupRequestsMax: 3 });
     const small = [harness.write(), harness.write(), harness.write(), harness.write()];
     const big = harness.write(4000);
@@ -151,7 +151,7 @@ describe("writes on a single leader", () => {
     expect(harness.all("run-group")).toMatchObject([{ requests: [second] }]);
   });
 
-  test("a database load runs like a write group, and a storage rejection is passed on with its reason", () => {
+  test("a database load responds once its log entry commits, or with the reason if storage rejects it", () => {
     const harness = leader();
     const request = harness.newRequest();
     expect(harness.give({ type: "install", request })).toMatchObject([
@@ -165,7 +165,7 @@ describe("writes on a single leader", () => {
     expect(typesOf(harness.stepEngine())).toEqual(["commit", "release"]);
   });
 
-  test("a settings change is accepted only in the term for which it was requested", () => {
+  test("a change of cluster settings is accepted only in the Raft term for which it was requested", () => {
     const harness = leader();
     const { term: now } = harness.node.raftStatus.hardState;
     const late = harness.newRequest();

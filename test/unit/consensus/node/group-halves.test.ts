@@ -11,7 +11,7 @@ function loneNode(): NodeHarness {
 const write = (harness: NodeHarness, count: number): unknown => Array.from({ length: count }, () => harness.write(1));
 const sizesOf = (harness: NodeHarness): number[] => harness.all("run-group").map(({ requests }) => requests.length);
 
-test("writes from 64 clients settle into two alternating groups of 32", () => {
+test("concurrent writes from 64 clients settle into two alternating group commits of 32 writes", () => {
   const harness = loneNode();
   write(harness, 64);
   harness.endTurn();
@@ -24,7 +24,7 @@ test("writes from 64 clients settle into two alternating groups of 32", () => {
   expect(sizesOf(harness).slice(2)).toEqual(Array(8).fill(32));
 });
 
-test("a late write waits for more writes only until the running group finishes", () => {
+test("a write that just misses a group commit starts as soon as that group commit finishes", () => {
   const harness = loneNode();
   write(harness, 8);
   harness.endTurn();
@@ -44,7 +44,7 @@ test("a single write after a burst starts at the end of the event loop tick, wit
   expect(harness.endTurn()).toMatchObject([{ type: "run-group" }]);
 });
 
-test("the embedded library's direct writes from one event loop tick stay in one group", () => {
+test("embedded library writes from one event loop tick share one group commit instead of being split", () => {
   const harness = loneNode();
   for (let count = 0; count < 64; count++)
     harness.give({ type: "write", request: harness.newRequest(), bodyBytes: 1, isDirect: true, nowMs: 0 });

@@ -40,7 +40,7 @@ const dropped = (ticket: number) => [
 ];
 
 describe("in-flight writes on a stable leader", () => {
-  test("a write group is released when its last entry commits, and a group without entries when the preceding log does", () => {
+  test("a group commit responds once its last log entry commits, or once the preceding entries do if it has none", () => {
     flown(1, 2);
     flown(2, 0);
     expect(settle(5)).toEqual([]);
@@ -61,7 +61,7 @@ describe("in-flight writes on a stable leader", () => {
     expect(settle(5)).toEqual([{ type: "run-read", request: 7, strongIndex: 5 }]);
   });
 
-  test("a write group is not released before the engine thread finishes it, even if its entry is committed", () => {
+  test("a group commit doesn't respond before the storage engine has finished it, even if its log entry is committed", () => {
     flights.add("group", 1, [requestId(1)]);
     flights.logged(1, logIndex(5), term(2));
     log.push(2);
@@ -101,14 +101,14 @@ describe("in-flight writes after leadership is lost", () => {
     expect(settle(6)).toEqual([{ type: "release", ticket: 1 }]);
   });
 
-  test("a write group's outcome is unknown if only its first entries survive a leader change", () => {
+  test("a group commit's outcome is unknown if only its first log entries survive a leader change", () => {
     flown(1, 2);
     flights.orphan(effects);
     log.splice(5, 1, 3);
     expect(settle(6)).toEqual([lost(1)]);
   });
 
-  test("a partly committed write group's outcome is unknown even if its committed entries are already compacted", () => {
+  test("a group commit that a leader change cut short has an unknown outcome, even if its first entries are compacted", () => {
     flown(1, 2);
     flights.orphan(effects);
     expect(settle(5)).toEqual([]);
@@ -143,7 +143,7 @@ describe("in-flight writes after leadership is lost", () => {
     expect([flights.hasOrphans, flights.length]).toEqual([false, 1]);
   });
 
-  test("late engine reports are ignored for writes whose outcome was already reported as unknown", () => {
+  test("late results from the storage engine are ignored for writes whose outcome was already reported as unknown", () => {
     flights.add("install", 1, [requestId(1)]);
     flights.add("group", 2, [requestId(2)]);
     flights.orphan(effects);

@@ -226,7 +226,7 @@ class WatchedSimulation {
 }
 
 describe("random event interleavings on a single node", () => {
-  test("under any event order, a single node completes each request once, keeps writes in order and respects pins", () => {
+  test("under any event order, a single node completes each request once, orders its writes and keeps pinned snapshots", () => {
     fc.assert(
       fc.property(fc.array(move, { maxLength: 120 }), (moves) => {
         const watched = new WatchedSimulation();

@@ -8,7 +8,7 @@ function hear(contact: LeaderContact, nowMs: number, newest: number, readable: n
 }
 
 describe("read freshness", () => {
-  test("freshness 0 is never stale, a negative one always is, and a positive one requires contact with the leader", () => {
+  test("a read with freshness 0 is never stale, a negative freshness always is, and a positive one needs leader contact", () => {
     const contact = new LeaderContact();
     expect(contact.lastMs).toBeNull();
     expect([0, -1, 1000].map((freshnessMs) => contact.isStale(50, freshnessMs, false))).toEqual([false, true, true]);
@@ -36,7 +36,7 @@ describe("read freshness", () => {
     expect(contact.isStale(1901, 1000, true)).toBe(false);
   });
 
-  test("strict read freshness still uses the oldest unreadable entry when hundreds are pending", () => {
+  test("a strict freshness check measures from the oldest unapplied log entry even when hundreds are pending", () => {
     const contact = new LeaderContact();
     for (let index = 1; index <= 200; index++) hear(contact, index, index, 0);
     expect(contact.isStale(201, 199, true)).toBe(true);

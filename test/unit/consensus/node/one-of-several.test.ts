@@ -211,7 +211,7 @@ describe("the leader of a three-node cluster", () => {
     expect(harness.all("run-read").at(-1)).toMatchObject({ request: early });
   });
 
-  test("a leader finishes its running write groups before it transfers leadership, and starts no new ones", () => {
+  test("a leader finishes its running group commits before it transfers leadership, and starts no new ones", () => {
     matched(1);
     write();
     const request = harness.newRequest();
@@ -274,7 +274,7 @@ describe("group commit delay", () => {
     harness.endTurn();
   };
 
-  test("a small write group waits for the group in flight, and then for that group's clients to write again", () => {
+  test("a small group commit waits for the one in flight, and then for that one's clients to send their next writes", () => {
     writeTogether(4);
     writeTogether(1);
     expect(groups()).toEqual([4]);
@@ -289,7 +289,7 @@ describe("group commit delay", () => {
     expect(harness.node.isDelayingGroup).toBe(false);
   });
 
-  test("a small write group waits only briefly for clients that don't return, and the next group does not wait", () => {
+  test("a small group commit waits only briefly for earlier clients to write again, and the next one doesn't wait", () => {
     writeTogether(4);
     commit();
     writeTogether(1);
@@ -302,7 +302,7 @@ describe("group commit delay", () => {
     expect(groups()).toEqual([4, 1, 1]);
   });
 
-  test("small write groups are not delayed when commits are slow", () => {
+  test("small group commits don't wait for more writes when replication is slow", () => {
     writeTogether(1);
     harness.nowMs += 20;
     commit();
@@ -317,7 +317,7 @@ describe("group commit delay", () => {
     expect(groups()).toEqual([1, 2, 1, 2, 1, 2, 1, 2, 1]);
   });
 
-  test("a small write group does not wait for a group from an earlier term", () => {
+  test("a small group commit doesn't wait for one from an earlier Raft term", () => {
     writeTogether(1);
     harness.stepEngine();
     appended(2, [1, 1], 1, 1);
@@ -327,7 +327,7 @@ describe("group commit delay", () => {
     expect(groups()).toEqual([1, 1]);
   });
 
-  test("a large write group starts without waiting for the group in flight", () => {
+  test("a large group commit starts without waiting for the one in flight", () => {
     writeTogether(1);
     writeTogether(64);
     expect(groups()).toEqual([1, 64]);

@@ -5,7 +5,7 @@ import { UncommittedItems } from "../../../../src/core/consensus/node/mod.ts";
 
 const items = (...indexes: readonly number[]) => indexes.map((index) => ({ index: logIndex(index) }));
 
-test("the buffer of uncommitted items returns each item once, in order, when its index commits", () => {
+test("data buffered for uncommitted log entries is returned once, in order, when their index commits", () => {
   const ahead = new UncommittedItems<{ index: LogIndex }>();
   ahead.logged(null, items(1, 3));
   ahead.logged(4, items(4));
@@ -15,7 +15,7 @@ test("the buffer of uncommitted items returns each item once, in order, when its
   expect(ahead.take(logIndex(9))).toEqual(items(4));
 });
 
-test("uncommitted items beyond a truncation point are ignored until the engine thread confirms the truncation", () => {
+test("data buffered for truncated log entries is ignored until the storage engine confirms the truncation", () => {
   const ahead = new UncommittedItems<{ index: LogIndex }>();
   ahead.logged(1, items(5, 6));
   ahead.cut(3, logIndex(6));
@@ -30,7 +30,7 @@ test("uncommitted items beyond a truncation point are ignored until the engine t
   expect(ahead.take(logIndex(9))).toEqual(items(5, 6, 7));
 });
 
-test("each of two pending log truncations discards uncommitted items until it is confirmed", () => {
+test("each of two pending log truncations discards the data buffered for its entries until storage confirms it", () => {
   const ahead = new UncommittedItems<{ index: LogIndex }>();
   ahead.cut(2, logIndex(6));
   ahead.cut(4, logIndex(4));
@@ -46,7 +46,7 @@ const job = fc.oneof(
   fc.record({ type: fc.constant("cut" as const), back: fc.nat(5) }),
 );
 
-test("the buffer of uncommitted items ends up matching the log, however late the engine thread's reports arrive", () => {
+test("the data buffered for uncommitted entries ends up matching the log, however late the storage engine reports", () => {
   fc.assert(
     fc.property(fc.array(job, { maxLength: 30 }), fc.array(fc.nat(3), { maxLength: 60 }), (jobs, delays) => {
       const ahead = new UncommittedItems<{ index: LogIndex; job: number }>();

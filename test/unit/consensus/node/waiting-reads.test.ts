@@ -18,7 +18,7 @@ test("waiting reads are released in arrival order once their log index is readab
   expect(reads.takeReadable(logIndex(9))).toEqual([]);
 });
 
-test("draining the waiting reads returns all of them and leaves the queue empty", () => {
+test("draining the queue of reads that wait for a log index returns all of them, and leaves it empty", () => {
   const reads = new WaitingReads();
   reads.add(first, logIndex(7));
   reads.add(second, logIndex(5));

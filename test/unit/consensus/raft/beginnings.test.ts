@@ -62,7 +62,7 @@ describe("bootstrap", () => {
 });
 
 describe("forced configuration", () => {
-  test("forcing a configuration treats the whole log as committed, and requires at least one voter", () => {
+  test("forcing a Raft configuration for quorum recovery treats the whole log as committed, and requires a voter", () => {
     const built = configuration([{ id: s1, address: "new:1", voter: true }]);
     if (!built.ok) throw new Error(built.error);
     const { runs, bytes } = rangeOfTerms(4, [2, 2, 5]);

@@ -22,7 +22,7 @@ test("heartbeats overtake a slow transfer of entries, so that the follower start
   expect([leader.raft.role, leader.all("send-ahead")]).toEqual(["leader", []]);
 });
 
-test("a heartbeat sent ahead of entries refers to index 0 if the follower's last entry is compacted on the leader", () => {
+test("a heartbeat that overtakes queued entries has prevLogIndex 0 if the leader has compacted the follower's last entry", () => {
   const leader = new OneServer().begin().appendOwn().persist().match(s3, 2);
   leader.step({ type: "compacted", index: logIndex(2) });
   leader.forget().tick(3);

@@ -87,7 +87,7 @@ describe("RPCs between nodes", () => {
   });
 
   test.each([true, false])(
-    "an RPC reply's chunks are freed after sending only if isOwned is true: %s",
+    "an RPC reply's buffers are freed after sending only if the handler gives up ownership of them (owned: %s)",
     async (isOwned) => {
       const harness = new Loopback();
       const [a, b] = await nodesOf(harness, "a", "b");

@@ -350,7 +350,7 @@ test("HTTP and TLS servers are recognized by the first bytes of their response",
   expect(otherProtocolOf(new Uint8Array([0x15, 0x03, 0x00, 0, 2]))).toBe(null);
 });
 
-test('a command to manage databases is encoded only as an execute RPC in the format "databases"', () => {
+test("a command to manage databases is sent between nodes as an execute RPC, and any other encoding is rejected", () => {
   const args = { endpoint: "catalog", format: null, requestOptions, write: null } as const;
   const [endpoint, ...rest] = writeArguments("databases", args) as HeadValue[];
   expect([endpoint, rest[0]]).toEqual(["execute", "databases"]);
@@ -364,7 +364,7 @@ test.each([
   ["cursor", true],
   ["single", undefined],
 ] as const)(
-  "on the wire, the level strong marks a session only in pipeline and cursor RPCs (format: %s)",
+  "a forwarded request's session flag is encoded as the level strong, only in pipeline and cursor RPCs (format: %s)",
   (format, isForSession) => {
     const written = (mark: Partial<typeof requestOptions>) =>
       writeArguments("pipeline", {

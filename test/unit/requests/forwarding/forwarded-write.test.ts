@@ -28,7 +28,7 @@ describe("a forwarded write", () => {
     expect(write.forwardId(term(3))).toEqual({ ...first, term: 3, isRetry: true });
   });
 
-  test("a forwarded write gets a new ID if the leader reports its start index as outdated", () => {
+  test("a forwarded write is retried with a new ID if the leader reports that it predates the deduplication window", () => {
     const write = newWrite();
     const { id } = write.forwardId(term(1));
     expect(write.remoteAttempt(failed({ type: "outdated", index: logIndex(9) }), mapping, leader).type).toBe("refused");
@@ -52,7 +52,7 @@ describe("a forwarded write", () => {
     expect(write.remoteAttempt(answered, mapping, leader)).toMatchObject({ type: "done", value: { body } });
   });
 
-  test("a forwarded write follows the same retry rules when this node is the leader", () => {
+  test("a write that this node runs as leader is also flagged as a retry after an attempt with an unknown outcome", () => {
     const write = newWrite();
     const reply = { type: "error", code: "FAILED", message: "no" } as const;
     expect(write.localAttempt({ type: "not-leader", isRead: false }).type).toBe("refused");

@@ -66,7 +66,7 @@ test("a transaction's request that is rejected on retry after a lost response fa
   expect(afterLostAnswer(denied)).toMatchObject({ value: { code: "OUTCOME_UNKNOWN" } });
 });
 
-test("a streamed response to a transaction's retried request is passed on unchanged", () => {
+test("when a transaction's request is retried after a lost response, a streamed reply reaches the client unchanged", () => {
   const value = { type: "stream", body: new ReadableStream<Uint8Array>(), failure: null, statements: 1 } as const;
   expect(afterLostAnswer({ type: "done", value })).toEqual({ type: "done", value });
 });

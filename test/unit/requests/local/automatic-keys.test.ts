@@ -51,7 +51,7 @@ test.each([
   ["unknown", "table", "log"],
   ["not-all", "table", "table"],
 ] as const)(
-  'with receipt support "%s" among members, automatic idempotency keys go to the %s, and after the first receipt to the %s',
+  'if member support for idempotency keys in the log is "%s", a key is stored in the %s, and once the log has one, in the %s',
   (state, ...places) => {
     const { receipts, send } = leader(state);
     const first = send();
@@ -65,7 +65,7 @@ test.each([
 );
 
 test.each(["all", "unknown", "not-all"] as const)(
-  "a write with an idempotency key older than a snapshot that lacks receipts is rejected (member support: %s)",
+  "a write is rejected if its idempotency key predates a snapshot that has no key records (member support: %s)",
   (state) => {
     const { receipts, send } = leader(state);
     receipts.restore(null, logIndex(9), logIndex(9));
@@ -77,7 +77,7 @@ test.each(["all", "unknown", "not-all"] as const)(
 const ticketAt = (index: number, history = "0000000a") => `${history}${index.toString(16).padStart(14, "0")}0`;
 
 test.each([1, 86_400_000_000])(
-  "the leader's ticket alone decides whether a write with an idempotency key and sequence number %i is new",
+  "the log position in an idempotency key, not its sequence number %i, decides whether the leader accepts it as new",
   (seq) => {
     const { receipts, send } = leader("all");
     receipts.restore(null, logIndex(9), logIndex(9));
@@ -86,7 +86,7 @@ test.each([1, 86_400_000_000])(
   },
 );
 
-test("an idempotency sequence number from the far future is rejected even with a valid ticket", () => {
+test("an idempotency key with a sequence number from the far future is rejected even if its log position is valid", () => {
   expect(leader("all").send(2 ** 52, ticketAt(9))).toBe("refused");
 });
 

@@ -53,7 +53,7 @@ function begin() {
 
 const settled = (): Promise<void> => new Promise((resolve) => setTimeout(resolve));
 
-test("a linearizable read on a follower uses one task and one cancel token, from ReadIndex to result", async () => {
+test("a linearizable read on a follower waits for its read index, returns its result, and releases its cancel token", async () => {
   const { host, reply, found } = begin();
   const { task } = host;
   expect(host.events).toEqual([]);

@@ -172,7 +172,7 @@ describe("unknown outcomes of forwarded writes", () => {
     expect(await run(retry)).toBe(answerText);
   });
 
-  test("a retry older than the deduplication window has an unknown outcome, whereas a first attempt restarts", async () => {
+  test("a retry older than the deduplication window has an unknown outcome, but an equally old first attempt may be resent", async () => {
     const sinceIndex = logIndex(9);
     expect(await run({ ...retry, sinceIndex })).toBe("unknown: nobody remembers so far back");
     host.commit(15);

@@ -21,7 +21,7 @@ function restarted(saved: ReturnType<ReceiptCache["save"]> | null, base: number,
   return cache;
 }
 
-test("the idempotency cache lets a truncated write run again, but not earlier writes with its key", () => {
+test("the idempotency cache lets a write run again after its log entry is truncated, but not earlier writes with its key", () => {
   const cache = new ReceiptCache(clock);
   log(cache, 1, 1, 10);
   log(cache, 1, 2, 20);
@@ -31,7 +31,7 @@ test("the idempotency cache lets a truncated write run again, but not earlier wr
   expect(cache.find(1n)).toEqual({ seq: 20, digest: -7n, failed: true, size: 6, answer });
 });
 
-test("a checkpoint saves only committed idempotency receipts, and no responses from before a data erasure", () => {
+test("a checkpoint saves only committed idempotency records, and omits the responses from before a data erasure", () => {
   const cache = new ReceiptCache(clock);
   for (const at of [1, 2, 3]) log(cache, 2 * at - 1, at, at * 10);
   const again = restarted(cache.save(logIndex(2), 1), 2);
@@ -43,7 +43,7 @@ test("a checkpoint saves only committed idempotency receipts, and no responses f
   expect(again.forgottenSeq).toBe(0);
 });
 
-test("saved idempotency receipts count as lost if they are missing, older than the checkpoint or ahead of the log", () => {
+test("saved idempotency records count as lost if they are missing, older than the checkpoint or ahead of the log", () => {
   const cache = new ReceiptCache(clock);
   log(cache, 1, 1, 10);
   const saved = cache.save(logIndex(5));
@@ -53,7 +53,7 @@ test("saved idempotency receipts count as lost if they are missing, older than t
   expect(restarted(null, 0).forgottenSeq).toBe(0);
 });
 
-test("evicting an idempotency receipt, by age or for space, raises the evicted sequence number and index", () => {
+test("the idempotency cache remembers the highest sequence number and log index that it evicted, by age or for space", () => {
   let elapsedMs = 0;
   const aging = { ...clock, monotonicMs: () => (elapsedMs += 10_000) };
   for (const cache of [new ReceiptCache(clock, 10_000), new ReceiptCache(aging)]) {
@@ -66,14 +66,14 @@ test("evicting an idempotency receipt, by age or for space, raises the evicted s
   }
 });
 
-test("one client's far-future sequence numbers evict no idempotency receipts of other clients", () => {
+test("one client's far-future sequence numbers evict no idempotency records of other clients", () => {
   const cache = new ReceiptCache(clock);
   log(cache, 1, 1, 10);
   for (let index = 2; index < 3000; index++) log(cache, 3, index, 2 ** 51 + index);
   expect([cache.find(1n)?.seq, cache.forgottenIndex]).toEqual([10, 0]);
 });
 
-test("an idempotency receipt file from 0.3.0 counts as incomplete up to its checkpoint if it had evictions", () => {
+test("an idempotency record file from 0.3.0 counts as incomplete up to its checkpoint if it had evictions", () => {
   const bytes = encodeReceipt({ seq: 10, digest: 0n, failed: false, size: 6, answer });
   const replies = encodeReplies([{ forwardId: 1n, response: { kind: "json", bytes } }]);
   const caches = [0, 5].map((forgottenSeq) => restarted({ index: logIndex(7), forgottenSeq, replies }, 7));
@@ -83,7 +83,7 @@ test("an idempotency receipt file from 0.3.0 counts as incomplete up to its chec
   ]);
 });
 
-test("the idempotency cache remembers a database's last load across a rename and a restart, unless it is truncated", () => {
+test("the idempotency cache remembers a database's last load across a rename and a restart, unless the log entry is truncated", () => {
   const cache = new ReceiptCache(clock);
   const [a, b, c] = [scopeOf("a"), scopeOf("b"), scopeOf("c")];
   log(cache, 1, 1, 10);
@@ -97,7 +97,7 @@ test("the idempotency cache remembers a database's last load across a rename and
     expect([b, c, 0n].map((scope) => one.lastLoad(scope))).toEqual([3, 2, 2]);
 });
 
-test("a committed database rename carries over only earlier idempotency receipts, also after a restart", () => {
+test("a database's idempotency records from before a committed rename follow it to the new name, also after a restart", () => {
   const cache = new ReceiptCache(clock);
   const [a, b, c] = [scopeOf("a"), scopeOf("b"), scopeOf("c")];
   const receipt = encodeReceipt({ seq: 10, digest: 0n, failed: false, size: 6, answer });
@@ -120,7 +120,7 @@ test("a committed database rename carries over only earlier idempotency receipts
   }
 });
 
-test("a database that reuses a name doesn't see that name's idempotency receipts, unless its creation is truncated", () => {
+test("a database that reuses a name doesn't see that name's idempotency records, unless its log entry is truncated", () => {
   const cache = new ReceiptCache(clock);
   const a = scopeOf("a");
   const receipt = encodeReceipt({ seq: 10, digest: 0n, failed: false, size: 6, answer });
@@ -134,7 +134,7 @@ test("a database that reuses a name doesn't see that name's idempotency receipts
   for (const one of [cache, again]) expect(one.find(1n ^ a, a)).toMatchObject({ seq: 10, answer });
 });
 
-test("an idempotency receipt survives 100 renames of its database, and counts as evicted after more", () => {
+test("an idempotency record survives 100 renames of its database, and counts as evicted after more", () => {
   const cache = new ReceiptCache(clock);
   const nameAfter = (renames: number) => (renames % 2 === 0 ? "a" : "b");
   const [a, b] = [scopeOf("a"), scopeOf("b")];

@@ -29,7 +29,7 @@ async function stateOf(recent: RecentWrites, forwardId: number): Promise<"unknow
 }
 
 describe("forwarded writes in the log", () => {
-  test("a forwarded write can be looked up once it is appended, and counts as committed with its log entry", async () => {
+  test("the deduplication cache finds a forwarded write once it is in the log, and reports when its entry commits", async () => {
     const recent = new RecentWrites(start, clock);
     recent.logged([entry(11, [1, 2]), entry(13, [3])]);
     expect(recent.find(2n)).toEqual({
@@ -56,7 +56,7 @@ describe("forwarded writes in the log", () => {
     expect(await stateOf(recent, 6)).toBe("committed");
   });
 
-  test("a forwarded write can reappear at another log index after a truncation", async () => {
+  test("the deduplication cache finds a forwarded write at its new log index after its first entry was truncated", async () => {
     const recent = new RecentWrites(start, clock);
     recent.logged([entry(11, [1])]);
     recent.cut(logIndex(11));
@@ -106,14 +106,14 @@ describe("the final reply to a write that is not in the log", () => {
     expect(await stateOf(recent, 1)).toBe("committed");
   });
 
-  test("a remembered reply doesn't replace a write's response in the log", () => {
+  test("the deduplication cache prefers a write's response from the log to a reply that it was given later", () => {
     const recent = new RecentWrites(start, clock);
     recent.logged([entry(11, [1])]);
     recent.given(1n, reply);
     expect(recent.find(1n)?.answer.type).toBe("logged");
   });
 
-  test("evicting the reply to a write without a log entry narrows the deduplication window", () => {
+  test("the deduplication window shrinks when the cache evicts the reply to a write that has no log entry", () => {
     const recent = new RecentWrites(start, clock, { writesMax: 1, bytesMax: 1e6 });
     recent.given(1n, reply);
     recent.given(2n, reply);

@@ -35,7 +35,7 @@ function tableWith(connection: ConnectionInfo | null) {
   return { tokens, table, task };
 }
 
-test("a request holds a cancel token until it is removed, and removing it twice is harmless", () => {
+test("a running request holds a cancellation token until it is unregistered, and unregistering it twice is harmless", () => {
   const { tokens, table, task } = tableWith(null);
   expect([table.size, table.has(task), table.get(task.id), tokens.inUse]).toEqual([1, true, task, 1]);
   table.remove(task);
@@ -53,7 +53,7 @@ test("a named database may use half of the free request slots, and the default d
   expect(fill("a").length).toBe(4_096);
 });
 
-test("the request of a disconnected client is cancelled at the second check", () => {
+test("a disconnected client's request is cancelled by the second periodic check for abandoned requests, not the first", () => {
   const connection = new TestConnection();
   const { table, task } = tableWith(connection);
   connection.isGone = true;

@@ -17,7 +17,7 @@ const refusedCommit: Reply = {
   statements: 0,
 };
 
-test("a transaction's baton works only once, except for a retry of the same request", async () => {
+test("a transaction's Hrana baton can be used only once, except by a retry of the same request", async () => {
   const leader = new Leader();
   const first = await leader.send("BEGIN");
   const second = await leader.send("SELECT 1", first);
@@ -160,7 +160,7 @@ test("a transaction that has held the write lock too long is rolled back once an
   expect(await leader.send("COMMIT", next)).toContain("TRANSACTION_TIMEOUT");
 });
 
-test("a transaction that has preempted another yields only to ordinary writes, so that one of the two finishes", async () => {
+test("a transaction that took the write lock from a timed-out one loses it only to ordinary writes, which avoids livelock", async () => {
   const leader = new Leader();
   const first = await leader.send("BEGIN IMMEDIATE");
   const waiting = leader.send("BEGIN IMMEDIATE");
@@ -423,7 +423,7 @@ test("a read that follows COMMIT in the same request holds no write lock, and ca
   expect(beginCancelToken(leader.host.cancelTokens.flags, task.cancelToken)).toBe(false);
 });
 
-test("a statement that follows ROLLBACK in the same request holds no write lock, but must verify leadership", async () => {
+test("a read that follows ROLLBACK in the same request holds no write lock, and fails if leadership can't be verified", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN IMMEDIATE");
   leader.answer = (command) => {
@@ -492,7 +492,7 @@ test("the baton of a finished transaction is reported as expired, not as lost in
   expect(await leader.send("SELECT 1", baton)).toContain("expired due to inactivity");
 });
 
-test("a request on rqlite's API that continues an already committed transaction gets ANSWER_LOST", async () => {
+test("continuing an already committed transaction over rqlite's API returns the error ANSWER_LOST", async () => {
   const leader = new Leader();
   const baton = await leader.send("BEGIN");
   leader.answer = (command) => {

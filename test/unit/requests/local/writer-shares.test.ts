@@ -54,7 +54,7 @@ test.for([
   [1, 0.1, 10],
   [100, 0.3, 30],
 ] as const)(
-  "beside %i other databases, a busy one with the share %s gets %i % of the writer, and delays others by at most one write",
+  "beside %i other databases, a busy one with the share %s gets %i % of the write time, and delays others by one write at most",
   async ([others, share, percent]) => {
     const writer = new Writer();
     writer.beQuiet("quiet", 7);
@@ -66,7 +66,7 @@ test.for([
   },
 );
 
-test("a database's share of the writer includes a fixed overhead for each short write", async () => {
+test("write throttling charges a database a fixed overhead for each short write", async () => {
   const writer = new Writer();
   writer.beQuiet("quiet", 7);
   writer.beLoud("loud", 0.01, 0.1);
@@ -74,7 +74,7 @@ test("a database's share of the writer includes a fixed overhead for each short 
   expect(writer.count("loud") / 1_667).toBeCloseTo(1, 1);
 });
 
-test("a database without a configured share is throttled for no longer than its long write took", async () => {
+test("a database without a configured share of write time is throttled for no longer than its long write took", async () => {
   const writer = new Writer();
   for (let other = 0; other < 20; other++) writer.beQuiet(`quiet${other}`, 500);
   writer.beLoud("migrating", 3_000);

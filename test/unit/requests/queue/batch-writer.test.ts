@@ -69,7 +69,7 @@ test("a queued batch is retried with the same write ID after an unknown outcome,
   });
 });
 
-test("queued writes that their throttled database didn't start are resent until all have run", async () => {
+test("queued writes that were skipped because their database was throttled are resent until all have run", async () => {
   const left = (...places: number[]) => json(JSON.stringify([[notBegun, places]]));
   const { end, tokens, bodies } = await write(
     json(`[["x",[0]],[${JSON.stringify(notBegun)},[1,2]]]`),

@@ -207,7 +207,7 @@ describe("a full write queue", () => {
 });
 
 describe("a database whose queued batch is stalled", () => {
-  test("a database's stalled batch blocks no other database's queued writes, but holds back the sequence number", async () => {
+  test("a database's stalled batch blocks no other database's queued writes, but the reported sequence number waits for it", async () => {
     const harness = new Simulation("-write-queue-timeout=-1s");
     const held = numberOf(await harness.add("a/1"));
     for (const name of ["a/2", "b/1", "b/2", "1"]) harness.add(name, { wait: true });
@@ -240,7 +240,7 @@ describe("a database whose queued batch is stalled", () => {
     expect(harness.batches.at(-1)).toEqual(["c/1"]);
     expect(await short).toMatchObject({ type: "queued" });
   });
-  test("a database's stalled batch doesn't keep an oversized write to the default database out of the queue", async () => {
+  test("the write queue admits an oversized write to the default database while another database's batch is stalled", async () => {
     const harness = new Simulation("-write-queue-timeout=-1s", "-memory-max=134217728");
     const long = "x".repeat(2_000_000);
     for (const name of ["a/1", long, long, long]) harness.add(name);
@@ -255,7 +255,7 @@ describe("a database whose queued batch is stalled", () => {
   });
 });
 
-test("a full write queue admits a named database as the default one drains, and flushes partial batches", async () => {
+test("a full write queue admits a named database's write as soon as space frees up, and flushes it as a partial batch", async () => {
   const harness = new Simulation("-write-queue-timeout=0", "-write-queue-capacity=2", "-write-queue-batch-size=2");
   for (const name of ["1", "2", "3", "4", "5", "6", "a/1"]) harness.add(name);
   await harness.written();

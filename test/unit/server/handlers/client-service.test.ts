@@ -19,7 +19,7 @@ function callOf(baton: string): StatementCall {
   return { endpoint: "request", format: "pipeline", body: new TextEncoder().encode(body), requestOptions };
 }
 
-test('a starting node rejects a malformed baton with 400, but responds "not open" for a valid transaction', async () => {
+test('a node that is still starting rejects a malformed Hrana baton with 400, but reports "not open" for a valid one', async () => {
   const service = new ClientService({} as StatusSources);
   const caller = { isClosed: () => false, remoteAddress: "", authorization: null };
   expect(await service.submit(callOf("nonsense"), caller)).toMatchObject({ status: 400, message: "unknown baton" });

@@ -10,7 +10,10 @@ const body = new TextEncoder().encode('{"results":[{"error":"query timeout"}]}')
 test.each<[string, Reply]>([
   ["statement", { type: "json", body, failure: null }],
   ["request", failedReply(plainFailure("out of memory"))],
-])("a named database counts as existing even if the %s that probes it fails", async (_, reply) => {
-  const databases = new NamedDatabases(context as never, { submit: () => reply }, new VirtualTime());
-  expect(await databases.refusalOf({ database: "acme" }, ownCaller)).toBeNull();
-});
+])(
+  "the existence check for a named database doesn't report it as missing when its probe %s fails",
+  async (_, reply) => {
+    const databases = new NamedDatabases(context as never, { submit: () => reply }, new VirtualTime());
+    expect(await databases.refusalOf({ database: "acme" }, ownCaller)).toBeNull();
+  },
+);

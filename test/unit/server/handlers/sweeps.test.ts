@@ -36,7 +36,7 @@ function setUp(statements: (command: Record<string, unknown>) => LocalReply, ann
   return { time, cluster, history, peers, databases };
 }
 
-test("the leader announces the erasure of dropped data 10 s after cleanup, but not during a snapshot transfer", async () => {
+test("the leader tells all nodes to erase dropped databases' data 10 s after cleanup, but not during a snapshot transfer", async () => {
   let [announcements, isDue] = [0, true];
   const { time, cluster, peers, databases } = setUp(
     ({ isAnnounced }) => {
@@ -57,7 +57,7 @@ test("the leader announces the erasure of dropped data 10 s after cleanup, but n
   expect([await announcementsAfter(2_000), await announcementsAfter(60_000)]).toEqual([2, 2]);
 });
 
-test("a leader whose cleanup of dropped databases never finishes still announces an erasure every 20 s", async () => {
+test("a leader whose cleanup of dropped databases never finishes still tells all nodes to erase their data every 20 s", async () => {
   let announcements = 0;
   const { time, cluster, databases } = setUp(
     () => answer(true, true),
@@ -69,7 +69,7 @@ test("a leader whose cleanup of dropped databases never finishes still announces
   expect([await announcementsAfter(19_000), await announcementsAfter(22_000)]).toEqual([0, 2]);
 });
 
-test("the leader cleans up dropped databases until done: after its election, after a command and after a failure", async () => {
+test("the leader frees dropped databases' pages until none remain: after its election, a command or a failed attempt", async () => {
   const replies: LocalReply[] = [
     answer(true),
     { type: "error", code: "FAILED", message: "the disk is full" },

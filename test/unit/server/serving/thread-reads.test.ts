@@ -89,7 +89,7 @@ test("a read on an HTTP thread sees every earlier write, and contacts the main t
   ]);
 });
 
-test("an HTTP thread learns of commits from the shared ring buffer, unless it has fallen a whole ring behind", async () => {
+test("an HTTP thread reads new commits from a shared ring buffer, and asks the main thread if it has fallen too far behind", async () => {
   const writeToRing = async (value: number): Promise<void> => {
     await node.execute({ sql: [`UPDATE t SET x = ${value}`] });
     expect(writeCommit(ring, node.frames.slice(-1))).toBe(true);

@@ -184,7 +184,7 @@ test("an rqlite-style request can't COMMIT an open transaction, and an invalid b
   expect(client.isOpen).toBe(false);
 });
 
-test("a session that may commit only once rejects writes and BEGIN after the COMMIT in the same request", () => {
+test("a Hrana session limited to one commit rejects writes and BEGIN that follow the COMMIT in the same request", () => {
   const client = new Client(open());
   client.commitsOnce = true;
   const text = client.send(["BEGIN", "DELETE FROM foo", "COMMIT", "DELETE FROM foo", "BEGIN", "SELECT 1"]);

@@ -19,7 +19,7 @@ describe("explicit transactions in a request that runs outside a group commit", 
     expect(rows(made)).toBe('"1,3"');
   });
 
-  test("a failed ?transaction request counts as a change if its own SQL has already committed", () => {
+  test("a failed ?transaction request is flagged as having changed data if its own SQL has already run COMMIT", () => {
     const made = database();
     const mayHaveChanged = (...statements: readonly string[]): boolean => {
       made.execute(statements, { transaction: true });

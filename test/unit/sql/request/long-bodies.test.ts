@@ -216,7 +216,7 @@ test.each([
     "done",
   ],
   ["waits for the write lock", "SELECT zeroblob(780000)", "lock"],
-])("a session that %s releases the memory of its response when it is closed", (_, sql, type) => {
+])("a Hrana session that %s releases the memory of its response when it is closed", (_, sql, type) => {
   const database = new TestDatabase(sqlite);
   const connection = sqlite.openSession(new MemoryTransaction(database.store), { foreignKeys: true });
   const session = new HranaSession(

@@ -15,7 +15,7 @@ const batch = (...texts: readonly string[]): object => ({
 const baton = `1.${"a1".repeat(16)}.3.17`;
 
 test.each(["BEGIN", " begin immediate; ", "\n\tBEGIN TRANSACTION READONLY", 'BEGIN -- a "quote"', "/* x */ BEGIN"])(
-  "the request summary detects that %j leaves a transaction open until COMMIT or ROLLBACK",
+  "the request pre-scan detects that %j leaves a transaction open until COMMIT or ROLLBACK",
   (sql) => {
     expect(leavesOpen(execute(sql))).toBe(true);
     expect(leavesOpen(batch(sql, "INSERT INTO foo VALUES ('please commit')", "ROLLBACK TO a"))).toBe(true);
@@ -26,7 +26,7 @@ test.each(["BEGIN", " begin immediate; ", "\n\tBEGIN TRANSACTION READONLY", 'BEG
   },
 );
 
-test("the request summary treats an outermost SAVEPOINT as an open transaction until its RELEASE", () => {
+test("the request pre-scan treats an outermost SAVEPOINT as an open transaction until its RELEASE", () => {
   expect(leavesOpen(execute("SAVEPOINT a"))).toBe(true);
   expect(leavesOpen(batch("savepoint 'A'", "SAVEPOINT b", "RELEASE b"))).toBe(true);
   expect(leavesOpen(batch("SAVEPOINT a", "DELETE FROM foo", "ROLLBACK TO a", "release savepoint A;"))).toBe(false);
@@ -34,7 +34,7 @@ test("the request summary treats an outermost SAVEPOINT as an open transaction u
   expect(leavesOpen(batch("BEGIN", "SAVEPOINT a", "RELEASE a"))).toBe(true);
 });
 
-test("the request summary examines every statement of a script, but not trigger bodies or strings", () => {
+test("the request pre-scan looks for BEGIN in every statement of a script, but not in trigger bodies or strings", () => {
   expect(leavesOpen(script("BEGIN; DELETE FROM foo; COMMIT"))).toBe(false);
   expect(leavesOpen(script("CREATE TRIGGER a DELETE ON t BEGIN SELECT 1; END; SELECT '; BEGIN;'"))).toBe(false);
   expect(summary(script("DELETE FROM t;\nBEGIN EXCLUSIVE; SELECT 1"))).toMatchObject({
@@ -44,7 +44,7 @@ test("the request summary examines every statement of a script, but not trigger 
   expect(summary(script("SELECT 1; CREATE /* */ TEMP TABLE t(x)")).isTemporary).toBe(true);
 });
 
-test("the request summary knows that a request which only stores SQL and begins a transaction commits nothing", () => {
+test("the request pre-scan detects that a request which only stores SQL and begins a transaction commits nothing", () => {
   const stored = { type: "store_sql", sql_id: 1, sql: "DELETE FROM foo" };
   const steps = [{ stmt: { sql: "BEGIN", sql_id: null } }, { stmt: { sql_id: 1 } }];
   const begin = { type: "batch", batch: { steps } };
@@ -54,7 +54,7 @@ test("the request summary knows that a request which only stores SQL and begins 
   expect(summary(batch("BEGIN", "COMMIT", "BEGIN")).commits).toBe("explicitly");
 });
 
-test("the request summary asks for the write lock in advance only if the transaction will certainly wait for it", () => {
+test("the request pre-scan asks for the write lock in advance only if the transaction will certainly wait for it", () => {
   expect(summary(execute("BEGIN IMMEDIATE")).needsLock).toBe(true);
   expect(summary(execute("BEGIN")).needsLock).toBe(false);
   expect(summary(batch("BEGIN CONCURRENT", "DELETE FROM t")).needsLock).toBe(false);
@@ -63,7 +63,7 @@ test("the request summary asks for the write lock in advance only if the transac
   expect(pipeline({ baton: '0.0.0.0.[["busy_timeout","5"]]', requests }).needsLock).toBe(false);
 });
 
-test("the summary of a long request finds the baton at either end, and whether a transaction stays open", () => {
+test("the pre-scan of a long Hrana request finds the baton at either end, and whether a transaction stays open", () => {
   const long = { type: "execute", stmt: { sql: "SELECT ?", args: [{ type: "text", value: "x".repeat(99_000) }] } };
   expect(pipeline({ baton, requests: [long] }).baton).toBe(baton);
   expect(pipeline({ requests: [long], baton }).baton).toBe(baton);
@@ -84,7 +84,7 @@ test.each([
   [`[`, false],
   ["", false],
   [`{"a":"INSERT "}`, false],
-])("the request summary classifies the body '%s' as a definite write: %s", (body, expected) => {
+])("the request pre-scan classifies the body '%s' as a definite write: %s", (body, expected) => {
   expect(summaryOf("json", encoder.encode(body)).writes).toBe(expected);
 });
 
@@ -105,7 +105,7 @@ const pieces = [
 const hostile = fc.array(fc.constantFrom(...pieces, `"baton":"${baton}"`), { maxLength: 6 }).map((all) => all.join(""));
 const value = hostile.map((text) => ({ type: "text", value: text }));
 
-test("the request summary doesn't depend on parameter values, whitespace or the order of JSON members", () => {
+test("the request pre-scan's result doesn't depend on parameter values, whitespace or the order of JSON members", () => {
   const sql = fc.constantFrom(
     ...["SELECT 1", "BEGIN", '/* " */ BEGIN IMMEDIATE', "COMMIT", "ROLLBACK", "SAVEPOINT a", "RELEASE a"],
     ...["INSERT INTO t VALUES('a;\"BEGIN')", "CREATE TEMP TABLE x(a)", "PRAGMA user_version", "-- ü\nDELETE FROM t"],
@@ -128,7 +128,7 @@ test("the request summary doesn't depend on parameter values, whitespace or the 
   );
 });
 
-test("summarizing a body that is truncated at any offset doesn't throw, and finds no baton", () => {
+test("the pre-scan of a request body that is truncated at any offset doesn't throw, and finds no Hrana baton", () => {
   fc.assert(
     fc.property(hostile, fc.nat(), (text, cut) => {
       const body = encoder.encode(JSON.stringify({ baton: text, requests: [script(text), batch(text, "BEGIN")] }));

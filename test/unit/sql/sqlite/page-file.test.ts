@@ -21,7 +21,7 @@ function image(pages: number): Uint8Array {
   return bytes;
 }
 
-test("reading any range of the page file returns the stored bytes, with the header fields patched for SQLite", () => {
+test("the SQLite VFS returns the stored bytes for any range of the database file, with some header fields patched", () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 5 }),
@@ -60,7 +60,7 @@ test("reading any range of the page file returns the stored bytes, with the head
   );
 });
 
-test("a reader's header keeps the mismatch between the change counter and the version-valid-for number", () => {
+test("the SQLite VFS preserves a mismatch between the database header's change counter and version-valid-for number", () => {
   const heap = bareHeap();
   const bytes = image(2);
   bytes[95] = (bytes[95] ?? 0) ^ 1;
@@ -72,7 +72,7 @@ test("a reader's header keeps the mismatch between the change counter and the ve
   expect(heap.bytes.slice(24, 28)).toEqual(new Uint8Array([0, 0, 0, 1]));
 });
 
-test("a header read without a pinned snapshot contains only the page size", () => {
+test("before a reader has locked a snapshot, the SQLite VFS returns a database header with only the page size", () => {
   for (const [pageSize, high, low] of [
     [512, 2, 0],
     [4096, 16, 0],
@@ -89,7 +89,7 @@ test("a header read without a pinned snapshot contains only the page size", () =
   }
 });
 
-test("a reader's file pins one snapshot while it is locked, and releases it on unlock or close", () => {
+test("the SQLite VFS pins one snapshot while a reader holds its lock, and releases it on unlock or close", () => {
   const snapshots = new MemorySnapshots(new MemoryStore(512, image(1)));
   const reader = new ReaderFile(bareHeap(), snapshots);
   reader.unlock(0);
@@ -106,7 +106,7 @@ test("a reader's file pins one snapshot while it is locked, and releases it on u
   expect(snapshots.pins).toBe(0);
 });
 
-test("a reader's file rejects writes, and the writer's file asserts that only whole pages are written", () => {
+test("the SQLite VFS rejects a reader's writes, and asserts that the writer writes only whole pages", () => {
   const heap = bareHeap();
   const reader = new ReaderFile(heap, new MemorySnapshots(new MemoryStore(512, image(1))));
   expect(reader.write(0, 512, 0)).toBe(ResultCode.ioErrorWrite);

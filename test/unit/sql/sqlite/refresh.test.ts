@@ -13,7 +13,7 @@ function change(store: MemoryStore, sql: string): void {
   other.close();
 }
 
-test("after refresh(), the writer sees pages changed by another connection, however often it has written itself", () => {
+test("a refreshed writer connection sees pages changed by another connection, however often it has written itself", () => {
   const size = fc.integer({ min: 0, max: 1_000 });
   const steps = fc.array(fc.record({ own: fc.integer({ min: 0, max: 33 }), size, othersGrow: fc.boolean() }));
   fc.assert(
@@ -39,7 +39,7 @@ test("after refresh(), the writer sees pages changed by another connection, howe
 });
 
 // SQLite increments the change counter whenever it writes page 1, so an external increase of 16 could look like its own writes.
-test("the writer sees another connection's change after exactly 16 of its own writes that grew the file", () => {
+test("a refreshed writer connection sees another connection's change after exactly 16 of its own writes grew the file", () => {
   const store = new MemoryStore(pageSize);
   const writer = sqlite.openWriter(store, { foreignKeys: false });
   rows(writer, "CREATE TABLE t(n); INSERT INTO t VALUES(0)");
@@ -51,7 +51,7 @@ test("the writer sees another connection's change after exactly 16 of its own wr
   }
 });
 
-test("refresh() keeps the writer's change counters, and its cached statements follow a new schema", () => {
+test("refreshing the writer connection keeps its change counters, and its cached statements follow a new schema", () => {
   const store = new MemoryStore(pageSize);
   const writer = sqlite.openWriter(store, { foreignKeys: false });
   rows(writer, "CREATE TABLE t(a); INSERT INTO t VALUES(1), (2)");
@@ -64,7 +64,7 @@ test("refresh() keeps the writer's change counters, and its cached statements fo
   expect(rows(writer, "SELECT * FROM t WHERE a = 1")).toEqual([[1, 5]]);
 });
 
-test("refresh() returns false while a statement is running, and succeeds after its release", () => {
+test("the writer connection can't be refreshed while a statement is running, but can once it is released", () => {
   const store = new MemoryStore(pageSize);
   const writer = sqlite.openWriter(store, { foreignKeys: false });
   rows(writer, "CREATE TABLE t(a); INSERT INTO t VALUES(1), (2)");
@@ -75,7 +75,7 @@ test("refresh() returns false while a statement is running, and succeeds after i
   expect(writer.refresh()).toBe(true);
 });
 
-test("FTS5 and R-Tree tables see another connection's changes after refresh()", () => {
+test("FTS5 and R-Tree tables see another connection's changes after the writer connection is refreshed", () => {
   const store = new MemoryStore(pageSize);
   const writer = sqlite.openWriter(store, { foreignKeys: false });
   rows(writer, "CREATE VIRTUAL TABLE note USING fts5(text); CREATE VIRTUAL TABLE box USING rtree(id, low, high)");

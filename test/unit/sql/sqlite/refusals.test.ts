@@ -46,7 +46,7 @@ const plain = [
 ];
 
 describe("PRAGMAs", () => {
-  test("every PRAGMA in this SQLite build has a rule or is known to need none, and there are no extra rules", () => {
+  test("the table of PRAGMA restrictions accounts for every PRAGMA in this SQLite build, and for no others", () => {
     const known = rows(writer, "SELECT name FROM pragma_pragma_list ORDER BY name").map(([name]) => name);
     expect([...Object.keys(pragmaRules), ...writing, ...plain].sort()).toEqual([...known, "encoding"].sort());
   });

@@ -3,7 +3,7 @@ import { Tape } from "../../../../src/core/sql/executor/transaction-record.ts";
 import { database, rows, startSqlite, utf8 } from "./sqlite-fixture.ts";
 
 test.each([0, null])(
-  "recording a transaction for replay keeps a user-defined random() (parameter count: %s)",
+  "recording a transaction for replay doesn't override a user-defined random() (parameter count: %s)",
   async (parameters) => {
     const functions = [{ name: "RANDOM", parameters, isDeterministic: false, call: () => 0.5 }];
     const { writer } = database(await startSqlite({ functions }), "CREATE TABLE t(a)");

@@ -11,7 +11,9 @@ describe("a short read is one SELECT from one table at most", () => {
     "SELECT 'from a, b' FROM t WHERE name = 'it''s, where'",
     "SELECT id FROM t WHERE id = :id AND name = $name",
     "SELECT a FROM t INDEXED BY i WHERE b IS NULL",
-  ])("the fast path accepts %j as a short read", (sql) => expect(isShort(sql)).toBe(true));
+  ])("the SQL classifier accepts %j as a read that is short enough for the main thread", (sql) =>
+    expect(isShort(sql)).toBe(true),
+  );
 
   test.each([
     "",
@@ -38,7 +40,9 @@ describe("a short read is one SELECT from one table at most", () => {
     "SELECT ' FROM t, t u",
     "SELECT 1 FROM t\u00a0where, t u",
     "SELECT * FROM t \ufeffJOIN t u",
-  ])("the fast path doesn't accept %j as a short read", (sql) => expect(isShort(sql)).toBe(false));
+  ])("the SQL classifier doesn't accept %j as a read that is short enough for the main thread", (sql) =>
+    expect(isShort(sql)).toBe(false),
+  );
 });
 
 describe("a short write changes one table and reads no other", () => {
@@ -51,7 +55,9 @@ describe("a short write changes one table and reads no other", () => {
     "REPLACE INTO t VALUES(1)",
     "UPDATE t SET n = n + 1 WHERE id IN (1, 2)",
     "DELETE FROM t WHERE id = :id",
-  ])("the fast path accepts %j as a short write", (sql) => expect(isShort(sql)).toBe(true));
+  ])("the SQL classifier accepts %j as a write that is short enough for the main thread", (sql) =>
+    expect(isShort(sql)).toBe(true),
+  );
 
   test.each([
     "",
@@ -69,5 +75,7 @@ describe("a short write changes one table and reads no other", () => {
     "INSERT INTO t VALUES(1) -- ' \n SELECT",
     "INSERT INTO t VALUES($a('))",
     `INSERT INTO t VALUES(${"1,".repeat(600)} 1)`,
-  ])("the fast path doesn't accept %j as a short write", (sql) => expect(isShort(sql)).toBe(false));
+  ])("the SQL classifier doesn't accept %j as a write that is short enough for the main thread", (sql) =>
+    expect(isShort(sql)).toBe(false),
+  );
 });

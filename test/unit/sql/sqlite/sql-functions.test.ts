@@ -53,7 +53,7 @@ test("a database opens even if a function in its schema is no longer determinist
   reopened.close();
 });
 
-test("fast-path connections reject user-defined functions, even in generated columns", () => {
+test("connections for short main-thread statements reject user-defined functions, even in generated columns", () => {
   const { store, writer } = database(sqlite, "CREATE TABLE t(a, b AS (size(a))); INSERT INTO t(a) VALUES ('abc')");
   const short = sqlite.openReader(new MemorySnapshots(store), { foreignKeys: false, isShort: true });
   expect(stepAll(prepare(short, "SELECT a FROM t"))).toEqual([["abc"]]);

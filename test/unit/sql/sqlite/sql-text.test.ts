@@ -80,7 +80,7 @@ test("an error deep inside a long script or statement has the same message as in
   );
 });
 
-test("a script yields the same statements wherever the parser's window boundary falls", () => {
+test("a long SQL script that is parsed in chunks yields the same statements wherever the chunk boundaries fall", () => {
   const statement = fc.oneof(
     fc.constantFrom("SELECT 1", "SELECT 'a;b'", "SELECT /* ; */ 2", "SELECT 3 -- ;\n", "SELECT x'00ff'"),
     fc.integer({ min: 0, max: 40_000 }).map((length) => `SELECT length('${"q".repeat(length)}')`),

@@ -40,7 +40,7 @@ describe("resetState restores connection PRAGMAs", () => {
         reader = made.reader().connection;
       });
       for (const name of settings) {
-        test(`resetState restores PRAGMA ${name} to its default`, () => {
+        test(`resetting a connection between requests restores PRAGMA ${name} to its default`, () => {
           for (const connection of [writer, reader]) {
             const see = (): Value[][] => rows(connection, probes[name] ?? `PRAGMA ${name}`);
             const before = see();
@@ -89,7 +89,7 @@ test("PRAGMA auto_vacuum on an empty database writes the first page, so that the
   expect(rows(writer, "PRAGMA auto_vacuum")).toEqual([[1]]);
 });
 
-test("resetState rolls back an open transaction, including its savepoints", () => {
+test("resetting a connection between requests rolls back an open transaction, including its savepoints", () => {
   const { writer } = database(sqlite, "CREATE TABLE t(a)");
   for (const begin of ["BEGIN", "SAVEPOINT s", "BEGIN EXCLUSIVE; SAVEPOINT a; SAVEPOINT b"]) {
     rows(writer, `${begin}; INSERT INTO t VALUES(1)`);

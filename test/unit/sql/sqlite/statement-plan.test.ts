@@ -4,7 +4,7 @@ import { database, startSqlite, utf8 } from "./sqlite-fixture.ts";
 
 const sqlite = await startSqlite();
 
-test("planOf gives up on a short statement that nested views expand into a huge program", () => {
+test("finding a statement's tables from its query plan gives up if nested views expand it into a huge program", () => {
   const views = Array.from(
     { length: 9 },
     (_, at) => `CREATE VIEW v${at + 1}(a) AS SELECT (SELECT a FROM v${at}) + (SELECT a FROM v${at})`,

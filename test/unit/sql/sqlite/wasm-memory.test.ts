@@ -20,14 +20,14 @@ function grownInFullProcess(keptPages: number, sessions: number[]) {
 
 const pagesInFullProcess = (keptPages: number, sessions: number[]) => grownInFullProcess(keptPages, sessions).pages;
 
-test("a WASM instance that memory pressure stopped at its usual size is marked for replacement", () => {
+test("a SQLite WASM instance that memory pressure kept from growing past its retained size is marked for replacement", () => {
   expect([8, 100].map((keptPages) => grownInFullProcess(keptPages, []).isLarge)).toEqual([true, false]);
 });
 
-test("on a small node under memory pressure, small allocations can't grow a WASM instance past its usual size", () => {
+test("on a small node under memory pressure, small allocations can't grow a SQLite WASM instance past its retained size", () => {
   expect(pagesInFullProcess(8, [])).toBe(8);
 });
 
-test("under memory pressure, a WASM instance can still grow if it has open transactions or the node is large", () => {
+test("under memory pressure, a SQLite WASM instance can still grow if it has open transactions or the node is large", () => {
   expect([pagesInFullProcess(8, [1]), pagesInFullProcess(Number.POSITIVE_INFINITY, [])]).toEqual([20, 20]);
 });

@@ -46,7 +46,7 @@ function entriesOf(archive: RowArchive): string[] {
   return entries;
 }
 
-test("erasure blanks only a dropped database's archived changes, even across renames, and keeps the others' positions", () => {
+test("erasing a dropped database blanks only its rows in the change archive, even across renames, and moves no others", () => {
   const place = options();
   const archive = RowArchive.create(place, logIndex(0));
   const cases = [
@@ -66,7 +66,7 @@ test("erasure blanks only a dropped database's archived changes, even across ren
   expect([entriesOf(archive), entriesOf(RowArchive.open(place) ?? archive)]).toEqual([expected, expected]);
 });
 
-test("erasure discards archived changes before a gap, because their databases may have been dropped during the gap", () => {
+test("erasing dropped databases discards archived row changes before a gap, because the gap may hide a drop", () => {
   const archive = RowArchive.create(options(), logIndex(0));
   append(archive, "a:1");
   archive.skip(logIndex(9));

@@ -181,7 +181,7 @@ describe("database file uploads", () => {
     expect(readdirSync(dir)).toEqual([]);
   });
 
-  test("a full disk fails an upload and a spare log segment, but the background thread keeps working", async () => {
+  test("a full disk fails an upload and the preallocation of a log segment, but the background I/O thread keeps working", async () => {
     const disk = new FaultyFiles();
     disk.roomBytes = 1000;
     const background = startBackground(disk);

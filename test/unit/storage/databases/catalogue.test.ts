@@ -63,7 +63,7 @@ test("named databases work with IDs above 33,554,432", () => {
   expect(engine.count(`sqlite_pages WHERE id > ${2n ** 62n}`)).toBeGreaterThan(5);
 });
 
-test("copies of a template database share its pages through a single common base layer", () => {
+test("copies of a template database share its pages copy-on-write instead of duplicating them", () => {
   filled("template", 400);
   const before = engine.count("sqlite_pages");
   for (let at = 0; at < 100; at++) copy("template", `copy${at}`);
@@ -73,7 +73,7 @@ test("copies of a template database share its pages through a single common base
   expect([letters("copy7"), letters("copy8")]).toEqual([[], [["x", 400]]]);
 });
 
-test("a third-generation database copy keeps its content when its ancestors are dropped, and ends with no base layer", () => {
+test("a third-generation copy of a database keeps its content when its ancestors are dropped, and their other pages are freed", () => {
   filled("a", 3000);
   for (const [from, name] of ["ab", "bc", "cd"] as const) {
     copy(from ?? "", name ?? "");
@@ -93,7 +93,7 @@ test("a third-generation database copy keeps its content when its ancestors are 
   expect(engine.count("sqlite_databases")).toBe(1);
 });
 
-test("a large dropped database is freed over several sweeps, but its name can be reused at once", () => {
+test("a large dropped database is freed over several cleanup passes, but its name can be reused at once", () => {
   filled("a", 5000);
   expect(drop("a")).toContain(`"needsSweep":true`);
   filled("a", 3);
@@ -101,7 +101,7 @@ test("a large dropped database is freed over several sweeps, but its name can be
   expect([letters("a"), engine.count("sqlite_pages")]).toEqual([[["x", 3]], 2]);
 });
 
-test("creating, filling and dropping a named database in a loop does not keep growing the file, even without sweeps", () => {
+test("creating, filling and dropping a named database in a loop doesn't keep growing the file, even without cleanup passes", () => {
   const sizes = Array.from({ length: 8 }, () => {
     filled("a", 4000);
     drop("a");
@@ -110,7 +110,7 @@ test("creating, filling and dropping a named database in a loop does not keep gr
   expect(sizes.at(-1)).toBeLessThan(2.1 * (sizes[0] ?? 0));
 });
 
-test("a named database that is copied after every change is eventually detached from its chain of base layers", () => {
+test("a named database that is copied after every change eventually stops depending on a chain of copy-on-write layers", () => {
   filled("a", 1200);
   for (let day = 0; day < 32; day++) {
     engine.in("a", fill(1, "y"));
@@ -128,7 +128,7 @@ test("a named database that is copied after every change is eventually detached 
   ]);
 });
 
-test("a dropped database's pages are freed on a full disk, even if another database's sweep lacks space", () => {
+test("a dropped database's pages are freed on a full disk, even if merging another database's layers lacks space", () => {
   filled("old", 2000);
   filled("a", 400);
   for (let day = 0; day < 32; day++) {
@@ -245,7 +245,7 @@ const damageFirstPage = (name: string): void => {
   engine.command({ type: "change", name });
 };
 
-test("a corrupt page 1 in a named database does not stop sweeps from freeing dropped databases", async () => {
+test("a corrupt page 1 in a named database doesn't stop the cleanup from freeing dropped databases", async () => {
   await mayCrash(0);
   filled("a", 2);
   copy("a", "b");

@@ -98,7 +98,7 @@ test.for([
   expect(checks(undefined, ...names)).toEqual(["ok", ...names.map(() => "ok")]);
 });
 
-test("sweeps check a dropped database's copies in batches, and keep its pages until the last copy stops using them", () => {
+test("the cleanup checks a dropped database's copies in batches, and keeps its pages until no copy uses them", () => {
   engine.create("original");
   engine.in("original", "CREATE TABLE t(v)", fill(1, "S"));
   const names = Array.from({ length: 200 }, (_, at) => `copy${at}`);
@@ -158,7 +158,7 @@ test("a dropped database is erased even while copies of a large template are con
   expect(engine.count("sqlite_sweeps WHERE id = 0 AND pgno = 0")).toBe(1);
 });
 
-test("sweeps report a pending erasure until it has been announced after the most recent database drop", () => {
+test("the cleanup keeps reporting that dropped data must be erased until an erasure is announced after the latest drop", () => {
   engine.create("a", "b");
   const isDue = (isAnnounced: boolean): boolean =>
     engine.command({ type: "sweep", isAnnounced }).includes("needsErasure");

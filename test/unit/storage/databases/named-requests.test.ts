@@ -19,7 +19,7 @@ const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 const attachBoth = ["ATTACH 'b' AS b", "ATTACH c AS c"];
 const everywhere = ["main", "b", "c"].map((name) => `INSERT INTO ${name}.t VALUES(1)`);
 
-test("a group of writes to several named databases produces one log entry", () => {
+test("a group commit of writes to several named databases produces one log entry", () => {
   const before = engine.storage.entries;
   engine.run(...[...names, ...names].map((name, at) => ask(name, `INSERT INTO t VALUES(${at})`)));
   expect([engine.storage.entries - before, counts()]).toEqual([1, [2, 2, 2]]);
@@ -59,7 +59,7 @@ test("a user confined to one database can't ATTACH another, even after an unconf
   expect(answer).toContain("this user may reach one database only");
 });
 
-test("a write that exceeds a named database's size limit fails without affecting the other writes of its group", () => {
+test("a write that exceeds a named database's size limit fails without affecting the rest of its group commit", () => {
   engine.command({ type: "change", name: "b", limits: { bytesMax: 100_000 } });
   const answers = engine.run(ask("a", fill(1)), ask("b", fill(2)), ask("b", fill(200, "y")), ask("c", fill(200)));
   expect(answers.map((answer) => answer.includes("database or disk is full"))).toEqual([false, false, true, false]);
@@ -70,7 +70,7 @@ test("a write that exceeds a named database's size limit fails without affecting
   expect(engine.in("b", fill(200, "y"))).not.toContain("error");
 });
 
-test("a request that exceeds its named database's timeout fails without affecting the others in its group", () => {
+test("a request that exceeds its named database's timeout fails without affecting the rest of its group commit", () => {
   engine.command(...names.map((name) => ({ type: "change", name, limits: { timeoutMs: 0.2 } }) as const));
   const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) INSERT INTO t SELECT i FROM n";
   const answers = engine.run(ask("a", fill(1)), ask("b", endless), ask("c", fill(1)));
@@ -101,7 +101,7 @@ test("a SQL error can't imitate the marker for a queued write that never started
   expect([faults?.size, faults?.has(notBegun), counts()]).toEqual([1, false, [1, 0, 0]]);
 });
 
-test("a write that the log rejects for lack of space does not fail the group's writes to other databases", () => {
+test("a write that the log rejects for lack of space doesn't fail writes to other databases in its group commit", () => {
   engine.storage.pageCountMax = engine.storage.pageCount;
   const insert = "INSERT INTO t VALUES(1)";
   const answers = engine.run(ask("a", insert), ask("b", fill(100)), ask("c", insert));
@@ -111,7 +111,7 @@ test("a write that the log rejects for lack of space does not fail the group's w
   ]);
 });
 
-test("a full disk rolls back a group's data and schema changes in every named database", () => {
+test("a full disk rolls back a group commit's data and schema changes in every named database", () => {
   engine.storage.refusal = "the disk is full";
   engine.run(ask("a", fill(1)), ask("b", "CREATE TABLE u(v)", fill(1)));
   engine.storage.refusal = null;

@@ -7,7 +7,7 @@ const sizes = fc.constantFrom(512, 4096, 65_536);
 /** Offsets near the header fields that control packing, and random ones. */
 const places = fc.oneof(fc.constantFrom(5, 6, 105, 106, 65_535), fc.nat(65_535));
 
-test("any page of a named database round-trips through packing and unpacking", () => {
+test("any page of a named database survives a round trip through its compact storage encoding", () => {
   const packer = new PagePacker();
   const bytes = fc.array(fc.tuple(places, fc.nat(255)), { maxLength: 12 });
   fc.assert(
@@ -21,7 +21,7 @@ test("any page of a named database round-trips through packing and unpacking", (
   );
 });
 
-test("unpacking arbitrary bytes as a page never throws", () => {
+test("decoding arbitrary bytes as a named database's stored page never throws", () => {
   const heads = fc.uint8Array({ max: 2, maxLength: 4 });
   fc.assert(
     fc.property(heads, fc.nat(600), (head, length) => {

@@ -69,7 +69,7 @@ function copyOf({ storage }: GroupEngine): GroupEngine {
 }
 
 test.for(Array.from({ length: seeds }, (_, seed) => seed))(
-  "named databases return the same results as standalone ones across random copies, drops and sweeps (seed %i)",
+  "named databases return the same results as standalone ones across random copies, drops and cleanups (seed %i)",
   (seed) => {
     const draw = drawing(seed);
     const engine = new DatabasesEngine(instance, false, pageSizes[seed % 2]);

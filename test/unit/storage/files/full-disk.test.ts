@@ -103,7 +103,7 @@ test("on a full disk the database stops growing, but can still be updated indefi
 });
 
 describe.each(["at-write", "at-sync"] as const)("a full copy-on-write file system (ENOSPC %s)", (copiesOnWrite) => {
-  test("on a full copy-on-write disk, an accepted entry is stored using the reserve file, and the next is rejected", () => {
+  test("on a full copy-on-write disk, the log stores an accepted entry by freeing reserved space, and rejects the next one", () => {
     const disk = new Disk(2 * 1024 * 1024);
     for (let pgno = 1; pgno <= 5; pgno++) expect(disk.write(pgno)).toBeNull();
     const roomBytes = disk.files.roomBytes;
@@ -124,7 +124,7 @@ describe.each(["at-write", "at-sync"] as const)("a full copy-on-write file syste
     disk.expectWhole();
   });
 
-  test("on a full copy-on-write disk without a reserve file, the log deletes its spare segments before it fails", () => {
+  test("on a full copy-on-write disk without reserved space, the log deletes its preallocated segments before it fails", () => {
     const disk = new Disk(2 * 1024 * 1024);
     disk.files.remove(`${dir}/reserve`);
     expect(disk.write(1, 2)).toBeNull();
@@ -140,7 +140,7 @@ describe.each(["at-write", "at-sync"] as const)("a full copy-on-write file syste
   });
 });
 
-test("a checkpoint and a restart both succeed on a full disk by releasing the reserve file", () => {
+test("a checkpoint and a restart both succeed on a full disk by deleting the file that reserves emergency space", () => {
   const disk = new Disk(2 * 1024 * 1024);
   for (let pgno = 1; pgno <= 10; pgno++) expect(disk.write(pgno)).toBeNull();
   disk.files.roomBytes = disk.files.usedBytes();
@@ -155,7 +155,7 @@ test("a checkpoint and a restart both succeed on a full disk by releasing the re
   disk.expectWhole();
 });
 
-test("the reserve file is smaller on a small disk, and is not created on a full one", () => {
+test("the file that reserves emergency disk space is smaller on a small disk, and is not created on a full one", () => {
   const sizeOn = (roomBytes: number): number | null => {
     const files = new FaultyFiles();
     files.roomBytes = roomBytes;

@@ -23,7 +23,7 @@ function add(rows: PendingRows, ...values: readonly number[]): void {
 }
 
 test.each([1024, 0])(
-  "captured row changes roll back to a savepoint, with a memory buffer of %i bytes",
+  "change capture discards the row changes after a savepoint on ROLLBACK TO, with a memory buffer of %i bytes",
   (memoryBytes) => {
     const rows = new PendingRows(new FaultyFiles(), "rows", memoryBytes);
     expect([rows.isOn, rows.bytes]).toEqual([false, 0]);
@@ -60,7 +60,7 @@ test.each([1024, 0])(
   },
 );
 
-test("a full disk marks captured row changes as incomplete until they are discarded", () => {
+test("on a full disk, change capture marks its pending row changes as incomplete until they are discarded", () => {
   const files = new FaultyFiles();
   const rows = new PendingRows(files, "rows", 4);
   rows.capture(true);
@@ -77,7 +77,7 @@ test("a full disk marks captured row changes as incomplete until they are discar
   expect([rows.fault, rows.bytes]).toEqual([null, 1]);
 });
 
-test("closing the row change buffer frees its memory, because a pooled connection keeps the object alive", () => {
+test("closing the change capture buffer frees its memory, although a pooled connection keeps the object alive", () => {
   const rows = new PendingRows(new FaultyFiles(), "rows", 1 << 24);
   rows.capture(true);
   rows.encoder.copy(new Uint8Array(1 << 22));

@@ -78,7 +78,7 @@ test("the page cache does not confuse the pages of a loaded database file with t
   expect([...loads, ...loads].map((at) => read(1, at))).toEqual([1, 2, 3, 4, 1, 2, 3, 4]);
 });
 
-test("the page cache keeps only some pages of a large database", () => {
+test("the page cache is bounded, so that rereading a large database misses for most of its pages", () => {
   const { load, read, misses } = start();
   const bytes = Array.from({ length: 255 }, (_, at) => at + 1);
   load("image-1.sqlite", 4096, bytes);

@@ -166,7 +166,7 @@ test("the leader sends new entries as compact page diffs, from which a follower 
   expect(leader.storage.log.takeShared()).toBe(null);
 });
 
-test("the leader buffers only whole entries of a large group for replication, but records the sizes of all of them", () => {
+test("the leader buffers only those whole entries of a large group commit that fit for replication, but records all sizes", () => {
   const collector = new EntryCollector(hasher, nodeOf(1).storage.writerStore, 200);
   const header = {
     kind: 1,

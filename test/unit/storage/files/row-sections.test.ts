@@ -49,7 +49,7 @@ function sectionsOf(storage: Storage): readonly Uint8Array[] {
   return sections;
 }
 
-test("captured row changes replicate with their log entry, are split if large, and survive a restart", () => {
+test("change capture's row changes replicate with their log entry, are split if large, and survive a restart", () => {
   const [leader, follower] = [new Node(), new Node()];
   const rng = new Prng(3);
   leader.storage.shareEntries(true);
@@ -78,7 +78,7 @@ test("captured row changes replicate with their log entry, are split if large, a
   expect(sums(sectionsOf(follower.storage))).toEqual(sums(sections));
 });
 
-test("a transaction whose captured row changes are incomplete is rejected, and the next one succeeds", () => {
+test("a transaction is rejected if change capture couldn't record all of its rows, and the next one succeeds", () => {
   const { storage } = new Node();
   storage.pendingRows.capture(true);
   storage.writerStore.writePage(1, randomPage(new Prng(1), pageSize));

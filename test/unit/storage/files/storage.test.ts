@@ -287,7 +287,7 @@ describe("appending transactions to the log", () => {
     expect(databaseChecksum(hasher, snapshot)).toBe(again.checksum);
   });
 
-  test("pending pages beyond the memory limit spill to a temporary file, which is deleted when they are cleared", () => {
+  test("uncommitted pages beyond the memory limit spill to a temporary file, which is deleted when they are discarded", () => {
     const files = new FaultyFiles();
     files.put("scratch", filled(1));
     const pending = new PendingPages(files, "scratch", 512, 1024);
@@ -304,7 +304,7 @@ describe("appending transactions to the log", () => {
     expect([files.exists("scratch"), pending.has(1)]).toEqual([false, false]);
   });
 
-  test("pending pages spill to disk once their memory budget is exhausted", () => {
+  test("a transaction's uncommitted pages spill to disk once their memory budget is exhausted", () => {
     const [files, budget] = [new FaultyFiles(), new Budget(64 * 1024)];
     const pending = new PendingPages(files, "scratch", pageSize, megabyte, { reservation: new Reservation(budget) });
     for (let pgno = 1; pgno <= 20; pgno++) pending.write(pgno, filled(pgno));
@@ -313,7 +313,7 @@ describe("appending transactions to the log", () => {
     expect(budget.heldBy(null)).toBe(0);
   });
 
-  test("a transaction with more pages than the node can index is rejected, and the next one succeeds", () => {
+  test("a transaction that changes more pages than the log's page index can hold is rejected, and the next one succeeds", () => {
     const storage = mustOpen(openStorage(new FaultyFiles(), megabyte, 1, [], 2));
     storage.saveHardState(firstTerm, "n1");
     const written = [1, 2, 3, 4].map((pgno) => storage.writerStore.writePage(pgno, filled(pgno)));
@@ -425,7 +425,7 @@ describe("checkpoints", () => {
     expect(storage.checkpointIndex).toBe(2);
   });
 
-  test("after an interrupted checkpoint, startup treats older snapshots as unreadable and requires the target entry", () => {
+  test("after an interrupted checkpoint, startup serves no older snapshot, and fails if the log lacks the checkpoint's entry", () => {
     const files = new FaultyFiles();
     const storage = opened(files);
     write(storage, { 1: 1, 2: 2 });

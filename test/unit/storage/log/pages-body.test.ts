@@ -36,7 +36,7 @@ function bodyOf(answers: Uint8Array, pages: readonly bigint[], partCount = 0): U
 }
 
 describe("row changes in a log entry", () => {
-  test("a version 2 entry body round-trips its row changes between the stored replies and the frame table", () => {
+  test("a log entry with captured row changes (format version 2) round-trips through encoding and decoding", () => {
     fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 1, maxLength: 40 }),
@@ -65,7 +65,7 @@ describe("row changes in a log entry", () => {
 });
 
 describe("stored replies in a log entry", () => {
-  test("replies stored in a log entry round-trip through encoding and decoding", () => {
+  test("the replies that a log entry stores for retried writes round-trip through encoding and decoding", () => {
     fc.assert(
       fc.property(fc.array(answer, { maxLength: 6 }), fc.array(word, { maxLength: 5 }), (answers, pages) => {
         const bytes = encodeReplies(answers);
@@ -87,7 +87,7 @@ describe("stored replies in a log entry", () => {
     );
   });
 
-  test("replies stored in a log entry have a fixed, word-aligned format", () => {
+  test("the replies that a log entry stores for retried writes have a fixed, word-aligned format", () => {
     const text = new TextEncoder().encode("{}");
     const bytes = encodeReplies([
       { forwardId: 0x1122334455667788n, response: { kind: "json", bytes: text } },
@@ -113,7 +113,7 @@ describe("stored replies in a log entry", () => {
     expect(kept.filter(({ response }) => response !== null).length).toBe(131);
   });
 
-  test("a log entry without stored replies uses no space for them", () => {
+  test("a log entry that stores no replies for retried writes uses no space for them", () => {
     const body = bodyOf(noReplies, [6n]);
     expect(body.subarray(20, 24)).toEqual(new Uint8Array(4));
     expect(body.subarray(48, 60)).toEqual(Uint8Array.of(6, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0));

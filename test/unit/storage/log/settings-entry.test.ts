@@ -33,7 +33,7 @@ test("changing one cluster setting preserves the others, and the result fits int
   );
 });
 
-test("cluster settings keep the list of migrating databases, but drop their migration states if these don't fit", () => {
+test("cluster settings keep the list of databases with foreign_keys=OFF, but drop the per-user states if they don't fit", () => {
   const index = logIndex(4);
   const stored = (states: readonly string[]) => {
     const foreignKeysOff = { untilMs: 7, databases: ["a"], states };
@@ -44,7 +44,7 @@ test("cluster settings keep the list of migrating databases, but drop their migr
   expect(stored(["x".repeat(settingsBytesMax)])).toEqual({ untilMs: 7, databases: ["a"] });
 });
 
-test("a settings entry in which every setting is reset counts as having no settings", () => {
+test("a log entry that resets every cluster setting to its default counts as having no settings", () => {
   const entry = (change: Parameters<typeof encodeSettings>[1]) => ({
     index: logIndex(4),
     term: term(1),
@@ -55,7 +55,7 @@ test("a settings entry in which every setting is reset counts as having no setti
   expect(hasSettings(entry({ capture: false, webhook: null }))).toBe(false);
 });
 
-test("enabling named databases raises the settings entry's version, and later settings changes keep it raised", () => {
+test("enabling named databases raises the format version of the cluster settings, and later changes keep it raised", () => {
   const [index, versionOf] = [logIndex(4), (body: Uint8Array) => JSON.parse(new TextDecoder().decode(body)).version];
   const first = settingsOf({ index, body: encodeSettings(firstSettings, { databases: true }) });
   const body = encodeSettings(first, { capture: false, webhook: null });

@@ -33,7 +33,7 @@ const read = (bytes: Uint8Array): string | null => {
   return slot.value === null ? null : new TextDecoder().decode(slot.value.payload);
 };
 
-test("a slot file returns the most recently saved value", () => {
+test("a crash-safe state file returns the most recently saved value", () => {
   expect(read(fileOf())).toBe(null);
   expect(read(fileOf("a"))).toBe("a");
   expect(read(fileOf("a", "b"))).toBe("b");
@@ -41,7 +41,7 @@ test("a slot file returns the most recently saved value", () => {
   expect(read(new Uint8Array(0))).toBe(null);
 });
 
-test("a torn write to a slot file leaves either the previous or the new value readable", () => {
+test("a torn write to a crash-safe state file leaves either the previous or the new value readable", () => {
   for (const saves of [["a"], ["a", "bb"], ["a", "bb", "ccc"]]) {
     const before = fileOf(...saves.slice(0, -1));
     const after = fileOf(...saves);
@@ -54,7 +54,7 @@ test("a torn write to a slot file leaves either the previous or the new value re
   }
 });
 
-test("a slot file still returns its newest value with a corrupt byte at any offset", () => {
+test("a crash-safe state file still returns its newest value with a corrupt byte at any offset", () => {
   for (const saves of [["a"], ["a", "bb"], ["a", "bb", "ccc"]]) {
     const sound = fileOf(...saves);
     for (let at = 0; at < slotFileBytes; at++) {
@@ -65,13 +65,13 @@ test("a slot file still returns its newest value with a corrupt byte at any offs
   }
 });
 
-test("a slot file in the old single-copy format is readable, and is reported as lacking its second copy", () => {
+test("a crash-safe state file in the old single-copy format is readable, and is reported as lacking its second copy", () => {
   const found = decodeSlots(kind, fileOf("a", "b").subarray(0, 2 * 4096), hasher);
   expect(found).toMatchObject({ ok: true, value: { sequence: 1, hasBothCopies: false } });
   expect(decodeSlots(kind, fileOf("a", "b"), hasher)).toMatchObject({ value: { hasBothCopies: true } });
 });
 
-test("a slot file is rejected if all copies are corrupt, or if it is of another kind or a newer version", () => {
+test("a crash-safe state file is rejected if all copies are corrupt, or if it is of another kind or a newer version", () => {
   const damaged = fileOf("a", "b");
   for (const nth of [0, 1, 2, 3]) damaged[nth * 4096 + 30] = 9;
   expect(read(damaged)).toBe("is damaged in all of its copies");

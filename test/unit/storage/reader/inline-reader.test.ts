@@ -91,14 +91,14 @@ beforeEach(() => {
   clock.passedMs += 100_000;
 });
 
-describe("inline reads by the embedded library", () => {
+describe("main-thread reads by the embedded library", () => {
   const direct = (sql: string, ...values: unknown[]): readonly object[] | null => {
     quick.add(node.frames.filter(({ index }) => index > known));
     known = node.committed;
     return quick.query(node.committed, sql, values, 25);
   };
 
-  test("an embedded inline query returns row objects, and declines writes, multiple statements and invalid SQL", () => {
+  test("an embedded query on the main thread returns row objects, and declines writes, scripts and invalid SQL", () => {
     const row = { name: "name 3", size: 0.375, data: new Uint8Array(3) };
     expect(direct("SELECT name, size, data FROM t WHERE id = :id", { id: 3 })).toEqual([row]);
     expect(direct("SELECT a.id FROM t a JOIN t b USING (id) WHERE a.id < ?", 3n)).toEqual([{ id: 1 }, { id: 2 }]);
@@ -106,7 +106,7 @@ describe("inline reads by the embedded library", () => {
       expect(direct(sql), sql).toBeNull();
   });
 
-  test("a long embedded inline query stops at its time limit and is not retried inline soon afterwards", () => {
+  test("a long embedded query on the main thread stops at its time limit, and isn't tried there again soon afterwards", () => {
     const long =
       "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 1e9) SELECT count(*) AS n FROM c";
     clock.pollMs = 1;
@@ -123,8 +123,8 @@ describe("inline reads by the embedded library", () => {
   });
 });
 
-describe("the inline reader", () => {
-  test("an inline read either returns the same bytes as a reader thread or declines the query", async () => {
+describe("the main-thread reader", () => {
+  test("a read on the main thread either returns the same bytes as a reader thread, or declines the query", async () => {
     const column = fc.constantFrom("id", "name", "size", "data", "rowid", '"name"', "none");
     const value = fc.constantFrom("1", "17", "-1", "2.5", "'name 3'", "'none'", "x'00'", "NULL", "1 + 2 * 3", "?");
     const result = fc.oneof(
@@ -164,7 +164,7 @@ describe("the inline reader", () => {
     expect(answered).toBeGreaterThan(100);
   });
 
-  test("inline reads support parameters, multiple statements and the associative and pretty formats", async () => {
+  test("reads on the main thread support parameters, multiple statements and the associative and pretty formats", async () => {
     const sql = [
       ["SELECT name, size FROM t WHERE id = ?", 9],
       ["SELECT id FROM t WHERE id = :id", { id: 3 }],
@@ -196,19 +196,19 @@ describe("the inline reader", () => {
     `SELECT ${"~".repeat(900)}1`,
     "INSERT INTO t VALUES(1)",
     "nonsense",
-  ])("the inline reader leaves %s to a worker thread", (sql) => {
+  ])("the main thread leaves the query %s to a reader thread", (sql) => {
     expect(["wasted", "passed"]).toContain(quickly(sql));
     // The reader remembers that it declined this query, and still serves the next one.
     expect(quickly(sql)).toBe("passed");
     expect(quickly("SELECT id FROM t WHERE id = 5")).toContain("[[5]]");
   });
 
-  test("the inline reader leaves a query with a large result to a reader thread", () => {
+  test("the main thread leaves a query with a large result to a reader thread", () => {
     expect(quickly("SELECT * FROM big")).toBe("wasted");
     expect(quickly("SELECT * FROM t LIMIT 100")).toContain("name 49");
   });
 
-  test("an inline read that scans many pages is aborted at its deadline, and is not retried inline for a while", () => {
+  test("a main-thread read that scans many pages is aborted at its deadline, and isn't tried there again for a while", () => {
     expect(quickly("SELECT 1")).toContain("[[1]]");
     clock.pollMs = 0.01;
     expect(quickly("SELECT count(*) FROM big")).toBe("wasted");
@@ -221,7 +221,7 @@ describe("the inline reader", () => {
     expect(quickly("SELECT count(*) FROM t WHERE size > 3")).toContain("[[1976]]");
   });
 
-  test("a slow query is retried inline with exponential backoff", () => {
+  test("the main thread backs off exponentially from running a query that was too slow for it", () => {
     clock.pollMs = 0.01;
     const attempts = Array.from({ length: 30 }, () => {
       clock.passedMs += 100;
@@ -230,7 +230,7 @@ describe("the inline reader", () => {
     expect(attempts.flatMap((end, at) => (end === "wasted" ? at : []))).toEqual([0, 1, 5, 21]);
   });
 
-  test("an inline read tolerates eight thread pauses, but is aborted at the ninth", () => {
+  test("a read on the main thread tolerates being descheduled eight times, but is aborted the ninth time", () => {
     const afterPauses = (pauses: number): string => {
       quickly("SELECT 1");
       const time = vi.spyOn(clock, "monotonicMs");
@@ -243,7 +243,7 @@ describe("the inline reader", () => {
     expect(afterPauses(9)).toBe("wasted");
   });
 
-  test("an inline read that exceeds the slow query threshold is left to a reader thread", async () => {
+  test("a read on the main thread that exceeds the slow query threshold is left to a reader thread", async () => {
     const before = quick;
     quick = await startQuick(0);
     expect(quickly("SELECT 1")).toBe("wasted");
@@ -252,7 +252,7 @@ describe("the inline reader", () => {
     known = node.committed;
   });
 
-  test("the inline reader sees every write, across checkpoints and database loads", async () => {
+  test("reads on the main thread see every write, across checkpoints and database loads", async () => {
     await node.execute({ sql: ["CREATE TABLE news(x)", "INSERT INTO news VALUES(1)"] });
     expect(quickly("SELECT x FROM news")).toBe(await slowly("SELECT x FROM news"));
     for (let round = 0; round < 3; round++) {
@@ -273,7 +273,7 @@ describe("the inline reader", () => {
   });
 
   test.each([undefined, "cached"])(
-    "a commit evicts only the pages that it changed from the inline reader's cache (named database: %s)",
+    "a commit evicts only the pages that it changed from the main thread's read cache (named database: %s)",
     async (database) => {
       const options = database === undefined ? {} : { database };
       if (database !== undefined) await node.command({ type: "create", name: database });
@@ -296,7 +296,7 @@ describe("the inline reader", () => {
     },
   );
 
-  test("the inline reader returns each named database's own data, even after an earlier read was aborted", async () => {
+  test("reads on the main thread return each named database's own data, even after an earlier read was aborted", async () => {
     const named = (database: string, sql: string): string => text(read({ sql: [sql], options: { database } }));
     for (const database of ["a", "b"]) {
       await node.command({ type: "create", name: database });
@@ -323,14 +323,14 @@ describe("the inline reader", () => {
   });
 });
 
-test("the inline reader's page cache does not count against the shared memory budget for statements", async () => {
+test("the main thread's read cache doesn't count against the shared memory budget for statements", async () => {
   const rows = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 10000)";
   await node.execute({ sql: ["CREATE TABLE wide(data)", `${rows} INSERT INTO wide SELECT zeroblob(3500) FROM c`] });
   expect(quickly("SELECT sum(length(data)) FROM wide")).toContain("[[35000000]]");
   expect(sqlMemory.takenBytes).toBe(0);
 });
 
-test("an inline session stays replayable on a thread if its deadline passes while change capture reads the schema", async () => {
+test("a main-thread transaction can still move to a worker if its deadline passes while change capture reads the schema", async () => {
   await node.execute({ sql: Array.from({ length: 700 }, (_, at) => `CREATE TABLE captured${at}(a)`) });
   quickly("SELECT 1");
   const send = (sql: string) => {

@@ -141,7 +141,7 @@ test("a user confined to one database can't ATTACH another inside a transaction"
   await client.end();
 });
 
-test("captured changes name their database, even if change capture is enabled in the middle of the transaction", async () => {
+test("change capture records each row change's database, even if it is enabled in the middle of the transaction", async () => {
   await create("here", 1);
   await create("there", 1);
   const client = session("here");

@@ -6,7 +6,7 @@ import { MemorySnapshots, MemoryStore } from "../../sql/sqlite/memory-store.ts";
 const pageSize = 512;
 const page = (value: number): Uint8Array<ArrayBuffer> => new Uint8Array(pageSize).fill(value);
 
-test("scratch pages overlay a snapshot with writes and truncations, and leave no file after closing", () => {
+test("a backup's writable overlay of a snapshot applies writes and truncations, and leaves no file after closing", () => {
   const store = new MemoryStore(pageSize);
   for (const value of [1, 2, 3, 4]) store.writePage(value, page(value));
   store.publish();

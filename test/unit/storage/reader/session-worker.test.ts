@@ -92,7 +92,7 @@ async function changeTogether(ids: readonly number[], meanwhile: () => Promise<u
   return committed;
 }
 
-test("a transaction that can't be replayed commits only if the pages that it read are unchanged", async () => {
+test("a concurrent transaction that can't be replayed at COMMIT succeeds only if the pages that it read are unchanged", async () => {
   await createTable("b", 20);
   await createTable("c", 5);
   const grow = (): Promise<string> => write("INSERT INTO c(n, filling) VALUES (1, zeroblob(100000))");
@@ -166,7 +166,7 @@ test("a transaction can change more pages than fit into memory, and one with no 
   for (const one of [client, idle]) await one.end();
 });
 
-test("an interactive transaction captures the same row changes as a single write request", async () => {
+test("change capture records the same row changes for an interactive transaction as for a single write request", async () => {
   const changes = [
     "INSERT INTO g(n) VALUES (5), ('text')",
     "SAVEPOINT s",
@@ -231,7 +231,7 @@ test("a large concurrent transaction fails with SQLITE_BUSY if change capture is
   await node.capture(false);
 });
 
-test("a session captures row changes in later transactions once change capture is enabled", async () => {
+test("change capture records the later transactions of a session that was opened before it was enabled", async () => {
   const insert = "INSERT INTO k(x) VALUES (1), (2)";
   await write("CREATE TABLE k(x)", insert);
   const client = new Client();
@@ -256,7 +256,7 @@ test("a session captures row changes in later transactions once change capture i
   await node.capture(false);
 });
 
-test("a transaction's captured row changes include a column that another client has just added", async () => {
+test("change capture records a transaction's rows with a column that another client has just added", async () => {
   await write("CREATE TABLE i(x)");
   await node.capture(true);
   const client = new Client();
@@ -273,7 +273,7 @@ test("a transaction's captured row changes include a column that another client 
   await node.capture(false);
 });
 
-test("a transaction that follows a ROLLBACK in the same request captures row changes with the newest schema", async () => {
+test("change capture uses the newest schema for a transaction that follows a ROLLBACK in the same request", async () => {
   await write("CREATE TABLE l(x)", "INSERT INTO l VALUES (1)");
   await node.capture(true);
   const client = new Client();

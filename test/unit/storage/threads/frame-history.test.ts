@@ -8,7 +8,7 @@ describe("the history of page locations", () => {
   const indexes = (history: FrameHistory, since: number): number[] =>
     history.since(logIndex(since)).map(({ index }) => index);
 
-  test("the history of page locations exposes only committed entries", () => {
+  test("the list of page locations for reader threads exposes only committed log entries", () => {
     const history = new FrameHistory(base, 2n, [entryFrames(3), entryFrames(5)]);
     expect(indexes(history, 0)).toEqual([]);
     expect([history.newest, history.shape.checksum]).toEqual([2, 2n]);
@@ -21,7 +21,7 @@ describe("the history of page locations", () => {
     expect([history.shape.pageCount, history.shape.checksum]).toEqual([6, 6n]);
   });
 
-  test("the history of page locations drops checkpointed entries but keeps the database's size and checksum", () => {
+  test("the list of page locations for reader threads drops checkpointed entries, but keeps the database's size and checksum", () => {
     const history = new FrameHistory(base, 2n, [entryFrames(3), entryFrames(5)]);
     history.commit(logIndex(5));
     history.dropThrough({ ...base, index: logIndex(3), pageCount: 3 });

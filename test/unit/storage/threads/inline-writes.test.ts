@@ -182,8 +182,8 @@ beforeEach(async () => {
   expect(take()).toEqual(["run-group", "request-write-lease"]);
 });
 
-describe("inline writes", () => {
-  test("inline writes run once the write lease is granted, and are synced after they are sent to followers", () => {
+describe("writes on the main thread", () => {
+  test("writes run on the main thread once it holds the log's write lease, and are synced after they are sent to followers", () => {
     write();
     expect(take()).toEqual(["run-group", "request-write-lease"]);
     // The first lease is out of date.
@@ -199,7 +199,7 @@ describe("inline writes", () => {
     expect(take()).toEqual(["sync"]);
   });
 
-  test("inline writes stop permanently once the node is one of several voters", () => {
+  test("writes stop running on the main thread permanently once the node is one of several voters", () => {
     lent();
     take();
     isInQuorum = true;
@@ -209,7 +209,7 @@ describe("inline writes", () => {
     expect(new Set(take())).toEqual(new Set(["run-group"]));
   });
 
-  test("inline writes are synced immediately on a single node", () => {
+  test("on a single node, writes that run on the main thread are synced immediately", () => {
     isShared = false;
     lent();
     take();
@@ -219,7 +219,7 @@ describe("inline writes", () => {
     expect(take()).toEqual([]);
   });
 
-  test("the embedded library's direct writes run inline in groups of any size", () => {
+  test("embedded library writes run on the main thread in group commits of any size", () => {
     isShared = false;
     lent();
     take();
@@ -234,7 +234,7 @@ describe("inline writes", () => {
     expect(take()).toEqual(["sync", "return-write-lease", "left", "run-group"]);
   });
 
-  test("direct writes wait for a write lease that has already been requested, and then run inline", () => {
+  test("embedded writes wait for a pending request for the log's write lease, and then run on the main thread", () => {
     isShared = false;
     writeDirect(512);
     writeDirect(100);
@@ -243,7 +243,7 @@ describe("inline writes", () => {
     expect(take()).toEqual(["begin", "joined at 3", "sync", "run direct", "sync", "sync", "run direct", "sync"]);
   });
 
-  test("waiting direct writes go to the engine thread in order if the write lease is denied or out of date", () => {
+  test("waiting embedded writes go to the engine thread in order if the main thread doesn't get the log's write lease", () => {
     writeDirect(2);
     writeDirect(3);
     lent(null);
@@ -261,7 +261,7 @@ describe("inline writes", () => {
   });
 
   test.each([true, false])(
-    "direct writes that wait for the write lease are not overtaken by the next group (inline: %s)",
+    "embedded writes that wait for the log's write lease are not overtaken by later writes (on the main thread: %s)",
     (mayRun) => {
       isShared = false;
       writeDirect(2);
@@ -278,7 +278,7 @@ describe("inline writes", () => {
     },
   );
 
-  test("direct writes request the write lease again immediately after a full log segment forced its return", () => {
+  test("after a full log segment sends embedded writes to the engine thread, the main thread asks for the write lease again", () => {
     isShared = false;
     lent();
     writeDirect(512);
@@ -288,7 +288,7 @@ describe("inline writes", () => {
     expect(take()).toEqual(["sync", "sync", "return-write-lease", "left", "run-group of 512", "request-write-lease"]);
   });
 
-  test("the main thread returns the write lease before it asks the engine thread to plan a checkpoint", () => {
+  test("the main thread returns the log's write lease before it asks the engine thread to plan a checkpoint", () => {
     lent();
     write();
     ask({ type: "spare", path: "x" });
@@ -300,7 +300,7 @@ describe("inline writes", () => {
     expect(take()).toEqual([]);
   });
 
-  test("a write that can't finish inline goes to the engine thread, and lease requests then back off", () => {
+  test("a write that can't finish on the main thread goes to the engine thread, and the main thread then backs off", () => {
     lent();
     isRun = false;
     take();
@@ -312,7 +312,7 @@ describe("inline writes", () => {
     expect(take()).toContain("request-write-lease");
   });
 
-  test("inline writes resume with a new SQLite instance after a crash of SQLite", async () => {
+  test("writes on the main thread resume with a new SQLite instance after SQLite crashes", async () => {
     lent();
     [isRun, hasSqlite] = [false, false];
     write();
@@ -330,7 +330,7 @@ describe("inline writes", () => {
     expect(take()).toEqual(["sync", "run"]);
   });
 
-  test("inline writes are suspended while the disk is slow or busy with heavy work", () => {
+  test("writes don't run on the main thread while the disk is slow or busy with heavy work", () => {
     quick.synced(80);
     lent();
     write();
@@ -348,7 +348,7 @@ describe("inline writes", () => {
     expect(take()).toContain("request-write-lease");
   });
 
-  test("inline writes return the write lease when the main thread is busy with many reads", () => {
+  test("the main thread hands writing back to the engine thread when it is busy with many reads", () => {
     lent();
     for (let written = 0; written < 10; written++) {
       requests += 20;
@@ -372,7 +372,7 @@ describe("inline writes", () => {
     expect(take()).toEqual(["sync", "return-write-lease", "left", "append-entries"]);
   });
 
-  test("the write lease is returned only once when a slow sync ends inline writing", () => {
+  test("the main thread returns the log's write lease only once when a slow sync makes it stop writing", () => {
     lent();
     write();
     output = { type: "executed", syncMs: 80 } as FromEngine;
@@ -386,7 +386,7 @@ describe("inline writes", () => {
     expect(take()).toEqual(["sync", "sync", "return-write-lease", "left", "plan-checkpoint"]);
   });
 
-  test("a failed inline append to the log throws, and blocks all later messages to the engine thread", () => {
+  test("a failed log append on the main thread throws, and blocks all later messages to the engine thread", () => {
     lent();
     breaks = true;
     take();
@@ -397,7 +397,7 @@ describe("inline writes", () => {
     expect(take()).toEqual([]);
   });
 
-  test("inline writes pause until the next checkpoint if the log has too many page versions to index", () => {
+  test("writes stay off the main thread until the next checkpoint if the log has too many page versions to index", () => {
     lent(null);
     const [pgnos, segments, positions] = [new Uint32Array(50_000), new Uint32Array(50_000), new Float64Array(50_000)];
     const shape = { pageSize: 4096, pageCount: 50_000, checksum: 1n, leaderTimeMs: 0, image: null };
@@ -410,7 +410,7 @@ describe("inline writes", () => {
     expect(take()).toEqual(["run-group", "request-write-lease"]);
   });
 
-  test("a denied write lease is requested again at the next write", () => {
+  test("if the main thread is denied the log's write lease, it asks again at the next write", () => {
     lent(null);
     expect(take()).toEqual([]);
     write();

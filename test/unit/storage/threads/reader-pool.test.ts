@@ -41,7 +41,7 @@ test("a session's snapshot stays pinned until its reader thread confirms that th
 test.each<SessionStep>([
   { type: "done", reply: { type: "json", body: new Uint8Array(0), failure: null }, isOpen: false, isResting: true },
   { type: "snapshot" },
-])("a session pins no snapshot between two transactions (after step $type)", (step) => {
+])("a client session pins no snapshot between two of its transactions (last reader message: $type)", (step) => {
   const harness = poolOf();
   const session = harness.pool.openSession({ stepped: () => undefined, broken: () => undefined });
   harness.thread(0).say({ type: "session", id: 1, step });
@@ -191,7 +191,7 @@ describe("streamed results in the reader pool", () => {
     return { harness, read, thread, credits };
   }
 
-  test("a streamed result gets credit for only one chunk at a time while its chunks are large", () => {
+  test("flow control lets a reader thread send only one chunk of a streamed result at a time while its chunks are large", () => {
     const { harness, read, thread, credits } = streaming(2 << 20);
     expect(credits()).toBe(1);
     thread.say({ type: "chunk", id: read.id, bytes: bytes(2 << 20), state: "more" });
@@ -203,12 +203,12 @@ describe("streamed results in the reader pool", () => {
     expect(credits()).toBe(6);
   });
 
-  test("a streamed chunk counts as large if it exceeds a window derived from the node's memory", () => {
+  test("flow control allows one chunk in flight instead of four if a chunk exceeds a size derived from the node's memory", () => {
     const windowBytes = 4 * memorySizes(1e9).streamChunkBytes;
     expect([windowBytes, windowBytes + 1].map((chunkBytes) => streaming(chunkBytes).credits())).toEqual([4, 1]);
   });
 
-  test("a streamed result starts with credit for four chunks, and delivers its chunks in order until it ends", () => {
+  test("a streamed result starts with a flow-control window of four chunks, and delivers them in order until it ends", () => {
     const { harness, read, thread, credits } = streaming(3);
     expect(credits()).toBe(4);
     harness.pool.credit(read.id);
@@ -218,7 +218,7 @@ describe("streamed results in the reader pool", () => {
     expect(read.told).toEqual(["stream", "chunk 5", "chunk 6", "end"]);
   });
 
-  test("stream credit is deferred to the next event loop tick, so that a fast client can't starve other work", () => {
+  test("flow-control credit is deferred to the next event loop tick, so that a fast client can't starve other work", () => {
     const { harness, read, credits } = streaming(3);
     const deferred: (() => void)[] = [];
     harness.soon = (run) => void deferred.push(run);
@@ -228,7 +228,7 @@ describe("streamed results in the reader pool", () => {
     expect(credits()).toBe(5);
   });
 
-  test("an empty chunk of a streamed result is still passed to the client, which returns its credit", () => {
+  test("an empty chunk of a streamed result is still passed on, so that the client can return its flow-control credit", () => {
     const { read, thread } = streaming(0);
     thread.say({ type: "chunk", id: read.id, bytes: bytes(0), state: "more" });
     thread.say({ type: "chunk", id: read.id, bytes: bytes(0), state: "done" });

@@ -106,8 +106,8 @@ class Simulation implements InlineReadWorker {
   }
 }
 
-describe("scheduling of inline reads", () => {
-  test("inline reads run at the latest commit, across commits and checkpoints", async () => {
+describe("scheduling of main-thread reads", () => {
+  test("reads on the main thread see the latest commit, across commits and checkpoints", async () => {
     const harness = await Simulation.loaded();
     harness.commit(1);
     harness.commit(2);
@@ -127,7 +127,7 @@ describe("scheduling of inline reads", () => {
     ["the disk", 4096, 5],
     ["an unknown cause", null, 5],
   ])(
-    "slow inline reads move to reader threads unless the disk is ruled out as the cause (delayed by %s)",
+    "slow main-thread reads move to reader threads unless the disk is ruled out as the cause (delayed by %s)",
     async (_cause, diskBytes, count) => {
       const harness = await Simulation.loaded();
       Object.assign(harness, { diskBytes, tookMs: 5 });
@@ -136,7 +136,7 @@ describe("scheduling of inline reads", () => {
     },
   );
 
-  test("reads stay inline even if the first inline read was very slow", async () => {
+  test("reads keep running on the main thread even if the first one there was very slow", async () => {
     const harness = await Simulation.loaded();
     Object.assign(harness, { end: "wasted", tookMs: 700 });
     harness.turn();
@@ -144,7 +144,7 @@ describe("scheduling of inline reads", () => {
     expect(harness.turn()).toBe(1);
   });
 
-  test("dropping caches replaces the inline reader, unless a session is using it", async () => {
+  test("dropping caches replaces the main thread's SQLite reader, unless a session is using it", async () => {
     const harness = await Simulation.loaded();
     harness.commit(1);
     harness.turn();
@@ -157,7 +157,7 @@ describe("scheduling of inline reads", () => {
     expect(harness.events).toEqual(["joined at 0"]);
   });
 
-  test("an urgent internal query runs inline after a commit of any size, even if inline reads are off for clients", async () => {
+  test("an urgent internal query runs on the main thread after a commit of any size, even if client reads may not", async () => {
     const harness = new Simulation(true);
     await harness.reads.load();
     expect([harness.turn(20), harness.events]).toEqual([0, []]);
@@ -166,7 +166,7 @@ describe("scheduling of inline reads", () => {
     expect([harness.turn(), harness.reads.query("SELECT", [], 25), harness.reads.sessions()]).toEqual([0, null, null]);
   });
 
-  test("embedded queries run inline at the latest commit, and fall back to a thread once the inline reader crashes", async () => {
+  test("embedded queries run on the main thread at the latest commit, and move to a worker if its SQLite instance crashes", async () => {
     const harness = new Simulation();
     const query = (): readonly DirectRow[] | null => harness.reads.query("SELECT", [], 25);
     expect(query()).toBeNull();
@@ -182,7 +182,7 @@ describe("scheduling of inline reads", () => {
     expect(harness.events.at(-1)).toBe("left");
   });
 
-  test("the inline reader catches up with many commits gradually, and waits for a checkpoint after a huge commit", async () => {
+  test("the main thread's reader catches up with many commits gradually, and waits for a checkpoint after a huge commit", async () => {
     const harness = await Simulation.loaded();
     for (const index of [1, 2, 3]) harness.commit(index, 900);
     expect([harness.turn(5), harness.turn()]).toEqual([0, 1]);
@@ -196,14 +196,14 @@ describe("scheduling of inline reads", () => {
     expect(harness.told).toEqual(told);
   });
 
-  test("a single client's inline read runs at once, while those of many clients wait for the end of the event loop tick", async () => {
+  test("the main thread runs a lone client's read at once, but defers many clients' reads to the end of the event loop tick", async () => {
     const harness = await Simulation.loaded();
     const early: number[] = [];
     for (const count of [1, 100, 100, 1, 1]) expect(harness.turn(count, (ended) => early.push(ended))).toBe(count);
     expect(early).toEqual([1, 1, 0, 0, 1]);
   });
 
-  test("inline reads get 1 ms per event loop tick, and the remaining reads go to a reader thread", async () => {
+  test("the main thread spends 1 ms per event loop tick on reads, and passes the rest to a reader thread", async () => {
     const harness = await Simulation.loaded();
     harness.tookMs = 0.25;
     expect([harness.turn(10), harness.turn(10)]).toEqual([4, 4]);
@@ -212,7 +212,7 @@ describe("scheduling of inline reads", () => {
     expect(harness.told).toHaveLength(11);
   });
 
-  test("an aborted inline read ends inline reading for the tick, and much wasted time suspends it for a while", async () => {
+  test("an aborted read stops main-thread reads for that event loop tick, and a very slow one suspends them for a while", async () => {
     const harness = await Simulation.loaded();
     harness.end = "wasted";
     harness.tookMs = 0.1;
@@ -226,7 +226,7 @@ describe("scheduling of inline reads", () => {
     expect(harness.turn()).toBe(1);
   });
 
-  test("a crashed inline reader is closed, and is replaced after many more reads", async () => {
+  test("the main thread's SQLite reader is closed after a crash, and is replaced after many more reads", async () => {
     const harness = await Simulation.loaded();
     harness.end = new RangeError("a trap");
     expect([harness.turn(2), harness.turn()]).toEqual([0, 0]);
@@ -242,7 +242,7 @@ describe("scheduling of inline reads", () => {
     expect(harness.events.at(-1)).toBe("joined at 0");
   });
 
-  test("an assertion failure in an inline read fails the node", async () => {
+  test("an assertion failure in a read on the main thread fails the node", async () => {
     const harness = await Simulation.loaded();
     harness.end = new AssertionError("a page is missing");
     expect(harness.turn()).toBe(0);

@@ -89,7 +89,7 @@ test("when process memory is nearly full, transactions spill to disk and each da
   expect(sessions.changes.reserve(mib, "late")).toBe(false);
 });
 
-test("when process memory is nearly full, large sessions get only half the allowance of small ones", async () => {
+test("when process memory is nearly full, a database can keep only a few sessions that use much memory", async () => {
   const { all, use, thread } = smallNode();
   const sessions = new SessionMemory(all.share(), thread());
   const { writer } = database(await startSqlite());
@@ -98,7 +98,7 @@ test("when process memory is nearly full, large sessions get only half the allow
   expect(Array.from({ length: 4 }, keepsLarge)).toEqual([true, true, true, false]);
 });
 
-test("a SQLite instance with open transactions may grow less, and is recycled only after a large allocation", () => {
+test("near the memory limit, a SQLite instance with open transactions is denied a large allocation that an idle one gets", () => {
   const { all, use, thread } = smallNode();
   const instance = new WasmMemory(new ThreadMemory(all.share(), 48 * mib, thread()));
   const memory = new WebAssembly.Memory({ initial: 26 * 16, maximum: 64 * 16 });
@@ -113,7 +113,7 @@ test("a SQLite instance with open transactions may grow less, and is recycled on
   expect(instance.isLarge).toBe(true);
 });
 
-test("small SQLite allocations may use part of the memory margin, and a new instance always gets its stack", () => {
+test("near the memory limit, SQLite's small allocations may use part of the safety margin, and a new instance gets its stack", () => {
   const { all, use, thread } = smallNode();
   const instance = new WasmMemory(new ThreadMemory(all.share(), 48 * mib, thread()));
   const memory = new WebAssembly.Memory({ initial: 8 * 16, maximum: 64 * 16 });
@@ -124,7 +124,7 @@ test("small SQLite allocations may use part of the memory margin, and a new inst
   expect(grow(2)).toBe(true);
 });
 
-test("a process with plenty of free memory is measured rarely, but always before it could have used it up", () => {
+test("process memory is measured rarely while plenty is free, but always before allocations could have exhausted it", () => {
   const { system } = new SqlMemory(8 * mib, memorySizes(4096 * mib), 4096 * mib);
   const files = new FaultyFiles();
   let nowMs = 0;

@@ -15,7 +15,7 @@ const results: readonly UnpackedResult[] = [
   { type: "stopped", id: requestId(Number.MAX_SAFE_INTEGER) },
 ];
 
-test("every kind of worker result round-trips through packing and unpacking", () => {
+test("every kind of query result round-trips through the message format between threads", () => {
   const packer = new ResultPacker();
   for (const result of results) packer.add(result.id, result);
   const packed = packer.take();
@@ -27,7 +27,7 @@ test("every kind of worker result round-trips through packing and unpacking", ()
   expect([...unpackResults(noResults)]).toEqual([]);
 });
 
-test("packing a single result does not copy its body, unless that is a view into a larger buffer", () => {
+test("sending a single result between threads doesn't copy its body, unless that is a view into a larger buffer", () => {
   const packer = new ResultPacker();
   const body = bytes("a long answer");
   packer.add(requestId(1), { type: "stream", body, statements: 1 });

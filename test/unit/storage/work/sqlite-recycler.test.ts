@@ -13,7 +13,7 @@ function grow(sqlite: Sqlite): SqlConnection {
   return connection;
 }
 
-test("while a connection keeps a replaced SQLite instance alive, its successor is recycled only if it is unused", async () => {
+test("while a connection keeps a replaced SQLite instance alive, the new instance is replaced in turn only if it is unused", async () => {
   const memory = new ThreadMemory(new SqlMemory(256 * mib).share(), 4 * mib);
   const load = vi.fn((): Promise<Sqlite> => startSqlite({ memory }));
   const first = await load();

@@ -65,12 +65,12 @@ const cases: readonly Case[] = [
     answers: ["", values("n", 0)],
   },
   {
-    name: "a request can't roll back the transaction that its write group shares",
+    name: "a request can't roll back the shared transaction of its group commit",
     asks: [{ sql: ["INSERT INTO t VALUES(5)"] }, { sql: ["ROLLBACK"] }, request("SELECT count(*) AS n FROM t")],
     answers: ["", error("cannot rollback - no transaction is active"), values("n", 2)],
   },
   {
-    name: "a request can't commit the transaction that its write group shares",
+    name: "a request can't commit the shared transaction of its group commit",
     asks: [{ sql: ["COMMIT"] }, { sql: ["INSERT INTO t VALUES(5)"] }],
     answers: [error("cannot commit - no transaction is active"), ""],
   },

@@ -17,7 +17,7 @@ const crashed = expect.stringMatching(
   /^{"results":\[\],"error":"an extension crashed: .*; nothing of this request was written"}$/,
 );
 
-describe("SQLite crashes during a write group", () => {
+describe("SQLite crashes during a group commit", () => {
   let engine: GroupEngine;
 
   beforeEach(async () => {
@@ -29,14 +29,14 @@ describe("SQLite crashes during a write group", () => {
 
   const values = (): string => engine.rows("SELECT group_concat(x) FROM t");
 
-  test("a SQLite crash fails only the request that caused it, and the rest of its group is written once", () => {
+  test("a SQLite crash fails only the request that caused it, and the rest of its group commit is written once", () => {
     const results = engine.run(insert("1"), insert("2"), insert("crash_sqlite()"), insert("3"), insert("4"));
     expect(results).toEqual([written(1), written(2), crashed, written(3), written(4)]);
     expect(values()).toContain('"1,2,3,4"');
     expect(engine.storage.entries).toBe(2);
   });
 
-  test("a write group survives two SQLite crashes, including one in a request that runs on its own", () => {
+  test("a group commit survives two SQLite crashes, including one in a request that runs on its own", () => {
     const alone = { sql: ["INSERT INTO t VALUES(5)", "VACUUM", "SELECT crash_sqlite()"] };
     expect(engine.run(insert("1"), alone, insert("crash_sqlite()"), insert("2"))).toEqual([
       written(1),

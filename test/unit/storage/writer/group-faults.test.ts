@@ -54,7 +54,7 @@ const ask: fc.Arbitrary<Ask> = fc.record({
 
 describe("a database at its maximum page count", () => {
   test.each(["", "PRAGMA cache_size=5"])(
-    "a full database fails the same requests in a write group as when they run one by one (%s)",
+    "a full database fails the same requests in a group commit as when they run one by one (%s)",
     async (cache) => {
       const instance = await limited("PRAGMA max_page_count=14", ...(cache === "" ? [] : [cache]));
       fc.assert(
@@ -77,7 +77,7 @@ describe("a database at its maximum page count", () => {
     },
   );
 
-  test("a statement that fills the database gets the error in its own result, and the rest of its group succeeds", async () => {
+  test("a statement that fills the database gets the error in its own result, and the rest of its group commit succeeds", async () => {
     const engine = new GroupEngine(await limited("PRAGMA max_page_count=14"));
     engine.run({ sql: schema });
     const answers = engine.run(
@@ -94,7 +94,7 @@ describe("a database at its maximum page count", () => {
   });
 });
 
-test("a statement that runs out of memory does not affect the other requests of its write group", async () => {
+test("a statement that runs out of memory does not affect the other requests of its group commit", async () => {
   const engine = new GroupEngine(await ownSqlite());
   engine.run({ sql: schema });
   // 12 MB, plus the stack that is allocated when SQLite is loaded.

@@ -13,7 +13,7 @@ function freshEngine(instance: Sqlite, foreignKeys: boolean): GroupEngine {
 const runs = Number(process.env.QUOLITE_PROPERTY_RUNS ?? "150");
 
 test.each([false, true])(
-  "a write group gives the same results and data as running its requests one by one (foreign keys: %s)",
+  "a group commit gives the same results and data as running its requests one by one (foreign keys: %s)",
   async (foreignKeys) => {
     const instance = await sqlite();
     fc.assert(

@@ -16,8 +16,8 @@ const ids = (engine: GroupEngine): string => {
 };
 const endless = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c)";
 
-describe("log entries of a write group", () => {
-  test("a write group produces one log entry, or none if it changes nothing", async () => {
+describe("log entries of a group commit", () => {
+  test("a group commit produces one log entry, or none if it changes nothing", async () => {
     const engine = await freshEngine();
     const before = engine.storage.entries;
     engine.run({ sql: [insert(1)] }, { sql: [insert(2)] }, { sql: [insert(3)] });
@@ -26,7 +26,7 @@ describe("log entries of a write group", () => {
     expect(engine.storage.entries).toBe(before + 1);
   });
 
-  test("a SQL load inside a write group gets one log entry of its own for all its statements", async () => {
+  test("a SQL load among other writes in a group commit gets one log entry of its own for all its statements", async () => {
     const engine = await freshEngine();
     const before = engine.storage.entries;
     engine.run({ sql: [insert(1)] }, { endpoint: "load", sql: `${insert(2)};${insert(3)}` }, { sql: [insert(4)] });
@@ -56,8 +56,8 @@ describe("log entries of a write group", () => {
   });
 });
 
-describe("malformed requests and timeouts in a write group", () => {
-  test("a malformed request body gets a 400 without affecting the rest of its write group", async () => {
+describe("malformed requests and timeouts in a group commit", () => {
+  test("a malformed request body gets a 400 without affecting the rest of its group commit", async () => {
     const engine = await freshEngine();
     const bad = { ...engine.request({ sql: [] }), body: new TextEncoder().encode("[1") };
     const results = engine.runRequests([
@@ -112,7 +112,7 @@ describe("malformed requests and timeouts in a write group", () => {
     expect(timeMs).toBeLessThan(100_000);
   });
 
-  test("a request whose db_timeout expires before its first statement fails without affecting its write group", async () => {
+  test("a request whose db_timeout expires before its first statement fails without affecting its group commit", async () => {
     const engine = await freshEngine();
     const options = { dbTimeoutMs: 1e-6 };
     expect(engine.run({ sql: [insert(1)] }, { sql: [insert(2)], options }, { sql: [insert(3)] })).toEqual([
@@ -123,7 +123,7 @@ describe("malformed requests and timeouts in a write group", () => {
     expect(ids(engine)).toBe("1,3");
   });
 
-  test("a db_timeout that expires during a statement does not affect the other requests of the write group", async () => {
+  test("a db_timeout that expires during a statement does not affect the other requests of the group commit", async () => {
     const engine = await freshEngine();
     const slow = {
       sql: [insert(2), `INSERT INTO t ${endless} SELECT i + 10, 1 FROM c`, insert(4)],
@@ -135,8 +135,8 @@ describe("malformed requests and timeouts in a write group", () => {
   });
 });
 
-describe("canceled requests in a write group", () => {
-  test("a request canceled before its write group starts is not run", async () => {
+describe("canceled requests in a group commit", () => {
+  test("a request that is canceled before its group commit starts is not run", async () => {
     const engine = await freshEngine();
     const requests = [1, 2, 3].map((id) => engine.request({ sql: [insert(id)] }));
     if (requests[1] !== undefined) engine.stop(requests[1]);
@@ -147,7 +147,7 @@ describe("canceled requests in a write group", () => {
   test.each([
     ["reading", `SELECT * FROM (${endless} SELECT i FROM c) LIMIT -1 OFFSET 1000000000`],
     ["writing", `INSERT INTO t ${endless} SELECT i + 10, zeroblob(100) FROM c`],
-  ])("a request canceled while %s is rolled back, and the rest of its write group commits", async (_what, sql) => {
+  ])("a request canceled while %s is rolled back, and the rest of its group commit succeeds", async (_what, sql) => {
     const engine = await freshEngine();
     const first = engine.request({ sql: [insert(1)] });
     const stuck = engine.request({ endpoint: "request", sql: [insert(2), sql] });
@@ -189,7 +189,7 @@ describe("canceled requests in a write group", () => {
   });
 });
 
-test("a PRAGMA inside a multi-statement string takes effect in a write group just as it does alone", async () => {
+test("a PRAGMA inside a multi-statement string takes effect in a group commit just as it does alone", async () => {
   const [grouped, single] = [await freshEngine(), await freshEngine()];
   const setting = "PRAGMA foreign_keys = 1; INSERT INTO child VALUES(99)";
   for (const engine of [grouped, single]) engine.run({ sql: ["CREATE TABLE child(t REFERENCES t(id))"] });
@@ -198,8 +198,8 @@ test("a PRAGMA inside a multi-statement string takes effect in a write group jus
   expect(grouped.rows("SELECT count(*) FROM child")).toContain("[[0]]");
 });
 
-describe("storage failures and rollbacks in a write group", () => {
-  test("if the log has no space for a write group, all its requests fail and nothing changes", async () => {
+describe("storage failures and rollbacks in a group commit", () => {
+  test("if the log has no space for a group commit, all its requests fail and nothing changes", async () => {
     const engine = await freshEngine();
     engine.run({ sql: [insert(1)] });
     engine.storage.refusal = "no room on the disk";
@@ -213,13 +213,13 @@ describe("storage failures and rollbacks in a write group", () => {
     expect(ids(engine)).toBe("1,4");
   });
 
-  test("a storage failure during a write group is thrown instead of being reported as a SQL error", async () => {
+  test("a storage failure during a group commit is thrown instead of being reported as a SQL error", async () => {
     const engine = await freshEngine();
     engine.storage.failure = new Error("the disk is on fire");
     expect(() => engine.run({ sql: [insert(1)] })).toThrow("the disk is on fire");
   });
 
-  test("rolling back a write group whose pages had spilled from SQLite's cache leaves the database consistent", async () => {
+  test("rolling back a group commit whose pages had spilled from SQLite's cache leaves the database consistent", async () => {
     const engine = await freshEngine();
     engine.connection.run("PRAGMA cache_size=10");
     const entries = engine.storage.entries;
@@ -236,7 +236,7 @@ describe("storage failures and rollbacks in a write group", () => {
   });
 });
 
-test("repeated INSERT OR ROLLBACK failures in a write group don't lose the other requests' writes", async () => {
+test("repeated INSERT OR ROLLBACK failures in a group commit don't lose the other requests' writes", async () => {
   const engine = await freshEngine();
   engine.run({ sql: ["INSERT INTO u VALUES(1)"] });
   const bad = { sql: ["INSERT OR ROLLBACK INTO u VALUES(1)"] };
@@ -248,7 +248,7 @@ test("repeated INSERT OR ROLLBACK failures in a write group don't lose the other
   expect(ids(engine).split(",").length).toBe(48);
 });
 
-test("once a write group has produced large results, its remaining requests are postponed without running", async () => {
+test("once a group commit has produced large results, its remaining requests are postponed without running", async () => {
   const engine = await freshEngine();
   const answers = engine.run({ sql: [`${insert(1)} RETURNING hex(zeroblob(1100000))`] }, { sql: [insert(2)] });
   expect([answers[1], ids(engine)]).toEqual(["not-read-only", "1"]);

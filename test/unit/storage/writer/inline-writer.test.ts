@@ -92,7 +92,7 @@ async function rows(): Promise<string> {
 }
 
 test.each(["engine", "inline writer"])(
-  "in a cluster, the %s appends a no-op for a group without changes",
+  "in a cluster, a group commit that changes nothing appends a no-op log entry (run by the %s)",
   async (writer) => {
     const unchanged: Ask = { sql: ["UPDATE t SET n = 2 WHERE id = 7"] };
     const lastIndex = node.committed + 1;
@@ -106,8 +106,8 @@ test.each(["engine", "inline writer"])(
   },
 );
 
-describe("the inline writer", () => {
-  test("the inline writer and the engine thread append to the same log and share the change counters", async () => {
+describe("the main-thread writer", () => {
+  test("writes on the main thread and on the engine thread append to the same log, and share SQLite's change counters", async () => {
     await node.execute(insert("a"));
     await during(() => {
       expect(run(insert("b"), insert("c"))).toBe(true);
@@ -126,7 +126,7 @@ describe("the inline writer", () => {
     expect(await rows()).toContain("[[3,5,3]]");
   });
 
-  test("the inline writer continues with a new SQLite instance after a crash", async () => {
+  test("the main-thread writer continues with a new SQLite instance after a crash", async () => {
     let isBroken = true;
     const fill: Entropy["fill"] = (into) => {
       if (isBroken) throw new RangeError("a trap");
@@ -145,7 +145,7 @@ describe("the inline writer", () => {
     expect(await rows()).toContain("[[1,1,1]]");
   });
 
-  test("the inline writer reports a constraint violation and continues with the next request", async () => {
+  test("the main-thread writer reports a constraint violation, and continues with the next request", async () => {
     await node.execute(insert("here"));
     const message = "UNIQUE constraint failed: t.name";
     // The embedded library sends `INSERT … RETURNING` in this form.
@@ -171,7 +171,7 @@ describe("the inline writer", () => {
 
   const write = (sql: string, ...values: readonly unknown[]): DirectWrite => ({ sql, values, bytes: 1 });
 
-  test("each direct write must satisfy deferred foreign keys on its own", async () => {
+  test("each embedded write in a group commit must satisfy deferred foreign keys on its own", async () => {
     await node.execute({ sql: ["CREATE TABLE child(t REFERENCES t(id) DEFERRABLE INITIALLY DEFERRED)"] });
     const [child, parent] = [write("INSERT INTO child VALUES(1)"), write("INSERT INTO t(id) VALUES(1)")];
     await during(() => {
@@ -188,7 +188,7 @@ describe("the inline writer", () => {
     expect(children && resultText(children)).toContain("[[1]]");
   });
 
-  test("a group of direct writes either returns a result for each write or is declined without any effect", async () => {
+  test("the main thread either returns a result for each embedded write of a group commit, or declines all without effect", async () => {
     const insertDirect = (name: string) => write("INSERT INTO t(name) VALUES(:name)", { name });
     await node.execute(insert("a"));
     await during(() => {
@@ -215,7 +215,7 @@ describe("the inline writer", () => {
   });
 
   test.each([false, true])(
-    "a constraint violation fails only one direct write of a group (change capture: %s)",
+    "a constraint violation fails only one embedded write of a group commit (change capture: %s)",
     async (isCapturing) => {
       await node.execute(insert("a"));
       const error = { code: 2067, message: "UNIQUE constraint failed: t.name" };
@@ -242,7 +242,7 @@ describe("the inline writer", () => {
     },
   );
 
-  test("the inline writer passes the change counters to the engine thread even if no data has changed", async () => {
+  test("the engine thread sees the right changes() after a main-thread write that changed no rows", async () => {
     await node.execute(insert("a"), insert("b"), { sql: ["CREATE TABLE past(changes)"] });
     await during(() => expect(run({ sql: ["UPDATE t SET n = 2 WHERE name = 'nobody'"] })).toBe(true));
     await node.execute({ sql: ["INSERT INTO past VALUES(changes())"] });
@@ -250,7 +250,7 @@ describe("the inline writer", () => {
     expect(past && resultText(past)).toContain("[[0]]");
   });
 
-  test("the inline writer declines writes to the shadow tables of a virtual table", async () => {
+  test("the main-thread writer declines writes to the shadow tables of a virtual table", async () => {
     await node.execute({ sql: ["CREATE TABLE page_data(a)"] });
     const write: Ask = { sql: ["INSERT INTO page_data VALUES(1)"] };
     await during(() => expect(run(write)).toBe(true));
@@ -263,7 +263,7 @@ describe("the inline writer", () => {
     });
   });
 
-  test("the inline writer records row changes when change capture is on", async () => {
+  test("the main-thread writer records row changes when change capture is on", async () => {
     await node.execute(insert("a"), { sql: ["CREATE TABLE w(k PRIMARY KEY, v) WITHOUT ROWID"] });
     await during(() => {
       expect(run({ sql: ["UPDATE t SET n = 2"] }, { sql: ["INSERT INTO w VALUES('x', 1.5)"] })).toBe(true);
@@ -287,7 +287,7 @@ describe("the inline writer", () => {
     ]);
   });
 
-  test("inline writes survive a crash", async () => {
+  test("writes that ran on the main thread survive a crash", async () => {
     await during(() => expect(run(insert("a"), insert("b"))).toBe(true));
     const { cut } = await node.crash();
     expect(cut).toBeNull();
@@ -302,7 +302,7 @@ describe("the inline writer", () => {
     ["has its own timeout", { ...insert("x"), options: { dbTimeoutMs: 1_000 } }],
     ["follows an INSERT with DROP TABLE", { sql: ["INSERT INTO t(name) VALUES('y')", "DROP TABLE t"] }],
     ["has a large parameter", { sql: [["INSERT INTO t(name) VALUES(?)", "x".repeat(100_000)]] }],
-  ])("the inline writer declines a whole group without any effect if a request %s", async (_, ask) => {
+  ])("the main-thread writer declines a whole group commit without any effect if a request %s", async (_, ask) => {
     await node.execute(insert("here"), { sql: ["CREATE TABLE watched(a)"] });
     await node.execute({ sql: ["CREATE TRIGGER r AFTER INSERT ON watched BEGIN DELETE FROM t; END"] });
     await during(() => {
@@ -315,7 +315,7 @@ describe("the inline writer", () => {
     expect(await rows()).toContain("[[3,3,3]]");
   });
 
-  test("the inline writer declines a write that takes too long", async () => {
+  test("the main-thread writer declines a write that takes too long", async () => {
     await node.execute({
       sql: [
         "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 5000) INSERT INTO t(name) SELECT n FROM c",
@@ -331,7 +331,7 @@ describe("the inline writer", () => {
     expect(await rows()).toContain("[[5002,5002,5002]]");
   });
 
-  test("the inline writer declines a write whose foreign key actions make it slow to prepare", async () => {
+  test("the main-thread writer declines a write whose foreign key actions make it slow to prepare", async () => {
     const child = (number: number): string =>
       `CREATE TABLE child${number}(t REFERENCES t(id) ON DELETE CASCADE ON UPDATE SET NULL)`;
     await node.execute({ sql: Array.from({ length: 50 }, (_, at) => child(at)) });
@@ -343,7 +343,7 @@ describe("the inline writer", () => {
     });
   });
 
-  test("the inline writer declines a write that changes many pages", async () => {
+  test("the main-thread writer declines a write that changes many pages", async () => {
     const long = "x".repeat(3_500);
     for (let row = 0; row < 40; row++)
       await node.execute({ sql: [["INSERT INTO t(name) VALUES(?)", `${row}${long}`]] });
@@ -354,7 +354,7 @@ describe("the inline writer", () => {
     }
   });
 
-  test("the inline writer accepts a large group of direct writes that change one page each", async () => {
+  test("the main-thread writer accepts a large group commit of embedded writes that change one page each", async () => {
     node.remove();
     await start(2 << 20);
     const long = "x".repeat(3_500);
@@ -373,7 +373,7 @@ describe("the inline writer", () => {
     expect(await rows()).toContain("[[40,80,40]]");
   });
 
-  test("the inline writer declines a write that needs a new log segment", async () => {
+  test("the main-thread writer declines a write that needs a new log segment", async () => {
     let count = 0;
     await during(() => {
       while (run(insert(`${count}`))) count++;
@@ -384,7 +384,7 @@ describe("the inline writer", () => {
     expect(await rows()).toContain(`[[${count + 2},`);
   });
 
-  test("no row is lost when inline writes interleave with the engine thread, checkpoints and crashes", async () => {
+  test("no row is lost when main-thread writes interleave with engine thread writes, checkpoints and crashes", async () => {
     const step = fc.constantFrom("engine", "inline", "inline", "checkpoint", "crash");
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
@@ -415,7 +415,7 @@ describe("the inline writer", () => {
     );
   });
 
-  test("the inline writer appends the leader's entries, and declines those that don't continue the log", async () => {
+  test("a follower's main thread appends the leader's entries, and declines those that don't continue the log", async () => {
     const other = await SmallNode.startInMemory();
     await other.execute({ sql: ["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT UNIQUE, n INT DEFAULT 1)"] });
     other.engine.post({ type: "share-entries", isOn: true });
@@ -435,7 +435,7 @@ describe("the inline writer", () => {
     expect(await rows()).toContain("[[1,1,1]]");
   });
 
-  test("the inline writer declines entries that are small on the wire but large in the log", async () => {
+  test("a follower's main thread declines to append entries that are small on the wire but large in the log", async () => {
     const other = await SmallNode.startInMemory(8 << 20);
     const many = `WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 5000)
       INSERT INTO t(name) SELECT printf('%040d', i) FROM c`;

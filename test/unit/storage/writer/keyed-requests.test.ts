@@ -23,7 +23,7 @@ const insert = (forwardId: bigint | null, x: number | string, more: Partial<Ask>
 });
 const written = (id: number): string => `json {"results":[{"last_insert_id":${id},"rows_affected":1}]}`;
 
-describe("replies stored in a write group's log entries", () => {
+describe("replies stored in a group commit's log entries", () => {
   let engine: GroupEngine;
 
   beforeEach(async () => {
@@ -45,7 +45,7 @@ describe("replies stored in a write group's log entries", () => {
     expect(engine.storage.answers.at(-1)).toEqual(new Uint8Array(0));
   });
 
-  test("when a write group spans several log entries, each entry stores the replies to its own requests", () => {
+  test("when a group commit spans several log entries, each entry stores the replies to its own requests", () => {
     const index = engine.storage.lastIndex + 1;
     const vacuum = { forwardId: 2n, sql: ["INSERT INTO t VALUES(7)", "VACUUM"] };
     expect(run(insert(1n, 1), vacuum, insert(3n, 8), insert(4n, 9))).toEqual([
@@ -72,7 +72,7 @@ describe("replies stored in a write group's log entries", () => {
     expect(places.sort((one, other) => one - other)).toEqual(bodies.map((_, nth) => nth + 1));
   });
 
-  test("a log entry stores no reply for a request that changed nothing", () => {
+  test("a log entry stores no reply for retries of a request that changed nothing", () => {
     run(insert(null, 1));
     // On its own, a request that changes nothing produces no entry at all.
     expect(run(insert(1n, 1))).toEqual([]);
@@ -109,7 +109,7 @@ describe("replies stored in a write group's log entries", () => {
     ]);
   });
 
-  test("stored replies omit raft_index, and a long reply is stored without its body", () => {
+  test("a reply that the log stores for retries omits raft_index, and a long one is stored without its body", () => {
     const index = engine.storage.lastIndex + 1;
     const long = `INSERT INTO big VALUES(hex(zeroblob(600))) RETURNING x`;
     expect(run(insert(1n, 1, { options: { raftIndex: true } }), { forwardId: 2n, sql: [long] })).toEqual([
@@ -133,7 +133,7 @@ describe("the engine thread's reports of stored replies", () => {
   }
   const next = <Type extends FromEngine["type"]>(type: Type) => node.engine.next(type, "want-spare");
 
-  test("the engine thread reports stored replies once: before the sync in a cluster, and after it on a single node", async () => {
+  test("the engine thread reports a logged reply once: before the log sync in a cluster, and after it on a single node", async () => {
     const executed = await run("executed", insert(1n, 1), insert(2n, 2));
     expect(told(executed.answers)).toEqual([`3: 1 ${written(1)}`, `3: 2 ${written(2)}`]);
     node.engine.post({ type: "share-entries", isOn: true });
@@ -144,7 +144,7 @@ describe("the engine thread's reports of stored replies", () => {
     await next("executed");
   });
 
-  test("stored replies are available on followers and after a restart, even for a multi-part transaction", async () => {
+  test("replies stored for retries are available on followers and after a restart, even if a transaction spans log entries", async () => {
     node.engine.post({ type: "share-entries", isOn: true });
     // This transaction is larger than a segment, so it is split into parts. The last part stores the reply.
     const big =
@@ -170,7 +170,7 @@ describe("the engine thread's reports of stored replies", () => {
     expect(told((await follower.restart()).answers)).toEqual(expected);
   });
 
-  test("recovery reports stored replies only for log entries after the checkpoint", async () => {
+  test("recovery returns the replies stored for retries only from log entries after the checkpoint", async () => {
     await run("executed", insert(1n, 1));
     node.committed = logIndex(3);
     await node.checkpoint([]);

@@ -32,7 +32,7 @@ function piecesOf({ storage }: GroupEngine, bytesMax: number): Uint8Array[] {
   return pieces;
 }
 
-test("replaying each named database's captured changes reproduces its rows, however requests are grouped or undone", () => {
+test("replaying each named database's change capture records reproduces its rows, however requests are grouped or undone", () => {
   const transfer = fc.record({
     sql: fc
       .constantFrom("COMMIT", "ROLLBACK")
@@ -62,7 +62,7 @@ test("replaying each named database's captured changes reproduces its rows, howe
   );
 });
 
-test("creating, renaming and dropping databases is captured once and in order, even if the write group is rerun", () => {
+test("change capture records database creations, renames and drops once and in order, even if their group commit is rerun", () => {
   const engine = recording();
   engine.in("a", "CREATE TABLE t(id INTEGER PRIMARY KEY)");
   engine.storage.sections.length = 0;

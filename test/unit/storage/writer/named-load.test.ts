@@ -16,7 +16,7 @@ async function values(database: string | null, sql: string): Promise<unknown> {
   return JSON.parse(result === undefined ? "" : resultText(result)).results[0].values;
 }
 
-test("a load into a named database is invisible until its last chunk, and sweeps free only abandoned loads", async () => {
+test("a load into a named database is invisible until its last chunk, and the cleanup frees only abandoned loads", async () => {
   await node.command({ type: "create", name: "source" }, { type: "create", name: "target" });
   await node.execute({ sql: ["CREATE TABLE t(v)", fill(100)], options: { database: "source" } });
   const bytes = await node.backup(reader, { database: "source", format: "delete" });

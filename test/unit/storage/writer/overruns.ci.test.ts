@@ -24,7 +24,7 @@ async function start(tickMs = 0.2): Promise<DatabasesEngine> {
   return engine;
 }
 
-test("a write aborted by its database's timeout is rolled back, and the rest of its group is written once", async () => {
+test("a write aborted by its database's timeout is rolled back, and the rest of its group commit is written once", async () => {
   const engine = await start();
   const insert = ask("good", "INSERT INTO t VALUES(1)");
   expect(engine.run(insert, ask("slow", "INSERT INTO t VALUES(1)", stuck), insert)).toEqual([
@@ -35,7 +35,7 @@ test("a write aborted by its database's timeout is rolled back, and the rest of 
   expect(["good", "slow"].map((name) => engine.values(name, "SELECT count(*) FROM t"))).toEqual([[[2]], [[0]]]);
 });
 
-test("a database that has used up its time in a write group is charged for it, and its other requests are postponed", async () => {
+test("a database that exceeds its timeout in a group commit is charged for that time, and its other requests are postponed", async () => {
   const engine = await start();
   const long = `INSERT INTO t VALUES(1) -- ${"x".repeat(70_000)}`;
   const asks = [ask("slow", stuck), ask("slow", stuck), ask("slow", long), ask("good", "INSERT INTO t VALUES(1)")];
@@ -60,7 +60,7 @@ test("queued writes behind a timed-out write are deferred to the next batch", as
   expect(engine.values("slow", "SELECT a FROM t")).toEqual([[1]]);
 });
 
-test("later statements of a pipeline can't use the grace period for rolling back an interrupted statement", async () => {
+test("once a statement exceeds its database's timeout, later statements of its libSQL pipeline get no extra time", async () => {
   const engine = await start();
   const endless = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) INSERT INTO t SELECT max(i) FROM c";
   const requests = [endless, stuckQueries.preparing].map((sql) => ({ type: "execute", stmt: { sql } }));
@@ -97,7 +97,7 @@ test.each([false, true])(
   },
 );
 
-test("after a commit times out, the database's other requests in the write group are postponed instead of rerun", async () => {
+test("after a commit times out, the database's other requests in the group commit are postponed instead of rerun", async () => {
   const engine = await startBeforeMerge();
   const requests = [1, 2, 3].map(() => engine.request(ask("slow", "INSERT INTO f VALUES('word')")));
   const results = unpackResults(engine.runGroup(requests).results);

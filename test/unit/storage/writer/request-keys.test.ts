@@ -35,7 +35,7 @@ describe("idempotency keys", () => {
   test.each([
     ["changed nothing", "UPDATE t SET x = 3 WHERE x = 2"],
     ["failed", "INSERT INTO t(x) VALUES(1)"],
-    ["rolled back its group", "INSERT OR ROLLBACK INTO t(x) VALUES(1)"],
+    ["rolled back its group commit", "INSERT OR ROLLBACK INTO t(x) VALUES(1)"],
     ["could not be prepared", "INSERT INTO later VALUES(1)"],
   ])("an idempotency key makes the retry of a write that %s return the original result", async (_, sql) => {
     const { engine, count } = await start();
@@ -114,7 +114,7 @@ describe("expiry of idempotency keys", () => {
     },
   );
 
-  test("a keyed write fails with 501 if expiring old keys would run a user's foreign key action", async () => {
+  test("a write with an idempotency key fails with 501 if expiring old keys would run a user's foreign key action", async () => {
     const { engine, time, add } = await withOldKeys();
     engine.run({ sql: ["CREATE TABLE child(key REFERENCES sqlite_requests ON DELETE CASCADE)"] });
     time.passedMs = 48 * hourMs;

@@ -43,7 +43,7 @@ class Capture {
   }
 }
 
-describe("replaying captured changes", () => {
+describe("replaying change capture records", () => {
   test.each([
     ["an INSERT and an UPDATE", ["INSERT INTO t VALUES(1, 'a', 1), (2, 'b', 2)", "UPDATE t SET n = 9 WHERE id = 2"]],
     ["an update of the primary key", ["INSERT INTO t VALUES(1, 'a', 1), (2, 'b', 2)", "UPDATE t SET id = id + 10"]],
@@ -122,7 +122,7 @@ describe("replaying captured changes", () => {
         "UPDATE log SET what = NULL",
       ],
     ],
-  ] as const)("replaying captured changes reproduces the rows after %s", async (_, statements) => {
+  ] as const)("replaying the change capture records reproduces the rows after %s", async (_, statements) => {
     const capture = await Capture.begin();
     capture.run({ sql: schema });
     for (const sql of statements) expect(capture.run({ sql: [sql] }).join()).not.toContain("error");
@@ -132,13 +132,13 @@ describe("replaying captured changes", () => {
   });
 });
 
-test("replaying the captured changes of a loaded SQL dump with full-text tables reproduces its rows", async () => {
+test("replaying the change capture records of a loaded SQL dump with full-text tables reproduces its rows", async () => {
   const dump = readFileSync(join(import.meta.dirname, "../../../fixtures/sqlite3-dumps/3.53.4.sql"), "utf8");
   const capture = await Capture.begin();
   expect(capture.run({ endpoint: "load", sql: dump }).join()).not.toContain("error");
 });
 
-test("change capture marks only the shadow tables that an extension declares as internal", async () => {
+test("change capture flags a table as internal only if an extension declares it as a shadow table", async () => {
   const module = await compileExtension(new Uint8Array(readFileSync("test/fixtures/extensions/keep.wasm")));
   const loadExtensions = (services: LoaderServices) => new ExtensionHost(services, [{ name: "keep.wasm", module }]);
   const engine = new GroupEngine(await loadSqlite(wasm, { clock, entropy, loadExtensions }));

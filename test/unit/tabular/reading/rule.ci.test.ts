@@ -73,7 +73,7 @@ function imported(lines: readonly (readonly string[])[], separator: string, choi
 
 const seed = 43;
 
-test("an import stores every value as written or intended, or warns with its column, a count and a line", () => {
+test("an import either stores every value faithfully, or warns with the column, the number of values and a line", () => {
   const tables = fc.tuple(country, between(2, 12)).chain(([where, length]) => {
     const kinds = [
       words,
