@@ -8,8 +8,8 @@ import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { isFullTier, runtimesFor } from "../../support/tier.ts";
 
 const mebibyte = 1024 * 1024;
-/** What a node may need besides one copy of the body. A second copy would exceed it, because an idle node takes 100 MiB. */
-const otherBytesMax = 250 * mebibyte;
+/** What a node may need besides one copy of the body. A second copy would exceed it, because an idle node takes 100 MiB, or 210 on Deno. */
+const otherBytesMax = (runtime: string): number => (runtime === "deno" ? 380 : 250) * mebibyte;
 /** Node and Deno allocate with glibc, which keeps freed memory unless it has this setting from docs/limits.md. */
 const returningFreedMemory = ["env", "MALLOC_MMAP_THRESHOLD_=131072"];
 /** What glibc may keep without that setting. */
@@ -71,7 +71,9 @@ async function send(cluster: ClusterProcess, path: string, file: Buffer, route: 
     const last = `SELECT id FROM t WHERE rowid = ${rowCount} AND s = '${text}'`;
     await eventually(async () => expect(await numberOf(member, last, `?level=none${database}`)).toBe(rowCount));
     const { peakResidentBytes } = member.server.usage();
-    expect(peakResidentBytes, `${member.id} after ${JSON.stringify(route)}`).toBeLessThan(allowedBytes + otherBytesMax);
+    expect(peakResidentBytes, `${member.id} after ${JSON.stringify(route)}`).toBeLessThan(
+      allowedBytes + otherBytesMax(member.runtime),
+    );
   }
 }
 
