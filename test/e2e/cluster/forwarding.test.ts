@@ -261,3 +261,19 @@ describe("forwarding across a leader change", () => {
     expect(await numberOf(one, count, "?level=strong")).toBe(1);
   });
 });
+
+test("a follower forwards a load that takes longer than the usual timeout of 30 s", async () => {
+  const cluster = await startCluster(["bun", "bun"], longRaftTimeouts);
+  const [leader, follower] = [await cluster.leader(), await cluster.follower()];
+  await write(leader, "CREATE TABLE t AS SELECT randomblob(100000)");
+  const file = new Uint8Array(await (await fetch(`${leader.url}/db/backup`)).arrayBuffer());
+  await write(leader, "DROP TABLE t");
+  async function* slowly() {
+    for (let second = 0; second < 32; second++, await later(1000))
+      yield file.slice((second * file.length) / 32, ((second + 1) * file.length) / 32);
+  }
+  const body = ReadableStream.from(slowly());
+  const { status, text } = await ask(follower, "/db/load", { method: "POST", body, duplex: "half" } as RequestInit);
+  expect(status, text).toBe(200);
+  expect(await numberOf(follower, "SELECT count(*) FROM t")).toBe(1);
+});

@@ -27,8 +27,6 @@ import { ImportRequests } from "./import-requests.ts";
 import { ReceivedFile } from "./received-file.ts";
 import { TableWriter, type Target } from "./table-writer.ts";
 
-/** The leader needs longer for a large file than for other requests. */
-const timeoutMsDefault = 600_000;
 /** A parsed line of JSON takes many times its length in memory. */
 const linesInBodyLeast = 16;
 /** Memory for the pieces of a file while it is received and read. */
@@ -110,9 +108,8 @@ async function receive(request: Request, context: RouteContext): Promise<ApiResp
   try {
     budget.take(Math.min(piecesBytes, config.bodyBytesMax / 8));
     await file.receive(unpacked.value, budget);
-    const timeoutMs = query.has("timeout") ? parameters.timeoutMs : timeoutMsDefault;
     const run = async (idempotencyKey?: IdempotencyKey): Promise<ApiResponse> => {
-      const requests = new ImportRequests(context, budget, timeoutMs);
+      const requests = new ImportRequests(context, budget, parameters.transferTimeoutMs);
       if (idempotencyKey !== undefined) await requests.useKey(idempotencyKey, await digestOf(file, query, budget));
       return store(file, query, choices, context, budget, requests);
     };

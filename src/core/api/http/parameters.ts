@@ -41,6 +41,8 @@ export interface Parameters {
   readonly tables: readonly string[];
   /** Timeout for calls to other nodes. Zero and negative values expire immediately. */
   readonly timeoutMs: number;
+  /** The same for a load, an import or a backup, whose default is longer. */
+  readonly transferTimeoutMs: number;
   readonly timings: boolean;
   /** Unknown parameters, which are ignored as in rqlite. */
   readonly unknownNames: readonly string[];
@@ -51,6 +53,8 @@ export interface Parameters {
 }
 
 const timeoutMsDefault = 30_000;
+/** For loads, imports and backups, which take minutes at a gigabyte. */
+const transferTimeoutMsDefault = 600_000;
 const queryLinearizableTimeoutMsDefault = 10_000;
 const linearizableTimeoutMsFallback = 1_000;
 const durationNames = ["timeout", "freshness", "db_timeout", "linearizable_timeout"] as const;
@@ -169,6 +173,7 @@ export function parseParameters(rawQuery: string): Outcome<Parameters> {
     return failed(`pragmas must be a list of ${lastingPragmas.join(", ")}`);
 
   const timeoutMs = durationsMs.get("timeout") ?? timeoutMsDefault;
+  const transferTimeoutMs = durationsMs.get("timeout") ?? transferTimeoutMsDefault;
   const retries = integers.get("retries") ?? 0;
   const redirect = values.has("redirect");
   const timings = values.has("timings");
@@ -215,7 +220,7 @@ export function parseParameters(rawQuery: string): Outcome<Parameters> {
           queryLinearizableTimeoutMs === 0 ? linearizableTimeoutMsFallback : queryLinearizableTimeoutMs,
       }),
       request: Object.freeze({ ...shared, options: queryOptions }),
-      load: Object.freeze({ ...shared, options: loadOptions }),
+      load: Object.freeze({ ...shared, timeoutMs: transferTimeoutMs, options: loadOptions }),
     }),
     baton: baton.value,
     compress: values.has("compress"),
@@ -236,6 +241,7 @@ export function parseParameters(rawQuery: string): Outcome<Parameters> {
     tables: Object.freeze(commaList(values.get("tables"))),
     timeoutMs,
     timings,
+    transferTimeoutMs,
     unknownNames: [...values.keys()].filter((name) => !knownNameSet.has(name)),
     vacuum: values.has("vacuum"),
     nodesAsArray: values.get("ver") === "2",

@@ -40,7 +40,7 @@ export const parameters = {
   freshness_strict: flag("The data must not be older than `freshness` either."),
   linearizable_timeout: duration("Limit for a linearizable read; 10 s by default."),
   db_timeout: duration("Limit for all statements of the request together; none by default."),
-  timeout: duration("Limit for waiting on other nodes; 30 s by default, and 10 min for an import."),
+  timeout: duration("Limit for waiting on other nodes; 30 s by default, and 10 min for a load, an import or a backup."),
   retries: query(integer, "Further attempts to reach another node."),
   redirect: flag("Responds with 301 instead of forwarding the request to the leader."),
 

@@ -29,7 +29,7 @@ import {
 /** `/db/backup`: streams the database, as a file or as SQL text. */
 export const backup: ApiHandler = async (c) => {
   const { service, parameters, caller } = c.var;
-  const { format, vacuum, tables, noleader, timeoutMs, redirect, compress } = parameters;
+  const { format, vacuum, tables, noleader, transferTimeoutMs: timeoutMs, redirect, compress } = parameters;
   if (vacuum && format !== "binary") return send(c, textError(400, "invalid backup format"));
   const choice = choiceOf(parameters.requestOptions.query.options);
   const reply = await service.backup({ ...choice, format, vacuum, tables, noleader, timeoutMs, redirect }, caller);
@@ -83,7 +83,7 @@ async function loadUnpacked(c: ApiContext, { head, body, isCompressed }: Unpacke
 
 async function loadFile(c: ApiContext, body: ReadableStream<Uint8Array>): Promise<Response> {
   const { service, config, parameters, caller } = c.var;
-  const { timeoutMs, redirect, timings, pretty } = parameters;
+  const { transferTimeoutMs: timeoutMs, redirect, timings, pretty } = parameters;
   const startedMs = config.clock.monotonicMs();
   const choice = choiceOf(parameters.requestOptions.load.options);
   const reply = await service.loadFile({ ...choice, timeoutMs, redirect }, body, caller);

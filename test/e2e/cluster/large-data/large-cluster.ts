@@ -58,6 +58,12 @@ export class LargeCluster {
     return `?timeout=30m&linearizable_timeout=30m${database === null ? "" : `&db=${database}`}${parameters && `&${parameters}`}`;
   }
 
+  /** Loads, imports and backups must work with their default timeout. */
+  #urlOf(node: MemberProcess, route: string, parameters: string, database: string | null): string {
+    const search = this.search(parameters, database);
+    return `${node.url}/db/${route}${/load|import|backup/.test(route) ? search.replace("timeout=30m&", "") : search}`;
+  }
+
   /** Sends a request that manages databases, and expects success. */
   async manage(role: Role, method: "POST" | "DELETE", path: string): Promise<void> {
     const { status, text } = await ask(this[role], path, { method });
@@ -70,11 +76,11 @@ export class LargeCluster {
   }
 
   async upload(role: Role, route: "load" | "import", path: string): Promise<void> {
-    await postFile(`${this[role].url}/db/${route}${this.search(route === "import" ? "table=t" : "")}`, path);
+    await postFile(this.#urlOf(this[role], route, route === "import" ? "table=t" : "", this.database), path);
   }
 
   get(node: MemberProcess, route: string, parameters = "", database = this.database): ReturnType<typeof download> {
-    return download(`${node.url}/db/${route}${this.search(parameters, database)}`);
+    return download(this.#urlOf(node, route, parameters, database));
   }
 
   /** Saves a SQLite file, and returns its digest. */

@@ -167,6 +167,7 @@ describe("URL parameter values", () => {
       tables: [],
       timeoutMs: 30_000,
       timings: false,
+      transferTimeoutMs: 600_000,
       unknownNames: [],
       vacuum: false,
       nodesAsArray: false,
@@ -195,7 +196,7 @@ describe("URL parameter values", () => {
     expect(requestOptions.execute).toEqual({ ...shared, options, linearizableTimeoutMs: 1000 });
     expect(requestOptions.query).toEqual({ ...shared, options, linearizableTimeoutMs: 10_000 });
     expect(requestOptions.request).toEqual({ ...shared, options, linearizableTimeoutMs: 1000 });
-    expect(requestOptions.load).toEqual({ ...shared, options, linearizableTimeoutMs: 1000 });
+    expect(requestOptions.load).toEqual({ ...shared, timeoutMs: 600_000, options, linearizableTimeoutMs: 1000 });
   });
 
   test("a boolean URL parameter is on whenever it is present, whatever its value", () => {

@@ -29,7 +29,7 @@ describe("/db/backup", () => {
     async (query, call, type) => {
       const node = new FakeNode();
       const response = await node.get(`/db/backup${query}`);
-      expect(node.asked).toEqual({ ...call, timeoutMs: 30_000, redirect: false });
+      expect(node.asked).toEqual({ ...call, timeoutMs: 600_000, redirect: false });
       expect(response.status).toBe(200);
       expect(response.headers.get("content-type")).toBe(type);
       expect(response.headers.has("content-disposition")).toBe(false);
