@@ -104,10 +104,10 @@ test("the executable keeps 200 small transactions open with 128 MiB", async () =
 });
 
 /** Returns the output of the script, or skips the test if this machine can't run it. */
-async function greedyClients(skip: () => never, ...flags: readonly string[]): Promise<string> {
+async function greedyClients(...flags: readonly string[]): Promise<string> {
   const [node = "", ...script] = commandFor("node", "scripts/stress/greedy-clients.ts");
   const { stdout } = await promisify(execFile)(node, [...script, "--runtime=bun", ...flags]).catch((error) => {
-    if (error.code === skippedCode) skip();
+    if (error.code === skippedCode) skip("no memory cgroup can be created");
     throw error;
   });
   return stdout;
@@ -115,13 +115,13 @@ async function greedyClients(skip: () => never, ...flags: readonly string[]): Pr
 
 test.for(["named-transactions", "temp-views"])(
   "a tenant that exhausts a 128 MiB node's memory with %s doesn't fail another tenant's requests",
-  async (trial, { skip }) => {
-    const stdout = await greedyClients(skip, `--only=${trial}`);
+  async (trial) => {
+    const stdout = await greedyClients(`--only=${trial}`);
     expect(stdout).toMatch(/^\S+ .*x 200, .*not enough memory.*; neighbour: 200\nit lived$/m);
   },
 );
 
 test("bulk requests within the limits don't get a node with 128 MiB killed", async () => {
-  const stdout = await greedyClients(skip, "--body=1990000", "--only=bulk,empty,parameters");
+  const stdout = await greedyClients("--body=1990000", "--only=bulk,empty,parameters");
   expect(stdout).toMatch(/^bulk .* 1x 200\nempty .* 1x 200\nparameters .* 1x 503\nit lived$/m);
 });
