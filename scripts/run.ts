@@ -7,10 +7,13 @@ const programs: Readonly<Record<string, readonly string[]>> = {
 
 const [kind = "", first] = process.argv.slice(2);
 const names = programs[kind] ?? [];
-// Without a name, `npm run bench` compares quolite with rqlite.
-const isComparison = kind === "bench" && (first === undefined || first.startsWith("-"));
+// With options but no name, `npm run bench` compares quolite with rqlite.
+const isComparison = kind === "bench" && first?.startsWith("-") === true;
 if (!isComparison && !names.includes(first ?? "")) {
   console.error(`npm run ${kind} -- NAME: expected one of ${names.join(", ")}, found ${first ?? "none"}`);
+  console.error(
+    kind === "bench" ? "to compare with rqlite, see npm run bench -- --help" : "the simulator is npm run sim",
+  );
   process.exit(2);
 }
 // The programs parse `process.argv` themselves.

@@ -75,7 +75,7 @@ if (import.meta.main) {
     const file = join(import.meta.dirname, "../..", name);
     const isCurrent = existsSync(file) && readFileSync(file, "utf8") === text;
     if (!values.check) writeFileSync(file, text);
-    else if (isCurrent) console.log(`${name} says what the table of options says`);
+    else if (isCurrent) console.log(`${name} is up to date`);
     else {
       console.log(`${name} is stale: node scripts/build/flags-table.ts writes it anew`);
       process.exitCode = 1;

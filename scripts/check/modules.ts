@@ -215,6 +215,6 @@ export function drawModules(sources: readonly SourceFile[]): string {
 
 if (import.meta.main) {
   const sources = readSources(`${import.meta.dirname}/../..`, ["src"]);
-  console.log(drawModules(sources));
+  if (process.argv.includes("--graph")) console.log(drawModules(sources));
   process.exitCode = report(checkModules(sources), "modules: all imports are allowed");
 }

@@ -174,5 +174,5 @@ export function checkTidy(sources: readonly SourceFile[]): readonly Finding[] {
 
 if (import.meta.main) {
   const sources = readSources(join(import.meta.dirname, "../.."), ["src", "scripts", "test"]);
-  process.exitCode = report(checkTidy(sources), `tidy: ${sources.length} files in order`);
+  process.exitCode = report(checkTidy(sources), `tidy: ${sources.length} files follow the conventions`);
 }
