@@ -1,4 +1,4 @@
-import { joinBytes } from "../mod.ts";
+import { garbage, hugeBodyBytes, joinBytes } from "../mod.ts";
 
 /** Compressed bytes to decompress at a time. They can expand a thousandfold, and Deno buffers all of the output. */
 const packedBytesMax = 4 * 1024;
@@ -34,6 +34,7 @@ function transformed(
 
   /** Writes the source to the transformer. All failures reach the reader, the transformer's own through its output. */
   async function feed(): Promise<void> {
+    let uncollectedBytes = 0;
     try {
       for (;;) {
         await input.ready;
@@ -41,6 +42,10 @@ function transformed(
         const { done, value } = await source.read();
         isReading = false;
         if (done) break;
+        // The transformer may still be reading a chunk, so it can't be freed. These collections save 150 MB during a backup.
+        uncollectedBytes += value.length;
+        if (uncollectedBytes >= hugeBodyBytes) garbage.collect("all");
+        uncollectedBytes %= hugeBodyBytes;
         for (let from = 0; from < value.length; from += pieceBytesMax)
           await input.write(value.subarray(from, from + pieceBytesMax));
       }

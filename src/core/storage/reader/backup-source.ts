@@ -1,4 +1,4 @@
-import { done, failed, type Outcome } from "../../base/mod.ts";
+import { done, failed, garbage, type Outcome } from "../../base/mod.ts";
 import type { Files } from "../../ports/mod.ts";
 import { SqlDump } from "../../sql/dump/mod.ts";
 import type { ReadStep, RunLimit } from "../../sql/results/mod.ts";
@@ -141,6 +141,8 @@ function openVacuumed(tools: VacuumTools, pages: SnapshotStore, limit: RunLimit)
   const release = (): void => {
     scratch.close();
     pages.release();
+    // An idle reader would keep the 60 MB of the instance that ran VACUUM.
+    void Promise.resolve().then(() => garbage.collect("all"));
   };
   const outcome = vacuum(tools.sqlite, scratch, limit);
   if (outcome.ok) return done(pageStream(scratch, 1, release));

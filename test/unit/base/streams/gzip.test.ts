@@ -1,4 +1,5 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { garbage } from "../../../../src/core/base/mod.ts";
 import { gzip } from "../../../../src/core/base/streams/gzip.ts";
 import { streamOf, textOf } from "../../api/routes/fake-node.ts";
 
@@ -64,4 +65,12 @@ test("the gzip stream propagates an error from its source", async () => {
   for (const chunks of [0, 1, 20]) {
     await expect(textOf(gzip(new NoiseSource(chunks).stream))).rejects.toThrow("disk");
   }
+});
+
+test("gzip collects the garbage of its input once for every 32 MiB", async () => {
+  const collect = vi.spyOn(garbage, "collect").mockReturnValue();
+  onTestFinished(() => collect.mockRestore());
+  const chunk = new Uint8Array(1024 * 1024);
+  await new Response(gzip(ReadableStream.from(Array.from({ length: 70 }, () => chunk)))).arrayBuffer();
+  expect(collect.mock.calls).toEqual([["all"], ["all"]]);
 });
