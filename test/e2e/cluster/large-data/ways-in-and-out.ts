@@ -228,6 +228,16 @@ function copyAndErasure(sweep: Sweep): void {
     });
 }
 
+/** The manual's advice for large imports, because Node's `fetch` waits only five minutes for a response. */
+function fetchWithoutTimeout(url: string, init: RequestInit): Promise<Response> {
+  const dispatch = (options: object, handler: object): boolean =>
+    Reflect.get(globalThis, Symbol.for("undici.globalDispatcher.1")).dispatch(
+      { ...options, headersTimeout: 0, bodyTimeout: 0 },
+      handler,
+    );
+  return fetch(url, { ...init, dispatcher: { dispatch } } as RequestInit);
+}
+
 function clients(sweep: Sweep): void {
   test("the shell restores, backs up, dumps and imports a large table", async () => {
     const { cluster, table } = sweep;
@@ -250,7 +260,9 @@ function clients(sweep: Sweep): void {
     async (kind) => {
       const { cluster, table } = sweep;
       const dir = sweep.path("embedded");
-      const root = await (kind === "remote" ? open({ url: cluster.follower.url }) : open({ dir, changesKeep: 4e9 }));
+      const root = await (kind === "remote"
+        ? open({ url: cluster.follower.url, fetch: fetchWithoutTimeout })
+        : open({ dir, changesKeep: 4e9 }));
       onTestFinished(async () => {
         await root.close();
         rmSync(dir, { recursive: true, force: true });
