@@ -296,6 +296,9 @@ describe.skipIf(!hasChromium)("the console's Data view", () => {
     );
     const tab = await open(at("data/note"));
     await tab.shows(tab.cell(1, 2), "a");
+    // The key only reaches the last row once the grid has the count and the focus.
+    await tab.shows(".count", "1,000 rows");
+    await tab.cell(1, 1).click();
     await tab.press("Control+End");
     await tab.shows(tab.cell(1000, 2), "a longer text than above");
     await expect.poll(async () => (await tab.cell(1000, 2).boundingBox())?.width).toBeGreaterThan(150);

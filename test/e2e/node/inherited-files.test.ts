@@ -35,7 +35,9 @@ const pretendedLimit = (bytes: number): string => `
   mount -t tmpfs none /sys/fs/cgroup
   for group in / $(cut -d: -f3 /proc/self/cgroup); do
     mkdir -p /sys/fs/cgroup/memory$group /sys/fs/cgroup$group
-    echo ${bytes} | tee /sys/fs/cgroup/memory$group/memory.limit_in_bytes > /sys/fs/cgroup$group/memory.max
+    for file in memory$group/memory.limit_in_bytes memory$group/memory.soft_limit_in_bytes $group/memory.max $group/memory.high; do
+      echo ${bytes} > /sys/fs/cgroup/$file
+    done
   done
 `;
 
