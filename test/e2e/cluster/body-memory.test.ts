@@ -9,11 +9,12 @@ import { isFullTier, runtimesFor } from "../../support/tier.ts";
 
 const mebibyte = 1024 * 1024;
 /** What a node may need besides one copy of the body. A second copy would exceed it, because an idle node takes 100 MiB, or 210 on Deno. */
-const otherBytesMax = (runtime: string): number => (runtime === "deno" ? 380 : 250) * mebibyte;
+const otherBytesMax = (runtime: string, isLeader: boolean): number =>
+  (runtime === "deno" && isLeader ? 380 : 250) * mebibyte;
 /** Node and Deno allocate with glibc, which keeps freed memory unless it has this setting from docs/limits.md. */
 const returningFreedMemory = ["env", "MALLOC_MMAP_THRESHOLD_=131072"];
-/** What glibc may keep without that setting. */
-const keptBytesMax = 200 * mebibyte;
+/** What they may need without that setting. */
+const bytesMaxWithoutSetting: typeof otherBytesMax = (_, isLeader) => (isLeader ? 450 : 320) * mebibyte;
 /** Long rows load in seconds. */
 const rowBytes = 20_000;
 const rowCount = Math.floor((200 * mebibyte) / (rowBytes + 30));
@@ -53,8 +54,15 @@ const routes: readonly Route[] = [
   { via: "leader", database: "b", hasLength: false },
 ];
 
-/** Sends a file, waits until every node has its rows, and checks each node's peak against `allowedBytes` plus `otherBytesMax`. */
-async function send(cluster: ClusterProcess, path: string, file: Buffer, route: Route, allowedBytes = file.length) {
+/** Sends a file, waits until every node has its rows, and checks each node's peak memory. */
+async function send(
+  cluster: ClusterProcess,
+  path: string,
+  file: Buffer,
+  route: Route,
+  plainBytes = file.length,
+  allowed = otherBytesMax,
+) {
   const node = await (route.via === "leader" ? cluster.leader() : cluster.follower());
   const database = route.database === undefined ? "" : `&db=${route.database}`;
   if (route.database !== undefined) await ask(node, `/databases/${route.database}`, { method: "POST" });
@@ -72,7 +80,7 @@ async function send(cluster: ClusterProcess, path: string, file: Buffer, route: 
     await eventually(async () => expect(await numberOf(member, last, `?level=none${database}`)).toBe(rowCount));
     const { peakResidentBytes } = member.server.usage();
     expect(peakResidentBytes, `${member.id} after ${JSON.stringify(route)}`).toBeLessThan(
-      allowedBytes + otherBytesMax(member.runtime),
+      plainBytes + allowed(member.runtime, member === (await cluster.leader())),
     );
   }
 }
@@ -103,7 +111,7 @@ describe.each(runtimesFor("bun"))("no node on %s keeps a second copy of a 200 Mi
   if (runtime !== "bun")
     test("with glibc's default settings, loading a 200 MiB SQL script keeps only one copy plus freed memory", async () => {
       const [cluster, file] = [await startCluster([runtime, runtime, runtime], longRaftTimeouts), script()];
-      for (const route of routes) await send(cluster, "/db/load?", file, route, file.length + keptBytesMax);
+      for (const route of routes) await send(cluster, "/db/load?", file, route, file.length, bytesMaxWithoutSetting);
     });
 
   test("loading a gzipped 200 MiB SQL script keeps only one copy of it in each node's memory", async () => {
