@@ -19,7 +19,9 @@ export class MemoryGroup {
     const path = v1 === undefined ? (parentV2 ?? groups.match(/^0::(.*)$/m)?.[1]) : `memory${v1}`;
     if (path === undefined) return null;
     const parent = join(`${root}/sys/fs/cgroup`, path);
-    const dir = join(parent, `quolite-${process.pid}`);
+    let dir = join(parent, `quolite-${process.pid}`);
+    // A test may need two groups at a time.
+    while (existsSync(dir)) dir += "+";
     try {
       const canLimit =
         v1 === undefined

@@ -50,7 +50,7 @@ test.each(["tmpfs", "btrfs"] as const)(
     const tempDir = workspace();
     const dir = join(tempDir, "disk");
     const disk = SmallDisk.mount(dir, kind);
-    if (disk === null) skip("mounting a disk needs root");
+    if (disk === null) skip(`mounting a disk needs root, and support for ${kind}`);
     onTestFinished(() => disk.unmount());
     const node = await startNode("node", join(dir, "data"));
     await write(node, "CREATE TABLE t(id INTEGER PRIMARY KEY, data BLOB)");
