@@ -159,7 +159,10 @@ const bytesInText: Plugin = {
   },
 };
 
-/** Gives Deno's program its own copy of the ports. Shared with the library, they would leave `deno/`, where they find their workers. */
+/**
+ * Bundles a second copy of Deno's `ports.ts` into `deno/main.js`. That module finds the worker files next to itself, and esbuild would
+ * move it to a chunk in the package's root if the program and the library shared it.
+ */
 const ownDenoPorts: Plugin = {
   name: "own ports for Deno's program",
   setup(bundler) {

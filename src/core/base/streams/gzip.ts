@@ -42,7 +42,7 @@ function transformed(
         const { done, value } = await source.read();
         isReading = false;
         if (done) break;
-        // The transformer may still be reading a chunk, so it can't be freed. These collections save 150 MB during a backup.
+        // We can't free a chunk that the transformer may still be reading, so we collect garbage, which saves 150 MB in a backup.
         uncollectedBytes += value.length;
         if (uncollectedBytes >= hugeBodyBytes) garbage.collect("all");
         uncollectedBytes %= hugeBodyBytes;

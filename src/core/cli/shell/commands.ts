@@ -65,7 +65,7 @@ async function restore(session: Session, file: string): Promise<void> {
   close();
   const isSql = !isSqlite(head) && !isGzip(head);
   await confirm(session, isSql ? `Run the SQL in ${file}?` : `Replace ${targetOf(session)} with ${file}?`);
-  // A follower would give up on a file of several gigabytes.
+  // Forwarding a file of several gigabytes to the leader can take longer than the default timeout of 10 minutes.
   const answer = await upload(session, file, isSql ? "db/load" : "db/load?timeout=24h", isSql);
   if (answer.status === 401) throw new CommandError("unauthorized");
   if (answer.status !== 200) throw new CommandError(`server responded with: ${answer.line}: ${answer.text.trim()}`);

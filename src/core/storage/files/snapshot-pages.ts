@@ -24,7 +24,7 @@ interface Pin {
  * `PageVersions`. `target` sets the index for the next `pin`, and does not affect the current one.
  */
 export class SnapshotPages implements SnapshotStore {
-  /** Holds until the next `target`. */
+  /** Set when a backup starts, and cleared by `target` when the connection is used again. */
   isBackup = false;
   readonly #versions: PageVersions;
   #target: LogIndex;
