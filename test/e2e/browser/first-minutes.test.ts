@@ -158,64 +158,61 @@ describe.skipIf(!hasChromium)("the console", () => {
     return tab;
   }
 
-  if (isFullTier)
-    test.each([
-      ["before the commit", "db/execute"],
-      ["after the commit but before the response", "db/transaction/commit"],
-    ])("the console saves edits exactly once if its node, the leader, dies %s", async (_, path) => {
-      const cluster = await startCluster(["bun", "bun", "bun"]);
-      const leader = await cluster.leader();
-      const tab = await edit(cluster, leader.url);
-      await tab.page.route(`${leader.url}/${path}?*`, async (route) => {
-        await route.fetch();
-        await leader.kill();
-        await route.abort("connectionreset");
-      });
-      await tab.press("Control+s");
-      await tab.shows(".notice, .fault", "Saved 2 rows");
-      expect(leader.isUp).toBe(false);
-      expect(await rowsOf((await cluster.leader()).url, "SELECT * FROM done")).toEqual([[7.5], ["Blue"]]);
-      await tab.shows(tab.cell(5, 2), "Blue");
+  test.each([
+    ["before the commit", "db/execute"],
+    ["after the commit but before the response", "db/transaction/commit"],
+  ])("the console saves edits exactly once if its node, the leader, dies %s", async (_, path) => {
+    const cluster = await startCluster(["bun", "bun", "bun"]);
+    const leader = await cluster.leader();
+    const tab = await edit(cluster, leader.url);
+    await tab.page.route(`${leader.url}/${path}?*`, async (route) => {
+      await route.fetch();
+      await leader.kill();
+      await route.abort("connectionreset");
     });
+    await tab.press("Control+s");
+    await tab.shows(".notice, .fault", "Saved 2 rows");
+    expect(leader.isUp).toBe(false);
+    expect(await rowsOf((await cluster.leader()).url, "SELECT * FROM done")).toEqual([[7.5], ["Blue"]]);
+    await tab.shows(tab.cell(5, 2), "Blue");
+  });
 
-  if (isFullTier)
-    test("the console's SQL editor runs a write exactly once if the leader dies before it responds", async () => {
-      const cluster = await startCluster(["bun", "bun", "bun"]);
-      const leader = await cluster.leader();
-      await rowsOf(leader.url, "CREATE TABLE done (what)");
-      const tab = await open(`${leader.url}/console/#query`);
-      tab.expected.push(connectionLost);
-      await tab.shows(".health", "3 node");
-      await tab.page.route(`${leader.url}/db/request?*`, async (route) => {
-        await route.fetch();
-        await leader.kill();
-        await route.abort("connectionreset");
-      });
-      await tab.run("INSERT INTO done VALUES ('once') RETURNING what");
-      await tab.shows(tab.cell(1, 1), "once");
-      expect(leader.isUp).toBe(false);
-      expect(await rowsOf((await cluster.leader()).url, "SELECT * FROM done")).toEqual([["once"]]);
+  test("the console's SQL editor runs a write exactly once if the leader dies before it responds", async () => {
+    const cluster = await startCluster(["bun", "bun", "bun"]);
+    const leader = await cluster.leader();
+    await rowsOf(leader.url, "CREATE TABLE done (what)");
+    const tab = await open(`${leader.url}/console/#query`);
+    tab.expected.push(connectionLost);
+    await tab.shows(".health", "3 node");
+    await tab.page.route(`${leader.url}/db/request?*`, async (route) => {
+      await route.fetch();
+      await leader.kill();
+      await route.abort("connectionreset");
     });
+    await tab.run("INSERT INTO done VALUES ('once') RETURNING what");
+    await tab.shows(tab.cell(1, 1), "once");
+    expect(leader.isUp).toBe(false);
+    expect(await rowsOf((await cluster.leader()).url, "SELECT * FROM done")).toEqual([["once"]]);
+  });
 
-  if (isFullTier)
-    test("the console saves edits exactly once if a single node restarts before it acknowledges the commit", async () => {
-      const cluster = await startCluster(["bun"]);
-      const node = cluster.node(1);
-      const tab = await edit(cluster, node.url);
-      await tab.page.route(
-        "**/db/transaction/commit?*",
-        async (route) => {
-          await route.fetch();
-          await node.kill();
-          await node.start();
-          await route.abort("connectionreset");
-        },
-        { times: 1 },
-      );
-      await tab.press("Control+s");
-      await tab.shows(".notice, .fault", "Saved 2 rows");
-      expect(await rowsOf(node.url, "SELECT * FROM done")).toEqual([[7.5], ["Blue"]]);
-    });
+  test("the console saves edits exactly once if a single node restarts before it acknowledges the commit", async () => {
+    const cluster = await startCluster(["bun"]);
+    const node = cluster.node(1);
+    const tab = await edit(cluster, node.url);
+    await tab.page.route(
+      "**/db/transaction/commit?*",
+      async (route) => {
+        await route.fetch();
+        await node.kill();
+        await node.start();
+        await route.abort("connectionreset");
+      },
+      { times: 1 },
+    );
+    await tab.press("Control+s");
+    await tab.shows(".notice, .fault", "Saved 2 rows");
+    expect(await rowsOf(node.url, "SELECT * FROM done")).toEqual([[7.5], ["Blue"]]);
+  });
 
   if (isFullTier)
     test("the console fails over from a hung node, and saves edits through another node", async () => {

@@ -3,7 +3,6 @@ import { ask, eventually, startCluster } from "../../support/cluster-fixture.ts"
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { execute } from "../../support/http-calls.ts";
 import { postOf } from "../../support/node-fixture.ts";
-import { isFullTier } from "../../support/tier.ts";
 
 /** Starts two nodes with a named database of 80 MB, which exceeds all buffers between the leader and a client. */
 async function filledCluster(
@@ -63,20 +62,19 @@ test("the audit log records outcome=ok only for a backup that was downloaded com
   await expectOutcomes(follower, "started", "ok", "started", "error", "started", "error");
 });
 
-if (isFullTier)
-  test("a forwarded backup is aborted on both nodes when an endless query starves it for 60 s", async () => {
-    // Such a small node has only one reader thread.
-    const [leader, follower] = await filledCluster(["-memory-max=134217728", "-readers=1"]);
-    const body = await beginBackup(follower);
-    const stop = await beginEndlessQuery(leader);
-    await expect(finish(body)).rejects.toThrow();
-    for (const node of [leader, follower]) {
-      await expectOutcomes(node, "started", "error");
-      expect(node.server.output).toContain("a backup is incomplete: no progress for 60 s");
-    }
-    stop();
-    await finish(await beginBackup(follower));
-  });
+test("a forwarded backup is aborted on both nodes when an endless query starves it for 60 s", async () => {
+  // Such a small node has only one reader thread.
+  const [leader, follower] = await filledCluster(["-memory-max=134217728", "-readers=1"]);
+  const body = await beginBackup(follower);
+  const stop = await beginEndlessQuery(leader);
+  await expect(finish(body)).rejects.toThrow();
+  for (const node of [leader, follower]) {
+    await expectOutcomes(node, "started", "error");
+    expect(node.server.output).toContain("a backup is incomplete: no progress for 60 s");
+  }
+  stop();
+  await finish(await beginBackup(follower));
+});
 
 test("a backup completes while an endless query runs on a node with -readers=1", async () => {
   const [leader] = await filledCluster(["-readers=1"]);
@@ -86,13 +84,12 @@ test("a backup completes while an endless query runs on a node with -readers=1",
   stop();
 });
 
-if (isFullTier)
-  test("a follower aborts a forwarded backup when the leader freezes", async () => {
-    const [leader, follower] = await filledCluster();
-    const body = await beginBackup(follower, "&compress");
-    leader.pause();
-    await expect(finish(body)).rejects.toThrow();
-    await expectOutcomes(follower, "started", "error");
-    leader.resume();
-    await expectOutcomes(leader, "started", "error");
-  });
+test("a follower aborts a forwarded backup when the leader freezes", async () => {
+  const [leader, follower] = await filledCluster();
+  const body = await beginBackup(follower, "&compress");
+  leader.pause();
+  await expect(finish(body)).rejects.toThrow();
+  await expectOutcomes(follower, "started", "error");
+  leader.resume();
+  await expectOutcomes(leader, "started", "error");
+});

@@ -8,7 +8,6 @@ import type { ClusterProcess, MemberProcess } from "../../support/cluster-proces
 import { workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { commandFor } from "../../support/server-process.ts";
-import { isFullTier } from "../../support/tier.ts";
 import { ChangeFollower } from "./change-follower.ts";
 import { WebhookReceiver } from "./webhook-receiver.ts";
 
@@ -112,34 +111,32 @@ async function startShop(): Promise<MemberProcess> {
   return node;
 }
 
-if (isFullTier)
-  test("the cache example in docs/changes.md stays current, even across a crash of its node", async () => {
-    const node = await startShop();
-    const path = join(workspace(), "cache.mjs");
-    const shown = "setInterval(() => console.log(JSON.stringify([...prices].sort())), 20);\n";
-    writeFileSync(path, cacheProgram(`${node.url}/db`) + shown);
-    const [program = "", ...args] = commandFor("deno", path, "/");
-    const cache = spawn(program, [...args], { stdio: ["ignore", "pipe", "inherit"] });
-    onTestFinished(() => {
-      cache.kill("SIGKILL");
-    });
-    let output = "";
-    cache.stdout.on("data", (bytes: Buffer) => {
-      output += bytes.toString();
-    });
-    await expectFresh(node, async () => output.trimEnd().split("\n").at(-1));
+test("the cache example in docs/changes.md stays current, even across a crash of its node", async () => {
+  const node = await startShop();
+  const path = join(workspace(), "cache.mjs");
+  const shown = "setInterval(() => console.log(JSON.stringify([...prices].sort())), 20);\n";
+  writeFileSync(path, cacheProgram(`${node.url}/db`) + shown);
+  const [program = "", ...args] = commandFor("deno", path, "/");
+  const cache = spawn(program, [...args], { stdio: ["ignore", "pipe", "inherit"] });
+  onTestFinished(() => {
+    cache.kill("SIGKILL");
   });
+  let output = "";
+  cache.stdout.on("data", (bytes: Buffer) => {
+    output += bytes.toString();
+  });
+  await expectFresh(node, async () => output.trimEnd().split("\n").at(-1));
+});
 
-if (isFullTier)
-  test.skipIf(!hasChromium)(
-    "the cache example in docs/changes.md stays current in a browser, even across a crash of its node",
-    async () => {
-      const node = await startShop();
-      const browser = await launchChromium();
-      onTestFinished(() => browser.close());
-      const page = await browser.newPage();
-      await page.goto(`${node.url}/readyz`);
-      await page.addScriptTag({ content: cacheProgram("/db") });
-      await expectFresh(node, async () => String(await page.evaluate("JSON.stringify([...prices].sort())")));
-    },
-  );
+test.skipIf(!hasChromium)(
+  "the cache example in docs/changes.md stays current in a browser, even across a crash of its node",
+  async () => {
+    const node = await startShop();
+    const browser = await launchChromium();
+    onTestFinished(() => browser.close());
+    const page = await browser.newPage();
+    await page.goto(`${node.url}/readyz`);
+    await page.addScriptTag({ content: cacheProgram("/db") });
+    await expectFresh(node, async () => String(await page.evaluate("JSON.stringify([...prices].sort())")));
+  },
+);

@@ -1,5 +1,4 @@
 /** The remote client's transactions: its WebSocket, the fallback to HTTP, and the mode `parallel`. */
-
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
@@ -15,7 +14,6 @@ import { packageDir } from "../../support/installed-package.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
 import { commandFor } from "../../support/server-process.ts";
-import { isFullTier } from "../../support/tier.ts";
 
 const shared = sharedCluster(["bun"]);
 const schema = "DROP TABLE IF EXISTS foo; CREATE TABLE foo(n); INSERT INTO foo VALUES(0)";
@@ -158,84 +156,80 @@ test("a client that is given a custom fetch function uses HTTP instead of openin
   await expectHttp(await proxyTo(shared.cluster.node(1)), { fetch });
 });
 
-if (isFullTier)
-  describe("a node of 0.1.0", () => {
-    const oldRelease = releaseCheckout("0.1.0");
+describe("a node of 0.1.0", () => {
+  const oldRelease = releaseCheckout("0.1.0");
 
-    test("the client runs parallel transactions over HTTP against a node of release 0.1.0", async (context) => {
-      const node = (await idleCluster(["node"])).node(1);
-      node.checkout = await oldRelease(context);
-      await node.start();
-      const db = await expectHttp(await proxyTo(node));
-      await Promise.all(Array.from({ length: 10 }, () => db.transaction(increment, "parallel")));
-      expect(await stored(db)).toBe(30);
-    });
+  test("the client runs parallel transactions over HTTP against a node of release 0.1.0", async (context) => {
+    const node = (await idleCluster(["node"])).node(1);
+    node.checkout = await oldRelease(context);
+    await node.start();
+    const db = await expectHttp(await proxyTo(node));
+    await Promise.all(Array.from({ length: 10 }, () => db.transaction(increment, "parallel")));
+    expect(await stored(db)).toBe(30);
   });
+});
 
-if (isFullTier)
-  test.for(["node", "deno"] as const)(
-    "a node on %s enforces permissions and the body size limit on WebSocket requests",
-    async (runtime) => {
-      const cluster = await idleCluster([runtime]);
-      const users = ["all", "query"].map((name) => ({ username: name, password: "ö", perms: [name] }));
-      const file = join(cluster.tempDir, "users.json");
-      writeFileSync(file, JSON.stringify([...users, { username: "*", perms: ["ready"] }]));
-      await cluster.node(1).start(["-auth", file, "-http-body-max", "2000"]);
-      const proxy = await proxyTo(cluster.node(1));
-      const run = (db: Database, work: (tx: Transaction) => Promise<unknown>) =>
-        db.transaction((tx) => untilOnSocket(proxy, tx).then(() => work(tx)), "deferred");
-      const writer = await opened({ url: proxy.url, auth: "all:ö" });
-      await run(writer, increment);
-      await expect(run(writer, (tx) => tx.query("SELECT ?", "x".repeat(3_000)))).rejects.toThrow(
-        "larger than 2000 bytes",
-      );
-      const reader = await opened({ url: proxy.url, auth: "query:ö", schema: undefined });
-      await expect(run(reader, increment)).rejects.toMatchObject({ code: "SQLITE_AUTH" });
-      expect(await stored(reader)).toBe(1);
-    },
-  );
+test.for(["node", "deno"] as const)(
+  "a node on %s enforces permissions and the body size limit on WebSocket requests",
+  async (runtime) => {
+    const cluster = await idleCluster([runtime]);
+    const users = ["all", "query"].map((name) => ({ username: name, password: "ö", perms: [name] }));
+    const file = join(cluster.tempDir, "users.json");
+    writeFileSync(file, JSON.stringify([...users, { username: "*", perms: ["ready"] }]));
+    await cluster.node(1).start(["-auth", file, "-http-body-max", "2000"]);
+    const proxy = await proxyTo(cluster.node(1));
+    const run = (db: Database, work: (tx: Transaction) => Promise<unknown>) =>
+      db.transaction((tx) => untilOnSocket(proxy, tx).then(() => work(tx)), "deferred");
+    const writer = await opened({ url: proxy.url, auth: "all:ö" });
+    await run(writer, increment);
+    await expect(run(writer, (tx) => tx.query("SELECT ?", "x".repeat(3_000)))).rejects.toThrow(
+      "larger than 2000 bytes",
+    );
+    const reader = await opened({ url: proxy.url, auth: "query:ö", schema: undefined });
+    await expect(run(reader, increment)).rejects.toMatchObject({ code: "SQLITE_AUTH" });
+    expect(await stored(reader)).toBe(1);
+  },
+);
 
-if (isFullTier)
-  test.for(["kill", "stop", "pause"] as const)(
-    "a client transaction continues on another node after a %s of the node that holds its WebSocket",
-    async (end) => {
-      const cluster = await startCluster(threeNodes, [...longRaftTimeouts, "-tx-idle-max", "60s"]);
-      const follower = await cluster.follower();
-      const proxy = await proxyTo(follower);
-      const db = await opened({ url: [proxy.url, (await cluster.leader()).url] });
-      await db.transaction(async (tx) => {
-        await untilOnSocket(proxy, tx);
-        await increment(tx);
-        await follower[end]();
-      }, "parallel");
-      expect(await stored(db)).toBe(1);
-    },
-  );
+test.for(["kill", "stop", "pause"] as const)(
+  "a client transaction continues on another node after a %s of the node that holds its WebSocket",
+  async (end) => {
+    const cluster = await startCluster(threeNodes, [...longRaftTimeouts, "-tx-idle-max", "60s"]);
+    const follower = await cluster.follower();
+    const proxy = await proxyTo(follower);
+    const db = await opened({ url: [proxy.url, (await cluster.leader()).url] });
+    await db.transaction(async (tx) => {
+      await untilOnSocket(proxy, tx);
+      await increment(tx);
+      await follower[end]();
+    }, "parallel");
+    expect(await stored(db)).toBe(1);
+  },
+);
 
-if (isFullTier)
-  test.for(["node", "bun", "deno"] as const)(
-    "a client program on %s exits without calling close(), despite an open WebSocket",
-    async (runtime) => {
-      const node = shared.cluster.node(1);
-      const proxy = await proxyTo(node);
-      const client = `file://${packageDir}/client.js`;
-      writeFileSync(
-        join(shared.cluster.tempDir, "program.mjs"),
-        `const db = await (await import("${client}")).open({ url: "${proxy.url}" });
+test.for(["node", "bun", "deno"] as const)(
+  "a client program on %s exits without calling close(), despite an open WebSocket",
+  async (runtime) => {
+    const node = shared.cluster.node(1);
+    const proxy = await proxyTo(node);
+    const client = `file://${packageDir}/client.js`;
+    writeFileSync(
+      join(shared.cluster.tempDir, "program.mjs"),
+      `const db = await (await import("${client}")).open({ url: "${proxy.url}" });
     for (let count = 0; count < 100; count++) await db.transaction((tx) => tx.query("SELECT 1"));
     console.log("done");`,
-      );
-      const [program = "", ...args] = commandFor(runtime, "program.mjs", shared.cluster.tempDir);
-      const child = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"], timeout: 60_000 });
-      let hasFinished = false;
-      child.stdout.once("data", () => {
-        hasFinished = true;
-        // It ends even if the node hangs, except on Deno, which can't drop a WebSocket whose peer doesn't respond.
-        if (runtime !== "deno") node.pause();
-      });
-      const [code] = await once(child, "close");
-      node.resume();
-      expect([code, hasFinished]).toEqual([0, true]);
-      expect(proxy.posts).toBeLessThan(300);
-    },
-  );
+    );
+    const [program = "", ...args] = commandFor(runtime, "program.mjs", shared.cluster.tempDir);
+    const child = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"], timeout: 60_000 });
+    let hasFinished = false;
+    child.stdout.once("data", () => {
+      hasFinished = true;
+      // It ends even if the node hangs, except on Deno, which can't drop a WebSocket whose peer doesn't respond.
+      if (runtime !== "deno") node.pause();
+    });
+    const [code] = await once(child, "close");
+    node.resume();
+    expect([code, hasFinished]).toEqual([0, true]);
+    expect(proxy.posts).toBeLessThan(300);
+  },
+);

@@ -2,7 +2,6 @@ import { expect, onTestFinished, test } from "vitest";
 import { open } from "../../../src/runtime/web/client.ts";
 import { startCluster, threeNodes } from "../../support/cluster-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
-import { isFullTier } from "../../support/tier.ts";
 
 test("a client that knows only the leader's URL survives its death without errors, duplicates or missed changes", async () => {
   const cluster = await startCluster(threeNodes, longRaftTimeouts);
@@ -47,26 +46,25 @@ test("a client that knows only the leader's URL survives its death without error
   }
 });
 
-if (isFullTier)
-  test("a graceful stop of the leader fails none of the transactions that compete for the write lock", async () => {
-    const cluster = await startCluster(threeNodes, longRaftTimeouts);
-    const leader = await cluster.leader();
-    const urls = (await cluster.followers()).map(({ url }) => url);
-    const clients = await Promise.all([...urls, ...urls].map((url) => open({ url })));
-    onTestFinished(async () => void (await Promise.all(clients.map((db) => db.close()))));
-    await clients[0]?.exec("CREATE TABLE foo(n)");
-    let [committed, last] = [0, Number.POSITIVE_INFINITY];
-    const stopLeader = async (): Promise<void> => {
-      await leader.stop();
-      last = committed + 10;
-    };
-    await Promise.all(
-      [...clients, ...clients].map(async (db) => {
-        while (committed < last) {
-          await db.transaction((tx) => tx.execute("INSERT INTO foo VALUES(1)"));
-          if (++committed === 10) void stopLeader();
-        }
-      }),
-    );
-    expect(await clients[0]?.query("SELECT count(*) AS n FROM foo")).toEqual([{ n: committed }]);
-  });
+test("a graceful stop of the leader fails none of the transactions that compete for the write lock", async () => {
+  const cluster = await startCluster(threeNodes, longRaftTimeouts);
+  const leader = await cluster.leader();
+  const urls = (await cluster.followers()).map(({ url }) => url);
+  const clients = await Promise.all([...urls, ...urls].map((url) => open({ url })));
+  onTestFinished(async () => void (await Promise.all(clients.map((db) => db.close()))));
+  await clients[0]?.exec("CREATE TABLE foo(n)");
+  let [committed, last] = [0, Number.POSITIVE_INFINITY];
+  const stopLeader = async (): Promise<void> => {
+    await leader.stop();
+    last = committed + 10;
+  };
+  await Promise.all(
+    [...clients, ...clients].map(async (db) => {
+      while (committed < last) {
+        await db.transaction((tx) => tx.execute("INSERT INTO foo VALUES(1)"));
+        if (++committed === 10) void stopLeader();
+      }
+    }),
+  );
+  expect(await clients[0]?.query("SELECT count(*) AS n FROM foo")).toEqual([{ n: committed }]);
+});

@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { ask, sharedCluster, write } from "../../support/cluster-fixture.ts";
 import { postOf, startNode, workspace } from "../../support/node-fixture.ts";
-import { isFullTier } from "../../support/tier.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
 
 type Event = Record<string, unknown>;
@@ -55,69 +54,66 @@ describe("the console's HTTP endpoints", () => {
     expect(JSON.parse((await ask(node, "/db/tables?tables=PAIR,none")).text).tables).toMatchObject([{ name: "pair" }]);
   });
 
-  if (isFullTier)
-    test("/db/changes sends commits and live query results in one stream", async () => {
-      const node = await shared.cluster.follower();
-      await write(node, "CREATE TABLE t(a)");
-      expect(await ask(node, "/db/changes?q=DROP+TABLE+t")).toMatchObject({ status: 400 });
-      const events = await follow(`${node.url}/db/changes?q=SELECT+count(*)+FROM+t&refresh=1s`);
-      await write(node, "INSERT INTO t VALUES(7)");
-      const last = (type: string) => (): Event | undefined => events.findLast((event) => event.type === type);
-      await expect.poll(last("commit")).toMatchObject({ id: expect.any(String), events: [{ after: { a: 7 } }] });
-      await expect.poll(last("result")).toMatchObject({ result: { values: [[1]] } });
-      expect(events.filter(({ type, id }) => type === "result" && id !== undefined)).toEqual([]);
-      expect(JSON.parse((await ask(node, "/console/session")).text)).toMatchObject({
-        login: "none",
-        recording_changes: true,
-      });
+  test("/db/changes sends commits and live query results in one stream", async () => {
+    const node = await shared.cluster.follower();
+    await write(node, "CREATE TABLE t(a)");
+    expect(await ask(node, "/db/changes?q=DROP+TABLE+t")).toMatchObject({ status: 400 });
+    const events = await follow(`${node.url}/db/changes?q=SELECT+count(*)+FROM+t&refresh=1s`);
+    await write(node, "INSERT INTO t VALUES(7)");
+    const last = (type: string) => (): Event | undefined => events.findLast((event) => event.type === type);
+    await expect.poll(last("commit")).toMatchObject({ id: expect.any(String), events: [{ after: { a: 7 } }] });
+    await expect.poll(last("result")).toMatchObject({ result: { values: [[1]] } });
+    expect(events.filter(({ type, id }) => type === "result" && id !== undefined)).toEqual([]);
+    expect(JSON.parse((await ask(node, "/console/session")).text)).toMatchObject({
+      login: "none",
+      recording_changes: true,
     });
+  });
 
-  if (isFullTier)
-    test.each([1, 2, 3])("node %i rejects browser requests with a foreign Origin or Host header", async (number) => {
-      const node = shared.cluster.node(number);
-      const headers = { "content-type": "text/plain", origin: "https://evil.example" };
-      expect((await ask(node, "/db/execute", { method: "POST", headers, body: "DROP TABLE t" })).status).toBe(403);
-      // `fetch` can't set `Host`.
-      const browser = { host: "evil.example", "user-agent": "Mozilla/5.0", connection: "keep-alive" };
-      for (const [path, statusCode] of [
-        ["/db/query?q=SELECT+1", 403],
-        ["/console/session", 403],
-        ["/readyz", 200],
-      ] as const) {
-        const rebound = get(node.url + path, { headers: browser, agent: false });
-        expect(await once(rebound, "response")).toMatchObject([{ statusCode }]);
-        rebound.destroy();
-      }
-      expect((await ask(node, "/readyz", { method: "HEAD" })).status).toBe(200);
+  test.each([1, 2, 3])("node %i rejects browser requests with a foreign Origin or Host header", async (number) => {
+    const node = shared.cluster.node(number);
+    const headers = { "content-type": "text/plain", origin: "https://evil.example" };
+    expect((await ask(node, "/db/execute", { method: "POST", headers, body: "DROP TABLE t" })).status).toBe(403);
+    // `fetch` can't set `Host`.
+    const browser = { host: "evil.example", "user-agent": "Mozilla/5.0", connection: "keep-alive" };
+    for (const [path, statusCode] of [
+      ["/db/query?q=SELECT+1", 403],
+      ["/console/session", 403],
+      ["/readyz", 200],
+    ] as const) {
+      const rebound = get(node.url + path, { headers: browser, agent: false });
+      expect(await once(rebound, "response")).toMatchObject([{ statusCode }]);
+      rebound.destroy();
+    }
+    expect((await ask(node, "/readyz", { method: "HEAD" })).status).toBe(200);
+  });
+
+  test("/cluster reports the leader's death, and the other nodes allow CORS requests from its console", async () => {
+    const [leader, node] = [await shared.cluster.leader(), await shared.cluster.follower()];
+    const { nodes } = JSON.parse((await ask(leader, "/cluster")).text);
+    expect(nodes.map(({ id, role }: Event) => [id, role])).toEqual(
+      shared.cluster.nodes.map((one) => [one.id, one === leader ? "leader" : "follower"]),
+    );
+    expect(nodes.find(({ id }: Event) => id === leader.id)).toMatchObject({
+      api_url: `http://${leader.httpAddress}`,
+      lag: 0,
+      pid: expect.any(Number),
     });
+    // The nodes share one clock, so only the time of the call, less than 900 ms, can show as an offset.
+    for (const { clock_offset_ms } of nodes) expect(Math.abs(clock_offset_ms ?? Number.NaN)).toBeLessThan(900);
+    expect(nodes.reduce((sum: number, { writes }: Event) => sum + Number(writes), 0)).toBeGreaterThanOrEqual(4);
+    await leader.kill();
+    const { headers } = await fetch(`${node.url}/status`, { headers: { origin: leader.url } });
+    expect(headers.get("access-control-allow-origin")).toBe(leader.url);
 
-  if (isFullTier)
-    test("/cluster reports the leader's death, and the other nodes allow CORS requests from its console", async () => {
-      const [leader, node] = [await shared.cluster.leader(), await shared.cluster.follower()];
-      const { nodes } = JSON.parse((await ask(leader, "/cluster")).text);
-      expect(nodes.map(({ id, role }: Event) => [id, role])).toEqual(
-        shared.cluster.nodes.map((one) => [one.id, one === leader ? "leader" : "follower"]),
-      );
-      expect(nodes.find(({ id }: Event) => id === leader.id)).toMatchObject({
-        api_url: `http://${leader.httpAddress}`,
-        lag: 0,
-        pid: expect.any(Number),
-      });
-      // The nodes share one clock, so only the time of the call, less than 900 ms, can show as an offset.
-      for (const { clock_offset_ms } of nodes) expect(Math.abs(clock_offset_ms ?? Number.NaN)).toBeLessThan(900);
-      expect(nodes.reduce((sum: number, { writes }: Event) => sum + Number(writes), 0)).toBeGreaterThanOrEqual(4);
-      await leader.kill();
-      const { headers } = await fetch(`${node.url}/status`, { headers: { origin: leader.url } });
-      expect(headers.get("access-control-allow-origin")).toBe(leader.url);
-
-      const reports = await follow(`${node.url}/cluster`);
-      const has = (type: string, id: string) => expect.arrayContaining([expect.objectContaining({ type, node: id })]);
-      const next = await shared.cluster.leader();
-      await expect.poll(() => reports.at(-1)).toMatchObject({ leader: next.id, events: has("leader", next.id) });
-      expect(reports.at(-1)).toMatchObject({ events: has("unreachable", leader.id) });
-      await leader.start();
-      await expect.poll(() => reports.at(-1)).toMatchObject({ events: has("reachable", leader.id) });
-    });
+    const reports = await follow(`${node.url}/cluster`);
+    const has = (type: string, id: string) => expect.arrayContaining([expect.objectContaining({ type, node: id })]);
+    const next = await shared.cluster.leader();
+    await expect.poll(() => reports.at(-1)).toMatchObject({ leader: next.id, events: has("leader", next.id) });
+    expect(reports.at(-1)).toMatchObject({ events: has("unreachable", leader.id) });
+    await leader.start();
+    await expect.poll(() => reports.at(-1)).toMatchObject({ events: has("reachable", leader.id) });
+  });
 });
 
 test("a console login exchanges a password or a token for a session cookie, and logout invalidates it", async () => {

@@ -16,7 +16,6 @@ import {
 import { freePort } from "../../support/free-port.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
-import { isFullTier } from "../../support/tier.ts";
 import { DnsServer } from "./dns-server.ts";
 
 /** Prefix of a command that asks this name server only. */
@@ -113,49 +112,48 @@ describe("automatic node discovery, through a registered leader", () => {
 
 const canUnshare = spawnSync("unshare", ["--mount", "true"]).status === 0;
 
-if (isFullTier)
-  describe.runIf(canUnshare)("discovery through a DNS server", () => {
-    test("nodes bootstrap a cluster from DNS SRV records, and a later node joins through them", async ({ skip }) => {
-      const dns = await DnsServer.start("127.53.0.1");
-      if (dns === null) return skip("the port of name servers is taken");
-      onTestFinished(() => dns.close());
-      const flags = ["-disco-mode", "dns-srv", "-disco-config", '{"name":"quolite","service":"raft"}'];
-      const cluster = await idleCluster([...threeNodes, "deno"], [...flags, "-bootstrap-expect", "3"], asking(dns));
-      const [first, second, third, fourth] = cluster.nodes;
-      if (first === undefined || second === undefined || third === undefined || fourth === undefined) throw new Error();
-      dns.hosts.set("host.quolite.test", ["127.0.0.1"]);
-      const list = (...nodes: readonly (typeof first)[]): void => {
-        const records = nodes.map(({ ports }) => ({ port: ports.raft, target: "host.quolite.test" }));
-        dns.services.set("_raft._tcp.quolite.test", records);
-      };
-      // The first nodes start before the records are there.
-      const started = [first, second, third].map((node) => node.start());
-      await new Promise((resolve) => setTimeout(resolve, 1_000));
-      list(first, second, third);
-      await Promise.all(started);
-      await expectMembers(first, ["n1", "n2", "n3"]);
-      const { text } = await ask(first, "/status?key=disco");
-      expect(JSON.parse(text)).toMatchObject({
-        mode: "dns-srv",
-        name: "quolite",
-        service: "raft",
-        "dns_name:": "_raft._tcp.quolite.",
-        last_addresses: [first, second, third].map(({ ports }) => `127.0.0.1:${ports.raft}`).sort(),
-      });
-      await write(first, "CREATE TABLE foo(id INTEGER PRIMARY KEY)");
-
-      // Without the DNS records the cluster keeps working, and a restarted node rejoins.
-      dns.services.clear();
-      await second.stop();
-      await second.start();
-      await write(second, "INSERT INTO foo VALUES(1)");
-
-      list(third, fourth);
-      await fourth.start();
-      await expectMembers(fourth, ["n1", "n2", "n3", "n4"]);
-      await eventually(async () => expect(await numberOf(fourth, "SELECT count(*) FROM foo", "?level=none")).toBe(1));
+describe.runIf(canUnshare)("discovery through a DNS server", () => {
+  test("nodes bootstrap a cluster from DNS SRV records, and a later node joins through them", async ({ skip }) => {
+    const dns = await DnsServer.start("127.53.0.1");
+    if (dns === null) return skip("the port of name servers is taken");
+    onTestFinished(() => dns.close());
+    const flags = ["-disco-mode", "dns-srv", "-disco-config", '{"name":"quolite","service":"raft"}'];
+    const cluster = await idleCluster([...threeNodes, "deno"], [...flags, "-bootstrap-expect", "3"], asking(dns));
+    const [first, second, third, fourth] = cluster.nodes;
+    if (first === undefined || second === undefined || third === undefined || fourth === undefined) throw new Error();
+    dns.hosts.set("host.quolite.test", ["127.0.0.1"]);
+    const list = (...nodes: readonly (typeof first)[]): void => {
+      const records = nodes.map(({ ports }) => ({ port: ports.raft, target: "host.quolite.test" }));
+      dns.services.set("_raft._tcp.quolite.test", records);
+    };
+    // The first nodes start before the records are there.
+    const started = [first, second, third].map((node) => node.start());
+    await new Promise((resolve) => setTimeout(resolve, 1_000));
+    list(first, second, third);
+    await Promise.all(started);
+    await expectMembers(first, ["n1", "n2", "n3"]);
+    const { text } = await ask(first, "/status?key=disco");
+    expect(JSON.parse(text)).toMatchObject({
+      mode: "dns-srv",
+      name: "quolite",
+      service: "raft",
+      "dns_name:": "_raft._tcp.quolite.",
+      last_addresses: [first, second, third].map(({ ports }) => `127.0.0.1:${ports.raft}`).sort(),
     });
+    await write(first, "CREATE TABLE foo(id INTEGER PRIMARY KEY)");
+
+    // Without the DNS records the cluster keeps working, and a restarted node rejoins.
+    dns.services.clear();
+    await second.stop();
+    await second.start();
+    await write(second, "INSERT INTO foo VALUES(1)");
+
+    list(third, fourth);
+    await fourth.start();
+    await expectMembers(fourth, ["n1", "n2", "n3", "n4"]);
+    await eventually(async () => expect(await numberOf(fourth, "SELECT count(*) FROM foo", "?level=none")).toBe(1));
   });
+});
 
 test("RQLITE_DISCO_DNS_HOSTS replaces the DNS lookup for discovery", async () => {
   const cluster = await idleCluster(threeNodes, ["-disco-mode", "dns", "-bootstrap-expect", "3"]);

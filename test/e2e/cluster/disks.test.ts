@@ -17,7 +17,6 @@ import { MemberProcess } from "../../support/cluster-process.ts";
 import { delayingSyncs, hangSyncs } from "../../support/hung-disk.ts";
 import { raftTimeouts } from "../../support/raft-timeouts.ts";
 import { SmallDisk } from "../../support/small-disk.ts";
-import { isFullTier } from "../../support/tier.ts";
 
 /** A busy machine causes no elections with these, and they don't prolong a leader's wait for its disk. */
 const steady = raftTimeouts("5s");
@@ -67,52 +66,48 @@ test("a leader whose disk hangs is replaced, reports the stall in /readyz, and c
   expect(await readiness(leader)).toBe("200 [+]db ok");
 });
 
-if (isFullTier)
-  test("a leader is replaced if its disk hangs before a large write could be replicated", async ({ skip }) => {
-    const { cluster, leader, follower } = await clusterWithTable();
-    await hang(leader, skip);
-    await write(follower, "INSERT INTO foo VALUES(randomblob(9000000))");
-    expect(await cluster.leader()).not.toBe(leader);
-  });
+test("a leader is replaced if its disk hangs before a large write could be replicated", async ({ skip }) => {
+  const { cluster, leader, follower } = await clusterWithTable();
+  await hang(leader, skip);
+  await write(follower, "INSERT INTO foo VALUES(randomblob(9000000))");
+  expect(await cluster.leader()).not.toBe(leader);
+});
 
-if (isFullTier)
-  test("a leadership transfer does not wait for the leader's hung disk", async ({ skip }) => {
-    const { cluster, leader, follower } = await clusterWithTable();
-    await hang(leader, skip);
-    const writing = write(follower, insert);
-    await eventually(async () => expect(await metric(leader, "quolite_writer_busy_seconds")).toBeGreaterThan(0));
-    expect(await giveUpLeadership(follower, JSON.stringify({ id: follower.id }))).toMatchObject({ status: 200 });
-    expect(await cluster.leader()).toBe(follower);
-    await writing;
-  });
+test("a leadership transfer does not wait for the leader's hung disk", async ({ skip }) => {
+  const { cluster, leader, follower } = await clusterWithTable();
+  await hang(leader, skip);
+  const writing = write(follower, insert);
+  await eventually(async () => expect(await metric(leader, "quolite_writer_busy_seconds")).toBeGreaterThan(0));
+  expect(await giveUpLeadership(follower, JSON.stringify({ id: follower.id }))).toMatchObject({ status: 200 });
+  expect(await cluster.leader()).toBe(follower);
+  await writing;
+});
 
-if (isFullTier)
-  test("while all disks hang, the leader keeps its term and every node reports the stall in /readyz", async ({
-    skip,
-  }) => {
-    const { cluster, leader } = await clusterWithTable();
-    // After so many small writes, a single node would sync on its main thread.
-    for (let row = 0; row < 300; row++) await write(leader, "INSERT INTO foo VALUES(1)");
-    const term = await metric(leader, "quolite_raft_term");
-    const resumes = await Promise.all(cluster.nodes.map((node) => hang(node, skip)));
-    const writing = write(leader, "INSERT INTO foo VALUES(2)");
-    await later(12_000);
-    for (const node of cluster.nodes) expect(await readiness(node)).toMatch(stalled);
-    for (const resume of resumes) resume();
-    await writing;
-    expect(await leader.view()).toMatchObject({ state: "Leader", term });
-  });
+test("while all disks hang, the leader keeps its term and every node reports the stall in /readyz", async ({
+  skip,
+}) => {
+  const { cluster, leader } = await clusterWithTable();
+  // After so many small writes, a single node would sync on its main thread.
+  for (let row = 0; row < 300; row++) await write(leader, "INSERT INTO foo VALUES(1)");
+  const term = await metric(leader, "quolite_raft_term");
+  const resumes = await Promise.all(cluster.nodes.map((node) => hang(node, skip)));
+  const writing = write(leader, "INSERT INTO foo VALUES(2)");
+  await later(12_000);
+  for (const node of cluster.nodes) expect(await readiness(node)).toMatch(stalled);
+  for (const resume of resumes) resume();
+  await writing;
+  expect(await leader.view()).toMatchObject({ state: "Leader", term });
+});
 
-if (isFullTier)
-  test("a long-running statement causes no election, and is not reported as a hung disk", async () => {
-    const { leader } = await clusterWithTable();
-    const term = await metric(leader, "quolite_raft_term");
-    const endless = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) SELECT count(*) FROM c";
-    const running = execute(leader, [`INSERT INTO foo ${endless}`], "?db_timeout=12s");
-    await expect.poll(() => readiness(leader)).toMatch(/^503 \[\+\]writer stalled/);
-    await running;
-    expect(await leader.view()).toMatchObject({ state: "Leader", term });
-  });
+test("a long-running statement causes no election, and is not reported as a hung disk", async () => {
+  const { leader } = await clusterWithTable();
+  const term = await metric(leader, "quolite_raft_term");
+  const endless = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) SELECT count(*) FROM c";
+  const running = execute(leader, [`INSERT INTO foo ${endless}`], "?db_timeout=12s");
+  await expect.poll(() => readiness(leader)).toMatch(/^503 \[\+\]writer stalled/);
+  await running;
+  expect(await leader.view()).toMatchObject({ state: "Leader", term });
+});
 
 test("a joining read replica is not ready before its membership is on its disk", async ({ skip }) => {
   if (spawnSync("strace", ["--trace=none", "true"]).status !== 0) skip("strace can't trace a node");

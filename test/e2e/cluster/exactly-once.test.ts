@@ -15,7 +15,6 @@ import type { MemberProcess } from "../../support/cluster-process.ts";
 import { freePort } from "../../support/free-port.ts";
 import { postOf } from "../../support/node-fixture.ts";
 import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
-import { isFullTier } from "../../support/tier.ts";
 
 const table = "CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT)";
 /** Parameters of requests that wait for the next leader, also on a busy machine. */
@@ -95,61 +94,59 @@ test("writes through followers succeed exactly once while the leader is killed r
   }
 });
 
-if (isFullTier)
-  test("a leader that is paused and resumed executes no forwarded write twice", async () => {
-    const cluster = await startCluster();
-    await write(await cluster.leader(), table);
-    for (const [parameters, stillMs] of [
-      [unhurried, 4_000],
-      ["timeout=1s", 3_000],
-    ] as const) {
-      const leader = await cluster.leader();
-      const followers = await cluster.followers();
-      const writers = new Writers(followers, 8, parameters);
-      await writers.more(100);
-      leader.pause();
-      await later(stillMs);
-      leader.resume();
-      await writers.more(100);
-      await writers.end();
-      if (parameters === unhurried) expect(writers.errors).toEqual([]);
-      // Delayed messages to the old leader have arrived by now.
-      await later(500);
-      await cluster.leader();
-      for (const node of cluster.up) await expectOnce(node, writers);
-      await write(leader, "DELETE FROM foo");
-    }
-  });
-
-if (isFullTier)
-  test("large writes that are truncated from a deposed leader's log are retried on the new leader", async () => {
-    const cluster = await startCluster(threeNodes, raftTimeouts("2s"));
+test("a leader that is paused and resumed executes no forwarded write twice", async () => {
+  const cluster = await startCluster();
+  await write(await cluster.leader(), table);
+  for (const [parameters, stillMs] of [
+    [unhurried, 4_000],
+    ["timeout=1s", 3_000],
+  ] as const) {
     const leader = await cluster.leader();
     const followers = await cluster.followers();
-    await write(leader, table);
-    const sql = `INSERT INTO foo(name) VALUES('${"x".repeat(100_000)}')`;
-    for (const node of followers) node.pause();
-    const answers = [
-      fetch(`${leader.url}/db/execute?${unhurried}`, postOf([sql])),
-      fetch(
-        `${leader.url}/v2/pipeline?${unhurried}`,
-        postOf(JSON.stringify({ requests: [{ type: "execute", stmt: { sql } }] })),
-      ),
-    ].map(async (response) => (await response).text());
-    await later(500);
+    const writers = new Writers(followers, 8, parameters);
+    await writers.more(100);
     leader.pause();
-    // Their sockets hold the entries.
-    await Promise.all(followers.map((node) => node.kill()));
-    await Promise.all(followers.map((node) => node.start()));
-    // The old leader learns the fate of its entries once others are committed in their places.
-    for (const node of followers) await write(node, `CREATE TABLE ${node.id}(a)`);
+    await later(stillMs);
     leader.resume();
-    expect(await Promise.all(answers)).toEqual([
-      expect.stringContaining('"rows_affected":1'),
-      expect.stringContaining('"affected_row_count":1'),
-    ]);
-    expect(await numberOf(leader, "SELECT count(*) FROM foo", "?level=strong")).toBe(2);
-  });
+    await writers.more(100);
+    await writers.end();
+    if (parameters === unhurried) expect(writers.errors).toEqual([]);
+    // Delayed messages to the old leader have arrived by now.
+    await later(500);
+    await cluster.leader();
+    for (const node of cluster.up) await expectOnce(node, writers);
+    await write(leader, "DELETE FROM foo");
+  }
+});
+
+test("large writes that are truncated from a deposed leader's log are retried on the new leader", async () => {
+  const cluster = await startCluster(threeNodes, raftTimeouts("2s"));
+  const leader = await cluster.leader();
+  const followers = await cluster.followers();
+  await write(leader, table);
+  const sql = `INSERT INTO foo(name) VALUES('${"x".repeat(100_000)}')`;
+  for (const node of followers) node.pause();
+  const answers = [
+    fetch(`${leader.url}/db/execute?${unhurried}`, postOf([sql])),
+    fetch(
+      `${leader.url}/v2/pipeline?${unhurried}`,
+      postOf(JSON.stringify({ requests: [{ type: "execute", stmt: { sql } }] })),
+    ),
+  ].map(async (response) => (await response).text());
+  await later(500);
+  leader.pause();
+  // Their sockets hold the entries.
+  await Promise.all(followers.map((node) => node.kill()));
+  await Promise.all(followers.map((node) => node.start()));
+  // The old leader learns the fate of its entries once others are committed in their places.
+  for (const node of followers) await write(node, `CREATE TABLE ${node.id}(a)`);
+  leader.resume();
+  expect(await Promise.all(answers)).toEqual([
+    expect.stringContaining('"rows_affected":1'),
+    expect.stringContaining('"affected_row_count":1'),
+  ]);
+  expect(await numberOf(leader, "SELECT count(*) FROM foo", "?level=strong")).toBe(2);
+});
 
 /** A proxy in front of a node's port, whose connections can be cut. */
 class CutRoad {
@@ -193,30 +190,29 @@ class CutRoad {
   }
 }
 
-if (isFullTier)
-  test("dropped connections between nodes neither lose nor duplicate a forwarded write", async () => {
-    const cluster = await idleCluster([]);
-    const roads: CutRoad[] = [];
-    for (let nth = 0; nth < 3; nth++) {
-      const road = await CutRoad.open();
-      const node = await cluster.add("bun", [...longRaftTimeouts, "-raft-adv-addr", `localhost:${road.port}`]);
-      road.targetPort = node.ports.raft;
-      roads.push(road);
-    }
-    await cluster.formUp();
-    const leader = await cluster.leader();
-    await write(leader, table);
-    const writers = new Writers(await cluster.followers(), 8, unhurried);
-    const road = roads[cluster.nodes.indexOf(leader)];
-    for (let cuts = 0; cuts < 15; cuts++) {
-      await writers.more(20);
-      road?.cut();
-    }
-    await writers.end();
-    expect(writers.errors).toEqual([]);
-    for (const node of cluster.nodes) await expectOnce(node, writers);
-    expect(await numberOf(leader, "SELECT count(*) FROM foo", "?level=strong")).toBe(writers.done);
-  });
+test("dropped connections between nodes neither lose nor duplicate a forwarded write", async () => {
+  const cluster = await idleCluster([]);
+  const roads: CutRoad[] = [];
+  for (let nth = 0; nth < 3; nth++) {
+    const road = await CutRoad.open();
+    const node = await cluster.add("bun", [...longRaftTimeouts, "-raft-adv-addr", `localhost:${road.port}`]);
+    road.targetPort = node.ports.raft;
+    roads.push(road);
+  }
+  await cluster.formUp();
+  const leader = await cluster.leader();
+  await write(leader, table);
+  const writers = new Writers(await cluster.followers(), 8, unhurried);
+  const road = roads[cluster.nodes.indexOf(leader)];
+  for (let cuts = 0; cuts < 15; cuts++) {
+    await writers.more(20);
+    road?.cut();
+  }
+  await writers.end();
+  expect(writers.errors).toEqual([]);
+  for (const node of cluster.nodes) await expectOnce(node, writers);
+  expect(await numberOf(leader, "SELECT count(*) FROM foo", "?level=strong")).toBe(writers.done);
+});
 
 test("a write guarded by the application's own unique key can be resent to any node after the leader dies", async () => {
   const cluster = await startCluster(threeNodes, longRaftTimeouts);

@@ -2,7 +2,6 @@ import { describe, expect, test } from "vitest";
 import { eventually, numberOf, sharedCluster, threeNodes } from "../../support/cluster-fixture.ts";
 import { failoverGap, type Gap, type LeaderEnd, prepareFailover } from "../../support/failover-gap.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
-import { isFullTier } from "../../support/tier.ts";
 
 const runs = 3;
 /** Half of the timeout after which followers would detect the failure from missing heartbeats. */
@@ -38,11 +37,10 @@ describe("leader failover under write load", () => {
     expect(rows).toBeLessThanOrEqual(written + failed);
   });
 
-  if (isFullTier)
-    test("a graceful leader shutdown fails no write through the followers, and needs no election timeout", async () => {
-      const found = await gaps("stop");
-      expect(found.flatMap(({ failures }) => failures)).toEqual([]);
-      // Below 100 ms on an idle machine.
-      expect(Math.min(...found.map(({ gapMs }) => gapMs))).toBeLessThan(gapMsMax);
-    });
+  test("a graceful leader shutdown fails no write through the followers, and needs no election timeout", async () => {
+    const found = await gaps("stop");
+    expect(found.flatMap(({ failures }) => failures)).toEqual([]);
+    // Below 100 ms on an idle machine.
+    expect(Math.min(...found.map(({ gapMs }) => gapMs))).toBeLessThan(gapMsMax);
+  });
 });

@@ -18,7 +18,6 @@ import {
 import { MemberProcess } from "../../support/cluster-process.ts";
 import { freePort } from "../../support/free-port.ts";
 import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
-import { isFullTier } from "../../support/tier.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
@@ -63,191 +62,187 @@ describe("forming a cluster", () => {
   });
 });
 
-if (isFullTier)
-  describe("growing a cluster", () => {
-    const shared = sharedCluster(["node", "bun"]);
+describe("growing a cluster", () => {
+  const shared = sharedCluster(["node", "bun"]);
 
-    test("a new node can join through a follower", async () => {
-      const { cluster } = shared;
-      const follower = await cluster.follower();
-      await write(await cluster.leader(), table, insert);
-      const third = await cluster.add("bun");
-      await third.start(["-join", follower.raftAddress]);
-      await expectSame(cluster, ["n1", "n2", "n3"]);
-      await write(third, insert);
-    });
+  test("a new node can join through a follower", async () => {
+    const { cluster } = shared;
+    const follower = await cluster.follower();
+    await write(await cluster.leader(), table, insert);
+    const third = await cluster.add("bun");
+    await third.start(["-join", follower.raftAddress]);
+    await expectSame(cluster, ["n1", "n2", "n3"]);
+    await write(third, insert);
+  });
 
-    test("restarting a member with -join leaves the membership unchanged", async () => {
-      const { cluster } = shared;
-      const [first, second] = [cluster.node(1), cluster.node(2)];
-      for (let time = 0; time < 2; time++) {
-        expect(await second.stop()).toBe(0);
-        await second.start(["-join", first.raftAddress]);
-        await eventually(() => expect(second.server.output).toMatch(/successfully joined cluster at/));
-      }
-      await expectSame(cluster, ["n1", "n2", "n3"]);
-    });
+  test("restarting a member with -join leaves the membership unchanged", async () => {
+    const { cluster } = shared;
+    const [first, second] = [cluster.node(1), cluster.node(2)];
+    for (let time = 0; time < 2; time++) {
+      expect(await second.stop()).toBe(0);
+      await second.start(["-join", first.raftAddress]);
+      await eventually(() => expect(second.server.output).toMatch(/successfully joined cluster at/));
+    }
+    await expectSame(cluster, ["n1", "n2", "n3"]);
+  });
 
-    test("-join skips addresses where no node is listening", async () => {
-      const { cluster } = shared;
-      const fourth = await cluster.add("bun");
-      const leader = await cluster.leader();
-      await fourth.start(["-join", `localhost:${await freePort()},${leader.raftAddress}`]);
-      await expectSame(cluster, ["n1", "n2", "n3", "n4"]);
-    });
+  test("-join skips addresses where no node is listening", async () => {
+    const { cluster } = shared;
+    const fourth = await cluster.add("bun");
+    const leader = await cluster.leader();
+    await fourth.start(["-join", `localhost:${await freePort()},${leader.raftAddress}`]);
+    await expectSame(cluster, ["n1", "n2", "n3", "n4"]);
+  });
 
-    test("a member that restarts at a new address updates that address on every node", async () => {
-      const { cluster } = shared;
-      const second = cluster.node(2);
-      await second.stop();
-      const leader = await cluster.leader();
-      second.ports = { http: await freePort(), raft: await freePort() };
-      const counted = async (): Promise<readonly [number, number]> => {
-        const { num_joins: joins, num_removed_before_joins: removed } = JSON.parse(
-          (await ask(leader, "/debug/vars")).text,
-        ).store;
-        return [joins, removed];
-      };
-      const [joins, removed] = await counted();
-      await second.start(["-join", leader.raftAddress]);
-      await expectSame(cluster, ["n1", "n2", "n3", "n4"]);
-      expect(await counted()).toEqual([joins + 1, removed + 1]);
-      for (const node of cluster.nodes)
-        await eventually(async () => {
-          const moved = (await node.view())?.members.find(({ id }) => id === "n2");
-          expect(moved?.addr).toBe(second.raftAddress);
-        });
-      // A changed HTTP address needs no `-join`.
-      await second.stop();
-      second.ports = { ...second.ports, http: await freePort() };
-      await second.start();
-      // `/nodes` waits only a moment for each member.
+  test("a member that restarts at a new address updates that address on every node", async () => {
+    const { cluster } = shared;
+    const second = cluster.node(2);
+    await second.stop();
+    const leader = await cluster.leader();
+    second.ports = { http: await freePort(), raft: await freePort() };
+    const counted = async (): Promise<readonly [number, number]> => {
+      const { num_joins: joins, num_removed_before_joins: removed } = JSON.parse(
+        (await ask(leader, "/debug/vars")).text,
+      ).store;
+      return [joins, removed];
+    };
+    const [joins, removed] = await counted();
+    await second.start(["-join", leader.raftAddress]);
+    await expectSame(cluster, ["n1", "n2", "n3", "n4"]);
+    expect(await counted()).toEqual([joins + 1, removed + 1]);
+    for (const node of cluster.nodes)
       await eventually(async () => {
-        const { n2 } = JSON.parse((await ask(await cluster.leader(), "/nodes")).text);
-        expect(n2).toMatchObject({ api_addr: `http://${second.httpAddress}`, reachable: true });
+        const moved = (await node.view())?.members.find(({ id }) => id === "n2");
+        expect(moved?.addr).toBe(second.raftAddress);
       });
+    // A changed HTTP address needs no `-join`.
+    await second.stop();
+    second.ports = { ...second.ports, http: await freePort() };
+    await second.start();
+    // `/nodes` waits only a moment for each member.
+    await eventually(async () => {
+      const { n2 } = JSON.parse((await ask(await cluster.leader(), "/nodes")).text);
+      expect(n2).toMatchObject({ api_addr: `http://${second.httpAddress}`, reachable: true });
     });
+  });
 
-    test.each([
-      ["bootstrapped the cluster alone", []],
-      ["bootstrapped with -bootstrap-expect 1", ["-bootstrap-expect", "1"]],
-      ["is the last node of a larger cluster", ["shrunk"]],
-    ])(
-      "the only member of a cluster can change its address and accept joins if it %s",
-      async (_, [flag, ...values]) => {
-        const cluster = await idleCluster(["node", "bun"]);
-        const [first, second] = [cluster.node(1), cluster.node(2)];
-        const founding = (): readonly string[] =>
-          flag === "-bootstrap-expect" ? [flag, ...values, "-join", first.raftAddress] : [];
-        await first.start(founding());
-        if (flag === "shrunk") {
-          await second.start(["-join", first.raftAddress, "-raft-cluster-remove-shutdown"]);
-          await second.stop();
-          second.wipe();
-        }
-        await first.stop();
-        first.ports = { http: await freePort(), raft: await freePort() };
-        await first.start(founding());
-        expect((await first.view())?.members).toMatchObject([{ id: "n1", addr: first.raftAddress }]);
-        await second.start(["-join", first.raftAddress]);
-        await expectMembers(second, ["n1", "n2"]);
-        await write(second, "CREATE TABLE foo(id)");
-      },
-    );
+  test.each([
+    ["bootstrapped the cluster alone", []],
+    ["bootstrapped with -bootstrap-expect 1", ["-bootstrap-expect", "1"]],
+    ["is the last node of a larger cluster", ["shrunk"]],
+  ])("the only member of a cluster can change its address and accept joins if it %s", async (_, [flag, ...values]) => {
+    const cluster = await idleCluster(["node", "bun"]);
+    const [first, second] = [cluster.node(1), cluster.node(2)];
+    const founding = (): readonly string[] =>
+      flag === "-bootstrap-expect" ? [flag, ...values, "-join", first.raftAddress] : [];
+    await first.start(founding());
+    if (flag === "shrunk") {
+      await second.start(["-join", first.raftAddress, "-raft-cluster-remove-shutdown"]);
+      await second.stop();
+      second.wipe();
+    }
+    await first.stop();
+    first.ports = { http: await freePort(), raft: await freePort() };
+    await first.start(founding());
+    expect((await first.view())?.members).toMatchObject([{ id: "n1", addr: first.raftAddress }]);
+    await second.start(["-join", first.raftAddress]);
+    await expectMembers(second, ["n1", "n2"]);
+    await write(second, "CREATE TABLE foo(id)");
+  });
 
-    test("a read replica that was down finds the only voter at its new address", async () => {
-      const cluster = await idleCluster(["node", "bun"]);
-      const [voter, replica] = [cluster.node(1), cluster.node(2)];
-      await voter.start();
-      await replica.start(["-raft-non-voter", "-join", voter.raftAddress]);
-      await Promise.all([replica.stop(), voter.stop()]);
-      voter.ports = { http: await freePort(), raft: await freePort() };
-      await voter.start();
-      await write(voter, table, insert);
-      await replica.start(["-raft-non-voter"]);
-      await expectSame(cluster, ["n1", "n2?"]);
-    });
+  test("a read replica that was down finds the only voter at its new address", async () => {
+    const cluster = await idleCluster(["node", "bun"]);
+    const [voter, replica] = [cluster.node(1), cluster.node(2)];
+    await voter.start();
+    await replica.start(["-raft-non-voter", "-join", voter.raftAddress]);
+    await Promise.all([replica.stop(), voter.stop()]);
+    voter.ports = { http: await freePort(), raft: await freePort() };
+    await voter.start();
+    await write(voter, table, insert);
+    await replica.start(["-raft-non-voter"]);
+    await expectSame(cluster, ["n1", "n2?"]);
+  });
 
-    test("a two-node cluster recovers after one or both nodes change their addresses", async () => {
-      const cluster = await startCluster(["node", "bun"]);
-      await write(await cluster.leader(), table, insert);
-      const move = async (...moved: readonly MemberProcess[]): Promise<void> => {
-        await Promise.all(moved.map((node) => node.stop()));
-        for (const node of moved) node.ports = { http: await freePort(), raft: await freePort() };
-        await Promise.all(
-          moved.map((node) => {
-            const others = cluster.nodes.filter((other) => other !== node).map(({ raftAddress }) => raftAddress);
-            return node.start(["-join", others.join(",")]);
-          }),
-        );
-        await write(await cluster.leader(), insert);
-        const addresses = cluster.nodes.map(({ raftAddress }) => raftAddress);
-        for (const node of cluster.nodes)
-          await eventually(async () => expect((await node.view())?.members.map(({ addr }) => addr)).toEqual(addresses));
-        await expectSame(cluster, ["n1", "n2"]);
-      };
-      await move(await cluster.follower());
-      await move(await cluster.leader());
-      await move(...cluster.nodes);
-    });
-
-    test("a two-node cluster recovers if the second node moves before it learns the first node's new address", async () => {
-      const cluster = await startCluster(["node", "node"]);
-      await write(await cluster.leader(), table);
-      await Promise.all(cluster.nodes.map((node) => node.stop()));
-      const move = async (node: MemberProcess, other: MemberProcess): Promise<void> => {
-        node.ports = { http: await freePort(), raft: await freePort() };
-        const server = await node.launch(["-join", other.raftAddress, "-join-attempts", "1"]);
-        await server.ready("/readyz?noleader");
-      };
-      await move(cluster.node(1), cluster.node(2));
-      await move(cluster.node(2), cluster.node(1));
+  test("a two-node cluster recovers after one or both nodes change their addresses", async () => {
+    const cluster = await startCluster(["node", "bun"]);
+    await write(await cluster.leader(), table, insert);
+    const move = async (...moved: readonly MemberProcess[]): Promise<void> => {
+      await Promise.all(moved.map((node) => node.stop()));
+      for (const node of moved) node.ports = { http: await freePort(), raft: await freePort() };
+      await Promise.all(
+        moved.map((node) => {
+          const others = cluster.nodes.filter((other) => other !== node).map(({ raftAddress }) => raftAddress);
+          return node.start(["-join", others.join(",")]);
+        }),
+      );
+      await write(await cluster.leader(), insert);
       const addresses = cluster.nodes.map(({ raftAddress }) => raftAddress);
       for (const node of cluster.nodes)
         await eventually(async () => expect((await node.view())?.members.map(({ addr }) => addr)).toEqual(addresses));
-      await write(await cluster.leader(), insert);
       await expectSame(cluster, ["n1", "n2"]);
-    });
-
-    test("a node of a two-node cluster can return to its old address after advertising an unreachable one", async () => {
-      const cluster = await startCluster(["node", "node"]);
-      const [first, second] = [cluster.node(1), cluster.node(2)];
-      await second.stop();
-      await eventually(async () => expect((await ask(first, "/readyz")).text).toContain("leader does not exist"));
-      const { ports } = second;
-      const wrong = `localhost:${await freePort()}`;
-      second.ports = { ...ports, raft: await freePort() };
-      await second.launch(["-join", first.raftAddress, "-raft-adv-addr", wrong]);
-      await eventually(async () => expect(first.server.output).toContain(`can't reach node n2 at ${wrong}`));
-      await second.kill();
-      second.ports = ports;
-      await second.start(["-join", first.raftAddress]);
-      await write(await cluster.leader(), table);
-      await expectSame(cluster, ["n1", "n2"]);
-    });
-
-    test("a node that joins with a new ID replaces the member that had its address", async () => {
-      const { cluster } = shared;
-      const third = cluster.node(3);
-      await third.stop();
-      third.wipe();
-      const leader = await cluster.leader();
-      const renamed = await cluster.add("bun");
-      renamed.ports = third.ports;
-      await renamed.start(["-join", leader.raftAddress]);
-      await expectSame(cluster, ["n1", "n2", "n4", "n5"]);
-    });
-
-    test("a node refuses to start if -node-id differs from the ID in its data directory", async () => {
-      const { cluster } = shared;
-      const fourth = cluster.node(4);
-      await fourth.stop();
-      const { code, output } = await refusedStart(fourth, ["-node-id", "other"]);
-      expect(output).toMatch(/node ID is other, but this data directory belongs to node n4: use -node-id n4/);
-      expect(code).toBe(1);
-      await fourth.start();
-    });
+    };
+    await move(await cluster.follower());
+    await move(await cluster.leader());
+    await move(...cluster.nodes);
   });
+
+  test("a two-node cluster recovers if the second node moves before it learns the first node's new address", async () => {
+    const cluster = await startCluster(["node", "node"]);
+    await write(await cluster.leader(), table);
+    await Promise.all(cluster.nodes.map((node) => node.stop()));
+    const move = async (node: MemberProcess, other: MemberProcess): Promise<void> => {
+      node.ports = { http: await freePort(), raft: await freePort() };
+      const server = await node.launch(["-join", other.raftAddress, "-join-attempts", "1"]);
+      await server.ready("/readyz?noleader");
+    };
+    await move(cluster.node(1), cluster.node(2));
+    await move(cluster.node(2), cluster.node(1));
+    const addresses = cluster.nodes.map(({ raftAddress }) => raftAddress);
+    for (const node of cluster.nodes)
+      await eventually(async () => expect((await node.view())?.members.map(({ addr }) => addr)).toEqual(addresses));
+    await write(await cluster.leader(), insert);
+    await expectSame(cluster, ["n1", "n2"]);
+  });
+
+  test("a node of a two-node cluster can return to its old address after advertising an unreachable one", async () => {
+    const cluster = await startCluster(["node", "node"]);
+    const [first, second] = [cluster.node(1), cluster.node(2)];
+    await second.stop();
+    await eventually(async () => expect((await ask(first, "/readyz")).text).toContain("leader does not exist"));
+    const { ports } = second;
+    const wrong = `localhost:${await freePort()}`;
+    second.ports = { ...ports, raft: await freePort() };
+    await second.launch(["-join", first.raftAddress, "-raft-adv-addr", wrong]);
+    await eventually(async () => expect(first.server.output).toContain(`can't reach node n2 at ${wrong}`));
+    await second.kill();
+    second.ports = ports;
+    await second.start(["-join", first.raftAddress]);
+    await write(await cluster.leader(), table);
+    await expectSame(cluster, ["n1", "n2"]);
+  });
+
+  test("a node that joins with a new ID replaces the member that had its address", async () => {
+    const { cluster } = shared;
+    const third = cluster.node(3);
+    await third.stop();
+    third.wipe();
+    const leader = await cluster.leader();
+    const renamed = await cluster.add("bun");
+    renamed.ports = third.ports;
+    await renamed.start(["-join", leader.raftAddress]);
+    await expectSame(cluster, ["n1", "n2", "n4", "n5"]);
+  });
+
+  test("a node refuses to start if -node-id differs from the ID in its data directory", async () => {
+    const { cluster } = shared;
+    const fourth = cluster.node(4);
+    await fourth.stop();
+    const { code, output } = await refusedStart(fourth, ["-node-id", "other"]);
+    expect(output).toMatch(/node ID is other, but this data directory belongs to node n4: use -node-id n4/);
+    expect(code).toBe(1);
+    await fourth.start();
+  });
+});
 
 describe("rejected joins", () => {
   const shared = sharedCluster(["node", "bun"]);
@@ -384,23 +379,22 @@ test("a joining node reports a leader only once it is ready", async () => {
   await started;
 });
 
-if (isFullTier)
-  test("a leader that crashed while removing itself stays up after a failed join, so that its peer can be elected", async () => {
-    const cluster = await startCluster(["node", "node"], longRaftTimeouts);
-    const [other, leaver] = [cluster.node(1), cluster.node(2)];
-    await handOver(cluster, leaver);
-    await write(leaver, table, insert);
-    await other.kill();
-    const removal = ask(leaver, "/remove", { method: "DELETE", body: '{"id":"n2"}' }).catch(() => null);
-    await eventually(async () => expect((await leaver.view())?.members).toHaveLength(1));
-    // The status shows the entry before it is on the disk.
-    await later(300);
-    await leaver.kill();
-    await removal;
+test("a leader that crashed while removing itself stays up after a failed join, so that its peer can be elected", async () => {
+  const cluster = await startCluster(["node", "node"], longRaftTimeouts);
+  const [other, leaver] = [cluster.node(1), cluster.node(2)];
+  await handOver(cluster, leaver);
+  await write(leaver, table, insert);
+  await other.kill();
+  const removal = ask(leaver, "/remove", { method: "DELETE", body: '{"id":"n2"}' }).catch(() => null);
+  await eventually(async () => expect((await leaver.view())?.members).toHaveLength(1));
+  // The status shows the entry before it is on the disk.
+  await later(300);
+  await leaver.kill();
+  await removal;
 
-    await leaver.launch([...raftTimeouts("1s"), "-join", other.raftAddress, "-join-attempts", "1"]);
-    await eventually(() => expect(leaver.server.output).toMatch(/may need its vote|clustering failure/));
-    expect(leaver.server.output).not.toContain("clustering failure");
-    await other.start(raftTimeouts("1s"));
-    await eventually(async () => expect(await numberOf(other, "SELECT count(*) FROM foo", "?level=strong")).toBe(1));
-  });
+  await leaver.launch([...raftTimeouts("1s"), "-join", other.raftAddress, "-join-attempts", "1"]);
+  await eventually(() => expect(leaver.server.output).toMatch(/may need its vote|clustering failure/));
+  expect(leaver.server.output).not.toContain("clustering failure");
+  await other.start(raftTimeouts("1s"));
+  await eventually(async () => expect(await numberOf(other, "SELECT count(*) FROM foo", "?level=strong")).toBe(1));
+});

@@ -14,7 +14,6 @@ import {
 } from "../../support/cluster-fixture.ts";
 import { postOf } from "../../support/node-fixture.ts";
 import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
-import { isFullTier } from "../../support/tier.ts";
 import { fileWithNull } from "../node/application-files.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
@@ -63,83 +62,77 @@ describe("requests that need the leader", () => {
     expect((await query(follower, "SELECT CAST(x'ff' AS TEXT)")).status).toBe(200);
   });
 
-  if (isFullTier)
-    test("with ?redirect, a follower responds with 301 and the leader's URL instead of forwarding", async () => {
-      const { cluster } = shared;
-      const leader = await cluster.leader();
-      const follower = await cluster.follower();
-      const before = await numberOf(leader, count);
-      const { status, text, location } = await execute(follower, [insert], "?redirect&timings");
-      expect([status, text, location]).toEqual([301, "", `http://${leader.httpAddress}/db/execute?redirect&timings`]);
-      expect(await numberOf(leader, count)).toBe(before);
-      expect((await query(follower, count, "?redirect&level=strong")).status).toBe(301);
-      // A read that needs no leader is served locally.
-      expect((await query(follower, count, "?redirect&level=none")).servedBy).toBe(follower.httpAddress);
-      expect((await ask(follower, "/db/backup?redirect")).location).toBe(
-        `http://${leader.httpAddress}/db/backup?redirect`,
-      );
-      const removal = { method: "DELETE", body: `{"id":"n9"}` };
-      expect((await ask(follower, "/remove?redirect", removal)).location).toBe(
-        `http://${leader.httpAddress}/remove?redirect`,
-      );
-      expect((await execute(leader, [insert], "?redirect")).status).toBe(200);
-    });
+  test("with ?redirect, a follower responds with 301 and the leader's URL instead of forwarding", async () => {
+    const { cluster } = shared;
+    const leader = await cluster.leader();
+    const follower = await cluster.follower();
+    const before = await numberOf(leader, count);
+    const { status, text, location } = await execute(follower, [insert], "?redirect&timings");
+    expect([status, text, location]).toEqual([301, "", `http://${leader.httpAddress}/db/execute?redirect&timings`]);
+    expect(await numberOf(leader, count)).toBe(before);
+    expect((await query(follower, count, "?redirect&level=strong")).status).toBe(301);
+    // A read that needs no leader is served locally.
+    expect((await query(follower, count, "?redirect&level=none")).servedBy).toBe(follower.httpAddress);
+    expect((await ask(follower, "/db/backup?redirect")).location).toBe(
+      `http://${leader.httpAddress}/db/backup?redirect`,
+    );
+    const removal = { method: "DELETE", body: `{"id":"n9"}` };
+    expect((await ask(follower, "/remove?redirect", removal)).location).toBe(
+      `http://${leader.httpAddress}/remove?redirect`,
+    );
+    expect((await execute(leader, [insert], "?redirect")).status).toBe(200);
+  });
 
-  if (isFullTier)
-    test("a follower forwards backups and loads to the leader, and relays its warnings and errors", async () => {
-      const { cluster } = shared;
-      const leader = await cluster.leader();
-      const [follower, other] = await cluster.followers();
-      if (follower === undefined || other === undefined) throw new Error("three nodes");
-      const fetchBackup = async (url: string): Promise<Uint8Array<ArrayBuffer>> =>
-        new Uint8Array(await (await fetch(url)).arrayBuffer());
-      const backup = await fetchBackup(`${follower.url}/db/backup`);
-      expect(new TextDecoder().decode(backup.subarray(0, 15))).toBe("SQLite format 3");
-      expect((await ask(follower, "/db/backup?fmt=sql")).text).toContain("INSERT INTO");
-      const rows = await numberOf(leader, count);
-      await write(follower, insert, insert);
-      const loaded = await ask(other, "/db/load", {
-        method: "POST",
-        headers: { "content-type": "application/octet-stream" },
-        body: backup,
-      });
-      expect([loaded.status, loaded.servedBy]).toEqual([200, leader.raftAddress]);
-      for (const node of cluster.nodes)
-        await eventually(async () => expect(await numberOf(node, count, "?level=none")).toBe(rows));
-      // The leader checks the file, and the follower relays its findings.
-      const file = fileWithNull();
-      const warned = await ask(other, "/db/load", { method: "POST", body: file });
-      expect([warned.status, warned.warning]).toEqual([200, "NULL value in plant.name"]);
-      const cut = await ask(other, "/db/load", { method: "POST", body: file.subarray(0, 1500) });
-      expect([cut.status, cut.text]).toEqual([
-        400,
-        expect.stringMatching(/^invalid SQLite data: the file is truncated/),
-      ]);
-      const packed = new Uint8Array(gzipSync(backup));
-      expect((await ask(other, "/db/load", { method: "POST", body: packed })).status).toBe(200);
-      expect(await numberOf(leader, count)).toBe(rows);
-      const broken = await ask(other, "/db/load", { method: "POST", body: packed.subarray(0, -20) });
-      expect([broken.status, broken.text]).toEqual([400, expect.stringMatching(/^the gzip data is damaged/)]);
-      const booted = await ask(follower, "/boot", { method: "POST", body: backup });
-      expect([booted.status, booted.text]).toEqual([503, expect.stringMatching(/^not leader: .* use \/db\/load/)]);
+  test("a follower forwards backups and loads to the leader, and relays its warnings and errors", async () => {
+    const { cluster } = shared;
+    const leader = await cluster.leader();
+    const [follower, other] = await cluster.followers();
+    if (follower === undefined || other === undefined) throw new Error("three nodes");
+    const fetchBackup = async (url: string): Promise<Uint8Array<ArrayBuffer>> =>
+      new Uint8Array(await (await fetch(url)).arrayBuffer());
+    const backup = await fetchBackup(`${follower.url}/db/backup`);
+    expect(new TextDecoder().decode(backup.subarray(0, 15))).toBe("SQLite format 3");
+    expect((await ask(follower, "/db/backup?fmt=sql")).text).toContain("INSERT INTO");
+    const rows = await numberOf(leader, count);
+    await write(follower, insert, insert);
+    const loaded = await ask(other, "/db/load", {
+      method: "POST",
+      headers: { "content-type": "application/octet-stream" },
+      body: backup,
     });
+    expect([loaded.status, loaded.servedBy]).toEqual([200, leader.raftAddress]);
+    for (const node of cluster.nodes)
+      await eventually(async () => expect(await numberOf(node, count, "?level=none")).toBe(rows));
+    // The leader checks the file, and the follower relays its findings.
+    const file = fileWithNull();
+    const warned = await ask(other, "/db/load", { method: "POST", body: file });
+    expect([warned.status, warned.warning]).toEqual([200, "NULL value in plant.name"]);
+    const cut = await ask(other, "/db/load", { method: "POST", body: file.subarray(0, 1500) });
+    expect([cut.status, cut.text]).toEqual([400, expect.stringMatching(/^invalid SQLite data: the file is truncated/)]);
+    const packed = new Uint8Array(gzipSync(backup));
+    expect((await ask(other, "/db/load", { method: "POST", body: packed })).status).toBe(200);
+    expect(await numberOf(leader, count)).toBe(rows);
+    const broken = await ask(other, "/db/load", { method: "POST", body: packed.subarray(0, -20) });
+    expect([broken.status, broken.text]).toEqual([400, expect.stringMatching(/^the gzip data is damaged/)]);
+    const booted = await ask(follower, "/boot", { method: "POST", body: backup });
+    expect([booted.status, booted.text]).toEqual([503, expect.stringMatching(/^not leader: .* use \/db\/load/)]);
+  });
 
-  if (isFullTier)
-    test("large results and large writes are forwarded intact", async () => {
-      const { cluster } = shared;
-      const follower = await cluster.follower();
-      const sql =
-        "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 60000) SELECT i, printf('%050d', i) FROM n";
-      const { text, servedBy } = await query(follower, sql, "?level=weak");
-      expect(servedBy).toBe((await cluster.leader()).raftAddress);
-      const { values } = JSON.parse(text).results[0];
-      expect(values).toHaveLength(60_000);
-      expect(values[59_999]).toEqual([60_000, "60000".padStart(50, "0")]);
-      const blob = "z".repeat(8_000_000);
-      const written = await execute(follower, [["INSERT INTO foo(name) VALUES(?)", blob]]);
-      expect(written.text).toContain(`"rows_affected":1`);
-      expect((await query(follower, "SELECT max(length(name)) FROM foo", "?level=weak")).text).toContain("[[8000000]]");
-    });
+  test("large results and large writes are forwarded intact", async () => {
+    const { cluster } = shared;
+    const follower = await cluster.follower();
+    const sql =
+      "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 60000) SELECT i, printf('%050d', i) FROM n";
+    const { text, servedBy } = await query(follower, sql, "?level=weak");
+    expect(servedBy).toBe((await cluster.leader()).raftAddress);
+    const { values } = JSON.parse(text).results[0];
+    expect(values).toHaveLength(60_000);
+    expect(values[59_999]).toEqual([60_000, "60000".padStart(50, "0")]);
+    const blob = "z".repeat(8_000_000);
+    const written = await execute(follower, [["INSERT INTO foo(name) VALUES(?)", blob]]);
+    expect(written.text).toContain(`"rows_affected":1`);
+    expect((await query(follower, "SELECT max(length(name)) FROM foo", "?level=weak")).text).toContain("[[8000000]]");
+  });
 });
 
 describe("an unresponsive leader", () => {

@@ -306,31 +306,30 @@ describe("Idempotency-Key", () => {
     expect(headers.get("access-control-allow-headers")).toMatch(/Authorization.*Idempotency-Key, Idempotency-Seq/);
   });
 
-  if (isFullTier)
-    test("an idempotency key survives an election, VACUUM, a full restart, a new leader and a restore", async () => {
-      const { cluster } = shared;
-      const { leader, follower } = await roles();
-      const send = (key = "lasting") => post(follower, "/db/execute", [bump], key);
-      const replay = { ...(await send()), isReplayed: true };
-      await handOver(cluster, follower);
-      await write(leader, "VACUUM");
-      expect(await send()).toEqual(replay);
-      const nodes = cluster.up;
-      await Promise.all(nodes.map((node) => node.kill()));
-      await Promise.all(nodes.map((node) => node.start()));
-      await cluster.leader();
-      expect(await send()).toEqual(replay);
-      await post(await cluster.leader(), "/snapshot?trailing_logs=0", undefined);
-      const added = await cluster.add("node");
-      await added.start(["-join", leader.raftAddress]);
-      await handOver(cluster, added);
-      expect(await send()).toEqual(replay);
-      const body = await (await fetch(`${leader.url}/db/backup`)).arrayBuffer();
-      const afterBackup = await send("after the backup");
-      expect((await ask(leader, "/db/load", { method: "POST", body })).status).toBe(200);
-      expect(await send()).toEqual(replay);
-      expect(await send("after the backup")).toEqual(afterBackup);
-    });
+  test("an idempotency key survives an election, VACUUM, a full restart, a new leader and a restore", async () => {
+    const { cluster } = shared;
+    const { leader, follower } = await roles();
+    const send = (key = "lasting") => post(follower, "/db/execute", [bump], key);
+    const replay = { ...(await send()), isReplayed: true };
+    await handOver(cluster, follower);
+    await write(leader, "VACUUM");
+    expect(await send()).toEqual(replay);
+    const nodes = cluster.up;
+    await Promise.all(nodes.map((node) => node.kill()));
+    await Promise.all(nodes.map((node) => node.start()));
+    await cluster.leader();
+    expect(await send()).toEqual(replay);
+    await post(await cluster.leader(), "/snapshot?trailing_logs=0", undefined);
+    const added = await cluster.add("node");
+    await added.start(["-join", leader.raftAddress]);
+    await handOver(cluster, added);
+    expect(await send()).toEqual(replay);
+    const body = await (await fetch(`${leader.url}/db/backup`)).arrayBuffer();
+    const afterBackup = await send("after the backup");
+    expect((await ask(leader, "/db/load", { method: "POST", body })).status).toBe(200);
+    expect(await send()).toEqual(replay);
+    expect(await send("after the backup")).toEqual(afterBackup);
+  });
 });
 
 test("idempotency keys are scoped to the user, also with -http-threads, and expire after -request-keys-keep", async () => {

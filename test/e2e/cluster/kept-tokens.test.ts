@@ -1,5 +1,4 @@
 /** The tokens that a cluster keeps. `tokens.test.ts` is about JSON Web Tokens. */
-
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,7 +8,6 @@ import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { parseClusterKeys } from "../../../src/core/auth/key-derivation.ts";
 import { eventually, sharedCluster, startCluster } from "../../support/cluster-fixture.ts";
 import { open } from "../../support/packaged-library.ts";
-import { isFullTier } from "../../support/tier.ts";
 
 const tempDir = mkdtempSync(join(tmpdir(), "quolite-tokens-"));
 afterAll(() => rmSync(tempDir, { recursive: true }));
@@ -221,47 +219,44 @@ describe("access tokens", () => {
     expect(output).toMatch(/"values":\[\[1\]\].*"name":"acme-app","perms"/s);
   });
 
-  if (isFullTier)
-    test("a token's holder can't evade the database's time limit with a trigger on the lease table", async () => {
-      const node = await follower();
-      await call(node, "POST /databases/slow");
-      const secret = await create(node, "slow", { db: "slow" });
-      const { id } = JSON.parse((await call(node, "POST /db/leases", { ttl: "1h" }, secret)).text);
-      const endless = "SELECT count(*) FROM (WITH c(x) AS (SELECT 1 UNION ALL SELECT 1 FROM c) SELECT x FROM c)";
-      await call(
-        node,
-        "POST /db/execute",
-        [`CREATE TRIGGER t AFTER DELETE ON quolite_leases BEGIN ${endless}; END`],
-        secret,
-      );
-      // The leader must abort the statement before the follower's 30 s are over.
-      const released = await call(node, `DELETE /db/leases/${id}`, undefined, secret);
-      expect(`${released.status} ${released.text}`).toMatch(/db_timeout|timeout_ms|interrupt/);
-    });
+  test("a token's holder can't evade the database's time limit with a trigger on the lease table", async () => {
+    const node = await follower();
+    await call(node, "POST /databases/slow");
+    const secret = await create(node, "slow", { db: "slow" });
+    const { id } = JSON.parse((await call(node, "POST /db/leases", { ttl: "1h" }, secret)).text);
+    const endless = "SELECT count(*) FROM (WITH c(x) AS (SELECT 1 UNION ALL SELECT 1 FROM c) SELECT x FROM c)";
+    await call(
+      node,
+      "POST /db/execute",
+      [`CREATE TRIGGER t AFTER DELETE ON quolite_leases BEGIN ${endless}; END`],
+      secret,
+    );
+    // The leader must abort the statement before the follower's 30 s are over.
+    const released = await call(node, `DELETE /db/leases/${id}`, undefined, secret);
+    expect(`${released.status} ${released.text}`).toMatch(/db_timeout|timeout_ms|interrupt/);
+  });
 
-  if (isFullTier)
-    test("an access token is rejected on every node after it expires", async () => {
-      const node = await follower();
-      const secret = await create(node, "brief", { expires: "1s" });
-      await expectAll(secret, 401);
-      expect((await call(node, "GET /db/tables", undefined, secret)).text).toContain("has expired");
-    });
+  test("an access token is rejected on every node after it expires", async () => {
+    const node = await follower();
+    const secret = await create(node, "brief", { expires: "1s" });
+    await expectAll(secret, 401);
+    expect((await call(node, "GET /db/tables", undefined, secret)).text).toContain("has expired");
+  });
 
-  if (isFullTier)
-    test("/boot restores access tokens into a new cluster, except for those that were tampered with", async () => {
-      const node = await follower();
-      const [honest, forged] = [await create(node, "honest"), await create(node, "forged")];
-      const file = edited(
-        (await call(node, "GET /db/backup")).bytes,
-        "UPDATE sqlite_tokens SET perms = 'all' WHERE name = 'forged'",
-      );
-      const fresh = (await startCluster(["node"], flags)).node(1);
-      expect((await call(fresh, "POST /boot", file)).status).toBe(200);
-      expect([await statusOf(fresh, honest), await statusOf(fresh, forged)]).toEqual([200, 401]);
-      await expect.poll(() => fresh.server.output).toMatch(/tokens restored from a backup: \d+/);
-      const { tokens } = JSON.parse((await call(fresh, "GET /tokens")).text);
-      expect(tokens.filter((token: object) => "invalid" in token)).toMatchObject([{ name: "forged", invalid: true }]);
-    });
+  test("/boot restores access tokens into a new cluster, except for those that were tampered with", async () => {
+    const node = await follower();
+    const [honest, forged] = [await create(node, "honest"), await create(node, "forged")];
+    const file = edited(
+      (await call(node, "GET /db/backup")).bytes,
+      "UPDATE sqlite_tokens SET perms = 'all' WHERE name = 'forged'",
+    );
+    const fresh = (await startCluster(["node"], flags)).node(1);
+    expect((await call(fresh, "POST /boot", file)).status).toBe(200);
+    expect([await statusOf(fresh, honest), await statusOf(fresh, forged)]).toEqual([200, 401]);
+    await expect.poll(() => fresh.server.output).toMatch(/tokens restored from a backup: \d+/);
+    const { tokens } = JSON.parse((await call(fresh, "GET /tokens")).text);
+    expect(tokens.filter((token: object) => "invalid" in token)).toMatchObject([{ name: "forged", invalid: true }]);
+  });
 
   test("access tokens are rejected and listed as invalid once the cluster key that sealed them is replaced", async () => {
     const file = join(tempDir, "replaced.key");
@@ -277,35 +272,33 @@ describe("access tokens", () => {
     expect((await call(node, "DELETE /tokens/orphan", undefined, newAdmin)).status).toBe(200);
   });
 
-  if (isFullTier)
-    test("an embedded node that has the cluster key needs no access token", async () => {
-      const { cluster } = shared;
-      const { raftAddress, httpAddress, dir } = await cluster.add("node");
-      const place = { raftAddr: raftAddress, httpAddr: httpAddress, join: (await cluster.leader()).raftAddress };
-      const db = await open({ dir: dir, clusterKey: keyFile, raftClusterRemoveShutdown: true, ...place });
-      onTestFinished(() => db.close());
-      await db.exec("CREATE TABLE embedded AS SELECT 1 AS x");
-      expect(await db.query("SELECT x FROM embedded")).toEqual([{ x: 1 }]);
-    });
+  test("an embedded node that has the cluster key needs no access token", async () => {
+    const { cluster } = shared;
+    const { raftAddress, httpAddress, dir } = await cluster.add("node");
+    const place = { raftAddr: raftAddress, httpAddr: httpAddress, join: (await cluster.leader()).raftAddress };
+    const db = await open({ dir: dir, clusterKey: keyFile, raftClusterRemoveShutdown: true, ...place });
+    onTestFinished(() => db.close());
+    await db.exec("CREATE TABLE embedded AS SELECT 1 AS x");
+    expect(await db.query("SELECT x FROM embedded")).toEqual([{ x: 1 }]);
+  });
 
-  if (isFullTier)
-    test("access tokens survive a rotation of the cluster key and a restart", async () => {
-      const { cluster } = shared;
-      const node = await follower();
-      const secrets = await Promise.all(Array.from({ length: 450 }, (_, at) => create(node, `many${at}`)));
-      const count = (text: string) => cluster.output.split(text).length;
-      for (const keys of [[oldKey, newKey], [newKey, oldKey], [newKey]]) {
-        const [loads, sealings] = [count("using cluster key"), count("all tokens are sealed")];
-        writeFileSync(keyFile, keys.join("\n"));
-        await expect.poll(() => count("using cluster key")).toBe(loads + 3);
-        if (keys.length > 1) await expect.poll(() => count("all tokens are sealed")).toBeGreaterThan(sealings);
-        expect(await statuses(secrets[99] ?? "")).toEqual([200, 200, 200]);
-      }
-      await expectAll(admin, 401);
-      await node.kill();
-      await node.start();
-      await eventually(async () =>
-        expect(new Set(await Promise.all(secrets.map((one) => statusOf(node, one))))).toEqual(new Set([200])),
-      );
-    });
+  test("access tokens survive a rotation of the cluster key and a restart", async () => {
+    const { cluster } = shared;
+    const node = await follower();
+    const secrets = await Promise.all(Array.from({ length: 450 }, (_, at) => create(node, `many${at}`)));
+    const count = (text: string) => cluster.output.split(text).length;
+    for (const keys of [[oldKey, newKey], [newKey, oldKey], [newKey]]) {
+      const [loads, sealings] = [count("using cluster key"), count("all tokens are sealed")];
+      writeFileSync(keyFile, keys.join("\n"));
+      await expect.poll(() => count("using cluster key")).toBe(loads + 3);
+      if (keys.length > 1) await expect.poll(() => count("all tokens are sealed")).toBeGreaterThan(sealings);
+      expect(await statuses(secrets[99] ?? "")).toEqual([200, 200, 200]);
+    }
+    await expectAll(admin, 401);
+    await node.kill();
+    await node.start();
+    await eventually(async () =>
+      expect(new Set(await Promise.all(secrets.map((one) => statusOf(node, one))))).toEqual(new Set([200])),
+    );
+  });
 });

@@ -1,5 +1,4 @@
 /** Tests what docs/limits.md says about maintenance of large tables. */
-
 import { describe, expect, onTestFinished, test } from "vitest";
 import {
   ask,
@@ -15,7 +14,6 @@ import type { MemberProcess } from "../../support/cluster-process.ts";
 import { postOf, workspace } from "../../support/node-fixture.ts";
 import { commandsOf, PageShell } from "../../support/page-shell.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
-import { isFullTier } from "../../support/tier.ts";
 
 const table = "CREATE TABLE t(x)";
 const insert = "INSERT INTO t VALUES(1)";
@@ -73,129 +71,121 @@ describe("writes that wait behind a long statement fail without effect", () => {
     await expectNoTrace(node);
   });
 
-  if (isFullTier)
-    test("a write to a named database that is queued behind a long statement fails after -raft-apply-timeout", async () => {
-      const node = await (await startCluster(["bun"], ["-raft-apply-timeout", "1s"])).leader();
-      expect((await ask(node, "/databases/shop", { method: "POST" })).status).toBe(201);
-      const slow =
-        "CREATE TABLE t AS WITH RECURSIVE c(x) AS (SELECT 2 UNION ALL SELECT x + 1 FROM c LIMIT 500000) SELECT max(x) x FROM c";
-      await execute(node, [slow], "?db=shop");
-      await occupy(node, "?db=shop");
-      expect(await smallWrites(node, "/db/execute?db=shop")).toEqual([refused, refused, refused]);
-    });
-
-  if (isFullTier)
-    test.for([
-      ["-raft-apply-timeout", "1s", ""],
-      ["their own timeout", "1m", "?timeout=4s"],
-    ] as const)(
-      "forwarded writes queued behind a long statement fail without effect within %s",
-      async ([, applyTimeout, parameters]) => {
-        const cluster = await startCluster(threeNodes, [...longRaftTimeouts, "-raft-apply-timeout", applyTimeout]);
-        const follower = await cluster.follower();
-        await eventually(() => write(follower, table));
-        const release = await occupy(await cluster.leader());
-        expect(await smallWrites(follower, `/db/execute${parameters}`)).toEqual([refused, refused, refused]);
-        release();
-        await expectNoTrace(follower);
-      },
-    );
-});
-
-if (isFullTier)
-  describe("a COMMIT behind a long statement", () => {
-    const committed = expect.stringMatching(/^200 (?!.*error)/s);
-
-    /** Begins a transaction with one insert. The returned function commits it, and returns the status and the body. */
-    async function begin(node: MemberProcess, mode: string, parameters = "", sql = insert) {
-      const { text } = await ask(node, `/db/transaction?mode=${mode}${parameters}`, { method: "POST" });
-      const own = `?tx=${Object.values(JSON.parse(text))[0]}${parameters}`;
-      expect((await execute(node, [sql], `${own}&seq=1`)).text).toContain(`"rows_affected":1`);
-      return async (more = ""): Promise<string> => {
-        const answer = await ask(node, `/db/transaction/commit${own}&seq=2${more}`, { method: "POST" });
-        return `${answer.status} ${answer.text}`;
-      };
-    }
-
-    test.for([1, 3])(
-      "a queued COMMIT waits beyond -raft-apply-timeout in every transaction mode and database (%i nodes)",
-      async (count) => {
-        const flags = [...longRaftTimeouts, "-raft-apply-timeout", "1s", "-tx-idle-max", "1m", "-tx-lock-max", "1m"];
-        const cluster = await startCluster(threeNodes.slice(0, count), flags);
-        const leader = await cluster.leader();
-        const node = count === 1 ? leader : await cluster.follower();
-        await eventually(() => write(node, table, "CREATE TABLE u(x)", "CREATE TABLE v(x)"));
-        for (const name of ["shop", "locked"]) {
-          expect((await ask(leader, `/databases/${name}`, { method: "POST" })).status).toBe(201);
-          await execute(node, [table], `?db=${name}`);
-        }
-        const commits = [
-          await begin(node, "parallel"),
-          await begin(node, "parallel"),
-          await begin(node, "concurrent", "", "INSERT INTO u VALUES(1)"),
-          // This one is too large for a replay, and commits its pages.
-          await begin(node, "concurrent", "", `INSERT INTO v VALUES(1 /*${" ".repeat(1_100_000)}*/)`),
-          await begin(node, "parallel", "&db=shop"),
-          await begin(node, "immediate", "&db=locked"),
-        ];
-        const release = await occupy(leader);
-        const answers = Promise.all(commits.map((commit, at) => later(100 * at).then(() => commit())));
-        await later(1_000);
-        expect(await smallWrites(leader, "/db/execute")).toEqual([refused, refused, refused]);
-        release();
-        expect(await answers).toEqual(commits.map(() => committed));
-        expect(await numberOf(node, "SELECT count(*) FROM (SELECT x FROM t UNION ALL SELECT u.x FROM u, v)")).toBe(3);
-        for (const name of ["shop", "locked"]) expect(await numberOf(node, "SELECT x FROM t", `?db=${name}`)).toBe(1);
-      },
-    );
-
-    test("a forwarded COMMIT that times out behind a long statement is rolled back, and returns 503", async () => {
-      const cluster = await startCluster(threeNodes, longRaftTimeouts);
-      const follower = await cluster.follower();
-      await eventually(() => write(follower, table));
-      const commits = [await begin(follower, "parallel"), await begin(follower, "parallel")];
-      const release = await occupy(await cluster.leader());
-      const answers = await Promise.all(commits.map((commit, at) => later(100 * at).then(() => commit("&timeout=3s"))));
-      expect(answers).toEqual(commits.map(() => expect.stringMatching(/^503 .*timed out enqueuing operation/)));
-      release();
-      await expectNoTrace(follower);
-    });
-
-    test("a COMMIT queued behind a long statement fails with 409 if the leader loses its quorum", async () => {
-      const cluster = await startCluster(threeNodes);
-      const leader = await cluster.leader();
-      await write(leader, table);
-      const commit = await begin(leader, "parallel");
-      await occupy(leader);
-      const answer = commit();
-      await later(200);
-      await Promise.all((await cluster.followers()).map((node) => node.kill()));
-      expect(await answer).toMatch(/^409 .*leader/);
-    });
+  test("a write to a named database that is queued behind a long statement fails after -raft-apply-timeout", async () => {
+    const node = await (await startCluster(["bun"], ["-raft-apply-timeout", "1s"])).leader();
+    expect((await ask(node, "/databases/shop", { method: "POST" })).status).toBe(201);
+    const slow =
+      "CREATE TABLE t AS WITH RECURSIVE c(x) AS (SELECT 2 UNION ALL SELECT x + 1 FROM c LIMIT 500000) SELECT max(x) x FROM c";
+    await execute(node, [slow], "?db=shop");
+    await occupy(node, "?db=shop");
+    expect(await smallWrites(node, "/db/execute?db=shop")).toEqual([refused, refused, refused]);
   });
 
-if (isFullTier)
-  test.for([1, 3])(
-    "writes don't wait for a long statement that follows them in the same group commit (%i nodes)",
-    async (count) => {
-      const cluster = await startCluster(threeNodes.slice(0, count), [
-        ...longRaftTimeouts,
-        "-raft-apply-timeout",
-        "1m",
-      ]);
-      const leader = await cluster.leader();
-      const node = count === 1 ? leader : await cluster.follower();
-      await eventually(() => write(node, table));
-      // Two groups fill the engine's queue, so that the following requests form one group.
-      const releases = [await occupy(leader), await occupy(leader)];
-      const answers = smallWrites(node, "/db/execute");
-      await later(1_000);
-      await occupy(leader);
-      for (const release of releases) release();
-      expect(await answers).toEqual(Array(3).fill(expect.stringContaining(`"rows_affected":1`)));
-      expect(await numberOf(node, "SELECT count(*) FROM t")).toBe(3);
+  test.for([
+    ["-raft-apply-timeout", "1s", ""],
+    ["their own timeout", "1m", "?timeout=4s"],
+  ] as const)(
+    "forwarded writes queued behind a long statement fail without effect within %s",
+    async ([, applyTimeout, parameters]) => {
+      const cluster = await startCluster(threeNodes, [...longRaftTimeouts, "-raft-apply-timeout", applyTimeout]);
+      const follower = await cluster.follower();
+      await eventually(() => write(follower, table));
+      const release = await occupy(await cluster.leader());
+      expect(await smallWrites(follower, `/db/execute${parameters}`)).toEqual([refused, refused, refused]);
+      release();
+      await expectNoTrace(follower);
     },
   );
+});
+
+describe("a COMMIT behind a long statement", () => {
+  const committed = expect.stringMatching(/^200 (?!.*error)/s);
+
+  /** Begins a transaction with one insert. The returned function commits it, and returns the status and the body. */
+  async function begin(node: MemberProcess, mode: string, parameters = "", sql = insert) {
+    const { text } = await ask(node, `/db/transaction?mode=${mode}${parameters}`, { method: "POST" });
+    const own = `?tx=${Object.values(JSON.parse(text))[0]}${parameters}`;
+    expect((await execute(node, [sql], `${own}&seq=1`)).text).toContain(`"rows_affected":1`);
+    return async (more = ""): Promise<string> => {
+      const answer = await ask(node, `/db/transaction/commit${own}&seq=2${more}`, { method: "POST" });
+      return `${answer.status} ${answer.text}`;
+    };
+  }
+
+  test.for([1, 3])(
+    "a queued COMMIT waits beyond -raft-apply-timeout in every transaction mode and database (%i nodes)",
+    async (count) => {
+      const flags = [...longRaftTimeouts, "-raft-apply-timeout", "1s", "-tx-idle-max", "1m", "-tx-lock-max", "1m"];
+      const cluster = await startCluster(threeNodes.slice(0, count), flags);
+      const leader = await cluster.leader();
+      const node = count === 1 ? leader : await cluster.follower();
+      await eventually(() => write(node, table, "CREATE TABLE u(x)", "CREATE TABLE v(x)"));
+      for (const name of ["shop", "locked"]) {
+        expect((await ask(leader, `/databases/${name}`, { method: "POST" })).status).toBe(201);
+        await execute(node, [table], `?db=${name}`);
+      }
+      const commits = [
+        await begin(node, "parallel"),
+        await begin(node, "parallel"),
+        await begin(node, "concurrent", "", "INSERT INTO u VALUES(1)"),
+        // This one is too large for a replay, and commits its pages.
+        await begin(node, "concurrent", "", `INSERT INTO v VALUES(1 /*${" ".repeat(1_100_000)}*/)`),
+        await begin(node, "parallel", "&db=shop"),
+        await begin(node, "immediate", "&db=locked"),
+      ];
+      const release = await occupy(leader);
+      const answers = Promise.all(commits.map((commit, at) => later(100 * at).then(() => commit())));
+      await later(1_000);
+      expect(await smallWrites(leader, "/db/execute")).toEqual([refused, refused, refused]);
+      release();
+      expect(await answers).toEqual(commits.map(() => committed));
+      expect(await numberOf(node, "SELECT count(*) FROM (SELECT x FROM t UNION ALL SELECT u.x FROM u, v)")).toBe(3);
+      for (const name of ["shop", "locked"]) expect(await numberOf(node, "SELECT x FROM t", `?db=${name}`)).toBe(1);
+    },
+  );
+
+  test("a forwarded COMMIT that times out behind a long statement is rolled back, and returns 503", async () => {
+    const cluster = await startCluster(threeNodes, longRaftTimeouts);
+    const follower = await cluster.follower();
+    await eventually(() => write(follower, table));
+    const commits = [await begin(follower, "parallel"), await begin(follower, "parallel")];
+    const release = await occupy(await cluster.leader());
+    const answers = await Promise.all(commits.map((commit, at) => later(100 * at).then(() => commit("&timeout=3s"))));
+    expect(answers).toEqual(commits.map(() => expect.stringMatching(/^503 .*timed out enqueuing operation/)));
+    release();
+    await expectNoTrace(follower);
+  });
+
+  test("a COMMIT queued behind a long statement fails with 409 if the leader loses its quorum", async () => {
+    const cluster = await startCluster(threeNodes);
+    const leader = await cluster.leader();
+    await write(leader, table);
+    const commit = await begin(leader, "parallel");
+    await occupy(leader);
+    const answer = commit();
+    await later(200);
+    await Promise.all((await cluster.followers()).map((node) => node.kill()));
+    expect(await answer).toMatch(/^409 .*leader/);
+  });
+});
+
+test.for([1, 3])(
+  "writes don't wait for a long statement that follows them in the same group commit (%i nodes)",
+  async (count) => {
+    const cluster = await startCluster(threeNodes.slice(0, count), [...longRaftTimeouts, "-raft-apply-timeout", "1m"]);
+    const leader = await cluster.leader();
+    const node = count === 1 ? leader : await cluster.follower();
+    await eventually(() => write(node, table));
+    // Two groups fill the engine's queue, so that the following requests form one group.
+    const releases = [await occupy(leader), await occupy(leader)];
+    const answers = smallWrites(node, "/db/execute");
+    await later(1_000);
+    await occupy(leader);
+    for (const release of releases) release();
+    expect(await answers).toEqual(Array(3).fill(expect.stringContaining(`"rows_affected":1`)));
+    expect(await numberOf(node, "SELECT count(*) FROM t")).toBe(3);
+  },
+);
 
 test("?timeout limits only forwarding, so a write sent to the leader can wait longer", async () => {
   const node = await (await startCluster(["bun"], ["-raft-apply-timeout", "0"])).leader();

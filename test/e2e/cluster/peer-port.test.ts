@@ -15,7 +15,6 @@ import {
 import { eventually, later, numberOf, sharedCluster, threeNodes, write } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
-import { isFullTier } from "../../support/tier.ts";
 
 const hasher = await createHasher();
 
@@ -145,48 +144,46 @@ describe("the Raft port", () => {
     expect(await numberOf(leader, "SELECT count(*) FROM foo", "?level=strong")).toBe(written);
   });
 
-  if (isFullTier)
-    test("the peer handshake rejects a wrong cluster ID, node ID or protocol version, and gives the reason", async () => {
-      const { cluster } = shared;
-      const leader = await cluster.leader();
-      const reasonFor = async (rest: Partial<Hello>): Promise<unknown> => {
-        const heard = await answerTo(leader, helloOf(rest));
-        return Array.isArray(heard) ? heard.slice(1, 3) : heard;
-      };
-      expect(await reasonFor({ clusterId: "0123456789abcdef" })).toEqual(["refused", "belongs to another cluster"]);
-      expect(await reasonFor({ to: { id: nodeId("n7") } })).toEqual(["refused", `is node ${leader.id}, not n7`]);
-      expect(await reasonFor({ to: { id: nodeId(leader.id), dataDirId: "0123456789abcdef" } })).toEqual([
-        "refused",
-        "has a different data directory than the member with its ID",
-      ]);
-      expect(await reasonFor({ lane: "raft" })).toEqual(["refused", "accepts only members of its cluster"]);
-      const newer = frameOf([wireVersion + 1, "call", null, "n9", "localhost:9", null, null]);
-      const version = await answerTo(leader, newer);
-      expect(version).toEqual([
-        wireVersion,
-        "refused",
-        `speaks version ${wireVersion} of the protocol, not ${wireVersion + 1}`,
-      ]);
-    });
+  test("the peer handshake rejects a wrong cluster ID, node ID or protocol version, and gives the reason", async () => {
+    const { cluster } = shared;
+    const leader = await cluster.leader();
+    const reasonFor = async (rest: Partial<Hello>): Promise<unknown> => {
+      const heard = await answerTo(leader, helloOf(rest));
+      return Array.isArray(heard) ? heard.slice(1, 3) : heard;
+    };
+    expect(await reasonFor({ clusterId: "0123456789abcdef" })).toEqual(["refused", "belongs to another cluster"]);
+    expect(await reasonFor({ to: { id: nodeId("n7") } })).toEqual(["refused", `is node ${leader.id}, not n7`]);
+    expect(await reasonFor({ to: { id: nodeId(leader.id), dataDirId: "0123456789abcdef" } })).toEqual([
+      "refused",
+      "has a different data directory than the member with its ID",
+    ]);
+    expect(await reasonFor({ lane: "raft" })).toEqual(["refused", "accepts only members of its cluster"]);
+    const newer = frameOf([wireVersion + 1, "call", null, "n9", "localhost:9", null, null]);
+    const version = await answerTo(leader, newer);
+    expect(version).toEqual([
+      wireVersion,
+      "refused",
+      `speaks version ${wireVersion} of the protocol, not ${wireVersion + 1}`,
+    ]);
+  });
 
-  if (isFullTier)
-    test("the Raft port limits its open connections, and a member can still connect at the limit", async () => {
-      const { cluster } = shared;
-      const leader = await cluster.leader();
-      const sockets = Array.from({ length: 700 }, () =>
-        connect(leader.ports.raft, "127.0.0.1").on("error", () => undefined),
-      );
-      try {
-        await eventually(() => expect(sockets.filter((socket) => socket.closed).length).toBeGreaterThan(180));
-        const follower = await cluster.follower();
-        // A new node gets a connection although unidentified clients hold all slots.
-        await follower.stop();
-        await follower.start();
-        await write(follower, "INSERT INTO foo(name) VALUES('fiona')");
-      } finally {
-        for (const socket of sockets) socket.destroy();
-      }
-    });
+  test("the Raft port limits its open connections, and a member can still connect at the limit", async () => {
+    const { cluster } = shared;
+    const leader = await cluster.leader();
+    const sockets = Array.from({ length: 700 }, () =>
+      connect(leader.ports.raft, "127.0.0.1").on("error", () => undefined),
+    );
+    try {
+      await eventually(() => expect(sockets.filter((socket) => socket.closed).length).toBeGreaterThan(180));
+      const follower = await cluster.follower();
+      // A new node gets a connection although unidentified clients hold all slots.
+      await follower.stop();
+      await follower.start();
+      await write(follower, "INSERT INTO foo(name) VALUES('fiona')");
+    } finally {
+      for (const socket of sockets) socket.destroy();
+    }
+  });
 });
 
 function damaged(): Uint8Array {

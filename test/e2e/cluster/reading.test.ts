@@ -10,7 +10,6 @@ import {
   write,
 } from "../../support/cluster-fixture.ts";
 import { longRaftTimeouts, raftTimeouts } from "../../support/raft-timeouts.ts";
-import { isFullTier } from "../../support/tier.ts";
 
 const table = "CREATE TABLE foo(id INTEGER NOT NULL PRIMARY KEY, name TEXT)";
 const insert = "INSERT INTO foo(name) VALUES('fiona')";
@@ -43,39 +42,37 @@ describe("reading through any node", () => {
     }
   });
 
-  if (isFullTier)
-    test("a linearizable read on any node sees every write that was acknowledged before", async () => {
-      const { cluster } = shared;
-      const [one, two, three] = [cluster.node(1), cluster.node(2), cluster.node(3)];
-      let rows = await numberOf(one, count, "?level=strong");
-      for (let turn = 0; turn < 60; turn++) {
-        const [writer, reader] = [cluster.nodes[turn % 3] ?? one, cluster.nodes[(turn + 1) % 3] ?? one];
-        await write(writer, insert);
-        rows++;
-        const level = ["linearizable", "strong", "weak"][turn % 3];
-        expect(await numberOf(reader, count, `?level=${level}`)).toBe(rows);
-      }
-      // Concurrent reads share a round of heartbeats, and all see the write.
-      await write(one, insert);
-      const reads = Array.from({ length: 50 }, (_, n) => numberOf(n % 2 ? two : three, count, "?level=linearizable"));
-      expect(new Set(await Promise.all(reads))).toEqual(new Set([rows + 1]));
-    });
+  test("a linearizable read on any node sees every write that was acknowledged before", async () => {
+    const { cluster } = shared;
+    const [one, two, three] = [cluster.node(1), cluster.node(2), cluster.node(3)];
+    let rows = await numberOf(one, count, "?level=strong");
+    for (let turn = 0; turn < 60; turn++) {
+      const [writer, reader] = [cluster.nodes[turn % 3] ?? one, cluster.nodes[(turn + 1) % 3] ?? one];
+      await write(writer, insert);
+      rows++;
+      const level = ["linearizable", "strong", "weak"][turn % 3];
+      expect(await numberOf(reader, count, `?level=${level}`)).toBe(rows);
+    }
+    // Concurrent reads share a round of heartbeats, and all see the write.
+    await write(one, insert);
+    const reads = Array.from({ length: 50 }, (_, n) => numberOf(n % 2 ? two : three, count, "?level=linearizable"));
+    expect(new Set(await Promise.all(reads))).toEqual(new Set([rows + 1]));
+  });
 
-  if (isFullTier)
-    test("/db/request routes reads by consistency level like /db/query, and forwards writes to the leader", async () => {
-      const { cluster } = shared;
-      const leader = await cluster.leader();
-      const follower = await cluster.follower();
-      const servedBy = async (level: string, sql: string): Promise<string | null> => {
-        const body = JSON.stringify([sql]);
-        const init = { method: "POST", headers: { "content-type": "application/json" }, body };
-        return (await ask(follower, `/db/request?level=${level}`, init)).servedBy;
-      };
-      expect(await servedBy("none", count)).toBe(follower.httpAddress);
-      expect(await servedBy("auto", count)).toBe(leader.raftAddress);
-      expect(await servedBy("weak", count)).toBe(leader.raftAddress);
-      expect(await servedBy("none", insert)).toBe(leader.raftAddress);
-    });
+  test("/db/request routes reads by consistency level like /db/query, and forwards writes to the leader", async () => {
+    const { cluster } = shared;
+    const leader = await cluster.leader();
+    const follower = await cluster.follower();
+    const servedBy = async (level: string, sql: string): Promise<string | null> => {
+      const body = JSON.stringify([sql]);
+      const init = { method: "POST", headers: { "content-type": "application/json" }, body };
+      return (await ask(follower, `/db/request?level=${level}`, init)).servedBy;
+    };
+    expect(await servedBy("none", count)).toBe(follower.httpAddress);
+    expect(await servedBy("auto", count)).toBe(leader.raftAddress);
+    expect(await servedBy("weak", count)).toBe(leader.raftAddress);
+    expect(await servedBy("none", insert)).toBe(leader.raftAddress);
+  });
 });
 
 describe("reading while the leader is unresponsive", () => {

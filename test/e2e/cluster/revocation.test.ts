@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { eventually, idleCluster, later } from "../../support/cluster-fixture.ts";
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
-import { isFullTier, runtimesFor } from "../../support/tier.ts";
+import { runtimesFor } from "../../support/tier.ts";
 import { admin, callWith, createToken, keyedFlags } from "./keyed-calls.ts";
 
 const all = { perms: ["all"] };
@@ -151,32 +151,30 @@ test.for(runtimesFor("bun").flatMap((runtime) => [0, 1].map((threads) => [runtim
   },
 );
 
-if (isFullTier)
-  test("token revocation and expiry take effect on all nodes, even if the leader is killed", async () => {
-    const cluster = await idleCluster(["node", "deno"], [...noTimeouts, ...keyedFlags()]);
-    await cluster.add("bun", ["-http-threads", "2"]);
-    await cluster.formUp();
-    const subscribeAll = (token: string, nodes = cluster.up) =>
-      Promise.all(nodes.map((node) => subscribe(token, node)));
-    const follower = await cluster.follower();
-    const fill = [`CREATE TABLE big AS ${endless} LIMIT 4000`];
-    expect(await (await callWith(admin, follower, "POST /db/execute", fill)).text()).not.toContain("error");
+test("token revocation and expiry take effect on all nodes, even if the leader is killed", async () => {
+  const cluster = await idleCluster(["node", "deno"], [...noTimeouts, ...keyedFlags()]);
+  await cluster.add("bun", ["-http-threads", "2"]);
+  await cluster.formUp();
+  const subscribeAll = (token: string, nodes = cluster.up) => Promise.all(nodes.map((node) => subscribe(token, node)));
+  const follower = await cluster.follower();
+  const fill = [`CREATE TABLE big AS ${endless} LIMIT 4000`];
+  expect(await (await callWith(admin, follower, "POST /db/execute", fill)).text()).not.toContain("error");
 
-    const brief = await createToken(follower, "brief", { ...all, expires: "20s" });
-    const ends = [...(await subscribeAll(brief)), await transact(brief, follower)];
-    for (const node of cluster.up)
-      ends.push(await download(brief, node, [...longReads, ["POST /db/query?fmt=csv", [endless]]]));
-    ends.push(await download(brief, follower, [["GET /db/backup"]]));
-    for (const ended of ends) await ended();
+  const brief = await createToken(follower, "brief", { ...all, expires: "20s" });
+  const ends = [...(await subscribeAll(brief)), await transact(brief, follower)];
+  for (const node of cluster.up)
+    ends.push(await download(brief, node, [...longReads, ["POST /db/query?fmt=csv", [endless]]]));
+  ends.push(await download(brief, follower, [["GET /db/backup"]]));
+  for (const ended of ends) await ended();
 
-    const [early, late] = [await createToken(follower, "early", all), await createToken(follower, "late", all)];
-    const [leader, survivors] = [await cluster.leader(), await cluster.followers()];
-    const [ofEarly, ofLate] = [await subscribeAll(early, survivors), await subscribeAll(late, survivors)];
-    await withdraw(leader, "early");
-    await leader.kill();
-    for (const ended of ofEarly) await ended();
-    const next = await cluster.follower();
-    ofLate.push(await transact(late, next));
-    await withdraw(next, "late");
-    for (const ended of ofLate) await ended();
-  });
+  const [early, late] = [await createToken(follower, "early", all), await createToken(follower, "late", all)];
+  const [leader, survivors] = [await cluster.leader(), await cluster.followers()];
+  const [ofEarly, ofLate] = [await subscribeAll(early, survivors), await subscribeAll(late, survivors)];
+  await withdraw(leader, "early");
+  await leader.kill();
+  for (const ended of ofEarly) await ended();
+  const next = await cluster.follower();
+  ofLate.push(await transact(late, next));
+  await withdraw(next, "late");
+  for (const ended of ofLate) await ended();
+});

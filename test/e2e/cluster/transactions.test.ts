@@ -1,5 +1,4 @@
 /** Tests open transactions of rqlite's API, whose requests go through any node. */
-
 import { expect, onTestFinished, test } from "vitest";
 import {
   type Answer,
@@ -15,7 +14,6 @@ import type { MemberProcess } from "../../support/cluster-process.ts";
 import { postOf } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { close, execute, StreamClient, script } from "../../support/stream-client.ts";
-import { isFullTier } from "../../support/tier.ts";
 import { ChangeFollower } from "./change-follower.ts";
 
 /** A client that sends each request to another node. */
@@ -115,23 +113,22 @@ test("a transaction's requests can go to any node, and a repeated COMMIT applies
   expect(await onStream("SELECT amount FROM payment")).toContain("STREAM_EXPIRED");
 });
 
-if (isFullTier)
-  test.each([
-    ["has crashed", (node: MemberProcess) => node.kill()],
-    ["can't be reached", async (node: MemberProcess) => node.pause()],
-  ])("a transaction whose forwarding node %s releases the write lock", async (_, lose) => {
-    const limits = ["-tx-idle-max=1h", "-tx-lock-max=1h", "-tx-wait-max=2h"];
-    const cluster = await startCluster(threeNodes, [...longRaftTimeouts, ...limits]);
-    const leader = await cluster.leader();
-    const [follower] = await cluster.followers();
-    if (follower === undefined) throw new Error("no follower");
-    await write(leader, "CREATE TABLE foo(id INTEGER PRIMARY KEY)");
-    const lost = await Transaction.begin([follower], "immediate");
-    await lost.send("execute", "INSERT INTO foo VALUES(1)");
-    await lose(follower);
-    await write(leader, "INSERT INTO foo VALUES(2)");
-    expect(await numberOf(leader, "SELECT sum(id) FROM foo")).toBe(2);
-  });
+test.each([
+  ["has crashed", (node: MemberProcess) => node.kill()],
+  ["can't be reached", async (node: MemberProcess) => node.pause()],
+])("a transaction whose forwarding node %s releases the write lock", async (_, lose) => {
+  const limits = ["-tx-idle-max=1h", "-tx-lock-max=1h", "-tx-wait-max=2h"];
+  const cluster = await startCluster(threeNodes, [...longRaftTimeouts, ...limits]);
+  const leader = await cluster.leader();
+  const [follower] = await cluster.followers();
+  if (follower === undefined) throw new Error("no follower");
+  await write(leader, "CREATE TABLE foo(id INTEGER PRIMARY KEY)");
+  const lost = await Transaction.begin([follower], "immediate");
+  await lost.send("execute", "INSERT INTO foo VALUES(1)");
+  await lose(follower);
+  await write(leader, "INSERT INTO foo VALUES(2)");
+  expect(await numberOf(leader, "SELECT sum(id) FROM foo")).toBe(2);
+});
 
 test("a transaction that began before change capture was enabled commits, and its changes are streamed", async () => {
   const cluster = await startCluster(["bun"], ["-tx-idle-max=100s"]);
@@ -164,27 +161,23 @@ test("a libSQL script that fails inside its transaction leaves that transaction 
   expect(client.baton).toMatch(/^1\./);
 });
 
-if (isFullTier)
-  test("PRAGMA foreign_keys=OFF holds for a DROP TABLE through another node, and after a change of the leader", async () => {
-    const cluster = await startCluster(threeNodes, longRaftTimeouts);
-    const leader = await cluster.leader();
-    const [first = leader, second = leader] = await cluster.followers();
-    const send = async ({ url }: MemberProcess, sql: string): Promise<void> =>
-      expect(await new StreamClient((path, init) => fetch(url + path, init)).send(script(sql), close)).toEqual([]);
-    const parent = "CREATE TABLE parent(id INTEGER PRIMARY KEY); INSERT INTO parent VALUES(1)";
-    await send(
-      leader,
-      `${parent}; CREATE TABLE child(id REFERENCES parent ON DELETE CASCADE); INSERT INTO child VALUES(1)`,
-    );
-    await new StreamClient((path, init) => fetch(first.url + path, init)).send(
-      execute("PRAGMA foreign_keys=OFF"),
-      close,
-    );
-    await send(second, `DROP TABLE parent; ${parent}`);
-    await handOver(cluster, second);
-    await send(second, `DROP TABLE parent; ${parent}`);
-    expect(await numberOf(second, "SELECT count(*) FROM child")).toBe(1);
-    for (const sql of ["DROP TABLE IF EXISTS absent", "PRAGMA foreign_keys=ON", "DROP TABLE parent"])
-      await send(first, sql);
-    expect(await numberOf(second, "SELECT count(*) FROM child")).toBe(0);
-  });
+test("PRAGMA foreign_keys=OFF holds for a DROP TABLE through another node, and after a change of the leader", async () => {
+  const cluster = await startCluster(threeNodes, longRaftTimeouts);
+  const leader = await cluster.leader();
+  const [first = leader, second = leader] = await cluster.followers();
+  const send = async ({ url }: MemberProcess, sql: string): Promise<void> =>
+    expect(await new StreamClient((path, init) => fetch(url + path, init)).send(script(sql), close)).toEqual([]);
+  const parent = "CREATE TABLE parent(id INTEGER PRIMARY KEY); INSERT INTO parent VALUES(1)";
+  await send(
+    leader,
+    `${parent}; CREATE TABLE child(id REFERENCES parent ON DELETE CASCADE); INSERT INTO child VALUES(1)`,
+  );
+  await new StreamClient((path, init) => fetch(first.url + path, init)).send(execute("PRAGMA foreign_keys=OFF"), close);
+  await send(second, `DROP TABLE parent; ${parent}`);
+  await handOver(cluster, second);
+  await send(second, `DROP TABLE parent; ${parent}`);
+  expect(await numberOf(second, "SELECT count(*) FROM child")).toBe(1);
+  for (const sql of ["DROP TABLE IF EXISTS absent", "PRAGMA foreign_keys=ON", "DROP TABLE parent"])
+    await send(first, sql);
+  expect(await numberOf(second, "SELECT count(*) FROM child")).toBe(0);
+});

@@ -72,41 +72,40 @@ test("-auto-backup doesn't upload an unchanged database again, even after a rest
   expect(readFileSync(join(dir, "db.gz")).subarray(0, 13).toString()).toBe("SQLite format");
 });
 
-if (isFullTier)
-  test("a stale copy of a data directory overwrites no backup until it is recovered with peers.json", async () => {
-    const { file, dir } = dirPlan();
-    const tempDir = workspace();
-    const [data, copy] = [join(tempDir, "data"), join(tempDir, "copy")];
-    const flags = ["-node-id", "a", "-auto-backup", file, "-replicate", `file://${tempDir}/replica`];
-    const statusOf = async (url: string, key: string): Promise<unknown> =>
-      (await fetch(`${url}/status?key=${key}`)).json();
-    for (const table of ["old", "new"]) {
-      const server = await startNode("bun", data, flags);
-      await post(server.url, "/db/execute", [`CREATE TABLE ${table} (a)`]);
-      await eventually(async () => expect((await varsOf(server.url)).num_uploads_ok).toBe(1));
-      await server.end("SIGTERM");
-      if (table === "old") cpSync(data, copy, { recursive: true });
-    }
-    const stored = (): unknown => [readFileSync(join(dir, "db.gz")), namesIn(join(tempDir, "replica/ltx/0"))];
-    const before = stored();
-    for (const reason of ["is behind the backup", "has diverged from the backup"]) {
-      const server = await startNode("bun", copy, flags);
-      for (const key of ["auto_backups", "replication"])
-        await eventually(async () =>
-          expect(await statusOf(server.url, key)).toMatchObject({ error: expect.stringContaining(reason) }),
-        );
-      expect(server.output).toContain(reason);
-      for (let row = 0; row < 9; row++) await post(server.url, "/db/execute", [`INSERT INTO old VALUES (${row})`]);
-      await server.end("SIGTERM");
-      expect(stored()).toEqual(before);
-    }
-    writeFileSync(join(copy, "raft/peers.json"), JSON.stringify([{ id: "a", address: "localhost:4002" }]));
-    const { url } = await startNode("bun", copy, flags);
-    await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
-    expect(await statusOf(url, "replication")).toMatchObject({
-      error: expect.stringContaining("this recovered cluster continues it"),
-    });
+test("a stale copy of a data directory overwrites no backup until it is recovered with peers.json", async () => {
+  const { file, dir } = dirPlan();
+  const tempDir = workspace();
+  const [data, copy] = [join(tempDir, "data"), join(tempDir, "copy")];
+  const flags = ["-node-id", "a", "-auto-backup", file, "-replicate", `file://${tempDir}/replica`];
+  const statusOf = async (url: string, key: string): Promise<unknown> =>
+    (await fetch(`${url}/status?key=${key}`)).json();
+  for (const table of ["old", "new"]) {
+    const server = await startNode("bun", data, flags);
+    await post(server.url, "/db/execute", [`CREATE TABLE ${table} (a)`]);
+    await eventually(async () => expect((await varsOf(server.url)).num_uploads_ok).toBe(1));
+    await server.end("SIGTERM");
+    if (table === "old") cpSync(data, copy, { recursive: true });
+  }
+  const stored = (): unknown => [readFileSync(join(dir, "db.gz")), namesIn(join(tempDir, "replica/ltx/0"))];
+  const before = stored();
+  for (const reason of ["is behind the backup", "has diverged from the backup"]) {
+    const server = await startNode("bun", copy, flags);
+    for (const key of ["auto_backups", "replication"])
+      await eventually(async () =>
+        expect(await statusOf(server.url, key)).toMatchObject({ error: expect.stringContaining(reason) }),
+      );
+    expect(server.output).toContain(reason);
+    for (let row = 0; row < 9; row++) await post(server.url, "/db/execute", [`INSERT INTO old VALUES (${row})`]);
+    await server.end("SIGTERM");
+    expect(stored()).toEqual(before);
+  }
+  writeFileSync(join(copy, "raft/peers.json"), JSON.stringify([{ id: "a", address: "localhost:4002" }]));
+  const { url } = await startNode("bun", copy, flags);
+  await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
+  expect(await statusOf(url, "replication")).toMatchObject({
+    error: expect.stringContaining("this recovered cluster continues it"),
   });
+});
 
 test("-auto-backup reports failures and the last success as metrics, and replaces a deleted backup", async () => {
   const { file, dir } = dirPlan();
@@ -129,26 +128,25 @@ test("-auto-backup reports failures and the last success as metrics, and replace
   expect(namesIn(dir)).toContain("db.gz");
 });
 
-if (isFullTier)
-  test("a recovered copy of a cluster uploads no backup while the original cluster is still uploading", async () => {
-    const { file } = dirPlan({ interval: "1s" });
-    const [data, copy] = [join(workspace(), "data"), join(workspace(), "copy")];
-    const flags = ["-node-id", "a", "-auto-backup", file];
-    const first = await startNode("bun", data, flags);
-    await post(first.url, "/db/execute", ["CREATE TABLE t (a)"]);
-    await first.end("SIGTERM");
-    cpSync(data, copy, { recursive: true });
-    writeFileSync(join(copy, "raft/peers.json"), JSON.stringify([{ id: "a", address: "localhost:4002" }]));
-    const production = await startNode("bun", data, flags);
-    const drill = await startNode("bun", copy, flags);
-    await eventually(async () => {
-      for (const { url } of [production, drill]) await post(url, "/db/execute", ["INSERT INTO t VALUES (random())"]);
-      expect(drill.output).toContain("is still uploading there");
-    });
-    const { num_uploads_ok: before = 0 } = await varsOf(drill.url);
-    await production.end("SIGTERM");
-    await eventually(async () => expect((await varsOf(drill.url)).num_uploads_ok).toBeGreaterThan(before));
+test("a recovered copy of a cluster uploads no backup while the original cluster is still uploading", async () => {
+  const { file } = dirPlan({ interval: "1s" });
+  const [data, copy] = [join(workspace(), "data"), join(workspace(), "copy")];
+  const flags = ["-node-id", "a", "-auto-backup", file];
+  const first = await startNode("bun", data, flags);
+  await post(first.url, "/db/execute", ["CREATE TABLE t (a)"]);
+  await first.end("SIGTERM");
+  cpSync(data, copy, { recursive: true });
+  writeFileSync(join(copy, "raft/peers.json"), JSON.stringify([{ id: "a", address: "localhost:4002" }]));
+  const production = await startNode("bun", data, flags);
+  const drill = await startNode("bun", copy, flags);
+  await eventually(async () => {
+    for (const { url } of [production, drill]) await post(url, "/db/execute", ["INSERT INTO t VALUES (random())"]);
+    expect(drill.output).toContain("is still uploading there");
   });
+  const { num_uploads_ok: before = 0 } = await varsOf(drill.url);
+  await production.end("SIGTERM");
+  await eventually(async () => expect((await varsOf(drill.url)).num_uploads_ok).toBeGreaterThan(before));
+});
 
 describe("scheduled backups on an idle leader", () => {
   async function idle(file: string, table = "production", data?: string): Promise<ServerProcess> {

@@ -7,7 +7,7 @@ import { eventually, idleCluster, numberOf, threeNodes, write } from "../../supp
 import { freePort } from "../../support/free-port.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
-import { isFullTier, runtimesFor } from "../../support/tier.ts";
+import { runtimesFor } from "../../support/tier.ts";
 import { fileOf } from "./application-files.ts";
 
 const makeBackup = (): Uint8Array<ArrayBuffer> =>
@@ -57,36 +57,31 @@ test.each(runtimesFor("node"))(
   },
 );
 
-if (isFullTier)
-  test("-auto-restore picks the newest timestamped backup if timestamp is set or no plain backup exists", async () => {
-    const older = fileOf("CREATE TABLE old (a)");
-    const files = { "20250101000000_db": older, "20260101000000_db": backup, "20270101000000_other": older };
-    for (const flags of [restoring(files), restoring({ ...files, db: older }, { timestamp: true })]) {
-      const { url } = await startNode("node", undefined, flags);
-      expect(await countOf(url)).toContain(allRows);
-    }
-  });
+test("-auto-restore picks the newest timestamped backup if timestamp is set or no plain backup exists", async () => {
+  const older = fileOf("CREATE TABLE old (a)");
+  const files = { "20250101000000_db": older, "20260101000000_db": backup, "20270101000000_other": older };
+  for (const flags of [restoring(files), restoring({ ...files, db: older }, { timestamp: true })]) {
+    const { url } = await startNode("node", undefined, flags);
+    expect(await countOf(url)).toContain(allRows);
+  }
+});
 
-if (isFullTier)
-  test("-auto-restore rejects a corrupt backup before it bootstraps a cluster", async () => {
-    const damaged = backup.slice();
-    damaged.fill(7, 8192, 20_000);
-    const packed = gzipSync(backup);
-    for (const [db, reason] of [
-      [damaged, /failed to preload auto-restore data: dir:.*, file:db: /],
-      [
-        new TextEncoder().encode("no database at all, but long enough to be one"),
-        /failed to preload auto-restore data/,
-      ],
-      [packed.subarray(0, packed.length - 1000), /the gzip data is damaged/],
-    ] as const) {
-      const directory = join(workspace(), "data");
-      expect(await refusedStart(directory, restoring({ db }, { continue_on_failure: true }))).toMatch(reason);
-      const server = await startNode("node", directory, restoring({ db: backup }));
-      expect(await countOf(server.url)).toContain(allRows);
-      await server.end("SIGKILL");
-    }
-  });
+test("-auto-restore rejects a corrupt backup before it bootstraps a cluster", async () => {
+  const damaged = backup.slice();
+  damaged.fill(7, 8192, 20_000);
+  const packed = gzipSync(backup);
+  for (const [db, reason] of [
+    [damaged, /failed to preload auto-restore data: dir:.*, file:db: /],
+    [new TextEncoder().encode("no database at all, but long enough to be one"), /failed to preload auto-restore data/],
+    [packed.subarray(0, packed.length - 1000), /the gzip data is damaged/],
+  ] as const) {
+    const directory = join(workspace(), "data");
+    expect(await refusedStart(directory, restoring({ db }, { continue_on_failure: true }))).toMatch(reason);
+    const server = await startNode("node", directory, restoring({ db: backup }));
+    expect(await countOf(server.url)).toContain(allRows);
+    await server.end("SIGKILL");
+  }
+});
 
 test("-auto-restore stops the node if the backup is missing, unless continue_on_failure is set", async () => {
   const directory = join(workspace(), "data");
@@ -109,19 +104,18 @@ test("a node exits with the reason if its -auto-restore file is missing or inval
   expect(existsSync(directory)).toBe(false);
 });
 
-if (isFullTier)
-  test("three new nodes with -auto-restore bootstrap one cluster from the backup", async () => {
-    const cluster = await idleCluster(threeNodes, restoring({ db: backup }));
-    const join = cluster.nodes.map(({ raftAddress }) => raftAddress).join(",");
-    await Promise.all(cluster.nodes.map((node) => node.start(["-bootstrap-expect=3", "-join", join])));
-    for (const node of cluster.nodes)
-      await eventually(async () => expect(await numberOf(node, "SELECT count(*) FROM t", "?level=none")).toBe(5000));
-    // The followers have removed their own copies, and fetched the leader's.
-    for (const { dir: directory } of cluster.nodes)
-      await eventually(() =>
-        expect(readdirSync(directory).filter((name) => /^upload|^image.*sqlite$/.test(name)).length).toBeLessThan(2),
-      );
-  });
+test("three new nodes with -auto-restore bootstrap one cluster from the backup", async () => {
+  const cluster = await idleCluster(threeNodes, restoring({ db: backup }));
+  const join = cluster.nodes.map(({ raftAddress }) => raftAddress).join(",");
+  await Promise.all(cluster.nodes.map((node) => node.start(["-bootstrap-expect=3", "-join", join])));
+  for (const node of cluster.nodes)
+    await eventually(async () => expect(await numberOf(node, "SELECT count(*) FROM t", "?level=none")).toBe(5000));
+  // The followers have removed their own copies, and fetched the leader's.
+  for (const { dir: directory } of cluster.nodes)
+    await eventually(() =>
+      expect(readdirSync(directory).filter((name) => /^upload|^image.*sqlite$/.test(name)).length).toBeLessThan(2),
+    );
+});
 
 test("a node rejects writes until -auto-restore has finished", async () => {
   const port = await freePort();
@@ -149,57 +143,55 @@ test("a node rejects writes until -auto-restore has finished", async () => {
   expect(await countOf(server.url)).toContain(allRows);
 });
 
-if (isFullTier)
-  test("after a single node and its disk are lost under load, -auto-restore recovers its last backup", async () => {
-    const tempDir = workspace();
-    const [dir, data, plan] = [join(tempDir, "backups"), join(tempDir, "data"), join(tempDir, "backup.json")];
-    writeFileSync(plan, JSON.stringify({ type: "file", interval: "500ms", sub: { dir, name: "db" } }));
-    const first = await startNode("node", data, ["-auto-backup", plan]);
-    await post(first.url, "/db/execute", ["CREATE TABLE t (a INTEGER PRIMARY KEY)"]);
-    let written = 0;
-    let isOver = false;
-    const load = (async () => {
-      for (; !isOver; written++) await post(first.url, "/db/execute", [`INSERT INTO t VALUES (${written})`]);
-    })().catch(() => undefined);
-    const uploads = async (): Promise<number> => {
-      const { uploader } = (await (await fetch(`${first.url}/debug/vars`)).json()) as {
-        uploader: Record<string, number>;
-      };
-      return uploader.num_uploads_ok ?? 0;
+test("after a single node and its disk are lost under load, -auto-restore recovers its last backup", async () => {
+  const tempDir = workspace();
+  const [dir, data, plan] = [join(tempDir, "backups"), join(tempDir, "data"), join(tempDir, "backup.json")];
+  writeFileSync(plan, JSON.stringify({ type: "file", interval: "500ms", sub: { dir, name: "db" } }));
+  const first = await startNode("node", data, ["-auto-backup", plan]);
+  await post(first.url, "/db/execute", ["CREATE TABLE t (a INTEGER PRIMARY KEY)"]);
+  let written = 0;
+  let isOver = false;
+  const load = (async () => {
+    for (; !isOver; written++) await post(first.url, "/db/execute", [`INSERT INTO t VALUES (${written})`]);
+  })().catch(() => undefined);
+  const uploads = async (): Promise<number> => {
+    const { uploader } = (await (await fetch(`${first.url}/debug/vars`)).json()) as {
+      uploader: Record<string, number>;
     };
-    await eventually(async () => expect(await uploads()).toBeGreaterThan(0));
-    const [before, writtenBefore] = [await uploads(), written];
-    // The second upload from now on began after those writes.
-    await eventually(async () => expect(await uploads()).toBeGreaterThan(before + 1));
-    await first.end("SIGKILL");
-    isOver = true;
-    await load;
-    rmSync(data, { recursive: true });
-    const restored = await startNode("node", data, ["-auto-backup", plan, "-auto-restore", plan]);
-    const [, rows = "0"] = /"values":\[\[(\d+)\]\]/.exec(await countOf(restored.url)) ?? [];
-    expect(Number(rows)).toBeGreaterThanOrEqual(writtenBefore);
-    expect(Number(rows)).toBeLessThanOrEqual(written + 1);
-    expect(await post(restored.url, "/db/query", ["SELECT max(a) + 1 = count(*) FROM t"])).toContain('"values":[[1]]');
-  });
+    return uploader.num_uploads_ok ?? 0;
+  };
+  await eventually(async () => expect(await uploads()).toBeGreaterThan(0));
+  const [before, writtenBefore] = [await uploads(), written];
+  // The second upload from now on began after those writes.
+  await eventually(async () => expect(await uploads()).toBeGreaterThan(before + 1));
+  await first.end("SIGKILL");
+  isOver = true;
+  await load;
+  rmSync(data, { recursive: true });
+  const restored = await startNode("node", data, ["-auto-backup", plan, "-auto-restore", plan]);
+  const [, rows = "0"] = /"values":\[\[(\d+)\]\]/.exec(await countOf(restored.url)) ?? [];
+  expect(Number(rows)).toBeGreaterThanOrEqual(writtenBefore);
+  expect(Number(rows)).toBeLessThanOrEqual(written + 1);
+  expect(await post(restored.url, "/db/query", ["SELECT max(a) + 1 = count(*) FROM t"])).toContain('"values":[[1]]');
+});
 
-if (isFullTier)
-  test("wiped nodes recover their data with their original flags, including -join, plus -auto-restore", async () => {
-    const tempDir = workspace();
-    const plan = join(tempDir, "backup.json");
-    const text = JSON.stringify({ type: "file", interval: "200ms", sub: { dir: tempDir, name: "db" } });
-    // PowerShell writes files in UTF-16.
-    writeFileSync(plan, `\ufeff${text}`, "utf16le");
-    const cluster = await idleCluster(["node", "node"], ["-auto-backup", plan]);
-    await cluster.formUp();
-    const first = cluster.node(1);
-    await write(first, "CREATE TABLE t AS SELECT 7 AS a");
-    await eventually(() => expect(existsSync(join(tempDir, "db"))).toBe(true));
-    await cluster.end();
-    for (const node of cluster.nodes) node.wipe();
-    await Promise.all(
-      cluster.nodes.map(async (node) => {
-        await node.start([...(node === first ? [] : ["-join", first.raftAddress]), "-auto-restore", plan]);
-        expect(await numberOf(node, "SELECT a FROM t", "?level=none")).toBe(7);
-      }),
-    );
-  });
+test("wiped nodes recover their data with their original flags, including -join, plus -auto-restore", async () => {
+  const tempDir = workspace();
+  const plan = join(tempDir, "backup.json");
+  const text = JSON.stringify({ type: "file", interval: "200ms", sub: { dir: tempDir, name: "db" } });
+  // PowerShell writes files in UTF-16.
+  writeFileSync(plan, `\ufeff${text}`, "utf16le");
+  const cluster = await idleCluster(["node", "node"], ["-auto-backup", plan]);
+  await cluster.formUp();
+  const first = cluster.node(1);
+  await write(first, "CREATE TABLE t AS SELECT 7 AS a");
+  await eventually(() => expect(existsSync(join(tempDir, "db"))).toBe(true));
+  await cluster.end();
+  for (const node of cluster.nodes) node.wipe();
+  await Promise.all(
+    cluster.nodes.map(async (node) => {
+      await node.start([...(node === first ? [] : ["-join", first.raftAddress]), "-auto-restore", plan]);
+      expect(await numberOf(node, "SELECT a FROM t", "?level=none")).toBe(7);
+    }),
+  );
+});

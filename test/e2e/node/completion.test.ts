@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { workspace } from "../../support/node-fixture.ts";
 import { commandFor } from "../../support/server-process.ts";
-import { isFullTier } from "../../support/tier.ts";
 
 /** Runs a program of the system. Returns null if it is not installed. */
 function run(program: string, args: readonly string[], input?: string): string | null {
@@ -40,37 +39,35 @@ test("bash completes commands, flags and their values", () => {
   expect(completed?.map((line) => line.split(" ").sort())).toEqual(cases.map(([, words]) => words));
 });
 
-if (isFullTier)
-  test("fish completes commands, flags and their values", (context) => {
-    const lines = cases.map(([line]) => `complete -C '${line}' | string split -f1 \\t | string join ' '`);
-    const output = run("fish", ["--no-config", "-c", `${quolite("completion", "fish")}\n${lines.join("\n")}`]);
-    if (output === null) return context.skip("fish is not installed");
-    expect(output.trimEnd().split("\n")).toEqual(cases.map(([, words]) => words.join(" ")));
-  });
+test("fish completes commands, flags and their values", (context) => {
+  const lines = cases.map(([line]) => `complete -C '${line}' | string split -f1 \\t | string join ' '`);
+  const output = run("fish", ["--no-config", "-c", `${quolite("completion", "fish")}\n${lines.join("\n")}`]);
+  if (output === null) return context.skip("fish is not installed");
+  expect(output.trimEnd().split("\n")).toEqual(cases.map(([, words]) => words.join(" ")));
+});
 
-if (isFullTier)
-  test("zsh completes commands, flags and their values", (context) => {
-    const script = join(workspace(), "_quolite");
-    writeFileSync(script, quolite("completion", "zsh"));
-    // Only an interactive shell completes, so this one runs another in a terminal. The pattern waits for its output.
-    const completed = cases
-      .filter(([, words]) => words.length === 1)
-      .map(([line, [word]]) => [line, `${line.slice(0, line.lastIndexOf(" "))} ${word}`] as const);
-    const steps = completed.map(
-      ([line, whole]) => `zpty -w -n z $'${line}\\t'; zpty -r z out '*${whole}*'; echo '${whole}'
+test("zsh completes commands, flags and their values", (context) => {
+  const script = join(workspace(), "_quolite");
+  writeFileSync(script, quolite("completion", "zsh"));
+  // Only an interactive shell completes, so this one runs another in a terminal. The pattern waits for its output.
+  const completed = cases
+    .filter(([, words]) => words.length === 1)
+    .map(([line, [word]]) => [line, `${line.slice(0, line.lastIndexOf(" "))} ${word}`] as const);
+  const steps = completed.map(
+    ([line, whole]) => `zpty -w -n z $'${line}\\t'; zpty -r z out '*${whole}*'; echo '${whole}'
 zpty -w -n z $'\\x15'`,
-    );
-    const output = run("zsh", [
-      "-fc",
-      `zmodload zsh/zpty; zpty z zsh -fi
+  );
+  const output = run("zsh", [
+    "-fc",
+    `zmodload zsh/zpty; zpty z zsh -fi
 zpty -w z 'unsetopt beep; autoload -U compinit; compinit -u -D; source ${script}; echo rea""dy'
 zpty -r z out '*ready*'
 ${steps.join("\n")}
 zpty -d z`,
-    ]);
-    if (output === null) return context.skip("zsh is not installed");
-    expect(output).toBe(completed.map(([, whole]) => `${whole}\n`).join(""));
-  });
+  ]);
+  if (output === null) return context.skip("zsh is not installed");
+  expect(output).toBe(completed.map(([, whole]) => `${whole}\n`).join(""));
+});
 
 test("the output of quolite man renders in groff without warnings", (context) => {
   const page = quolite("man");

@@ -5,7 +5,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { startNode, workspace } from "../../support/node-fixture.ts";
 import { ask } from "../../support/raw-http.ts";
 import { ServerProcess } from "../../support/server-process.ts";
-import { isFullTier, runtimesFor } from "../../support/tier.ts";
+import { runtimesFor } from "../../support/tier.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
 
 /**
@@ -125,27 +125,26 @@ describe.each(runtimesFor("node"))("credentials on %s", (runtime) => {
     }
   });
 
-  if (isFullTier)
-    test("a flood of wrong passwords for a bcrypt user doesn't block other users' requests", async () => {
-      const file = join(workspace(), "users.json");
-      writeFileSync(file, JSON.stringify([...users, { username: "*", perms: ["ready"] }]));
-      const { port } = await startNode(runtime, undefined, ["-auth", file]);
-      const flood = Array.from({ length: 100 }, (_, n) => ask(port, "/status", "GET", basic(`hashed:${n}`)));
-      const tookMs: number[] = [];
-      let isOver = false;
-      const ended = Promise.all(flood).finally(() => {
-        isOver = true;
-      });
-      while (!isOver) {
-        const startedMs = performance.now();
-        expect((await ask(port, "/db/query?q=SELECT%201", "GET", headerOf("query"))).status).toBe(200);
-        tookMs.push(performance.now() - startedMs);
-      }
-      const statuses = (await ended).map(({ status }) => status);
-      expect([...new Set(statuses)].sort()).toEqual([401, 503]);
-      // Each password takes a tenth of a second. If others had to wait for it, there would be few responses.
-      expect(tookMs.length).toBeGreaterThan(20);
+  test("a flood of wrong passwords for a bcrypt user doesn't block other users' requests", async () => {
+    const file = join(workspace(), "users.json");
+    writeFileSync(file, JSON.stringify([...users, { username: "*", perms: ["ready"] }]));
+    const { port } = await startNode(runtime, undefined, ["-auth", file]);
+    const flood = Array.from({ length: 100 }, (_, n) => ask(port, "/status", "GET", basic(`hashed:${n}`)));
+    const tookMs: number[] = [];
+    let isOver = false;
+    const ended = Promise.all(flood).finally(() => {
+      isOver = true;
     });
+    while (!isOver) {
+      const startedMs = performance.now();
+      expect((await ask(port, "/db/query?q=SELECT%201", "GET", headerOf("query"))).status).toBe(200);
+      tookMs.push(performance.now() - startedMs);
+    }
+    const statuses = (await ended).map(({ status }) => status);
+    expect([...new Set(statuses)].sort()).toEqual([401, 503]);
+    // Each password takes a tenth of a second. If others had to wait for it, there would be few responses.
+    expect(tookMs.length).toBeGreaterThan(20);
+  });
 });
 
 describe("a credentials file", () => {

@@ -74,36 +74,33 @@ test("the Kubernetes pods spread across hosts, and the manual names the key file
 const namespaces = ["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
 const canUnshare = spawnSync("unshare", [...namespaces, "ip", "link"]).status === 0;
 
-if (isFullTier)
-  describe.runIf(canUnshare)("deployment files, run in Linux namespaces", () => {
-    /** Runs a scenario of `containers-program.ts` and returns its output. */
-    function run(scenario: string): string {
-      const program = commandFor("node", "test/e2e/node/containers-program.ts");
-      const env = { ...process.env, TMPDIR: workspace() };
-      const options = { env, encoding: "utf8", timeout: 280_000, killSignal: "SIGKILL" } as const;
-      const { stdout, stderr } = spawnSync("unshare", [...namespaces, ...program, scenario], options);
-      return stdout + stderr;
-    }
+describe.runIf(canUnshare)("deployment files, run in Linux namespaces", () => {
+  /** Runs a scenario of `containers-program.ts` and returns its output. */
+  function run(scenario: string): string {
+    const program = commandFor("node", "test/e2e/node/containers-program.ts");
+    const env = { ...process.env, TMPDIR: workspace() };
+    const options = { env, encoding: "utf8", timeout: 280_000, killSignal: "SIGKILL" } as const;
+    const { stdout, stderr } = spawnSync("unshare", [...namespaces, ...program, scenario], options);
+    return stdout + stderr;
+  }
 
-    test("the container image's command starts and stops a single node", () => {
-      expect(run("single")).toBe("a single container has started and stopped\n");
-    });
-
-    test("the three services of the Docker Compose file form a cluster", () => {
-      expect(run("compose")).toBe("3 services have formed a cluster\n");
-    });
-
-    test("the Kubernetes pods form a cluster, and recover after restarting at new addresses", () => {
-      expect(run("kubernetes")).toMatch(
-        /^.* formed a cluster\n.* is back\nall pods have restarted at new addresses\n$/,
-      );
-    });
-
-    test("a Kubernetes pod starts without its node while the runbook's ConfigMap lists it", () => {
-      expect(run("held")).toBe("a listed node has stayed stopped\n");
-    });
-
-    test("pods configured as in rqlite's Helm chart form a cluster", () => {
-      expect(run("helm")).toBe("the chart's pods have formed a cluster\n");
-    });
+  test("the container image's command starts and stops a single node", () => {
+    expect(run("single")).toBe("a single container has started and stopped\n");
   });
+
+  test("the three services of the Docker Compose file form a cluster", () => {
+    expect(run("compose")).toBe("3 services have formed a cluster\n");
+  });
+
+  test("the Kubernetes pods form a cluster, and recover after restarting at new addresses", () => {
+    expect(run("kubernetes")).toMatch(/^.* formed a cluster\n.* is back\nall pods have restarted at new addresses\n$/);
+  });
+
+  test("a Kubernetes pod starts without its node while the runbook's ConfigMap lists it", () => {
+    expect(run("held")).toBe("a listed node has stayed stopped\n");
+  });
+
+  test("pods configured as in rqlite's Helm chart form a cluster", () => {
+    expect(run("helm")).toBe("the chart's pods have formed a cluster\n");
+  });
+});

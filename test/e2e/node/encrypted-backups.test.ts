@@ -74,40 +74,39 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     },
   );
 
-  if (isFullTier)
-    test("restoring an encrypted backup fails without the right key, and a restored node restarts without it", async () => {
-      const { key, backups } = await backedUp("bun");
-      const cases = [
-        ["", /the backup is encrypted: pass its private key with -(backup-)?identity FILE/],
-        [newKey().identity, /is encrypted for other keys than those in /],
-        [key.recipients, /line 1: expected a private key .*, found a public key/],
-        ["/none", /open \/none: no such file/],
-      ] as const;
-      const output = join(workspace(), "out.db");
-      for (const [path, message] of cases) {
-        const ended = restore("bun", "-identity", path, "-o", output, backups.url);
-        expect(ended).toMatchObject({ status: 1, stderr: expect.stringMatching(message) });
+  test("restoring an encrypted backup fails without the right key, and a restored node restarts without it", async () => {
+    const { key, backups } = await backedUp("bun");
+    const cases = [
+      ["", /the backup is encrypted: pass its private key with -(backup-)?identity FILE/],
+      [newKey().identity, /is encrypted for other keys than those in /],
+      [key.recipients, /line 1: expected a private key .*, found a public key/],
+      ["/none", /open \/none: no such file/],
+    ] as const;
+    const output = join(workspace(), "out.db");
+    for (const [path, message] of cases) {
+      const ended = restore("bun", "-identity", path, "-o", output, backups.url);
+      expect(ended).toMatchObject({ status: 1, stderr: expect.stringMatching(message) });
+    }
+    expect(existsSync(output)).toBe(false);
+    expect(restore("bun", "-list", backups.url).stdout).toContain("0000000000000002");
+    for (const source of [`-restore-from=${backups.url}`, `-auto-restore=${backups.plan}`]) {
+      const dir = join(workspace(), "data");
+      for (const [path, message] of cases.slice(0, 2)) {
+        const server = await ServerProcess.launch({
+          runtime: "bun",
+          dir,
+          flags: [source, `-backup-identity=${path}`],
+        });
+        expect(await server.ended).toBe(1);
+        expect(server.output).toMatch(message);
       }
-      expect(existsSync(output)).toBe(false);
-      expect(restore("bun", "-list", backups.url).stdout).toContain("0000000000000002");
-      for (const source of [`-restore-from=${backups.url}`, `-auto-restore=${backups.plan}`]) {
-        const dir = join(workspace(), "data");
-        for (const [path, message] of cases.slice(0, 2)) {
-          const server = await ServerProcess.launch({
-            runtime: "bun",
-            dir,
-            flags: [source, `-backup-identity=${path}`],
-          });
-          expect(await server.ended).toBe(1);
-          expect(server.output).toMatch(message);
-        }
-        for (const path of [key.identity, "/none"]) {
-          const server = await startNode("bun", dir, [source, "-backup-identity", path]);
-          expect(await post(server.url, "/db/query", ["SELECT a FROM t"])).toContain(secret);
-          await server.end("SIGTERM");
-        }
+      for (const path of [key.identity, "/none"]) {
+        const server = await startNode("bun", dir, [source, "-backup-identity", path]);
+        expect(await post(server.url, "/db/query", ["SELECT a FROM t"])).toContain(secret);
+        await server.end("SIGTERM");
       }
-    });
+    }
+  });
 
   test("repeated -identity and -backup-identity flags use the keys from all of their files", async () => {
     const [{ key, backups }, other] = [await backedUp("bun"), newKey()];
@@ -120,101 +119,90 @@ describe.skipIf(spawnSync("age", ["--version"]).error)("encrypting backups", () 
     expect(await post(server.url, "/db/query", ["SELECT a FROM t"])).toContain(secret);
   });
 
-  if (isFullTier)
-    test("adding a backup recipient uploads backups that its key can restore, even if the database is idle", async () => {
-      const [old, next, backups, data] = [newKey(), newKey(), newBackups(), join(workspace(), "data")];
-      writeFileSync(next.recipients, readFileSync(old.recipients), { flag: "a" });
-      const verify = ({ identity }: typeof old) =>
-        [backups.url, backups.plan].map((source) => restore("bun", "-identity", identity, "-verify", source).status);
-      const codes = [];
-      for (const flags of [[], old.flags, next.flags]) {
-        const server = await startNode("bun", data, [...backups.flags, ...flags]);
-        if (flags.length === 0) await post(server.url, "/db/execute", [create]);
-        await uploaded(server);
-        await server.end("SIGTERM");
-        codes.push([...verify(old), ...verify(next)].join(""));
+  test("adding a backup recipient uploads backups that its key can restore, even if the database is idle", async () => {
+    const [old, next, backups, data] = [newKey(), newKey(), newBackups(), join(workspace(), "data")];
+    writeFileSync(next.recipients, readFileSync(old.recipients), { flag: "a" });
+    const verify = ({ identity }: typeof old) =>
+      [backups.url, backups.plan].map((source) => restore("bun", "-identity", identity, "-verify", source).status);
+    const codes = [];
+    for (const flags of [[], old.flags, next.flags]) {
+      const server = await startNode("bun", data, [...backups.flags, ...flags]);
+      if (flags.length === 0) await post(server.url, "/db/execute", [create]);
+      await uploaded(server);
+      await server.end("SIGTERM");
+      codes.push([...verify(old), ...verify(next)].join(""));
+    }
+    expect(codes).toEqual(["0000", "0011", "0000"]);
+  });
+
+  test("a node without -backup-recipients refuses to continue encrypted backups in plaintext", async () => {
+    const { backups, data } = await backedUp("bun");
+    const stored = () => [filesOf(backups.dir), readFileSync(backups.file, "hex")];
+    const before = stored();
+    const server = await startNode("bun", data, backups.flags);
+    await post(server.url, "/db/execute", ["DELETE FROM t"]);
+    const refused = { error: expect.stringContaining("this node has no -backup-recipients") };
+    await expect.poll(() => statusOf(server)).toMatchObject({ replication: refused, auto_backups: refused });
+    await server.end("SIGTERM");
+    expect(stored()).toEqual(before);
+  });
+
+  test("a restored cluster resumes its encrypted replica once it is restarted with -backup-recipients", async () => {
+    const [{ key, backups }, data] = [await backedUp("bun"), join(workspace(), "data")];
+    const past = new Date(Date.now() - 120_000);
+    for (const file of filesOf(backups.dir)) utimesSync(join(backups.dir, file.key), past, past);
+    const flags = ["-replicate", backups.url, "-restore-from", backups.url, "-backup-identity", key.identity];
+    const server = await startNode("bun", data, flags);
+    await expect.poll(() => server.output).toContain("this node has no -backup-recipients");
+    await server.end("SIGTERM");
+    const again = await startNode("bun", data, [...flags, ...key.flags]);
+    await expect.poll(() => statusOf(again)).toMatchObject({ replication: { shipping: true } });
+  });
+
+  test("a new leader continues an encrypted replica incrementally, without the private key", async () => {
+    const [key, backups] = [newKey(), newBackups()];
+    const cluster = await startCluster(threeNodes, [...backups.flags, ...key.flags]);
+    const first = await cluster.leader();
+    await write(first, create);
+    await uploaded(first.server);
+    await first.kill();
+    const second = await cluster.leader();
+    await write(second, "INSERT INTO t(a) VALUES ('after the failover')");
+    const output = join(workspace(), "out.db");
+    await eventually(() => {
+      restore("bun", "-identity", key.identity, "-force", "-o", output, backups.url);
+      expect(readFileSync(output).includes("after the failover")).toBe(true);
+    });
+    expect(second.server.output).not.toContain("shipping the whole database");
+  });
+
+  test.for(isFullTier ? (["s3", "gcs", "ssh"] as const) : (["s3", "ssh"] as const))(
+    "a large encrypted backup is uploaded to %s and restored from there",
+    async (type, context) => {
+      const services = new StoreServices();
+      context.onTestFinished(() => services.close());
+      const store = await storeOf(type, services);
+      if (store === null) return context.skip(`no server for ${type}`);
+      const [key, { plan }, data] = [newKey(), newBackups(), join(workspace(), "data")];
+      if (store.sub) writeFileSync(plan, JSON.stringify({ type, interval: "200ms", sub: store.sub }));
+      const flags = ["-replicate", store.url, "-auto-backup", plan, ...key.flags];
+      const server = await startNode("node", data, flags);
+      await post(server.url, "/db/execute", ["CREATE TABLE t AS SELECT randomblob(9000000) AS a"]);
+      await uploaded(server);
+      await server.end("SIGTERM");
+      const again = await startNode("node", data, flags);
+      const continued = { replication: { last_txid: 1 }, auto_backups: { last_index: expect.stringMatching(/^[^0]/) } };
+      await expect.poll(() => statusOf(again)).toMatchObject(continued);
+      expect(again.output).not.toMatch(/completed auto upload|shipping the whole/);
+      for (const source of [`-restore-from=${store.url}`, `-auto-restore=${plan}`]) {
+        const dir = join(workspace(), "data");
+        const keyless = await ServerProcess.launch({ runtime: "node", dir, flags: [source] });
+        expect([await keyless.ended, keyless.output]).toEqual([1, expect.stringContaining("the backup is encrypted")]);
+        const restored = await startNode("node", dir, [source, "-backup-identity", key.identity]);
+        expect(await post(restored.url, "/db/query", ["SELECT length(a) FROM t"])).toContain("[[9000000]]");
       }
-      expect(codes).toEqual(["0000", "0011", "0000"]);
-    });
-
-  if (isFullTier)
-    test("a node without -backup-recipients refuses to continue encrypted backups in plaintext", async () => {
-      const { backups, data } = await backedUp("bun");
-      const stored = () => [filesOf(backups.dir), readFileSync(backups.file, "hex")];
-      const before = stored();
-      const server = await startNode("bun", data, backups.flags);
-      await post(server.url, "/db/execute", ["DELETE FROM t"]);
-      const refused = { error: expect.stringContaining("this node has no -backup-recipients") };
-      await expect.poll(() => statusOf(server)).toMatchObject({ replication: refused, auto_backups: refused });
-      await server.end("SIGTERM");
-      expect(stored()).toEqual(before);
-    });
-
-  if (isFullTier)
-    test("a restored cluster resumes its encrypted replica once it is restarted with -backup-recipients", async () => {
-      const [{ key, backups }, data] = [await backedUp("bun"), join(workspace(), "data")];
-      const past = new Date(Date.now() - 120_000);
-      for (const file of filesOf(backups.dir)) utimesSync(join(backups.dir, file.key), past, past);
-      const flags = ["-replicate", backups.url, "-restore-from", backups.url, "-backup-identity", key.identity];
-      const server = await startNode("bun", data, flags);
-      await expect.poll(() => server.output).toContain("this node has no -backup-recipients");
-      await server.end("SIGTERM");
-      const again = await startNode("bun", data, [...flags, ...key.flags]);
-      await expect.poll(() => statusOf(again)).toMatchObject({ replication: { shipping: true } });
-    });
-
-  if (isFullTier)
-    test("a new leader continues an encrypted replica incrementally, without the private key", async () => {
-      const [key, backups] = [newKey(), newBackups()];
-      const cluster = await startCluster(threeNodes, [...backups.flags, ...key.flags]);
-      const first = await cluster.leader();
-      await write(first, create);
-      await uploaded(first.server);
-      await first.kill();
-      const second = await cluster.leader();
-      await write(second, "INSERT INTO t(a) VALUES ('after the failover')");
-      const output = join(workspace(), "out.db");
-      await eventually(() => {
-        restore("bun", "-identity", key.identity, "-force", "-o", output, backups.url);
-        expect(readFileSync(output).includes("after the failover")).toBe(true);
-      });
-      expect(second.server.output).not.toContain("shipping the whole database");
-    });
-
-  if (isFullTier)
-    test.for(isFullTier ? (["s3", "gcs", "ssh"] as const) : (["s3", "ssh"] as const))(
-      "a large encrypted backup is uploaded to %s and restored from there",
-      async (type, context) => {
-        const services = new StoreServices();
-        context.onTestFinished(() => services.close());
-        const store = await storeOf(type, services);
-        if (store === null) return context.skip(`no server for ${type}`);
-        const [key, { plan }, data] = [newKey(), newBackups(), join(workspace(), "data")];
-        if (store.sub) writeFileSync(plan, JSON.stringify({ type, interval: "200ms", sub: store.sub }));
-        const flags = ["-replicate", store.url, "-auto-backup", plan, ...key.flags];
-        const server = await startNode("node", data, flags);
-        await post(server.url, "/db/execute", ["CREATE TABLE t AS SELECT randomblob(9000000) AS a"]);
-        await uploaded(server);
-        await server.end("SIGTERM");
-        const again = await startNode("node", data, flags);
-        const continued = {
-          replication: { last_txid: 1 },
-          auto_backups: { last_index: expect.stringMatching(/^[^0]/) },
-        };
-        await expect.poll(() => statusOf(again)).toMatchObject(continued);
-        expect(again.output).not.toMatch(/completed auto upload|shipping the whole/);
-        for (const source of [`-restore-from=${store.url}`, `-auto-restore=${plan}`]) {
-          const dir = join(workspace(), "data");
-          const keyless = await ServerProcess.launch({ runtime: "node", dir, flags: [source] });
-          expect([await keyless.ended, keyless.output]).toEqual([
-            1,
-            expect.stringContaining("the backup is encrypted"),
-          ]);
-          const restored = await startNode("node", dir, [source, "-backup-identity", key.identity]);
-          expect(await post(restored.url, "/db/query", ["SELECT length(a) FROM t"])).toContain("[[9000000]]");
-        }
-      },
-    );
+    },
+  );
 });
 
 /** Returns a replica's URL and the `sub` of a scheduled backup, and puts the credentials into the environment. */

@@ -5,7 +5,7 @@ import { beforeAll, describe, expect, test, vi } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
-import { isFullTier, runtimesFor } from "../../support/tier.ts";
+import { runtimesFor } from "../../support/tier.ts";
 import { attributesOf, type Export, startCollector } from "./otlp-collector.ts";
 
 const timeoutMs = (time: number): unknown => vi.stubEnv("OTEL_EXPORTER_OTLP_TIMEOUT", `${time}`);
@@ -66,30 +66,29 @@ describe.each(runtimesFor("deno"))("OTLP metrics export on %s", (runtime) => {
     expect(metrics.get("quolite_log_sync_duration_seconds")?.unit).toBe("s");
   });
 
-  if (isFullTier)
-    test("the OTLP exporter supports TLS with a CA, with a client certificate, and without verification", async () => {
-      const pair = { cert_chain: readFileSync(pem("node")), private_key: readFileSync(pem("node-key")) };
-      const authority = readFileSync(pem("authority"));
-      const demanding = await startCollector(ServerCredentials.createSsl(authority, [pair], true));
-      const own = ["-otlp-cert", pem("node"), "-otlp-key", pem("node-key")];
-      await startNode(runtime, undefined, sendsTo(demanding.endpoint, "-otlp-ca-cert", pem("authority"), ...own));
-      const easy = await startCollector(ServerCredentials.createSsl(null, [pair]));
-      await startNode(runtime, undefined, sendsTo(easy.endpoint, "-otlp-no-verify"));
-      await eventually(() => expect(Math.min(demanding.exports.length, easy.exports.length)).toBeGreaterThan(0));
+  test("the OTLP exporter supports TLS with a CA, with a client certificate, and without verification", async () => {
+    const pair = { cert_chain: readFileSync(pem("node")), private_key: readFileSync(pem("node-key")) };
+    const authority = readFileSync(pem("authority"));
+    const demanding = await startCollector(ServerCredentials.createSsl(authority, [pair], true));
+    const own = ["-otlp-cert", pem("node"), "-otlp-key", pem("node-key")];
+    await startNode(runtime, undefined, sendsTo(demanding.endpoint, "-otlp-ca-cert", pem("authority"), ...own));
+    const easy = await startCollector(ServerCredentials.createSsl(null, [pair]));
+    await startNode(runtime, undefined, sendsTo(easy.endpoint, "-otlp-no-verify"));
+    await eventually(() => expect(Math.min(demanding.exports.length, easy.exports.length)).toBeGreaterThan(0));
 
-      // An endpoint may be an IP address, and the system may know the authority.
-      vi.stubEnv("SSL_CERT_FILE", pem("authority"));
-      vi.stubEnv("GRPC_DEFAULT_SSL_ROOTS_FILE_PATH", undefined);
-      const byAddress = await startCollector(ServerCredentials.createSsl(null, [pair]));
-      await startNode(runtime, undefined, sendsTo(byAddress.endpoint.replace("localhost", "127.0.0.1")));
-      await eventually(() => expect(byAddress.exports.length).toBeGreaterThan(0));
-      vi.stubEnv("SSL_CERT_FILE", undefined);
+    // An endpoint may be an IP address, and the system may know the authority.
+    vi.stubEnv("SSL_CERT_FILE", pem("authority"));
+    vi.stubEnv("GRPC_DEFAULT_SSL_ROOTS_FILE_PATH", undefined);
+    const byAddress = await startCollector(ServerCredentials.createSsl(null, [pair]));
+    await startNode(runtime, undefined, sendsTo(byAddress.endpoint.replace("localhost", "127.0.0.1")));
+    await eventually(() => expect(byAddress.exports.length).toBeGreaterThan(0));
+    vi.stubEnv("SSL_CERT_FILE", undefined);
 
-      timeoutMs(1_000);
-      const distrustful = await startNode(runtime, undefined, sendsTo(easy.endpoint));
-      await eventually(() => expect(distrustful.output).toMatch(/\[otlp-metrics\] .* error exporting metrics: /));
-      timeoutMs(30_000);
-    });
+    timeoutMs(1_000);
+    const distrustful = await startNode(runtime, undefined, sendsTo(easy.endpoint));
+    await eventually(() => expect(distrustful.output).toMatch(/\[otlp-metrics\] .* error exporting metrics: /));
+    timeoutMs(30_000);
+  });
 });
 
 test("a node runs with an unreachable OTLP collector, but refuses to start if -otlp-ca-cert is missing", async () => {

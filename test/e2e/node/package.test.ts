@@ -6,7 +6,6 @@ import { freePort } from "../../support/free-port.ts";
 import { installed, packageDir } from "../../support/installed-package.ts";
 import { post, workspace } from "../../support/node-fixture.ts";
 import { commandFor, ServerProcess } from "../../support/server-process.ts";
-import { isFullTier } from "../../support/tier.ts";
 
 const root = join(import.meta.dirname, "../../..");
 const [node = ""] = commandFor("node", "");
@@ -64,17 +63,16 @@ test("the npm package's server uses Deno's native workers, so a 150 MB load does
 });
 
 // npm runs `prepare` in a clone, and packs the clone.
-if (isFullTier)
-  test("installing from a git clone provides the same commands as the npm package", () => {
-    const clone = workspace();
-    mkdirSync(join(clone, "dist"));
-    cpSync(packageDir, join(clone, "dist/npm"), { recursive: true });
-    cpSync(join(root, "package.json"), join(clone, "package.json"));
-    const tempDir = installedOnce(clone);
-    expect(say(tempDir, "quolite", ["-version"])).toMatch(/^quolite v/);
-    expect(say(tempDir, "rqlited", [])).toContain("missing required argument");
-    expect(say(tempDir, "rqlite", ["--version"])).toMatch(/^Version v/);
-  });
+test("installing from a git clone provides the same commands as the npm package", () => {
+  const clone = workspace();
+  mkdirSync(join(clone, "dist"));
+  cpSync(packageDir, join(clone, "dist/npm"), { recursive: true });
+  cpSync(join(root, "package.json"), join(clone, "package.json"));
+  const tempDir = installedOnce(clone);
+  expect(say(tempDir, "quolite", ["-version"])).toMatch(/^quolite v/);
+  expect(say(tempDir, "rqlited", [])).toContain("missing required argument");
+  expect(say(tempDir, "rqlite", ["--version"])).toMatch(/^Version v/);
+});
 
 test.each([
   ["start.js", /^quolite needs Node 22\.15 or newer, and this is v20\S+: see \S+\n$/],

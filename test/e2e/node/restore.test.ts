@@ -9,7 +9,7 @@ import { eventually, idleCluster, numberOf, threeNodes } from "../../support/clu
 import { ltxFiles, replicas } from "../../support/ltx-fixtures.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
-import { isFullTier, runtimesFor } from "../../support/tier.ts";
+import { runtimesFor } from "../../support/tier.ts";
 import { expectedStates } from "../../unit/backup/log/replica-harness.ts";
 import { restore } from "./restore-command.ts";
 
@@ -147,55 +147,54 @@ test.each(runtimesFor("bun"))("the command in the backup drill CronJob verifies 
   });
 });
 
-if (isFullTier)
-  test("quolite restore -verify checks the named databases in backups and replicas, and leaves no temporary file", async () => {
-    const [tempDir, scratch] = [workspace(), workspace()];
-    const [plan, dir, replica] = [join(tempDir, "backup.json"), join(tempDir, "backups"), `file://${tempDir}/replica`];
-    const sub = { dir: dir, name: "db.gz" };
-    writeFileSync(plan, JSON.stringify({ type: "file", interval: "200ms", timestamp: true, sub }));
-    const server = await startNode("bun", undefined, ["-auto-backup", plan, "-replicate", replica]);
-    vi.stubEnv("TMPDIR", scratch);
-    onTestFinished(() => void vi.unstubAllEnvs());
-    const verify = (source: string) => restore("node", "-verify", source);
-    expect(verify(plan)).toMatchObject({ status: 1, stderr: expect.stringContaining("there is no such backup") });
-    for (const database of ["acme", "zeta"]) {
-      expect((await fetch(`${server.url}/databases/${database}`, { method: "POST" })).ok).toBe(true);
-      await post(server.url, `/db/execute?db=${database}`, ["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]);
-    }
-    const whole = Buffer.from(await (await fetch(`${server.url}/db/backup`)).arrayBuffer());
-    const newestPath = (): string => join(dir, readdirSync(dir).findLast((one) => one.endsWith("_db.gz")) ?? "");
-    await eventually(() => expect(gunzipSync(readFileSync(newestPath())).equals(whole)).toBe(true));
-    await server.end("SIGTERM");
-    for (const source of [plan, replica])
-      expect(verify(source)).toMatchObject({
-        status: 0,
-        stdout: expect.stringMatching(/^verified .*, 2 named databases, restore point .*Z, age \d+s\n$/),
-      });
-
-    // The rows that hold a named database's pages are intact for SQLite, whatever they contain.
-    const copy = join(tempDir, "copy.db");
-    writeFileSync(copy, whole);
-    const database = new DatabaseSync(copy, { defensive: false });
-    database.exec(`PRAGMA writable_schema=ON;
-    UPDATE sqlite_pages SET data = x'000100086f' WHERE id = (SELECT max(id) FROM sqlite_pages)`);
-    database.close();
-    for (const [bytes, reason] of [
-      [gzipSync(readFileSync(copy)), "in the database zeta: "],
-      [gzipSync(whole).subarray(0, -4), "its gzip data is corrupt or incomplete"],
-      [whole.subarray(0, -100), ""],
-      [Buffer.alloc(0), "the file is shorter than a database header"],
-    ] as const) {
-      writeFileSync(join(dir, "29990101000000_db.gz"), bytes);
-      const stderr = expect.stringContaining(`(29990101000000_db.gz) is damaged: ${reason}`);
-      expect(verify(plan)).toMatchObject({ status: 1, stdout: "", stderr });
-    }
-    expect(verify(copy)).toMatchObject({
-      status: 1,
-      stderr: expect.stringContaining("not a valid configuration file of -auto-backup"),
+test("quolite restore -verify checks the named databases in backups and replicas, and leaves no temporary file", async () => {
+  const [tempDir, scratch] = [workspace(), workspace()];
+  const [plan, dir, replica] = [join(tempDir, "backup.json"), join(tempDir, "backups"), `file://${tempDir}/replica`];
+  const sub = { dir: dir, name: "db.gz" };
+  writeFileSync(plan, JSON.stringify({ type: "file", interval: "200ms", timestamp: true, sub }));
+  const server = await startNode("bun", undefined, ["-auto-backup", plan, "-replicate", replica]);
+  vi.stubEnv("TMPDIR", scratch);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const verify = (source: string) => restore("node", "-verify", source);
+  expect(verify(plan)).toMatchObject({ status: 1, stderr: expect.stringContaining("there is no such backup") });
+  for (const database of ["acme", "zeta"]) {
+    expect((await fetch(`${server.url}/databases/${database}`, { method: "POST" })).ok).toBe(true);
+    await post(server.url, `/db/execute?db=${database}`, ["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]);
+  }
+  const whole = Buffer.from(await (await fetch(`${server.url}/db/backup`)).arrayBuffer());
+  const newestPath = (): string => join(dir, readdirSync(dir).findLast((one) => one.endsWith("_db.gz")) ?? "");
+  await eventually(() => expect(gunzipSync(readFileSync(newestPath())).equals(whole)).toBe(true));
+  await server.end("SIGTERM");
+  for (const source of [plan, replica])
+    expect(verify(source)).toMatchObject({
+      status: 0,
+      stdout: expect.stringMatching(/^verified .*, 2 named databases, restore point .*Z, age \d+s\n$/),
     });
-    expect(verify(dir)).toMatchObject({ status: 1, stderr: expect.stringContaining("file:///DIR") });
-    expect(readdirSync(scratch).filter((one) => one.startsWith("quolite"))).toEqual([]);
+
+  // The rows that hold a named database's pages are intact for SQLite, whatever they contain.
+  const copy = join(tempDir, "copy.db");
+  writeFileSync(copy, whole);
+  const database = new DatabaseSync(copy, { defensive: false });
+  database.exec(`PRAGMA writable_schema=ON;
+    UPDATE sqlite_pages SET data = x'000100086f' WHERE id = (SELECT max(id) FROM sqlite_pages)`);
+  database.close();
+  for (const [bytes, reason] of [
+    [gzipSync(readFileSync(copy)), "in the database zeta: "],
+    [gzipSync(whole).subarray(0, -4), "its gzip data is corrupt or incomplete"],
+    [whole.subarray(0, -100), ""],
+    [Buffer.alloc(0), "the file is shorter than a database header"],
+  ] as const) {
+    writeFileSync(join(dir, "29990101000000_db.gz"), bytes);
+    const stderr = expect.stringContaining(`(29990101000000_db.gz) is damaged: ${reason}`);
+    expect(verify(plan)).toMatchObject({ status: 1, stdout: "", stderr });
+  }
+  expect(verify(copy)).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining("not a valid configuration file of -auto-backup"),
   });
+  expect(verify(dir)).toMatchObject({ status: 1, stderr: expect.stringContaining("file:///DIR") });
+  expect(readdirSync(scratch).filter((one) => one.startsWith("quolite"))).toEqual([]);
+});
 
 test("-restore-from with -restore-at initializes a new node, and is skipped once the node has data", async () => {
   const dir = join(workspace(), "data");
@@ -211,42 +210,40 @@ test("-restore-from with -restore-at initializes a new node, and is skipped once
   expect(again.output).toContain("restore-from requested, but this node has data already: skipped");
 });
 
-if (isFullTier)
-  test("after the loss of all nodes, a new cluster restores every shipped write and continues the same replica", async () => {
-    const tempDir = workspace();
-    const replica = `file://${tempDir}/replica`;
-    const shipping = ["-replicate", replica, "-replicate-interval", "100ms"];
-    const first = await startNode("bun", join(tempDir, "first"), shipping);
-    await post(first.url, "/db/execute", ["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]);
-    await eventually(() =>
-      expect(readdirSync(join(tempDir, "replica/ltx/9"))).toEqual([expect.stringMatching(/\.ltx$/)]),
-    );
-    await first.end("SIGTERM");
-    // Otherwise the new cluster waits for a minute, as the first one may still be there.
-    const past = new Date(Date.now() - 120_000);
-    for (const path of ltxFiles(join(tempDir, "replica"))) utimesSync(path, past, past);
-    const second = await startNode("bun", join(tempDir, "second"), [...shipping, "-restore-from", replica]);
-    await post(second.url, "/db/execute", ["INSERT INTO t VALUES (2)"]);
-    const { stdout: before } = restore("node", "-list", replica);
-    await second.end("SIGTERM");
-    const output = join(tempDir, "out.db");
-    expect(restore("node", "-o", output, replica).status).toBe(0);
-    const database = new DatabaseSync(output);
-    expect(database.prepare("SELECT group_concat(a) AS all_rows FROM t").get()).toEqual({ all_rows: "1,2" });
-    database.close();
-    expect(restore("node", "-list", replica).stdout).toContain(before.trimEnd().split("\n").at(1));
-    // The new cluster has shipped its changes alone, and not the whole database.
-    expect(readdirSync(join(tempDir, "replica/ltx/9"))).toHaveLength(1);
-  });
+test("after the loss of all nodes, a new cluster restores every shipped write and continues the same replica", async () => {
+  const tempDir = workspace();
+  const replica = `file://${tempDir}/replica`;
+  const shipping = ["-replicate", replica, "-replicate-interval", "100ms"];
+  const first = await startNode("bun", join(tempDir, "first"), shipping);
+  await post(first.url, "/db/execute", ["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]);
+  await eventually(() =>
+    expect(readdirSync(join(tempDir, "replica/ltx/9"))).toEqual([expect.stringMatching(/\.ltx$/)]),
+  );
+  await first.end("SIGTERM");
+  // Otherwise the new cluster waits for a minute, as the first one may still be there.
+  const past = new Date(Date.now() - 120_000);
+  for (const path of ltxFiles(join(tempDir, "replica"))) utimesSync(path, past, past);
+  const second = await startNode("bun", join(tempDir, "second"), [...shipping, "-restore-from", replica]);
+  await post(second.url, "/db/execute", ["INSERT INTO t VALUES (2)"]);
+  const { stdout: before } = restore("node", "-list", replica);
+  await second.end("SIGTERM");
+  const output = join(tempDir, "out.db");
+  expect(restore("node", "-o", output, replica).status).toBe(0);
+  const database = new DatabaseSync(output);
+  expect(database.prepare("SELECT group_concat(a) AS all_rows FROM t").get()).toEqual({ all_rows: "1,2" });
+  database.close();
+  expect(restore("node", "-list", replica).stdout).toContain(before.trimEnd().split("\n").at(1));
+  // The new cluster has shipped its changes alone, and not the whole database.
+  expect(readdirSync(join(tempDir, "replica/ltx/9"))).toHaveLength(1);
+});
 
-if (isFullTier)
-  test("three new nodes with -restore-from bootstrap one cluster from a replica", async () => {
-    const cluster = await idleCluster(threeNodes, ["-restore-from", url]);
-    const join = cluster.nodes.map(({ raftAddress }) => raftAddress).join(",");
-    await Promise.all(cluster.nodes.map((node) => node.start(["-bootstrap-expect=3", "-join", join])));
-    for (const node of cluster.nodes)
-      await eventually(async () => expect(await numberOf(node, "SELECT count(*) FROM t", "?level=none")).toBe(21));
-  });
+test("three new nodes with -restore-from bootstrap one cluster from a replica", async () => {
+  const cluster = await idleCluster(threeNodes, ["-restore-from", url]);
+  const join = cluster.nodes.map(({ raftAddress }) => raftAddress).join(",");
+  await Promise.all(cluster.nodes.map((node) => node.start(["-bootstrap-expect=3", "-join", join])));
+  for (const node of cluster.nodes)
+    await eventually(async () => expect(await numberOf(node, "SELECT count(*) FROM t", "?level=none")).toBe(21));
+});
 
 test("a node exits with the reason if its -restore-from replica can't be restored", async () => {
   const dir = join(workspace(), "data");

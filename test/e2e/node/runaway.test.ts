@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { fallenSilent, post, postOf, startNode } from "../../support/node-fixture.ts";
 import { stuckQueries } from "../../support/stuck-statements.ts";
-import { isFullTier, runtimesFor } from "../../support/tier.ts";
+import { runtimesFor } from "../../support/tier.ts";
 
 const endless = "WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r) SELECT count(*) FROM r";
 const endlessWrite = `INSERT INTO t ${endless}`;
@@ -142,17 +142,16 @@ test("dumping a named database and checking a loaded file time out if its schema
   expect(`${response.status} ${await response.text()}`).toMatch(/^400 .*its check did not finish within 5 s/);
 });
 
-if (isFullTier)
-  test("SIGTERM stops a node cleanly while a statement is stuck in a single function call", async () => {
-    const runs = runtimesFor("bun").map(async (runtime) => {
-      const server = await startNode(runtime);
-      const { url } = server;
-      await post(url, "/db/execute", ["CREATE TABLE t(a)"]);
-      const write = post(url, "/db/execute", [`INSERT INTO t ${stuckQueries.instr}`]).catch(() => "cut off");
-      await new Promise((resolve) => setTimeout(resolve, 500));
-      const code = await server.end("SIGTERM");
-      await write;
-      return { code, isClean: !server.output.includes("as after a power failure") };
-    });
-    expect(await Promise.all(runs)).toEqual(runs.map(() => ({ code: 0, isClean: true })));
+test("SIGTERM stops a node cleanly while a statement is stuck in a single function call", async () => {
+  const runs = runtimesFor("bun").map(async (runtime) => {
+    const server = await startNode(runtime);
+    const { url } = server;
+    await post(url, "/db/execute", ["CREATE TABLE t(a)"]);
+    const write = post(url, "/db/execute", [`INSERT INTO t ${stuckQueries.instr}`]).catch(() => "cut off");
+    await new Promise((resolve) => setTimeout(resolve, 500));
+    const code = await server.end("SIGTERM");
+    await write;
+    return { code, isClean: !server.output.includes("as after a power failure") };
   });
+  expect(await Promise.all(runs)).toEqual(runs.map(() => ({ code: 0, isClean: true })));
+});

@@ -9,7 +9,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/free-port.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { commandFor, type RuntimeName, ServerProcess } from "../../support/server-process.ts";
-import { isFullTier, runtimesFor } from "../../support/tier.ts";
+import { runtimesFor } from "../../support/tier.ts";
 import { savedDirs, unpack } from "../upgrade/saved-directories.ts";
 
 const runtimes = runtimesFor("deno");
@@ -76,26 +76,25 @@ describe.each(runtimes)("the server process on %s", (runtime) => {
   });
 });
 
-if (isFullTier)
-  test("a node without configuration files or tokens loads neither zod nor jose", async () => {
-    const tempDir = workspace();
-    const [preload, list] = [join(tempDir, "preload.mjs"), join(tempDir, "loaded")];
-    const hook = `(url, context, next) => (fs.appendFileSync(${JSON.stringify(list)}, url + "\\n"), next(url, context))`;
-    writeFileSync(preload, `import fs from "node:fs"; (await import("node:module")).registerHooks({ load: ${hook} });`);
-    // The source, because a bundle hides the names of its packages.
-    const root = join(import.meta.dirname, "../../..");
-    const program = [process.execPath, "--import", preload, join(root, "src/runtime/node/main.ts")];
-    const rest = ["-raft-addr", `localhost:${await freePort()}`, join(tempDir, "data")];
-    const command = (port: number): string[] => [...program, "-http-addr", `localhost:${port}`, ...rest];
-    const server = await ServerProcess.launch({ runtime: "node", dir: tempDir, command });
-    onTestFinished(async () => void (await server.end("SIGKILL")));
-    await server.ready("/readyz");
-    expect(await post(server.url, "/db/execute", ["CREATE TABLE t (a)"])).not.toContain("error");
-    const packages = readFileSync(list, "utf8").match(/(?<=node_modules\/)[^/]+/g);
-    expect(packages).toContain("hono");
-    expect(packages).not.toContain("zod");
-    expect(packages).not.toContain("jose");
-  });
+test("a node without configuration files or tokens loads neither zod nor jose", async () => {
+  const tempDir = workspace();
+  const [preload, list] = [join(tempDir, "preload.mjs"), join(tempDir, "loaded")];
+  const hook = `(url, context, next) => (fs.appendFileSync(${JSON.stringify(list)}, url + "\\n"), next(url, context))`;
+  writeFileSync(preload, `import fs from "node:fs"; (await import("node:module")).registerHooks({ load: ${hook} });`);
+  // The source, because a bundle hides the names of its packages.
+  const root = join(import.meta.dirname, "../../..");
+  const program = [process.execPath, "--import", preload, join(root, "src/runtime/node/main.ts")];
+  const rest = ["-raft-addr", `localhost:${await freePort()}`, join(tempDir, "data")];
+  const command = (port: number): string[] => [...program, "-http-addr", `localhost:${port}`, ...rest];
+  const server = await ServerProcess.launch({ runtime: "node", dir: tempDir, command });
+  onTestFinished(async () => void (await server.end("SIGKILL")));
+  await server.ready("/readyz");
+  expect(await post(server.url, "/db/execute", ["CREATE TABLE t (a)"])).not.toContain("error");
+  const packages = readFileSync(list, "utf8").match(/(?<=node_modules\/)[^/]+/g);
+  expect(packages).toContain("hono");
+  expect(packages).not.toContain("zod");
+  expect(packages).not.toContain("jose");
+});
 
 test("a node warns at startup if the clock is earlier than its data directory's last use", async () => {
   const dir = unpack(readdirSync(savedDirs)[0] ?? "", "stopped", workspace());

@@ -1,5 +1,4 @@
 /** Nodes of the second release would ignore the name of a database, so a cluster has either them or named databases. */
-
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -15,7 +14,6 @@ import {
 } from "../../support/cluster-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
-import { isFullTier } from "../../support/tier.ts";
 
 /** Limit for a machine that is busy with other things. */
 const startTimeoutMs = 120_000;
@@ -59,32 +57,31 @@ test("named databases need all nodes to be upgraded, and afterwards an old relea
   }
 });
 
-if (isFullTier)
-  test("access tokens need all nodes to be upgraded, and afterwards 0.1.0 can't join or start", async (context) => {
-    const checkout = await tokenlessCheckoutFor(context);
-    const pem = (name: string) => join(import.meta.dirname, `../../fixtures/tls/${name}.pem`);
-    const tls = ["-node-cert", pem("node"), "-node-key", pem("node-key"), "-node-ca-cert", pem("authority")];
-    const cluster = await idleCluster(["node", "node", "node"], [...tls, ...longRaftTimeouts]);
-    const [key, users] = [join(cluster.tempDir, "key"), join(cluster.tempDir, "users")];
-    writeFileSync(key, `qlk_${"1a".repeat(32)}`);
-    writeFileSync(users, '[{"username": "*", "perms": ["all"]}]');
-    const keyed = ["-cluster-key", key, "-auth", users];
-    const [node, oldNode, late] = [cluster.node(1), cluster.node(2), cluster.node(3)];
-    for (const old of [oldNode, late]) old.checkout = checkout;
-    await node.start(keyed, startTimeoutMs);
-    await oldNode.start(["-join", node.raftAddress], startTimeoutMs);
-    const create = () => ask(node, "/tokens/app", { method: "POST", body: '{"perms": ["query"]}' });
-    for (const leader of [node, oldNode]) {
-      await handOver(cluster, leader);
-      expect(await create()).toMatchObject({ status: 503, text: expect.stringMatching(/no tokens yet.*too old/) });
-    }
-    expect(await oldNode.stop()).toBe(0);
-    oldNode.checkout = undefined;
-    await oldNode.start(keyed, startTimeoutMs);
-    await eventually(async () => expect([201, 409]).toContain((await create()).status), startTimeoutMs);
-    const joining = await refusedStart(late, ["-join", node.raftAddress, "-join-attempts", "1"]);
-    expect(joining.output).toContain("too old for this");
-    await oldNode.stop();
-    oldNode.checkout = checkout;
-    expect((await refusedStart(oldNode, [])).output).toContain("newer version");
-  });
+test("access tokens need all nodes to be upgraded, and afterwards 0.1.0 can't join or start", async (context) => {
+  const checkout = await tokenlessCheckoutFor(context);
+  const pem = (name: string) => join(import.meta.dirname, `../../fixtures/tls/${name}.pem`);
+  const tls = ["-node-cert", pem("node"), "-node-key", pem("node-key"), "-node-ca-cert", pem("authority")];
+  const cluster = await idleCluster(["node", "node", "node"], [...tls, ...longRaftTimeouts]);
+  const [key, users] = [join(cluster.tempDir, "key"), join(cluster.tempDir, "users")];
+  writeFileSync(key, `qlk_${"1a".repeat(32)}`);
+  writeFileSync(users, '[{"username": "*", "perms": ["all"]}]');
+  const keyed = ["-cluster-key", key, "-auth", users];
+  const [node, oldNode, late] = [cluster.node(1), cluster.node(2), cluster.node(3)];
+  for (const old of [oldNode, late]) old.checkout = checkout;
+  await node.start(keyed, startTimeoutMs);
+  await oldNode.start(["-join", node.raftAddress], startTimeoutMs);
+  const create = () => ask(node, "/tokens/app", { method: "POST", body: '{"perms": ["query"]}' });
+  for (const leader of [node, oldNode]) {
+    await handOver(cluster, leader);
+    expect(await create()).toMatchObject({ status: 503, text: expect.stringMatching(/no tokens yet.*too old/) });
+  }
+  expect(await oldNode.stop()).toBe(0);
+  oldNode.checkout = undefined;
+  await oldNode.start(keyed, startTimeoutMs);
+  await eventually(async () => expect([201, 409]).toContain((await create()).status), startTimeoutMs);
+  const joining = await refusedStart(late, ["-join", node.raftAddress, "-join-attempts", "1"]);
+  expect(joining.output).toContain("too old for this");
+  await oldNode.stop();
+  oldNode.checkout = checkout;
+  expect((await refusedStart(oldNode, [])).output).toContain("newer version");
+});

@@ -1,5 +1,4 @@
 /** Nodes of earlier releases and of this checkout form one cluster. */
-
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { fillBig } from "../../support/catch-up-run.ts";
@@ -16,7 +15,6 @@ import {
 import type { MemberProcess } from "../../support/cluster-process.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
-import { isFullTier } from "../../support/tier.ts";
 import { fileOf, fileWithNull, plants } from "../node/application-files.ts";
 import { CheckedClients } from "./checked-clients.ts";
 
@@ -96,30 +94,28 @@ test("a cluster of the last release is upgraded node by node under load", { time
   upgradeUnderLoad(await checkoutFor(context)),
 );
 
-if (isFullTier)
-  for (const [version, earlierCheckoutFor] of Object.entries(earlierCheckouts)) {
-    test(`a cluster of release ${version} is upgraded node by node under load`, { timeout: 400_000 }, async (context) =>
-      upgradeUnderLoad(await earlierCheckoutFor(context)),
-    );
-  }
+for (const [version, earlierCheckoutFor] of Object.entries(earlierCheckouts)) {
+  test(`a cluster of release ${version} is upgraded node by node under load`, { timeout: 400_000 }, async (context) =>
+    upgradeUnderLoad(await earlierCheckoutFor(context)),
+  );
+}
 
-if (isFullTier)
-  test("/db/load is forwarded in both directions between nodes of an old and the current release", async (context) => {
-    const cluster = await idleCluster(["node", "node"], longRaftTimeouts);
-    const [oldNode, node] = [cluster.node(1), cluster.node(2)];
-    oldNode.checkout = await firstCheckoutFor(context);
-    await oldNode.start([], startTimeoutMs);
-    await node.start(["-join", oldNode.raftAddress], startTimeoutMs);
-    const load = (through: MemberProcess, body: Uint8Array<ArrayBuffer>): Promise<Answer> =>
-      ask(through, "/db/load", { method: "POST", body });
-    const packed = new Uint8Array(gzipSync(fileOf(plants)));
-    expect(await load(node, packed)).toMatchObject({ status: 200, warning: null, servedBy: oldNode.raftAddress });
-    expect((await load(node, fileWithNull())).text).toMatch(/^remote node failed to load: NULL value/);
-    await handOver(cluster, node);
-    expect(await load(oldNode, fileWithNull())).toMatchObject({ status: 200, servedBy: node.raftAddress });
-    expect(await numberOf(oldNode, "SELECT count(*) FROM plant")).toBe(3);
-    expect((await load(oldNode, packed.subarray(0, 1500))).text).not.toContain('"results":[]');
-  });
+test("/db/load is forwarded in both directions between nodes of an old and the current release", async (context) => {
+  const cluster = await idleCluster(["node", "node"], longRaftTimeouts);
+  const [oldNode, node] = [cluster.node(1), cluster.node(2)];
+  oldNode.checkout = await firstCheckoutFor(context);
+  await oldNode.start([], startTimeoutMs);
+  await node.start(["-join", oldNode.raftAddress], startTimeoutMs);
+  const load = (through: MemberProcess, body: Uint8Array<ArrayBuffer>): Promise<Answer> =>
+    ask(through, "/db/load", { method: "POST", body });
+  const packed = new Uint8Array(gzipSync(fileOf(plants)));
+  expect(await load(node, packed)).toMatchObject({ status: 200, warning: null, servedBy: oldNode.raftAddress });
+  expect((await load(node, fileWithNull())).text).toMatch(/^remote node failed to load: NULL value/);
+  await handOver(cluster, node);
+  expect(await load(oldNode, fileWithNull())).toMatchObject({ status: 200, servedBy: node.raftAddress });
+  expect(await numberOf(oldNode, "SELECT count(*) FROM plant")).toBe(3);
+  expect((await load(oldNode, packed.subarray(0, 1500))).text).not.toContain('"results":[]');
+});
 
 test("in a mixed-version cluster, libSQL clients can write once the leader is upgraded", async (context) => {
   const cluster = await idleCluster(["node", "node"], longRaftTimeouts);
@@ -154,30 +150,29 @@ test("leases are refused until all members are upgraded from 0.1.0", async (cont
   await eventually(async () => expect((await grant()).status).toBe(201));
 });
 
-if (isFullTier)
-  test("nodes of the last and the current release bootstrap a cluster together, and can't join another cluster", async (context) => {
-    const checkout = await checkoutFor(context);
-    const cluster = await idleCluster(["node", "node"]);
-    const [node, oldNode] = [cluster.node(1), cluster.node(2)];
-    const others = await idleCluster(["node", "node"]);
-    const [other, oldOther] = [others.node(1), others.node(2)];
-    for (const old of [oldNode, oldOther]) old.checkout = checkout;
-    const flags = ["-bootstrap-expect", "2", "-join", `${node.raftAddress},${oldNode.raftAddress}`];
-    await Promise.all([
-      ...cluster.nodes.map((one) => one.start(flags, startTimeoutMs)),
-      ...others.nodes.map((one) => one.start([], startTimeoutMs)),
-    ]);
-    await expectMembers(await cluster.leader(), ["n1", "n2"]);
+test("nodes of the last and the current release bootstrap a cluster together, and can't join another cluster", async (context) => {
+  const checkout = await checkoutFor(context);
+  const cluster = await idleCluster(["node", "node"]);
+  const [node, oldNode] = [cluster.node(1), cluster.node(2)];
+  const others = await idleCluster(["node", "node"]);
+  const [other, oldOther] = [others.node(1), others.node(2)];
+  for (const old of [oldNode, oldOther]) old.checkout = checkout;
+  const flags = ["-bootstrap-expect", "2", "-join", `${node.raftAddress},${oldNode.raftAddress}`];
+  await Promise.all([
+    ...cluster.nodes.map((one) => one.start(flags, startTimeoutMs)),
+    ...others.nodes.map((one) => one.start([], startTimeoutMs)),
+  ]);
+  await expectMembers(await cluster.leader(), ["n1", "n2"]);
 
-    await cluster.end();
-    const joins = [
-      [node, oldOther],
-      [oldNode, other],
-    ] as const;
-    await Promise.all(
-      joins.map(async ([stranger, { raftAddress }]) => {
-        const { output } = await refusedStart(stranger, ["-join", raftAddress]);
-        expect(output).toContain(`clustering failure: this node belongs to another cluster than ${raftAddress}`);
-      }),
-    );
-  });
+  await cluster.end();
+  const joins = [
+    [node, oldOther],
+    [oldNode, other],
+  ] as const;
+  await Promise.all(
+    joins.map(async ([stranger, { raftAddress }]) => {
+      const { output } = await refusedStart(stranger, ["-join", raftAddress]);
+      expect(output).toContain(`clustering failure: this node belongs to another cluster than ${raftAddress}`);
+    }),
+  );
+});
