@@ -3,7 +3,7 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 /** Parts of the paths of files, from the longest to the rest. A long one at the end would leave a core idle. */
 const longest = [
   "/test/e2e/simulation/",
-  "/test/e2e/cluster/large-data/",
+  "/test/e2e/large-data/",
   "/test/e2e/runtimes/",
   "/test/e2e/upgrade/",
   "/test/e2e/clients/",

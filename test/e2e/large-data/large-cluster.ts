@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { expect } from "vitest";
-import { ask, handOver } from "../../../support/cluster-fixture.ts";
-import { ClusterProcess, type MemberProcess } from "../../../support/cluster-process.ts";
-import { download, execute, postFile } from "../../../support/http-calls.ts";
-import { longRaftTimeouts } from "../../../support/raft-timeouts.ts";
-import type { RuntimeName } from "../../../support/server-process.ts";
+import { ask, handOver } from "../../support/cluster-fixture.ts";
+import { ClusterProcess, type MemberProcess } from "../../support/cluster-process.ts";
+import { download, execute, postFile } from "../../support/http-calls.ts";
+import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
+import type { RuntimeName } from "../../support/server-process.ts";
 import { digestOfFile, digestOfText, selectAll } from "./large-table.ts";
 
 /** The log keeps four segments for new nodes, so with small ones they need a snapshot. */

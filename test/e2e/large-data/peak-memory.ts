@@ -1,7 +1,7 @@
 /** Compares the memory that each process needs for a large stream with what it needed for the smallest one. Linux only. */
 import { writeFileSync } from "node:fs";
 import { expect } from "vitest";
-import type { ServerProcess } from "../../../support/server-process.ts";
+import type { ServerProcess } from "../../support/server-process.ts";
 
 /** Caches that a small database doesn't fill, and garbage that is collected late. */
 const growthBytesMax = 300e6;
