@@ -47,7 +47,7 @@ export { isJsonObject, type JsonObject, parseJson } from "./parse-json.ts";
 export { fileNameError, fileUrlOf, homeOf, isAbsolute, parentOf, withSlashes } from "./paths.ts";
 export { Prng } from "./prng.ts";
 export * as protocolTexts from "./protocol/mod.ts";
+export { waitingPrefix } from "./protocol/mod.ts";
 export { resultLimitMax } from "./result-limit.ts";
 export { batonOf, decodeContinuation, encodeContinuation, tokenOf } from "./transaction-token.ts";
 export { isUnchecked, type Unchecked, uncheckedTexts } from "./unchecked-password.ts";
-export { waitingPrefix } from "./waiting-table.ts";

@@ -45,6 +45,14 @@ describe.skipIf(!hasChromium)("the console's Data view", () => {
     await tab.shows(tab.cell(1, 2), "So What");
   });
 
+  test("the console neither lists nor opens the staging table of an import in progress", async () => {
+    await sql("CREATE TABLE _quolite_import_1798596256169_9395834d (line INTEGER PRIMARY KEY)", ...music);
+    const tab = await open(at());
+    await tab.shows(".tables", "track");
+    expect(await tab.page.locator(".tables").textContent()).not.toContain("_quolite_import_");
+    await tab.shows(tab.cell(1, 2), "Sinnerman");
+  });
+
   test("the data grid filters, sorts and follows foreign keys, and keeps that state in the URL", async () => {
     await sql(...music);
     const tab = await open(at("data/track"));

@@ -25,6 +25,9 @@ export const leftOpen =
 /** The response header with an error's code, for which rqlite's bodies have no place. */
 export const codeHeader = "X-Quolite-Error";
 
+/** Name prefix of the staging tables that hold a large import until it commits. Change streams and the console omit these tables. */
+export const waitingPrefix = "_quolite_import_";
+
 /** Returns whether a node has refused a request without any effect, because the leader is changing or overloaded. */
 export function lacksLeader(message: string): boolean {
   if (message.startsWith(unverifiedLeader)) return !message.includes(";");
