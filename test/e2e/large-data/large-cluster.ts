@@ -7,9 +7,10 @@ import { expect } from "vitest";
 import { ask, handOver } from "../../support/cluster-fixture.ts";
 import { ClusterProcess, type MemberProcess } from "../../support/cluster-process.ts";
 import { download, execute, postFile } from "../../support/http-calls.ts";
+import { postOf } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import type { RuntimeName } from "../../support/server-process.ts";
-import { digestOfFile, digestOfText, selectAll } from "./large-table.ts";
+import { censusQuery, type LargeTable } from "./large-table.ts";
 
 /** The log keeps four segments for new nodes, so with small ones they need a snapshot. */
 const flags = [...longRaftTimeouts, "-raft-log-segment=4194304", "-changes-keep=4000000000"];
@@ -83,18 +84,23 @@ export class LargeCluster {
     return download(this.#urlOf(node, route, parameters, database));
   }
 
-  /** Saves a SQLite file, and returns its digest. */
-  async digestOfDownload(chunks: AsyncIterable<Uint8Array>): Promise<string> {
+  /** Saves a SQLite file, and returns its path. */
+  async save(chunks: AsyncIterable<Uint8Array>): Promise<string> {
     const path = join(this.processes.tempDir, "download.sqlite");
     for (const suffix of ["-wal", "-shm"]) rmSync(path + suffix, { force: true });
     await pipeline(chunks, createWriteStream(path));
-    return digestOfFile(path);
+    return path;
   }
 
   /** Expects the table on every running node. A linearizable read uses the node's own copy. */
-  async expectEverywhere(digest: string, database = this.database): Promise<void> {
-    const parameters = `level=linearizable&q=${encodeURIComponent(selectAll)}`;
-    for (const node of this.processes.up)
-      expect(await digestOfText(await this.get(node, "query", parameters, database), "json"), node.id).toBe(digest);
+  async expectEverywhere(table: LargeTable, database = this.database): Promise<void> {
+    for (const node of this.processes.up) {
+      const { text } = await ask(
+        node,
+        `/db/query${this.search("level=linearizable", database)}`,
+        postOf([censusQuery]),
+      );
+      expect(text, node.id).toContain(`"values":[[${table.census}]]`);
+    }
   }
 }

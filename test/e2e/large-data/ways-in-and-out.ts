@@ -2,96 +2,24 @@
 import { createReadStream, existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { setTimeout } from "node:timers/promises";
 import { createGunzip } from "node:zlib";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { ask, eventually } from "../../support/cluster-fixture.ts";
 import { execute, postFile } from "../../support/http-calls.ts";
-import { open } from "../../support/packaged-library.ts";
-import { commandFor, ServerProcess } from "../../support/server-process.ts";
 import { isFullTier } from "../../support/tier.ts";
 import { LargeCluster, roles } from "./large-cluster.ts";
-import { Digest, digestOfFile, digestOfText, LargeTable, type Row, schema, selectAll } from "./large-table.ts";
-import { PeakMemory } from "./peak-memory.ts";
+import { schema, selectAll } from "./large-table.ts";
+import { describeSizes, type Runtimes, type Sweep, waitMsMax } from "./sweep.ts";
 
-type Runtime = "node" | "bun" | "deno";
-
-/** The runtimes of the leader, the follower and a node that joins later. The leader's also runs the commands. */
-type Runtimes = readonly [Runtime, Runtime, Runtime];
-
-const sizes = [64, ...(process.env.QUOLITE_MEGABYTES === undefined ? [] : [Number(process.env.QUOLITE_MEGABYTES)])];
-/** SQL text must fit into `-http-body-max`. */
-const sqlMegabytesMax = 200;
-const waitMsMax = 1_800_000;
-
-/** What the tests of one size share. They run in order, and each leaves the table in the database. */
-class Sweep {
-  readonly runtimes: Runtimes;
-  readonly peaks: PeakMemory;
-  cluster!: LargeCluster;
-  table!: LargeTable;
-
-  constructor(runtimes: Runtimes, peaks: PeakMemory) {
-    this.runtimes = runtimes;
-    this.peaks = peaks;
-  }
-
-  path(name: string): string {
-    return join(this.cluster.processes.tempDir, name);
-  }
-
-  /** Declares a test whose memory must not depend on the size, and during which no election may happen. */
-  stream(title: string, work: () => Promise<void>): void {
-    test(title, async () => {
-      const { leader, follower } = this.cluster;
-      const term = await this.#term();
-      await this.peaks.during(title, [leader.server, follower.server], work);
-      expect(await this.#term(), "the Raft term").toBe(term);
-    });
-  }
-
-  async #term(): Promise<number> {
-    return JSON.parse((await ask(this.cluster.leader, "/status")).text).store.raft.term;
-  }
-
-  /** Runs the shell through the follower, and returns its peak memory. */
-  shell(...lines: readonly string[]): Promise<number> {
-    const { follower, database } = this.cluster;
-    return this.command("sql", "-p", String(follower.ports.http), ...(database ? ["-d", database] : []), ...lines);
-  }
-
-  /** Runs a subcommand of quolite, and returns its peak memory. */
-  async command(...args: readonly string[]): Promise<number> {
-    const [runtime] = this.runtimes;
-    const command = () => [...commandFor(runtime, `src/runtime/${runtime}/main.ts`), ...args];
-    const child = await ServerProcess.launch({ runtime, dir: "", command });
-    let peakBytes = 0;
-    for (; !child.isOver; await setTimeout(50)) peakBytes = Math.max(peakBytes, child.usage().peakResidentBytes);
-    expect(await child.ended, child.output).toBe(0);
-    return peakBytes;
-  }
-}
-
-/** Declares all tests for the database with this name, or for the default one. */
+/** Declares the tests for the database with this name, or for the default one. Each test leaves the table in the database. */
 export function describeWaysInAndOut(database: string | null, runtimes: Runtimes): void {
-  const peaks = new PeakMemory();
-  describe.each(sizes)("a table of %d MB", { timeout: 2 * waitMsMax }, (megabytes) => {
-    const sweep = new Sweep(runtimes, peaks);
-    beforeAll(async () => {
-      sweep.cluster = await LargeCluster.create(runtimes.slice(0, 2), database);
-      await sweep.cluster.start();
-      if (database !== null) await sweep.cluster.manage("leader", "POST", `/databases/${database}`);
-      sweep.table = new LargeTable(sweep.cluster.processes.tempDir, megabytes);
-    }, waitMsMax);
-    afterAll(() => sweep.cluster.end());
-
+  describeSizes(database, runtimes, (sweep) => {
     fileLoads(sweep);
     for (const role of roles) downloads(sweep, role);
     restores(sweep);
     snapshotTransfer(sweep);
     if (database !== null) copyAndErasure(sweep);
-    if (isFullTier) clients(sweep);
-    textLoads(sweep, megabytes);
+    textLoads(sweep);
   });
 }
 
@@ -107,7 +35,7 @@ function fileLoads(sweep: Sweep): void {
         const { cluster, table } = sweep;
         await cluster.clear();
         await cluster.upload(role, "load", await table.file(format));
-        await cluster.expectEverywhere(table.digest);
+        await cluster.expectEverywhere(table);
       });
 }
 
@@ -117,15 +45,15 @@ function downloads(sweep: Sweep, role: (typeof roles)[number]): void {
       const { cluster, table } = sweep;
       const body = await cluster.get(cluster[role], "backup", parameters);
       const plain = parameters === "compress" ? Readable.from(body).compose(createGunzip()) : body;
-      const digest = parameters === "fmt=sql" ? digestOfText(plain, "sql") : cluster.digestOfDownload(plain);
-      expect(await digest).toBe(table.digest);
+      if (parameters === "fmt=sql") await table.expectInText(plain, "sql");
+      else table.expectInFile(await cluster.save(plain));
     });
 
   for (const format of ["csv", "ndjson", "json"] as const)
     sweep.stream(`a large ${format} export from the ${role} is complete`, async () => {
       const { cluster, table } = sweep;
       const parameters = `q=${encodeURIComponent(selectAll)}${format === "json" ? "" : `&fmt=${format}`}`;
-      expect(await digestOfText(await cluster.get(cluster[role], "query", parameters), format)).toBe(table.digest);
+      await table.expectInText(await cluster.get(cluster[role], "query", parameters), format);
     });
 }
 
@@ -155,7 +83,7 @@ function restores(sweep: Sweep): void {
     onTestFinished(() => rmSync(path, { force: true }));
     const flags = [...(database === null ? [] : ["-d", database]), "-o", path];
     sweep.peaks.check("restore", await sweep.command("restore", ...flags, replica()));
-    expect(digestOfFile(path)).toBe(sweep.table.digest);
+    sweep.table.expectInFile(path);
   });
 
   for (const [flag, source] of [
@@ -166,7 +94,7 @@ function restores(sweep: Sweep): void {
       const restored = await LargeCluster.create(sweep.runtimes.slice(0, 2), sweep.cluster.database);
       onTestFinished(() => restored.end());
       await restored.start([flag, source()]);
-      await restored.expectEverywhere(sweep.table.digest);
+      await restored.expectEverywhere(sweep.table);
       for (const role of roles) sweep.peaks.check(`${flag}, ${role}`, restored[role].server.usage().peakResidentBytes);
     });
 
@@ -175,7 +103,7 @@ function restores(sweep: Sweep): void {
     onTestFinished(() => single.end());
     await single.leader.start();
     await postFile(`${single.leader.url}/boot`, sweep.path("scheduled/db.gz"));
-    await single.expectEverywhere(sweep.table.digest);
+    await single.expectEverywhere(sweep.table);
     sweep.peaks.check("/boot", single.leader.server.usage().peakResidentBytes);
   });
 }
@@ -191,7 +119,7 @@ function snapshotTransfer(sweep: Sweep): void {
       await ask(cluster.leader, "/remove", { method: "DELETE", body: JSON.stringify({ id: joiner.id }) });
     });
     await joiner.start(["-join", cluster.follower.raftAddress], waitMsMax);
-    await cluster.expectEverywhere(table.digest);
+    await cluster.expectEverywhere(table);
     expect(joiner.server.output).toMatch(/snapshot at index \d+ fetched/);
     peaks.check("the new node", joiner.server.usage().peakResidentBytes);
   });
@@ -215,7 +143,7 @@ function copyAndErasure(sweep: Sweep): void {
     test(`a large database is copied, rewritten and erased through the ${role}`, async () => {
       const { cluster, table } = sweep;
       await cluster.manage(role, "POST", `/databases/copy?from=${cluster.database}&timeout=30m`);
-      await cluster.expectEverywhere(table.digest, "copy");
+      await cluster.expectEverywhere(table, "copy");
       // Every row gets the word, so the copy no longer shares its pages.
       const rewrite = "UPDATE t SET s = 'SECRET' || 'WORD' || substr(s, 11)";
       await execute(cluster[role].url, [rewrite], cluster.search("", "copy"));
@@ -224,73 +152,12 @@ function copyAndErasure(sweep: Sweep): void {
       await cluster.manage(role, "POST", "/erase?timeout=30m");
       for (const { id, dir: directory } of cluster.processes.up)
         expect(await isStoredIn(directory, "SECRETWORD"), id).toBe(false);
-      await cluster.expectEverywhere(table.digest);
+      await cluster.expectEverywhere(table);
     });
 }
 
-/** The manual's advice for large imports, because Node's `fetch` waits only five minutes for a response. */
-function fetchWithoutTimeout(url: string, init: RequestInit): Promise<Response> {
-  const dispatch = (options: object, handler: object): boolean =>
-    Reflect.get(globalThis, Symbol.for("undici.globalDispatcher.1")).dispatch(
-      { ...options, headersTimeout: 0, bodyTimeout: 0 },
-      handler,
-    );
-  return fetch(url, { ...init, dispatcher: { dispatch } } as RequestInit);
-}
-
-function clients(sweep: Sweep): void {
-  test("the shell restores, backs up, dumps and imports a large table", async () => {
-    const { cluster, table } = sweep;
-    const shell = async (name: string, rest: string) => sweep.peaks.check(name, await sweep.shell(`${name} ${rest}`));
-    const path = sweep.path("shell.out");
-    onTestFinished(() => rmSync(path, { force: true }));
-    await cluster.clear();
-    await shell(".restore", await table.file("sqlite"));
-    await shell(".backup", path);
-    expect(digestOfFile(path)).toBe(table.digest);
-    await shell(".dump", path);
-    expect(await digestOfText(createReadStream(path), "sql")).toBe(table.digest);
-    await cluster.clear(...schema);
-    await shell(".import", `${await table.file("csv")} t`);
-    await cluster.expectEverywhere(table.digest);
-  });
-
-  test.each(["embedded", "remote"])(
-    "the %s library imports, streams the changes of, iterates over and backs up a large table",
-    async (kind) => {
-      const { cluster, table } = sweep;
-      const dir = sweep.path("embedded");
-      const root = await (kind === "remote"
-        ? open({ url: cluster.follower.url, fetch: fetchWithoutTimeout })
-        : open({ dir, changesKeep: 4e9 }));
-      onTestFinished(async () => {
-        await root.close();
-        rmSync(dir, { recursive: true, force: true });
-      });
-      if (kind === "embedded" && cluster.database !== null) await root.databases.create(cluster.database);
-      const db = cluster.database === null ? root : root.database(cluster.database);
-      await db.batch(["DROP TABLE IF EXISTS t", ...schema]);
-      const changes = db.changes({ tables: ["t"] })[Symbol.asyncIterator]();
-      await changes.next();
-      await db.import("t", Readable.toWeb(createReadStream(await table.file("csv"))) as ReadableStream<Uint8Array>);
-
-      const [changed, iterated] = [new Digest(), new Digest()];
-      for await (const event of { [Symbol.asyncIterator]: () => changes }) {
-        expect(event.type).not.toBe("reset");
-        if (event.type === "commit")
-          for (const one of event.events) if ("after" in one) changed.add(one.after as unknown as Row);
-        if (changed.rows >= table.rows) break;
-      }
-      for await (const row of db.iterate<Row>(selectAll)) iterated.add(row);
-      expect([changed.text, iterated.text]).toEqual([table.digest, table.digest]);
-      const { body } = await root.fetch(`/db/backup${cluster.search()}`);
-      expect(body && (await cluster.digestOfDownload(body))).toBe(table.digest);
-    },
-  );
-}
-
 /** These come last, because they need more memory than streams, and a process keeps it for a while. */
-function textLoads(sweep: Sweep, megabytes: number): void {
+function textLoads(sweep: Sweep): void {
   for (const [role, format] of [
     ["leader", "ndjson"],
     ["follower", "csv"],
@@ -302,29 +169,19 @@ function textLoads(sweep: Sweep, megabytes: number): void {
       const recording = (await cluster.get(cluster.leader, "changes", "tables=none"))[Symbol.asyncIterator]();
       const since = /"index":(\d+)/.exec(Buffer.from((await recording.next()).value).toString())?.[1];
       await cluster.upload(role, "import", await table.file(format));
-      await cluster.expectEverywhere(table.digest);
+      await cluster.expectEverywhere(table);
       for (const node of cluster.processes.up)
         await peaks.during(`changes of ${format} on ${node.id}`, [node.server], async () => {
           const changes = await cluster.get(node, "changes", `tables=t&since=${since}`);
-          expect(await digestOfText(changes, "changes", table.rows), node.id).toBe(table.digest);
+          await table.expectInText(changes, "changes");
         });
       await recording.return?.();
     });
 
   test.each(slowRoles)("a large SQL dump is loaded through the %s", async (role) => {
-    const { cluster } = sweep;
-    const size = Math.min(megabytes, sqlMegabytesMax);
-    if (sweep.table.rows > size * 2_000) sweep.table = new LargeTable(cluster.processes.tempDir, size);
+    const { cluster, tableInMemory } = sweep;
     await cluster.clear();
-    await cluster.upload(role, "load", await sweep.table.file("sql"));
-    await cluster.expectEverywhere(sweep.table.digest);
+    await cluster.upload(role, "load", await tableInMemory.file("sql"));
+    await cluster.expectEverywhere(tableInMemory);
   });
-
-  // The shell holds a whole result in memory, so it gets the table of the SQL loads.
-  if (isFullTier)
-    test("the shell exports a large result to a CSV file", async () => {
-      const path = sweep.path("export.csv");
-      await sweep.shell(".mode csv", `.once ${path}`, selectAll);
-      expect(await digestOfText(createReadStream(path), "csv")).toBe(sweep.table.digest);
-    });
 }
