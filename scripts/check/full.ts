@@ -17,8 +17,11 @@ import {
   buildChecks,
   builds,
   chosenNames,
+  command,
   lint,
+  type Phases,
   perform,
+  performPhases,
   Result,
   root,
   type Step,
@@ -82,19 +85,21 @@ const coreTests = ["test/unit/", "test/integration/"];
 const mutantParts = 6;
 const mutantSteps = Array.from({ length: mutantParts }, (_, part) => {
   const names = mutants.filter((_, place) => place % mutantParts === part).map(({ name }) => name);
-  return script(`mutants ${part + 1}`, "stress/sim", "--jobs=2", "--mutants", names.join(","));
+  const search = ["node", "scripts/stress/sim.ts", "--jobs=2", "--mutants", names.join(",")];
+  return command(`mutants ${part + 1}`, "nice", "-n", "19", ...search);
 });
 
-const steps: readonly Step[] = [
+/** These steps run the tests at 64 MB too, to compare the memory. */
+const atOneGigabyte = (file: string): Step =>
+  files(`1 GB: ${file}`, ["env", "QUOLITE_MEGABYTES=1000", ...slow], `large-data/${file}`);
+
+const oneAtATime: readonly Step[] = [
   ...sourceChecks,
   lint,
   ...buildChecks,
   files("quick tests", ["node", ...quick, "--coverage"]),
   ...["runtimes", "node", "cluster", "upgrade", "browser", "clients", "smoke", "simulation"].map((dir) =>
     files(`${dir} tests`, slow, `test/e2e/${dir}/`),
-  ),
-  ...["default", "named"].map((kind) =>
-    files(`1 GB in the ${kind} database`, ["env", "QUOLITE_MEGABYTES=1000", ...slow], `large-data/${kind}-database`),
   ),
   files("core tests on bun", ["bun", "--bun", ...quick], ...coreTests),
   files("core tests on deno", ["deno", "run", "--allow-all", ...quick], ...coreTests),
@@ -121,8 +126,13 @@ const steps: readonly Step[] = [
   script("nemesis", "stress/nemesis", "--runtime=mixed", "--minutes=2", `--seed=${seed}`),
   script("fuzzing", "stress/fuzz", "--minutes=1", `--seed=${seed}`),
   script("fresh seeds", "stress/sim", "--jobs=2", "--minutes=3", `--from=${seed}`),
-  ...mutantSteps,
 ];
+
+const phases: Phases = [
+  [oneAtATime],
+  [["named-database", "default-clients"].map(atOneGigabyte), ["default-database", "named-clients"].map(atOneGigabyte)],
+];
+const steps = [...phases.flat(2), ...mutantSteps];
 
 const chosen = chosenNames(steps, values.only);
 const own = shardOf(steps, values.shard).filter(({ name }) => chosen.has(name));
@@ -138,13 +148,24 @@ async function runAll(): Promise<void> {
   // Every shard needs the builds, and a resumed run may have another source.
   for (const step of builds) results.set(step.name, await perform(step, "live"));
   mkdirSync(dirname(progressFile), { recursive: true });
-  for (const step of own) {
-    const earlier = progress.steps[step.name];
-    const result = earlier?.failed === 0 ? earlier : { ...(await perform(step, "live")), commit };
-    progress.steps[step.name] = result;
-    writeFileSync(progressFile, JSON.stringify(progress, null, 2));
-    results.set(step.name, result);
-  }
+  const recorded = (step: Step): Step => ({
+    name: step.name,
+    async run(output) {
+      const earlier = progress.steps[step.name];
+      const result = earlier?.failed === 0 ? earlier : { ...(await step.run(output)), commit };
+      progress.steps[step.name] = result;
+      writeFileSync(progressFile, JSON.stringify(progress, null, 2));
+      results.set(step.name, result);
+      return result;
+    },
+  });
+  const ownOf = (lane: readonly Step[]): readonly Step[] => lane.filter((step) => own.includes(step)).map(recorded);
+  // No clock decides about a mutant, so they run at the lowest priority, while the other steps wait for their processes.
+  const inBackground = async (): Promise<void> => {
+    for (const step of ownOf(mutantSteps)) await perform(step, "buffered");
+  };
+  const ownPhases = phases.map((lanes) => lanes.map(ownOf));
+  await Promise.all([performPhases(ownPhases, () => true), inBackground()]);
   const rows = Object.entries(progress.steps).map(([name, { failures, ...counts }]) => [name, counts]);
   console.table(Object.fromEntries(rows));
   console.log(`--resume continues this run, and --seed ${seed} repeats it`);
