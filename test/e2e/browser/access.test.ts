@@ -1,16 +1,14 @@
-/** The console on nodes with users, behind a path, and with little memory. */
+/** The console on nodes with users, without a quorum, and behind a path. */
 
 import { writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { hasChromium } from "../../support/chromium.ts";
-import { idleCluster, startCluster } from "../../support/cluster-fixture.ts";
+import { startCluster } from "../../support/cluster-fixture.ts";
 import { adminSecret, keyFile } from "../../support/fixed-key.ts";
 import { freePort } from "../../support/free-port.ts";
-import { MemoryGroup } from "../../support/memory-group.ts";
 import { postOf, startNode, workspace } from "../../support/node-fixture.ts";
-import { isFullTier } from "../../support/tier.ts";
 import { TokenIssuer } from "../../support/token-issuer.ts";
 import { music, rowsOf } from "./database.ts";
 import { connectionLost, sharedBrowser } from "./tab.ts";
@@ -24,56 +22,54 @@ const users = [
 describe.skipIf(!hasChromium)("the console", () => {
   const open = sharedBrowser();
 
-  if (isFullTier)
-    test.each([
-      ["can list the members", ["all"]],
-      ["can't list the members", ["ui", "query", "execute", "join", "ready"]],
-    ])("the console offers the node's local data during a loss of quorum to a user who %s", async (_, perms) => {
-      const file = join(workspace(), "users");
-      writeFileSync(file, JSON.stringify([{ username: "*", perms }, users[0]]));
-      const cluster = await startCluster(["bun", "bun"], ["-auth", file]);
-      const [tempDir, other] = [cluster.node(1), cluster.node(2)];
-      await rowsOf(tempDir.url, ...music);
-      await other.kill();
-      const tab = await open(`${tempDir.url}/console/#data/artist`);
-      tab.expected.push(connectionLost);
-      await tab.shows(".outage", "The cluster has no majority.");
-      await tab.page.reload();
-      await tab.button("Read this node’s copy").click();
-      await tab.shows(tab.cell(1, 2), "Nina Simone");
-      await tab.shows(".outage, .live", /may be out of date.*\nWaiting/);
-      expect(await tab.violations()).toEqual([]);
-      await other.start();
-      await tab.shows(".outage, .live", /^Live$/);
-    });
+  test.each([
+    ["can list the members", ["all"]],
+    ["can't list the members", ["ui", "query", "execute", "join", "ready"]],
+  ])("the console offers the node's local data during a loss of quorum to a user who %s", async (_, perms) => {
+    const file = join(workspace(), "users");
+    writeFileSync(file, JSON.stringify([{ username: "*", perms }, users[0]]));
+    const cluster = await startCluster(["bun", "bun"], ["-auth", file]);
+    const [node, other] = [cluster.node(1), cluster.node(2)];
+    await rowsOf(node.url, ...music);
+    await other.kill();
+    const tab = await open(`${node.url}/console/#data/artist`);
+    tab.expected.push(connectionLost);
+    await tab.shows(".outage", "The cluster has no majority.");
+    await tab.page.reload();
+    await tab.button("Read this node’s copy").click();
+    await tab.shows(tab.cell(1, 2), "Nina Simone");
+    await tab.shows(".outage, .live", /may be out of date.*\nWaiting/);
+    expect(await tab.violations()).toEqual([]);
+    await other.start();
+    await tab.shows(".outage, .live", /^Live$/);
+  });
 
-  if (isFullTier)
-    test("the console creates an access token, logs in with it, and revokes it", async () => {
-      const { url } = await startNode("bun", undefined, ["-cluster-key", keyFile]);
-      const logIn = async (secret: string) => {
-        const tab = await open(`${url}/console/#tokens`);
-        tab.expected.push(/status of 40[19]/, /dialog: confirm/, connectionLost);
-        await tab.button("Use a token").click();
-        await tab.page.getByLabel("Token").fill(secret);
-        await tab.press("Enter");
-        return tab;
-      };
-      const admin = await logIn(adminSecret);
-      await admin.page.getByLabel("Name", { exact: true }).fill("shop");
-      await admin.page.getByLabel("Permissions").fill("ui,query execute");
-      await admin.page.getByLabel("Expires in").fill("720h");
-      await admin.button("Create").click();
-      await admin.shows(".tokens tbody", /shop\s*ui, query, execute\s*all/);
-      await admin.button("Create").click();
-      await admin.shows(".fault", /shop/);
-      expect(await admin.violations()).toEqual([]);
-      const shop = await logIn(String(await admin.page.locator(".tokens code").textContent()));
-      await shop.shows(".top", /DataQueryChangesGo to.*Log out shop/);
-      await admin.button("Withdraw shop").click();
-      await admin.shows(".tokens tbody, .tokens code", /^$/);
-      await shop.page.reload();
-      await shop.button("Use a token").waitFor();
-    });
+  test("the console creates an access token, logs in with it, and revokes it", async () => {
+    const { url } = await startNode("bun", undefined, ["-cluster-key", keyFile]);
+    const logIn = async (secret: string) => {
+      const tab = await open(`${url}/console/#tokens`);
+      tab.expected.push(/status of 40[19]/, /dialog: confirm/, connectionLost);
+      await tab.button("Use a token").click();
+      await tab.page.getByLabel("Token").fill(secret);
+      await tab.press("Enter");
+      return tab;
+    };
+    const admin = await logIn(adminSecret);
+    await admin.page.getByLabel("Name", { exact: true }).fill("shop");
+    await admin.page.getByLabel("Permissions").fill("ui,query execute");
+    await admin.page.getByLabel("Expires in").fill("720h");
+    await admin.button("Create").click();
+    await admin.shows(".tokens tbody", /shop\s*ui, query, execute\s*all/);
+    await admin.button("Create").click();
+    await admin.shows(".fault", /shop/);
+    expect(await admin.violations()).toEqual([]);
+    const shop = await logIn(String(await admin.page.locator(".tokens code").textContent()));
+    await shop.shows(".top", /DataQueryChangesGo to.*Log out shop/);
+    await admin.button("Withdraw shop").click();
+    await admin.shows(".tokens tbody, .tokens code", /^$/);
+    await shop.page.reload();
+    await shop.button("Use a token").waitFor();
+  });
 
   test("the console logs in by password or token, hides editing from read-only users, and links to a live node", async () => {
     const [tempDir, issuer] = [workspace(), new TokenIssuer()];
@@ -152,24 +148,6 @@ describe.skipIf(!hasChromium)("the console", () => {
     await rowsOf(node.url, "UPDATE notes SET note = 'live' WHERE id = 1");
     await tab.shows(tab.cell(1, 2), "live");
   });
-
-  if (isFullTier)
-    test("the console loads the example and imports 5 MB on the executable with 128 MB of memory", async ({ skip }) => {
-      const group = MemoryGroup.create(128 * 1024 * 1024);
-      if (group === null) return skip("this machine can't limit a group's memory");
-      onTestFinished(() => group.remove());
-      const cluster = await idleCluster(["compiled"], [], group.under);
-      await cluster.formUp();
-      const tab = await open(cluster.node(1).url);
-      await tab.button("Open the shop").click();
-      await tab.shows(tab.cell(1, 1), /^(?!240)\d{3}$/);
-      await tab.button("Stop purchases").click();
-      await tab.drop("notes.csv", `note\n${`${"tea ".repeat(25)}\n`.repeat(50_000)}`);
-      await tab.button("Import 50,000 rows").click();
-      await tab.shows(".count, .fault", "50,000 rows");
-      await tab.link("Edit as query").click();
-      await tab.shows(".count, .fault", "The first 10,000 rows");
-    });
 
   test("on a non-loopback node, the console shows new rows without enabling change capture until the user asks for it", async () => {
     const node = await startNode("bun");

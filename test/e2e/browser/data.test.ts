@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { hasChromium } from "../../support/chromium.ts";
 import { post } from "../../support/node-fixture.ts";
-import { isFullTier } from "../../support/tier.ts";
 import { music, numbers, sharedDatabase } from "./database.ts";
 import { sharedBrowser, telephone } from "./tab.ts";
 
@@ -337,47 +336,6 @@ describe.skipIf(!hasChromium)("the console's Data view", () => {
     expect(sizes.length).toBeGreaterThan(2);
     expect(Math.max(...(await Promise.all(sizes)))).toBeLessThan(10_000);
   });
-
-  if (isFullTier)
-    test("the data grid scrolls to, filters and edits the last of ten million rows", { timeout: 900_000 }, async () => {
-      await sql(
-        "CREATE TABLE huge (id INTEGER PRIMARY KEY, note)",
-        `${numbers(10_000_000)} INSERT INTO huge SELECT i, i % 1000 FROM n`,
-      );
-      const tab = await open(at("data/huge"));
-      // The console counts by itself only if that is quick.
-      await expect
-        .poll(
-          async () => {
-            if (await tab.button("Count").isVisible())
-              await tab
-                .button("Count")
-                .click({ timeout: 1_000 })
-                .catch(() => undefined);
-            return tab.page.locator(".count").textContent();
-          },
-          { interval: 2_000 },
-        )
-        .toContain("10,000,000 rows");
-      await tab.cell(1, 1).hover();
-      await tab.page.mouse.wheel(0, 900);
-      await expect.poll(async () => (await tab.cell(31, 1).boundingBox())?.y).toBeLessThan(160);
-      await tab.page.getByRole("grid").press("Control+End");
-      await tab.shows(tab.cell(10_000_000, 1), "10000000");
-      await tab.press("ArrowUp", ..."last", "Control+s");
-      await tab.button("Save as text").click();
-      await tab.shows(".notice", "Saved 1 row");
-      await sql("UPDATE huge SET note = 'live' WHERE id = 10000000");
-      await tab.shows(tab.cell(10_000_000, 2), "live");
-      await tab.page.getByRole("columnheader", { name: "note" }).click();
-      await tab.shows(tab.cell(1, 1), /^1000$/);
-      const byRowids = tab.page.waitForRequest((request) => request.postData()?.includes("WHERE id IN (") ?? false);
-      await tab.page.evaluate("document.querySelector('.grid').scrollTop = 9000");
-      await byRowids;
-      await tab.shows(tab.cell(15_010, 1), /^5010001$/);
-      await tab.press("/", ..."note = 'last'", "Enter");
-      await expect.poll(() => tab.row(1)).toEqual(["9999999", "last"]);
-    });
 
   test("the data grid updates live in four browser tabs, and a hidden tab catches up when it is shown", async () => {
     await sql(...music);

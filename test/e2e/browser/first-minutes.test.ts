@@ -73,8 +73,8 @@ describe.skipIf(!hasChromium)("the console", () => {
     "a new user can edit data, draw a chart, import a file and watch a failover in the console, using %s",
     async (_, hands, runtimes) => {
       const cluster = await startCluster(runtimes);
-      const tempDir = await cluster.leader();
-      const tab = await open(tempDir.url);
+      const leader = await cluster.leader();
+      const tab = await open(leader.url);
 
       await hands.push(tab, "Open the shop");
       await tab.shows(tab.cell(1, 1), /^\d{3}$/);
@@ -94,7 +94,7 @@ describe.skipIf(!hasChromium)("the console", () => {
       await hands.push(tab, "Stop purchases", "Shift+Tab");
       await hands.save(tab);
       await expect.poll(() => tab.page.evaluate("strips.join()")).toMatch(/customer 3 +name Chen Diaz Chen Li/);
-      expect(await rowsOf(tempDir.url, "SELECT name FROM customer WHERE id = 3")).toEqual([["Chen Li"]]);
+      expect(await rowsOf(leader.url, "SELECT name FROM customer WHERE id = 3")).toEqual([["Chen Li"]]);
       await hands.push(tab, "Start purchases");
 
       await hands.follow(tab, "Edit as query");
@@ -128,9 +128,9 @@ describe.skipIf(!hasChromium)("the console", () => {
       await tab.shows(".count", "3 of 3 nodes answer. 1 may fail.");
       await tab.shows(".try code", /^kill -9 \d+$/);
       tab.expected.push(connectionLost);
-      await tempDir.kill();
+      await leader.kill();
       await tab.shows(".count", "2 of 3 nodes answer. No other may fail.");
-      await tab.shows(".members .bad", new RegExp(`${tempDir.id}.*no answer`));
+      await tab.shows(".members .bad", new RegExp(`${leader.id}.*no answer`));
       await tab.shows(".events", `${(await cluster.leader()).id} became the leader`);
       await changes(tab, ".latest");
 
@@ -214,15 +214,14 @@ describe.skipIf(!hasChromium)("the console", () => {
     expect(await rowsOf(node.url, "SELECT * FROM done")).toEqual([[7.5], ["Blue"]]);
   });
 
-  if (isFullTier)
-    test("the console fails over from a hung node, and saves edits through another node", async () => {
-      const cluster = await startCluster(["bun", "bun", "bun"]);
-      const leader = await cluster.leader();
-      const tab = await edit(cluster, leader.url);
-      leader.pause();
-      await tab.press("Control+s");
-      await tab.shows(".notice, .fault", "Saved 2 rows");
-      leader.resume();
-      expect(await rowsOf((await cluster.leader()).url, "SELECT * FROM done")).toEqual([[7.5], ["Blue"]]);
-    });
+  test("the console fails over from a hung node, and saves edits through another node", async () => {
+    const cluster = await startCluster(["bun", "bun", "bun"]);
+    const leader = await cluster.leader();
+    const tab = await edit(cluster, leader.url);
+    leader.pause();
+    await tab.press("Control+s");
+    await tab.shows(".notice, .fault", "Saved 2 rows");
+    leader.resume();
+    expect(await rowsOf((await cluster.leader()).url, "SELECT * FROM done")).toEqual([[7.5], ["Blue"]]);
+  });
 });

@@ -1,5 +1,5 @@
 /**
- * Each view for screen readers, and as pictures. `QUOLITE_TIER=full QUOLITE_PICTURES=compare` writes the pictures to `dist/pictures` and compares their
+ * Each view for screen readers, and as pictures in `dist/pictures`. `QUOLITE_PICTURES=compare` compares their
  * hashes with the known ones. Look at a changed picture, then accept it with vitest's `--update`.
  */
 
@@ -7,7 +7,6 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { hasChromium } from "../../support/chromium.ts";
-import { isFullTier } from "../../support/tier.ts";
 import { type Database, music, sharedDatabase } from "./database.ts";
 import { sharedBrowser, type Tab, telephone } from "./tab.ts";
 
@@ -117,7 +116,7 @@ describe.skipIf(!hasChromium)("the console's views", () => {
     { name: "390-dark", options: { ...telephone, colorScheme: "dark" } },
   ] as const;
 
-  test.each(isFullTier ? screens : [screens[0], screens[3]])(
+  test.each(screens)(
     "every console view passes the axe accessibility checks and fits the screen ($name)",
     async ({ name, options }) => {
       const tab = await open("about:blank", { ...options, reducedMotion: "reduce" });
@@ -127,7 +126,6 @@ describe.skipIf(!hasChromium)("the console's views", () => {
         expect
           .soft(await tab.page.evaluate("document.documentElement.scrollWidth - document.body.clientWidth"), view)
           .toBe(0);
-        if (!isFullTier) return;
         await expect.poll(() => tab.page.locator(".changed, .now").count()).toBe(0);
         await tab.page.mouse.move(0, 0);
         await tab.page.evaluate(stopClock);

@@ -9,7 +9,6 @@ import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { open } from "../../../src/runtime/node/library.ts";
 import { launchChromium } from "../../support/chromium.ts";
 import { freePort } from "../../support/free-port.ts";
-import { isFullTier } from "../../support/tier.ts";
 import { application } from "./application.ts";
 
 const packages = [
@@ -135,7 +134,7 @@ export default { plugins: [sveltekit({ adapter: adapter() })] };`,
   { heading: "Express", commands: ["node --watch server.js", `${bundle} --packages=external`, "node out.mjs"] },
 ];
 
-describe.runIf(isFullTier)("the framework recipes of the manual", { timeout: 900_000 }, () => {
+describe("the framework recipes of the manual", { timeout: 900_000 }, () => {
   let tempDir = "";
   beforeAll(async () => {
     tempDir = await application(packages, "copies");

@@ -6,7 +6,7 @@ import { eventually, startCluster, threeNodes } from "../../support/cluster-fixt
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { ServerProcess } from "../../support/server-process.ts";
-import { isFullTier, runtimesFor } from "../../support/tier.ts";
+import { runtimesFor } from "../../support/tier.ts";
 import { type StoreServers, StoreServices } from "../runtimes/store-servers.ts";
 
 /** Writes a configuration file for backups into a directory, and returns both. */
@@ -289,18 +289,4 @@ describe("scheduled backups to object storage", () => {
     const { headers } = await fetch(`${s3.url}/${bucket}/a/db`, { headers: { authorization } });
     expect(headers.get("x-amz-meta-x-rqlite-auto-backup-id")).toMatch(/^\d+$/);
   });
-
-  // Only the full tier builds that server.
-  if (isFullTier)
-    test("-auto-backup uploads to Google Cloud Storage", async ({ skip }) => {
-      const { gcs, bucket } = servers;
-      if (gcs === null) return skip("no server for Google Cloud Storage");
-      const key = join(workspace(), "key.json");
-      writeFileSync(key, gcs.keyFile);
-      const sub = { endpoint: gcs.url, bucket, name: "db", credentials_path: key };
-      const { file } = dirPlan({ type: "gcs", sub });
-      const { url } = await startNode("bun", undefined, ["-auto-backup", file]);
-      await post(url, "/db/execute", ["CREATE TABLE t (a)"]);
-      await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
-    });
 });

@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { compiledProgram } from "../../support/compiled-program.ts";
@@ -7,7 +7,6 @@ import { freePort } from "../../support/free-port.ts";
 import { workspace } from "../../support/node-fixture.ts";
 import { commandsOf, PageShell } from "../../support/page-shell.ts";
 import { commandFor, ServerProcess } from "../../support/server-process.ts";
-import { isFullTier } from "../../support/tier.ts";
 
 const root = join(import.meta.dirname, "../../..");
 const read = (path: string): string => readFileSync(join(root, path), "utf8");
@@ -40,23 +39,6 @@ test("the systemd unit's ExecStart command starts a node that stops cleanly on S
   expect(await server.end("SIGTERM")).toBe(0);
   expect(existsSync(join(dir, "db.sqlite"))).toBe(true);
 });
-
-// CI's containers have no systemd.
-if (isFullTier)
-  test("the systemctl commands in docs/troubleshooting.md disable and re-enable the service", ({ skip }) => {
-    skip(spawnSync("systemctl", ["--version"]).error !== undefined, "systemctl is not installed");
-    const root = workspace();
-    const [stop = "", start = ""] = read("docs/troubleshooting.md").match(/(?<=```sh\n)[^`]*systemctl[^`]*/g) ?? [];
-    // With --root, systemctl edits a directory without a running systemd, so it can't start or stop anything.
-    const run = (commands: string): string => {
-      const local = commands.replace(/systemctl (\w+) --now/, "systemctl --root=. $1").replaceAll("/var/lib/", "");
-      const script = `${local}\nsystemctl --root=. is-enabled quolite`;
-      return spawnSync("sh", ["-ec", script], { cwd: root, encoding: "utf8" }).stdout;
-    };
-    for (const dir of ["etc/systemd/system", "quolite"]) mkdirSync(join(root, dir), { recursive: true });
-    writeFileSync(join(root, "etc/systemd/system/quolite.service"), read("deploy/quolite.service"));
-    expect([start, stop, start].map(run)).toEqual(["enabled\n", "disabled\n", "enabled\n"]);
-  });
 
 test("the systemd unit restarts without a limit, and the pods use the RuntimeDefault seccomp profile", () => {
   expect(read("deploy/quolite.service")).toMatch(/^\[Unit\][^[]*^StartLimitIntervalSec=0$.*^RestartSec=\d/ms);

@@ -7,7 +7,6 @@ import { adminSecret, keyFile } from "../../support/fixed-key.ts";
 import { startNode } from "../../support/node-fixture.ts";
 import { open } from "../../support/packaged-library.ts";
 import { commandFor } from "../../support/server-process.ts";
-import { isFullTier } from "../../support/tier.ts";
 
 const perms = ["query"];
 const failsWith = (code: string, call: Promise<unknown>) => expect(call).rejects.toMatchObject({ code });
@@ -49,12 +48,11 @@ test("the embedded library manages tokens, and logs the changes", async () => {
     expect(lines).toContain(`[audit] this process ${line}`);
 });
 
-if (isFullTier)
-  test("the library lists more than a page of tokens", async () => {
-    const db = await opened({ memory: true, clusterKey: keyFile });
-    await Promise.all(Array.from({ length: 1_001 }, (_, at) => db.tokens.create(`t${at}`, { perms })));
-    expect(await Readable.from(db.tokens.list()).toArray()).toHaveLength(1_001);
-  });
+test("the library lists more than a page of tokens", async () => {
+  const db = await opened({ memory: true, clusterKey: keyFile });
+  await Promise.all(Array.from({ length: 1_001 }, (_, at) => db.tokens.create(`t${at}`, { perms })));
+  expect(await Readable.from(db.tokens.list()).toArray()).toHaveLength(1_001);
+});
 
 test("the remote client manages tokens, and the audit log names a token that revokes itself", async () => {
   const server = await startNode("bun", undefined, ["-cluster-key", keyFile, "-http-log"]);

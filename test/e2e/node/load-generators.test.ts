@@ -1,0 +1,82 @@
+import { spawn } from "node:child_process";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { drive, hasWrk, type Load, randomMark, requestText } from "../../../scripts/bench/load.ts";
+
+describe("the benchmark's load generators", () => {
+  const load: Load = {
+    path: "/db/query?level=none",
+    body: `["SELECT ${randomMark}"]`,
+    randomMax: 9,
+    clients: 3,
+    seconds: 1,
+  };
+
+  test("a benchmark request's Content-Length is fixed before its random key is filled in", () => {
+    const text = requestText("localhost:4001", load);
+    expect(text).toBe(
+      `POST /db/query?level=none HTTP/1.1\r\nHost: localhost:4001\r\nContent-Type: application/json\r\nContent-Length: 18\r\n\r\n${load.body}`,
+    );
+  });
+
+  /** Answers with a length, in chunks and with an error, in turn. Records the requests. */
+  async function withServer(work: (url: string) => Promise<void>): Promise<readonly string[]> {
+    const asked = new Set<string>();
+    let requests = 0;
+    const server = createServer((request, response) => {
+      let body = "";
+      request.on("data", (bytes: Buffer) => {
+        body += bytes.toString();
+      });
+      request.on("end", () => {
+        asked.add(`${request.method} ${request.url} ${body}`);
+        if (++requests % 10 === 0) response.statusCode = 503;
+        if (requests % 2 === 0) response.setHeader("content-length", 2).end("{}");
+        else {
+          response.write("{\r\n\r\n0\r\n");
+          response.end("}");
+        }
+      });
+    });
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    const address = server.address();
+    if (address === null || typeof address === "string") throw new Error("no port");
+    try {
+      await work(`http://127.0.0.1:${address.port}`);
+    } finally {
+      server.closeAllConnections();
+      server.close();
+    }
+    return [...asked].sort();
+  }
+
+  const all = Array.from({ length: 9 }, (_, i) => `POST /db/query?level=none ["SELECT 000000${i + 1}"]`);
+
+  test.skipIf(!hasWrk)(
+    "the wrk load generator requests every key in its range, and counts error responses",
+    async () => {
+      const asked = await withServer(async (url) => {
+        const result = await drive(url, load);
+        expect(result.requests).toBeGreaterThan(100);
+        expect(result.errors / result.requests).toBeCloseTo(0.1, 1);
+      });
+      expect(asked).toEqual(all);
+    },
+  );
+
+  test("the fallback load generator requests every key in its range, and counts error responses", async () => {
+    const asked = await withServer(async (url) => {
+      const client = join(import.meta.dirname, "../../../scripts/bench/client.ts");
+      const child = spawn(process.execPath, [client, url, JSON.stringify(load)], {
+        stdio: ["ignore", "pipe", "inherit"],
+      });
+      let text = "";
+      for await (const bytes of child.stdout) text += String(bytes);
+      const result = JSON.parse(text.replace(/^LOAD /, ""));
+      expect(result.requests).toBeGreaterThan(100);
+      expect(result.errors / result.requests).toBeCloseTo(0.1, 1);
+    });
+    expect(asked).toEqual(all);
+  });
+});
