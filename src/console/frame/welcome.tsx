@@ -5,7 +5,7 @@ import { useAction } from "../parts/action.ts";
 import { Button, Empty, Fault, FileButton } from "../parts/controls.tsx";
 import { useFirstFocus } from "../parts/hooks.ts";
 import { SqlLines } from "../parts/proposal.tsx";
-import { creation, openShop } from "./shop.ts";
+import { creation, openShop } from "./open-shop.ts";
 
 /** The first page of an empty database. */
 export function Welcome(): VNode {
