@@ -4,6 +4,7 @@ import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import type { Transaction } from "../../../src/core/client/mod.ts";
+import { ticketSql } from "../../../src/core/client/protocol/mod.ts";
 import { open } from "../../../src/runtime/web/client.ts";
 import { later, sharedCluster, threeNodes } from "../../support/cluster-fixture.ts";
 import { freePort } from "../../support/free-port.ts";
@@ -49,7 +50,8 @@ test("a client's retry after a lost response reports the error that was stored f
   let losesAnswer = false;
   const lossy = async (url: string, init: RequestInit): Promise<Response> => {
     const response = await fetch(url, init);
-    if (!losesAnswer || init.method !== "POST") return response;
+    // A request for a ticket may come before the write.
+    if (!losesAnswer || init.method !== "POST" || String(init.body).includes(`"${ticketSql}"`)) return response;
     losesAnswer = false;
     await response.text();
     throw new Error("connection reset");
