@@ -111,7 +111,7 @@ test.each([
   ["x", 1.5, false, '{"results":[],"error":"x","time":0.0015}'],
   [null, 1500, true, '{\n    "results": [],\n    "time": 1.5\n}'],
 ])(
-  "a response without results is serialized for the error %j, %j elapsed ms and pretty %j",
+  "a response without results is written as rqlite writes it (error: %j, elapsed ms: %j, pretty: %j)",
   (error, elapsedMs, pretty, text) => {
     expect(emptyEnvelope(error, elapsedMs, pretty)).toBe(text);
   },

@@ -215,6 +215,8 @@ function tryCall<N extends CallName>(name: N): void {
   if (!Array.isArray(written)) throw new Error("arguments are arrays");
   expect(readArguments(name, [...written, 1]).ok).toBe(false);
   if (written.length > 0) expect(readArguments(name, written.slice(0, -1)).ok).toBe(false);
+  for (const at of written.keys())
+    expect(readArguments(name, written.with(at, [[]])).ok, `${name} with a wrong type at ${at}`).toBe(false);
 }
 
 test("the arguments and return values of every RPC survive encoding and decoding", () => {
