@@ -186,8 +186,10 @@ export function faultOf<N extends CallName>(result: Exclude<CallResult<N>, { typ
   }
 }
 
-/** For a node without credentials. Node's TLS server sends no alert to a client without TLS, and only closes the connection. */
+/** For a node without credentials. Node's TLS server sends no alert to a client without TLS, and only closes or resets the connection. */
 function credentialsHint({ code, reason }: CallFault): string {
   if (code === "unauthorized") return " (did you forget to set -join-as?)";
-  return reason.endsWith("closed by the other side") ? " (if it uses TLS, set -cluster-key or -node-cert)" : "";
+  return /(?:closed by the other side|reset by peer)$/.test(reason)
+    ? " (if it uses TLS, set -cluster-key or -node-cert)"
+    : "";
 }

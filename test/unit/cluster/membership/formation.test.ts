@@ -111,6 +111,17 @@ describe("joining", () => {
     expect(n1.output.filter((line) => line.includes("no leader"))).toHaveLength(3);
   });
 
+  test("a joining node without credentials suggests -cluster-key if its connection is reset", async () => {
+    const machines = new Machines();
+    const { harness } = machines;
+    const received = () => harness.pairs[0]?.dialler.finish("read: connection reset by peer");
+    harness.listen("n2:4002", () => ({ received, drained: () => {}, closed: () => {} }));
+    const n1 = await machines.add("n1", "-join n2:4002 -join-attempts 1");
+    n1.run();
+    await harness.run(100);
+    expect(n1.output.join()).toContain("reset by peer (if it uses TLS, set -cluster-key or -node-cert)");
+  });
+
   test("a join succeeds once the node is a member with a leader, even if no join request succeeded", async () => {
     const machines = new Machines();
     await machines.add("n2", "");
