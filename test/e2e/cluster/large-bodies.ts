@@ -10,9 +10,13 @@ const mebibyte = 1024 * 1024;
 /** What a node may need besides one copy of the body. A second copy would exceed it, because an idle node takes 100 MiB, or 210 on Deno. */
 const otherBytesMax = (runtime: string, isLeader: boolean): number =>
   (runtime === "deno" && isLeader ? 380 : 250) * mebibyte;
-/** Node and Deno allocate with glibc, which keeps freed memory unless it has this setting from docs/limits.md. */
-const returningFreedMemory = ["env", "MALLOC_MMAP_THRESHOLD_=131072"];
-/** What they may need without that setting. */
+/** Node and Deno keep freed memory unless they have these settings from docs/limits.md. */
+const returningFreedMemory = (runtime: RuntimeName): readonly string[] => [
+  "env",
+  "MALLOC_MMAP_THRESHOLD_=131072",
+  ...(runtime === "node" ? ["NODE_OPTIONS=--max-semi-space-size=8"] : []),
+];
+/** What they may need without those settings. */
 export const bytesMaxWithoutSetting: typeof otherBytesMax = (_, isLeader) => (isLeader ? 450 : 320) * mebibyte;
 /** Long rows load in seconds. */
 const rowBytes = 20_000;
@@ -79,7 +83,7 @@ export async function send(
 
 /** Starts three nodes whose allocators return freed memory. */
 export async function startThree(runtime: RuntimeName): Promise<ClusterProcess> {
-  const under = runtime === "bun" ? [] : returningFreedMemory;
+  const under = runtime === "bun" ? [] : returningFreedMemory(runtime);
   const cluster = await idleCluster([runtime, runtime, runtime], longRaftTimeouts, under);
   await cluster.formUp();
   return cluster;
