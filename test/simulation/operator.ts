@@ -118,6 +118,14 @@ export class Operator {
     return this.#machines.every(({ node }) => addresses.has(node.raftAddress));
   }
 
+  /** Returns whether a node has missed a move. Its votes go to the old address, so the cluster may need all other voters. */
+  #hasOldAddress(): boolean {
+    const addresses = new Map(this.#machines.map(({ name, node }) => [name, node.raftAddress]));
+    return this.#machines.some(({ name }) =>
+      this.#safety.membersOf(name).some(({ id, address }) => addresses.get(id) !== address),
+    );
+  }
+
   isVoter(machine: Machine): boolean {
     return this.#voters.has(machine);
   }
@@ -172,7 +180,7 @@ export class Operator {
     const others = inside.filter((one) => one !== machine);
     // The others need a majority to remove it.
     const isDisposable = !this.#voters.has(machine) || votersIn > 2;
-    if (isDisposable && this.#diskRng.chance(wipeChance / 2)) await this.#loseDisk(machine);
+    if (isDisposable && this.#diskRng.chance(wipeChance / 2) && !this.#hasOldAddress()) await this.#loseDisk(machine);
     else await this.#takeOut(machine, others, inside);
     await this.#sim.sleep(rng.random() * rng.pick([0, 500, 5_000]));
     await this.#bringBack(machine, false);

@@ -57,7 +57,7 @@ test("simulated clusters violate no invariant under injected faults, and the run
     await Promise.all(
       rareClusters.map((overrides, job) => runSeeds({ first: freeSeeds + 1 + job, count, stride }, overrides)),
     );
-  expect(failed).toEqual([]);
+  expect.soft(failed).toEqual([]);
   expect(missed().length, missed().join(", ")).toBeLessThanOrEqual(isFullTier ? 0 : sometimes.length / 2);
 });
 
