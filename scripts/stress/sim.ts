@@ -13,6 +13,7 @@
  *   --leases               gives every seed the clients that compete for locks
  *   --disaster NAME        ends every run with this disaster: recovery, restore, load or "lost receipts". Can be repeated
  *   --favor ACTION         lets clients choose this action much more often than others
+ *   --targeted-fault NAME  injects this fault from test/simulation/targeted-faults.ts
  *   --http-threads N       number of serving threads of every node
  *   --jobs J               number of processes (1)
  *   --trace, --trace-all   prints the timeline; `all` includes every message and every disk access
@@ -31,6 +32,7 @@ import { mutants } from "../../test/simulation/mutants/mutants.ts";
 import type { SeedRange, SeedResult } from "../../test/simulation/seed-runner.ts";
 import { runInProcess } from "../../test/simulation/sim-process.ts";
 import { sometimes } from "../../test/simulation/sometimes.ts";
+import { targetedFaultNamed } from "../../test/simulation/targeted-faults.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -45,6 +47,7 @@ const { values, positionals } = parseArgs({
     "replace-often": { type: "boolean", default: false },
     "http-threads": { type: "string" },
     favor: { type: "string", multiple: true, default: [] },
+    "targeted-fault": { type: "string" },
     disaster: { type: "string", multiple: true },
     "open-often": { type: "boolean", default: false },
     interactive: { type: "boolean", default: false },
@@ -66,6 +69,7 @@ const overrides = {
   httpThreads: values["http-threads"] === undefined ? null : Number(values["http-threads"]),
   opensOften: values["open-often"],
   favors: values.favor,
+  ...(values["targeted-fault"] !== undefined && { targetedFault: targetedFaultNamed(values["targeted-fault"]) }),
   disasters: values.disaster?.map(disasterNamed),
   uses: [
     ...(values.interactive ? (["interactive workloads"] as const) : []),

@@ -15,6 +15,7 @@ const slotUsedBytes = 200;
 const hardStateUsedBytes = 40;
 /** Mean time between the end of a targeted fault and the next one. */
 const targetedFaultMs = 500;
+const targetedHangMs = 2_000;
 /** Mean times between two hangs of a disk. Null means never. */
 const hangMeansMs = [null, null, null, 10_000, 40_000] as const;
 
@@ -102,12 +103,14 @@ export class Faults {
   }
 
   /** Handles a call that is about to change the disk. If a targeted fault waits for this call, it is injected here. */
-  changing(call: string): void {
+  changing(call: string, isInline: boolean): void {
     const [step] = this.#targetedFault;
     const faults = this.#node.process?.faults;
     if (this.#isOver || faults === undefined || step?.call.test(call) !== true) return;
+    if (step.isInline === true && !isInline) return;
     this.#targetedFault = this.#targetedFault.slice(1);
     if (step.fault === "I/O error") faults.callsUntilFault = 0;
+    else if (step.fault === "hang") this.hang(targetedHangMs);
     else if (step.fault !== null)
       Object.assign(faults, { callsUntilStop: 0, stopsAtSyncs: false, stopLosesPower: step.fault === "power loss" });
   }

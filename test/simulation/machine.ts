@@ -42,7 +42,7 @@ export class Machine {
       exited: (code, words) => this.#exited(code, words),
       stopped: () => this.faults.restartLater(),
       ended: () => safety()?.ended(name),
-      changing: (what) => this.faults.changing(what),
+      changing: (what, isInline) => this.faults.changing(what, isInline),
       faulted: (what) => {
         sim.coverage.hit("I/O error");
         this.faults.excuse(`I/O error: ${what}`);

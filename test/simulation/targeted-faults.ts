@@ -1,7 +1,9 @@
 /** One step of a targeted fault: it waits for a disk access, and then injects a fault into it or only lets the next step begin. */
 export interface TargetedFaultStep {
   readonly call: RegExp;
-  readonly fault: "kill" | "power loss" | "I/O error" | null;
+  /** Whether only the main thread's accesses count. */
+  readonly isInline?: boolean;
+  readonly fault: "kill" | "power loss" | "I/O error" | "hang" | null;
 }
 
 const logSync = /^sync \S+\.log$/;
@@ -36,6 +38,13 @@ export const targetedFaults = {
     { call: /^rename \S+\/upload-\d+\.tmp /, fault: null },
     { call: logSync, fault: "I/O error" },
   ],
+  /** Only a node without other voters syncs on its main thread, and only after a run of short writes. */
+  "hang in an inline write": [{ call: logSync, isInline: true, fault: "hang" }],
 } as const satisfies Record<string, readonly TargetedFaultStep[]>;
 
 export type TargetedFaultName = keyof typeof targetedFaults;
+
+export function targetedFaultNamed(text: string): TargetedFaultName {
+  if (Object.hasOwn(targetedFaults, text)) return text as TargetedFaultName;
+  throw new Error(`expected one of the targeted faults ${Object.keys(targetedFaults).join(", ")}, found "${text}"`);
+}

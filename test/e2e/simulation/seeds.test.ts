@@ -15,10 +15,21 @@ const freeSeeds = isFullTier ? 24 : 4;
 const seedsMax = 240;
 /** Overrides for the later seeds, one for each process. Nodes that move and members that lose their disks are rare otherwise. */
 const rareClusters: readonly Overrides[] = [2, 3].map((voters) => ({ voters, replicas: 0, replacesOften: true }));
-/** The watchdog only aborts a statement if every node has a coarse clock, which is rare in a cluster. */
-const runaways: Overrides = { voters: 1, replicas: 0, favors: ["runaway"] };
-const flagsOf = ({ voters, replacesOften, favors = [] }: Overrides): string =>
-  ` --voters ${voters} --replicas 0${replacesOften ? " --replace-often" : ""}${favors.map((name) => ` --favor ${name}`).join("")}`;
+/** States that are rare in a cluster: the watchdog needs a coarse clock on every node, and only a lone voter syncs on its main thread. */
+const singleNodeStates = ["statement aborted", "main thread hangs in a sync"];
+const singleNodes: Overrides = {
+  voters: 1,
+  replicas: 0,
+  favors: ["runaway"],
+  targetedFault: "hang in an inline write",
+};
+const flagsOf = ({ voters, replacesOften, favors = [], targetedFault }: Overrides): string =>
+  [
+    ` --voters ${voters} --replicas 0`,
+    replacesOften ? " --replace-often" : "",
+    ...favors.map((name) => ` --favor ${name}`),
+    targetedFault === undefined ? "" : ` --targeted-fault "${targetedFault}"`,
+  ].join("");
 /** Bugs that are found within seconds. The full tier runs all mutants in separate steps. */
 const sought = ["log-never-synced", "vote-not-persisted"];
 
@@ -46,11 +57,13 @@ test("simulated clusters violate no invariant under injected faults, and the run
       coverage.add(result.coverage);
       if (result.violation !== null)
         failed.push(`npm run sim -- --seed ${result.seed}${flags} --trace: ${result.violation.property}`);
-      const isDone = overrides === runaways ? coverage.count("statement aborted") > 0 : missed().length === 0;
+      const isDone = (overrides === singleNodes ? singleNodeStates : sometimes).every(
+        (name) => coverage.count(name) > 0,
+      );
       return overrides !== null && isDone ? "stop" : "go on";
     });
   await runSeeds({ first: 1, count: freeSeeds, stride: 1 }, null);
-  if (isFullTier) await runSeeds({ first: 1, count: 40, stride: 1 }, runaways);
+  if (isFullTier) await runSeeds({ first: 1, count: 40, stride: 1 }, singleNodes);
   const stride = rareClusters.length;
   const count = (seedsMax - freeSeeds) / stride;
   if (isFullTier)

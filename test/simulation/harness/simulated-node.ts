@@ -27,7 +27,7 @@ export interface NodeEvents {
   /** The process was killed, or the power was lost, in the middle of a disk access. */
   stopped(): void;
   /** A call is about to change the disk. */
-  changing(what: string): void;
+  changing(what: string, isInline: boolean): void;
   faulted(what: string): void;
   /** The process has ended for any reason. Called first. */
   ended(): void;
@@ -171,9 +171,9 @@ export class SimulatedNode {
         },
         changing: (thread, what) => {
           sim.detail(thread, what);
-          this.#events.changing(what);
-          if (/\/main$/.test(thread) && /^write \S+\/log\//.test(what))
-            sim.coverage.hit("main thread writes to the log");
+          const isInline = thread.endsWith("/main");
+          this.#events.changing(what, isInline);
+          if (isInline && /^write \S+\/log\//.test(what)) sim.coverage.hit("main thread writes to the log");
           if (/^rename \S+\.log /.test(what)) sim.coverage.hit("segment recycled");
           if (/^rename \S+spare-\d+ \S+\.log$/.test(what)) sim.coverage.hit("segment begun");
         },
