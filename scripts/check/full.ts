@@ -94,9 +94,6 @@ const atOneGigabyte = (file: string): Step =>
   files(`1 GB: ${file}`, ["env", "QUOLITE_MEGABYTES=1000", ...slow], `large-data/${file}`);
 
 const oneAtATime: readonly Step[] = [
-  ...sourceChecks,
-  lint,
-  ...buildChecks,
   files("quick tests", ["node", ...quick, "--coverage"]),
   ...["runtimes", "node", "cluster", "upgrade", "browser", "clients", "smoke", "simulation"].map((dir) =>
     files(`${dir} tests`, slow, `test/e2e/${dir}/`),
@@ -128,9 +125,11 @@ const oneAtATime: readonly Step[] = [
   script("fresh seeds", "stress/sim", "--jobs=2", "--minutes=3", `--from=${seed}`),
 ];
 
+// The steps at 1 GB come early, so that a machine with too little disk or memory fails in the first hour.
 const phases: Phases = [
-  [oneAtATime],
+  [[...sourceChecks, lint, ...buildChecks]],
   [["named-database", "default-clients"].map(atOneGigabyte), ["default-database", "named-clients"].map(atOneGigabyte)],
+  [oneAtATime],
 ];
 const steps = [...phases.flat(2), ...mutantSteps];
 
