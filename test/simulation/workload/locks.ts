@@ -47,8 +47,7 @@ export class Locks implements Workload {
   /** Also deposes a leader once, because among other faults its successor is rarely elected in time. */
   async beforeFaults(client: Client): Promise<boolean> {
     if (!(await client.createDatabase(namedDatabase, {}))) return false;
-    const ttlMs = Math.max(2_000, 8 * this.#context.options.leaseMs);
-    const lease = await this.#acquire(client, client.rng.pick(this.#locks as [Lock]), ttlMs);
+    const lease = await this.#acquire(client, client.rng.pick(this.#locks as [Lock]), this.#longTtlMs);
     if (lease !== null) await this.#deposeLeader(client, lease);
     return true;
   }
@@ -61,8 +60,12 @@ export class Locks implements Workload {
     for (const lock of this.#locks) await this.#acquire(client, lock, 1_000);
     await client.send({ method: "POST", target: "/leader?wait" });
     const dueMs = sim.nowMs + expiryMsMax;
+    let longestTermMs = 0;
     for (const { database } of this.#locks) {
       while (!(await client.within(database, () => hasNoLeases(client)))) {
+        longestTermMs = Math.max(longestTermMs, sim.nowMs - (context.site.leader()?.timeMs ?? sim.nowMs));
+        // Each new leader gives every lease a whole TTL, so the manual promises no expiry while leaders change faster than that.
+        if (sim.nowMs >= dueMs && longestTermMs < this.#longTtlMs && this.#hasTooTightTimeouts) return;
         context.check(sim.nowMs < dueMs, "a dead holder's lease ends", `one is left in ${database ?? "main"}`);
         await sim.sleep(500);
       }
@@ -104,6 +107,16 @@ export class Locks implements Workload {
     if (loaded.type === "answer" && loaded.status === 200) context.sim.coverage.hit("locks rolled back");
     for (const lease of tenures.slice(Math.max(0, earlier - 1)))
       if (lease.isGone) await this.#renew(client, lease, client.anyNode());
+  }
+
+  get #longTtlMs(): number {
+    return Math.max(2_000, 8 * this.#context.options.leaseMs);
+  }
+
+  /** Whether the ordinary delays between a node's threads are enough to depose a leader, even without any fault. */
+  get #hasTooTightTimeouts(): boolean {
+    const { nodes, leaseMs } = this.#context.options;
+    return nodes.some(({ messages }) => messages.longChance > 0 && messages.longMs >= leaseMs);
   }
 
   /** Returns null if the name is taken or no node answers. A grant whose answer is lost leaves a lease without a holder. */
