@@ -93,11 +93,19 @@ const mutantSteps = Array.from({ length: mutantParts }, (_, part) => {
 const atOneGigabyte = (file: string): Step =>
   files(`1 GB: ${file}`, ["env", "QUOLITE_MEGABYTES=1000", ...slow], `large-data/${file}`);
 
-const oneAtATime: readonly Step[] = [
-  files("quick tests", ["node", ...quick, "--coverage"]),
-  ...["runtimes", "node", "cluster", "upgrade", "browser", "clients", "smoke", "simulation"].map((dir) =>
-    files(`${dir} tests`, slow, `test/e2e/${dir}/`),
-  ),
+const endToEnd = (dir: string): Step => files(`${dir} tests`, slow, `test/e2e/${dir}/`);
+
+/** These mostly wait, or last for a fixed time, so they run beside other steps. */
+const stressSteps: readonly Step[] = [
+  script("windows under wine", "check/wine"),
+  script("128 MB of memory", "stress/small-machine"),
+  script("encrypted backups in 128 MB", "stress/small-machine", "--encrypted"),
+  script("greedy clients", "stress/greedy-clients"),
+  script("nemesis", "stress/nemesis", "--runtime=mixed", "--minutes=2", `--seed=${seed}`),
+  script("fuzzing", "stress/fuzz", "--minutes=1", `--seed=${seed}`),
+];
+
+const lastSteps: readonly Step[] = [
   files("core tests on bun", ["bun", "--bun", ...quick], ...coreTests),
   files("core tests on deno", ["deno", "run", "--allow-all", ...quick], ...coreTests),
   files("oldest runtimes", ["env", "QUOLITE_RUNTIMES=oldest", ...slow], ...onOldest),
@@ -116,20 +124,17 @@ const oneAtATime: readonly Step[] = [
   ),
   ...smokeTests,
   script("smoke on arm64", "check/smoke-arm64"),
-  script("windows under wine", "check/wine"),
-  script("128 MB of memory", "stress/small-machine"),
-  script("encrypted backups in 128 MB", "stress/small-machine", "--encrypted"),
-  script("greedy clients", "stress/greedy-clients"),
-  script("nemesis", "stress/nemesis", "--runtime=mixed", "--minutes=2", `--seed=${seed}`),
-  script("fuzzing", "stress/fuzz", "--minutes=1", `--seed=${seed}`),
   script("fresh seeds", "stress/sim", "--jobs=2", "--minutes=3", `--from=${seed}`),
 ];
 
 // The steps at 1 GB come early, so that a machine with too little disk or memory fails in the first hour.
 const phases: Phases = [
   [[...sourceChecks, lint, ...buildChecks]],
-  [["named-database", "default-clients"].map(atOneGigabyte), ["default-database", "named-clients"].map(atOneGigabyte)],
-  [oneAtATime],
+  // The named database takes as long as the other three together.
+  [[atOneGigabyte("named-database")], ["default-database", "named-clients", "default-clients"].map(atOneGigabyte)],
+  [[files("quick tests", ["node", ...quick, "--coverage"]), ...["runtimes", "node", "cluster"].map(endToEnd)]],
+  [["upgrade", "browser", "clients", "smoke", "simulation"].map(endToEnd), stressSteps],
+  [lastSteps],
 ];
 const steps = [...phases.flat(2), ...mutantSteps];
 
