@@ -38,7 +38,7 @@ export const targetedFaults = {
     { call: /^rename \S+\/upload-\d+\.tmp /, fault: null },
     { call: logSync, fault: "I/O error" },
   ],
-  /** Only a node without other voters syncs on its main thread, and only after a run of short writes. */
+  /** Only a read replica or a lone voter syncs on its main thread, and only after a run of short writes. */
   "hang in an inline write": [{ call: logSync, isInline: true, fault: "hang" }],
 } as const satisfies Record<string, readonly TargetedFaultStep[]>;
 

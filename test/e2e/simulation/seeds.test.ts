@@ -15,7 +15,7 @@ const freeSeeds = isFullTier ? 24 : 4;
 const seedsMax = 240;
 /** Overrides for the later seeds, one for each process. Nodes that move and members that lose their disks are rare otherwise. */
 const rareClusters: readonly Overrides[] = [2, 3].map((voters) => ({ voters, replicas: 0, replacesOften: true }));
-/** States that are rare in a cluster: the watchdog needs a coarse clock on every node, and only a lone voter syncs on its main thread. */
+/** States that are rare in a cluster: the watchdog needs a coarse clock on every node, and a voter syncs on its main thread only if it is alone. */
 const singleNodeStates = ["statement aborted", "main thread hangs in a sync"];
 const singleNodes: Overrides = {
   voters: 1,
