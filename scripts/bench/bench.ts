@@ -8,7 +8,7 @@ import { type Contest, type Contestant, runContest } from "./contest.ts";
 import { featureContests } from "./features.ts";
 import { fillLargeTable, largeTableRows } from "./large-table.ts";
 import { hasWrk } from "./load.ts";
-import { type Result, short, summaryOf, table, withFigures } from "./report.ts";
+import { pooled, type Result, short, summaryOf, table, withFigures } from "./report.ts";
 import { clusterRows, loadRows, singleNodeRows } from "./rows.ts";
 
 const usage = `npm run bench -- OPTIONS
@@ -18,8 +18,9 @@ const usage = `npm run bench -- OPTIONS
   --http-threads N    compare a node that has N serving threads with one that has none
   --write             put the tables into docs/benchmarks.md, and some of their rows into README.md
   --only PATTERN      measure only the rows whose "table: row" matches this regular expression, such as "point reads"
-  --turns N           turns of each contestant for each row (5; at most 3 for features)
-  --seconds N         length of a turn of load (2)
+  --runs N            measure everything N times with new processes, and mark the ratios that differ (1; 2 with --write)
+  --turns N           turns of each contestant for each row and run (5; at most 3 for features)
+  --seconds N         length of a turn of load (3)
   --rows N            size of the table that is read, updated and indexed (500000); the large table has twice as many
   --dir DIR           keep the data on the disk of this directory (the temporary one)
   --single-file PATH  measure this executable of quolite, instead of compiling the checkout
@@ -41,7 +42,8 @@ const { values } = parseArgs({
     write: { type: "boolean", default: false },
     only: { type: "string" },
     turns: { type: "string", default: "5" },
-    seconds: { type: "string", default: "2" },
+    seconds: { type: "string", default: "3" },
+    runs: { type: "string" },
     rows: { type: "string", default: "500000" },
     dir: { type: "string", default: tmpdir() },
     "single-file": { type: "string" },
@@ -53,9 +55,8 @@ if (values.help) {
   process.exit(0);
 }
 
-function count(option: "turns" | "seconds" | "rows" | "http-threads"): number {
+function count(option: "runs" | "turns" | "seconds" | "rows" | "http-threads"): number {
   const text = values[option] ?? "";
-  // The loads have room for IDs of seven digits.
   if (!/^[1-9]\d{0,6}$/.test(text)) throw new Error(`--${option}: expected 1 to 9999999, found "${text}"`);
   return Number(text);
 }
@@ -104,6 +105,8 @@ if (chosen.length === 0) {
   throw new Error(`--only: "${values.only}" matches none of the rows:\n${[...names].join("\n")}`);
 }
 const [turns, turnSeconds, tableRows] = [count("turns"), count("seconds"), count("rows")];
+const runs = values.runs === undefined ? (values.write ? 2 : 1) : count("runs");
+if (values.write && runs < 2) throw new Error("--write needs at least two runs, to tell which ratios can be repeated");
 process.setUncaughtExceptionCaptureCallback(null);
 
 /** Returns a program's version, runtime and SQLite version. */
@@ -125,7 +128,7 @@ function conditions(): string {
     `Node: ${process.version}, running the source`,
     `Executable: ${versionOf(executable)}`,
     ...(rqlited === null ? [] : [`rqlite: ${versionOf(rqlited)}`]),
-    `Load: ${hasWrk ? "`wrk`" : "the built-in client"}; turns for each row: ${turns}, with ${turnSeconds} s of load; rows in the table: ${short(tableRows)}`,
+    `Load: ${hasWrk ? "`wrk`" : "the built-in client"}; runs: ${runs}; turns for each row and run: ${turns}, with ${turnSeconds} s of load; rows in the table: ${short(tableRows)}`,
   ]
     .map((line) => `- ${line}`)
     .join("\n");
@@ -139,12 +142,19 @@ const dir = mkdtempSync(join(values.dir, "quolite-bench-"));
 process.once("exit", () => rmSync(dir, { recursive: true, force: true, maxRetries: 5 }));
 process.once("SIGINT", () => process.exit(130));
 process.once("SIGTERM", () => process.exit(143));
-for (const title of new Set(chosen.map((contest) => contest.title))) {
-  const group = chosen.filter((contest) => contest.title === title);
-  const results: Result[] = [];
-  for (const contest of group) results.push(...(await runContest(contest, { dir, turns, turnSeconds, tableRows })));
+// A whole run lies between the repetitions of a row, so that they also show how the machine changes.
+const measured = new Map(chosen.map((contest) => [contest, [] as (readonly Result[])[]]));
+for (let run = 0; run < runs; run++)
+  for (const [contest, results] of measured)
+    results.push(await runContest(contest, { dir, turns, turnSeconds, tableRows }));
+for (const [title, group] of Map.groupBy(chosen, (contest) => contest.title)) {
   const names = new Set(group.flatMap(({ contestants }) => contestants.map(({ name }) => name)));
-  parts.push(table([title, ...names], results));
+  parts.push(
+    table(
+      [title, ...names],
+      group.flatMap((contest) => pooled(measured.get(contest) ?? [])),
+    ),
+  );
 }
 const figures = parts.join("\n\n");
 console.log(figures);

@@ -3,26 +3,24 @@
  * scripts/bench/client.ts URL LOAD-AS-JSON` prints one line `LOAD {…}`.
  */
 import { connect } from "node:net";
-import { type Load, randomMark, requestTexts } from "./load.ts";
+import { type Load, randomMark, requestTemplates } from "./load.ts";
 
 const [url = "", json = "{}"] = process.argv.slice(2);
 const { hostname, host, port } = new URL(url);
 const load: Load = JSON.parse(json);
-const templates = requestTexts(host, load).map(({ text, below }) => ({ template: Buffer.from(text), below }));
+const templates = requestTemplates(host, load);
 
 const latenciesMs: number[] = [];
 let errors = 0;
 let running = true;
 
-function nextRequest(): Buffer {
+function nextRequest(): string {
   const drawn = Math.random();
-  const template = templates.find(({ below }) => drawn < below)?.template ?? Buffer.alloc(0);
-  const markAt = template.indexOf(randomMark);
-  if (markAt < 0) return template;
-  const request = Buffer.from(template);
-  const id = 1 + Math.floor(Math.random() * (load.randomMax ?? 1));
-  request.write(String(id).padStart(randomMark.length, "0"), markAt, "latin1");
-  return request;
+  const { head = "", body = "", randomMax = 1 } = templates.find(({ below }) => drawn < below) ?? {};
+  const filled = (text: string): string =>
+    text.replaceAll(randomMark, () => String(1 + Math.floor(Math.random() * randomMax)));
+  const content = filled(body);
+  return `${filled(head)}${Buffer.byteLength(content)}\r\n\r\n${content}`;
 }
 
 /**

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { ClusterProcess } from "../../test/support/cluster-process.ts";
 import type { RuntimeName } from "../../test/support/server-process.ts";
-import { cells, type Result } from "./report.ts";
+import { cells, type Result, type Unit } from "./report.ts";
 import { fill, type Row, type Subject } from "./rows.ts";
 
 /** A server with rqlite's flags and HTTP API. */
@@ -52,20 +52,35 @@ async function quiet(subjects: readonly Subject[]): Promise<void> {
   }
 }
 
+/** A row is steady once two warm-up turns in a row have not beaten the earlier ones by more than this factor. */
+const steadyFactor = 1.05;
+const warmUpTurnsMax = 12;
+
+/** Whether the last two of a contestant's figures show that it has stopped getting faster. */
+export function isSteady(figures: readonly number[], unit: Unit): boolean {
+  const speeds = figures.map((figure) => (unit === "/s" ? figure : 1 / figure));
+  return speeds.length > 2 && Math.max(...speeds.slice(-2)) <= steadyFactor * Math.max(...speeds.slice(0, -2));
+}
+
 async function takeTurns(row: Row, subjects: readonly Subject[], turns: number): Promise<readonly Result[]> {
-  const sides = subjects.map((subject) => ({ subject, values: [] as (readonly number[])[] }));
+  const take = async (subject: Subject): Promise<readonly number[]> => {
+    await quiet(subjects);
+    const measure = subject === subjects.at(-1) ? (row.measurePlain ?? row.measure) : row.measure;
+    const value = await measure(subject).catch((cause: unknown) => {
+      throw new Error(`"${row.name}" failed on ${subject.name}:\n${subject.cluster.output.slice(-2000)}`, { cause });
+    });
+    return [value].flat();
+  };
   await row.prepare?.();
-  for (let turn = -(row.warmUpTurns ?? 0); turn < turns; turn++) {
-    // The order alternates, so that a drift in the machine's speed favours nobody.
-    for (const { subject, values } of turn % 2 === 0 ? sides : sides.toReversed()) {
-      await quiet(subjects);
-      const measure = subject === subjects.at(-1) ? (row.measurePlain ?? row.measure) : row.measure;
-      const value = await measure(subject).catch((cause: unknown) => {
-        throw new Error(`"${row.name}" failed on ${subject.name}:\n${subject.cluster.output.slice(-2000)}`, { cause });
-      });
-      if (turn >= 0) values.push([value].flat());
-    }
+  for (const subject of row.isCold === true ? [] : subjects) {
+    const figures: number[] = [];
+    while (figures.length < warmUpTurnsMax && !isSteady(figures, row.unit))
+      figures.push(...(await take(subject)).slice(0, 1));
   }
+  const sides = subjects.map((subject) => ({ subject, values: [] as (readonly number[])[] }));
+  // The order alternates, so that a drift in the machine's speed favours nobody.
+  for (let turn = 0; turn < turns; turn++)
+    for (const { subject, values } of turn % 2 === 0 ? sides : sides.toReversed()) values.push(await take(subject));
   return [row, ...(row.details ?? [])].map(({ name, unit }, place) => ({
     name,
     unit,

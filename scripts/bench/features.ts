@@ -33,14 +33,14 @@ const inserts = (parameters = ""): Measure => load(`/db/execute${parameters}`, i
 const reads = (parameters = ""): Measure =>
   load(`/db/query${parameters}`, "SELECT * FROM events WHERE id = 1", `"values":[[1,`);
 
-/** Names have seven digits, like the random numbers of a load. An insert gives each copy a page of its own. */
+/** An insert gives each copy a page of its own. */
 async function createDatabases(url: string): Promise<void> {
   await post(`${url}/databases/template`);
   await execute(url, [createEvents], "?db=template");
   let created = 0;
   const client = async (): Promise<void> => {
     while (created < databaseCount) {
-      const name = `n${String(++created).padStart(randomMark.length, "0")}`;
+      const name = `n${++created}`;
       await post(`${url}/databases/${name}?from=template`);
       await execute(url, [insertEvent], `?db=${name}`);
     }
@@ -48,10 +48,10 @@ async function createDatabases(url: string): Promise<void> {
   await Promise.all(Array.from({ length: 64 }, client));
 }
 
-const [oneDatabase, anyDatabase] = ["?db=n0000001", `?db=n${randomMark}`];
+const [oneDatabase, anyDatabase] = ["?db=n1", `?db=n${randomMark}`];
 
-function paired(name: string, measure: Measure, measurePlain: Measure, warmUpTurns = 1): Row {
-  return { name, unit: "/s", measure, measurePlain, warmUpTurns };
+function paired(name: string, measure: Measure, measurePlain: Measure): Row {
+  return { name, unit: "/s", measure, measurePlain };
 }
 
 let copies = 0;
@@ -68,7 +68,7 @@ function newDatabase(name: string, parameters: string, change?: (url: string) =>
     }
     return totalMs / count;
   };
-  return { name, unit: " ms", measure, warmUpTurns: 1 };
+  return { name, unit: " ms", measure };
 }
 
 async function createLargeDatabase(url: string): Promise<void> {
@@ -167,9 +167,9 @@ const features: readonly Feature[] = [
     prepare: createDatabases,
     rows: [
       paired("inserts into one named database", inserts(oneDatabase), inserts()),
-      paired("inserts spread over 1,000 databases", inserts(anyDatabase), inserts(), 0),
+      paired("inserts spread over 1,000 databases", inserts(anyDatabase), inserts()),
       paired("point reads in one named database", reads(oneDatabase), reads()),
-      paired("point reads spread over 1,000 databases", reads(anyDatabase), reads(), 0),
+      paired("point reads spread over 1,000 databases", reads(anyDatabase), reads()),
     ],
   },
   {
@@ -192,7 +192,6 @@ const features: readonly Feature[] = [
         "interactive transactions, 1 client",
         repeated(interactiveTransaction),
         repeated((url) => post(`${url}/db/request?transaction`, JSON.stringify(transactionSql))),
-        6,
       ),
     ],
   },

@@ -62,16 +62,17 @@ function syncSubject(name: string, database: SyncDatabase): Subject {
   };
 }
 
-async function ownSubject(): Promise<Subject> {
-  const db = await open({ dir: join(dir, "quolite") });
+async function ownSubject(name: string, database?: string): Promise<Subject> {
+  const node = await open({ dir: join(dir, database ?? "default") });
+  const db = database === undefined ? node : await node.databases.create(database);
   await db.execute(createSql);
   await db.execute(fillSql);
   return {
-    name: "quolite",
-    insert: (name) => db.execute(insertSql, name),
+    name,
+    insert: (value) => db.execute(insertSql, value),
     read: (id) => db.query(readSql, id),
     readAll: () => db.query(readAllSql),
-    close: () => db.close(),
+    close: () => node.close(),
   };
 }
 
@@ -107,7 +108,8 @@ async function turn(load: (typeof loads)[number], subject: Subject, sum: { count
 }
 
 const subjects = [
-  await ownSubject(),
+  await ownSubject("quolite"),
+  await ownSubject("a named database", "tenant"),
   syncSubject("node:sqlite", new DatabaseSync(join(dir, "node.db"))),
   ...betterSqlite3(),
 ];

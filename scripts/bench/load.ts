@@ -7,14 +7,14 @@ import { join } from "node:path";
 export interface LoadRequest {
   /** Includes the query string. */
   readonly path: string;
-  /** Body of the POST. Each request replaces `#######` by a random number of seven digits in [1, `randomMax`]. */
+  /** Body of the POST. Here and in the path, each request replaces every `randomMark` by a random number in [1, `randomMax`]. */
   readonly body: string;
+  readonly randomMax?: number;
 }
 
 export interface Load extends LoadRequest {
   /** Other requests, each of which replaces a random `share` of the load's own. */
   readonly mix?: readonly (LoadRequest & { readonly share: number })[];
-  readonly randomMax?: number;
   readonly authorization?: string;
   readonly clients: number;
   readonly seconds: number;
@@ -29,26 +29,31 @@ export interface LoadResult {
   readonly p99Ms: number;
 }
 
-export const randomMark = "#######";
+export const randomMark = "#random#";
+
+/** Returns statements as JSON. A parameter that is just `randomMark` becomes an integer. */
+export const bodyOf = (...statements: readonly unknown[]): string =>
+  JSON.stringify(statements).replaceAll(`"${randomMark}"`, randomMark);
 
 /** One thread makes about 70,000 requests a second, less than a node with many cores answers. */
 const wrkThreads = Math.ceil(availableParallelism() / 4);
 
 export const hasWrk: boolean = spawnSync("wrk", ["--version"], { stdio: "ignore" }).error === undefined;
 
-/** Returns the whole request as text. Numbers of fixed width keep its length constant. */
-export function requestText(host: string, load: Load): string {
-  const length = Buffer.byteLength(load.body);
-  const credentials = load.authorization === undefined ? "" : `Authorization: ${load.authorization}\r\n`;
-  return `POST ${load.path} HTTP/1.1\r\nHost: ${host}\r\n${credentials}Content-Type: application/json\r\nContent-Length: ${length}\r\n\r\n${load.body}`;
+interface RequestTemplate extends Required<Pick<LoadRequest, "body" | "randomMax">> {
+  /** Ends before the value of `Content-Length`, which depends on the random numbers. */
+  readonly head: string;
+  /** A random number in [0, 1) selects the first template whose `below` is larger. */
+  readonly below: number;
 }
 
-/** Returns the load's requests as text. A random number in [0, 1) selects the first one whose `below` is larger. */
-export function requestTexts(host: string, load: Load): readonly { readonly text: string; readonly below: number }[] {
+export function requestTemplates(host: string, load: Load): readonly RequestTemplate[] {
+  const credentials = load.authorization === undefined ? "" : `Authorization: ${load.authorization}\r\n`;
   let below = 0;
-  return [...(load.mix ?? []), { share: 1 }].map((one) => {
-    below += one.share;
-    return { text: requestText(host, { ...load, ...one }), below };
+  return [...(load.mix ?? []), { ...load, share: 1 }].map(({ path, body, share, randomMax = load.randomMax ?? 1 }) => {
+    below += share;
+    const head = `POST ${path} HTTP/1.1\r\nHost: ${host}\r\n${credentials}Content-Type: application/json\r\nContent-Length: `;
+    return { head, body, randomMax, below };
   });
 }
 
@@ -57,10 +62,10 @@ const lua = (text: string): string =>
 
 /** Returns a script for `wrk` that only joins strings and reads no responses. `wrk` counts their statuses itself. */
 function wrkScript(host: string, load: Load): string {
-  const number = ` .. string.format("%07d", math.random(${load.randomMax ?? 1})) .. `;
-  const choices = requestTexts(host, load).map(
-    ({ text, below }) => `if drawn < ${below} then return ${text.split(randomMark).map(lua).join(number)} end`,
-  );
+  const choices = requestTemplates(host, load).map(({ head, body, randomMax, below }) => {
+    const filled = (text: string): string => text.split(randomMark).map(lua).join(` .. math.random(${randomMax}) .. `);
+    return `if drawn < ${below} then local body = ${filled(body)}; return ${filled(head)} .. #body .. ${lua("\r\n\r\n")} .. body end`;
+  });
   return `math.randomseed(os.time())
 function request()
   local drawn = math.random()

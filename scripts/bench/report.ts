@@ -9,13 +9,20 @@ export interface Result {
   readonly unit: Unit;
   /** The value of each turn, for each contestant. The others are compared with the last contestant. */
   readonly turns: readonly (readonly number[])[];
+  /** The number of runs, each with new processes, that have contributed equally many turns, one run after the other. 1 by default. */
+  readonly runs?: number;
 }
 
-/** The rows that the README repeats, by the title of their table. */
+/** Follows a ratio whose medians in the single runs differ by more than `agreementFactor`. */
+const disagreementMark = "†";
+const agreementFactor = 1.2;
+
+/** The rows that the README repeats if the runs agree on them, by the title of their table. */
 const summaryRows = [
   ["one node", "inserts, 64 clients"],
   ["three nodes", "inserts, 64 clients"],
   ["a large table", "point reads, 64 clients"],
+  ["a large table", "ORM queries, 16 clients"],
   ["a large table", "an application, 16 clients"],
   ["one node", "full scan with a filter"],
   ["one node", "building an FTS5 index"],
@@ -35,16 +42,27 @@ export function median(values: readonly number[]): number {
   return ((sorted[Math.floor(middle)] ?? Number.NaN) + (sorted[Math.ceil(middle)] ?? Number.NaN)) / 2;
 }
 
-/** Returns the row's name, and each contestant's median with the median of its ratios to the last contestant's same turn. */
-export function cells({ name, unit, turns }: Result): readonly string[] {
+/** Joins the results of several runs of the same rows. */
+export const pooled = (runs: readonly (readonly Result[])[]): readonly Result[] =>
+  (runs[0] ?? []).map((result, row) => ({
+    ...result,
+    turns: result.turns.map((_, contestant) => runs.flatMap((results) => results[row]?.turns[contestant] ?? [])),
+    runs: runs.length,
+  }));
+
+/** Returns the row's name, and each contestant's median with the median and the range of its ratios to the last contestant's same turn. */
+export function cells({ name, unit, turns, runs = 1 }: Result): readonly string[] {
   const baseline = turns.at(-1) ?? [];
+  const factor = (ratio: number): string => ratio.toFixed(ratio < 1 ? 2 : 1);
   const cell = (values: readonly number[]): string => {
     const figure = `${short(median(values))}${unit}`;
     if (values === baseline) return figure;
-    const ratio = median(
-      values.map((value, turn) => (value / (baseline[turn] ?? Number.NaN)) ** (unit === "/s" ? 1 : -1)),
-    );
-    return `${figure} (${ratio.toFixed(ratio < 1 ? 2 : 1)}×)`;
+    const ratios = values.map((value, turn) => (value / (baseline[turn] ?? Number.NaN)) ** (unit === "/s" ? 1 : -1));
+    const length = ratios.length / runs;
+    const medians = Array.from({ length: runs }, (_, run) => median(ratios.slice(run * length, (run + 1) * length)));
+    const mark = Math.max(...medians) > agreementFactor * Math.min(...medians) ? disagreementMark : "";
+    const [least, most] = [factor(Math.min(...ratios)), factor(Math.max(...ratios))];
+    return `${figure} (${factor(median(ratios))}×${mark}${least === most ? "" : `, ${least}–${most}`})`;
   };
   return [name, ...turns.map(cell)];
 }
@@ -58,15 +76,16 @@ export const table = (head: readonly string[], results: readonly Result[]): stri
   markdown(head, results.map(cells));
 
 /** Returns the README's table: the last two columns of a few rows of the page's figures. Throws if a row is missing. */
-export function summaryOf(figures: string): string {
-  const rows = summaryRows.map(([title, name]) => {
-    const lines = figures
+export function summaryOf(tables: string): string {
+  const rows = summaryRows.flatMap(([title, name]) => {
+    const lines = tables
       .split("\n\n")
       .find((part) => part.startsWith(`| ${title} |`))
       ?.split("\n");
     const line = lines?.find((text) => text.startsWith(`| ${name} |`));
     if (line === undefined) throw new Error(`expected the row "${name}" in the table "${title}"`);
-    return [`${title}: ${name}`, ...line.slice(2, -2).split(" | ").slice(-2)];
+    const figures = line.slice(2, -2).split(" | ").slice(-2);
+    return figures.join().includes(disagreementMark) ? [] : [[`${title}: ${name}`, ...figures]];
   });
   return markdown(["measurement", "quolite (single executable)", "rqlite"], rows);
 }

@@ -2,7 +2,7 @@
 import type { ClusterProcess } from "../../test/support/cluster-process.ts";
 import { failoverGap, prepareFailover } from "../../test/support/failover-gap.ts";
 import { execute, query, queryNumber } from "../../test/support/http-calls.ts";
-import { drive, type Load, type LoadRequest, type LoadResult, randomMark } from "./load.ts";
+import { bodyOf, drive, type Load, type LoadRequest, type LoadResult, randomMark } from "./load.ts";
 import type { Unit } from "./report.ts";
 
 /** A running contestant. A single node is a cluster of one. */
@@ -18,8 +18,8 @@ export interface Subject {
 export interface Row {
   readonly name: string;
   readonly unit: Unit;
-  /** Turns that don't count, because the runtime is still compiling the hot path. */
-  readonly warmUpTurns?: number;
+  /** True if the row measures a start or a state. All others are warmed up until they are steady. */
+  readonly isCold?: boolean;
   /** Further figures of the same turns, which follow the row in the table. */
   readonly details?: readonly { readonly name: string; readonly unit: Unit }[];
   /** Runs once, before the first turn. */
@@ -79,7 +79,7 @@ function inserts(name: string, clients: number, parameters = "", rowsPerRequest 
 
 /** Throws unless the answer to one request contains `expected`. A load would not notice SQL errors, which come with status 200. */
 export async function checkAnswer(url: string, load: LoadRequest, expected: string): Promise<void> {
-  const first = (text: string): string => text.replace(randomMark, "1".padStart(randomMark.length, "0"));
+  const first = (text: string): string => text.replaceAll(randomMark, "1");
   const sample = { method: "POST", headers: { "content-type": "application/json" }, body: first(load.body) };
   const answer = await (await fetch(`${url}${first(load.path)}`, sample)).text();
   if (!answer.includes(expected)) throw new Error(`expected ${expected} in the answer, found ${answer}`);
@@ -93,13 +93,12 @@ export async function checkedRate(subject: Subject, load: Omit<Load, "seconds">,
   return requests / seconds;
 }
 
-/** Returns a statement for a random row. The parameter is a string, because JSON has no numbers with leading zeros. */
 const boundId = (sql: string): unknown => [`${sql} WHERE id = ?`, randomMark];
 const literalId = (sql: string): unknown => `${sql} WHERE id = ${randomMark}`;
 
 /** Runs a statement on random rows. */
 function byRandomId(name: string, clients: number, path: string, statement: unknown, expected: string): Row {
-  const body = JSON.stringify([statement]);
+  const body = bodyOf(statement);
   const measure = (subject: Subject): Promise<number> =>
     checkedRate(subject, { path, body, clients, randomMax: subject.tableRows }, expected);
   return { name, unit: "/s", measure };
@@ -109,7 +108,7 @@ const pointReads = (name: string, clients: number, withId = boundId): Row =>
   byRandomId(name, clients, "/db/query?level=weak", withId("SELECT * FROM items"), `"values":[[1,`);
 
 export const loadRows: readonly Row[] = [
-  { ...inserts("inserts, 64 clients", 64), warmUpTurns: 2 },
+  inserts("inserts, 64 clients", 64),
   inserts("inserts, 256 clients", 256),
   inserts("inserts, 1 client", 1),
   inserts("queued inserts, 64 clients", 64, "?queue"),
@@ -121,9 +120,9 @@ export const loadRows: readonly Row[] = [
     boundId("UPDATE items SET n = n + 1"),
     `"rows_affected":1`,
   ),
-  { ...pointReads("point reads, 64 clients", 64), warmUpTurns: 1 },
+  pointReads("point reads, 64 clients", 64),
   pointReads("point reads, 1 client", 1),
-  { ...pointReads("point reads without parameters, 64 clients", 64, literalId), warmUpTurns: 2 },
+  pointReads("point reads without parameters, 64 clients", 64, literalId),
 ];
 
 function longRead(name: string, sql: string): Row {
@@ -155,11 +154,25 @@ function restart(name: string, signal: "SIGTERM" | "SIGKILL"): Row {
       await queryNumber(node.url, `SELECT id FROM items WHERE id = ${tableRows}`, "?level=strong");
     });
   };
-  return { name, unit: " ms", measure };
+  return { name, unit: " ms", measure, isCold: true };
 }
 
+const scan = longRead("full scan with a filter", "SELECT count(*), sum(n) FROM items WHERE title LIKE '%colour7%'");
+
+/** The runtime compiles SQLite's hot code during this scan. */
+const firstScan: Row = {
+  name: "first scan after a start",
+  unit: " ms",
+  isCold: true,
+  async measure(subject) {
+    await restart("", "SIGTERM").measure(subject);
+    return scan.measure(subject);
+  },
+};
+
 export function memory(name: string, counter: "residentBytes" | "peakResidentBytes"): Row {
-  return { name, unit: " MB", measure: async ({ cluster }) => cluster.node(1).server.usage()[counter] / 1e6 };
+  const measure: Row["measure"] = async ({ cluster }) => cluster.node(1).server.usage()[counter] / 1e6;
+  return { name, unit: " MB", measure, isCold: true };
 }
 
 /** Rows that depend on the amount of data come before the loads, which leave a faster contestant with more of it. */
@@ -167,7 +180,8 @@ export const singleNodeRows: readonly Row[] = [
   restart("restart after a clean stop", "SIGTERM"),
   restart("restart after SIGKILL", "SIGKILL"),
   memory("resident memory after a restart", "residentBytes"),
-  longRead("full scan with a filter", "SELECT count(*), sum(n) FROM items WHERE title LIKE '%colour7%'"),
+  firstScan,
+  scan,
   longRead("full scan with GROUP BY", "SELECT n, count(*), max(title) FROM items GROUP BY n"),
   longRead("join of the table with itself", "SELECT sum(a.n * b.n) FROM items a JOIN items b ON b.id = a.parent"),
   longWrite("building an index", ["CREATE INDEX by_title ON items(title)"], "DROP INDEX by_title"),
@@ -187,6 +201,7 @@ export const clusterRows: readonly Row[] = [
   {
     name: "time without writes after the leader is killed",
     unit: " ms",
+    isCold: true,
     async measure({ cluster }) {
       const { gapMs } = await failoverGap(cluster, "kill");
       if (!Number.isFinite(gapMs)) throw new Error("no write succeeded after the leader was killed");

@@ -2,23 +2,16 @@ import { spawn } from "node:child_process";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { drive, hasWrk, type Load, randomMark, requestText } from "../../../scripts/bench/load.ts";
+import { drive, hasWrk, type Load, randomMark } from "../../../scripts/bench/load.ts";
 
 describe("the benchmark's load generators", () => {
   const load: Load = {
     path: "/db/query?level=none",
     body: `["SELECT ${randomMark}"]`,
-    randomMax: 9,
+    randomMax: 12,
     clients: 3,
     seconds: 1,
   };
-
-  test("a benchmark request's Content-Length is fixed before its random key is filled in", () => {
-    const text = requestText("localhost:4001", load);
-    expect(text).toBe(
-      `POST /db/query?level=none HTTP/1.1\r\nHost: localhost:4001\r\nContent-Type: application/json\r\nContent-Length: 18\r\n\r\n${load.body}`,
-    );
-  });
 
   /** Answers with a length, in chunks and with an error, in turn. Records the requests. */
   async function withServer(work: (url: string) => Promise<void>): Promise<readonly string[]> {
@@ -51,7 +44,7 @@ describe("the benchmark's load generators", () => {
     return [...asked].sort();
   }
 
-  const all = Array.from({ length: 9 }, (_, i) => `POST /db/query?level=none ["SELECT 000000${i + 1}"]`);
+  const all = Array.from({ length: 12 }, (_, i) => `POST /db/query?level=none ["SELECT ${i + 1}"]`).sort();
 
   test.skipIf(!hasWrk)(
     "the wrk load generator requests every key in its range, and counts error responses",
