@@ -1,10 +1,15 @@
 /** Tests the package's adapters with the real ORMs, on an embedded database and on a remote one. */
-import { spawnSync } from "node:child_process";
+import { execFile } from "node:child_process";
+import { once } from "node:events";
 import { cpSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { text } from "node:stream/consumers";
+import { expect, onTestFinished, type TestContext, test, vi } from "vitest";
 import { messageOf } from "../../../src/core/base/mod.ts";
+import { Statement } from "../../../src/core/sql/sqlite/statement.ts";
 import { freePort } from "../../support/free-port.ts";
+import { open } from "../../support/this-runtime.ts";
 import { isFullTier } from "../../support/tier.ts";
 import { application } from "./application.ts";
 
@@ -16,30 +21,69 @@ const orms = [
   ...(isFullTier ? [{ name: "prisma", packages: ["@prisma/client@7.10.1", "prisma@7.10.1"] }] : []),
 ];
 
-test.for(orms)(
-  "the $name adapter works with the real ORM, and its types compile",
-  async ({ name, packages }, { skip }) => {
-    const tempDir = await application(packages, "links").catch((error) =>
-      skip(`${name} can't be had here: ${messageOf(error)}`),
+// With these, Prisma asks no server for news or for its engine of migrations.
+const env = { ...process.env, CHECKPOINT_DISABLE: "1", PRISMA_SCHEMA_ENGINE_BINARY: process.execPath };
+
+/** Installs an ORM beside the programs of `adapters`. Returns a function that runs a command there, and returns its output. */
+async function installed({ name, packages }: (typeof orms)[number], skip: TestContext["skip"]) {
+  const tempDir = await application(packages, "links").catch((error) =>
+    skip(`${name} can't be had here: ${messageOf(error)}`),
+  );
+  onTestFinished(() => rmSync(tempDir, { recursive: true, force: true }));
+  cpSync(join(import.meta.dirname, "adapters"), tempDir, { recursive: true });
+  const run = (program: string, ...args: readonly string[]): Promise<string> =>
+    new Promise((resolve, reject) =>
+      execFile(program, args, { cwd: tempDir, env, timeout: 200_000 }, (error, stdout, stderr) =>
+        error === null ? resolve(stdout) : reject(new Error(stdout + stderr, { cause: error })),
+      ),
     );
-    onTestFinished(() => rmSync(tempDir, { recursive: true, force: true }));
-    cpSync(join(import.meta.dirname, "adapters"), tempDir, { recursive: true });
-    // With these, Prisma asks no server for news or for its engine of migrations.
-    const env = { ...process.env, CHECKPOINT_DISABLE: "1", PRISMA_SCHEMA_ENGINE_BINARY: process.execPath };
-    const run = (program: string, ...args: readonly string[]): string => {
-      const { status, stdout, stderr } = spawnSync(program, args, {
-        cwd: tempDir,
-        env,
-        encoding: "utf8",
-        timeout: 200_000,
-      });
-      expect(status, stdout + stderr).toBe(0);
-      return stdout;
-    };
-    if (name === "prisma") run(process.execPath, "node_modules/prisma/build/index.js", "generate");
-    expect(run(process.execPath, `${name}.mjs`, String(await freePort()))).toBe("done\n");
-    const options = "--noEmit --allowJs --checkJs --noImplicitAny false --skipLibCheck --allowImportingTsExtensions";
-    const platform = ["--module", "nodenext", "--types", "node", "--typeRoots", join(modules, "@types")];
-    run(join(modules, ".bin/tsc"), "--singleThreaded", ...options.split(" "), ...platform, `${name}.mjs`);
-  },
-);
+  if (name === "prisma") await run(process.execPath, "node_modules/prisma/build/index.js", "generate");
+  return run;
+}
+
+test.for(orms)("the $name adapter works with the real ORM, and its types compile", async (orm, { skip }) => {
+  const run = await installed(orm, skip);
+  expect(await run(process.execPath, `${orm.name}.mjs`, String(await freePort()))).toBe("done\n");
+  const options = "--noEmit --allowJs --checkJs --noImplicitAny false --skipLibCheck --allowImportingTsExtensions";
+  const platform = ["--module", "nodenext", "--types", "node", "--typeRoots", join(modules, "@types")];
+  await run(join(modules, ".bin/tsc"), "--singleThreaded", ...options.split(" "), ...platform, `${orm.name}.mjs`);
+});
+
+const pets = `CREATE TABLE Owner(id INTEGER PRIMARY KEY, name TEXT UNIQUE, age INTEGER);
+  CREATE TABLE Pet(id INTEGER PRIMARY KEY, ownerId INTEGER REFERENCES Owner); CREATE INDEX by_owner ON Pet(ownerId);
+  WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 30) INSERT INTO Owner SELECT i, 'owner ' || i, i FROM n;
+  INSERT INTO Pet(ownerId) SELECT a.id FROM Owner a, Owner b WHERE b.id < 9`;
+
+test.for(orms)("SQLite prepares the reads that $name sends only for their first run", async (orm, { skip }) => {
+  const run = await installed(orm, skip);
+  // This database has no threads, so that the test can observe its statements.
+  const db = await open({ memory: true, schema: pets });
+  const server = createServer(async (request, response) => {
+    const { url = "/", method = "GET" } = request;
+    const answer = await db.fetch(url, { method, body: method === "GET" ? null : await text(request) });
+    response.writeHead(answer.status, Object.fromEntries(answer.headers)).end(await answer.text());
+  });
+  const port = await freePort();
+  await once(server.listen(port, "127.0.0.1"), "listening");
+  const { step } = Statement.prototype;
+  /** Each statement's number of preparations at the end of each of its runs. */
+  const counts = new Map<Statement, { sql: string; runs: number[] }>();
+  const spy = vi.spyOn(Statement.prototype, "step").mockImplementation(function (this: Statement) {
+    const result = step.call(this);
+    if (result !== "done" || this.parameterCount === 0 || !/Owner|Pet/.test(this.sql)) return result;
+    counts.set(this, { sql: this.sql, runs: [...(counts.get(this)?.runs ?? []), this.preparations] });
+    return result;
+  });
+  onTestFinished(async () => {
+    spy.mockRestore();
+    server.close();
+    await db.close();
+  });
+
+  await run(process.execPath, "reads.mjs", orm.name, `http://127.0.0.1:${port}`);
+  const statements = [...counts.values()];
+  expect(statements.reduce((sum, { runs }) => sum + runs.length, 0)).toBeGreaterThanOrEqual(60);
+  // A read may run inline or in a reader, and each has its own cache.
+  for (const [sql, copies] of Map.groupBy(statements, (one) => one.sql)) expect(copies.length, sql).toBeLessThan(4);
+  expect(statements.filter(({ runs }) => runs.at(-1) !== runs[0])).toEqual([]);
+});

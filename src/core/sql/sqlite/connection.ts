@@ -1,5 +1,5 @@
 import { assert, done, failed, type Hasher, type Outcome, present } from "../../base/mod.ts";
-import { foldCase, quotedText, statementKind, wholeSchema } from "../words/mod.ts";
+import { foldCase, parameterize, quotedText, statementKind, wholeSchema } from "../words/mod.ts";
 import {
   type ChangeCounters,
   type ConnectionOptions,
@@ -203,6 +203,8 @@ export class Connection implements NativeConnection {
         if (this.#mayReuse(idle)) return done({ statement: idle, tail: from + idle.info.length });
         this.#finalize(idle);
       }
+      const statement = from === 0 && this.#role === "reader" ? this.#prepareParameterized(sql) : null;
+      if (statement !== null) return done({ statement, tail: sql.length });
     }
     const first = this.#prepare(sql, from, cacheable);
     if (first.ok) {
@@ -221,6 +223,20 @@ export class Connection implements NativeConnection {
     if (refusal === null) return second;
     this.#finalize(second.value.statement);
     return failed(refusal);
+  }
+
+  /** Returns the statement that a `SELECT` shares with those that differ only in literals. Null on errors, which must quote the client's SQL. */
+  #prepareParameterized(sql: Uint8Array): Statement | null {
+    const parameterized = parameterize(sql);
+    const prepared = parameterized && this.#prepareGuarded(parameterized.text, 0);
+    const statement = prepared?.ok === true ? prepared.value.statement : null;
+    if (parameterized === null || statement === null) return null;
+    if (statement.text.length === 0 || statement.isPreparedEachRun) {
+      statement.release();
+      return null;
+    }
+    statement.bindLiterals(parameterized.literals);
+    return statement;
   }
 
   run(sql: string): Outcome<null, SqlError> {

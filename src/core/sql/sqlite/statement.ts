@@ -1,4 +1,4 @@
-import type { StatementKind } from "../words/mod.ts";
+import type { ParameterizedSql, StatementKind } from "../words/mod.ts";
 import { type Decode, type SqlError, type SqlStatement, type StatementTape, StorageClass } from "./api.ts";
 import { ResultCode, statusPreparations, statusRuns, statusScanSteps, transientDestructor } from "./codes.ts";
 import type { Heap } from "./heap.ts";
@@ -11,6 +11,8 @@ const int32Max = 0x7fffffff;
 /** Values up to this size are bound from a scratch buffer, which SQLite copies. Larger ones are handed over without that copy. */
 export const bindScratchBytes = 16 * 1024;
 const nothing = new Uint8Array(0);
+/** Parameters are tracked as the bits of a small integer. A statement with more keeps no bindings between its runs. */
+const trackedParametersMax = 30;
 
 /** Properties of a statement that are known once it is prepared. */
 interface StatementInfo {
@@ -50,7 +52,6 @@ export class Statement implements SqlStatement {
   readonly returning: boolean;
   readonly outsideTransaction: boolean;
   readonly countsChanges: boolean;
-  readonly parameterCount: number;
   tape: StatementTape | null = null;
   readonly #owner: Owner;
   readonly #heap: Heap;
@@ -59,7 +60,15 @@ export class Statement implements SqlStatement {
   readonly #watched: boolean;
   #parameterNames: (string | null)[] | null = null;
   #bindFailure: SqlError | null = null;
-  #bound = false;
+  readonly #parameterCount: number;
+  /** The parameters that are bound for this run, as bits. */
+  #bound = 0;
+  /** The parameters that hold a number, as bits. Those that are not in `#bound` have it from an earlier run. */
+  #numbers = 0;
+  /** The value of each parameter that holds a real, by its index. */
+  readonly #reals: (number | undefined)[] = [];
+  /** True while the parameters stand for literals, and so don't exist for the client. */
+  #hasLiterals = false;
   /** True if a watched statement has returned a row and may have more. `reset` ends it then. */
   #isUnfinished = false;
   /** The filter for the first step, in which SQLite compiles the statement again if a bound value affects its plan. */
@@ -82,9 +91,13 @@ export class Statement implements SqlStatement {
     this.explain = explain === 1 || explain === 2 ? explain : 0;
     this.countsChanges = !this.readonly && (kind === "change" || kind === "with");
     this.returning = this.countsChanges && heap.exports.sqlite3_column_count(pointer) > 0;
-    this.parameterCount = heap.exports.sqlite3_bind_parameter_count(pointer);
+    this.#parameterCount = heap.exports.sqlite3_bind_parameter_count(pointer);
     const isObserved = owner.observed !== null && !this.readonly && kind !== "transaction";
     this.#watched = this.countsChanges || kind === "vacuum" || kind === "attach" || isObserved;
+  }
+
+  get parameterCount(): number {
+    return this.#hasLiterals ? 0 : this.#parameterCount;
   }
 
   /** The statement's text as SQLite has kept it. */
@@ -93,7 +106,7 @@ export class Statement implements SqlStatement {
   }
 
   parameterName(index: number): string | null {
-    this.#parameterNames ??= Array.from({ length: this.parameterCount }, (_, at) =>
+    this.#parameterNames ??= Array.from({ length: this.#parameterCount }, (_, at) =>
       this.#heap.stringOrNull(this.#exports.sqlite3_bind_parameter_name(this.pointer, at + 1)),
     );
     return this.#parameterNames[index - 1] ?? null;
@@ -101,12 +114,13 @@ export class Statement implements SqlStatement {
 
   bindNull(index: number): void {
     this.tape?.bound(index, StorageClass.null, 0);
-    this.#bind(this.#exports.sqlite3_bind_null(this.pointer, index));
+    this.#bind(index, this.#exports.sqlite3_bind_null(this.pointer, index));
   }
 
   bindInteger(index: number, value: number | bigint): void {
     this.tape?.bound(index, StorageClass.integer, BigInt(value));
-    this.#bind(
+    this.#bindNumber(
+      index,
       typeof value === "number" && value >= -int32Max && value <= int32Max
         ? this.#exports.sqlite3_bind_int(this.pointer, index, value)
         : this.#exports.sqlite3_bind_int64(this.pointer, index, BigInt(value)),
@@ -115,7 +129,13 @@ export class Statement implements SqlStatement {
 
   bindReal(index: number, value: number): void {
     this.tape?.bound(index, StorageClass.real, value);
-    this.#bind(this.#exports.sqlite3_bind_double(this.pointer, index, value));
+    // Unlike an integer, even an equal real would make SQLite prepare the statement again. libSQL's clients send `LIMIT` as a real.
+    const isHeld = (this.#numbers & bitOf(index)) !== 0 && Object.is(this.#reals[index], value);
+    this.#bindNumber(
+      index,
+      isHeld ? ResultCode.ok : this.#exports.sqlite3_bind_double(this.pointer, index, value),
+      value,
+    );
   }
 
   bindText(index: number, utf8: Uint8Array, decode?: Decode): void {
@@ -124,6 +144,15 @@ export class Statement implements SqlStatement {
 
   bindBlob(index: number, bytes: Uint8Array, decode?: Decode): void {
     this.#bindBytes(StorageClass.blob, index, bytes, decode);
+  }
+
+  /** Binds the literals that `parameterize` has taken out of the client's SQL. They stay until the statement is released. */
+  bindLiterals(literals: ParameterizedSql["literals"]): void {
+    let index = 0;
+    for (const literal of literals)
+      if (typeof literal === "number") this.bindInteger(++index, literal);
+      else this.bindText(++index, literal);
+    this.#hasLiterals = true;
   }
 
   #stepFiltered(index: number): number {
@@ -135,6 +164,7 @@ export class Statement implements SqlStatement {
   step(): "row" | "done" | SqlError {
     if (this.#bindFailure !== null) return this.#bindFailure;
     if (this.#owner.isAborted) return this.#owner.failure(ResultCode.interrupt);
+    if ((this.#numbers & ~this.#bound) !== 0) this.#unbind(this.#numbers & ~this.#bound);
     if (this.#watched) this.#owner.beforeStep(this);
     const outer = this.#heap.running;
     this.#heap.running = this.#owner;
@@ -176,11 +206,22 @@ export class Statement implements SqlStatement {
     this.#heap.rethrow();
   }
 
+  /**
+   * Leaves numbers in place, and `step` clears those that were not bound again. Clearing them now would make SQLite prepare the statement
+   * again at each run if its plan may depend on a value, as with `LIMIT ?`, or `a = ?` in a join.
+   */
   clearBindings(): void {
     this.#bindFailure = null;
-    if (!this.#bound || this.#owner.isAborted) return;
-    this.#exports.sqlite3_clear_bindings(this.pointer);
-    this.#bound = false;
+    if (this.#bound === 0 || this.#hasLiterals || this.#owner.isAborted) return;
+    if (this.#parameterCount > trackedParametersMax) this.#exports.sqlite3_clear_bindings(this.pointer);
+    else this.#unbind(this.#bound & ~this.#numbers);
+    this.#bound = 0;
+  }
+
+  #unbind(parameters: number): void {
+    for (let rest = parameters; rest !== 0; rest &= rest - 1)
+      this.#exports.sqlite3_bind_null(this.pointer, 32 - Math.clz32(rest & -rest));
+    this.#numbers &= ~parameters;
   }
 
   get preparations(): number {
@@ -188,7 +229,16 @@ export class Statement implements SqlStatement {
   }
 
   get isRepeated(): boolean {
-    return this.#exports.sqlite3_stmt_status(this.pointer, statusRuns, 0) > 1;
+    return this.#runs > 1;
+  }
+
+  /** Whether SQLite prepares the statement again for most runs, as it does to compare a text with a partial index's condition. */
+  get isPreparedEachRun(): boolean {
+    return this.preparations > 8 + this.#runs / 4;
+  }
+
+  get #runs(): number {
+    return this.#exports.sqlite3_stmt_status(this.pointer, statusRuns, 0);
   }
 
   takeScanSteps(): number {
@@ -234,6 +284,7 @@ export class Statement implements SqlStatement {
 
   release(): void {
     if (this.#owner.closed || this.#heap.broken) return;
+    this.#hasLiterals = false;
     this.#owner.releaseStatement(this);
   }
 
@@ -244,18 +295,29 @@ export class Statement implements SqlStatement {
     const pointer = isShort ? bindScratch.take(bindScratchBytes) : heap.allocate(bytes.length);
     if (pointer === 0) {
       // SQLite would take a null pointer for the value NULL.
-      this.#bind(ResultCode.noMemory);
+      this.#bind(index, ResultCode.noMemory);
       return;
     }
     heap.bytes.set(bytes, pointer);
     const length = decode === undefined ? bytes.length : decode(heap.view(pointer, bytes.length));
     this.tape?.bound(index, type, heap.view(pointer, length));
     const bind = type === StorageClass.text ? this.#exports.sqlite3_bind_text : this.#exports.sqlite3_bind_blob;
-    this.#bind(bind(this.pointer, index, pointer, length, isShort ? transientDestructor : freeFunction));
+    this.#bind(index, bind(this.pointer, index, pointer, length, isShort ? transientDestructor : freeFunction));
   }
 
-  #bind(code: number): void {
-    this.#bound = true;
+  #bindNumber(index: number, code: number, real?: number): void {
+    this.#bind(index, code);
+    if (code !== ResultCode.ok || this.#parameterCount > trackedParametersMax) return;
+    this.#numbers |= bitOf(index);
+    this.#reals[index] = real;
+  }
+
+  #bind(index: number, code: number): void {
     if (code !== ResultCode.ok) this.#bindFailure ??= this.#owner.failure(code);
+    // After a failure, the parameter may still hold its old number.
+    else this.#numbers &= ~bitOf(index);
+    this.#bound |= bitOf(index);
   }
 }
+
+const bitOf = (index: number): number => 1 << (index - 1);

@@ -1,0 +1,153 @@
+/** Tests that cached statements are prepared once, and that sharing them changes no result. */
+import fc from "fast-check";
+import { beforeAll, expect, test } from "vitest";
+import type { SqlConnection } from "../../../../src/core/sql/sqlite/mod.ts";
+import { parameterize } from "../../../../src/core/sql/words/mod.ts";
+import { selectSchema, selectWithLiterals } from "../../../support/generated-selects.ts";
+import { bind, database, prepare, rows, run, startSqlite, stepAll, utf8, type Value } from "./sqlite-fixture.ts";
+
+let writer: SqlConnection;
+let reader: SqlConnection;
+beforeAll(async () => {
+  const opened = database(await startSqlite(), selectSchema);
+  [writer, reader] = [opened.writer, opened.reader().connection];
+});
+
+/** Runs each text once. Returns how often SQLite has parsed SQL for all but the first. */
+function laterPreparations(texts: readonly string[], bindRun = (_: ReturnType<typeof prepare>, _run: number) => {}) {
+  const counts = new Map<unknown, number>();
+  const totals = texts.map((sql, place) => {
+    const statement = prepare(reader, sql);
+    bindRun(statement, place);
+    expect(stepAll(statement)).toBeInstanceOf(Array);
+    counts.set(statement, 1 + statement.preparations);
+    statement.release();
+    return [...counts.values()].reduce((sum, count) => sum + count);
+  });
+  return (totals.at(-1) ?? 0) - (totals[0] ?? 0);
+}
+
+const twenty = (textOf: (id: number) => string) => Array.from({ length: 20 }, (_, place) => textOf(place + 2));
+const joinSql = "SELECT * FROM t JOIN u ON u.id = t.a WHERE t.id > ? AND u.name = ? ORDER BY t.a LIMIT ? OFFSET ?";
+
+test.each(["bindInteger", "bindReal"] as const)(
+  "a join with a LIMIT is prepared only for its first run (%s)",
+  (bindNumber) => {
+    const count = laterPreparations(
+      twenty(() => joinSql),
+      (statement, place) => {
+        statement[bindNumber](1, place + 2);
+        statement.bindText(2, utf8(`name ${place}`));
+        statement[bindNumber](3, 10);
+        statement[bindNumber](4, 10 * place);
+      },
+    );
+    expect(count).toBe(0);
+  },
+);
+
+test("SELECTs that differ only in the literals of their conditions share one prepared statement", () => {
+  const texts = twenty((id) => `SELECT * FROM u WHERE id IN (${id}, ${id + 9}) AND name > 'n${id}' ORDER BY 2 LIMIT 3`);
+  expect(laterPreparations(texts)).toBe(0);
+});
+
+test("a SELECT whose literal matches a partial index ends up with a statement of its own", () => {
+  const texts = twenty(() => "SELECT id FROM t WHERE s = 'a' AND r > 2");
+  expect([laterPreparations(texts) > 0, laterPreparations(texts)]).toEqual([true, 0]);
+});
+
+test("a SELECT with literals has no parameters, also if it shares its statement with one that has", () => {
+  const [withLiteral, withParameter] = ["SELECT id FROM u WHERE id = 7", "SELECT id FROM u WHERE id = ?"];
+  const statement = prepare(reader, withLiteral);
+  statement.clearBindings();
+  expect([statement.parameterCount, stepAll(statement)]).toEqual([0, [[7]]]);
+  statement.release();
+  expect([rows(reader, withParameter), rows(reader, withParameter, 8)]).toEqual([[], [[8]]]);
+});
+
+const value = fc.constantFrom<number | bigint | string | null | undefined>(
+  undefined,
+  null,
+  0,
+  7,
+  2n ** 60n,
+  2.5,
+  -2.5,
+  "",
+  "7",
+);
+
+test.each([3, 30, 31, 40])("a run of a statement with %i parameters never sees a value of an earlier run", (count) => {
+  const sql = `SELECT ${Array(count).fill("?")}`;
+  fc.assert(
+    fc.property(fc.array(value, { minLength: count, maxLength: count }), fc.boolean(), (values, isRun) => {
+      const statement = prepare(reader, sql);
+      for (const [place, one] of values.entries()) {
+        if (one === undefined) continue;
+        if (typeof one === "string") statement.bindText(place + 1, utf8(one));
+        else if (one === null) statement.bindNull(place + 1);
+        else if (typeof one === "number" && !Number.isInteger(one)) statement.bindReal(place + 1, one);
+        else statement.bindInteger(place + 1, one);
+      }
+      if (isRun) expect(stepAll(statement)).toEqual([values.map((one) => one ?? null)]);
+      statement.release();
+    }),
+  );
+});
+
+test("a cached statement gives the rows of a new one in the same order, whatever its earlier values were", () => {
+  const sql = "SELECT t.id FROM t LEFT JOIN u ON u.id = t.a WHERE t.a = ? AND s = ? AND r > ? ORDER BY b LIMIT ?";
+  const values = fc.tuple(
+    fc.constantFrom<Value>(0, 1, 5, 2.5, "5", null),
+    fc.constantFrom<Value>("a", "b", 5, null),
+    fc.constantFrom<Value>(0, 2.5),
+    fc.constantFrom<Value>(-1, 0, 1, 3, 2.5, "2", null),
+  );
+  let runs = 0;
+  fc.assert(
+    fc.property(values, (bound) => {
+      expect(run(reader, sql, ...bound)).toEqual(run(writer, `${sql} -- ${runs++}`, ...bound));
+    }),
+    { numRuns: 500 },
+  );
+});
+
+/** Returns the error, or the columns with the rows in their order. */
+function answer(connection: SqlConnection, sql: string) {
+  const prepared = connection.prepare(utf8(sql), 0);
+  if (!prepared.ok || prepared.value.statement === null) return prepared;
+  const { statement, tail } = prepared.value;
+  const found = stepAll(statement);
+  const columns = Array.from({ length: statement.columnCount() }, (_, at) => [
+    statement.columnName(at),
+    statement.columnDeclaredType(at),
+  ]);
+  const { parameterCount } = statement;
+  statement.release();
+  return { found, columns, parameterCount, rest: sql.slice(tail).trim() };
+}
+
+// Only readers replace literals, so the writer shows what SQLite does with the client's own text.
+test("a generated SELECT gives the same answer by the same plan with parameters in place of its literals", () => {
+  let compared = 0;
+  fc.assert(
+    fc.property(selectWithLiterals, (sql) => {
+      const expected = answer(writer, sql);
+      expect(answer(reader, sql)).toEqual(expected);
+      const parameterized = parameterize(utf8(sql));
+      if (parameterized === null || "error" in expected) return;
+      const decode = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
+      const statement = prepare(writer, `EXPLAIN QUERY PLAN ${decode(parameterized.text)}`);
+      bind(
+        statement,
+        parameterized.literals.map((one) => (typeof one === "number" ? one : decode(one))),
+      );
+      const steps = (plan: unknown): unknown => Array.isArray(plan) && plan.map((row) => row[3]);
+      expect(steps(stepAll(statement))).toEqual(steps(rows(writer, `EXPLAIN QUERY PLAN ${sql}`)));
+      statement.release();
+      compared++;
+    }),
+    { numRuns: 2_000 },
+  );
+  expect(compared).toBeGreaterThan(400);
+});
