@@ -462,6 +462,8 @@ export interface SharedMemory {
   readonly unsharedBytes: number;
   /** An instance that grows beyond this size is replaced, as is any instance that needs a reservation. */
   readonly keptBytes: number;
+  /** Whether an instance of this size is worth replacing now, although it is within the other limits. */
+  readonly isOversized?: ((sizeBytes: number) => boolean) | undefined;
   /** Whether the node has too little memory for a second instance in a thread. */
   readonly isSmall: boolean;
   /**

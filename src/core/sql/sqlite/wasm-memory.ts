@@ -46,6 +46,7 @@ export class WasmMemory {
     const { keptBytes, isSmall } = this.#shared;
     // A small node can't afford a second instance, which the next sessions would fill in the same way.
     if (this.sessions.size > 0 && !this.#hasHeldLargeValue && isSmall) return false;
+    if (this.#shared.isOversized?.(this.#sizeBytes) === true) return true;
     return this.hasLeak || this.#wasRefused || this.#reservedBytes > 0 || this.#sizeBytes > keptBytes;
   }
 

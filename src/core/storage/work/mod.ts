@@ -74,7 +74,7 @@ export { RunCounter, type RunCounts } from "./run-counts.ts";
 export { createCells } from "./shared-cells.ts";
 export { type SlowParts, type SlowRequest, SlowRequests } from "./slow-requests.ts";
 export { type MemoryShare, SqlMemory, ThreadMemory } from "./sql-memory.ts";
-export { SqliteRecycler } from "./sqlite-recycler.ts";
+export { SqliteRecycler, writerSizeChecks } from "./sqlite-recycler.ts";
 export { DeadlineExceeded, StatementDeadline } from "./statement-deadline.ts";
 export * from "./statement-messages.ts";
 export type * from "./thread-data.ts";

@@ -95,9 +95,11 @@ export class ThreadMemory implements SharedMemory {
   readonly keptBytes: number;
   readonly isSmall: boolean;
   readonly growth: GrowthCheck | undefined;
+  readonly isOversized: SharedMemory["isOversized"];
   readonly #share: MemoryShare;
 
-  constructor(share: MemoryShare, freeBytes: number, growth?: GrowthCheck) {
+  constructor(share: MemoryShare, freeBytes: number, growth?: GrowthCheck, isOversized?: SharedMemory["isOversized"]) {
+    this.isOversized = isOversized;
     this.growth = growth;
     this.unsharedBytes = freeBytes;
     this.keptBytes = share.sizes.keptBytes;

@@ -1,4 +1,25 @@
+import type { Clock } from "../../ports/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
+
+/** The writer's stack and full caches fit into this. The sort for a `CREATE INDEX` leaves up to 30 MB more. */
+const writerBytes = 52 * 1024 * 1024;
+const writerKeptMsMin = 10_000;
+
+/**
+ * Returns a function that creates the `SharedMemory.isOversized` of each new instance of the writer. If every write sorts, the instances
+ * would be replaced at each write, so each one that follows soon after the last is kept four times as long.
+ */
+export function writerSizeChecks(clock: Pick<Clock, "monotonicMs">): () => (sizeBytes: number) => boolean {
+  let keptMs = 0;
+  let keptUntilMs: number | null = null;
+  return () => {
+    const nowMs = clock.monotonicMs();
+    if (keptUntilMs !== null) keptMs = nowMs - keptUntilMs < keptMs ? 4 * keptMs : writerKeptMsMin;
+    const untilMs = nowMs + keptMs;
+    keptUntilMs = untilMs;
+    return (sizeBytes) => sizeBytes > writerBytes && clock.monotonicMs() >= untilMs;
+  };
+}
 
 /** Replaces a SQLite instance that has grown large. WASM memory never shrinks, so one 200 MB string would be paid for forever. */
 export class SqliteRecycler {

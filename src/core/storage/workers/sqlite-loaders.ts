@@ -9,7 +9,7 @@ import {
 } from "../../ports/mod.ts";
 import type { Extensions, ScriptPlace } from "../../sql/extensions/mod.ts";
 import type { ScratchDisk, Sqlite, SqlitePorts } from "../../sql/sqlite/mod.ts";
-import { MeasuredMemory, openNameless, type SqliteData, ThreadMemory } from "../work/mod.ts";
+import { MeasuredMemory, openNameless, type SqliteData, ThreadMemory, writerSizeChecks } from "../work/mod.ts";
 
 /** Returns an opener for SQLite's temporary files, which are unlinked files in the data directory. It returns null on a full disk. */
 const scratchDisks = (ports: { readonly files: Files; readonly entropy: Entropy }, dir: string) => () =>
@@ -57,7 +57,7 @@ export function sqliteLoaders({ wasm, memory, dir, extensions }: SqliteData, por
   let extended: Promise<ExtensionPorts> | null = null;
   /** `freeBytes` is the memory that an instance may use without being charged to the shared limit. */
   const loader =
-    (freeBytes: number, scratchBytesMax: number, own: OwnPorts = {}) =>
+    (freeBytes: number, scratchBytesMax: number, own: OwnPorts = {}, sizeCheck?: ReturnType<typeof writerSizeChecks>) =>
     async (): Promise<Sqlite> => {
       const { loadSqlite } = await import("../../sql/sqlite/mod.ts");
       if (extensions.packs.length + extensions.files.length > 0) extended ??= extensionPorts(extensions, place);
@@ -65,7 +65,7 @@ export function sqliteLoaders({ wasm, memory, dir, extensions }: SqliteData, por
         ...ports,
         ...sizes,
         ...own,
-        memory: new ThreadMemory(memory, freeBytes, new MeasuredMemory(ports, memory)),
+        memory: new ThreadMemory(memory, freeBytes, new MeasuredMemory(ports, memory), sizeCheck?.()),
         scratchMemoryBytesMax: sizes.temporaryBytes,
         scratchBytesMax,
         sequences: memory.sequences,
@@ -75,7 +75,7 @@ export function sqliteLoaders({ wasm, memory, dir, extensions }: SqliteData, por
     };
   return {
     /** A transaction may be as large as the disk allows, also for VACUUM. */
-    writer: loader(sizes.writerFreeBytes, Number.POSITIVE_INFINITY),
+    writer: loader(sizes.writerFreeBytes, Number.POSITIVE_INFINITY, {}, writerSizeChecks(ports.clock)),
     /** Many clients' sessions and streams share a reader's instance, so it must survive an aborted statement. */
     reader: loader(sizes.readerFreeBytes, 1024 * mebibyte, {
       survivesAborts: true,
