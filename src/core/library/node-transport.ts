@@ -101,9 +101,9 @@ export class NodeTransport implements Transport {
   readonly #requestOptions: RequestOptions;
   /** The error message for calls while the node is not open. */
   #closedReason = "the database is not open";
-  /** Direct reads and writes support only the default database. */
+  /** Direct writes support only the default database. */
   readonly direct: DirectCalls = {
-    query: (sql, values) => (this.#name === null ? this.#node.directReads.query(sql, values) : Promise.resolve(null)),
+    query: (sql, values) => this.#node.directReads.query(sql, values, this.#name ?? undefined),
     inTransaction: (baton, sql, values, wantsRows) =>
       directBytes(sql, values) === null ? null : this.#node.runDirect(baton, { sql, values, wantsRows }),
     yieldToEventLoop: () => this.#node.directReads.turn(),

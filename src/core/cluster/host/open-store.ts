@@ -89,6 +89,7 @@ export class OpenStore {
       turnMs: readers.readersMin > 1 ? turnMs.withSpareCores : turnMs.without,
       load,
       diskReadBytes: () => diskReadBytes(ports.files),
+      threads: { idle: () => this.pool.readersIdle, dispatch: () => this.pool.dispatch() },
       isForNodeOnly: !options.readsInline,
       joined: (through) => dispatch({ type: "reader-joined", reader: mainReader, through }),
       left: () => dispatch({ type: "reader-left", reader: mainReader }),

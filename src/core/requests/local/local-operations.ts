@@ -136,9 +136,10 @@ export class LocalOperations {
       hasKey(work) ? this.automaticKeys.run(work, caller, start, ended) : start(work, ended);
     if (work.format !== null && isPlainRead(work, summary) && host.mayReadNow(work.requestOptions)) {
       const { endpoint, format, body, requestOptions } = work;
-      host.shortReads.add({ endpoint, format, body, options: requestOptions.options }, (found) => {
+      host.shortReads.add({ endpoint, format, body, options: requestOptions.options }, (found, isLone) => {
         if (found !== null) {
-          host.cancelTokens.skip();
+          // A lone client's reads never wait for its own writes, so they don't count against inline writes.
+          if (!isLone || host.cancelTokens.inUse > 0) host.cancelTokens.skip();
           ended(found);
         } else if (host.isOpen) beginTask();
         else ended(errorReply(refusalReply("stopping")));

@@ -27,12 +27,12 @@ export class DirectReads {
   }
 
   /** Returns null if the read must go through `Service.submit` instead, which also reports any error. */
-  async query(sql: string, values: readonly unknown[]): Promise<DirectRow[] | null> {
+  async query(sql: string, values: readonly unknown[], database?: string): Promise<DirectRow[] | null> {
     if (!this.#isPossible) return null;
     if (!this.#isLoaded) await this.#host.shortReads.load();
     this.#isLoaded = true;
     await this.turn();
-    return this.#isPossible ? this.#host.shortReads.query(sql, values, this.#limitMs) : null;
+    return this.#isPossible ? this.#host.shortReads.query({ sql, values, database }, this.#limitMs) : null;
   }
 
   /** Yields to the event loop if reads have occupied the thread for `turnMs`. */

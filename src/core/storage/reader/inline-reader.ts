@@ -3,7 +3,7 @@ import { DirectRunner } from "../../sql/executor/mod.ts";
 import { parseBody } from "../../sql/request/mod.ts";
 import { type DirectRow, type JsonReply, type Move, move } from "../../sql/results/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
-import { UnusableDatabase } from "../databases/mod.ts";
+import { type ShownDatabase, UnusableDatabase } from "../databases/mod.ts";
 import { PageVersions, SnapshotPages } from "../files/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
 import type { DirPorts, InlineRequest, RunCounts, SqliteData, StatementSettings } from "../work/mod.ts";
@@ -16,6 +16,13 @@ export interface InlineReaderOptions extends StatementSettings {
   readonly counts: RunCounts;
   /** Lets a read that does little work finish, even if the disk or other processes have made it overdue. */
   readonly isPatient?: boolean;
+}
+
+/** A read of the embedding application or of the node itself. Without `database`, it reads the default one. */
+export interface DirectRead {
+  readonly sql: string;
+  readonly values: readonly unknown[];
+  readonly database?: string | undefined;
 }
 
 export type InlineResult = JsonReply | Move<"thread">;
@@ -37,6 +44,9 @@ export class InlineReader extends ReaderView {
   readonly #directConnections: SnapshotConnections;
   /** Stays checked out between direct reads, which saves 1 % of their time. Null until the next direct read. */
   #directOpen: SnapshotConnection | null = null;
+  /** The database of the last direct read. A named one keeps its snapshot pinned, so that the next read need not look it up again. */
+  #directShown: { readonly at: LogIndex; readonly name: string | undefined; readonly shown: ShownDatabase } | null =
+    null;
   /** Number of initial deadline checks that never stop a short read. */
   readonly #unstopped: number;
 
@@ -76,6 +86,7 @@ export class InlineReader extends ReaderView {
   }
 
   dropThrough(index: LogIndex): void {
+    this.#unpinDirect();
     this.versions.dropThrough(index);
   }
 
@@ -120,18 +131,21 @@ export class InlineReader extends ReaderView {
   }
 
   /** Runs a direct read on the snapshot `at` (`DirectRunner`). Returns null after `limitMs`. Throws if SQLite or the disk is broken. */
-  query(at: LogIndex, sql: string, values: readonly unknown[], limitMs: number): DirectRow[] | null {
+  query(at: LogIndex, { sql, values, database }: DirectRead, limitMs: number): DirectRow[] | null {
     const { clock, slowMs } = this.parts;
     const beganMs = clock.monotonicMs();
     if (this.#refusedDirect.has(sql, beganMs)) return null;
-    this.#limit.begin(beganMs + Math.min(limitMs, slowMs), inlineRead.directChecksMin);
+    const ownMs = Math.min(limitMs, slowMs);
+    this.#limit.begin(beganMs + ownMs, inlineRead.directChecksMin);
     let rows: DirectRow[] | null = null;
     try {
-      const snapshot = this.#directOpen ?? this.#openDirect(at);
-      snapshot?.pages.target(at);
-      rows = snapshot && this.#direct.read(snapshot.connection, sql, values);
+      const shown = this.#showDirect(at, database);
+      const timeoutMs = shown?.limits.timeoutMs ?? ownMs;
+      if (timeoutMs < ownMs) this.#limit.begin(beganMs + timeoutMs, 0);
+      rows = shown && this.#direct.read(shown.connection, sql, values);
     } catch (error) {
-      if (!(error instanceof DeadlineExceeded)) throw error;
+      if (!(error instanceof DeadlineExceeded || error instanceof UnusableDatabase)) throw error;
+      this.#closeDirect();
     }
     if (this.#limit.hasStopped) {
       this.#refusedDirect.add(sql, clock.monotonicMs());
@@ -153,13 +167,27 @@ export class InlineReader extends ReaderView {
     this.#closeDirect();
   }
 
-  #openDirect(at: LogIndex): SnapshotConnection | null {
-    this.#directOpen = this.#directConnections.take(at);
-    this.#directOpen?.connection.setInterrupt(() => this.#limit.stopReason() !== null);
-    return this.#directOpen;
+  /** Returns null if the database does not exist, or if there is no memory for a connection. */
+  #showDirect(at: LogIndex, name: string | undefined): ShownDatabase | null {
+    if (this.#directShown?.at === at && this.#directShown.name === name) return this.#directShown.shown;
+    this.#unpinDirect();
+    this.#directOpen ??= this.#directConnections.take(at);
+    this.#directOpen?.pages.target(at);
+    const shown = this.#directOpen && showDatabase(this.#directOpen, name === undefined ? {} : { database: name });
+    shown?.connection.setInterrupt(this.#isOverdue);
+    this.#directShown = shown && { at, name, shown };
+    return shown;
+  }
+
+  readonly #isOverdue = (): boolean => this.#limit.stopReason() !== null;
+
+  #unpinDirect(): void {
+    this.#directShown = null;
+    if (this.#directOpen !== null) showDatabase(this.#directOpen, {});
   }
 
   #closeDirect(): void {
+    this.#directShown = null;
     this.#directConnections.beginGeneration();
     if (this.#directOpen !== null) this.#directConnections.give(this.#directOpen);
     this.#directOpen = null;

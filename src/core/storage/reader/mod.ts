@@ -1,6 +1,6 @@
 /** storage/reader: runs reads, backups and open transactions on snapshots, in reader threads or inline. */
 export type { DirectRow } from "../../sql/results/mod.ts";
-export type { InlineReader, InlineReaderOptions } from "./inline-reader.ts";
+export type { DirectRead, InlineReader, InlineReaderOptions } from "./inline-reader.ts";
 
 // Imported lazily, so that each thread loads only its own code.
 export const importReaderWorker = (): Promise<typeof import("./reader-worker.ts")> => import("./reader-worker.ts");

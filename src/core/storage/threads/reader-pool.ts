@@ -91,6 +91,12 @@ export class ReaderPool {
     return count;
   }
 
+  get readersIdle(): number {
+    let count = 0;
+    for (const reader of this.#readers.values()) if (reader.state === "idle" && !reader.isExtra) count++;
+    return count;
+  }
+
   /** Age of the oldest snapshot pinned by a session or a streamed read, or 0 if there is none. */
   get snapshotAgeMs(): number {
     const nowMs = this.#parts.clock.monotonicMs();

@@ -2,7 +2,7 @@ import { AssertionError, type LogIndex } from "../../base/mod.ts";
 import { failureText, type RuntimePorts } from "../../ports/mod.ts";
 import type { JsonReply } from "../../sql/results/mod.ts";
 import type { BaseShape } from "../pages/mod.ts";
-import type { DirectRow, InlineReader } from "../reader/mod.ts";
+import type { DirectRead, DirectRow, InlineReader } from "../reader/mod.ts";
 import { InlineBudget, type InlineRequest, inline, inlineRead, inlineSession, mayBeShortRead } from "../work/mod.ts";
 import type { FrameHistory } from "./frame-history.ts";
 
@@ -22,6 +22,8 @@ export interface ShortReadsParts {
   readonly isForNodeOnly?: boolean;
   /** Set if the thread must not keep waiting for the disk. Returns how much the process has read from it, or null if that is unknown. */
   readonly diskReadBytes?: () => number | null;
+  /** The reader threads, if reads may be passed to them at once. `idle` counts those without work. */
+  readonly threads?: { idle(): number; dispatch(): void };
   /** Registers the reader as needing the page versions after `through`, until `left` is called. */
   joined(through: LogIndex): void;
   left(): void;
@@ -31,8 +33,8 @@ export interface ShortReadsParts {
   failed(reason: string): void;
 }
 
-/** Receives the result of a read, or null if a reader thread has to run it. */
-type Answered = (answer: JsonReply | null) => void;
+/** Receives the result of a read, or null if a reader thread has to run it. `isLone` means that there seems to be only one client. */
+type Answered = (answer: JsonReply | null, isLone: boolean) => void;
 
 /**
  * Runs short reads on the newest snapshot, in the thread that received the request. Such a read takes less time than
@@ -55,6 +57,8 @@ export class ShortReads {
   readonly #budget = new InlineBudget();
   /** The result of `diskReadBytes` after the last read that was delayed. */
   #diskReadBytes: number | null = null;
+  /** Moving average of a read's duration. */
+  #readMs = 0;
   /** True until the current reader has run a read. */
   #isCold = true;
   /** Reads deferred to the end of this event loop iteration. */
@@ -81,7 +85,7 @@ export class ShortReads {
   add(work: InlineRequest, answered: Answered): void {
     const isLone = ++this.#iterationReads === 1 && this.#lastIterationReads <= 1;
     this.#beginIteration();
-    if (isLone || this.#reader === null) answered(this.read(work));
+    if (isLone || this.#reader === null) answered(this.read(work), isLone);
     else this.#waiting.push({ work, answered });
   }
 
@@ -105,6 +109,7 @@ export class ShortReads {
         if (endedMs - startedMs > inlineRead.limitMs && this.#mayHaveWaitedForDisk()) this.#charge(startedMs, endedMs);
         if (result.type !== "json") return null;
         this.answeredTotal++;
+        this.#readMs += (Math.min(endedMs - startedMs, 4 * inlineRead.sharedMsMin) - this.#readMs) / 32;
         this.#isCold = false;
         return result;
       }
@@ -180,8 +185,22 @@ export class ShortReads {
 
   /** Runs the reads that were deferred to the end of this event loop iteration. */
   runWaiting(): void {
-    for (const { work, answered } of this.#waiting) answered(this.read(work));
+    if (this.#readMs > inlineRead.sharedMsMin) this.#share();
+    for (const { work, answered } of this.#waiting) answered(this.read(work), false);
     this.#waiting = [];
+  }
+
+  /** Passes some of the waiting reads to idle reader threads, which then work while this thread runs the others. */
+  #share(): void {
+    const { threads } = this.#parts;
+    const idle = threads?.idle() ?? 0;
+    const shared = this.#waiting.splice(0, Math.floor((this.#waiting.length * idle) / (idle + 1)));
+    const leftMs = this.#leftMs;
+    // Each read's task would try to run it here again.
+    this.#leftMs = 0;
+    for (const { answered } of shared) answered(null, false);
+    this.#leftMs = leftMs;
+    if (shared.length > 0) threads?.dispatch();
   }
 
   readonly #endIteration = (): void => {
@@ -200,21 +219,21 @@ export class ShortReads {
   }
 
   /** Runs a direct read immediately (see `DirectRunner`). Returns null if a reader thread has to run it. */
-  query(sql: string, values: readonly unknown[], limitMs: number): DirectRow[] | null {
-    return this.#parts.isForNodeOnly ? null : this.#query(sql, values, limitMs, false);
+  query(read: DirectRead, limitMs: number): DirectRow[] | null {
+    return this.#parts.isForNodeOnly ? null : this.#query(read, limitMs, false);
   }
 
   /** Runs a point read of the node itself, which must not wait for a reader thread. Returns null if it fails. */
   async urgentQuery(sql: string, values: readonly unknown[]): Promise<DirectRow[] | null> {
     await this.load(true);
-    return this.#query(sql, values, inlineRead.urgentMs, true);
+    return this.#query({ sql, values }, inlineRead.urgentMs, true);
   }
 
-  #query(sql: string, values: readonly unknown[], limitMs: number, isUrgent: boolean): DirectRow[] | null {
+  #query(read: DirectRead, limitMs: number, isUrgent: boolean): DirectRow[] | null {
     const reader = this.#reader;
     if (reader === null) return null;
     try {
-      const rows = this.#addFrames(reader, isUrgent) ? reader.query(this.#framesThrough, sql, values, limitMs) : null;
+      const rows = this.#addFrames(reader, isUrgent) ? reader.query(this.#framesThrough, read, limitMs) : null;
       if (rows !== null && !isUrgent) this.answeredTotal++;
       return rows;
     } catch (error) {

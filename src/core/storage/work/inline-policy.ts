@@ -16,6 +16,8 @@ export const inline = {
 
 export const inlineRead = {
   limitMs: 1,
+  /** Reads that take longer on average, as those that miss the page cache do, are worth sharing with idle reader threads. */
+  sharedMsMin: 0.08,
   /** Pauses that don't count against a read's limit. Preemption, garbage collection and cold code cause them, and say nothing about the read. */
   pausesMax: 8,
   /** A read that was too slow is at first refused only briefly, because cold code or a busy machine may have been the cause. */

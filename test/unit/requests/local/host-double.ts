@@ -47,7 +47,7 @@ export class HostDouble implements RequestContext {
   writeStartedMs = 0;
   readonly isBlockedTooLong = (): boolean => false;
   readonly isOpen = true;
-  readonly shortReads: RequestContext["shortReads"] = { add: (_, answered) => answered(null), read: () => null };
+  readonly shortReads: RequestContext["shortReads"] = { add: (_, answered) => answered(null, false), read: () => null };
   readonly tasks = new Map<RequestId, Task>();
   readonly events: NodeEvent[] = [];
   isFull = false;

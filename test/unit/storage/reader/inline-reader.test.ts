@@ -95,7 +95,7 @@ describe("main-thread reads by the embedded library", () => {
   const direct = (sql: string, ...values: unknown[]): readonly object[] | null => {
     quick.add(node.frames.filter(({ index }) => index > known));
     known = node.committed;
-    return quick.query(node.committed, sql, values, 25);
+    return quick.query(node.committed, { sql, values }, 25);
   };
 
   test("an embedded query on the main thread returns row objects, and declines writes, scripts and invalid SQL", () => {
@@ -286,7 +286,8 @@ describe("the main-thread reader", () => {
         return reads.mock.calls.length;
       };
       const short = (count: number): number => pagesOf(() => text(read({ sql: [sql], options })), `[[${count}]]`);
-      const direct = (count: number): number => pagesOf(() => quick.query(node.committed, sql, [], 25), `:${count}}`);
+      const direct = (count: number): number =>
+        pagesOf(() => quick.query(node.committed, { sql, values: [] }, 25), `:${count}}`);
       for (const count of [0, 1, 2]) {
         for (const pages of database === undefined ? [short(count), direct(count)] : [short(count)])
           expect(count === 0 ? pages > 90 : pages < 10, `${pages} pages`).toBe(true);

@@ -3,7 +3,7 @@ import { AssertionError, logIndex } from "../../../../src/core/base/mod.ts";
 import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
 import type { BaseShape } from "../../../../src/core/storage/pages/mod.ts";
 import type { InlineResult } from "../../../../src/core/storage/reader/inline-reader.ts";
-import type { DirectRow } from "../../../../src/core/storage/reader/mod.ts";
+import type { DirectRead, DirectRow } from "../../../../src/core/storage/reader/mod.ts";
 import { FrameHistory } from "../../../../src/core/storage/threads/frame-history.ts";
 import { type InlineReadWorker, ShortReads } from "../../../../src/core/storage/threads/short-reads.ts";
 import type { InlineRequest } from "../../../../src/core/storage/work/mod.ts";
@@ -28,6 +28,7 @@ class Simulation implements InlineReadWorker {
   nowMs = 0;
   tookMs = 0;
   hasSessions = false;
+  idleThreads = 0;
   /** Bytes that each read loads from disk. Null if the system does not report them. */
   diskBytes: number | null = 0;
   readonly reads: ShortReads;
@@ -43,6 +44,7 @@ class Simulation implements InlineReadWorker {
         turnMs: 1,
         load: async () => () => this,
         isForNodeOnly,
+        threads: { idle: () => this.idleThreads, dispatch: () => this.told.push("dispatch") },
         diskReadBytes: () => this.diskBytes && this.diskBytes * this.told.length,
         joined: (through) => this.events.push(`joined at ${through}`),
         left: () => this.events.push("left"),
@@ -96,7 +98,7 @@ class Simulation implements InlineReadWorker {
     if (this.end !== "answered") return { type: "move", to: "thread", touched: this.end === "wasted" };
     return { type: "json", body: new Uint8Array(0), failure: null, statements: 1 };
   }
-  query(at: number, sql: string): DirectRow[] {
+  query(at: number, { sql }: DirectRead): DirectRow[] {
     this.told.push(`${sql} at ${at}`);
     if (this.end instanceof Error) throw this.end;
     return [{ at }];
@@ -107,6 +109,24 @@ class Simulation implements InlineReadWorker {
 }
 
 describe("scheduling of main-thread reads", () => {
+  test.each([
+    { tookMs: 0.12, idleThreads: 1, inline: 4 },
+    { tookMs: 0.12, idleThreads: 3, inline: 2 },
+    { tookMs: 0.12, idleThreads: 0, inline: 8 },
+    { tookMs: 0.02, idleThreads: 1, inline: 8 },
+  ])(
+    "the main thread runs $inline of 8 reads that take $tookMs ms if $idleThreads reader threads are idle, and passes on the others first",
+    async ({ inline, ...conditions }) => {
+      const harness = Object.assign(await Simulation.loaded(), conditions);
+      for (let turn = 0; turn < 100; turn++) harness.turn(8);
+      harness.told.length = 0;
+      expect(harness.turn(8)).toBe(inline);
+      expect(harness.told[0]).toBe(inline < 8 ? "dispatch" : "read at 0");
+      harness.turn();
+      expect(harness.turn()).toBe(1);
+    },
+  );
+
   test("reads on the main thread see the latest commit, across commits and checkpoints", async () => {
     const harness = await Simulation.loaded();
     harness.commit(1);
@@ -163,12 +183,16 @@ describe("scheduling of main-thread reads", () => {
     expect([harness.turn(20), harness.events]).toEqual([0, []]);
     harness.commit(1, 30_000);
     expect(await harness.reads.urgentQuery("SELECT", [])).toEqual([{ at: 1 }]);
-    expect([harness.turn(), harness.reads.query("SELECT", [], 25), harness.reads.sessions()]).toEqual([0, null, null]);
+    expect([harness.turn(), harness.reads.query({ sql: "SELECT", values: [] }, 25), harness.reads.sessions()]).toEqual([
+      0,
+      null,
+      null,
+    ]);
   });
 
   test("embedded queries run on the main thread at the latest commit, and move to a worker if its SQLite instance crashes", async () => {
     const harness = new Simulation();
-    const query = (): readonly DirectRow[] | null => harness.reads.query("SELECT", [], 25);
+    const query = (): readonly DirectRow[] | null => harness.reads.query({ sql: "SELECT", values: [] }, 25);
     expect(query()).toBeNull();
     await harness.reads.load();
     harness.commit(1);

@@ -1,0 +1,37 @@
+import { expect, test } from "vitest";
+import { LocalOperations } from "../../../../src/core/requests/local/local-operations.ts";
+import { plainOptions } from "../../../../src/core/sql/results/mod.ts";
+import { VirtualTime } from "../../cdc/virtual-time.ts";
+import { HostDouble, transactionLimits } from "./host-double.ts";
+
+test.each([
+  { read: "a lone client's read", isLone: true, isWriting: false, counted: 0 },
+  { read: "a lone read during another client's write", isLone: true, isWriting: true, counted: 1 },
+  { read: "one of several concurrent reads", isLone: false, isWriting: false, counted: 1 },
+])("$read counts as $counted requests that would wait for an inline write", async ({ isLone, isWriting, counted }) => {
+  const reply = { type: "json", body: new Uint8Array(0), failure: null, statements: 1 } as const;
+  const host = Object.assign(new HostDouble(), { mayReadNow: () => true });
+  host.shortReads.add = (_, answered) => answered(reply, isLone);
+  const time = new VirtualTime();
+  const ports = { clock: time, timers: time, entropy: { fill: () => {} } };
+  const local = new LocalOperations(
+    host,
+    ports,
+    transactionLimits,
+    () => null,
+    () => {},
+  );
+  if (isWriting) host.cancelTokens.take();
+  const before = host.cancelTokens.takenTotal;
+  const requestOptions = { options: plainOptions, level: "weak", freshnessMs: 0, freshnessStrict: false } as const;
+  const work = {
+    endpoint: "query",
+    format: "json",
+    body: new TextEncoder().encode(`["SELECT 1"]`),
+    requestOptions,
+  } as const;
+  expect(await local.statements(work, { isClosed: () => false, remoteAddress: "client", authorization: null })).toBe(
+    reply,
+  );
+  expect(host.cancelTokens.takenTotal - before).toBe(counted);
+});
