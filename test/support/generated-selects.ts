@@ -14,15 +14,21 @@ export const selectSchema = `
   CREATE INDEX t_range ON t(c) WHERE a > 2 AND b IN (2, 5);
   CREATE INDEX t_sum ON t(5 * a);
   CREATE INDEX t_json ON t(j ->> 'k');
-  CREATE INDEX t_test ON t(a = 3);
-  CREATE INDEX t_call ON t(iif(a = 5, 2, 7));`;
+  CREATE INDEX t_call ON t(iif(a, 2, 7));
+  ALTER TABLE t ADD COLUMN g AS (a = 5);
+  CREATE INDEX t_generated ON t(g, r);`;
 
-// Without 3, because an index on a whole condition, such as `a = 3`, is the one plan that a parameter is known to lose.
+/** Indexes on whole conditions. A scan of one returns the matching rows in another order than a scan of the table. */
+export const conditionIndexes = ["b = 5", "b > 5", "b IN (2, 5)", "b BETWEEN 2 AND 5"].map((condition) => ({
+  condition,
+  create: `CREATE INDEX t_condition ON t(${condition}, r)`,
+}));
+
 const literal = fc.oneof(
   { weight: 8, arbitrary: fc.constantFrom("2", "5", "7", "'a'", "'B'", "'5'", "''") },
   fc.constantFrom("0", "1", "05", "-5", "2.5", "0x5", "x'61'", "'it''s'", "NULL", "9007199254740993", "5 * a", "'t'.a"),
 );
-const column = fc.constantFrom("t.id", "a", "b", "s", "r", "c", "j ->> 'k'", "5 * a", "(a = 3)", "iif(a = 5, 2, 7)");
+const column = fc.constantFrom("t.id", "a", "b", "s", "r", "c", "j ->> 'k'", "5 * a", "(a = 5)", "iif(a, 2, 7)");
 const text = (strings: TemplateStringsArray, ...parts: readonly fc.Arbitrary<string>[]): fc.Arbitrary<string> =>
   fc.tuple(...parts).map((values) => String.raw({ raw: strings }, ...values));
 

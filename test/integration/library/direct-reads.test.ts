@@ -63,6 +63,17 @@ test("a parameter without a value is NULL after another tenant has bound it in t
   }
 });
 
+test("a tenant's index on a whole condition is used after the same SELECT of a tenant without it", async () => {
+  const { acme, globex, post } = await opened(selectSchema);
+  await acme.exec("CREATE INDEX t_condition ON t(j)");
+  await globex.exec("CREATE INDEX t_condition ON t(b = 5, r)");
+  const sql = "SELECT id, r FROM t WHERE b = 5";
+  for (let reads = 0; reads < 10; reads++) {
+    expect(await post("/db/query?db=acme", [sql])).toContain("[[5,4.5],");
+    expect(await post("/db/query?db=globex", [sql])).toContain("[[53,1.5],");
+  }
+});
+
 test.each(["", "&db=acme"])(
   "generated SELECTs with literals get the same response as their own text does (%j)",
   async (database) => {

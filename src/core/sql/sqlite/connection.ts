@@ -1,5 +1,5 @@
 import { assert, done, failed, type Hasher, type Outcome, present } from "../../base/mod.ts";
-import { foldCase, parameterize, quotedText, statementKind, wholeSchema } from "../words/mod.ts";
+import { foldCase, mayIndexCondition, parameterize, quotedText, statementKind, wholeSchema } from "../words/mod.ts";
 import {
   type ChangeCounters,
   type ConnectionOptions,
@@ -52,6 +52,9 @@ const ownStatementsMax = 64;
 const nestedStatementsMax = 256;
 /** A SQL length limit that just fits quolite's own PRAGMAs and SQLite's definition of its schema table. */
 const pragmaBytesMax = 100;
+
+/** SQLite prepares this statement again after each change of the schema, so its number of preparations identifies the schema. */
+const schemaProbe = "SELECT 1 FROM main.sqlite_schema WHERE 0";
 
 /** Prefixes that match every name. */
 const everyPrefix = [""];
@@ -116,6 +119,8 @@ export class Connection implements NativeConnection {
   #schemaChanges = 0;
   /** Version of the schema at the last `refresh`. */
   #schemaVersion: string | undefined;
+  /** The result of `#hasConditionIndex`, with the preparations of `schemaProbe` for which it holds. */
+  #conditionIndex: { readonly preparations: number; readonly exists: boolean } | null = null;
   #changesShown: number | null = null;
   /** Added to SQLite's own number for `total_changes()`. */
   #totalChangesBefore = 0;
@@ -228,15 +233,29 @@ export class Connection implements NativeConnection {
   /** Returns the statement that a `SELECT` shares with those that differ only in literals. Null on errors, which must quote the client's SQL. */
   #prepareParameterized(sql: Uint8Array): Statement | null {
     const parameterized = parameterize(sql);
-    const prepared = parameterized && this.#prepareGuarded(parameterized.text, 0);
-    const statement = prepared?.ok === true ? prepared.value.statement : null;
-    if (parameterized === null || statement === null) return null;
+    if (parameterized === null || this.#hasConditionIndex()) return null;
+    const prepared = this.#prepareGuarded(parameterized.text, 0);
+    const statement = prepared.ok ? prepared.value.statement : null;
+    if (statement === null) return null;
     if (statement.text.length === 0 || statement.isPreparedEachRun) {
       statement.release();
       return null;
     }
     statement.bindLiterals(parameterized.literals);
     return statement;
+  }
+
+  /** See `mayIndexCondition`. Also true if the answer is unknown. */
+  #hasConditionIndex(): boolean {
+    const preparations = this.run(schemaProbe).ok ? this.#own.get(schemaProbe)?.preparations : undefined;
+    if (preparations === undefined || this.attached.size > 0) return true;
+    if (this.#conditionIndex?.preparations === preparations) return this.#conditionIndex.exists;
+    let exists = false;
+    const { ok } = this.read("SELECT sql FROM main.sqlite_schema WHERE type = 'index'", (row) => {
+      exists ||= mayIndexCondition(row.columnBytes(0));
+    });
+    if (ok) this.#conditionIndex = { preparations, exists };
+    return exists || !ok;
   }
 
   run(sql: string): Outcome<null, SqlError> {

@@ -22,7 +22,7 @@ const isAmong = (signs: string, byte = 0): boolean => signs.includes(String.from
  * Replaces the literals in the conditions of a `SELECT`'s `WHERE` by parameters, so that statements which differ only in those share one
  * prepared statement. Returns null if there are none that can be replaced safely. A literal is replaced only if it is a whole
  * operand at the end of a condition, or an item of an `IN` list. Others may name or number a column, or be part of an indexed expression.
- * Only an index on a whole condition, such as `t(a = 5)`, is lost, which SQLite could scan in place of the table but not search.
+ * The plan stays the same unless a whole condition is indexed (`mayIndexCondition`).
  */
 export function parameterize(sql: Uint8Array): ParameterizedSql | null {
   if (sql.length > textBytesMax) return null;
@@ -58,7 +58,7 @@ export function parameterize(sql: Uint8Array): ParameterizedSql | null {
       isList &&= keptDepth > 0;
       keptDepth = Math.max(0, keptDepth - 1);
     } else if (first === comma) previous = isList ? "item" : null;
-    else if (isAmong("=<>", first)) previous = isComparison(sql, at) ? "comparison" : null;
+    else if (isComparison(sql, at)) previous = "comparison";
     else if (before !== null && before !== "where" && before !== "in") {
       const value = literalAt(sql, at, end);
       if (value === null || !(endsCondition(sql, words) || (before === "item" && sql[words.at] === comma))) continue;
@@ -74,6 +74,13 @@ export function parameterize(sql: Uint8Array): ParameterizedSql | null {
   return { text: scratch.subarray(0, length), literals };
 }
 
+/** Whether a `CREATE INDEX` may index a whole condition, as `t(a = 5)` does. SQLite matches such an index only with literals. */
+export function mayIndexCondition(sql: Uint8Array): boolean {
+  for (const words = new WordReader(sql); !words.isAtEnd && !words.take("where"); words.skip())
+    if (words.take("in") || words.take("and") || isComparison(sql, words.at)) return true;
+  return false;
+}
+
 /** Whether the next token ends a condition. */
 function endsCondition(sql: Uint8Array, words: WordReader): boolean {
   const { at } = words;
@@ -84,7 +91,7 @@ function endsCondition(sql: Uint8Array, words: WordReader): boolean {
 
 /** False for the last character of `->`, `->>`, `<<` and `>>`. */
 const isComparison = (sql: Uint8Array, at: number): boolean =>
-  sql[at] === 0x3d || !(sql[at - 1] === sql[at] || sql[at - 1] === 0x2d);
+  sql[at] === 0x3d || (isAmong("<>", sql[at]) && sql[at - 1] !== sql[at] && sql[at - 1] !== 0x2d);
 
 /** Returns the value of a string without inner quotes, or of a safe integer. Not 0 or 1, which the planner expects to match more rows. */
 function literalAt(sql: Uint8Array, at: number, end: number): number | Uint8Array | null {

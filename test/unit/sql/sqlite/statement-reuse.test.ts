@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { beforeAll, expect, test } from "vitest";
 import type { SqlConnection } from "../../../../src/core/sql/sqlite/mod.ts";
 import { parameterize } from "../../../../src/core/sql/words/mod.ts";
-import { selectSchema, selectWithLiterals } from "../../../support/generated-selects.ts";
+import { conditionIndexes, selectSchema, selectWithLiterals } from "../../../support/generated-selects.ts";
 import { bind, database, prepare, rows, run, startSqlite, stepAll, utf8, type Value } from "./sqlite-fixture.ts";
 
 let writer: SqlConnection;
@@ -126,6 +126,21 @@ function answer(connection: SqlConnection, sql: string) {
   statement.release();
   return { found, columns, parameterCount, rest: sql.slice(tail).trim() };
 }
+
+test.each(conditionIndexes)(
+  "a SELECT uses an index on its whole condition $condition as soon as that exists",
+  async (index) => {
+    const opened = database(await startSqlite(), selectSchema);
+    const { connection } = opened.reader();
+    const sql = `SELECT id, r FROM t WHERE ${index.condition}`;
+    const before = rows(connection, sql);
+    rows(opened.writer, index.create);
+    opened.store.publish();
+    const expected = rows(opened.writer, sql);
+    expect(expected).not.toEqual(before);
+    expect(rows(connection, sql)).toEqual(expected);
+  },
+);
 
 // Only readers replace literals, so the writer shows what SQLite does with the client's own text.
 test("a generated SELECT gives the same answer by the same plan with parameters in place of its literals", () => {
