@@ -14,21 +14,19 @@ export const selectSchema = `
   CREATE INDEX t_range ON t(c) WHERE a > 2 AND b IN (2, 5);
   CREATE INDEX t_sum ON t(5 * a);
   CREATE INDEX t_json ON t(j ->> 'k');
-  CREATE INDEX t_call ON t(iif(a, 2, 7));
-  ALTER TABLE t ADD COLUMN g AS (a = 5);
+  CREATE INDEX t_test ON t(a = 5, r);
+  CREATE INDEX t_list ON t(r) WHERE b IN (2, 5);
+  CREATE INDEX t_call ON t(iif(a = 5, 2, 7));
+  ALTER TABLE t ADD COLUMN g AS (b = 4);
   CREATE INDEX t_generated ON t(g, r);`;
 
-/** Indexes on whole conditions. A scan of one returns the matching rows in another order than a scan of the table. */
-export const conditionIndexes = ["b = 5", "b > 5", "b IN (2, 5)", "b BETWEEN 2 AND 5"].map((condition) => ({
-  condition,
-  create: `CREATE INDEX t_condition ON t(${condition}, r)`,
-}));
-
 const literal = fc.oneof(
-  { weight: 8, arbitrary: fc.constantFrom("2", "5", "7", "'a'", "'B'", "'5'", "''") },
+  // Only the first of these two groups occurs in the indexes.
+  { weight: 3, arbitrary: fc.constantFrom("2", "5", "7", "'a'", "'5'") },
+  { weight: 8, arbitrary: fc.constantFrom("3", "4", "9", "'b'", "'C'", "'4'", "''") },
   fc.constantFrom("0", "1", "05", "-5", "2.5", "0x5", "x'61'", "'it''s'", "NULL", "9007199254740993", "5 * a", "'t'.a"),
 );
-const column = fc.constantFrom("t.id", "a", "b", "s", "r", "c", "j ->> 'k'", "5 * a", "(a = 5)", "iif(a, 2, 7)");
+const column = fc.constantFrom("t.id", "a", "b", "s", "r", "c", "j ->> 'k'", "5 * a", "(a = 5)", "iif(a = 5, 2, 7)");
 const text = (strings: TemplateStringsArray, ...parts: readonly fc.Arbitrary<string>[]): fc.Arbitrary<string> =>
   fc.tuple(...parts).map((values) => String.raw({ raw: strings }, ...values));
 
@@ -38,7 +36,17 @@ const term = fc.oneof(
   text`${column} ${fc.constantFrom("BETWEEN", "NOT BETWEEN")} ${literal} AND ${literal}`,
   text`a IN (SELECT id FROM u WHERE id < ${literal})`,
   text`(a, s) ${fc.constantFrom("=", ">")} (${literal}, ${literal})`,
-  fc.constantFrom("s = 'a'", "a > 2 AND b IN (2, 5)", "5", "'a'", "NOT a = 5", "c = 'a' COLLATE BINARY"),
+  fc.constantFrom(
+    "s = 'a'",
+    "a > 2 AND b IN (2, 5)",
+    "b IN (2, 5)",
+    "a = 5",
+    "b = 4",
+    "4",
+    "'a'",
+    "NOT a = 5",
+    "c = 'a' COLLATE BINARY",
+  ),
 );
 const condition = fc.oneof(
   term,

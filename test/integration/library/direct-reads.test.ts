@@ -15,6 +15,7 @@ async function opened(schema: string) {
 }
 
 const notes = "CREATE TABLE notes(id INTEGER PRIMARY KEY, text); INSERT INTO notes VALUES(7, 'first')";
+const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
 
 test("reads of a named database run on the calling thread", async () => {
   const { db, acme } = await opened(notes);
@@ -49,10 +50,22 @@ test("a read of a named database sees its latest state across writes, checkpoint
 test("a read of a named database ends at the database's own timeout", async () => {
   const { db } = await opened(notes);
   const limited = await db.databases.create("limited", { limits: { timeoutMs: 20 } });
-  const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
   await expect(limited.query(endless)).rejects.toThrow(/time/);
   expect(await limited.query("SELECT 1 AS n")).toEqual([{ n: 1 }]);
 });
+
+// SQLite counts a cached statement's steps across its runs, so every 667th ROLLBACK checks the time limit.
+test.each([665, 666, 667])(
+  "a tenant's read that times out after %i other reads leaves the node running",
+  async (count) => {
+    const { db, acme, globex } = await opened(notes);
+    const limited = await db.databases.create("limited", { limits: { timeoutMs: 20 } });
+    await db.query("SELECT 1");
+    for (let reads = 0; reads < count; reads++) await (reads % 2 === 0 ? acme : globex).query("SELECT 1");
+    await expect(limited.query(endless)).rejects.toThrow(/timeout/);
+    expect(await db.query("SELECT 1 AS n")).toEqual([{ n: 1 }]);
+  },
+);
 
 test("a parameter without a value is NULL after another tenant has bound it in the same cached statement", async () => {
   const { post } = await opened(notes);
@@ -66,11 +79,11 @@ test("a parameter without a value is NULL after another tenant has bound it in t
 test("a tenant's index on a whole condition is used after the same SELECT of a tenant without it", async () => {
   const { acme, globex, post } = await opened(selectSchema);
   await acme.exec("CREATE INDEX t_condition ON t(j)");
-  await globex.exec("CREATE INDEX t_condition ON t(b = 5, r)");
-  const sql = "SELECT id, r FROM t WHERE b = 5";
+  await globex.exec("CREATE INDEX t_condition ON t(b = 3, r)");
+  const sql = "SELECT id, r FROM t WHERE b = 3";
   for (let reads = 0; reads < 10; reads++) {
-    expect(await post("/db/query?db=acme", [sql])).toContain("[[5,4.5],");
-    expect(await post("/db/query?db=globex", [sql])).toContain("[[53,1.5],");
+    expect(await post("/db/query?db=acme", [sql])).toContain("[[11,0],[19,5],");
+    expect(await post("/db/query?db=globex", [sql])).toContain("[[11,0],[59,2.5],");
   }
 });
 

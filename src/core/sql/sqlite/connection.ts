@@ -1,5 +1,5 @@
 import { assert, done, failed, type Hasher, type Outcome, present } from "../../base/mod.ts";
-import { foldCase, mayIndexCondition, parameterize, quotedText, statementKind, wholeSchema } from "../words/mod.ts";
+import { foldCase, IndexedLiterals, parameterize, quotedText, statementKind, wholeSchema } from "../words/mod.ts";
 import {
   type ChangeCounters,
   type ConnectionOptions,
@@ -115,12 +115,12 @@ export class Connection implements NativeConnection {
   #answer: string | null = null;
   /** See `innerTablePrefixes`. Only short writes use it, and they can't change the schema. Null before the first use. */
   #innerPrefixes: readonly string[] | null = null;
-  /** Counts the schema-changing statements prepared here, and the changes by other connections that `refresh` has found. */
+  /** Counts the schema-changing statements prepared here, and the changes by other connections that it has noticed. */
   #schemaChanges = 0;
   /** Version of the schema at the last `refresh`. */
   #schemaVersion: string | undefined;
-  /** The result of `#hasConditionIndex`, with the preparations of `schemaProbe` for which it holds. */
-  #conditionIndex: { readonly preparations: number; readonly exists: boolean } | null = null;
+  /** The result of `#indexedLiterals`, with the preparations of `schemaProbe` for which it holds. */
+  #indexed: { readonly preparations: number; readonly literals: IndexedLiterals } | null = null;
   #changesShown: number | null = null;
   /** Added to SQLite's own number for `total_changes()`. */
   #totalChangesBefore = 0;
@@ -230,32 +230,42 @@ export class Connection implements NativeConnection {
     return failed(refusal);
   }
 
-  /** Returns the statement that a `SELECT` shares with those that differ only in literals. Null on errors, which must quote the client's SQL. */
+  /** Returns the statement that a `SELECT` shares with those that differ only in literals, or null to use the client's own text, also for errors. */
   #prepareParameterized(sql: Uint8Array): Statement | null {
     const parameterized = parameterize(sql);
-    if (parameterized === null || this.#hasConditionIndex()) return null;
+    const indexed = parameterized && this.#indexedLiterals();
+    if (parameterized === null || indexed === null || parameterized.literals.some(indexed.has)) return null;
     const prepared = this.#prepareGuarded(parameterized.text, 0);
     const statement = prepared.ok ? prepared.value.statement : null;
     if (statement === null) return null;
-    if (statement.text.length === 0 || statement.isPreparedEachRun) {
-      statement.release();
-      return null;
+    // An outdated statement would describe the old columns, and report a missing one only when it runs.
+    if (statement.info.schemaChanges !== this.#schemaChanges) this.#finalize(statement);
+    else if (statement.text.length === 0 || statement.isPreparedEachRun) statement.release();
+    else {
+      statement.bindLiterals(parameterized.literals);
+      return statement;
     }
-    statement.bindLiterals(parameterized.literals);
-    return statement;
+    return null;
   }
 
-  /** See `mayIndexCondition`. Also true if the answer is unknown. */
-  #hasConditionIndex(): boolean {
+  /** Returns null if they are unknown. */
+  #indexedLiterals(): IndexedLiterals | null {
     const preparations = this.run(schemaProbe).ok ? this.#own.get(schemaProbe)?.preparations : undefined;
-    if (preparations === undefined || this.attached.size > 0) return true;
-    if (this.#conditionIndex?.preparations === preparations) return this.#conditionIndex.exists;
-    let exists = false;
-    const { ok } = this.read("SELECT sql FROM main.sqlite_schema WHERE type = 'index'", (row) => {
-      exists ||= mayIndexCondition(row.columnBytes(0));
-    });
-    if (ok) this.#conditionIndex = { preparations, exists };
-    return exists || !ok;
+    if (preparations === undefined || this.attached.size > 0) return null;
+    if (this.#indexed?.preparations === preparations) return this.#indexed.literals;
+    this.#schemaChanges++;
+    const [literals, interruptCheck] = [new IndexedLiterals(), this.#interruptCheck];
+    // This takes less time than parsing the schema has. After an interrupt, every read would begin it again.
+    this.#interruptCheck = null;
+    try {
+      const { ok } = this.read("SELECT sql FROM main.sqlite_schema WHERE type = 'index'", (row) =>
+        literals.add(row.columnBytes(0)),
+      );
+      this.#indexed = ok ? { preparations, literals } : null;
+      return ok ? literals : null;
+    } finally {
+      this.#interruptCheck = interruptCheck;
+    }
   }
 
   run(sql: string): Outcome<null, SqlError> {

@@ -314,8 +314,8 @@ export class Statement implements SqlStatement {
 
   #bind(index: number, code: number): void {
     if (code !== ResultCode.ok) this.#bindFailure ??= this.#owner.failure(code);
-    // After a failure, the parameter may still hold its old number.
-    else this.#numbers &= ~bitOf(index);
+    // After a failure, the parameter is NULL or still holds its old number. `clearBindings` then clears it.
+    this.#numbers &= ~bitOf(index);
     this.#bound |= bitOf(index);
   }
 }

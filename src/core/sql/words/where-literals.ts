@@ -1,4 +1,4 @@
-import { isBlankFrom, WordReader } from "./word-reader.ts";
+import { foldCase, isBlankFrom, WordReader } from "./word-reader.ts";
 
 /** A `SELECT` with parameters in place of its literals. */
 export interface ParameterizedSql {
@@ -10,6 +10,7 @@ export interface ParameterizedSql {
 
 /** This is also the lowest `-sql-length-max`, so shortening a statement never lets it pass that limit. */
 const textBytesMax = 1024;
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 const scratch = new Uint8Array(textBytesMax);
 const [quote, open, close, comma, questionMark] = [0x27, 0x28, 0x29, 0x2c, 0x3f];
 const clauseEnds = ["order", "limit", "group", "having", "window", "union", "except", "intersect"];
@@ -22,7 +23,7 @@ const isAmong = (signs: string, byte = 0): boolean => signs.includes(String.from
  * Replaces the literals in the conditions of a `SELECT`'s `WHERE` by parameters, so that statements which differ only in those share one
  * prepared statement. Returns null if there are none that can be replaced safely. A literal is replaced only if it is a whole
  * operand at the end of a condition, or an item of an `IN` list. Others may name or number a column, or be part of an indexed expression.
- * The plan stays the same unless a whole condition is indexed (`mayIndexCondition`).
+ * The plan stays the same unless a literal occurs in an index (`IndexedLiterals`).
  */
 export function parameterize(sql: Uint8Array): ParameterizedSql | null {
   if (sql.length > textBytesMax) return null;
@@ -74,11 +75,22 @@ export function parameterize(sql: Uint8Array): ParameterizedSql | null {
   return { text: scratch.subarray(0, length), literals };
 }
 
-/** Whether a `CREATE INDEX` may index a whole condition, as `t(a = 5)` does. SQLite matches such an index only with literals. */
-export function mayIndexCondition(sql: Uint8Array): boolean {
-  for (const words = new WordReader(sql); !words.isAtEnd && !words.take("where"); words.skip())
-    if (words.take("in") || words.take("and") || isComparison(sql, words.at)) return true;
-  return false;
+/** The literals in a schema's indexes, such as `t(a = 5)` or `t(b) WHERE a IN (5, 7)`. SQLite can't use these fully for a parameter. */
+export class IndexedLiterals {
+  /** Strings and numbers are not told apart, nor are cases, because a false positive only costs time. */
+  readonly #texts = new Set<string>();
+
+  add(createIndex: Uint8Array): void {
+    for (const words = new WordReader(createIndex); !words.isAtEnd; )
+      if (isAmong(`'"0123456789`, createIndex[words.at])) {
+        const text = words.name() ?? "";
+        this.#texts.add(text).add(String(Number(text)));
+      } else words.skip();
+  }
+
+  readonly has = (literal: number | Uint8Array): boolean =>
+    this.#texts.size > 0 &&
+    this.#texts.has(typeof literal === "number" ? String(literal) : foldCase(decoder.decode(literal)));
 }
 
 /** Whether the next token ends a condition. */

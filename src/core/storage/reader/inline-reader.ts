@@ -134,7 +134,8 @@ export class InlineReader extends ReaderView {
   query(at: LogIndex, { sql, values, database }: DirectRead, limitMs: number): DirectRow[] | null {
     const { clock, slowMs } = this.parts;
     const beganMs = clock.monotonicMs();
-    if (this.#refusedDirect.has(sql, beganMs)) return null;
+    const refusalKey = database === undefined ? sql : `${database}\0${sql}`;
+    if (this.#refusedDirect.has(refusalKey, beganMs)) return null;
     const ownMs = Math.min(limitMs, slowMs);
     this.#limit.begin(beganMs + ownMs, inlineRead.directChecksMin);
     let rows: DirectRow[] | null = null;
@@ -148,7 +149,7 @@ export class InlineReader extends ReaderView {
       this.#closeDirect();
     }
     if (this.#limit.hasStopped) {
-      this.#refusedDirect.add(sql, clock.monotonicMs());
+      this.#refusedDirect.add(refusalKey, clock.monotonicMs());
       // After an interrupt, SQLite may have loaded only part of the schema.
       this.#closeDirect();
     }
@@ -182,12 +183,14 @@ export class InlineReader extends ReaderView {
   readonly #isOverdue = (): boolean => this.#limit.stopReason() !== null;
 
   #unpinDirect(): void {
+    // An expired deadline must not interrupt the statements that switch between databases.
+    this.#directShown?.shown.connection.setInterrupt(null);
     this.#directShown = null;
     if (this.#directOpen !== null) showDatabase(this.#directOpen, {});
   }
 
   #closeDirect(): void {
-    this.#directShown = null;
+    this.#unpinDirect();
     this.#directConnections.beginGeneration();
     if (this.#directOpen !== null) this.#directConnections.give(this.#directOpen);
     this.#directOpen = null;

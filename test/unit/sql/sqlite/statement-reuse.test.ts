@@ -3,7 +3,8 @@ import fc from "fast-check";
 import { beforeAll, expect, test } from "vitest";
 import type { SqlConnection } from "../../../../src/core/sql/sqlite/mod.ts";
 import { parameterize } from "../../../../src/core/sql/words/mod.ts";
-import { conditionIndexes, selectSchema, selectWithLiterals } from "../../../support/generated-selects.ts";
+import { selectSchema, selectWithLiterals } from "../../../support/generated-selects.ts";
+import { MemorySnapshots } from "./memory-store.ts";
 import { bind, database, prepare, rows, run, startSqlite, stepAll, utf8, type Value } from "./sqlite-fixture.ts";
 
 let writer: SqlConnection;
@@ -27,6 +28,15 @@ function laterPreparations(texts: readonly string[], bindRun = (_: ReturnType<ty
   return (totals.at(-1) ?? 0) - (totals[0] ?? 0);
 }
 
+/** Unlike `run`, this prepares no empty rest, which a connection for short statements would refuse. */
+function runOne(connection: SqlConnection, sql: string, ...values: readonly Value[]) {
+  const statement = prepare(connection, sql);
+  bind(statement, values);
+  const found = stepAll(statement);
+  statement.release();
+  return found;
+}
+
 const twenty = (textOf: (id: number) => string) => Array.from({ length: 20 }, (_, place) => textOf(place + 2));
 const joinSql = "SELECT * FROM t JOIN u ON u.id = t.a WHERE t.id > ? AND u.name = ? ORDER BY t.a LIMIT ? OFFSET ?";
 
@@ -47,20 +57,22 @@ test.each(["bindInteger", "bindReal"] as const)(
 );
 
 test("SELECTs that differ only in the literals of their conditions share one prepared statement", () => {
-  const texts = twenty((id) => `SELECT * FROM u WHERE id IN (${id}, ${id + 9}) AND name > 'n${id}' ORDER BY 2 LIMIT 3`);
+  const texts = twenty(
+    (id) => `SELECT * FROM u WHERE id IN (${id + 9}, ${id + 19}) AND name > 'n${id}' ORDER BY 2 LIMIT 3`,
+  );
   expect(laterPreparations(texts)).toBe(0);
 });
 
-test("a SELECT whose literal matches a partial index ends up with a statement of its own", () => {
-  const texts = twenty(() => "SELECT id FROM t WHERE s = 'a' AND r > 2");
+test("a SELECT whose text SQLite compares with a partial index's condition ends up with a statement of its own", () => {
+  const texts = twenty(() => "SELECT id FROM t WHERE s = 'b' AND r > 3");
   expect([laterPreparations(texts) > 0, laterPreparations(texts)]).toEqual([true, 0]);
 });
 
 test("a SELECT with literals has no parameters, also if it shares its statement with one that has", () => {
-  const [withLiteral, withParameter] = ["SELECT id FROM u WHERE id = 7", "SELECT id FROM u WHERE id = ?"];
+  const [withLiteral, withParameter] = ["SELECT id FROM u WHERE id = 9", "SELECT id FROM u WHERE id = ?"];
   const statement = prepare(reader, withLiteral);
   statement.clearBindings();
-  expect([statement.parameterCount, stepAll(statement)]).toEqual([0, [[7]]]);
+  expect([statement.parameterCount, stepAll(statement)]).toEqual([0, [[9]]]);
   statement.release();
   expect([rows(reader, withParameter), rows(reader, withParameter, 8)]).toEqual([[], [[8]]]);
 });
@@ -95,6 +107,13 @@ test.each([3, 30, 31, 40])("a run of a statement with %i parameters never sees a
   );
 });
 
+test("a real is bound again after a value for the same parameter was refused", async () => {
+  const sqlite = await startSqlite();
+  const short = sqlite.openReader(new MemorySnapshots(database(sqlite).store), { foreignKeys: false, isShort: true });
+  const answers = [2.5, "x".repeat(70_000), 2.5].map((one) => runOne(short, "SELECT ?", one));
+  expect(answers).toEqual([[[2.5]], expect.objectContaining({ message: "string or blob too big" }), [[2.5]]]);
+});
+
 test("a cached statement gives the rows of a new one in the same order, whatever its earlier values were", () => {
   const sql = "SELECT t.id FROM t LEFT JOIN u ON u.id = t.a WHERE t.a = ? AND s = ? AND r > ? ORDER BY b LIMIT ?";
   const values = fc.tuple(
@@ -127,20 +146,64 @@ function answer(connection: SqlConnection, sql: string) {
   return { found, columns, parameterCount, rest: sql.slice(tail).trim() };
 }
 
-test.each(conditionIndexes)(
-  "a SELECT uses an index on its whole condition $condition as soon as that exists",
-  async (index) => {
-    const opened = database(await startSqlite(), selectSchema);
-    const { connection } = opened.reader();
-    const sql = `SELECT id, r FROM t WHERE ${index.condition}`;
-    const before = rows(connection, sql);
-    rows(opened.writer, index.create);
+const wideTable = `CREATE TABLE t(id INTEGER PRIMARY KEY, a INTEGER, s TEXT, r INTEGER, padding);
+  WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 200)
+    INSERT INTO t SELECT i, i % 7, iif(i % 4, char(97 + i % 3), 5), i * 37 % 11, zeroblob(1000) FROM n`;
+
+test.each([
+  ["t(a = 5, r)", "a = 5"],
+  ["t(a IN (2, 5), r)", "a IN (2, 5)"],
+  ["t(a BETWEEN 2 AND 5, r)", "a BETWEEN 2 AND 5"],
+  ["t(r) WHERE s IN ('a', 'b')", "s IN ('a', 'b')"],
+  ["t(r) WHERE a NOT IN (2, 5)", "a NOT IN (2, 5)"],
+  ["t(r) WHERE a > 2", "a > 2"],
+  ["t(r) WHERE a > 0x2", "a > 2"],
+  ["t(r) WHERE s <> 'A'", "s <> 'A'"],
+  ['t(r) WHERE s <> "a"', "s <> 'a'"],
+  ["t(r) WHERE s = 5.0", "s = 5 AND r > 0"],
+])(
+  "after an index on %s is created, a SELECT with %s reads the rows and pages that its own text does",
+  async (index, condition) => {
+    const opened = database(await startSqlite(), wideTable);
+    const sql = `SELECT id, r FROM t WHERE ${condition}`;
+    // The literals of a statement of this length stay in place.
+    const readers = [sql, `/*${" ".repeat(1024)}*/${sql}`].map((text) => ({ text, ...opened.reader() }));
+    for (const { connection, text } of readers) rows(connection, text);
+    rows(opened.writer, `CREATE INDEX i ON ${index}`);
     opened.store.publish();
-    const expected = rows(opened.writer, sql);
-    expect(expected).not.toEqual(before);
-    expect(rows(connection, sql)).toEqual(expected);
+    const [found, expected] = readers.map(({ connection, snapshots, text }) => [
+      rows(connection, text),
+      snapshots.pagesRead,
+    ]);
+    expect(found).toEqual(expected);
   },
 );
+
+test.each(["DROP COLUMN padding", "RENAME padding TO PADDING"])(
+  "after %s, a SELECT with a new literal is described like its own text",
+  async (change) => {
+    const opened = database(await startSqlite(), wideTable);
+    const { connection } = opened.reader();
+    rows(connection, "SELECT padding FROM t WHERE id = 5");
+    rows(opened.writer, `ALTER TABLE t ${change}`);
+    opened.store.publish();
+    const described = (by: SqlConnection) => {
+      const prepared = by.prepare(utf8("SELECT padding FROM t WHERE id = 6"), 0);
+      return prepared.ok ? prepared.value.statement?.columnName(0) : prepared.error;
+    };
+    expect(described(connection)).toEqual(described(opened.writer));
+  },
+);
+
+test("looking for the literals of many indexes does not count against a read's time limit", async () => {
+  const indexes = Array.from({ length: 400 }, (_, place) => `CREATE INDEX i${place} ON t(a)`);
+  const sqlite = await startSqlite();
+  const { store } = database(sqlite, `BEGIN; CREATE TABLE t(a); CREATE TABLE u(id); ${indexes.join(";")}; COMMIT`);
+  const short = sqlite.openReader(new MemorySnapshots(store), { foreignKeys: false, isShort: true });
+  let checks = 0;
+  short.setInterrupt(() => ++checks > 10);
+  expect(runOne(short, "SELECT * FROM u WHERE id = 5")).toEqual([]);
+});
 
 // Only readers replace literals, so the writer shows what SQLite does with the client's own text.
 test("a generated SELECT gives the same answer by the same plan with parameters in place of its literals", () => {
@@ -152,6 +215,10 @@ test("a generated SELECT gives the same answer by the same plan with parameters 
       const parameterized = parameterize(utf8(sql));
       if (parameterized === null || "error" in expected) return;
       const decode = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
+      const used = prepare(reader, sql);
+      const isShared = used.sql.includes("?");
+      used.release();
+      if (!isShared) return;
       const statement = prepare(writer, `EXPLAIN QUERY PLAN ${decode(parameterized.text)}`);
       bind(
         statement,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { mayIndexCondition, parameterize } from "../../../../src/core/sql/words/mod.ts";
+import { parameterize } from "../../../../src/core/sql/words/mod.ts";
 
 const decoder = new TextDecoder();
 
@@ -43,16 +43,4 @@ test.each([
   "SELECT count(*) FILTER (WHERE a = 5) FROM t",
 ])("%s stays as it is", (sql) => {
   expect(rewritten(sql)).toBeNull();
-});
-
-test.each([
-  ["t(a = 5)", true],
-  ['"where"(b, a<5)', true],
-  ["t(a IN (2, 3))", true],
-  ["t(a BETWEEN 2 AND 3)", true],
-  ["t(a, b DESC)", false],
-  ["t(j ->> '$.a', j -> 'b=c', lower(name))", false],
-  ["t(a) WHERE b = 5 AND c IN (2, 3)", false],
-])("whether an index on %s may hold a whole condition is %s", (columns, expected) => {
-  expect(mayIndexCondition(new TextEncoder().encode(`CREATE INDEX i ON ${columns}`))).toBe(expected);
 });
