@@ -76,6 +76,7 @@ async function takeTurns(row: Row, subjects: readonly Subject[], turns: number):
     const figures: number[] = [];
     while (figures.length < warmUpTurnsMax && !isSteady(figures, row.unit))
       figures.push(...(await take(subject)).slice(0, 1));
+    if (!isSteady(figures, row.unit)) console.error(`"${row.name}" was still getting faster on ${subject.name}`);
   }
   const sides = subjects.map((subject) => ({ subject, values: [] as (readonly number[])[] }));
   // The order alternates, so that a drift in the machine's speed favours nobody.

@@ -15,27 +15,19 @@ export interface Target {
 }
 
 const cachedUrlLengthMax = 512;
-const cachedUrlsMax = 256;
+const cachedUrlsMax = 512;
+const missesMax = 64 * cachedUrlsMax;
 
-/** Caches a few hundred short URLs in two generations, so that a flood of distinct URLs neither grows the cache nor flushes it. */
-class TargetCache {
-  #young = new Map<string, Target>();
-  #old = new Map<string, Target>();
-
-  get(url: string): Target | undefined {
-    const known = this.#young.get(url);
-    if (known !== undefined) return known;
-    const old = this.#old.get(url);
-    return old === undefined ? old : this.keep(url, old);
-  }
+/**
+ * Caches a few hundred short URLs. A full cache admits no more until `missesMax` misses have passed, and then starts afresh. Evicting
+ * an entry for each miss would let them all survive young-generation GC, which took up to 100 MB with 1,000 different URLs.
+ */
+class TargetCache extends Map<string, Target> {
+  #misses = 0;
 
   keep(url: string, target: Target): Target {
-    if (url.length > cachedUrlLengthMax) return target;
-    if (this.#young.size >= cachedUrlsMax) {
-      this.#old = this.#young;
-      this.#young = new Map();
-    }
-    this.#young.set(url, target);
+    if (this.size === cachedUrlsMax && ++this.#misses % missesMax === 0) this.clear();
+    if (this.size < cachedUrlsMax && url.length <= cachedUrlLengthMax) this.set(url, target);
     return target;
   }
 }

@@ -92,9 +92,7 @@ export class ReaderPool {
   }
 
   get readersIdle(): number {
-    let count = 0;
-    for (const reader of this.#readers.values()) if (reader.state === "idle" && !reader.isExtra) count++;
-    return count;
+    return [...this.#readers.values()].filter(({ state, isExtra }) => state === "idle" && !isExtra).length;
   }
 
   /** Age of the oldest snapshot pinned by a session or a streamed read, or 0 if there is none. */

@@ -46,6 +46,18 @@ test("the URL cache keeps a frequently used short URL during a flood of others, 
   expect(targets.read(long)).not.toBe(targets.read(long));
 });
 
+test("a full URL cache holds on to no further URL until it starts afresh", () => {
+  const targets = new Targets();
+  for (let i = 0; i < 1_000; i++) targets.read(`http://h/db/query?q=${i}`);
+  const isCached = (): boolean => {
+    const first = targets.read("http://h/db/query?q=new");
+    return targets.read("http://h/db/query?q=new") === first;
+  };
+  expect(isCached()).toBe(false);
+  for (let reads = 0; reads < 20_000; reads++) isCached();
+  expect(isCached()).toBe(true);
+});
+
 test("URLs that differ only in the database name are parsed once, and don't evict other cached URLs", () => {
   let parses = 0;
   const targets = new Targets(() => parses++);

@@ -2,6 +2,7 @@
 import fc from "fast-check";
 import { beforeAll, expect, test } from "vitest";
 import type { SqlConnection } from "../../../../src/core/sql/sqlite/mod.ts";
+import { Statement } from "../../../../src/core/sql/sqlite/statement.ts";
 import { parameterize } from "../../../../src/core/sql/words/mod.ts";
 import { selectSchema, selectWithLiterals } from "../../../support/generated-selects.ts";
 import { MemorySnapshots } from "./memory-store.ts";
@@ -216,7 +217,7 @@ test("a generated SELECT gives the same answer by the same plan with parameters 
       if (parameterized === null || "error" in expected) return;
       const decode = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
       const used = prepare(reader, sql);
-      const isShared = used.sql.includes("?");
+      const isShared = used instanceof Statement && used.sql.includes("?");
       used.release();
       if (!isShared) return;
       const statement = prepare(writer, `EXPLAIN QUERY PLAN ${decode(parameterized.text)}`);
