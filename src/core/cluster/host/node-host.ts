@@ -502,7 +502,7 @@ export class NodeHost implements RequestContext {
     const limits = poolLimits(config, system.openFilesMax?.());
     const readers = { ...limits, data: this.#threadData, memory: this.#threads.memory, mayBeFull };
     const common = { ports: this.#ports, cancelTokens: this.cancelTokens, metrics };
-    const options = { ...common, readers, readsInline: config.memoryPlan.runsInline };
+    const options = { ...common, readers, readsInline: config.memoryPlan.runsInline, cpus: system.cpus };
     const store = new OpenStore(recovered, node.commitIndex, options, {
       dispatch: (event) => this.dispatch(event),
       pagesRead: (ask, bytes) => this.snapshots.pagesRead(ask, bytes),

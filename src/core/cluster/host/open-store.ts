@@ -25,6 +25,7 @@ interface OpenStoreOptions {
   readonly readers: ReaderPoolOptions;
   /** Whether the main thread runs short reads. */
   readonly readsInline: boolean;
+  readonly cpus: number;
   readonly metrics: Metrics;
 }
 
@@ -89,7 +90,7 @@ export class OpenStore {
       turnMs: readers.readersMin > 1 ? turnMs.withSpareCores : turnMs.without,
       load,
       diskReadBytes: () => diskReadBytes(ports.files),
-      threads: { idle: () => this.pool.readersIdle, dispatch: () => this.pool.dispatch() },
+      threads: { idle: () => Math.min(this.pool.readersIdle, options.cpus - 1), dispatch: () => this.pool.dispatch() },
       isForNodeOnly: !options.readsInline,
       joined: (through) => dispatch({ type: "reader-joined", reader: mainReader, through }),
       left: () => dispatch({ type: "reader-left", reader: mainReader }),

@@ -22,7 +22,7 @@ export interface ShortReadsParts {
   readonly isForNodeOnly?: boolean;
   /** Set if the thread must not keep waiting for the disk. Returns how much the process has read from it, or null if that is unknown. */
   readonly diskReadBytes?: () => number | null;
-  /** The reader threads, if reads may be passed to them at once. `idle` counts those without work. */
+  /** The reader threads, if reads may be passed to them at once. `idle` counts those without work that can have a core. */
   readonly threads?: { idle(): number; dispatch(): void };
   /** Registers the reader as needing the page versions after `through`, until `left` is called. */
   joined(through: LogIndex): void;

@@ -19,6 +19,7 @@ test("a checkpoint begins only after the HTTP threads have released older snapsh
     ports: { clock: { nowMs: () => 0 } },
     readers: { data: { extensions: { files: [] } } },
     readsInline: false,
+    cpus: 2,
   };
   // No thread starts, so the store needs nothing else.
   const store = new OpenStore(...([recovered, logIndex(0), options, {}] as unknown as Arguments));
