@@ -55,6 +55,7 @@ const pragmaBytesMax = 100;
 
 /** SQLite prepares this statement again after each change of the schema, so its number of preparations identifies the schema. */
 const schemaProbe = "SELECT 1 FROM main.sqlite_schema WHERE 0";
+const indexTexts = `SELECT octet_length(sql), iif(octet_length(sql) > ${IndexedLiterals.bytesMax}, '', sql) FROM main.sqlite_schema WHERE type = 'index'`;
 
 /** Prefixes that match every name. */
 const everyPrefix = [""];
@@ -248,19 +249,17 @@ export class Connection implements NativeConnection {
     return null;
   }
 
-  /** Returns null if they are unknown. */
+  /** Returns null if they are unknown. If the schema has changed, it also makes the cached statements outdated. */
   #indexedLiterals(): IndexedLiterals | null {
     const preparations = this.run(schemaProbe).ok ? this.#own.get(schemaProbe)?.preparations : undefined;
     if (preparations === undefined || this.attached.size > 0) return null;
     if (this.#indexed?.preparations === preparations) return this.#indexed.literals;
     this.#schemaChanges++;
     const [literals, interruptCheck] = [new IndexedLiterals(), this.#interruptCheck];
-    // This takes less time than parsing the schema has. After an interrupt, every read would begin it again.
+    // The search is bounded. If it could be interrupted, every read would begin it again.
     this.#interruptCheck = null;
     try {
-      const { ok } = this.read("SELECT sql FROM main.sqlite_schema WHERE type = 'index'", (row) =>
-        literals.add(row.columnBytes(0)),
-      );
+      const { ok } = this.read(indexTexts, (row) => literals.add(row.columnNumber(0), row.columnBytes(1)));
       this.#indexed = ok ? { preparations, literals } : null;
       return ok ? literals : null;
     } finally {

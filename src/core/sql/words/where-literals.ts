@@ -75,22 +75,35 @@ export function parameterize(sql: Uint8Array): ParameterizedSql | null {
   return { text: scratch.subarray(0, length), literals };
 }
 
+const latin1 = new TextDecoder("latin1");
+const numberPattern = /[\w.]+(?:(?<=e)[+-]\w+)?/iy;
+
 /** The literals in a schema's indexes, such as `t(a = 5)` or `t(b) WHERE a IN (5, 7)`. SQLite can't use these fully for a parameter. */
 export class IndexedLiterals {
+  /** Searching this much SQL takes a few milliseconds. If the indexes have more, every literal counts as one of theirs. */
+  static readonly bytesMax = 128 * 1024;
   /** Strings and numbers are not told apart, nor are cases, because a false positive only costs time. */
   readonly #texts = new Set<string>();
+  #leftBytes = IndexedLiterals.bytesMax;
 
-  add(createIndex: Uint8Array): void {
-    for (const words = new WordReader(createIndex); !words.isAtEnd; )
-      if (isAmong(`'"0123456789`, createIndex[words.at])) {
-        const text = words.name() ?? "";
-        this.#texts.add(text).add(String(Number(text)));
-      } else words.skip();
+  /** `createIndex` may be left empty if its `lengthBytes` exceed `bytesMax`. */
+  add(lengthBytes: number, createIndex: Uint8Array): void {
+    this.#leftBytes -= lengthBytes;
+    if (this.#leftBytes < 0) return;
+    const sql = latin1.decode(createIndex);
+    const keep = (text = ""): unknown => this.#texts.add(text).add(String(Number(text)));
+    for (const words = new WordReader(createIndex); !words.isAtEnd; ) {
+      numberPattern.lastIndex = words.at;
+      if (isAmong(".0123456789", createIndex[words.at])) keep(numberPattern.exec(sql)?.[0].replaceAll("_", ""));
+      if (isAmong(`'"`, createIndex[words.at])) keep(words.name() ?? "");
+      else words.skip();
+    }
   }
 
   readonly has = (literal: number | Uint8Array): boolean =>
-    this.#texts.size > 0 &&
-    this.#texts.has(typeof literal === "number" ? String(literal) : foldCase(decoder.decode(literal)));
+    this.#leftBytes < 0 ||
+    (this.#texts.size > 0 &&
+      this.#texts.has(typeof literal === "number" ? String(literal) : foldCase(decoder.decode(literal))));
 }
 
 /** Whether the next token ends a condition. */

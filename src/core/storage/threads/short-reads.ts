@@ -196,7 +196,7 @@ export class ShortReads {
     const idle = threads?.idle() ?? 0;
     const shared = this.#waiting.splice(0, Math.floor((this.#waiting.length * idle) / (idle + 1)));
     const leftMs = this.#leftMs;
-    // Each read's task would try to run it here again.
+    // Without a time budget, the task that each read becomes can't run it inline after all.
     this.#leftMs = 0;
     for (const { answered } of shared) answered(null, false);
     this.#leftMs = leftMs;

@@ -206,6 +206,15 @@ test("looking for the literals of many indexes does not count against a read's t
   expect(runOne(short, "SELECT * FROM u WHERE id = 5")).toEqual([]);
 });
 
+test.each([
+  ["one long literal", [`'${"Aa".repeat(100_000)}'`]],
+  ["many short ones", Array.from({ length: 5 }, () => `${"77, ".repeat(10_000)}77`)],
+])("a SELECT keeps its literals if the indexes are too long to search, with %s", async (_, lists) => {
+  const indexes = lists.map((list, place) => `CREATE INDEX i${place} ON t(a) WHERE a NOT IN (${list})`);
+  const { connection } = database(await startSqlite(), `CREATE TABLE t(a); ${indexes.join(";")}`).reader();
+  expect(prepare(connection, "SELECT * FROM t WHERE a = 5")).toMatchObject({ sql: "SELECT * FROM t WHERE a = 5" });
+});
+
 // Only readers replace literals, so the writer shows what SQLite does with the client's own text.
 test("a generated SELECT gives the same answer by the same plan with parameters in place of its literals", () => {
   let compared = 0;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parameterize } from "../../../../src/core/sql/words/mod.ts";
+import { IndexedLiterals, parameterize } from "../../../../src/core/sql/words/mod.ts";
 
 const decoder = new TextDecoder();
 
@@ -44,3 +44,15 @@ test.each([
 ])("%s stays as it is", (sql) => {
   expect(rewritten(sql)).toBeNull();
 });
+
+test.each(["3000", "3_000", "3000.0", "30000e-1", ".3E+4", "0xbb8", "'3000'"])(
+  "an index with %s has the literal 3000",
+  (spelling) => {
+    const [literals, sql] = [
+      new IndexedLiterals(),
+      new TextEncoder().encode(`CREATE INDEX é ON t(r) WHERE a = ${spelling}`),
+    ];
+    literals.add(sql.length, sql);
+    expect([3000, 3001].map(literals.has)).toEqual([true, false]);
+  },
+);

@@ -121,6 +121,17 @@ describe("main-thread reads by the embedded library", () => {
     clock.pollMs = 30;
     expect(direct("SELECT count(*) AS n FROM t")).toEqual([{ n: 2000 }]);
   });
+
+  test("an embedded query that was too long in one database still runs on the main thread in another", async () => {
+    await node.command({ type: "create", name: "small" });
+    await node.execute({ sql: ["CREATE TABLE t(id)"], options: { database: "small" } });
+    const sql = "SELECT sum(a.id < b.id) AS n FROM t a, t b";
+    clock.pollMs = 1;
+    expect(direct(sql)).toBeNull();
+    clock.pollMs = 0;
+    expect(quick.query(node.committed, { sql, values: [], database: "small" }, 25)).toEqual([{ n: null }]);
+    await node.command({ type: "drop", name: "small" });
+  });
 });
 
 describe("the main-thread reader", () => {
@@ -287,9 +298,9 @@ describe("the main-thread reader", () => {
       };
       const short = (count: number): number => pagesOf(() => text(read({ sql: [sql], options })), `[[${count}]]`);
       const direct = (count: number): number =>
-        pagesOf(() => quick.query(node.committed, { sql, values: [] }, 25), `:${count}}`);
+        pagesOf(() => quick.query(node.committed, { sql, values: [], database }, 25), `:${count}}`);
       for (const count of [0, 1, 2]) {
-        for (const pages of database === undefined ? [short(count), direct(count)] : [short(count)])
+        for (const pages of [short(count), direct(count)])
           expect(count === 0 ? pages > 90 : pages < 10, `${pages} pages`).toBe(true);
         await node.execute({ sql: [`UPDATE kept SET v = 'y' WHERE rowid = ${count + 1}00`], options });
       }
