@@ -11,14 +11,14 @@ import { hasWrk } from "./load.ts";
 import { pooled, type Result, short, summaryOf, table, withFigures } from "./report.ts";
 import { clusterRows, loadRows, singleNodeRows } from "./rows.ts";
 
-const usage = `npm run bench -- OPTIONS
+const usage = `npm run bench -- OPTIONS (defaults are in parentheses)
   --rqlite PATH       compare with this executable of rqlited, and measure what features cost
   --baseline PATH     compare with another executable of quolite
   --features          measure what features cost, which needs no rqlited
   --http-threads N    compare a node that has N serving threads with one that has none
   --write             put the tables into docs/benchmarks.md, and some of their rows into README.md
   --only PATTERN      measure only the rows whose "table: row" matches this regular expression, such as "point reads"
-  --runs N            measure everything N times with new processes, and mark the ratios that differ (1; 2 with --write)
+  --runs N            measure everything N times with new processes, and mark the ratios that differ (1, or 2 with --write)
   --turns N           turns of each contestant for each row and run (5; at most 3 for features)
   --seconds N         length of a turn of load (3)
   --rows N            size of the table that is read, updated and indexed (500000); the large table has twice as many
@@ -128,7 +128,7 @@ function conditions(): string {
     `Node: ${process.version}, running the source`,
     `Executable: ${versionOf(executable)}`,
     ...(rqlited === null ? [] : [`rqlite: ${versionOf(rqlited)}`]),
-    `Load: ${hasWrk ? "`wrk`" : "the built-in client"}; runs: ${runs}; turns for each row and run: ${turns}, with ${turnSeconds} s of load; rows in the table: ${short(tableRows)}`,
+    `Load: ${hasWrk ? "`wrk`" : "the built-in client"}; runs: ${runs}; turns for each row and run: ${turns}, with ${turnSeconds} s of load; rows in the table: ${short(tableRows)}, and twice as many in the large one`,
   ]
     .map((line) => `- ${line}`)
     .join("\n");
