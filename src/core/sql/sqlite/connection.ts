@@ -1,5 +1,13 @@
 import { assert, done, failed, type Hasher, type Outcome, present } from "../../base/mod.ts";
-import { foldCase, IndexedLiterals, parameterize, quotedText, statementKind, wholeSchema } from "../words/mod.ts";
+import {
+  foldCase,
+  IndexedLiterals,
+  indexBytesMax,
+  parameterize,
+  quotedText,
+  statementKind,
+  wholeSchema,
+} from "../words/mod.ts";
 import {
   type ChangeCounters,
   type ConnectionOptions,
@@ -55,7 +63,7 @@ const pragmaBytesMax = 100;
 
 /** SQLite prepares this statement again after each change of the schema, so its number of preparations identifies the schema. */
 const schemaProbe = "SELECT 1 FROM main.sqlite_schema WHERE 0";
-const indexTexts = `SELECT octet_length(sql), iif(octet_length(sql) > ${IndexedLiterals.bytesMax}, '', sql) FROM main.sqlite_schema WHERE type = 'index'`;
+const indexTexts = `SELECT octet_length(sql), iif(octet_length(sql) > ${indexBytesMax}, '', sql) FROM main.sqlite_schema WHERE type = 'index'`;
 
 /** Prefixes that match every name. */
 const everyPrefix = [""];

@@ -25,5 +25,5 @@ export {
   type TransactionMode,
   type TransactionVerb,
 } from "./statement-words.ts";
-export { IndexedLiterals, type ParameterizedSql, parameterize } from "./where-literals.ts";
+export { IndexedLiterals, indexBytesMax, type ParameterizedSql, parameterize } from "./where-literals.ts";
 export { foldCase, isBlankFrom, isSpace, WordReader } from "./word-reader.ts";

@@ -75,22 +75,21 @@ export function parameterize(sql: Uint8Array): ParameterizedSql | null {
   return { text: scratch.subarray(0, length), literals };
 }
 
-const latin1 = new TextDecoder("latin1");
+/** Searching this much SQL takes a few milliseconds. If the indexes have more, every literal counts as one of theirs. */
+export const indexBytesMax = 131_072;
 const numberPattern = /[\w.]+(?:(?<=e)[+-]\w+)?/iy;
 
 /** The literals in a schema's indexes, such as `t(a = 5)` or `t(b) WHERE a IN (5, 7)`. SQLite can't use these fully for a parameter. */
 export class IndexedLiterals {
-  /** Searching this much SQL takes a few milliseconds. If the indexes have more, every literal counts as one of theirs. */
-  static readonly bytesMax = 128 * 1024;
   /** Strings and numbers are not told apart, nor are cases, because a false positive only costs time. */
   readonly #texts = new Set<string>();
-  #leftBytes = IndexedLiterals.bytesMax;
+  #leftBytes = indexBytesMax;
 
-  /** `createIndex` may be left empty if its `lengthBytes` exceed `bytesMax`. */
+  /** `createIndex` may be left empty if its `lengthBytes` exceed `indexBytesMax`. */
   add(lengthBytes: number, createIndex: Uint8Array): void {
     this.#leftBytes -= lengthBytes;
     if (this.#leftBytes < 0) return;
-    const sql = latin1.decode(createIndex);
+    const sql = new TextDecoder("latin1").decode(createIndex);
     const keep = (text = ""): unknown => this.#texts.add(text).add(String(Number(text)));
     for (const words = new WordReader(createIndex); !words.isAtEnd; ) {
       numberPattern.lastIndex = words.at;
