@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import startWabt from "wabt";
 
-const dir = join(import.meta.dirname, "../../src/core/sql/extensions");
+const dir = join(import.meta.dirname, "../../src/core/sql/vectors");
 const source = "distances.wat";
 
 export const vectorWasmPath = join(dir, "distances-wasm.ts");

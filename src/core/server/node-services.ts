@@ -53,6 +53,8 @@ interface NodeServicesOptions {
   backedUp(): void;
   /** Called when `Service.memberUrls` has changed. */
   memberUrlsChanged(): void;
+  /** Called when `Service.usesDatabases` may have changed. */
+  settingsChanged?(): void;
   /** Aborted when the node begins to stop. */
   readonly stopping: AbortSignal;
   /** Aborted when the node's host is closed. */
@@ -139,12 +141,19 @@ export class NodeServices {
     const isOnLoopback = isLoopback(config.httpAddress);
     const { memberUrlsChanged } = options;
     this.clusterWatch = new ClusterWatch(host, { clock, process: ports.process, isOnLoopback, memberUrlsChanged });
+    const settingsChanged = (): void => options.settingsChanged?.();
+    host.cluster.watch(() => {
+      // The store exists once there is a leader. Adding the same watcher again has no effect.
+      if (host.cluster.leader !== null) host.store.settings.watch(settingsChanged);
+      settingsChanged();
+    });
     const processMemory = (): MeasuredMemory => new MeasuredMemory(ports, host.pool.memory.system);
     this.subscriptions = new Subscriptions(this, options.service, { clock, timers, log }, config, processMemory);
     const fullLeader = new FullLeader(this, { clock, timers, log, signal: stopping });
     new MajoritySpace(host, timers, stopping);
     const asking = { timers, signal: stopping };
     this.local.automaticKeys.members = new CommonAbility(host, asking, (ability, isCommon) => {
+      if (ability === "vector-indexes") Atomics.store(host.pool.memory.mayIndexVectors, 0, Number(isCommon));
       if (ability !== "log-differences") return;
       // Differences are never sent to peers, but during a rolling upgrade a node must be able to return to the release of the others.
       host.keepDifferences(isCommon);

@@ -10,6 +10,7 @@ import type { NodeAddress } from "./calls.ts";
  * - `leases`: serves the call `lease`, and expires leases while it leads.
  * - `tokens`: accepts and protects the tokens of the cluster, and reads the settings entry that enables them.
  * - `receipts`: looks for the automatic keys of clients in the log.
+ * - `vector-indexes`: can write to a table with a vector index.
  */
 const known = [
   "row-changes",
@@ -20,6 +21,7 @@ const known = [
   "leases",
   "tokens",
   "receipts",
+  "vector-indexes",
 ] as const;
 export type Ability = (typeof known)[number];
 

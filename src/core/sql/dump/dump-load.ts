@@ -8,6 +8,7 @@ import {
   untrustedColumn,
   virtualTablesOf,
 } from "../sqlite/mod.ts";
+import { dropShadowTables } from "../vectors/mod.ts";
 import { quotedName, quotedText, statementEnd, WordReader } from "../words/mod.ts";
 import { hasForeignLeaseTable } from "./kept-leases.ts";
 import { replacesAllTables } from "./replaced-tables.ts";
@@ -89,14 +90,19 @@ export class DumpLoad {
    * Runs the statement at `from`, which SQLite has refused with `error`, and prepares the next one. Returns the error
    * if no dump contains such a statement.
    */
-  runRefused(sql: Uint8Array, from: number, error: SqlError): Outcome<PreparedText, SqlError> {
+  runRefused(
+    sql: Uint8Array,
+    from: number,
+    error: SqlError,
+    prepare = (at: number) => this.#connection.prepare(sql, at),
+  ): Outcome<PreparedText, SqlError> {
     for (let [end, refusal] = [from, error]; ; ) {
       const start = new WordReader(sql, end).at;
       end = statementEnd(sql, start);
       const ran = this.#run(textOf(sql.subarray(start, end)), refusal);
       if (!ran.ok) return ran;
       this.hasRun = true;
-      const next = this.#connection.prepare(sql, end);
+      const next = prepare(end);
       if (next.ok) return next;
       refusal = next.error;
     }
@@ -120,7 +126,8 @@ export class DumpLoad {
     }
     const repeated = untrustedColumn(connection, repeatedSequences);
     if (repeated.ok && repeated.value.length > 0) connection.run(keepLastSequences);
-    if (this.#added.size === 0) return null;
+    const undropped = dropShadowTables(connection);
+    if (undropped !== null || this.#added.size === 0) return undropped;
     connection.run("PRAGMA writable_schema=RESET");
     const tables = virtualTablesOf(connection);
     if (!tables.ok) return tables.error.message;

@@ -11,6 +11,7 @@ import {
   type SqlStatement,
   textRows,
 } from "../sqlite/mod.ts";
+import { withoutColumnOption } from "../vectors/mod.ts";
 import { quotedName, quotedText } from "../words/mod.ts";
 import { writeLiteral } from "./sql-literal.ts";
 
@@ -105,8 +106,8 @@ export class SqlDump {
     }
     this.virtualTable = null;
     // Indexes, triggers and views come in the order of their creation.
-    for (const [sql, table = ""] of this.#rows(otherObjects)) {
-      if (this.#isWanted(table)) this.#line(`${sql};`);
+    for (const [sql = "", table = ""] of this.#rows(otherObjects)) {
+      if (this.#isWanted(table)) this.#line(`${withoutColumnOption(sql)};`);
       if (this.#output.length >= this.#bytesMax) yield;
     }
     this.#line("COMMIT;");

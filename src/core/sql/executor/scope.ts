@@ -13,6 +13,7 @@ import type { PreparedText, SqlConnection, SqlError, SqlStatement, StatementTape
 import { isOn, readStatement, type TransactionMode, type TransactionVerb } from "../words/mod.ts";
 import { Effects } from "./effects.ts";
 import { Halt } from "./halt.ts";
+import { prepareInLibsqlDialect } from "./libsql-statements.ts";
 import type { RunContext } from "./run-context.ts";
 import { riskOfDrop } from "./table-rebuild.ts";
 
@@ -90,9 +91,12 @@ export class Scope {
   prepare(sql: Uint8Array, from: number, tape: StatementTape | null = null): Outcome<PreparedText, SqlError> {
     collectAfter(++this.#preparedCount);
     this.effects.next(this.isAutocommit);
-    const prepared = this.connection.prepare(sql, from, tape);
+    const prepared = prepareInLibsqlDialect(this.connection, sql, from, tape);
     const { dumpLoad } = this.context;
-    return prepared.ok || dumpLoad === null ? prepared : dumpLoad.runRefused(sql, from, prepared.error);
+    if (prepared.ok || dumpLoad === null) return prepared;
+    return dumpLoad.runRefused(sql, from, prepared.error, (at) =>
+      prepareInLibsqlDialect(this.connection, sql, at, null),
+    );
   }
 
   /** Returns an error if the client's permissions or the transaction's mode forbid the statement, otherwise null. */

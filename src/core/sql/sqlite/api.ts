@@ -112,6 +112,8 @@ export interface SqlStatement {
   columnBigInt(column: number): bigint;
   /** Returns TEXT or BLOB bytes as a view of WASM memory, valid only until the next call into SQLite. */
   columnBytes(column: number): Uint8Array;
+  /** Makes `step` call `run` instead of SQLite's program, and observers see `sql`. Only for a statement that changes the schema. */
+  runInstead(sql: string, run: () => SqlError | null): void;
   /** Returns the statement to the connection, which caches or finalizes it. Do not use it afterwards. */
   release(): void;
 }
@@ -223,6 +225,12 @@ export interface SqlConnection {
   readonly hasher: Hasher;
   /** Whether extensions in C are loaded, whose functions may use randomness that no tape sees. */
   readonly hasCompiledExtensions: boolean;
+  /** Whether all members of the cluster can write to a table with a vector index. */
+  readonly mayIndexVectors: boolean;
+  /** Runs `work`, which must be bounded, without the check of `setInterrupt`. */
+  uninterrupted<T>(work: () => T): T;
+  /** Runs `work`, which must leave all rows as they were, without reporting it to the observer. */
+  unreported(work: () => void): void;
   /** Runs internal SQL to completion, ignoring its rows. Bypasses the authorizer. Short statements stay prepared. */
   run(sql: string): Outcome<null, SqlError>;
   /** Runs an internal query. Calls `onRow` for each row, whose values are only valid during that call. */

@@ -5,9 +5,11 @@ export const ResultCode = {
   noMemory: 7,
   readOnly: 8,
   interrupt: 9,
+  corrupt: 11,
   notFound: 12,
   full: 13,
   cantOpen: 14,
+  constraint: 19,
   mismatch: 20,
   auth: 23,
   row: 100,
@@ -105,3 +107,10 @@ export const outOfMemory = "out of memory (-sql-memory-max)";
 export const statusAllocations = 9;
 /** `SQLITE_DBSTATUS_CACHE_USED`. */
 export const statusCacheBytes = 1;
+
+/** Explains SQLite's error for a table with libSQL's option `RANDOM ROWID`. Other messages stay as they are. */
+export const namingRandomRowId = (message: string): string =>
+  message.replace(
+    /near "ROWID": syntax error$/i,
+    "$&: libSQL's RANDOM ROWID is not supported. Create the table without it, and insert abs(random()) as the ID if you need that",
+  );

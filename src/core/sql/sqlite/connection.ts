@@ -263,16 +263,37 @@ export class Connection implements NativeConnection {
     if (preparations === undefined || this.attached.size > 0) return null;
     if (this.#indexed?.preparations === preparations) return this.#indexed.literals;
     this.#schemaChanges++;
-    const [literals, interruptCheck] = [new IndexedLiterals(), this.#interruptCheck];
-    // The search is bounded. If it could be interrupted, every read would begin it again.
+    const literals = new IndexedLiterals();
+    // If the search could be interrupted, every read would begin it again.
+    const { ok } = this.uninterrupted(() =>
+      this.read(indexTexts, (row) => literals.add(row.columnNumber(0), row.columnBytes(1))),
+    );
+    this.#indexed = ok ? { preparations, literals } : null;
+    return ok ? literals : null;
+  }
+
+  uninterrupted<T>(work: () => T): T {
+    const interruptCheck = this.#interruptCheck;
     this.#interruptCheck = null;
     try {
-      const { ok } = this.read(indexTexts, (row) => literals.add(row.columnNumber(0), row.columnBytes(1)));
-      this.#indexed = ok ? { preparations, literals } : null;
-      return ok ? literals : null;
+      return work();
     } finally {
       this.#interruptCheck = interruptCheck;
     }
+  }
+
+  unreported(work: () => void): void {
+    const wasOn = this.observed?.isOn === true;
+    this.reportChanges(false);
+    try {
+      work();
+    } finally {
+      if (!this.heap.broken && !this.isAborted) this.reportChanges(wasOn);
+    }
+  }
+
+  get mayIndexVectors(): boolean {
+    return this.shared.mayIndexVectors();
   }
 
   run(sql: string): Outcome<null, SqlError> {

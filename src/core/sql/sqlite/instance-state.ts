@@ -1,6 +1,6 @@
 import type { Hasher } from "../../base/mod.ts";
 import type { Clock, Entropy } from "../../ports/mod.ts";
-import type { AddedFunction, ScratchDisk, SharedMemory, SqlConnection } from "./api.ts";
+import type { AddedFunction, ScratchDisk, SharedMemory, SqlConnection, SqlFunction } from "./api.ts";
 import type { Caller, Heap, ScratchBuffer } from "./heap.ts";
 import type { ReplayableFunctions } from "./replayable-functions.ts";
 import type { RowIdSequences } from "./row-id-sequences.ts";
@@ -28,12 +28,23 @@ export interface ExtensionLoader {
   closing(database: number): void;
 }
 
+/** Functions and virtual tables that quolite adds to SQLite's own. Extensions may replace them. */
+export interface BuiltIns {
+  readonly functions: readonly SqlFunction[];
+  /** Returns false if there is no memory. */
+  addModules(database: number, connection: number): boolean;
+}
+
 /** Services that replace those of the operating system. */
 export interface SqlitePorts {
   readonly clock: Clock;
   readonly entropy: Entropy;
   /** Functions of all connections, except those for short statements. Default: none. */
   readonly functions?: readonly AddedFunction[];
+  /** Creates them for a new instance. A module calls `revealSchema` before it reads a schema table. Default: none. */
+  readonly builtIns?: (heap: Heap, revealSchema: (connection: number) => void) => BuiltIns;
+  /** See `SqlConnection`. Default: true. */
+  readonly mayIndexVectors?: () => boolean;
   /** Starts extensions in a new instance. Throws if one can't be started. */
   readonly loadExtensions?: (services: LoaderServices) => ExtensionLoader;
   /** Time for which a statement may ignore its interrupt before it is aborted. Default: 100. */
@@ -76,6 +87,7 @@ export interface InstanceState {
   readonly memory: SharedMemory | null;
   readonly heap: Heap;
   scanBytes(): number;
+  mayIndexVectors(): boolean;
   /** Buffer from which SQLite copies bound values and names. */
   readonly bindScratch: ScratchBuffer;
   /** Pointer to two words for results that C functions return by pointer. */

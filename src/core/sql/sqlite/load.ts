@@ -15,7 +15,7 @@ import { CSystem } from "./c-system.ts";
 import { Action, configPageCache, DatabaseConfig, LimitId, OpenFlag, ResultCode } from "./codes.ts";
 import { Connection } from "./connection.ts";
 import { Heap, ScratchBuffer, stackBytes } from "./heap.ts";
-import type { InstanceState, SqlitePorts, WriteHooks } from "./instance-state.ts";
+import type { BuiltIns, InstanceState, SqlitePorts, WriteHooks } from "./instance-state.ts";
 import { listingModules } from "./listing-modules.ts";
 import { makeWriteHooks, ObservedWrites } from "./observed-writes.ts";
 import { type PageFile, ReaderFile, ScanFile, WriterFile } from "./page-file.ts";
@@ -120,6 +120,7 @@ class Instance implements Sqlite {
   #longFunctions: readonly Definition[] | null = null;
   /** Null: SQLite has only its own functions. */
   readonly #functions: SqlFunctions | null;
+  readonly #builtIns: BuiltIns | undefined;
   readonly #connections: (Connection | null)[] = [];
   readonly #memory: WasmMemory;
   readonly #ports: SqlitePorts;
@@ -157,7 +158,9 @@ class Instance implements Sqlite {
       heap.broken || orKeep(() => this.#connection(number).shouldInterrupt());
     const { functions = [] } = ports;
     const nowMs = (): number => this.#vfs.nowMs();
-    this.#functions = functions.length === 0 ? null : new SqlFunctions(heap, functions, nowMs, shouldInterrupt);
+    this.#builtIns = ports.builtIns?.(heap, (number) => this.#connection(number).schemaFilter.reveal());
+    const all = [...(this.#builtIns?.functions ?? []), ...functions];
+    this.#functions = all.length === 0 ? null : new SqlFunctions(heap, all, nowMs, shouldInterrupt);
     const stackTop = exports.emscripten_stack_get_current();
     let hooks: WriteHooks | undefined;
     let insertHook: number | undefined;
@@ -177,6 +180,7 @@ class Instance implements Sqlite {
           (added) => "call" in added && added.name.toLowerCase() === name && (added.parameters ?? count) === count,
         ),
       memory: ports.memory ?? null,
+      mayIndexVectors: ports.mayIndexVectors ?? (() => true),
       scanBytes: () => memory.scans?.extraBytes ?? 0,
       bindScratch: new ScratchBuffer(heap, bindScratchBytes),
       outPointer: heap.allocate(8),
@@ -338,13 +342,21 @@ class Instance implements Sqlite {
     // VACUUM attaches a database of its own.
     exports.sqlite3_limit(database, LimitId.attached, options.attach === undefined ? 1 : attachedMax);
     exports.sqlite3_drop_modules(database, this.#modules);
-    const failure = this.#shared.extensions?.register(database, isShort ? this.#refusingFunction : null) ?? null;
-    if (failure !== null) throw new ConfigurationError(failure);
-    exports.sqlite3_set_authorizer(database, this.#shared.authorizerFunction, number);
     const add = (definition: Definition, userData = number): void => {
       const code = define(heap, database, definition, userData);
       if (code !== ResultCode.ok) throw openingError(code, "a function can't be added");
     };
+    const addFunctions = (from: number, to?: number): void =>
+      this.#functions?.definitions.slice(from, to).forEach((added, at) => {
+        add(added, this.#functions?.userData(number, from + at));
+      });
+    const builtInCount = this.#builtIns?.functions.length ?? 0;
+    if (!isShort) addFunctions(0, builtInCount);
+    if (!isShort && this.#builtIns?.addModules(database, number) === false)
+      throw openingError(ResultCode.noMemory, "a module can't be added");
+    const failure = this.#shared.extensions?.register(database, isShort ? this.#refusingFunction : null) ?? null;
+    if (failure !== null) throw new ConfigurationError(failure);
+    exports.sqlite3_set_authorizer(database, this.#shared.authorizerFunction, number);
     for (const counter of this.#counters) add(counter);
     if (isShort) {
       this.#longFunctions ??= this.#findLongFunctions(connection);
@@ -352,9 +364,7 @@ class Instance implements Sqlite {
       config(DatabaseConfig.views, false);
       exports.sqlite3_limit(database, LimitId.length, shortValueBytesMax);
       exports.sqlite3_limit(database, LimitId.expressionDepth, shortExpressionDepthMax);
-    } else
-      for (const [at, added] of this.#functions?.definitions.entries() ?? [])
-        add(added, this.#functions?.userData(number, at));
+    } else addFunctions(builtInCount);
     if (check !== undefined) {
       const returnsNull = heap.install("v(pip)", () => undefined);
       for (const name of check.unknownFunctions) add(standIn(heap.permanentString(name), returnsNull));

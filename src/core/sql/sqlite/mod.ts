@@ -1,9 +1,9 @@
 /** sql/sqlite: SQLite's WASM build: bindings, VFS, connections, forbidden SQL. */
 export * from "./api.ts";
-export { outOfMemory } from "./codes.ts";
+export { namingRandomRowId, outOfMemory, ResultCode, transientDestructor } from "./codes.ts";
 export { type Heap, wasmFunction } from "./heap.ts";
 export { isInnerTable, ownerFinder, virtualTablesOf } from "./inner-tables.ts";
-export type { ExtensionLoader, LoaderServices, SqlitePorts } from "./instance-state.ts";
+export type { BuiltIns, ExtensionLoader, LoaderServices, SqlitePorts } from "./instance-state.ts";
 export { loadSqlite } from "./load.ts";
 export { ownTableContents, ownTables } from "./own-tables.ts";
 export { pragmaRules } from "./pragma-rules.ts";

@@ -60,6 +60,7 @@ export class Statement implements SqlStatement {
   readonly #watched: boolean;
   #parameterNames: (string | null)[] | null = null;
   #bindFailure: SqlError | null = null;
+  #instead: { readonly sql: string; run(): SqlError | null } | null = null;
   readonly #parameterCount: number;
   /** The parameters that are bound for this run, as bits. */
   #bound = 0;
@@ -102,7 +103,13 @@ export class Statement implements SqlStatement {
 
   /** The statement's text as SQLite has kept it. */
   get sql(): string {
-    return this.#heap.string(this.#exports.sqlite3_sql(this.pointer));
+    return this.#instead?.sql ?? this.#heap.string(this.#exports.sqlite3_sql(this.pointer));
+  }
+
+  runInstead(sql: string, run: () => SqlError | null): void {
+    this.#instead = { sql, run };
+    // A replay would run SQLite's program.
+    this.tape?.spoil();
   }
 
   parameterName(index: number): string | null {
@@ -166,6 +173,11 @@ export class Statement implements SqlStatement {
     if (this.#owner.isAborted) return this.#owner.failure(ResultCode.interrupt);
     if ((this.#numbers & ~this.#bound) !== 0) this.#unbind(this.#numbers & ~this.#bound);
     if (this.#watched) this.#owner.beforeStep(this);
+    if (this.#instead !== null) {
+      const error = this.#instead.run();
+      if (this.#watched) this.#owner.afterStep(this, true);
+      return error ?? "done";
+    }
     const outer = this.#heap.running;
     this.#heap.running = this.#owner;
     let code: number;

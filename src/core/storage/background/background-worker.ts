@@ -162,8 +162,8 @@ function check(parts: BackgroundParts, sqlite: Sqlite, upload: Upload, limit: Re
     sqlite.retire();
     return checked;
   } catch (error) {
-    if (!(error instanceof SqliteCrash)) throw error;
     sqlite.abandon();
+    if (!(error instanceof SqliteCrash)) throw error;
     return failed(error.message);
   }
 }

@@ -2,10 +2,12 @@ import { done, failed, type Hasher, type Outcome } from "../../base/mod.ts";
 import type { FileHandle } from "../../ports/mod.ts";
 import type { RunLimit } from "../../sql/results/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
+import { libsqlIndexes } from "../../sql/vectors/mod.ts";
 import { checksumOf, type ImageShape } from "../files/mod.ts";
 import { databaseHeaderBytes, readDatabaseHeader, setRollbackJournal } from "../work/mod.ts";
 import { findAlteredTable, findDamage, findDatabases, findMissingParts, imageReader } from "./image-findings.ts";
 import { ImagePages } from "./image-pages.ts";
+import { convertLibsqlFile } from "./libsql-file.ts";
 
 /** The properties of a checked database file. */
 export interface CheckedPages {
@@ -46,7 +48,7 @@ export function checkImage(
   const { pageSize, mayLackChanges } = read.value;
   const filePages = Math.floor(file.sizeBytes() / pageSize);
   // A file with less than a page is damaged. SQLite would read it as an empty database.
-  const pageCount = read.value.pageCount ?? Math.max(filePages, 1);
+  let pageCount = read.value.pageCount ?? Math.max(filePages, 1);
   // Changes that are only in the `-wal` file can be missing anywhere.
   const unsound = (reason: string): Outcome<never> => failed(mayLackChanges ? `${reason}. ${copyHint}` : reason);
   if (pageCount > filePages) {
@@ -58,7 +60,15 @@ export function checkImage(
   setRollbackJournal(header);
   file.writeAt(header, 0);
 
-  const pages = new ImagePages(file, hasher, pageSize, pageCount);
+  let pages = new ImagePages(file, hasher, pageSize, pageCount);
+  const warnings: string[] = [];
+  if (imageReader(sqlite, pages, limit)(libsqlIndexes, { sqlBytesMax }).length > 0) {
+    const converted = convertLibsqlFile(sqlite, { file, pageSize, pageCount }, limit);
+    if (!converted.ok) return unsound(converted.error);
+    pageCount = converted.value;
+    pages = new ImagePages(file, hasher, pageSize, pageCount);
+    warnings.push("its vector indexes were rebuilt: run VACUUM to return the space of the old ones");
+  }
   const readImage = imageReader(sqlite, pages, limit);
   const found = findDamage(readImage, { sqlBytesMax });
   if (!found.ok) return unsound(found.error);
@@ -69,7 +79,7 @@ export function checkImage(
   if (!databases.ok) return databases;
   const altered = readImage(findAlteredTable);
   if (altered !== undefined) return failed(`its table ${altered} is not the one that quolite creates`);
-  const warnings = [...found.value, ...parts.warnings];
+  for (const warning of [...found.value, ...parts.warnings]) warnings.push(warning);
   // SQLite itself can leave whole pages after the end, so only a partial page is worth a warning.
   const extraBytes = receivedBytes % pageSize;
   if (extraBytes > 0) warnings.push(`bytes after the end of the database were left out: ${extraBytes}`);

@@ -3,6 +3,7 @@ import type { RunLimit } from "../../sql/results/mod.ts";
 import {
   type ConnectionOptions,
   moduleOf,
+  namingRandomRowId,
   ownTables,
   type SnapshotStore,
   type SqlConnection,
@@ -47,7 +48,7 @@ export function imageReader(sqlite: Sqlite, pages: SnapshotStore, limit: RunLimi
 export function findDamage(read: ImageReader, bounds: ReaderOptions = {}): Outcome<readonly string[]> {
   // The check's connection below has no modules and uses stubs, so it may accept a schema that a node can't read.
   const schema = read((connection) => connection.run("SELECT 1 FROM sqlite_schema LIMIT 1"), bounds);
-  if (!schema.ok) return failed(schema.error.message);
+  if (!schema.ok) return failed(namingRandomRowId(schema.error.message));
   const unknownFunctions: string[] = [];
   for (;;) {
     const found = read(quickCheck, { check: { unknownFunctions } });

@@ -1,6 +1,7 @@
 import { createHasher, done, failed, messageOf, type Outcome } from "../../base/mod.ts";
 import type { FileHandle, RuntimePorts } from "../../ports/mod.ts";
 import { loadSqlite, type SnapshotStore, SqliteCrash, textRows } from "../../sql/sqlite/mod.ts";
+import { vectorBuiltIns } from "../../sql/vectors/mod.ts";
 import { cleanedPages, DatabaseRows, pagesOf } from "../databases/mod.ts";
 import { checkImage } from "./image-check.ts";
 import { findDamage, imageReader } from "./image-findings.ts";
@@ -25,7 +26,7 @@ const openPages = async ({ file, pageSize, pageCount }: VerifiedFile): Promise<S
 
 /** Lets SQLite check every page and row. The error is the first finding of damage. `wasm`: see `loadSqlite`. */
 export async function verifyPages(pages: SnapshotStore, wasm: unknown, ports: VerifyPorts): Promise<Outcome<unknown>> {
-  const sqlite = await loadSqlite(wasm, ports);
+  const sqlite = await loadSqlite(wasm, { ...ports, builtIns: vectorBuiltIns });
   const found = findDamage(imageReader(sqlite, pages, { stopReason: () => null }));
   sqlite.retire();
   return found;
@@ -36,7 +37,7 @@ export const verifyFile = async (file: VerifiedFile, wasm: unknown, ports: Verif
   verifyPages(await openPages(file), wasm, ports);
 
 /**
- * Checks a file as a node does before it loads one, which modifies the header, and then each named database in it. Returns their number.
+ * Checks a file as a node does before it loads one, which may modify it, and then each named database in it. Returns their number.
  * The error is the first finding of damage. Throws FileError.
  */
 export async function verifyAllDatabases(
@@ -44,7 +45,7 @@ export async function verifyAllDatabases(
   wasm: unknown,
   ports: VerifyPorts,
 ): Promise<Outcome<number>> {
-  const sqlite = await loadSqlite(wasm, ports);
+  const sqlite = await loadSqlite(wasm, { ...ports, builtIns: vectorBuiltIns });
   const unlimited = { stopReason: () => null };
   let where = "";
   try {
@@ -80,7 +81,7 @@ export async function extractDatabase(
   wasm: unknown,
   ports: VerifyPorts,
 ): Promise<Outcome<VerifiedFile>> {
-  const sqlite = await loadSqlite(wasm, ports);
+  const sqlite = await loadSqlite(wasm, { ...ports, builtIns: vectorBuiltIns });
   try {
     const connection = sqlite.openReader(await openPages(file), { foreignKeys: false });
     connection.run("BEGIN");

@@ -60,6 +60,7 @@ export function sqliteLoaders({ wasm, memory, dir, extensions }: SqliteData, por
     (freeBytes: number, scratchBytesMax: number, own: OwnPorts = {}, sizeCheck?: ReturnType<typeof writerSizeChecks>) =>
     async (): Promise<Sqlite> => {
       const { loadSqlite } = await import("../../sql/sqlite/mod.ts");
+      const { vectorBuiltIns } = await import("../../sql/vectors/mod.ts");
       if (extensions.packs.length + extensions.files.length > 0) extended ??= extensionPorts(extensions, place);
       return loadSqlite(wasm, {
         ...ports,
@@ -69,6 +70,8 @@ export function sqliteLoaders({ wasm, memory, dir, extensions }: SqliteData, por
         scratchMemoryBytesMax: sizes.temporaryBytes,
         scratchBytesMax,
         sequences: memory.sequences,
+        builtIns: vectorBuiltIns,
+        mayIndexVectors: () => Atomics.load(memory.mayIndexVectors, 0) === 1,
         openScratchDisk: scratchDisks(ports, dir),
         ...(await extended),
       });

@@ -39,7 +39,10 @@ test("the leader enables a feature only while every member reports that it suppo
   cluster.setRole({ type: "tell-role", role: "leader", term: term(1), leader: nodeId("a"), ticking: true });
   expect(await change("a")).toEqual([true]);
   expect(await change("abc")).toEqual([false]);
-  expect([asked, common.states]).toEqual([["b", "c", "c"], { "log-differences": "all", receipts: "not-all" }]);
+  expect([asked, common.states]).toEqual([
+    ["b", "c", "c"],
+    { "log-differences": "all", receipts: "not-all", "vector-indexes": "not-all" },
+  ]);
   old.clear();
   expect(await change("abc")).toEqual([true]);
   // A node that rejoins may run another release.

@@ -1,0 +1,57 @@
+/** Statements of libSQL's dialect, which SQLite rejects or would run differently. */
+import { done, failed, type Outcome } from "../../base/mod.ts";
+import {
+  namingRandomRowId,
+  type PreparedText,
+  ResultCode,
+  type SqlConnection,
+  type SqlError,
+  type StatementTape,
+} from "../sqlite/mod.ts";
+import { createVectorIndex, isVectorIndex } from "../vectors/mod.ts";
+import { quotedName } from "../words/mod.ts";
+import { alterColumn, readColumnChange } from "./alter-column.ts";
+
+const decoder = new TextDecoder();
+
+/** Like `SqlConnection.prepare`. */
+export function prepareInLibsqlDialect(
+  connection: SqlConnection,
+  sql: Uint8Array,
+  from: number,
+  tape: StatementTape | null,
+): Outcome<PreparedText, SqlError> {
+  const prepared = connection.prepare(sql, from, tape);
+  if (prepared.ok) {
+    const { statement, tail } = prepared.value;
+    if (statement?.kind !== "other" || statement.readonly) return prepared;
+    const own = sql.subarray(from, tail);
+    if (isVectorIndex(connection, own))
+      statement.runInstead(decoder.decode(own), () => createVectorIndex(connection, own));
+    return prepared;
+  }
+  if (prepared.error.code !== ResultCode.error) return prepared;
+  const change = readColumnChange(sql, from);
+  if (change === null) {
+    const { offset = from, message } = prepared.error;
+    const followsRandom = /\brandom\s+$/i.test(decoder.decode(sql.subarray(Math.max(from, offset - 64), offset)));
+    return followsRandom ? failed({ ...prepared.error, message: namingRandomRowId(message) }) : prepared;
+  }
+  tape?.spoil();
+  // This statement never runs, but it is a write that needs the same table, column and rights.
+  const [schema, table, column] = [change.schema, change.table, change.column].map(quotedName);
+  const similar = connection.prepare(
+    new TextEncoder().encode(`ALTER TABLE ${schema}.${table} RENAME ${column} TO ${column}`),
+    0,
+  );
+  if (!similar.ok)
+    return failed({
+      code: similar.error.code,
+      message: similar.error.message
+        .replace(/^cannot rename/, "cannot alter")
+        .replace(/^(no such column: )"(".*")"$/s, "$1$2"),
+    });
+  const { statement } = similar.value;
+  statement?.runInstead(decoder.decode(sql.subarray(from, change.end)), () => alterColumn(connection, change));
+  return done({ statement, tail: change.end });
+}
