@@ -10,7 +10,7 @@ export type AttemptMode = TransactionMode | "yielding";
  */
 export const beginSql: Readonly<Record<AttemptMode, string>> = {
   immediate: "BEGIN IMMEDIATE TRANSACTION locked",
-  deferred: "BEGIN DEFERRED",
+  deferred: "BEGIN DEFERRED TRANSACTION unlocked",
   concurrent: "BEGIN CONCURRENT",
   parallel: "BEGIN CONCURRENT TRANSACTION parallel",
   readonly: "BEGIN READONLY",

@@ -207,6 +207,8 @@ function boundError(values: OptionValues): string | null {
   const unknown = values.extensions.split(",").find((name) => !known.includes(name.trim()));
   if (unknown !== undefined)
     return `-extensions has no pack "${unknown.trim()}": there are ${known.slice(1).join(", ")}`;
+  if (!/^(?:[\w-]+(?:\.[\w-]+)*)?$/.test(values["http-db-domain"]))
+    return "-http-db-domain must be a domain without a port or a wildcard, such as db.example.com";
   // These become headers of every response.
   const header = (["http-allow-origin", "http-adv-addr", "http-addr"] as const).find(
     (name) => !/^[\x20-\x7e]*$/.test(values[name]),
@@ -268,6 +270,7 @@ function buildConfig(
     httpAdvertised: Object.freeze(identity.httpAdvertised),
     httpTls: httpTls(values),
     httpAllowOrigin: values["http-allow-origin"] || null,
+    httpDatabaseDomain: values["http-db-domain"].toLowerCase() || null,
     httpBodyBytesMax: Number(values["http-body-max"]),
     httpHeaderBytesMax: Number(values["http-header-max"]),
     httpConnectionsMax: Number(values["http-conns-max"]),
@@ -343,6 +346,7 @@ function buildConfig(
     transactions: Object.freeze({
       openMax: Number(values["tx-max"]),
       isParallel: values["tx-parallel"],
+      isImmediate: values["tx-immediate"],
       waitMsMax: Math.max(0, toMs(values["tx-wait-max"])),
       lockMsMax: Math.max(0, toMs(values["tx-lock-max"])),
       idleMsMax: Math.max(0, toMs(values["tx-idle-max"])),

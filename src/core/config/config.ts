@@ -79,6 +79,8 @@ export interface TransactionLimits {
   readonly waitMsMax: number;
   /** Whether a plain `BEGIN IMMEDIATE` begins a parallel transaction. */
   readonly isParallel: boolean;
+  /** Whether a plain `BEGIN` means `BEGIN IMMEDIATE`. */
+  readonly isImmediate?: boolean;
   /** Time with the write lock. It may take longer while nobody waits. */
   readonly lockMsMax: number;
   /** Pause between two requests. */
@@ -99,6 +101,8 @@ export interface Config {
   readonly httpTls: HttpTlsConfig | null;
   /** Value of the header `Access-Control-Allow-Origin`; null: no such header. */
   readonly httpAllowOrigin: string | null;
+  /** The domain whose subdomains name databases, in lower case. */
+  readonly httpDatabaseDomain: string | null;
   /** Largest request body in memory. Uploaded databases are streamed and have no limit. */
   readonly httpBodyBytesMax: number;
   /** Largest size of the request line and the headers together. */

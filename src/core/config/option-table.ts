@@ -41,6 +41,12 @@ const http = {
     "ORIGIN",
     "Origin allowed to make cross-origin requests, or * for any. Sent in the Access-Control-Allow-Origin header.",
   ),
+  "http-db-domain": string(
+    "",
+    "DOMAIN",
+    "Let the host name NAME.DOMAIN select the named database NAME, as in libSQL.",
+    { ours: true },
+  ),
   "http-body-max": size(
     268_435_456n,
     "Maximum size of a buffered request body; SQLite files are streamed. The default is lower below 2 GiB of memory.",
@@ -221,6 +227,11 @@ const queue = {
 
 const transactions = {
   "tx-max": uint(256n, "N", "Maximum number of open transactions.", { ours: true }),
+  "tx-immediate": bool(
+    false,
+    "Treat a plain BEGIN of libSQL clients as BEGIN IMMEDIATE, which waits for the write lock.",
+    { ours: true },
+  ),
   "tx-parallel": bool(false, "Treat BEGIN IMMEDIATE of libSQL clients as BEGIN PARALLEL; they must retry conflicts.", {
     ours: true,
   }),

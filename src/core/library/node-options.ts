@@ -12,6 +12,8 @@ export interface NodeOptions {
   readonly httpAdvAddr?: string | undefined;
   /** `-http-allow-origin`: Origin allowed to make cross-origin requests, or * for any. Sent in the Access-Control-Allow-Origin header. */
   readonly httpAllowOrigin?: string | undefined;
+  /** `-http-db-domain`: Let the host name NAME.DOMAIN select the named database NAME, as in libSQL. */
+  readonly httpDbDomain?: string | undefined;
   /** `-http-body-max`: Maximum size of a buffered request body; SQLite files are streamed. The default is lower below 2 GiB of memory. */
   readonly httpBodyMax?: number | undefined;
   /** `-http-header-max`: Maximum size of request line and headers; 16 KiB by default below 256 MiB of memory. */
@@ -150,6 +152,8 @@ export interface NodeOptions {
   readonly writeQueueTx?: boolean | undefined;
   /** `-tx-max`: Maximum number of open transactions. */
   readonly txMax?: number | undefined;
+  /** `-tx-immediate`: Treat a plain BEGIN of libSQL clients as BEGIN IMMEDIATE, which waits for the write lock. */
+  readonly txImmediate?: boolean | undefined;
   /** `-tx-parallel`: Treat BEGIN IMMEDIATE of libSQL clients as BEGIN PARALLEL; they must retry conflicts. */
   readonly txParallel?: boolean | undefined;
   /** `-tx-wait-max`: Maximum time a transaction waits for others; keep it above -tx-lock-max. */

@@ -193,6 +193,8 @@ export interface WebSocketApp {
   readonly messageBytesMax: number;
   /** Returns the subprotocol for a client; empty: none. Null: the client is refused with status 400. */
   subprotocolFor(headers: HttpRequest["headers"]): string | null;
+  /** Returns the `url` of the peer, if the request's headers can change it. */
+  urlOf?(url: string, headers: HttpRequest["headers"]): string;
   connected(peer: WebSocketPeer): WebSocketListener;
 }
 

@@ -70,7 +70,7 @@ export interface HttpApiOptions {
 export interface ClientListener {
   readonly server: HttpServer;
   /** Null if the main thread serves the clients. */
-  readonly threads: Pick<ServingThreads, "count" | "sendMemberUrls"> | null;
+  readonly threads: Pick<ServingThreads, "count" | "sendMemberUrls" | "settingsChanged"> | null;
   /** For example `127.0.0.1:4001`. */
   readonly boundAddress: string;
 }
@@ -82,6 +82,7 @@ function apiSettings({ config, keys }: HttpApiOptions): ApiSettings {
   return {
     versionHeader: build.version,
     allowOrigin: config.httpAllowOrigin,
+    databaseDomain: config.httpDatabaseDomain,
     nodeId: config.nodeId,
     servedBy: httpAdvertised.text,
     loopback: isLoopback(httpAddress)

@@ -437,6 +437,7 @@ export class NodeServer {
       backedUp: () => this.#clientService.backedUp(),
       readDirectly: async (sql) => (this.#threads === "onDemand" ? this.directReads.query(sql, []) : null),
       memberUrlsChanged: () => this.#listener?.threads?.sendMemberUrls(),
+      settingsChanged: () => this.#listener?.threads?.settingsChanged(),
       stopping: this.#stopping.signal,
       closing: this.#closing.signal,
     });

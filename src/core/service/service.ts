@@ -52,8 +52,8 @@ export interface Service {
   memberUrls(): readonly string[];
   /** Returns whether the cluster already captures row changes, so that another change stream adds no cost to writes. */
   isRecordingChanges(): boolean;
-  /** Returns whether the cluster has, or had, a named database. */
-  usesDatabases(): boolean;
+  /** Returns whether the cluster has, or had, a named database. A node without a leader returns `ifUnknown` unless it knows of one. */
+  usesDatabases(ifUnknown?: boolean): boolean;
   /** Reports the leader as seen from this node. */
   leader(call: ProbeCall): Promise<LeaderReply>;
   readiness(call: ReadinessCall): Promise<Readiness>;

@@ -169,7 +169,7 @@ function upgrade(request: Request, remoteAddress: string, webSockets: WebSockets
   if (subprotocol === null) return new Response(`${webSocketRefusal}\n`, { status: 400 });
   // Deno only finds the subprotocol in a list that has a space after each comma.
   if (subprotocol !== "") replaceHeader(request, "sec-websocket-protocol", subprotocol);
-  const { url } = request;
+  const url = webSockets.app.urlOf?.(request.url, request.headers) ?? request.url;
   try {
     const { socket, response } = Deno.upgradeWebSocket(request, {
       idleTimeout: silenceSeconds,

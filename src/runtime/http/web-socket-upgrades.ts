@@ -36,7 +36,8 @@ export class WebSocketUpgrades {
     this.#server ??= this.#open();
     const server = await this.#server;
     const { url: target = "/" } = request;
-    const url = target.startsWith("/") ? `http://localhost${target}` : target;
+    const given = target.startsWith("/") ? `http://localhost${target}` : target;
+    const url = this.#sockets.app.urlOf?.(given, headersOf(request)) ?? given;
     if (!socket.destroyed)
       server.handleUpgrade(request, socket, head, (opened) => this.#opened(opened, socket, url, remoteAddress));
   }

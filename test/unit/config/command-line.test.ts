@@ -160,7 +160,7 @@ describe("help", () => {
   test("the help lists every flag once, in alphabetical order", () => {
     const listed = [...exitOf("-h", "quolite").error.matchAll(/^ {2}-([a-z-]+)/gm)].map(([, name]) => name);
     expect(listed).toEqual(Object.keys(optionTable).sort());
-    expect(listed).toHaveLength(107);
+    expect(listed).toHaveLength(109);
   });
   test("the help shows placeholders and defaults, in lines of at most 120 characters", () => {
     const { error } = exitOf("-h", "quolite");
@@ -339,6 +339,7 @@ describe("the settings", () => {
       httpAdvertised: localhost(4001),
       httpTls: null,
       httpAllowOrigin: null,
+      httpDatabaseDomain: null,
       httpBodyBytesMax: 268_435_456,
       httpHeaderBytesMax: 65_536,
       httpConnectionsMax: 16_384,
@@ -408,6 +409,7 @@ describe("the settings", () => {
       writeQueueTransaction: false,
       transactions: {
         isParallel: false,
+        isImmediate: false,
         openMax: 256,
         waitMsMax: 8_000,
         lockMsMax: 5_000,

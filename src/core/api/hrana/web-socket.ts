@@ -6,7 +6,7 @@ import {
   type WebSocketMessage,
   type WebSocketPeer,
 } from "../../ports/mod.ts";
-import { type Api, type Bytes, ordinaryBodyBytes, type Parameters } from "../http/mod.ts";
+import { type Api, type Bytes, ordinaryBodyBytes, type Parameters, type Target } from "../http/mod.ts";
 import { type ClientRequest, invalid, readMessage } from "./client-message.ts";
 import { MessageDecoder } from "./message-decoder.ts";
 import { protobufResultBytesMax, requestBytesMax } from "./message-limits.ts";
@@ -61,6 +61,9 @@ export function hranaWebSockets(api: Api): WebSocketApp {
   return appOf(api, { state, responses: new Budget(Math.ceil(bytes / 2), options) });
 }
 
+/** The path of a WebSocket names a database in the same way as a pipeline's path. */
+const pipelineTarget = (api: Api, url: string): Target => api.targets.read(url.replace(/\/?(?=\?|$)/, "/v3/pipeline"));
+
 const appOf = (api: Api, budgets: SocketBudgets): WebSocketApp => ({
   messageBytesMax: Math.min(requestBytesMax, api.config.bodyBytesMax),
   subprotocolFor(headers) {
@@ -72,10 +75,10 @@ const appOf = (api: Api, budgets: SocketBudgets): WebSocketApp => ({
       return headers.get("authorization") === null && headers.get("cookie") === null ? pipelineSubprotocol : null;
     return offered === undefined ? "" : (subprotocols.find((name) => offered.includes(name)) ?? null);
   },
+  urlOf: (url, headers) => api.namespaces.urlOf(url, headers, pipelineTarget(api, url)),
   connected(peer) {
     if (peer.subprotocol === pipelineSubprotocol) return new PipelineSocket(api, budgets, peer);
-    // The path names a database in the same way as a pipeline's path.
-    const { parameters } = api.targets.read(peer.url.replace(/\/?(?=\?|$)/, "/v3/pipeline"));
+    const { parameters } = pipelineTarget(api, peer.url);
     // The URL's other parameters have no effect.
     const database = parameters.ok ? parameters.value.database : null;
     const own = api.targets.read(`http://localhost/${database === null ? "" : `?db=${database}`}`).parameters;

@@ -2,6 +2,7 @@ import type { Service } from "../../service/mod.ts";
 import { BodyMemoryLimit } from "./body.ts";
 import type { HttpConfig } from "./config.ts";
 import { Logins } from "./logins.ts";
+import { Namespaces } from "./namespaces.ts";
 import { PageGuard } from "./page-guard.ts";
 import { RequestRecorder } from "./request-recorder.ts";
 import { Targets } from "./target.ts";
@@ -14,18 +15,21 @@ export interface Api {
   readonly logins: Logins;
   readonly bodyMemory: BodyMemoryLimit;
   readonly targets: Targets;
+  readonly namespaces: Namespaces;
   readonly recorder: RequestRecorder;
 }
 
 export function createApi(service: Service, config: HttpConfig): Api {
   const guard = new PageGuard(service, config);
+  const targets = new Targets(unknownParameterLog(config));
   return {
     service,
     config,
     guard,
     logins: new Logins(config, guard),
     bodyMemory: new BodyMemoryLimit(config.bodiesBytesMax, config.timers, config.readTimeoutMs, config.processMemory),
-    targets: new Targets(unknownParameterLog(config)),
+    targets,
+    namespaces: new Namespaces(targets, service, config),
     recorder: new RequestRecorder(config),
   };
 }

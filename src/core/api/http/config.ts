@@ -24,6 +24,8 @@ export interface HttpConfig {
   readonly servedBy: string;
   /** The value of `Access-Control-Allow-Origin`. The header is omitted if this is null or empty. */
   readonly allowOrigin: string | null;
+  /** The domain whose subdomains name databases, if there is one. */
+  readonly databaseDomain?: string | null;
   /** The node's loopback port and the host names from its flags. Null if other machines can reach the port. */
   readonly loopback: { readonly names: readonly string[]; readonly port: number; readonly hasTls: boolean } | null;
   /** Null if authentication is disabled. */

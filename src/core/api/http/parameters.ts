@@ -99,6 +99,7 @@ export const knownNames = [
   "patch",
   "pragmas",
   "prefix",
+  "preserve_row_ids",
   "pretty",
   "q",
   "qualify_columns",

@@ -93,8 +93,11 @@ function parseTarget(url: string): Target {
  */
 const namedPath = /\/dev\/(?:(.*)\/)?(?:v1\/(?:execute|batch)|v2\/pipeline|v3(?:-protobuf)?\/(?:pipeline|cursor))$/;
 
+/** libSQL's routes besides Hrana under that path. */
+const namedPlainPath = /^\/dev\/([^/]+)(\/(?:dump|health|version)?)$/;
+
 function withNameIn(path: string, parameters: Outcome<Parameters>): Outcome<Parameters> {
-  const found = namedPath.exec(path);
+  const found = namedPath.exec(path) ?? namedPlainPath.exec(path);
   if (found === null || !parameters.ok) return parameters;
   const [, name] = found;
   if (name === undefined) return failed("the URL of a named database ends with a slash: /dev/NAME/");
@@ -118,6 +121,7 @@ function routedPath(path: string): string {
     prefixes.exec(path)?.[0] ??
     hrana.exec(path)?.[1] ??
     hranaVersion.exec(path)?.[1] ??
+    namedPlainPath.exec(path)?.[2] ??
     path.replace(directories, (prefix) => (prefix === "/console" ? `${prefix}/` : `${prefix}//`))
   );
 }

@@ -63,7 +63,8 @@ function handlerOf(api: Api, path: string, methods: RouteTable[string]): ApiHand
   const [first = { permissions: null }] = Object.values(methods);
   const fallback =
     endpoints.get("*") ?? endpointOf<Route>(api, path, { ...first, handler: (c) => c.body(null, 405, allowed) });
-  return (c, next) => serve(api, endpoints.get(c.req.method) ?? fallback, c, next);
+  const isPassed = (c: ApiContext): boolean => fallback.rules.needsOwnPort === true && !isAtOwnPort(c);
+  return (c, next) => (isPassed(c) ? next() : serve(api, endpoints.get(c.req.method) ?? fallback, c, next));
 }
 
 async function serve(api: Api, endpoint: Endpoint<Route>, c: ApiContext, next: Next): Promise<Response> {
@@ -86,7 +87,7 @@ async function serve(api: Api, endpoint: Endpoint<Route>, c: ApiContext, next: N
 
 /** Begins the exchange for a request that Hono serves, and sets its standard headers. */
 function exchangeOf(api: Api, endpoint: Endpoint, c: ApiContext): Exchange {
-  const whole = api.targets.read(c.req.url);
+  const whole = api.namespaces.targetOf(c.req.raw, api.targets.read(c.req.url));
   // Strips the prefix under which another app has mounted this one with `route`.
   const target = baseRoutePath(c) === "/" ? whole : { ...whole, path: whole.path.slice(basePath(c).length) };
   const exchange = new Exchange(api, endpoint, c.req.raw, target, connectionOf(c, api.config), isAtOwnPort(c));

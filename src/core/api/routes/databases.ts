@@ -24,7 +24,7 @@ import {
 
 const pageLengthDefault = 1_000;
 const pageLengthMax = 10_000;
-const bodyBytesMax = 8_192;
+export const bodyBytesMax = 8_192;
 const pathPrefix = "/databases/";
 
 async function list(range: ListRange, c: ApiContext): Promise<readonly ListedDatabase[] | Refusal> {
@@ -94,7 +94,7 @@ export const changeDatabase: ApiHandler = async (c) => {
 export const dropDatabase: ApiHandler = (c) => command(c, { type: "drop" }, 200);
 
 /** `POST /erase`: responds once no member's files hold any data of previously dropped databases. */
-export const eraseDropped: ApiHandler = (c) => submit(c, { type: "erase" }, { erased: true }, 200);
+export const eraseDropped: ApiHandler = (c) => submitCommand(c, { type: "erase" }, { erased: true }, 200);
 
 /** Reads a body, which may be empty, and gives its limits the names of `DatabaseLimits`. The service checks the values. */
 async function wishesOf(c: ApiContext, members: readonly string[]): Promise<Outcome<JsonObject>> {
@@ -114,9 +114,14 @@ async function wishesOf(c: ApiContext, members: readonly string[]): Promise<Outc
 
 /** Submits a command for the database in the path. */
 const command = (c: ApiContext, members: JsonObject, status: 200 | 201): Promise<Response> =>
-  submit(c, { ...members, name: nameOf(c) }, { name: members.newName ?? nameOf(c) }, status);
+  submitCommand(c, { ...members, name: nameOf(c) }, { name: members.newName ?? nameOf(c) }, status);
 
-async function submit(c: ApiContext, members: JsonObject, response: object, status: 200 | 201): Promise<Response> {
+export async function submitCommand(
+  c: ApiContext,
+  members: JsonObject,
+  response: object,
+  status: 200 | 201,
+): Promise<Response> {
   const { service, parameters, caller } = c.var;
   const requestOptions = { ...parameters.requestOptions.execute, options: plainOptions };
   const end = await new OwnSql(service, caller).catalog({ unchecked: members }, requestOptions);

@@ -144,7 +144,10 @@ export class Exchange {
       return failed(textError(400, parameters.error, path.includes("/dev/") ? { "Content-Type": "text/plain" } : {}));
     // The request would run in the default database. Clients may rely on that as long as the cluster has no named databases.
     const stray = strayDatabaseWord(parameters.value, this.#request.headers);
-    if (stray !== null && /^\/(?:db|v\d[^/]*)\//.test(route) && this.#api.service.usesDatabases())
+    const isAffected =
+      stray !== null &&
+      (/^\/(?:(?:db|v\d[^/]*)\/|dump$)/.test(route) || (route === "/" && this.#request.method === "POST"));
+    if (isAffected && this.#api.service.usesDatabases())
       return failed(textError(400, `"${stray}" names no database: use db=NAME, or the path /dev/NAME/ for libSQL`));
     if (this.#endpoint.rules.ignoresKeys) ignoreKey(this.#request, this.#api.config, `with ${this.#endpoint.label}`);
     return parameters;

@@ -24,9 +24,9 @@ export function fastPathTo(table: RouteTable, api: Api): HttpApp["fastPath"] {
     const target = api.targets.read(request.url);
     const endpoint = endpoints.get(request.method)?.get(target.route);
     if (endpoint === undefined || !target.parameters.ok) return null;
-    // Such a request is valid only if the cluster has no named databases, which a serving thread doesn't know.
+    // The meaning of such a request depends on whether the cluster has named databases, so the main thread decides.
     if (strayDatabaseWord(target.parameters.value, request.headers) !== null) return null;
-    const exchange = new Exchange(api, endpoint, request, target, connection, true);
+    const exchange = new Exchange(api, endpoint, request, api.namespaces.targetOf(request, target), connection, true);
 
     const finish = (response: ApiResponse): HttpResponse => {
       const { status, headers, body, hasFailed = false } = exchange.lateRefusal ?? response;

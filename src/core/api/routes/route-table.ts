@@ -13,6 +13,7 @@ import {
 } from "./databases.ts";
 import { cursor, pipeline, protobufCursor, protobufPipeline, refuseCall, refuseSync, single } from "./hrana.ts";
 import { changeLease, grantLease } from "./leases.ts";
+import { dump, namespace, plainStatements, version } from "./libsql.ts";
 import { debugVars, heap, licenses, metrics, openApi, pprof, readyz, status } from "./node.ts";
 import type { HonoRoute, Route, RouteTable } from "./route.ts";
 import { begin, commit, execute, importFile, query, request, rollback, sql, tables } from "./statements.ts";
@@ -23,17 +24,22 @@ const { json, text } = contentTypes;
 const isInDatabase = true;
 const ignoresKeys = true;
 const isAudited = true;
+const needsOwnPort = true;
 
 const readable = (route: Route): RouteTable[string] => ({ GET: route, HEAD: route });
 const getOrPost = (route: Route): RouteTable[string] => ({ GET: route, POST: route });
 const hranaVersion = readable({ type: text, permissions: null, handler: (c) => c.text("Hrana\n") });
 const noSync: HonoRoute = { type: text, permissions: null, handler: refuseSync };
+const ofNamespace: HonoRoute = { type: json, permissions: ["all"], isAudited, needsOwnPort, handler: namespace };
 const noCall: HonoRoute = { permissions: null, handler: refuseCall };
 
 /** Returns all routes. The first path that matches a request wins. A new route also needs an entry in `api/openapi`. */
 export const routeTable = (api: Api): RouteTable => ({
   // Console
-  "/": { "*": { permissions: null, handler: consoleRedirect(302, "Found") } },
+  "/": {
+    "*": { permissions: null, handler: consoleRedirect(302, "Found") },
+    POST: { counter: "requests", permissions: null, handler: plainStatements },
+  },
   "/console": { "*": { permissions: null, handler: consoleRedirect(301, "Moved Permanently") } },
   "/console/session": {
     ...readable({ type: json, permissions: null, handler: session }),
@@ -74,6 +80,12 @@ export const routeTable = (api: Api): RouteTable => ({
   "/v2": hranaVersion,
   "/v3": hranaVersion,
   "/v3-protobuf": hranaVersion,
+  "/health": readable({ type: text, permissions: null, needsOwnPort, handler: (c) => c.text("") }),
+  "/version": readable({ type: text, permissions: null, needsOwnPort, handler: version }),
+  "/dump": {
+    GET: { counter: "backups", permissions: ["backup"], isInDatabase, isAudited, needsOwnPort, handler: dump },
+  },
+  "/v1/namespaces/*": { POST: ofNamespace, DELETE: ofNamespace },
   "/info": { "*": noSync },
   "/export/*": { "*": noSync },
   "/sync/*": { "*": noSync },

@@ -19,6 +19,8 @@ export interface RouteRules {
   readonly ignoresKeys?: boolean;
   /** True if its requests are always logged, with the caller and the outcome. */
   readonly isAudited?: boolean;
+  /** True if it is left out when another app mounts this one, because that app may have its own route at this path. */
+  readonly needsOwnPort?: boolean;
 }
 
 /** A route that does not need Hono's context, so that the fast path can serve it. */

@@ -70,7 +70,7 @@ export const request: FastPathRoute = {
 
 /** The statement that begins a transaction of each mode. See `readTransactionVerb` for the names. */
 const beginnings: ReadonlyMap<string, string> = new Map([
-  ["deferred", "BEGIN DEFERRED"],
+  ["deferred", "BEGIN DEFERRED TRANSACTION unlocked"],
   ["immediate", "BEGIN IMMEDIATE TRANSACTION locked"],
   ["concurrent", "BEGIN CONCURRENT"],
   ["parallel", "BEGIN CONCURRENT TRANSACTION parallel"],

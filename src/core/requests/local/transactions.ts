@@ -218,11 +218,16 @@ export class Transactions {
   }
 
   /** Runs a request that continues a session, or may start one. */
-  run(work: StatementWork, summary: RequestSummary, caller: Caller): LocalReply | Promise<LocalReply> {
+  run(work: StatementWork, given: RequestSummary, caller: Caller): LocalReply | Promise<LocalReply> {
+    const summary = this.#isImmediate(work, given) ? { ...given, ...given.asImmediate } : given;
     const { baton } = summary;
     return andThen(this.#operations.userOf(caller), (user) =>
       baton === null ? this.#begin(summary, work, caller, user) : this.#continue(baton, summary, work, caller, user),
     );
+  }
+
+  #isImmediate(work: StatementWork, { asImmediate }: RequestSummary): boolean {
+    return this.#limits.isImmediate === true && asImmediate !== null && work.endpoint !== "query";
   }
 
   /** Runs a statement of the embedding application, whose baton stays valid. Returns null if it must be sent as a request. */
@@ -384,7 +389,14 @@ export class Transactions {
     return transaction.run(
       work,
       summary,
-      { baton, nextBaton: `1.${next}`, restingBaton, commitsOnce, isParallel },
+      {
+        baton,
+        nextBaton: `1.${next}`,
+        restingBaton,
+        commitsOnce,
+        isParallel,
+        isImmediate: this.#isImmediate(work, summary),
+      },
       caller,
     );
   }

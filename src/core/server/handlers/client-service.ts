@@ -283,8 +283,10 @@ export class ClientService implements Service {
     return this.#open?.host.isCapturing ?? false;
   }
 
-  usesDatabases(): boolean {
-    return this.#open?.host.store.settings.current.databases ?? false;
+  usesDatabases(ifUnknown = false): boolean {
+    const host = this.#open?.host;
+    if (host?.store.settings.mayHaveDatabases === true) return true;
+    return ifUnknown && (host === undefined || host.cluster.own === null || host.cluster.leader === null);
   }
 
   async leader(call: ProbeCall): Promise<LeaderReply> {

@@ -14,6 +14,7 @@ export type ApiSettings = Pick<
   HttpConfig,
   | "versionHeader"
   | "allowOrigin"
+  | "databaseDomain"
   | "nodeId"
   | "servedBy"
   | "loopback"
@@ -28,6 +29,8 @@ export type ListenSettings = Omit<HttpServerOptions, "https" | "webSockets"> & {
 
 /** Indexes of the shared counters that the main thread increments when reads need a new view, and when the users have changed. */
 export const [readsCell, usersCell] = [0, 1];
+/** Index of the shared flag that is 1 while the cluster is known to have no named databases. */
+export const noDatabasesCell = 2;
 
 export interface ServingData {
   readonly api: ApiSettings;

@@ -20,7 +20,11 @@ const originOf = ({ authorization, remoteAddress }: RequestOrigin): RequestOrigi
  * Returns a serving thread's `Service`. It runs short reads itself and proxies every other method to the main thread, so those methods must
  * take a call and a caller.
  */
-export function remoteService(link: LinkToMain, reads: ThreadReads, memberUrls: Service["memberUrls"]): Service {
+export function remoteService(
+  link: LinkToMain,
+  reads: ThreadReads,
+  local: Pick<Service, "memberUrls" | "usesDatabases">,
+): Service {
   const slots = new Map<RequestOptions, number>();
 
   function submitOnMain({ endpoint, format, body, requestOptions }: ServiceCall, caller: Caller): Promise<Reply> {
@@ -37,8 +41,8 @@ export function remoteService(link: LinkToMain, reads: ThreadReads, memberUrls: 
     );
   }
 
-  const own: Pick<Service, "submit" | "memberUrls"> = {
-    memberUrls,
+  const own: Pick<Service, "submit"> & typeof local = {
+    ...local,
     submit(call, caller) {
       if (call.format === null || call.endpoint === "execute" || !isPlainRead(call, summaryOfWork(call)))
         return submitOnMain(call, caller);

@@ -12,7 +12,14 @@ import {
 import type { BaseShape, EntryFrames } from "../../storage/pages/mod.ts";
 import { createCells } from "../../storage/work/mod.ts";
 import { createCommitRing, writeCommit } from "./commit-ring.ts";
-import { type ApiSettings, type ListenSettings, readsCell, type ServingData, usersCell } from "./messages.ts";
+import {
+  type ApiSettings,
+  type ListenSettings,
+  noDatabasesCell,
+  readsCell,
+  type ServingData,
+  usersCell,
+} from "./messages.ts";
 import { type ServedNode, ServingThread } from "./serving-thread.ts";
 
 interface ServingThreadsParts extends ServedNode, Pick<ServingData, "polls" | "wasm"> {
@@ -70,7 +77,7 @@ export class ServingThreads implements HttpServer, OtherReaders {
 
   private constructor(parts: ServingThreadsParts) {
     const { api, config, count, polls, wasm } = parts;
-    const versions = createCells(2);
+    const versions = createCells(3);
     const notices = new Set<string>();
     const notice = (text: string): void => {
       if (!notices.has(text)) config.notice(text);
@@ -166,6 +173,10 @@ export class ServingThreads implements HttpServer, OtherReaders {
     Atomics.add(this.#data.versions, readsCell, 1);
   }
 
+  settingsChanged(): void {
+    Atomics.store(this.#data.versions, noDatabasesCell, Number(!this.#parts.service.usesDatabases(true)));
+  }
+
   async leaveBefore(index: LogIndex): Promise<void> {
     await Promise.all([...this.#threads.values()].map((thread) => thread.leaveBefore(index)));
   }
@@ -215,6 +226,7 @@ export class ServingThreads implements HttpServer, OtherReaders {
   #open(thread: ServingThread, place: number): Promise<void> {
     const opening = this.#listening.then(async () => {
       this.sendMemberUrls();
+      this.settingsChanged();
       await thread.link.call("listen", { ...this.#listen, sharing: { ...this.#sharing, place } });
       this.#opened.add(thread);
     });

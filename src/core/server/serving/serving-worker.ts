@@ -5,7 +5,7 @@ import { createMetrics, Registry, takeChanges } from "../../metrics/mod.ts";
 import type { HttpServer, RuntimePorts, WorkerScope } from "../../ports/mod.ts";
 import { BusyPoll } from "./busy-poll.ts";
 import { Link, packError } from "./link.ts";
-import type { LinkToMain, MainSide, ServingData, ServingSide } from "./messages.ts";
+import { type LinkToMain, type MainSide, noDatabasesCell, type ServingData, type ServingSide } from "./messages.ts";
 import { relayingApp } from "./relay.ts";
 import { RemoteUsers, remoteService } from "./remote-service.ts";
 import { ThreadReads } from "./thread-reads.ts";
@@ -45,7 +45,10 @@ export function runServing(scope: WorkerScope, ports: ServingPorts): void {
   });
   const reads = new ThreadReads(ports, data, link, metrics.db);
   const users = new RemoteUsers(link, clock, data);
-  const service = remoteService(link, reads, () => memberUrls);
+  const service = remoteService(link, reads, {
+    memberUrls: () => memberUrls,
+    usesDatabases: () => Atomics.load(data.versions, noDatabasesCell) === 0,
+  });
   const { fastPath, webSockets } = createStatementApp(service, {
     ...data.api,
     authorizer: data.hasUsers ? users.authorize : null,

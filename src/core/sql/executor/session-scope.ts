@@ -23,6 +23,8 @@ export interface SessionOptions {
   readonly commitsOnce?: boolean;
   /** True if `BEGIN IMMEDIATE` means `BEGIN PARALLEL` in this request (`-tx-parallel`). */
   readonly isParallel?: boolean;
+  /** True if a deferred BEGIN means `BEGIN IMMEDIATE` in this request (`-tx-immediate`). */
+  readonly isImmediate?: boolean;
 }
 
 /** Options that last as long as a session. */
@@ -212,7 +214,9 @@ export class SessionScope extends Scope {
   }
 
   #modeOf(mode: TransactionMode): TransactionMode {
-    return mode === "immediate" && this.#requestOptions.isParallel === true ? "parallel" : mode;
+    const { isImmediate, isParallel } = this.#requestOptions;
+    if (mode !== "immediate" && !(mode === "deferred" && isImmediate === true)) return mode;
+    return isParallel === true ? "parallel" : "immediate";
   }
 
   #begin(mode: TransactionMode): StatementError | null {

@@ -24,6 +24,8 @@ export interface RequestSummary {
   readonly needsLock: boolean;
   /** True if it begins a transaction to which `-tx-parallel` applies. */
   readonly mayBeParallel: boolean;
+  /** What changes with `-tx-immediate`. Null unless it leaves a transaction open that a plain BEGIN has begun. */
+  readonly asImmediate: Pick<RequestSummary, "writes" | "leavesOpen" | "needsLock" | "mayBeParallel"> | null;
   /** True if it begins a deferred transaction that holds the write lock until it has only read for long. */
   readonly isYielding: boolean;
   /** True if the body is too large to scan completely. The unscanned rest may commit anything. */
@@ -52,6 +54,7 @@ const unread: RequestSummary = {
   commits: "never",
   needsLock: false,
   mayBeParallel: false,
+  asImmediate: null,
   isYielding: false,
   isPartial: false,
   pragmas: [],
@@ -83,6 +86,7 @@ export class SummaryBuilder {
   #writes = false;
   #isLocked = false;
   #isYielding = false;
+  #isPlain = false;
   #isTemporary = false;
   #commits: RequestSummary["commits"] = "never";
   #mode: TransactionMode | null = null;
@@ -130,6 +134,7 @@ export class SummaryBuilder {
         this.#mode ??= words.mode;
         this.#begun = this.#mode;
         this.#isLocked ||= words.isLocked === true;
+        this.#isPlain = words.isPlain === true;
         this.#isYielding = words.isYielding === true;
         break;
       case "savepoint":
@@ -168,6 +173,7 @@ export class SummaryBuilder {
   #end(): void {
     this.#mode = null;
     this.#outermost = null;
+    this.#isPlain = false;
   }
 
   /** Returns the summary of a request without a stream, which can't leave anything open. */
@@ -181,14 +187,18 @@ export class SummaryBuilder {
   take(isPartial: boolean): RequestSummary {
     const isTemporary = this.#isTemporary;
     const writes = this.#writes || this.#begun === "immediate" || this.#begun === "exclusive";
+    const [mayLock, mayRepeat] = [!isTemporary && !this.hasTimeout, this.#commits === "never" && !isPartial];
     return {
       writes,
       baton: this.baton,
       leavesOpen: this.#mode,
       isTemporary,
       commits: isTemporary ? "explicitly" : this.#commits,
-      needsLock: writes && !isTemporary && !this.hasTimeout && !isOptimistic(this.#begun),
-      mayBeParallel: this.#mode === "immediate" && !this.#isLocked && this.#commits === "never" && !isPartial,
+      needsLock: writes && mayLock && !isOptimistic(this.#begun),
+      mayBeParallel: this.#mode === "immediate" && !this.#isLocked && mayRepeat,
+      asImmediate: this.#isPlain
+        ? { writes: true, leavesOpen: "immediate", needsLock: mayLock, mayBeParallel: mayRepeat }
+        : null,
       isYielding: this.#isYielding,
       isPartial,
       pragmas: this.#pragmas,

@@ -12,8 +12,14 @@ export const isOptimistic = (mode: TransactionMode | null): boolean => mode === 
 /** A statement that begins or ends a transaction, with the position behind it. */
 export type TransactionVerb = {
   readonly end: number;
-} /** `isLocked` is set by the name `locked`, which exempts a transaction from `-tx-parallel`. */ & (
-  | { readonly type: "begin"; readonly mode: TransactionMode; readonly isLocked?: true; readonly isYielding?: true }
+} /** `isLocked` is set by the name `locked`, which exempts a transaction from `-tx-parallel`. `-tx-immediate` applies if it `isPlain`. */ & (
+  | {
+      readonly type: "begin";
+      readonly mode: TransactionMode;
+      readonly isLocked?: true;
+      readonly isYielding?: true;
+      readonly isPlain?: true;
+    }
   | { readonly type: "commit" | "rollback" }
 );
 
@@ -34,6 +40,8 @@ export function readTransactionVerb(sql: Uint8Array, from = 0): TransactionVerb 
   if (mode === "concurrent" && name === "parallel") return { type: verb, mode: name, end };
   if (mode === "immediate" && name === "locked") return { type: verb, mode, end, isLocked: true };
   if (mode === "exclusive" && name === "yielding") return { type: verb, mode: "deferred", end, isYielding: true };
+  // Any name, such as our clients' `unlocked`, exempts a transaction from `-tx-immediate`.
+  if ((mode ?? "deferred") === "deferred" && name === null) return { type: verb, mode: "deferred", end, isPlain: true };
   // libSQL's clients begin with BEGIN TRANSACTION READONLY, which is a mere name for SQLite.
   return { type: verb, mode: name === "readonly" ? name : (mode ?? "deferred"), end };
 }

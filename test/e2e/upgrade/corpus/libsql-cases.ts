@@ -108,6 +108,12 @@ export const libsqlCases: readonly HttpCase[] = [
   get("/dev/acme/v3"),
   ...["/info", "/export/1", "/sync/1/2/3"].map((path) => get(path)),
   ...["/wal_log.ReplicationLog/Hello", "/proxy.Proxy/Execute"].map((path) => post(path)),
+  post("/"),
+  post("/", { statements: ["SELECT 7"] }),
+  ...["/health", "/version"].flatMap((path) => [get(path), call("HEAD", path)]),
+  get("/dump?db=acme&preserve_row_ids=false"),
+  post("/v1/namespaces/globex/create", {}),
+  call("DELETE", "/v1/namespaces/globex"),
 ];
 
 /** One WebSocket. Each message is sent after the answer to the one before. */

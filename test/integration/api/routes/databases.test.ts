@@ -30,7 +30,7 @@ test("a misspelled db parameter is ignored until a named database exists, and re
   expect(await answers()).toEqual([
     '400 "database" names no database: use db=NAME, or the path /dev/NAME/ for libSQL',
     expect.stringMatching(/^400 "DB" .*db=NAME/),
-    expect.stringMatching(/^"x-namespace" .*db=NAME/),
+    expect.stringContaining('"values":[[1]]'),
   ]);
   for (const word of ["queue?db", "db-name", "database_name", "db%20"])
     expect(await ask("POST", `/db/execute?${word}=x`, ["SELECT 1"])).toMatch(/^400 .*db=NAME/);

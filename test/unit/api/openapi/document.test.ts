@@ -17,7 +17,7 @@ test("the OpenAPI document lists exactly the paths, methods and permissions of t
   const table = routeTable({} as Api);
   const described = operations.map(({ method, path, security }) => {
     const own = path.replace(/\{\w+\}$/, "*");
-    return { key: `${table[own]?.["*"] === undefined ? method : "*"} ${own}`, needed: security[0]?.password };
+    return { key: `${method in (table[own] ?? {}) ? method : "*"} ${own}`, needed: security[0]?.password };
   });
   const routes = new Map<string, unknown>(
     Object.entries(table).flatMap(([path, methods]) =>

@@ -13,13 +13,17 @@ const requests = Object.entries(routeTable({} as Api)).flatMap(([path, methods])
   Object.entries(methods).map(([method, { permissions }]) => ({
     method: method === "*" ? "GET" : method,
     path: path.replace("*", "1"),
-    isInDatabase: /^\/(?:db\/|v\d.*\/)/.test(path),
+    isInDatabase: /^\/(?:db\/|dump|v\d[^/]*\/(?!namespaces))/.test(path) || (path === "/" && method === "POST"),
     isOpen: permissions === null,
   })),
 );
 
 const transaction = `${"a".repeat(32)}.7`;
-const bodies: Record<string, string> = { "/db/import": "a\n1\n", "/db/leases": '{"ttl":"1s"}' };
+const bodies: Record<string, string> = {
+  "/": '{"statements":[]}',
+  "/db/import": "a\n1\n",
+  "/db/leases": '{"ttl":"1s"}',
+};
 
 async function statusOf(node: FakeNode, method: string, path: string, more = ""): Promise<number> {
   const ending = /commit|rollback/.test(path) ? `&tx=${transaction}&seq=1` : "";

@@ -98,7 +98,8 @@ describe.each(rows)("$path", ({ path, methods, permissions, earlyType, counter, 
     "a route serves %s if it supports that method, and otherwise returns 405 with an Allow header",
     async (method) => {
       const node = new FakeNode(leading);
-      const response = await send(node, method, path, []);
+      // With a body, this is libSQL's route for statements.
+      const response = await (path === "/" ? node.send(method, path) : send(node, method, path, []));
       expect(response.headers.get("allow")?.split(", ").sort()).toEqual(
         methods.includes(method) ? undefined : [...methods, "OPTIONS"].sort(),
       );
