@@ -1,7 +1,19 @@
 /** Starts a benchmark or a stress test by its name: `npm run bench -- NAME OPTIONS`, `npm run stress -- NAME OPTIONS`. */
 
 const programs: Readonly<Record<string, readonly string[]>> = {
-  bench: ["catch-up", "import", "keys", "library", "locks", "maintenance", "memory", "scan", "tokens", "transactions"],
+  bench: [
+    "catch-up",
+    "import",
+    "keys",
+    "library",
+    "locks",
+    "maintenance",
+    "memory",
+    "scan",
+    "tokens",
+    "transactions",
+    "vectors",
+  ],
   stress: ["crowd", "fuzz", "greedy-clients", "nemesis", "raft-sim", "small-machine", "soak"],
 };
 
