@@ -93,8 +93,11 @@ async function warm(memoryMax: number, name?: string) {
   onTestFinished(() => node.close());
   const db = name === undefined ? node : await node.databases.create(name);
   await db.exec(`CREATE TABLE t(v); ${fill(name === undefined ? 48_000 : 30_000)}`);
-  await db.query(scanSql);
-  return { db, reads: countReads() };
+  // `db.query` would be a direct read, which doesn't use the reader.
+  const search = new URLSearchParams({ q: scanSql, ...(name !== undefined && { db: name }) });
+  const scan = async () => expect(await (await node.fetch(`/db/query?${search}`)).text()).toContain("[[0]]");
+  await scan();
+  return { db, scan, reads: countReads() };
 }
 
 test.each([
@@ -103,21 +106,21 @@ test.each([
 ])(
   "whether a scanned table stays in the page cache depends on memory (%i MiB, named database: %s, cached: %s)",
   async (size, name, isCached) => {
-    const { db, reads } = await warm(size * mib, name);
-    await db.query(scanSql);
+    const { scan, reads } = await warm(size * mib, name);
+    await scan();
     expect(reads() < 1000).toBe(isCached);
   },
 );
 
 test("a reader's large page cache shrinks for open transactions, and doesn't reduce the memory limit of statements", async () => {
-  const { db, reads } = await warm(2048 * mib);
+  const { db, scan, reads } = await warm(2048 * mib);
   const build = (size: number) => db.query(`SELECT length(randomblob(${size * mib})) AS n`);
   await db.transaction(async (first) => {
     await first.query(scanSql);
     await db.transaction((second) => second.query(scanSql), "readonly");
   }, "readonly");
   reads();
-  await db.query(scanSql);
+  await scan();
   expect(reads()).toBeGreaterThan(10_000);
   expect(await db.query("SELECT length(v) FROM t GROUP BY v LIMIT 1")).toHaveLength(1);
   expect(await build(60)).toEqual([{ n: 60 * mib }]);
