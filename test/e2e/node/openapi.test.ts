@@ -205,6 +205,9 @@ async function runOthers(api: DescribedClient): Promise<void> {
     status: 500,
   });
   await api.call("hranaPipelineV3", "db=missing", { status: 404 });
+  await api.call("libsqlDump", "preserve_row_ids=false");
+  await api.call("createNamespace", "", { path: "globex/create", body: {} });
+  await api.call("dropNamespace", "", { path: "globex" });
   await api.call("getStatus", "key=os.pid");
   await api.call("getReadiness", "sync&retries=1");
   await api.call("getProfile", "seconds=0.01", { path: "profile" });
