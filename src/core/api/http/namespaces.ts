@@ -8,7 +8,8 @@ type Config = Pick<HttpConfig, "databaseDomain" | "notice">;
 
 /** What libSQL's server calls the default database. */
 const defaultName = "default";
-const routesInDatabase = /^\/(?:(?:db|v\d[^/]*)\/|dump$|$)/;
+/** The routes for which a request can name a database. */
+export const routesInDatabase = /^\/(?:(?:db|v\d[^/]*)\/|dump$|$)/;
 const subdomain = /^[\w-]+\.(?:localhost|[\w.-]+\.[a-z]+)(?::\d+)?$/i;
 
 /** libSQL's ways to name a database: the header `x-namespace`, or else the host name. Both mean `db=NAME`, unless the URL names one. */

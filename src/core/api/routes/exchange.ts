@@ -18,6 +18,7 @@ import {
   RequestCaller,
   type RouteContext,
   revocableRequest,
+  routesInDatabase,
   standardHeadersOf,
   strayDatabaseWord,
   type Target,
@@ -145,8 +146,7 @@ export class Exchange {
     // The request would run in the default database. Clients may rely on that as long as the cluster has no named databases.
     const stray = strayDatabaseWord(parameters.value, this.#request.headers);
     const isAffected =
-      stray !== null &&
-      (/^\/(?:(?:db|v\d[^/]*)\/|dump$)/.test(route) || (route === "/" && this.#request.method === "POST"));
+      stray !== null && routesInDatabase.test(route) && (route !== "/" || this.#request.method === "POST");
     if (isAffected && this.#api.service.usesDatabases())
       return failed(textError(400, `"${stray}" names no database: use db=NAME, or the path /dev/NAME/ for libSQL`));
     if (this.#endpoint.rules.ignoresKeys) ignoreKey(this.#request, this.#api.config, `with ${this.#endpoint.label}`);
