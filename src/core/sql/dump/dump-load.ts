@@ -9,29 +9,32 @@ import {
   virtualTablesOf,
 } from "../sqlite/mod.ts";
 import { dropShadowTables } from "../vectors/mod.ts";
-import { quotedName, quotedText, statementEnd, WordReader } from "../words/mod.ts";
+import {
+  foldCase,
+  isOn,
+  nameOf,
+  quotedName,
+  quotedText,
+  readStatement,
+  replaceTokens,
+  statementEnd,
+  tokensOf,
+  unquoted,
+  WordReader,
+  wordOf,
+} from "../words/mod.ts";
 import { hasForeignLeaseTable } from "./kept-leases.ts";
 import { replacesAllTables } from "./replaced-tables.ts";
 
 const decoder = new TextDecoder();
-const text = "'((?:[^']|'')*)'";
-const columns = String.raw`(?:\(\s*type\s*,\s*name\s*,\s*tbl_name\s*,\s*rootpage\s*,\s*sql\s*\)\s*)?`;
 
-/**
- * Matches a dump's INSERT of a virtual table into the schema. Its shadow tables follow as ordinary ones. Names that
- * start with `sqlite_` are excluded, because SQLite never creates such a table, and could never drop it.
- */
-const virtualTable = new RegExp(
-  String.raw`^INSERT INTO sqlite_(?:schema|master)\s*${columns}VALUES\s*\(\s*'table'\s*,\s*(?!'sqlite_)${text}\s*,\s*'\1'\s*,\s*0\s*,\s*'(CREATE VIRTUAL TABLE (?:[^']|'')*)'\s*\)$`,
-  "i",
-);
-const sequenceTable = /^CREATE TABLE (?:IF NOT EXISTS )?sqlite_sequence\s*\(\s*name\s*,\s*seq\s*\)$/i;
-const statisticsTable = /^CREATE TABLE (?:IF NOT EXISTS )?sqlite_stat\d\s*\([\w\s,]*\)$/i;
-const createdTable = /^CREATE TABLE (\w+)\(/;
-/** Statistics that this build of SQLite doesn't use. */
-const unusedStatistics = /^INSERT INTO "?sqlite_stat[34]"?\s/i;
-/** Strings and quoted names, or an infinite number as `sqlite3` 3.52 and 3.53 write it. */
-const infinity = /'[^']*'|"[^"]*"|\bInf\b/g;
+// These patterns are for the words of a statement, with `x` for each string.
+/** A dump's INSERT of a virtual table into the schema. libSQL writes the line ends of its definition with `replace`. */
+const schemaRow =
+  /^insert into sqlite_(?:schema|master) (?:\( type , name , tbl_name , rootpage , sql \) )?values \( x , x , x , 0 , (?:replace \( ){0,2}x (?:, x , char \( 1[03] \) \) ){0,2}\)$/;
+const sequenceTable = /^create table (?:if not exists )?sqlite_sequence \( name , seq \)$/;
+const statisticsTable = /^create table (?:if not exists )?sqlite_stat\d \([\w ,]*\)$/;
+const createdTable = /^create table (\w+) \(/;
 
 /** Creates SQLite's table of AUTOINCREMENT values. */
 const makeSequenceTable =
@@ -43,14 +46,9 @@ const keepLastSequences =
 /** Errors of virtual tables that only this build can't use. */
 const notAvailable = /no such (?:module|tokenizer)/;
 
-/** The first statement of a Cloudflare D1 export. D1 runs the file as one transaction, although the file has no BEGIN. */
-const deferring = /^PRAGMA defer_foreign_keys\s*=\s*(?:TRUE|ON|1)$/i;
-/** Statements that only add, so foreign keys have nothing to cascade. */
-const adding = /^(?:$|CREATE\s|INSERT INTO\s|ANALYZE\b|DELETE FROM "?sqlite_sequence\b)/i;
-const statementHeadBytes = 64;
 const violations = "SELECT count(*) FROM pragma_foreign_key_check";
 
-const abandoned = /\bROLLBACK; -- due to errors\s*$/;
+const abandoned = "ROLLBACK; -- due to errors";
 const abandonedBytesMax = 64;
 const abandonedMessage =
   'nothing was loaded: the dump ends with "ROLLBACK; -- due to errors", because sqlite3 could not read its whole ' +
@@ -147,20 +145,29 @@ export class DumpLoad {
 
   #run(statement: string, refusal: SqlError): Outcome<unknown, SqlError> {
     const connection = this.#connection;
-    const name = virtualTable.exec(statement)?.[1];
-    if (name !== undefined) {
-      this.#added.add(name.replaceAll("''", "'"));
+    const tokens = tokensOf(statement);
+    const code = tokens.map(wordOf).join(" ");
+    const name = schemaRow.test(code) ? addedTable(tokens.filter(({ type }) => type === "string").map(unquoted)) : null;
+    if (name !== null) {
+      this.#added.add(name);
       return connection.runOnSchema(statement);
     }
-    if (sequenceTable.test(statement)) return connection.run(makeSequenceTable);
+    if (sequenceTable.test(code)) return connection.run(makeSequenceTable);
     // The `.schema` of a backup lists quolite's own tables, which it creates when it needs them.
-    if (ownTableContents.has(createdTable.exec(statement)?.[1] ?? "")) return done(null);
+    if (ownTableContents.has(createdTable.exec(code)?.[1] ?? "")) return done(null);
     if (refusal.message === "table quolite_leases already exists") return this.#emptyLeases(refusal);
-    if (statisticsTable.test(statement)) return connection.run("ANALYZE sqlite_schema");
-    if (unusedStatistics.test(statement) && refusal.message.startsWith("no such table")) return done(null);
+    if (statisticsTable.test(code)) return connection.run("ANALYZE sqlite_schema");
+    // This build of SQLite doesn't use these statistics.
+    const isUnused = code.startsWith("insert into ") && /^sqlite_stat[34]$/.test(nameOf(tokens[2]));
+    if (isUnused && refusal.message.startsWith("no such table")) return done(null);
     if (refusal.message.endsWith(" already exists") && this.#isInnerDefinition(statement)) return done(null);
-    if (refusal.message !== "no such column: Inf") return failed(refusal);
-    const finite = statement.replace(infinity, (token) => (token === "Inf" ? "9e999" : token));
+    // `sqlite3` 3.52 and 3.53 write an infinite number as `Inf`, and libSQL as `inf`. Before VALUES, that is a name.
+    const values = tokens.find((token) => wordOf(token) === "values");
+    const infinity = values !== undefined && refusal.message === "no such column: inf" ? "inf" : "Inf";
+    if (refusal.message !== `no such column: ${infinity}`) return failed(refusal);
+    const finite = replaceTokens(statement, ({ text, start }) =>
+      text === infinity && start > (values?.start ?? 0) ? "9e999" : text,
+    );
     return untrustedColumn(connection, finite);
   }
 
@@ -184,16 +191,32 @@ export class DumpLoad {
   }
 }
 
-/** Returns whether the text defers foreign keys, and then only creates and fills tables. */
+/**
+ * Returns the name of the virtual table that the strings of a `schemaRow` describe, or null. Its shadow tables follow as ordinary ones.
+ * SQLite never creates a table whose name starts with `sqlite_`, and could never drop it.
+ */
+function addedTable([type = "", name = "", table = "", sql = "", ...marks]: readonly string[]): string | null {
+  // A mark for line ends has a backslash, so replacing it can't change the first words.
+  const isVirtual = foldCase(sql).startsWith("create virtual table ") && marks.every((mark) => /^\(?\\/.test(mark));
+  const isNamed = foldCase(name) === foldCase(table) && !foldCase(name).startsWith("sqlite_");
+  return foldCase(type) === "table" && isVirtual && isNamed ? name : null;
+}
+
+/**
+ * Returns whether the text defers foreign keys, and then only creates and fills tables, so that they have nothing to cascade.
+ * Such is an export of Cloudflare D1, which runs the file as one transaction although it has no BEGIN.
+ */
 function isDeferringExport(sql: Uint8Array): boolean {
-  for (let from = 0; from < sql.length; ) {
-    const start = new WordReader(sql, from).at;
-    const end = statementEnd(sql, start);
-    const head = textOf(sql.subarray(start, Math.min(end, start + statementHeadBytes)));
-    if (!(from === 0 ? deferring : adding).test(head)) return false;
-    from = end;
+  const first = readStatement(sql);
+  if (first.type !== "pragma" || first.name !== "defer_foreign_keys" || !isOn(first.argument ?? "")) return false;
+  for (let from = statementEnd(sql, 0); from < sql.length; from = statementEnd(sql, from)) {
+    const words = new WordReader(sql, from);
+    const verb = words.takeOneOf(["create", "analyze", "insert", "delete"]);
+    if (verb === "insert" && !words.take("into")) return false;
+    if (verb === "delete" && !(words.take("from") && words.name() === "sqlite_sequence")) return false;
+    if (verb === null && !words.isAtEnd) return false;
   }
-  return sql.length > 0;
+  return true;
 }
 
 /** Returns a statement's text without its semicolon. */
@@ -201,5 +224,5 @@ const textOf = (statement: Uint8Array): string => decoder.decode(statement).repl
 
 /** Returns an error for a dump that `sqlite3` has marked as incomplete. Loading it changes nothing. */
 export function abandonedDump(sql: Uint8Array): string | null {
-  return abandoned.test(decoder.decode(sql.subarray(-abandonedBytesMax))) ? abandonedMessage : null;
+  return decoder.decode(sql.subarray(-abandonedBytesMax)).trimEnd().endsWith(abandoned) ? abandonedMessage : null;
 }

@@ -1,6 +1,6 @@
 /** A database keeps its leases when a load replaces its data, so that an old backup neither revives a lease nor takes one from its holder. */
 import { type SqlConnection, untrustedColumn } from "../sqlite/mod.ts";
-import { wholeSchema } from "../words/mod.ts";
+import { hasAutoincrement, wholeSchema } from "../words/mod.ts";
 
 /** Without the first NOT NULL, `drizzle-kit push` would rebuild the table to match its own definition. */
 export const createLeasesSql =
@@ -13,9 +13,9 @@ const rowsSql = "SELECT format('%d,%!.255Q,%!.255Q,%d', id, name, holder, ttl_ms
 const insertSql = "INSERT OR IGNORE INTO quolite_leases(id, name, holder, ttl_ms)";
 const upsertSql =
   "ON CONFLICT(id) DO UPDATE SET (name, holder, ttl_ms) = (excluded.name, excluded.holder, excluded.ttl_ms)";
-/** Has no row if the name is free. Otherwise tells quolite's table from a user's own table or view. */
-const isOursSql = `SELECT CASE WHEN sql LIKE 'CREATE TABLE%AUTOINCREMENT%' THEN 'id,name,holder,ttl_ms' =
-  (SELECT group_concat(name) FROM pragma_table_info('quolite_leases') WHERE cid < 4) ELSE 0 END
+/** Has no row if the name is free. Otherwise has the definition if it is a table with quolite's columns, or else "". */
+const definitionSql = `SELECT CASE WHEN type = 'table' THEN iif('id,name,holder,ttl_ms' =
+  (SELECT group_concat(name) FROM pragma_table_info('quolite_leases') WHERE cid < 4), sql, '') ELSE '' END
   FROM ${wholeSchema} WHERE name = 'quolite_leases' COLLATE NOCASE`;
 const rowsPerStatement = 200;
 
@@ -30,8 +30,8 @@ export const noLeases: Leases = { rows: new Set(), lastId: 0 };
 
 /** Tells whether a user has given the name of the table of leases to something else, which loads leave alone. */
 export function hasForeignLeaseTable(connection: SqlConnection): boolean {
-  const found = untrustedColumn(connection, isOursSql);
-  return !found.ok || found.value[0] === "0";
+  const found = untrustedColumn(connection, definitionSql);
+  return !found.ok || found.value.slice(0, 1).some((sql) => !hasAutoincrement(sql));
 }
 
 /** Returns a database's leases. A missing, foreign or unreadable table has none. */

@@ -1,8 +1,8 @@
 import { done, type Outcome, present } from "../../base/mod.ts";
 import { ByteOutput, type ReadStep } from "../results/mod.ts";
 import {
+  contentOf,
   isBuiltIn,
-  isContentless,
   isDerived,
   moduleOf,
   ownerFinder,
@@ -12,7 +12,7 @@ import {
   textRows,
 } from "../sqlite/mod.ts";
 import { withoutColumnOption } from "../vectors/mod.ts";
-import { quotedName, quotedText } from "../words/mod.ts";
+import { foldCase, hasAutoincrement, quotedName, quotedText, terminated } from "../words/mod.ts";
 import { writeLiteral } from "./sql-literal.ts";
 
 /** Generator that pauses when there are enough bytes. */
@@ -44,6 +44,7 @@ const ownTables = new Map([
   ["sqlite_sequence", 'DELETE FROM "sqlite_sequence";'],
   ["sqlite_stat1", 'ANALYZE "sqlite_master";'],
 ]);
+const rowIdNames = ["rowid", "_rowid_", "oid"];
 const allTables =
   "SELECT name, sql, rootpage = 0 FROM sqlite_schema WHERE type = 'table' AND sql NOT NULL ORDER BY name";
 const otherObjects =
@@ -59,13 +60,15 @@ export class SqlDump {
   virtualTable: string | null = null;
   readonly #connection: SqlConnection;
   readonly #tables: ReadonlySet<string>;
+  readonly #keepsRowIds: boolean;
   readonly #output = new ByteOutput();
   readonly #writing: Writing;
   #bytesMax = 0;
   #closed = false;
 
-  /** `tables` limits the dump to tables with these exact names; empty means all. */
-  constructor(connection: SqlConnection, tables: readonly string[]) {
+  /** `tables` limits the dump to tables with these exact names; empty means all. `keepsRowIds` also writes the row IDs that no column holds. */
+  constructor(connection: SqlConnection, tables: readonly string[], keepsRowIds = false) {
+    this.#keepsRowIds = keepsRowIds;
     this.#connection = connection;
     this.#tables = new Set(tables);
     this.#writing = this.#write();
@@ -100,14 +103,17 @@ export class SqlDump {
     this.#line("PRAGMA foreign_keys=OFF;");
     this.#line("BEGIN TRANSACTION;");
     must(this.#connection.run("BEGIN"));
-    for (const table of this.#listTables()) {
+    const tables = this.#listTables();
+    // A full-text index refers to its external content by row ID.
+    const indexed = new Set(tables.map(({ sql, kind }) => (kind === "virtual" ? contentOf(sql) : null)));
+    for (const table of tables) {
       this.virtualTable = table.kind === "virtual" ? table.name : null;
-      yield* this.#writeTable(table);
+      yield* this.#writeTable(table, this.#keepsRowIds || indexed.has(foldCase(table.name)));
     }
     this.virtualTable = null;
     // Indexes, triggers and views come in the order of their creation.
     for (const [sql = "", table = ""] of this.#rows(otherObjects)) {
-      if (this.#isWanted(table)) this.#line(`${withoutColumnOption(sql)};`);
+      if (this.#isWanted(table)) this.#line(terminated(withoutColumnOption(sql)));
       if (this.#output.length >= this.#bytesMax) yield;
     }
     this.#line("COMMIT;");
@@ -125,7 +131,7 @@ export class SqlDump {
     const ownerOf = ownerFinder(this.#connection, virtual);
     const tables = all.filter(({ name }) => this.#isWanted(name) && ownerOf(name) === undefined);
     // `sqlite_sequence` outlives the last table that needs it, and then loading the dump would not create it.
-    const hasSequences = all.some(({ sql }) => /\bAUTOINCREMENT\b/i.test(sql));
+    const hasSequences = all.some(({ sql, kind }) => kind === "table" && hasAutoincrement(sql));
     return [
       ...tables.filter(({ name }) => !name.startsWith("sqlite_")),
       ...tables.filter(({ name }) => ownTables.has(name) && (hasSequences || name !== "sqlite_sequence")),
@@ -136,14 +142,16 @@ export class SqlDump {
     return this.#tables.size === 0 || this.#tables.has(table);
   }
 
-  *#writeTable({ name, sql, kind }: Table): Writing {
+  *#writeTable({ name, sql, kind }: Table, keepsRowIds: boolean): Writing {
     if (kind === "extension") return this.#writeExtensionTable(name, sql);
     const table = quotedName(name);
     const columns = textRows(this.#connection, `PRAGMA main.table_xinfo(${table})`);
     if (!columns.ok) return this.#leaveOut(name, columns.error);
-    this.#line(`${ownTables.get(name) ?? sql};`);
+    this.#line(terminated(ownTables.get(name) ?? sql));
     // Generated and hidden columns are not stored.
     const stored = columns.value.filter((column) => column[6] === "0").map(([, column = ""]) => quotedName(column));
+    const rowId = keepsRowIds && kind === "table" && !ownTables.has(name) && this.#hiddenRowId(table, columns.value);
+    if (rowId) return yield* this.#writeRows(`${table}(${[rowId, ...stored]})`, [rowId, ...stored], name);
     if (kind === "table" || moduleOf(sql)?.startsWith("rtree")) return yield* this.#writeRows(table, stored, name);
     if (isDerived(sql)) return;
     // The settings of an FTS5 table are set by inserts.
@@ -151,9 +159,17 @@ export class SqlDump {
     for (const [key, value] of this.#rows(settings))
       this.#line(`INSERT INTO ${table}(${table},rank) VALUES(${key},${value});`);
     const list = ["rowid", ...stored];
-    if (isContentless(sql))
+    if (contentOf(sql) === "")
       this.#line(`-- ${JSON.stringify(name)} keeps no content of its own: its index can't be dumped`);
     else yield* this.#writeRows(`${table}(${list.join(",")})`, list, name);
+  }
+
+  /** Returns a name for a table's row ID, unless it has none, has an INTEGER PRIMARY KEY, or has columns with all such names. */
+  #hiddenRowId(table: string, columns: readonly (readonly string[])[]): string | undefined {
+    const isWithoutRowId = this.#rows(`PRAGMA main.table_list(${table})`)[0]?.[4] === "1";
+    const hasKeyIndex = this.#rows(`PRAGMA main.index_list(${table})`).some((index) => index[3] === "pk");
+    if (isWithoutRowId || (!hasKeyIndex && columns.some((column) => column[5] === "1"))) return undefined;
+    return rowIdNames.find((rowId) => columns.every(([, column = ""]) => foldCase(column) !== rowId));
   }
 
   /**

@@ -8,4 +8,4 @@ export { loadSqlite } from "./load.ts";
 export { ownTableContents, ownTables } from "./own-tables.ts";
 export { pragmaRules } from "./pragma-rules.ts";
 export { textRows, untrustedColumn } from "./text-rows.ts";
-export { isBuiltIn, isContentless, isDerived, moduleOf } from "./virtual-table.ts";
+export { contentOf, isBuiltIn, isDerived, moduleOf } from "./virtual-table.ts";

@@ -1,15 +1,23 @@
 /** Properties of a virtual table by its SQL in SQLite's schema: `CREATE VIRTUAL TABLE name USING module(…)`. */
+import { nameOf, tokensOf } from "../words/mod.ts";
 
-const name = String.raw`(?:"(?:[^"]|"")*"|'(?:[^']|'')*'|\`(?:[^\`]|\`\`)*\`|\[[^\]]*\]|[^\s"'\`[(.]+)`;
-const gap = String.raw`(?:\s|--[^\n]*\n|/\*[^]*?\*/)*`;
-const using = new RegExp(`^CREATE VIRTUAL TABLE ${gap}${name}${gap}USING${gap}(${name})`, "i");
-const contentOption = /[(,]\s*content\s*=\s*(?:''|"")\s*(?=[,)])/i;
-const comments = /('[^']*'|"[^"]*")|--[^\n]*|\/\*.*?\*\//gs;
+/** FTS5 accepts any beginning of an option's name, and tries them in this order. */
+const options = ["content", "contentless_delete", "contentless_unindexed", "content_rowid", "columnsize"] as const;
 
 /** Returns the module's name in lower case, or null. */
 export function moduleOf(sql: string): string | null {
-  const written = using.exec(sql)?.[1];
-  return written === undefined ? null : written.replace(/^["'`[]|["'`\]]$/g, "").toLowerCase();
+  const [, virtual, , , using, module] = tokensOf(sql);
+  return nameOf(virtual) === "virtual" && nameOf(using) === "using" ? nameOf(module) : null;
+}
+
+/** Returns the value of an FTS5 table's option in lower case, or null if it is not given. */
+function optionOf(sql: string, option: (typeof options)[number]): string | null {
+  const tokens = tokensOf(sql);
+  const at = tokens.findLastIndex(
+    ({ text }, at) => text === "=" && options.find((name) => name.startsWith(nameOf(tokens[at - 1]))) === option,
+  );
+  if (at < 0) return null;
+  return tokens[at + 1]?.type === "sign" ? "" : nameOf(tokens[at + 1]);
 }
 
 /** Returns the suffixes (after `_`) of the table's shadow tables. Null if its module is an extension's, or has none. */
@@ -17,9 +25,8 @@ export function innerEndings(sql: string): readonly string[] | null {
   const module = moduleOf(sql);
   if (module === "rtree" || module === "rtree_i32") return ["node", "rowid", "parent"];
   if (module !== "fts5") return null;
-  const options = sql.replace(comments, "$1");
-  const hasContent = !/[(,]\s*content\s*=/i.test(options) || /[(,]\s*contentless_unindexed\s*=\W*1/i.test(options);
-  const hasSizes = !/[(,]\s*columnsize\s*=\W*0/i.test(options);
+  const hasContent = contentOf(sql) === null || optionOf(sql, "contentless_unindexed") === "1";
+  const hasSizes = optionOf(sql, "columnsize") !== "0";
   return ["data", "idx", "config", ...(hasContent ? ["content"] : []), ...(hasSizes ? ["docsize"] : [])];
 }
 
@@ -39,7 +46,5 @@ export function isDerived(sql: string): boolean {
   return moduleOf(sql) !== "fts5";
 }
 
-/** Returns whether the table is a contentless FTS5 table, whose content can't be read back. */
-export function isContentless(sql: string): boolean {
-  return contentOption.test(sql);
-}
+/** Returns the name of an FTS5 table's external content in lower case. It is "" for a contentless table, and null for any other. */
+export const contentOf = (sql: string): string | null => (moduleOf(sql) === "fts5" ? optionOf(sql, "content") : null);

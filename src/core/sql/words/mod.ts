@@ -3,12 +3,14 @@
 export { type InsertColumns, insertedTable, withRowIds } from "./insert-values.ts";
 export {
   codeOf,
+  hasAutoincrement,
   isComment,
   isOpenTrigger,
   quotations,
   quotedName,
   quotedText,
   statementRanges,
+  terminated,
   tokens,
   wholeSchema,
 } from "./sql-text.ts";
@@ -25,5 +27,16 @@ export {
   type TransactionMode,
   type TransactionVerb,
 } from "./statement-words.ts";
+export {
+  firstWord,
+  nameOf,
+  replaceTokens,
+  type Token,
+  tokenAt,
+  tokensOf,
+  unquoted,
+  wordFinder,
+  wordOf,
+} from "./tokens.ts";
 export { IndexedLiterals, indexBytesMax, type ParameterizedSql, parameterize } from "./where-literals.ts";
 export { foldCase, isBlankFrom, isSpace, WordReader } from "./word-reader.ts";

@@ -1,4 +1,5 @@
 /** Tokens and statements of SQL in a string. The engine reads UTF-8 with `WordReader` instead, which allocates nothing. */
+import { tokensOf, wordFinder } from "./tokens.ts";
 
 /**
  * Matches comments, string literals and quoted names. An unclosed one extends to the end of the input, as in SQLite. One with a thousand
@@ -35,6 +36,15 @@ export function statementRanges(sql: string): readonly (readonly [start: number,
   }
   return ranges;
 }
+
+/** Returns a statement with a semicolon that a comment at its end doesn't swallow. */
+export function terminated(statement: string): string {
+  const endings = [";", "\n;", "*/;"];
+  return statement + (endings.find((ending) => tokensOf(statement + ending).at(-1)?.text === ";") ?? ";");
+}
+
+/** Returns whether the definition of a table or a column has the keyword AUTOINCREMENT. */
+export const hasAutoincrement: (sql: string) => boolean = wordFinder(["autoincrement"]);
 
 /** Returns a name as a quoted SQL identifier. */
 export const quotedName = (name: string): string => `"${name.replaceAll('"', '""')}"`;

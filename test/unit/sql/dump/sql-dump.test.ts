@@ -11,8 +11,8 @@ function database(...statements: readonly string[]): TestDatabase {
   return made;
 }
 
-function dump(source: TestDatabase, tables: readonly string[] = [], bytesMax = 1 << 20): string {
-  const work = new SqlDump(source.reader, tables);
+function dump(source: TestDatabase, tables: readonly string[] = [], bytesMax = 1 << 20, keepsRowIds = false): string {
+  const work = new SqlDump(source.reader, tables, keepsRowIds);
   const decoder = new TextDecoder();
   let text = "";
   for (;;) {
@@ -254,4 +254,96 @@ test("an SQL dump of a malformed schema ends with an error instead of throwing",
   source.writer.runOnSchema("UPDATE sqlite_schema SET sql = 'CREATE TABLE t(('; PRAGMA schema_version=9");
   source.store.publish();
   expect(dump(source)).toMatch(/^broken: malformed database schema \(t\)/);
+});
+
+describe("comments and quotes in the schema", () => {
+  test.each(["-- c", "-- c\n;", "/* c", "/* c *", "/* -- c", "-- /* c", "/* c */", "-- it's; c"])(
+    "an SQL dump loads if definitions end in %j",
+    (comment) => {
+      const definitions = [
+        "CREATE TABLE t(v ANY) STRICT",
+        "CREATE TABLE u(v PRIMARY KEY) WITHOUT ROWID",
+        "CREATE INDEX i ON t(v)",
+        "CREATE INDEX j ON t(v) WHERE v <> '--'",
+        "CREATE VIEW w AS SELECT v FROM t WHERE v <> '/*'",
+        "CREATE TRIGGER g AFTER INSERT ON t BEGIN INSERT INTO u VALUES(new.v); /* ; END */ END",
+        "CREATE VIRTUAL TABLE f USING fts5(v)",
+      ];
+      const source = database(...definitions.map((sql) => `${sql} ${comment}`), "INSERT INTO t VALUES('kept')");
+      const copy = loaded(dump(source));
+      for (const query of ["SELECT * FROM w, u", "SELECT name FROM sqlite_schema ORDER BY name"])
+        expect(copy.query([query])).toBe(source.query([query]));
+    },
+  );
+
+  test.each([
+    "fts5(v\n -- , content=''\n , tokenize='porter')",
+    "fts5(v /* , content='' */)",
+    "/* using rtree */ [fts5](v, \"a, content='', b\")",
+    "`FTS5`(v, [it's], `x,columnsize=0`) ",
+    "'fts5'(v, content, /* ' */ columnsize=[0])",
+    "fts5(v, col=0)",
+  ])("an SQL dump keeps the rows of a table USING %s", (module) => {
+    const source = database(`CREATE VIRTUAL TABLE"a using b"USING ${module}`, `INSERT INTO "a using b"(v) VALUES('x')`);
+    expectSame(source, `SELECT rowid, v FROM "a using b"('x')`);
+  });
+
+  test.each(["content=[]", "content=``", 'CONTENT = ""', "content=", "cont=''", "/**/content=''/**/"])(
+    "an SQL dump recognizes a contentless table by %s",
+    (option) => {
+      const text = dump(database(`CREATE VIRTUAL TABLE f USING fts5(v, ${option})`, "INSERT INTO f VALUES('x')"));
+      expect(text).toContain('\n-- "f" keeps no content of its own');
+      loaded(text);
+    },
+  );
+
+  test.each([
+    "TABLE t(a /* AUTOINCREMENT */)",
+    "TABLE t(a DEFAULT 'AUTOINCREMENT')",
+    "TABLE t([autoincrement])",
+    "VIRTUAL TABLE t USING fts5(autoincrement)",
+  ])("an SQL dump omits a leftover sqlite_sequence next to %s", (table) => {
+    expectSame(database("CREATE TABLE o(id INTEGER PRIMARY KEY AUTOINCREMENT)", "DROP TABLE o", `CREATE ${table}`));
+  });
+});
+
+describe("row IDs in an SQL dump", () => {
+  test.each([
+    ["(a)", `"t"(rowid,"a") VALUES(1,7)`],
+    ["(a TEXT PRIMARY KEY)", `"t"(rowid,"a") VALUES(1,'7')`],
+    ["(a INTEGER PRIMARY KEY DESC)", `"t"(rowid,"a") VALUES(1,7)`],
+    ["(a, RowId AS (a))", `"t"(_rowid_,"a") VALUES(1,7)`],
+    ["(a, rowid AS (a), _rowid_ AS (a), oid AS (a))", `"t" VALUES(7)`],
+    ["(a INTEGER PRIMARY KEY)", `"t" VALUES(7)`],
+    ["(a PRIMARY KEY) WITHOUT ROWID", `"t" VALUES(7)`],
+  ])("an SQL dump with row IDs writes a row of t%s as %s", (columns, row) => {
+    const text = dump(database(`CREATE TABLE t${columns}`, "INSERT INTO t VALUES(7)"), [], 1 << 20, true);
+    expect(text).toContain(`INSERT INTO ${row};`);
+    loaded(text);
+  });
+
+  test("every SQL dump keeps the row IDs that a full-text index refers to", () => {
+    const source = database(
+      "CREATE TABLE Docs(body)",
+      "CREATE VIRTUAL TABLE f USING fts5(body, content='docs')",
+      "INSERT INTO docs(rowid, body) VALUES(5, 'one'), (9, 'two')",
+      "INSERT INTO f(f) VALUES('rebuild')",
+    );
+    expectSame(source, "SELECT rowid, body FROM f('two')");
+  });
+});
+
+describe("loading libSQL's dumps", () => {
+  test("a load takes inf among the values for an infinite number, and elsewhere for a name", () => {
+    const copy = loaded("CREATE TABLE inf(inf, b, c); INSERT INTO inf(inf,b,c) /* ' */ VALUES(inf,-inf,'inf');");
+    expect(copy.query(["SELECT inf = 9e999, b = -9e999, c FROM inf"])).toContain('[[1,1,"inf"]]');
+    expect(copy.write("load", "CREATE TABLE t(a); DELETE FROM t WHERE a < inf")).toContain("no such column: inf");
+  });
+
+  test("a load accepts a virtual table whose line ends are written with replace(), and no other replacement", () => {
+    const row = (mark: string): string =>
+      String.raw`INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table','s','s',0,replace('CREATE VIRTUAL TABLE s\nUSING dbstat','${mark}',char(10)));`;
+    expect(loaded(row("\\n")).query(["SELECT count(*) > 0 FROM s"])).toContain("[[1]]");
+    expect(database().write("load", row("VIRTUAL"))).toContain("may not be modified");
+  });
 });
