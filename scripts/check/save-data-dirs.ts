@@ -84,6 +84,20 @@ async function databasesOf(node: MemberProcess): Promise<object> {
   return { list: databases, ordersSql, orders };
 }
 
+/** A table with an altered column and a vector index. The vector of row `i` points `i / 100` radians from the first axis. */
+const placeSchema = [
+  "CREATE TABLE place(id INTEGER PRIMARY KEY, name TEXT, at F32_BLOB(2))",
+  "CREATE INDEX place_near ON place(libsql_vector_idx(at))",
+  "ALTER TABLE place ALTER COLUMN name TO name TEXT NOT NULL DEFAULT 'unnamed'",
+];
+
+/** Adds 50 rows to `place` in the default database and in a named one, after the statements `before`. */
+async function addPlaces(node: MemberProcess, firstId: number, before: readonly string[] = []): Promise<void> {
+  const insert = `INSERT INTO place(id, at) WITH RECURSIVE n(i) AS (SELECT ${firstId} UNION ALL SELECT i + 1 FROM n LIMIT 50)
+    SELECT i, vector(json_array(cos(i / 100.0), sin(i / 100.0))) FROM n`;
+  for (const query of ["", "?db=acme"]) await post(node, `/db/execute${query}`, [...before, insert]);
+}
+
 /** What a test needs to use a node's idempotency keys and leases again. */
 interface Held {
   readonly writes: { path: string; headers: Headers; body: unknown; answer: string }[];
@@ -94,8 +108,8 @@ interface Held {
  * Returns an automatic key as `KeySlots` makes it, but by a clock that is a year behind. Its receipt is therefore long past its hour
  * when it is saved, and a test of the directories can't pass at first and fail once they have aged.
  */
-const automaticKey = (): readonly [string, number] => [
-  `quolite-at-${randomBytes(16).toString("hex")}`,
+const automaticKey = (ticket = ""): readonly [string, number] => [
+  `quolite-at-${randomBytes(16).toString("hex")}${ticket}`,
   (Date.now() - 365 * 86_400_000) * 1000,
 ];
 
@@ -111,11 +125,14 @@ async function hold(node: MemberProcess, held: Held, name: string): Promise<void
   const request = ["CREATE TABLE IF NOT EXISTS paid(n)", "INSERT INTO paid VALUES(random()) RETURNING n"];
   for (const query of ["", "?db=acme"]) {
     const path = `/db/execute${query}`;
+    const once = [`quolite-at-${"0".repeat(55)}`, Number.MAX_SAFE_INTEGER];
+    const { ticket } = JSON.parse(await post(node, path, { once, request: ["INSERT"] }));
     const keyed = [
       { headers: { "idempotency-key": name }, body: request },
       { headers: { "idempotency-key": `slot-${name}`, "idempotency-seq": "7" }, body: request },
       { headers: {}, body: { once: [`client-${name}`, 1], request } },
       { headers: {}, body: { once: automaticKey(), request } },
+      { headers: {}, body: { once: automaticKey(ticket), request } },
     ];
     for (const { headers, body } of keyed)
       held.writes.push({ path, headers, body, answer: await post(node, path, body, "POST", headers) });
@@ -130,9 +147,11 @@ async function fill(node: MemberProcess): Promise<Held> {
   await post(node, "/db/execute?transaction", schema);
   await post(node, "/db/execute", [insertItems]);
   await createDatabases(node);
+  await addPlaces(node, 1, placeSchema);
   await hold(node, held, "in-the-checkpoint");
   await post(node, "/snapshot", []);
   await changeDatabases(node);
+  await addPlaces(node, 51);
   await hold(node, held, "in-the-log");
   for (const query of ["", "?db=acme"]) await requireReceipts(node, query, 6);
   for (let count = 0; count < 20; count++) await post(node, "/db/execute", [insertItem]);
@@ -240,7 +259,7 @@ async function main(target: string, checkout: string | undefined): Promise<void>
     for (const node of nodes) save(node.dir, join(target, node.id));
     writeFileSync(
       join(target, "content.json"),
-      `${JSON.stringify({ contentSql, content, databases, held, tokens }, null, 2)}\n`,
+      `${JSON.stringify({ contentSql, content, databases, held, tokens, hasPlaces: true }, null, 2)}\n`,
     );
   } finally {
     await Promise.all(nodes.map((node) => node.kill()));

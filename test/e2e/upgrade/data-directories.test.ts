@@ -25,6 +25,7 @@ const Content = z.object({
   databases: Databases.optional(),
   held: z.record(z.string(), Held).optional(),
   tokens: z.object({ reader: z.string(), tenant: z.string(), withdrawn: z.string() }).optional(),
+  hasPlaces: z.boolean().optional(),
 });
 
 const contentOf = (release: string): z.infer<typeof Content> =>
@@ -62,6 +63,24 @@ async function expectDatabases(
   }
 }
 
+/** Searches the saved vector index, which has rows 1 to 50 in the checkpoint and 51 to 100 in the log, and writes to it. */
+async function expectPlaces(node: MemberProcess, database: string): Promise<void> {
+  const vectorAt = (id: number): string => `'[${Math.cos(id / 100)}, ${Math.sin(id / 100)}]'`;
+  const nearest = async (id: number): Promise<unknown> => {
+    const { text } = await query(node, `SELECT id FROM vector_top_k('place_near', ${vectorAt(id)}, 3)`, database);
+    return JSON.parse(text).results[0].values?.flat() ?? text;
+  };
+  expect(await nearest(50.2)).toEqual([50, 51, 49]);
+  const changes = [
+    "DELETE FROM place WHERE id = 50",
+    `UPDATE place SET at = vector(${vectorAt(50.4)}) WHERE id = 99`,
+    `INSERT INTO place(id, at) VALUES(101, vector(${vectorAt(50.1)})) RETURNING name`,
+  ];
+  expect((await execute(node, changes, database)).text).toContain('[["unnamed"]]');
+  expect(await nearest(50.2)).toEqual([101, 99, 51]);
+  expect((await query(node, "PRAGMA integrity_check", database)).text).toContain(`[["ok"]]`);
+}
+
 type HeldWrite = z.infer<typeof Held>["writes"][number];
 
 async function repeat(node: MemberProcess, { path, headers, body }: HeldWrite): Promise<string> {
@@ -89,12 +108,13 @@ async function expectHeld(node: MemberProcess, { writes, leases }: z.infer<typeo
 
 /** Expects the saved content, an intact database, and that it takes new writes. */
 async function expectWhole(node: MemberProcess, release: string, name: string): Promise<void> {
-  const { contentSql, content, databases, held } = contentOf(release);
+  const { contentSql, content, databases, held, hasPlaces } = contentOf(release);
   const { text } = await query(node, contentSql, "?level=strong");
   const found = JSON.parse(text).results[0].values?.[0]?.[0] ?? text;
   expect(createHash("sha256").update(found).digest("hex"), found.slice(0, 200)).toBe(content[name]);
   expect((await query(node, "PRAGMA integrity_check")).text).toContain(`[["ok"]]`);
   if (databases !== undefined) await expectDatabases(node, databases);
+  if (hasPlaces) for (const database of ["", "?db=acme"]) await expectPlaces(node, database);
   if (held !== undefined) await expectHeld(node, Held.parse(held[name]));
   await write(node, "INSERT INTO item(name) VALUES('by a later release')");
   expect(await numberOf(node, "SELECT count(*) FROM item")).toBe(221);

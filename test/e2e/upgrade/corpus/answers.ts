@@ -32,6 +32,7 @@ const masks: readonly (readonly [RegExp, string])[] = [
   [/("time_s": ?)"[^"]+"/g, "$1TIME"],
   [/("(?:raft_index|index|oldest|sequence_number)": ?)\d+/g, "$1NUMBER"],
   [/("(?:tx|baton)": ?)"[^"]+"/g, "$1TOKEN"],
+  [/"seq":\d{16},"ticket":"[\da-f]{23}"/g, '"seq":TIME,"ticket":TICKET'],
   [/(id: |"id":")\d+(?:\.\d+)?-[0-9a-f]+/g, "$1POSITION"],
   [/(?<=quolite-login-)\d+/g, "PORT"],
   [/(?<=quolite-login-PORT=)[^;]+/g, "TOKEN"],
@@ -40,6 +41,7 @@ const masks: readonly (readonly [RegExp, string])[] = [
   [/\b\d{16}( for this idempotency key, found )\d{16}/g, "TIME$1TIME"],
   [/restore point \S+, age \S+/g, "restore point TIME, age TIME"],
   [/(?<="(?:created|expires)":)"[^"]+"/g, "TIME"],
+  [/^quolite \S+(?= \(Hrana)/g, "quolite VERSION"],
   [/("version": ?"|-version: )[^"\n]+/g, "$1VERSION"],
 ];
 

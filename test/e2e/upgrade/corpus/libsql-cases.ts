@@ -52,6 +52,61 @@ const protobufStatement = field(1, "SELECT id, name, 1.5, x'00ff', NULL FROM par
 const protobuf = { headers: { "content-type": "application/x-protobuf" } };
 const baton = { keep: { BATON: /"baton":"([^"]+)"/ } };
 
+const inShop = (sql: string): HttpCase => pipeline(sql, "/dev/shop/v2/pipeline");
+const statementsInShop = (...statements: readonly (string | object)[]): HttpCase => post("/dev/shop/", { statements });
+const namespace = (name: string) => ({ headers: { "x-namespace": name } });
+
+/** The routes of libSQL's server besides Hrana. */
+const routeCases: readonly HttpCase[] = [
+  post("/v1/namespaces/shop/create", { max_db_size: "10mb" }),
+  post("/v1/namespaces/shop/create", {}),
+  post("/v1/namespaces/Shop.eu/create", {}),
+  post("/v1/namespaces/other/create", { shared_schema: true }),
+  statementsInShop(
+    "CREATE TABLE item(name TEXT PRIMARY KEY, price REAL, data BLOB)",
+    { q: "INSERT INTO item VALUES(?, ?, ?)", params: ["tea", 2.5, { base64: "AP8" }] },
+    { q: "SELECT * FROM item WHERE name = :name", params: { name: "tea" } },
+  ),
+  statementsInShop("INSERT INTO item(name) VALUES('milk')", "SELECT * FROM missing", "SELECT 1"),
+  statementsInShop("INSERT INTO item(name) VALUES('salt')", "SELEC"),
+  statementsInShop("BEGIN", "DELETE FROM item WHERE name = 'milk'", "COMMIT"),
+  statementsInShop("BEGIN", "DELETE FROM item"),
+  post("/v1/namespaces/shop/fork/twin"),
+  post("/v1/namespaces/missing/fork/other"),
+  post("/", { statements: ["SELECT name FROM item"] }, namespace("twin")),
+  post("/", { statements: ["SELECT 'nowhere'"] }, namespace("missing")),
+  get("/dump", namespace("twin")),
+  get("/dev/twin/dump?preserve_row_ids=true"),
+  ...["twin", "missing"].map((name) => call("DELETE", `/v1/namespaces/${name}`)),
+];
+
+const vectorCases: readonly HttpCase[] = [
+  ...["32", "64", "16", "b16", "8", "1bit"].map(
+    (type) => `SELECT hex(vector${type}('[1, -2.5, 0]')), vector_extract(vector${type}('[1, -2.5, 0]'))`,
+  ),
+  "SELECT vector_distance_cos('[1, 0]', '[0, 1]'), vector_distance_l2('[0, 0]', '[3, 4]')",
+  "SELECT vector('[1, x]')",
+  "CREATE TABLE movie(id INTEGER PRIMARY KEY, title TEXT, embedding F32_BLOB(2))",
+  "INSERT INTO movie VALUES(1, 'east', vector('[1, 0]')), (2, NULL, vector('[9, 9]')), (3, 'nowhere', NULL)",
+  "CREATE INDEX near ON movie(libsql_vector_idx(embedding))",
+  "CREATE INDEX titled ON movie(libsql_vector_idx(embedding, 'metric=l2')) WHERE title IS NOT NULL",
+  "INSERT INTO movie VALUES(4, 'north', vector('[0, 1]'))",
+  ...["near", "titled", "missing"].map((index) => `SELECT id FROM vector_top_k('${index}', '[1, 2]', 3)`),
+  "SELECT title FROM vector_top_k('near', '[1, 0]', 1) AS found JOIN movie ON movie.rowid = found.id",
+  "SELECT sql FROM sqlite_schema WHERE tbl_name = 'movie'",
+].map(inShop);
+
+const alterColumnCases: readonly HttpCase[] = [
+  "CREATE TABLE person(name TEXT, zip INTEGER)",
+  "INSERT INTO person VALUES('ada', 5), ('bob', NULL)",
+  "ALTER TABLE person ALTER COLUMN name TO name TEXT NOT NULL DEFAULT 'anonymous'",
+  "ALTER TABLE person ALTER COLUMN zip TO zip INTEGER NOT NULL",
+  "ALTER TABLE person ALTER COLUMN zip TO zip TEXT",
+  "ALTER TABLE person ALTER COLUMN missing TO missing TEXT",
+  "INSERT INTO person(zip) VALUES(7) RETURNING *",
+  "SELECT sql FROM sqlite_schema WHERE name = 'person'",
+].map(inShop);
+
 export const libsqlCases: readonly HttpCase[] = [
   ...["/v1", "/v2", "/v3", "/v3-protobuf"].flatMap((path) => [get(path), call("HEAD", path)]),
   post("/v1/execute", { stmt: { sql: "CREATE TABLE parent(id INTEGER PRIMARY KEY, name TEXT)" } }),
@@ -114,6 +169,9 @@ export const libsqlCases: readonly HttpCase[] = [
   get("/dump?db=acme&preserve_row_ids=false"),
   post("/v1/namespaces/globex/create", {}),
   call("DELETE", "/v1/namespaces/globex"),
+  ...routeCases,
+  ...vectorCases,
+  ...alterColumnCases,
 ];
 
 /** One WebSocket. Each message is sent after the answer to the one before. */

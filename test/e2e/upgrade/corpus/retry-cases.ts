@@ -46,6 +46,26 @@ const imports: readonly HttpCase[] = [
   read("SELECT count(*) FROM people"),
 ];
 
+/** A ticket has the name of the cluster's history, a log index, and a digit that tells whether the call is resumed. */
+function ticketed(digit: string, ticket: string, seq: number): HttpCase {
+  const once = [automaticKey(digit) + ticket, seq];
+  return post("/db/execute", { once, request: [bump] }, { name: `automatic key ${digit} at ${seq} with ${ticket}` });
+}
+
+const tickets: readonly HttpCase[] = [
+  post(
+    "/db/execute",
+    { once: [`quolite-at-${"0".repeat(55)}`, Number.MAX_SAFE_INTEGER], request: ["INSERT"] },
+    { name: "a request for a ticket", keep: { TICKET: /"ticket":"(\w+)"/ } },
+  ),
+  ...twice(ticketed("e", "{TICKET}", 1)),
+  ticketed("e", "{TICKET}", 2),
+  ticketed("e", "{TICKET}", 1),
+  // No cluster has this history.
+  ticketed("f", `${"f".repeat(8)}${"0".repeat(15)}`, 1),
+  read("SELECT n AS after_tickets FROM counter"),
+];
+
 export const retryCases: readonly HttpCase[] = [
   ...writes,
   ...imports,
@@ -53,4 +73,5 @@ export const retryCases: readonly HttpCase[] = [
   read("SELECT name FROM sqlite_schema"),
   read("SELECT name FROM pragma_table_list ORDER BY 1"),
   get("/db/backup?fmt=sql"),
+  ...tickets,
 ];
