@@ -59,8 +59,10 @@ export function withoutColumnOption(sql: string): string {
 export function ofColumn({ type, dimensions }: VectorColumn, vector: Vector, isStored: boolean): Float64Array {
   const { numbers } = finite(vector);
   if (numbers.length === dimensions && (vector.type === type || !isStored)) return numbers;
+  // These are libSQL's words, which Mastra looks for.
+  const lengths = numbers.length === dimensions ? "" : `: dimensions are different: ${numbers.length} != ${dimensions}`;
   throw new Error(
-    `expected a vector for ${type}_BLOB(${dimensions}), found one for ${vector.type}_BLOB(${numbers.length})`,
+    `expected a vector for ${type}_BLOB(${dimensions}), found one for ${vector.type}_BLOB(${numbers.length})${lengths}`,
   );
 }
 
@@ -97,14 +99,9 @@ export function readIndex(sql: Uint8Array): Outcome<IndexDefinition> | null {
   const metric = options.findLast((option) => option.startsWith("metric=")) === "metric=l2" ? "l2" : "cosine";
   const text = (from: number, to?: number): string => decoder.decode(sql.subarray(from, to));
   const parts = [text(0, callStart), text(callStart, callEnd), text(callEnd)] as const;
-  return done({
-    schema,
-    name,
-    table,
-    column,
-    metric,
-    declared,
-    parts,
-    condition: words.take("where") ? text(words.at) : null,
-  });
+  const conditionStart = words.take("where") ? words.at : null;
+  let end = words.at;
+  while (!words.isAtEnd) end = words.skip();
+  const condition = conditionStart === null ? null : text(conditionStart, end);
+  return done({ schema, name, table, column, metric, declared, parts, condition });
 }

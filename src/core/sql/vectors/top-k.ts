@@ -14,7 +14,7 @@ import {
 import { quotedName, quotedText } from "../words/mod.ts";
 import { query, queryOf } from "./codes.ts";
 import { distanceOf, inWasm } from "./distances.ts";
-import { vectorOf } from "./formats.ts";
+import { textBytesMax, vectorOf } from "./formats.ts";
 import { type IndexDefinition, ofColumn, readIndex } from "./index-definition.ts";
 
 const countMax = 100_000;
@@ -22,27 +22,31 @@ const [filterFunction, distanceFunction] = ["quolite_may_be_near", "quolite_top_
 const declaration = "CREATE TABLE x(idx HIDDEN, vector HIDDEN, k HIDDEN, id)";
 /** Offsets in `sqlite3_vtab` and `sqlite3_vtab_cursor` with the fields that we append, and in `sqlite3_index_info`. */
 const table = { error: 8, connection: 12, database: 16, bytes: 20 } as const;
-const cursor = { table: 0, statement: 4, isAtEnd: 8, bytes: 12 } as const;
+const cursor = { table: 0, statement: 4, rank: 8, bytes: 12 } as const;
 const plan = { constraints: 4, constraintBytes: 12, uses: 16, cost: 40, rows: 48 } as const;
 const [idColumn, equals, innocuous, unusablePlan, moduleWords] = [3, 2, 2, 19, 25];
-const encoder = new TextEncoder();
+/** The planner's estimates for one search. A cost like that of a large scan makes it the outer loop of a join, which keeps its order. */
+const [searchCost, searchRows] = [100_000, 100];
+const [encoder, latin1] = [new TextEncoder(), new TextDecoder("latin1")];
 
 /** Thrown for the result code of a nested statement. */
 class Failed extends Error {
   code: number = ResultCode.error;
 }
 
-/** Returns the nested query. The subquery keeps SQLite from reading the table for rows that the filter rejects. */
-function searchSql(
-  schema: string,
-  key: string,
-  count: number,
-  { name, table, column, parts, condition }: IndexDefinition,
-): string {
+/**
+ * Returns the nested query. It searches once, and then repeats its rows forever with a NULL behind each round, for the inner loop of a join.
+ * The subquery `vector` keeps SQLite from reading the table for rows that the filter rejects. The index's condition is a result column,
+ * because in a WHERE clause SQLite would simplify `IS NOT NULL` for a NOT NULL column, and then not recognize it.
+ */
+function searchSql(schema: string, key: string, count: number, index: IndexDefinition, isIndexed: boolean): string {
+  const { name, table, column, parts, condition } = index;
   const [from, id] = [`${quotedName(schema)}.${quotedName(table)}`, quotedName(key)];
   const vector = `SELECT ${quotedName(column)} FROM ${from} AS quolite_row WHERE ${id} = ${quotedName(table)}.${id}`;
-  return `SELECT ${id} FROM ${from} INDEXED BY ${quotedName(name)} WHERE ${filterFunction}(${parts[1]}), ?)
-    AND (${condition ?? 1}\n) ORDER BY ${distanceFunction}((${vector})), 1 LIMIT ${count}`;
+  const nearest = `SELECT ${id} AS quolite_id, (${condition ?? 1}) AS quolite_condition FROM ${from} ${isIndexed ? `INDEXED BY ${quotedName(name)}` : ""}
+    WHERE quolite_condition AND ${filterFunction}(${parts[1]}), ?) ORDER BY ${distanceFunction}((${vector})), 1 LIMIT ${count}`;
+  return `WITH found AS MATERIALIZED (SELECT quolite_id FROM (${nearest}) UNION ALL SELECT NULL),
+    rounds AS (SELECT 1 UNION ALL SELECT 1 FROM rounds) SELECT quolite_id FROM rounds CROSS JOIN found`;
 }
 
 /** Returns a function that takes each distance, and returns the largest of the least `count` so far. */
@@ -62,9 +66,12 @@ export function topK(heap: Heap, revealSchema: (connection: number) => void): Bu
   const { exports } = heap;
   /** Computes the exact distances of the running search. */
   let measure: ((vector: SqlArgument | undefined) => number) | null = null;
+  /** The arguments of each open cursor's last search. */
+  const searched = new Map<number, string>();
   let module: { readonly name: number; readonly methods: number; readonly free: number } | undefined;
 
   const statementOf = (at: number): number => heap.word(at + cursor.statement);
+  const rankOf = (at: number): number => heap.word(at + cursor.rank);
   const databaseOf = (at: number): number => heap.word(heap.word(at + cursor.table) + table.database);
   /** Returns a copy that ends with a zero byte, or 0 if there is no memory. */
   function copy(bytes: Uint8Array): number {
@@ -83,13 +90,17 @@ export function topK(heap: Heap, revealSchema: (connection: number) => void): Bu
   function prepare(at: number, sql: string): void {
     exports.sqlite3_finalize(statementOf(at));
     heap.setWord(at + cursor.statement, 0);
+    heap.setWord(at + cursor.rank, 0);
     const text = copy(encoder.encode(sql));
     const code = text && exports.sqlite3_prepare_v3(databaseOf(at), text, -1, 0, at + cursor.statement, 0);
     exports.sqlite3_free(text);
     check(at, text === 0 ? ResultCode.noMemory : code);
   }
+  /** Ranks begin at 1, and are 0 between two rounds. */
   function next(at: number): void {
-    heap.setWord(at + cursor.isAtEnd, Number(check(at, exports.sqlite3_step(statementOf(at))) !== ResultCode.row));
+    check(at, exports.sqlite3_step(statementOf(at)));
+    const isRow = exports.sqlite3_column_type(statementOf(at), 0) !== StorageClass.null;
+    heap.setWord(at + cursor.rank, isRow ? rankOf(at) + 1 : 0);
   }
   function argumentAt(values: number, at: number): SqlArgument {
     const value = heap.word(values + 4 * at);
@@ -114,6 +125,13 @@ export function topK(heap: Heap, revealSchema: (connection: number) => void): Bu
     if (type > StorageClass.real || !Number.isInteger(count) || count < 0 || count > countMax)
       refuse(`expected a whole number of rows from 0 to ${countMax}`);
     const given = new TextDecoder().decode(argumentAt(values, 0).bytes.subarray(0, 1024));
+    const { type: vectorType, bytes: vectorBytes } = argumentAt(values, 1);
+    const wanted = `${count} ${vectorType} ${quotedText(given)} ${latin1.decode(vectorBytes.subarray(0, textBytesMax + 1))}`;
+    if (searched.get(at) === wanted) {
+      while (rankOf(at) > 0) next(at);
+      next(at);
+      return;
+    }
     const [, schema = "main", name = ""] = /^(?:([^.]*)\.)?(.*)$/s.exec(given) ?? [];
     revealSchema(heap.word(heap.word(at + cursor.table) + table.connection));
     const key = `SELECT name FROM pragma_index_info(tbl_name, ${quotedText(schema)})`;
@@ -121,7 +139,7 @@ export function topK(heap: Heap, revealSchema: (connection: number) => void): Bu
       at,
       `SELECT sql, (${key}) FROM ${quotedName(schema)}.sqlite_master WHERE type = 'index' AND name = ${quotedText(name)} COLLATE NOCASE`,
     );
-    next(at);
+    check(at, exports.sqlite3_step(statementOf(at)));
     const [sql, id] = [0, 1].map((column) => heap.stringOrNull(exports.sqlite3_column_text(statementOf(at), column)));
     const found = readIndex(encoder.encode(sql ?? ""));
     const index = found?.ok === true ? found.value : refuse(`no such vector index: ${given}`);
@@ -129,7 +147,13 @@ export function topK(heap: Heap, revealSchema: (connection: number) => void): Bu
     const vector = argumentAt(values, 1);
     const numbers = checked(() => ofColumn(column, vectorOf(vector, column.type === "F64" ? "F64" : "F32"), false));
     const bytes = checked(() => queryOf(numbers, index.metric));
-    prepare(at, searchSql(schema, id ?? "_rowid_", count, index));
+    try {
+      prepare(at, searchSql(schema, id ?? "_rowid_", count, index, true));
+    } catch (error) {
+      if (!(error instanceof Failed) || error.code !== ResultCode.error) throw error;
+      // SQLite never uses a partial index with a condition such as `5 = a` or `true`.
+      prepare(at, searchSql(schema, id ?? "_rowid_", count, index, false));
+    }
     // SQLite takes this copy over and reads it in place, so that the filter sees each new limit.
     const bound = copy(bytes);
     check(
@@ -148,6 +172,7 @@ export function topK(heap: Heap, revealSchema: (connection: number) => void): Bu
     };
     try {
       next(at);
+      searched.set(at, wanted);
     } finally {
       measure = null;
     }
@@ -168,8 +193,8 @@ export function topK(heap: Heap, revealSchema: (connection: number) => void): Bu
       heap.setWord(use, column + 1);
       heap.setWord(use + 4, 1);
     }
-    heap.setDouble(info + plan.cost, 1);
-    heap.setInt64(info + plan.rows, 100);
+    heap.setDouble(info + plan.cost, searchCost);
+    heap.setInt64(info + plan.rows, searchRows);
     return ResultCode.ok;
   }
 
@@ -224,16 +249,20 @@ export function topK(heap: Heap, revealSchema: (connection: number) => void): Bu
       7: callback("i(p)", (at: number) => {
         exports.sqlite3_finalize(statementOf(at));
         exports.sqlite3_free(at);
+        searched.delete(at);
       }),
       8: callback("i(pipip)", (at: number, _plan: number, _text: number, count: number, values: number) =>
         reporting(at, () => search(at, values, count)),
       ),
       9: callback("i(p)", (at: number) => reporting(at, () => next(at))),
-      10: callback("i(p)", (at: number) => heap.word(at + cursor.isAtEnd)),
+      10: callback("i(p)", (at: number) => Number(rankOf(at) === 0)),
       11: callback("i(ppi)", column),
-      12: callback("i(pp)", (at: number, out: number) =>
-        new DataView(heap.bytes.buffer).setBigInt64(out, exports.sqlite3_column_int64(statementOf(at), 0), true),
-      ),
+      12: callback("i(pp)", (at: number, out: number) => {
+        // A RIGHT JOIN tells rows apart by this number, so keys of other types need one too.
+        const isInteger = exports.sqlite3_column_type(statementOf(at), 0) === StorageClass.integer;
+        const rowId = isInteger ? exports.sqlite3_column_int64(statementOf(at), 0) : BigInt(rankOf(at)) - 2n ** 63n;
+        new DataView(heap.bytes.buffer).setBigInt64(out, rowId, true);
+      }),
     });
     return { name: heap.permanentString("vector_top_k"), methods, free: heap.install("v(p)", exports.sqlite3_free) };
   }

@@ -109,7 +109,7 @@ describe("bad input changes nothing", async () => {
   test.each([
     [
       "INSERT INTO notes(v) VALUES('[1, 0.1]'), ('[1, 2, 3]')",
-      "expected a vector for F32_BLOB(2), found one for F32_BLOB(3)",
+      "expected a vector for F32_BLOB(2), found one for F32_BLOB(3): dimensions are different: 3 != 2",
     ],
     ["UPDATE notes SET v = vector64('[1, 2]')", "expected a vector for F32_BLOB(2), found one for F64_BLOB(2)"],
     ["INSERT INTO notes(v) VALUES(x'0000c07f0000803f')", "found NaN at position 0"],
@@ -117,7 +117,7 @@ describe("bad input changes nothing", async () => {
     ["INSERT INTO notes(v) VALUES(7)", "found a number"],
     [
       "SELECT * FROM vector_top_k('near', '[1]', 1)",
-      "vector_top_k: expected a vector for F32_BLOB(2), found one for F32_BLOB(1)",
+      "vector_top_k: expected a vector for F32_BLOB(2), found one for F32_BLOB(1): dimensions are different: 1 != 2",
     ],
     [
       "SELECT * FROM vector_top_k('near', '[1, 2]', 1e12)",
