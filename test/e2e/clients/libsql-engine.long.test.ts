@@ -164,7 +164,7 @@ test("ALTER COLUMN gives libSQL's schema and refusals, and with rows it either k
         await ours.exec(
           `${create}; PRAGMA foreign_keys=OFF; ${values.map((one) => `INSERT OR IGNORE INTO t(c) VALUES(${one});`).join("")}`,
         );
-        const state = () => Promise.all([ours.query("SELECT quote(c), * FROM t NOT INDEXED"), ours.query(schema)]);
+        const state = () => Promise.all([ours.query("SELECT * FROM t NOT INDEXED"), ours.query(schema)]);
         const [rows, oldText] = await state();
         const outcome = await ours.exec(alter).then(
           () => "altered" as const,

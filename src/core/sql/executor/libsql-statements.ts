@@ -9,7 +9,7 @@ import {
   type StatementTape,
 } from "../sqlite/mod.ts";
 import { createVectorIndex, isVectorIndex } from "../vectors/mod.ts";
-import { quotedName } from "../words/mod.ts";
+import { quotedName, WordReader } from "../words/mod.ts";
 import { alterColumn, readColumnChange } from "./alter-column.ts";
 
 const decoder = new TextDecoder();
@@ -34,7 +34,11 @@ export function prepareInLibsqlDialect(
   const change = readColumnChange(sql, from);
   if (change === null) {
     const { offset = from, message } = prepared.error;
-    const followsRandom = /\brandom\s+$/i.test(decoder.decode(sql.subarray(Math.max(from, offset - 64), offset)));
+    let followsRandom = false;
+    for (const words = new WordReader(sql, from); words.at < offset && !words.isAtEnd; ) {
+      followsRandom = words.take("random");
+      if (!followsRandom) words.skip();
+    }
     return followsRandom ? failed({ ...prepared.error, message: namingRandomRowId(message) }) : prepared;
   }
   tape?.spoil();

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { afterAll, expect, test } from "vitest";
 import type { Database } from "../../../../src/core/client/mod.ts";
 import { open } from "../../../support/this-runtime.ts";
+import { database, startSqlite } from "../../../unit/sql/sqlite/sqlite-fixture.ts";
 
 const node = await open({ memory: true });
 afterAll(() => node.close());
@@ -43,6 +44,19 @@ test.each([
     ["NULL"],
   ],
   [
+    "older rows with a new type",
+    "CREATE TABLE t(a); INSERT INTO t VALUES(1); ALTER TABLE t ADD c INTEGER DEFAULT 5; INSERT INTO t VALUES(2, 6)",
+    "c REAL DEFAULT 7",
+    ["5.0", "6.0"],
+  ],
+  [
+    "whole reals in a key",
+    "CREATE TABLE t(c PRIMARY KEY, a); CREATE INDEX i ON t(c / 2); INSERT INTO t VALUES(5.0, 1)",
+    "c INT PRIMARY KEY",
+    ["5"],
+  ],
+  ["fractions", "CREATE TABLE t(c REAL); INSERT INTO t VALUES(5), (2.5), (1e30)", "c INTEGER", ["5", "2.5", "1.0e+30"]],
+  [
     "whole reals",
     "CREATE TABLE t(c REAL); CREATE INDEX i ON t(c || ''); INSERT INTO t VALUES(5), (2.5)",
     "c",
@@ -79,6 +93,47 @@ test.each([
   await isIntact(db);
 });
 
+test.each([
+  "t(c INTEGER)",
+  "t(c INTEGER, g ANY AS (2 * c) STORED) STRICT",
+  "t(c INTEGER, PRIMARY KEY (c)) WITHOUT ROWID",
+  "t(c INTEGER, a, PRIMARY KEY (c DESC)) WITHOUT ROWID",
+  "t(c INTEGER, UNIQUE (c))",
+])("in %s, integers become reals and integers again", async (table) => {
+  const db = await tenant(`CREATE TABLE ${table}; CREATE INDEX halves ON t(c / 2); CREATE INDEX texts ON t(c || '');
+    CREATE INDEX odd ON t(c) WHERE c / 2 * 2 <> c; INSERT INTO t(c) VALUES(-5), (0), (1 << 50), (1 << 60)`);
+  const state = "SELECT typeof(c) AS type, count(*) AS n FROM t WHERE c IN (-5, 0, 1 << 50, 1 << 60) GROUP BY 1";
+  for (const type of ["real", "integer"]) {
+    await db.execute(`ALTER TABLE t ALTER COLUMN c TO c ${type}`);
+    expect(await db.query(state)).toEqual([{ type, n: 4 }]);
+    await isIntact(db);
+  }
+});
+
+test("an unchanged definition works in every kind of transaction, and leaves the schema's version", async () => {
+  const db = await tenant("CREATE TABLE t(c TEXT NOT NULL)");
+  const [sql, version] = ["ALTER TABLE t ALTER COLUMN c TO c TEXT NOT NULL", await db.query("PRAGMA schema_version")];
+  await db.execute(sql);
+  for (const mode of ["immediate", "deferred", "parallel"] as const) {
+    await db.transaction((tx) => tx.execute(sql), mode);
+    await db.transaction((tx) => tx.execute(sql).then(() => tx.execute("INSERT INTO t VALUES('a')")), mode);
+  }
+  expect([await db.query("PRAGMA schema_version"), await values(db)]).toEqual([version, ["'a'", "'a'", "'a'"]]);
+});
+
+test("a rewrite doesn't convert a value that libSQL has left with a wrong type in another column", async () => {
+  const { store } = database(await startSqlite(), "CREATE TABLE t(c INTEGER, zip INTEGER); INSERT INTO t VALUES(1, 5)");
+  const body = Buffer.from(
+    Buffer.from(store.image()).toString("latin1").replace("zip INTEGER", "zip VARCHAR"),
+    "latin1",
+  );
+  const db = await tenant("SELECT 1");
+  await node.fetch(`/db/load?db=tenant${count}`, { method: "POST", body });
+  await expect(db.execute("ALTER TABLE t ALTER COLUMN c TO c REAL")).rejects.toThrow("stored values of zip");
+  await db.execute("ALTER TABLE t ALTER COLUMN c TO c INTEGER NOT NULL DEFAULT 2");
+  expect(await db.query("SELECT * FROM t")).toEqual([{ c: 1, zip: 5 }]);
+});
+
 const keys = "PRIMARY KEY, AUTOINCREMENT, UNIQUE and GENERATED must stay as they are";
 test.each([
   ["(c)", "NULL", "c NOT NULL ON CONFLICT REPLACE DEFAULT 1", "NULL value in t.c"],
@@ -86,7 +141,17 @@ test.each([
   ["(c INTEGER)", "5", "c TEXT", "that would change stored values of c"],
   ["(c TEXT)", "'007'", "c INTEGER", "that would change stored values of c"],
   ["(c INTEGER)", "9007199254740993", "c REAL", "that would change stored values of c"],
-  ["(c REAL)", "5", "c INTEGER", "that would change stored values of c"],
+  ["(c INTEGER)", "9223372036854775807", "c REAL", "that would change stored values of c"],
+  ["(c REAL)", "5", "c TEXT", "that would change stored values of c"],
+  ["(c REAL) STRICT", "2.5", "c INTEGER", "cannot store REAL value in INTEGER column t.c"],
+  ["(c INTEGER, g AS (c / 2))", "5", "c REAL", "that would change stored values of g"],
+  ["(c INTEGER CHECK (c / 2 = 2))", "5", "c REAL CHECK (c / 2 = 2)", "CHECK constraint failed"],
+  ["(c CHECK (c <> 'a'))", "'A'", "c CHECK (c <> 'A')", "CHECK constraint failed"],
+  ["(c CHECK (c <> 'a'))", "'A'", "c CHECK (c <> 'a') COLLATE NOCASE", "CHECK constraint failed"],
+  ["(c)", "1", "c CHECK (c < date('now'))", "non-deterministic use of date()"],
+  ["(c)", "NULL", "c CHECK (1) NOT NULL", "NULL value in t.c"],
+  ["(a, c AS (a))", "NULL", "c AS (a) NOT NULL", "NULL value in t.c"],
+  ["(a, c AS (a) STORED)", "1", "c AS (a + 1) STORED", "that would change stored values of c"],
   ["(c TEXT) STRICT", "'x'", "c INTEGER", "cannot store TEXT value in INTEGER column t.c"],
   ["(c TEXT) STRICT", "'x'", "c DATE", "unknown datatype"],
   ["(c, g AS (c = 'a') STORED)", "'A'", "c COLLATE NOCASE", "that would change stored values of g"],

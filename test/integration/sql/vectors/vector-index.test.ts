@@ -134,6 +134,7 @@ describe("bad input changes nothing", async () => {
     ["CREATE INDEX i ON pairs(libsql_vector_idx(v))", "a primary key of one column"],
     ["CREATE INDEX i ON notes(libsql_vector_idx(v, 'column=F32_BLOB(3)'))", "but v has the type 'F32_BLOB(2)'"],
     ["ALTER TABLE notes ALTER COLUMN v TO v BLOB", "drop its vector index before you change its type"],
+    ["CREATE TABLE i(a) RANDOM /* ; */ ROWID", "libSQL's RANDOM ROWID is not supported"],
     ["CREATE TABLE i(a) RANDOM ROWID", "libSQL's RANDOM ROWID is not supported"],
   ])("%s fails with: %s", async (sql, message) => {
     await expect(db.exec(sql)).rejects.toThrow(message);
