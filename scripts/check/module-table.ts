@@ -448,6 +448,7 @@ export const table: Readonly<Record<string, Module>> = {
   "client/http": { modules: ["base", "ports", "sql/words", "sql/results", "sql/request", "client", "client/protocol"] },
   library: {
     modules: [
+      "sql/words",
       "client",
       "client/http",
       "client/protocol",

@@ -1,5 +1,6 @@
 import { useSignal } from "@preact/signals";
 import { useLayoutEffect } from "preact/hooks";
+import { codeOf, tokensOf } from "../../core/sql/words/mod.ts";
 import { quoted } from "../../core/tabular/writing/mod.ts";
 import { read } from "../client/statements.ts";
 import { messageOf } from "../parts/wording.ts";
@@ -10,7 +11,7 @@ import { RowWindow } from "./row-window.ts";
 
 // The one field above a table, which takes a condition in SQL or any text.
 
-const operator = /[=<>(]|\s(?:is|in|like|glob|between|not|match|regexp|isnull|notnull)\b/i;
+const operator = /[=<>(]| (?:is|in|like|glob|between|not|match|regexp|isnull|notnull)\b/;
 
 /** Returns the condition that any column contains a text. */
 const search = ({ columns }: Table, text: string): string =>
@@ -21,20 +22,21 @@ const search = ({ columns }: Table, text: string): string =>
 
 /** Returns the condition that a filter means, or "" for none. Throws if a filter about a column is no valid SQL. */
 async function conditionOf(table: Table, filter: string, signal: AbortSignal): Promise<string> {
-  const text = filter.trim().replace(/^where\s+/i, "");
+  const [first, second] = tokensOf(filter);
+  const text = filter.slice(first?.text.toLowerCase() === "where" ? second?.start : 0).trim();
   if (text === "") return "";
   const lower = text.toLowerCase();
   const names = [...table.columns.map(({ name }) => name), table.name, table.rowid ?? table.name].map((name) =>
     name.toLowerCase(),
   );
-  if (!operator.test(text) || !names.some((name) => lower.includes(name.replaceAll('"', '""'))))
+  if (!operator.test(codeOf(text)) || !names.some((name) => lower.includes(name.replaceAll('"', '""'))))
     return search(table, filter.trim());
   // A comment must not swallow what follows the condition.
   const condition = text.includes("--") ? `${text}\n` : text;
   const [{ error } = {}] = await read([`SELECT 1 FROM ${quoted(table.name)} WHERE (${condition}) LIMIT 0`], { signal });
   if (error === undefined) return condition;
   const isAboutColumn = names.some(
-    (name) => lower.startsWith(name) && /^\s*(?:[=<>!]|(?:is|in|like)\b)/.test(lower.slice(name.length)),
+    (name) => lower.startsWith(name) && /^(?:[=<>!]|(?:is|in|like)\b)/.test(codeOf(lower.slice(name.length))),
   );
   if (isAboutColumn) throw new Error(error);
   return search(table, filter.trim());

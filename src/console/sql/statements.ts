@@ -1,5 +1,5 @@
 /** Splits a script into statements, and tells what each one does. */
-import { isComment, statementRanges, tokens } from "../../core/sql/words/mod.ts";
+import { statementRanges, type Token, tokenAt, tokensOf, unquoted, wordOf } from "../../core/sql/words/mod.ts";
 
 export interface Statement {
   readonly sql: string;
@@ -11,33 +11,28 @@ export interface Statement {
   readonly words: readonly string[];
 }
 
-function unquoted(token: string): string {
-  const [quote = ""] = token;
-  return /["'`[]/.test(quote) ? token.slice(1, -1).replaceAll(quote + quote, quote) : token;
-}
+const rowVerbs = ["select", "values", "insert", "replace", "update", "delete"];
 
 function statementIn(script: string, start: number, end: number): Statement {
-  const outer: string[] = [];
-  let [first, last, depth] = [end, end, 0];
-  for (const { 0: token, index } of script.slice(start, end).matchAll(tokens)) {
-    if (isComment(token)) continue;
-    first = Math.min(first, start + index);
-    last = start + index + token.length;
-    if (token === ")") depth--;
+  const tokens = tokensOf(script.slice(start, end));
+  const outer: Token[] = [];
+  let depth = 0;
+  for (const token of tokens) {
+    if (token.text === ")") depth--;
     if (depth <= 0) outer.push(token);
-    if (token === "(") depth++;
+    if (token.text === "(") depth++;
   }
-  const main = /^WITH$/i.test(outer[0] ?? "")
-    ? outer.findIndex(
-        (word, at) => outer[at - 1] === ")" && /^(?:SELECT|VALUES|INSERT|REPLACE|UPDATE|DELETE)$/i.test(word),
-      )
-    : 0;
+  const main =
+    outer[0]?.text.toLowerCase() === "with"
+      ? outer.findIndex((token, at) => outer[at - 1]?.text === ")" && rowVerbs.includes(wordOf(token)))
+      : 0;
   const words = outer.slice(Math.max(0, main));
-  const sql = script.slice(first, last);
+  const last = start + (tokens.at(-1)?.end ?? 0);
+  const sql = script.slice(start + (tokens[0]?.start ?? 0), last);
   return {
     sql,
     end: end < script.length ? end + 1 : last,
-    verb: words[0]?.toUpperCase() ?? "",
+    verb: words[0]?.text.toUpperCase() ?? "",
     words: words.map(unquoted),
   };
 }
@@ -46,10 +41,12 @@ function statementIn(script: string, start: number, end: number): Statement {
 export const splitStatements = (script: string): readonly Statement[] =>
   statementRanges(script).map(([start, end]) => statementIn(script, start, end));
 
+const isEmptyLine = (text: string): boolean => !text.includes("\n") && tokenAt(text, 0) === null;
+
 /** Returns the statement at an offset. The rest of a statement's last line belongs to it. */
 export function statementAt(script: string, offset: number): Statement | undefined {
   const statements = splitStatements(script);
-  const isAt = ({ end }: Statement): boolean => offset <= end || /^[ \t]*(?:--.*)?$/.test(script.slice(end, offset));
+  const isAt = ({ end }: Statement): boolean => offset <= end || isEmptyLine(script.slice(end, offset));
   return statements.find(isAt) ?? statements.at(-1);
 }
 

@@ -1,4 +1,5 @@
 import { unlessAborted } from "../ports/mod.ts";
+import { tokensOf } from "../sql/words/mod.ts";
 import type { CallOptions, CallParameters, Sql, SqlParameters } from "./database.ts";
 import { isSql } from "./sql-template.ts";
 import { invalidArgument } from "./values.ts";
@@ -10,7 +11,8 @@ export interface Call {
   readonly key: string | undefined;
 }
 
-const quotedOrComment = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--.*|\/\*[\s\S]*?\*\//g;
+const hasKeyParameter = (sql: string): boolean =>
+  sql.includes("key") && tokensOf(sql).some(({ type, text }) => type === "parameter" && text.slice(1) === "key");
 
 /** Splits a call's arguments into SQL, values and trailing options. */
 export function splitCall(sql: string | Sql<object>, parameters: CallParameters): Call {
@@ -30,8 +32,7 @@ export function splitCall(sql: string | Sql<object>, parameters: CallParameters)
  */
 function isOptions(last: CallParameters[number] | undefined, unbound: string): last is CallOptions {
   if (typeof last !== "object" || last === null) return false;
-  if (!("signal" in last) && (!("key" in last) || /[:@$#]key\b/.test(unbound.replace(quotedOrComment, ""))))
-    return false;
+  if (!("signal" in last) && (!("key" in last) || hasKeyParameter(unbound))) return false;
   if (Object.keys(last).some((name) => name !== "signal" && name !== "key")) return false;
   const { signal } = last as CallOptions;
   return signal === undefined || (typeof signal === "object" && signal !== null && "aborted" in signal);

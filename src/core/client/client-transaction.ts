@@ -1,6 +1,7 @@
 import { plainMessage } from "../base/mod.ts";
 import type { DirectResult } from "../sql/executor/mod.ts";
 import { hasOpenTransaction, isResting } from "../sql/request/mod.ts";
+import { beginsWith } from "../sql/words/mod.ts";
 import { type BatchResponse, encodeWithBegin, withoutBegin } from "./batch.ts";
 import { type Call, splitCall, untilAborted, withoutKey } from "./call-arguments.ts";
 import type { CallOptions, CallParameters, Execution, Row, Sql, Transaction } from "./database.ts";
@@ -22,7 +23,7 @@ import {
 } from "./values.ts";
 
 /** These statements can't commit, so a request with a BEGIN and one of them is safe to retry. */
-const rowStatement = /^\s*(?:select|insert|replace|update|delete|with)\b/i;
+const isRowStatement = beginsWith("select", "insert", "replace", "update", "delete", "with");
 
 /** A transaction that stays open between requests. */
 export class ClientTransaction implements Transaction {
@@ -168,7 +169,7 @@ export class ClientTransaction implements Transaction {
       await last;
       if (this.#lost !== null) throw this.#lost.error;
       signal?.throwIfAborted();
-      if (this.#owesBegin && !(request.type === "execute" && rowStatement.test(request.stmt.sql)))
+      if (this.#owesBegin && !(request.type === "execute" && isRowStatement(request.stmt.sql)))
         await this.#sendBegin(signal);
       if (!this.#isOpen && !this.#owesBegin) throw failure("TRANSACTION_CLOSED", "the transaction has ended");
       return await this.#send(request, signal);

@@ -1,10 +1,12 @@
 import { encodeBaton, type HranaStream, newStream } from "../sql/request/mod.ts";
 import { lastingPragmas, turnedOn } from "../sql/results/mod.ts";
-import { readStatement, statementRanges } from "../sql/words/mod.ts";
+import { firstWord, readStatement, statementRanges, wordFinder } from "../sql/words/mod.ts";
 import type { Link } from "./link.ts";
 import { encodeExecution, encodeScript, type PipelineResponse, resultOf, rowsOf } from "./values.ts";
 
 const encoder = new TextEncoder();
+const hasPragma = wordFinder(["pragma"]);
+const readsPragma = wordFinder(["pragma_legacy_alter_table", "pragma_recursive_triggers"], "name");
 const readBack = encodeExecution(
   "SELECT 'a' NOT LIKE 'A' AS case_sensitive_like, * FROM pragma_legacy_alter_table, pragma_recursive_triggers",
   [],
@@ -36,7 +38,8 @@ export class KeptPragmas {
     const settings = this.of(database);
     if (settings === newStream.settings) return null;
     // The other two affect only writes, and a read without PRAGMAs is many times faster.
-    const isUnaffected = !("case_sensitive_like" in settings) && /^\s*select\b/i.test(sql) && !/pragma/i.test(sql);
+    const isUnaffected =
+      !("case_sensitive_like" in settings) && firstWord(sql) === "select" && !hasPragma(sql) && !readsPragma(sql);
     return isUnaffected ? null : encodeBaton({ ...newStream, settings });
   }
 
@@ -49,7 +52,7 @@ export class KeptPragmas {
 
   /** Runs SQL through `send`, and keeps its settings if it has nothing but PRAGMAs. Otherwise they end with the call. */
   run<T>(sql: string, link: Link, database: string | undefined, send: (sql: string) => Promise<T>): Promise<T> {
-    const texts = /pragma/i.test(sql) ? statementRanges(sql).map((range) => sql.slice(...range)) : [];
+    const texts = hasPragma(sql) ? statementRanges(sql).map((range) => sql.slice(...range)) : [];
     const statements = texts.map((text) => readStatement(encoder.encode(text)));
     const names = statements.map((words) =>
       words.type === "pragma" && words.argument !== null && lastingPragmas.includes(words.name) ? words.name : null,

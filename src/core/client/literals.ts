@@ -1,6 +1,6 @@
 import { hexOf } from "../base/mod.ts";
 import { bytesOfBase64 } from "../sql/results/mod.ts";
-import { tokens } from "../sql/words/mod.ts";
+import { replaceTokens } from "../sql/words/mod.ts";
 import { type EncodedStatement, type HranaValue, invalidArgument } from "./values.ts";
 
 /** Inlines the bound values as literals, because `/db/watch` takes no parameters. SQLite must have accepted the SQL. */
@@ -8,11 +8,10 @@ export function withLiterals({ sql, args = [], named_args: named }: EncodedState
   /** The index of each named parameter, assigned as SQLite does. */
   const numbers = new Map<string, number>();
   let highest = 0;
-  return sql.replace(tokens, (parameter, offset: number) => {
-    if (!/^(?:\?|[:@$#].)/.test(parameter)) return parameter;
-    // SQLite would read these characters as part of the name, following Tcl's syntax.
-    const [suffix] = /^(?:\(|::)/.exec(sql.slice(offset + parameter.length)) ?? [];
-    if (suffix !== undefined) throw invalidArgument(`a live query can't have the parameter ${parameter}${suffix}`);
+  return replaceTokens(sql, ({ type, text: parameter }) => {
+    if (type !== "parameter") return parameter;
+    const [tclName] = /^.[^(:]*(?:\(|::)/.exec(parameter) ?? [];
+    if (tclName !== undefined) throw invalidArgument(`a live query can't have the parameter ${tclName}`);
     const isNumbered = /^\?\d/.test(parameter);
     const number = isNumbered ? Number(parameter.slice(1)) : (numbers.get(parameter) ?? highest + 1);
     if (!parameter.startsWith("?")) numbers.set(parameter, number);

@@ -1,6 +1,6 @@
 import { protocolTexts } from "../base/mod.ts";
 import { hasOpenTransaction, isResting } from "../sql/request/mod.ts";
-import { readTransactionVerb, statementRanges } from "../sql/words/mod.ts";
+import { readTransactionVerb, statementRanges, wordFinder } from "../sql/words/mod.ts";
 import { failure, hasCode, statementFailure } from "./failure.ts";
 import type { Link } from "./link.ts";
 import type { TransactionAttempt } from "./transaction-modes.ts";
@@ -18,11 +18,12 @@ const failoverMessage = new RegExp(
 /** A request that fails as a whole with one of these codes has certainly not committed its transaction. */
 const rollbackCodes = /^(?:STREAM_EXPIRED|SQLITE_(?:BUSY|AUTH)|TRANSACTION_(?:TIMEOUT|BUSY)|ANSWER_TOO_LONG|FAILED)$/;
 const rolledBack = "the transaction was rolled back, because its leader has not answered";
+const mayEnd = wordFinder(["commit", "end", "rollback"]);
 
 /** A script may also commit by the statements that follow its ROLLBACK. */
 function mayCommit({ request }: Step): boolean {
   const sql = "sql" in request ? request.sql : request.stmt.sql;
-  if (!/commit|end|rollback/i.test(sql)) return false;
+  if (!mayEnd(sql)) return false;
   const verbs = statementRanges(sql).map((range) => readTransactionVerb(encoder.encode(sql.slice(...range)))?.type);
   return verbs.includes("commit") || ("sql" in request && verbs.includes("rollback"));
 }

@@ -2,14 +2,15 @@ import { type Execution, executionWith, failure, hasNames, ownParameters, type S
 import type { DirectEffect, DirectWrite } from "../service/mod.ts";
 import type { SqlInput } from "../sql/extensions/mod.ts";
 import { hranaSqlError } from "../sql/results/mod.ts";
+import { beginsWith } from "../sql/words/mod.ts";
 
 /** Larger statements are sent as requests. */
 const bytesMax = 4 * 1024;
-const write = /^\s*(?:insert|update|delete|replace)\b/i;
+const isWrite = beginsWith("insert", "update", "delete", "replace");
 
 /** Prepares a small write that skips JSON. Returns null for other statements, and for values that SQLite may reject. */
 export function directWrite(sql: string, parameters: SqlParameters): DirectWrite | null {
-  const bytes = write.test(sql) ? directBytes(sql, parameters) : null;
+  const bytes = isWrite(sql) ? directBytes(sql, parameters) : null;
   return bytes === null ? null : { sql, values: ownParameters(parameters), bytes };
 }
 

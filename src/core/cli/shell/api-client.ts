@@ -21,7 +21,7 @@ import {
   type Timers,
   withTimeLimit,
 } from "../../ports/mod.ts";
-import { readStatement } from "../../sql/words/mod.ts";
+import { firstWord, readStatement, statementRanges } from "../../sql/words/mod.ts";
 import type { ShellSettings } from "./shell-options.ts";
 
 const redirectsMax = 21;
@@ -31,8 +31,10 @@ const { unknownEnding } = protocolTexts;
 
 /** Returns whether a text changes no data. After a semicolon it may go on with a write. */
 export function isRead(sql: string): boolean {
-  const isSetting = /^\s*(?:explain|pragma(?!.*(?:user_version|application_id)\s*[=(]))\b/is.test(sql);
-  return !/;\s*\S/.test(sql) && (isSetting || readStatement(new TextEncoder().encode(sql)).type === "read");
+  if (statementRanges(sql).length > 1) return false;
+  const words = readStatement(new TextEncoder().encode(sql));
+  if (words.type !== "pragma") return words.type === "read" || firstWord(sql) === "explain";
+  return words.argument === null || (words.name !== "user_version" && words.name !== "application_id");
 }
 /** After these faults the request may have been carried out. */
 const uncertainErrors: readonly string[] = ["reset", "timeout", "protocol"];

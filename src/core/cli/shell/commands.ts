@@ -98,7 +98,8 @@ async function boot(session: Session, file: string): Promise<void> {
 
 const isCommand = (line: string): boolean => /^\.\w/.test(line);
 /** Only `/db/load` checks the foreign keys of such a file at its end. */
-const isExportOfD1 = (text: string): boolean => /^PRAGMA defer_foreign_keys=TRUE;\r?\nCREATE TABLE /.test(text);
+const isExportOfD1 = (text: string): boolean =>
+  ["\n", "\r\n"].some((end) => text.startsWith(`PRAGMA defer_foreign_keys=TRUE;${end}CREATE TABLE `));
 
 /** Runs the statements and commands of a file. Each begins a line, and may go on in the next ones. */
 async function read(session: Session, file: string): Promise<void> {
@@ -111,14 +112,15 @@ async function read(session: Session, file: string): Promise<void> {
   };
   await session.script.include(async () => {
     let statement = "";
-    const lines = text.split(/\r?\n/);
-    for (const [at, line] of lines.entries()) {
+    let end = 0;
+    for (const line of text.split(/\r?\n/)) {
+      end = text.indexOf("\n", end) + 1 || text.length;
       if (session.hasBailed) return;
       statement = statement === "" ? line.trim() : `${statement}\n${line}`;
-      if (statement === "" || /^--.*$/.test(statement)) statement = "";
+      if (statement === "" || statement.startsWith("--")) statement = "";
       // `isOpen` reads the whole statement, which would take long for each row of a long INSERT.
       else if (/^[^.]/.test(statement) && line.endsWith(",") && !line.includes("--")) continue;
-      else if (!isOpen(statement) && !isContinuation(statement, lines[at + 1] ?? "")) {
+      else if (!isOpen(statement) && !isContinuation(statement, text.slice(end))) {
         await take(statement);
         statement = "";
       }

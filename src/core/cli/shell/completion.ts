@@ -1,5 +1,5 @@
 import type { Completed } from "../../ports/mod.ts";
-import { quotedName } from "../../sql/words/mod.ts";
+import { codeOf, quotedName, tokensOf, unquoted } from "../../sql/words/mod.ts";
 import { userSchema } from "./command.ts";
 import { commandsOf } from "./commands.ts";
 import type { Session } from "./session.ts";
@@ -14,11 +14,7 @@ const namesSql = `SELECT name, NULL FROM ${userSchema} WHERE type IN ('table', '
 SELECT c.name, m.name FROM ${userSchema} m, pragma_table_info(m.name) c WHERE m.type IN ('table', 'view')`;
 /** Completion must not make anybody wait. */
 const namesMax = 5_000;
-/** A name as SQL allows it without quotes, at the end of a line. */
-const lastWord = /[\w$\u0080-\uffff]*$/;
-/** A name whose quotes are still open, at the end of a line. */
-const openName = /^(?:[^'"]|'[^']*'|"[^"]*")*("[^"]*)$/;
-const tableFollows = /\b(?:from|join|into|update|table|view)\s+[^\s(]*$/i;
+const tableFollows = /\b(?:from|join|into|update|table|view)(?: \w+ [.,])*$/;
 
 interface Name {
   readonly name: string;
@@ -50,13 +46,18 @@ export class Completion {
         line,
         Object.keys(commands).map((command) => `.${command}`),
       );
-    return this.#suggestSql(line, openName.exec(line)?.[1] ?? lastWord.exec(line)?.[0] ?? "");
+    // The added letter becomes part of the last token if that is a word, or is still open.
+    const last = tokensOf(`${line}_`, true).at(-1);
+    const typed = line.slice(last?.start);
+    return last?.type === "word" || typed.startsWith('"') ? this.#suggestSql(line, typed) : { word: "", words: [] };
   }
 
   async #suggestSql(line: string, word: string): Promise<Completed> {
     const before = line.slice(0, line.length - word.length);
-    const table = /([\w$\u0080-\uffff]+)\.$/.exec(before)?.[1]?.toLowerCase();
-    if (word === "" && table === undefined && !tableFollows.test(before)) return { word, words: [] };
+    const [qualifier, dot] = tokensOf(before).slice(-2);
+    const table = dot?.text === "." && qualifier !== undefined ? unquoted(qualifier).toLowerCase() : undefined;
+    const isTable = tableFollows.test(codeOf(before));
+    if (word === "" && table === undefined && !isTable) return { word, words: [] };
     this.#names ??= await this.#readNames();
     const hasQuote = word.startsWith('"');
     const listed = (names: readonly Name[]): readonly string[] => names.map(({ name }) => written(name, hasQuote));
@@ -64,7 +65,7 @@ export class Completion {
       const columns = this.#names.filter((column) => column.table?.toLowerCase() === table);
       return matching(word, listed(columns));
     }
-    if (tableFollows.test(before)) return matching(word, listed(this.#names.filter((one) => one.table === null)));
+    if (isTable) return matching(word, listed(this.#names.filter((one) => one.table === null)));
     if (hasQuote) return matching(word, listed(this.#names));
     const isLower = word === word.toLowerCase();
     return matching(word, [...listed(this.#names), ...keywords.map((one) => (isLower ? one.toLowerCase() : one))]);

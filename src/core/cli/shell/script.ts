@@ -1,4 +1,4 @@
-import { codeOf } from "../../sql/words/mod.ts";
+import { codeOf, nameOf, tokensOf } from "../../sql/words/mod.ts";
 import { statementsOf } from "./open-statement.ts";
 import type { Json } from "./verbatim-json.ts";
 
@@ -6,23 +6,25 @@ import type { Json } from "./verbatim-json.ts";
 const writesMax = 1000;
 const writesLengthMax = 1024 * 1024;
 
-const opening = /^(?:begin\b|savepoint\s+(\S+))/i;
-const commit = /^(?:commit|end)\b/i;
-const rollback = /^rollback\b(?!.*\bto\b)/is;
-const release = /^release\s+(?:savepoint\s+)?(\S+)/i;
-const write = /^(?:insert|replace|update|delete|create|drop|alter)\b/i;
-const returnsRows = /^(?:select|with|values|explain|pragma(?!.*=))\b|\breturning\b/is;
+const commit = /^(?:commit|end)\b/;
+const rollback = /^rollback\b(?!.* to )/;
+const write = /^(?:insert|replace|update|delete|create|drop|alter)\b/;
+const returnsRows = /^(?:select|with|values|explain|pragma(?!.*=))\b|\breturning\b/;
 /** A write that a node may take for a query. Of a text that begins with a query, only the last statement runs. */
-const queryLike = /\breturning\b|^(?:create|drop)\s+trigger\s+if\b/i;
+const queryLike = /\breturning\b|^(?:create|drop) trigger if\b/;
 /** Settings of a connection that change what statements do. A node keeps them for one request. */
 const setting =
-  /^pragma\s+(foreign_keys|recursive_triggers|legacy_alter_table|case_sensitive_like|ignore_check_constraints)\s*[=(]/i;
+  /^pragma (foreign_keys|recursive_triggers|legacy_alter_table|case_sensitive_like|ignore_check_constraints) [=(]/;
 /** A table of SQLite's own, as `.schema` lists it. Only `/db/load` takes it. */
-const ownTable = /^create\s+table\s+(?:if\s+not\s+exists\s+)?sqlite_/i;
+const ownTable = /^create table (?:if not exists )?sqlite_/;
 /** Other statements of dumps that need `/db/load`. */
-const dumped = /^(?:pragma\s+writable_schema|insert\s+into\s+"?sqlite_|insert\b.*[(,]-?Inf[,)])/is;
+const dumped = /^(?:pragma writable_schema|insert .* values .*[(,] (?:- )?inf [,)])/;
 
-const savepointOf = (written: string | undefined): string | undefined => written?.replace(/["`[\]]/g, "").toLowerCase();
+const fillsOwnTable = (text: string, code: string): boolean =>
+  code.startsWith("insert into ") && /sqlite_/i.test(text) && nameOf(tokensOf(text)[2]).startsWith("sqlite_");
+
+/** Returns the name that a SAVEPOINT or a RELEASE ends with. */
+const savepointOf = (text: string): string => nameOf(tokensOf(text).at(-1));
 
 /** Sends a script's requests and prints their results. */
 interface ScriptRunner {
@@ -69,7 +71,7 @@ export class Script {
 
   /** Takes a text of one or more statements. Writes may wait for `flush`, and a transaction waits for its end. */
   async add(sql: string): Promise<void> {
-    const statements = statementsOf(sql).map((text) => ({ text, code: codeOf(text).trim() }));
+    const statements = statementsOf(sql).map((text) => ({ text, code: codeOf(text) }));
     const isWriting =
       statements.length > 1 && statements.every(({ code }) => write.test(code) && !queryLike.test(code));
     // As in rqlite, such a text has one result and ends at its first error.
@@ -106,7 +108,7 @@ export class Script {
     const transaction = this.#transaction;
     if (transaction !== null) {
       transaction.statements.push(text);
-      const isEnd = commit.test(code) || savepointOf(release.exec(code)?.[1]) === transaction.savepoint;
+      const isEnd = commit.test(code) || (code.startsWith("release ") && savepointOf(text) === transaction.savepoint);
       if (!isEnd && !rollback.test(code)) return;
       this.#transaction = null;
       await this.#runTransaction(transaction, isEnd);
@@ -114,14 +116,14 @@ export class Script {
     }
     if (write.test(code) && !ownTable.test(code)) return this.#addWrite(text);
     await this.flush();
-    const begun = opening.exec(code);
-    const name = setting.exec(code)?.[1]?.toLowerCase();
-    if (begun !== null) this.#transaction = { statements: [text], savepoint: savepointOf(begun[1]) ?? null };
+    const name = setting.exec(code)?.[1];
+    if (/^begin\b/.test(code)) this.#transaction = { statements: [text], savepoint: null };
+    else if (code.startsWith("savepoint ")) this.#transaction = { statements: [text], savepoint: savepointOf(text) };
     else if (name !== undefined) {
       this.#settings = new Map([...this.#settings, [name, text]]);
       this.#session.printResult({}, text);
     } else if (ownTable.test(code)) await this.#runText([text], "load");
-    else if ((await this.#run([text])) && /^attach\b/i.test(code))
+    else if ((await this.#run([text])) && /^attach\b/.test(code))
       this.#session.note("The node has detached it again. Write ATTACH and its statements between BEGIN and COMMIT.");
   }
 
@@ -135,14 +137,16 @@ export class Script {
 
   /** Runs a transaction, which its first error undoes. */
   async #runTransaction({ statements, savepoint }: Transaction, isCommitted: boolean): Promise<void> {
-    const codes = statements.map((text) => codeOf(text).trim());
-    const needsLoad = codes.some((code) => ownTable.test(code) || dumped.test(code));
+    const codes = statements.map(codeOf);
+    const needsLoad = codes.some(
+      (code, at) => ownTable.test(code) || dumped.test(code) || fillsOwnTable(statements[at] ?? "", code),
+    );
     // One text has one result. A list has one for each statement, but no place for settings before its transaction.
     const isList =
       isCommitted && !needsLoad && this.#settings.size === 0 && codes.some((code) => returnsRows.test(code));
     // A ROLLBACK TO needs its savepoint.
     const listed =
-      savepoint !== null && codes.some((code) => /^rollback\b/i.test(code)) ? statements : statements.slice(1, -1);
+      savepoint !== null && codes.some((code) => /^rollback\b/.test(code)) ? statements : statements.slice(1, -1);
     const isDone = isList
       ? await this.#run(listed, ["transaction"])
       : await this.#runText(statements, needsLoad ? "load" : "execute");

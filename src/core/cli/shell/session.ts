@@ -1,4 +1,5 @@
 import { type FileHandle, type Files, type HttpClientResponse, readResponse, type Terminal } from "../../ports/mod.ts";
+import { codeOf } from "../../sql/words/mod.ts";
 import { csvLine, jsonParts } from "../../tabular/writing/mod.ts";
 import type { ApiClient, ApiRequest } from "./api-client.ts";
 import { changesRows, isWrite, statementsOf } from "./open-statement.ts";
@@ -321,7 +322,7 @@ export class Session {
 function narrowestRoute(texts: readonly string[]): "query" | "execute" | "request" {
   const statements = texts.flatMap(statementsOf);
   if (!statements.some(isWrite)) return "query";
-  return statements.every((statement) => isWrite(statement) || /^pragma\b.*=/is.test(statement))
+  return statements.every((statement) => isWrite(statement) || /^pragma .*=/.test(codeOf(statement)))
     ? "execute"
     : "request";
 }

@@ -4,7 +4,7 @@
  * run at once.
  */
 import { encodeBaton, type HranaStream, hasOpenTransaction, newStream } from "../../sql/request/mod.ts";
-import { readStatement } from "../../sql/words/mod.ts";
+import { foldCase, nameOf, readStatement, tokensOf, wordFinder } from "../../sql/words/mod.ts";
 import {
   type BatchResponse,
   type BatchStatement,
@@ -43,14 +43,13 @@ const sessionLimits = { runningMax: 1, waitingMax: 10_000, stallTimeoutMs: 8_000
 const sessions = new Set<Stream>();
 const sessionsMax = 32;
 
-/** Lowercases a name or SQL and strips its quotes, because SQL doubles a quote inside a name. */
-const comparable = (text: string): string => text.toLowerCase().replace(/["'`]/g, "");
+const changesNames = wordFinder(["create", "alter", "drop"]);
 
-/** Returns whether the SQL may refer to one of a stream's temporary objects. */
+/** Returns whether the SQL may refer to one of a stream's temporary objects. Strings count, because PRAGMAs take names in them. */
 function mentionsTemporary(stream: Stream | null, sql: string): boolean {
   if (stream === null || stream.temporaryNames.length === 0) return false;
-  const text = comparable(sql);
-  return /\btemp\b|sqlite_temp_/i.test(sql) || stream.temporaryNames.some((name) => text.includes(comparable(name)));
+  const names = ["temp", "sqlite_temp_schema", "sqlite_temp_master", ...stream.temporaryNames.map(foldCase)];
+  return tokensOf(sql).some((token) => names.includes(nameOf(token)));
 }
 
 export interface AdapterOptions {
@@ -188,7 +187,7 @@ export class Connection {
   /** Returns whether a statement is a read that depends on nothing but the settings. */
   #isStatelessRead(sql: string): boolean {
     const stream = this.#bound?.stream ?? null;
-    if (this.#transaction !== null || (stream?.session ?? null) !== null || readsCounters.test(sql)) return false;
+    if (this.#transaction !== null || (stream?.session ?? null) !== null || readsCounters(sql)) return false;
     return readStatement(encoder.encode(sql)).type === "read" && !mentionsTemporary(stream ?? this.#pool.session, sql);
   }
 
@@ -271,7 +270,7 @@ export class Connection {
       this.#bound = { stream, before: stream.state, unlock };
     }
     const { stream } = this.#bound;
-    this.#mayHaveNewNames ||= /\b(?:create|alter|drop)\b/i.test(sql);
+    this.#mayHaveNewNames ||= changesNames(sql);
     for (const owner of [stream, pool.session]) {
       if (owner?.session !== null || !mentionsTemporary(owner, sql)) continue;
       owner.temporaryNames = [];

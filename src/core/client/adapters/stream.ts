@@ -1,6 +1,6 @@
 import { decodeBaton, encodeBaton, type HranaStream, isResting } from "../../sql/request/mod.ts";
 import { pragmaRules } from "../../sql/sqlite/mod.ts";
-import { readStatement } from "../../sql/words/mod.ts";
+import { beginsWith, readStatement, wordFinder } from "../../sql/words/mod.ts";
 import {
   type BatonHolder,
   type EncodedStatement,
@@ -18,9 +18,13 @@ import {
 const keepAliveMs = 2_000;
 const listObjects = encodeExecution("SELECT DISTINCT tbl_name FROM sqlite_temp_schema", [], true);
 
-const rowStatement = /^\s*(?:select|insert|replace|update|delete)\b/i;
-/** Matches SQL that may call `last_insert_rowid()`, `changes()` or `total_changes()`. */
-export const readsCounters = /\b(?:last_insert_rowid|(?:total_)?changes)\W*\(/i;
+const isSelect = beginsWith("select");
+const isRowStatement = beginsWith("select", "insert", "replace", "update", "delete");
+/** Returns whether SQL calls `last_insert_rowid()`, `changes()` or `total_changes()`. */
+export const readsCounters: (sql: string) => boolean = wordFinder(
+  ["last_insert_rowid", "changes", "total_changes"],
+  "call",
+);
 
 interface SingleResponse {
   readonly result: HranaResult & { readonly rows_written: number };
@@ -96,13 +100,13 @@ export class Stream {
 
   #needsNoBaton(sql: string): boolean {
     const isBlank = this.session === null && Object.keys(this.state.settings).every((name) => name === "busy_timeout");
-    return isBlank && rowStatement.test(sql) && !readsCounters.test(sql);
+    return isBlank && isRowStatement(sql) && !readsCounters(sql);
   }
 
   /** Uses the node's fast path for single statements, and derives the counters from the result. */
   async #runSingle(stmt: EncodedStatement, signal: AbortSignal | null): Promise<HranaResult> {
     const count = (changes: number, written: number, id: string | null): void => {
-      if (/^\s*select/i.test(stmt.sql)) return;
+      if (isSelect(stmt.sql)) return;
       const { counters, totalChanges } = this.state;
       const lastInsertRowid = BigInt(id ?? 0) || counters.lastInsertRowid;
       this.state = { ...this.state, counters: { changes, lastInsertRowid }, totalChanges: totalChanges + written };

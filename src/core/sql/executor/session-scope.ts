@@ -2,7 +2,14 @@ import type { Outcome } from "../../base/mod.ts";
 import { hasTemporaryObjects } from "../request/mod.ts";
 import { type Failure, isConstraint, isInterrupt, isSqlError, type StatementError } from "../results/mod.ts";
 import type { PreparedText, SqlConnection, SqlError, SqlStatement } from "../sqlite/mod.ts";
-import { isOptimistic, type TransactionMode, type TransactionVerb, WordReader } from "../words/mod.ts";
+import {
+  isOptimistic,
+  nameOf,
+  type TransactionMode,
+  type TransactionVerb,
+  tokensOf,
+  WordReader,
+} from "../words/mod.ts";
 import { Halt } from "./halt.ts";
 import type { RunContext } from "./run-context.ts";
 import type { Pause } from "./run-statement.ts";
@@ -60,7 +67,8 @@ const savepointVerbs = ["savepoint", "release", "rollback"] as const;
 /** Whether a statement only reads or changes rows, or handles a savepoint that can't be confused with one of the writer's. */
 function isOrdinary({ kind, readonly }: SqlStatement, sql: Uint8Array): boolean {
   if (kind !== "transaction") return kind === "change" || kind === "with" || (kind === "other" && readonly);
-  return new WordReader(sql).takeOneOf(savepointVerbs) !== null && !/quolite_replay/i.test(decoder.decode(sql));
+  const name = nameOf(tokensOf(decoder.decode(sql)).findLast(({ type }) => type !== "sign"));
+  return new WordReader(sql).takeOneOf(savepointVerbs) !== null && name !== "quolite_replay";
 }
 
 /** Whether a write certainly touches only the `temp` database. */

@@ -19,6 +19,7 @@ import type {
 } from "../sqlite/mod.ts";
 import { StorageClass } from "../sqlite/mod.ts";
 import type { TransactionMode } from "../words/mod.ts";
+import { wordFinder } from "../words/mod.ts";
 import type { RunContext } from "./run-context.ts";
 
 /** A transaction's statements, including failed and undone ones, and the state of its connection at the BEGIN. */
@@ -32,6 +33,7 @@ export interface TransactionRecord {
 }
 
 const recordBytesMax = 1024 * 1024;
+const readsLastId = wordFinder(["last_insert_rowid"], "call");
 /** Estimated memory of a statement's objects, and of a value's. */
 const [statementBytes, valueBytes] = [256, 48];
 /** The hasher copies its input into memory that never shrinks. */
@@ -224,8 +226,7 @@ export function replay(
   }
   const late = isLate ? [...tapes.values()] : [];
   const inserted = new Set(late.flatMap((tape) => tape.inserted));
-  const usesId =
-    isLate && record.statements.some(({ sql }) => /last_insert_rowid/i.test(new TextDecoder().decode(sql)));
+  const usesId = isLate && record.statements.some(({ sql }) => readsLastId(new TextDecoder().decode(sql)));
   const isStale = ([value, isIndirect]: Tape["assigned"][number]): boolean =>
     isTimestamp(value, clock.nowMs()) ? isIndirect && inserted.has(value) : isIndirect || usesId || inserted.has(value);
   return late.find((tape) => tape.assigned.some(isStale)) ?? null;

@@ -1,6 +1,6 @@
 import { decodeContinuation } from "../../base/mod.ts";
 import type { BodyFormat } from "../results/mod.ts";
-import { readStatement, type StatementWords } from "../words/mod.ts";
+import { beginsWith, readStatement, type StatementWords } from "../words/mod.ts";
 import { closeList, closeObject, openList, openObject } from "./json-scanner.ts";
 import { utf8Of } from "./json-text.ts";
 import { plainWrite, type RequestSummary, SummaryBuilder } from "./summary.ts";
@@ -13,7 +13,8 @@ const statefulBaton = String.raw`[12]\.[0-9a-f]{32}\.\d{1,15}\.\d{1,15}`;
 const wholeBaton = new RegExp(`^${statefulBaton}$`);
 /** These can't match inside a JSON string, where the quotes would be escaped. */
 const lastBaton = new RegExp(String.raw`"baton"\s*:\s*"(${statefulBaton})"`);
-const lastVerb = /"(?:sql|type)"\s*:\s*"(?:commit|end|rollback|close)\b/i;
+const lastRequests = /"(?:sql|type)"\s*:\s*"([^"]*)/g;
+const isEnding = beginsWith("commit", "end", "rollback", "close");
 
 const [quote, backslash, colon] = [0x22, 0x5c, 0x3a];
 /** JSON nesting depth of a pipeline's requests. An `sql` member at this depth is not a single statement to execute. */
@@ -52,7 +53,8 @@ export function summaryOf(format: BodyFormat, body: Uint8Array<ArrayBuffer>): Re
       // libSQL's clients begin their bodies with the baton, and others may end with it.
       summary.baton ??= lastBaton.exec(end)?.[1] ?? null;
       // If it ends a transaction, assume none stays open: a large batch is cheaper without a session, and would otherwise run twice.
-      if (lastVerb.test(end)) summary.add({ type: "rollback", end: 0 });
+      if ([...end.matchAll(lastRequests)].some(([, text = ""]) => isEnding(text)))
+        summary.add({ type: "rollback", end: 0 });
       return summary.take(true);
     }
   }

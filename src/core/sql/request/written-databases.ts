@@ -1,4 +1,5 @@
 import type { DatabaseChoice } from "../results/mod.ts";
+import { tokenAt, unquoted, wordOf } from "../words/mod.ts";
 
 /** The main thread scans at most this much of a body. */
 const readBytesMax = 64 * 1024;
@@ -6,9 +7,15 @@ const readBytesMax = 64 * 1024;
 const attachBytesMax = 128;
 const namesMax = 16;
 const keyword = [..."attach"].map((letter) => letter.charCodeAt(0));
-/** White space and quotes may be JSON-escaped. */
-const attachPattern = /^attach(?:\s|\\[nrt])+(?:database(?:\s|\\[nrt])+)?(?:'|\\?")?([\w-]{1,64})/i;
 const decoder = new TextDecoder();
+
+/** Returns the name that follows the word ATTACH. White space and quotes may be JSON-escaped. */
+function attachedName(escaped: string): string | undefined {
+  const sql = escaped.replace(/\\[nrt]/g, "\n").replaceAll("\\", "");
+  const first = /^\w/.test(sql) ? null : tokenAt(sql, 0);
+  const name = first !== null && wordOf(first) === "database" ? tokenAt(sql, first.end) : first;
+  return name === null ? undefined : /^[\w-]{1,64}/.exec(unquoted(name))?.[0];
+}
 
 /**
  * Guesses which named databases a request may write to: its own, and those that its SQL attaches. Missing one only
@@ -22,7 +29,7 @@ export function writtenDatabases({ database, isConfined }: DatabaseChoice, body:
     let same = 0;
     while (((body[at + same] ?? 0) | 0x20) === keyword[same]) same++;
     if (same < keyword.length) continue;
-    const name = attachPattern.exec(decoder.decode(body.subarray(at, at + attachBytesMax)))?.[1];
+    const name = attachedName(decoder.decode(body.subarray(at + same, at + attachBytesMax)));
     if (name !== undefined && !names.includes(name)) names.push(name);
   }
   return names;

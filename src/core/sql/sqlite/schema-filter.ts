@@ -6,7 +6,7 @@
  * table's key in SQLite's hash of tables, and the name resolves to `listingModules` instead.
  */
 
-import { foldCase } from "../words/mod.ts";
+import { foldCase, nameOf, tokensOf, wordFinder } from "../words/mod.ts";
 import { Action } from "./codes.ts";
 import type { NativeConnection } from "./instance-state.ts";
 import type { ListingOwner } from "./listing-modules.ts";
@@ -15,7 +15,7 @@ import { mayBeReserved, ownTableContents } from "./own-tables.ts";
 /** Offsets in SQLite's private structures `sqlite3`, `Db`, `Schema` and `HashElem`. The tests fail if a new SQLite moves them. */
 const at = { databases: 16, databaseCount: 20, databaseBytes: 16, schema: 12, tables: 16, data: 8, key: 12 } as const;
 const tempIndex = 1;
-const schemaTables = /(?:\b([\w-]{1,64})\W?\.\W?)?\bsqlite_(?:master|schema)\b(?!\W?\.)/g;
+const joinsByName = wordFinder(["using", "natural"]);
 
 /** One for each connection. The authorizer tells it which schema tables a statement reads. */
 export class SchemaFilter implements ListingOwner {
@@ -51,17 +51,22 @@ export class SchemaFilter implements ListingOwner {
     if (isCreation && this.#filtered !== null) this.#setHidden(true);
     const isAccess = action === Action.read || action === Action.update || action === Action.delete;
     if (!isAccess || !mayBeReserved(heap, table)) return;
-    if (!/^sqlite_(?:temp_)?(?:master|schema)$/i.test(heap.string(table))) return;
-    const name = foldCase(heap.stringOrNull(database) ?? (/temp/i.test(heap.string(table)) ? "temp" : "main"));
+    const tableName = foldCase(heap.string(table));
+    if (!/^sqlite_(?:temp_)?(?:master|schema)$/.test(tableName)) return;
+    const name = foldCase(heap.stringOrNull(database) ?? (tableName.includes("temp") ? "temp" : "main"));
     if (action !== Action.read) this.#isChanging = true;
     else if (!this.#isChanging && name !== "temp") this.#read.add(name);
   }
 
   /** Call after a query is prepared. The authorizer isn't told about a table whose columns are only read by USING or NATURAL. */
   noteJoins(sql: string): void {
-    if (this.#isChanging || !/using|natural/i.test(sql)) return;
-    const code = foldCase(sql).replace(/'[^']*'|--.*|\/\*[\s\S]*?(?:\*\/|$)/g, " ");
-    for (const [, name = "main"] of code.matchAll(schemaTables)) if (name !== "temp") this.#read.add(name);
+    if (this.#isChanging || !joinsByName(sql)) return;
+    const tokens = tokensOf(sql);
+    for (const [place, token] of tokens.entries()) {
+      if (token.type === "string" || !/^sqlite_(?:master|schema)$/.test(nameOf(token))) continue;
+      const name = tokens[place - 1]?.text === "." ? nameOf(tokens[place - 2]) : "main";
+      if (name !== "temp" && tokens[place + 1]?.text !== ".") this.#read.add(name);
+    }
   }
 
   /**

@@ -1,3 +1,4 @@
+import { isBlankFrom, WordReader } from "../words/mod.ts";
 import { Action } from "./codes.ts";
 
 // Decides which statements may run on a connection for short statements (`ConnectionOptions.isShort`). SQLite can only be interrupted
@@ -62,50 +63,39 @@ export function allowsShortWrite(
   }
 }
 
-const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-/** Quoted names and strings, starts of comments, parameters such as `$a(b)`, words, and other characters one by one. */
-const tokens =
-  /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--|\/\*|[:@$#][\w$:\u0080-\uffff]+\(?|[a-z_\u0080-\uffff][\w$\u0080-\uffff]*|\S/g;
-const writes = new Set(["insert", "replace", "update", "delete"]);
-const afterTables = new Set(["where", "group", "order", "limit"]);
-/** Tokens that mean a second table, a second statement, or text that this scan can't interpret. */
-const refused = new Set(["select", "values", "with", "from", "--", "/*", "'", '"', "`", "["]);
+const writes = ["insert", "replace", "update", "delete"];
+const afterTables = ["where", "group", "order", "limit"];
+/** Words that mean a second table. */
+const subqueries = ["select", "with", "from"];
 
-/** The text in a parameter's brackets belongs to its name, even a quote. */
-const isOpenParameter = (token: string): boolean => token.length > 1 && token.endsWith("(");
-
-function tokensOf(sql: Uint8Array, from: number): readonly string[] {
-  if (sql.length - from > textBytesMax) return [];
-  const text = decoder.decode(sql.subarray(from));
-  // SQLite treats a byte order mark as white space, but only at the start of a token.
-  return text.includes("\ufeff") ? [] : (text.toLowerCase().match(tokens) ?? []);
-}
+/** Whether no second statement follows. */
+const isLast = (sql: Uint8Array, words: WordReader): boolean => isBlankFrom(sql, Math.min(words.at + 1, sql.length));
 
 /**
  * Whether the SQL from `from` on is a single INSERT, UPDATE or DELETE that reads no other table. May give false
  * negatives, but never false positives.
  */
 export function isShortWrite(sql: Uint8Array, from: number): boolean {
-  const [verb = "", ...found] = tokensOf(sql, from);
-  if (!writes.has(verb)) return false;
-  const rest = verb === "delete" && found[0] === "from" ? found.slice(1) : found;
-  const end = rest.indexOf(";");
-  if (end >= 0 && end < rest.length - 1) return false;
-  return !rest.some((token) => (token !== "values" && refused.has(token)) || isOpenParameter(token));
+  if (sql.length - from > textBytesMax) return false;
+  const words = new WordReader(sql, from);
+  const verb = words.takeOneOf(writes);
+  if (verb === null) return false;
+  if (verb === "delete") words.take("from");
+  for (; !words.isAtEnd; words.skip()) if (words.takeOneOf(subqueries) !== null) return false;
+  return isLast(sql, words);
 }
 
 /** Whether the SQL from `from` on is a single SELECT from at most one table. May give false negatives, never false positives. */
 export function isShortRead(sql: Uint8Array, from: number): boolean {
-  const found = tokensOf(sql, from);
-  if (found[0] !== "select") return false;
-  let place: "columns" | "tables" | "rest" | "end" = "columns";
-  for (const token of found.slice(1)) {
-    if (place === "end") return false;
-    if (token === ";") place = "end";
-    else if (token === "from" && place === "columns") place = "tables";
-    else if (refused.has(token) || isOpenParameter(token)) return false;
-    else if (place === "tables" && afterTables.has(token)) place = "rest";
-    else if (place === "tables" && (token === "," || token === "(" || token === "join")) return false;
+  if (sql.length - from > textBytesMax) return false;
+  const words = new WordReader(sql, from);
+  if (!words.take("select")) return false;
+  for (let place: "columns" | "tables" | "rest" = "columns"; !words.isAtEnd; ) {
+    if (place === "columns" && words.take("from")) place = "tables";
+    else if (words.takeOneOf(subqueries) !== null || words.take("values")) return false;
+    else if (place === "tables" && words.takeOneOf(afterTables) !== null) place = "rest";
+    else if (place === "tables" && (words.takeSign(",") || words.takeSign("(") || words.take("join"))) return false;
+    else words.skip();
   }
-  return true;
+  return isLast(sql, words);
 }

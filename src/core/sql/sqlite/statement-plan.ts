@@ -1,5 +1,5 @@
 /** Finds out from a statement's bytecode what it does, including its views, triggers and foreign key actions. */
-import { foldCase, quotedName } from "../words/mod.ts";
+import { foldCase, quotedName, wordFinder } from "../words/mod.ts";
 import type { SqlConnection } from "./api.ts";
 import { textRows } from "./text-rows.ts";
 
@@ -20,6 +20,7 @@ const opening = ["OpenRead", "OpenWrite", "ReopenIdx"];
 /** The opcodes of LIMIT and scalar subqueries, of descending scans, of window functions and of inequalities. */
 const ordering = /^(?:DecrJumpZero|IfNotZero|Prev|OpenDup|[LG][te]|Seek[LG][TE])$/;
 const unorderedAggregate = /^(?:count|sum|total|avg)\(/;
+const hasOrder = wordFinder(["order"]);
 const jsonTables = "SELECT 1 FROM json_each, json_tree, jsonb_each, jsonb_tree";
 const decoder = new TextDecoder();
 
@@ -40,7 +41,7 @@ export function planOf(connection: SqlConnection, bytes: Uint8Array): StatementP
   // A cursor is on a root page of `main`, on the address of a virtual table, or on an attached database.
   const rootOf = new Map<string | undefined, string | undefined>();
   const [opened, scanned] = [new Set<string | undefined>(), new Set<string | undefined>()];
-  let [isOrdered, hasRead] = [/\border\b/i.test(sql), false];
+  let [isOrdered, hasRead] = [hasOrder(sql), false];
   let virtualWrite: StatementPlan["virtualWrite"] = null;
   for (let at = 0; at < program.length; at++) {
     const [address, opcode = "", p1, p2, p3, p4 = "", p5] = program[at] ?? [];

@@ -10,10 +10,7 @@ export interface InsertColumns {
 }
 
 const rowIdNames = ["rowid", "_rowid_", "oid"];
-/** Matches the parameter `$a(b)`, in whose brackets a quote does not begin a string. Starting at the bracket keeps it linear. */
-const bracketedParameter = /\((?<=[$@:#][^\s(),'"]+\()[^\s)]*['"`[(/-]/;
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
 
 /** Reads an INSERT or REPLACE up to its columns, and returns the name of its table. Returns null for other statements. */
 export function insertedTable(words: WordReader): string | null {
@@ -33,7 +30,7 @@ export function insertedTable(words: WordReader): string | null {
 export function withRowIds(sql: Uint8Array, table: InsertColumns, call: string): Uint8Array[] | null {
   const { columns, key, hasBeforeTrigger } = table;
   const words = new WordReader(sql);
-  if (insertedTable(words) === null || bracketedParameter.test(decoder.decode(sql))) return null;
+  if (insertedTable(words) === null) return null;
   const pieces: Uint8Array[] = [];
   let copied = 0;
   const splice = (start: number, text: string, end = start): void => {

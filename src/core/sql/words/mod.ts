@@ -2,16 +2,12 @@
 
 export { type InsertColumns, insertedTable, withRowIds } from "./insert-values.ts";
 export {
-  codeOf,
   hasAutoincrement,
-  isComment,
   isOpenTrigger,
-  quotations,
   quotedName,
   quotedText,
   statementRanges,
   terminated,
-  tokens,
   wholeSchema,
 } from "./sql-text.ts";
 export { type StatementKind, statementKind } from "./statement-kind.ts";
@@ -28,6 +24,8 @@ export {
   type TransactionVerb,
 } from "./statement-words.ts";
 export {
+  beginsWith,
+  codeOf,
   firstWord,
   nameOf,
   replaceTokens,

@@ -35,14 +35,20 @@ const after = (sql: Uint8Array, found: number, length: number): number => (found
 const semicolon = 0x3b;
 const decoder = new TextDecoder();
 
-const isWordByte = (byte: number): boolean =>
+export const isDigit = (code: number): boolean => code >= 0x30 && code <= 0x39;
+
+/** Returns whether the character is `#`, `$`, `:`, `?` or `@`, which begin a parameter. */
+export const isParameterSign = (code: number): boolean =>
+  code === 0x23 || code === 0x24 || code === 0x3a || code === 0x3f || code === 0x40;
+
+export const isWordByte = (byte: number): boolean =>
   ((byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x7a) ||
   (byte >= 0x30 && byte <= 0x39) ||
   byte === 0x5f ||
   byte === 0x24 ||
   byte >= 0x80;
 
-const isQuote = (byte: number): boolean => byte === 0x27 || byte === 0x22 || byte === 0x60 || byte === 0x5b;
+export const isQuote = (byte: number): boolean => byte === 0x27 || byte === 0x22 || byte === 0x60 || byte === 0x5b;
 
 /** Puts ASCII letters in lower case, as SQLite does when it compares names. */
 export const foldCase = (name: string): string => name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
@@ -104,16 +110,30 @@ export class WordReader {
     return foldCase(plain);
   }
 
-  /** Reads a word, a string, a quoted name or one other byte. Returns the position behind it. */
+  /** Reads a word, a string, a quoted name, a parameter or one other byte. Returns the position behind it. */
   skip(): number {
     const sql = this.#sql;
     const first = sql[this.at] ?? 0;
     let end = this.at + 1;
-    if (isQuote(first)) end = quotedEnd(sql, this.at, first === 0x5b ? 0x5d : first);
-    else if (isWordByte(first)) while (end < sql.length && isWordByte(sql[end] ?? 0)) end++;
+    if (isWordByte(first) && first !== 0x24) while (end < sql.length && isWordByte(sql[end] ?? 0)) end++;
+    else if (isQuote(first)) end = quotedEnd(sql, this.at, first === 0x5b ? 0x5d : first);
+    else if (isParameterSign(first)) end = parameterEnd(sql, end);
     this.at = skipBlanks(sql, Math.min(end, sql.length));
     return end;
   }
+}
+
+/** As in Tcl, a parameter's name may go on with `::` or with brackets, in which a quote begins no string. */
+function parameterEnd(sql: Uint8Array, from: number): number {
+  let at = from;
+  if (sql[from - 1] === 0x3f) {
+    while (isDigit(sql[at] ?? 0)) at++;
+    return at;
+  }
+  while (isWordByte(sql[at] ?? 0) || (sql[at] === 0x3a && sql[at + 1] === 0x3a)) at += sql[at] === 0x3a ? 2 : 1;
+  if (sql[at] !== 0x28) return at;
+  while (sql[at] !== 0x29 && !isSpace(sql[at] ?? 0x20)) at++;
+  return sql[at] === 0x29 ? at + 1 : at;
 }
 
 /** A doubled quote belongs to the string. An unclosed string extends to the end of the text. */

@@ -296,6 +296,21 @@ test(".read still finds a file that 0.2.0 saved with quotes in its name", async 
   expect(await printed(".read 'quoted.sql'")).toBe("42\n");
 });
 
+test(".read keeps a statement together across a comment, and finds the end of a transaction behind one", async () => {
+  const file = join(dir, "commented.sql");
+  const lines = [
+    "CREATE TABLE noted(a); INSERT INTO noted VALUES(1), (2), (3);",
+    "DELETE FROM noted",
+    "-- not all of them",
+    "WHERE a = 1;",
+    'SAVEPOINT/**/"a b"; DELETE FROM noted WHERE a = 2; RELEASE [A B] -- done',
+  ];
+  writeFileSync(file, lines.join("\n"));
+  expect((await run([`.read ${file}`])).code).toBe(0);
+  expect(await printed("SELECT group_concat(a) FROM noted")).toBe("3\n");
+  await run(["DROP TABLE noted"]);
+});
+
 test(".restore and .boot ask an interactive user for confirmation", async () => {
   const file = join(dir, "before.sqlite");
   await run([`.backup ${file}`, "CREATE TABLE later(a)"]);

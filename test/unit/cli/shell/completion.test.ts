@@ -56,6 +56,9 @@ test.each([
   ["select * from m", ['"my täble"']],
   ["SELECT foo.", ["id", "name"]],
   ["SELECT nä", ["näme"]],
+  ["SELECT [it's] FROM /* a */ \"m", ['"my täble"']],
+  ["SELECT 'from ", []],
+  ["SELECT 1 -- fo", []],
   ["sel", ["select"]],
   ["SELECT 1 ", []],
 ])("the shell completes %j with %j", async (line, words) => {

@@ -71,6 +71,10 @@ test("the shell parses JSON strings and SQL literals of 16 MiB", () => {
 test.each([
   ["DELETE FROM t", "WHERE a = 1;", true],
   ["DELETE FROM t;", "WHERE a = 1;", false],
+  ["DELETE FROM t", "-- only one\n/* of\n\n them */ WHERE a = 1;", true],
+  ["DELETE FROM t; -- all", "WHERE a = 1;", false],
+  ["DELETE FROM t", "\r\nWHERE a = 1;", false],
+  ["DELETE FROM t", "/* then */ SELECT 1", false],
   ["DELETE FROM t", "SELECT 1", false],
   ["SELECT 1", ".tables", false],
   ["SELECT 1", "", false],

@@ -10,6 +10,7 @@ describe("a short read is one SELECT from one table at most", () => {
     ' SELECT "id", `name`, [x] FROM main."t" AS a WHERE a.id IN (1, 2, 3) ORDER BY id, name LIMIT 5 ;',
     "SELECT 'from a, b' FROM t WHERE name = 'it''s, where'",
     "SELECT id FROM t WHERE id = :id AND name = $name",
+    "/* from a, b */ SELECT $a(') FROM t -- , u",
     "SELECT a FROM t INDEXED BY i WHERE b IS NULL",
   ])("the SQL classifier accepts %j as a read that is short enough for the main thread", (sql) =>
     expect(isShort(sql)).toBe(true),
@@ -37,7 +38,7 @@ describe("a short read is one SELECT from one table at most", () => {
     "SELECT :a(') FROM t, t u, t v WHERE '')",
     "SELECT 1 IS DISTINCT FROM x WHERE 1 FROM t, t u",
     "SELECT 1 /* ' */ FROM t, t u -- ' FROM t",
-    "SELECT ' FROM t, t u",
+    "SELECT x'' FROM t, t u",
     "SELECT 1 FROM t\u00a0where, t u",
     "SELECT * FROM t \ufeffJOIN t u",
   ])("the SQL classifier doesn't accept %j as a read that is short enough for the main thread", (sql) =>
@@ -73,7 +74,7 @@ describe("a short write changes one table and reads no other", () => {
     "DELETE FROM t WHERE id IN (SELECT id FROM u)",
     "INSERT INTO t VALUES(1); DROP TABLE t",
     "INSERT INTO t VALUES(1) -- ' \n SELECT",
-    "INSERT INTO t VALUES($a('))",
+    "INSERT INTO t VALUES($a('), (SELECT ''))",
     `INSERT INTO t VALUES(${"1,".repeat(600)} 1)`,
   ])("the SQL classifier doesn't accept %j as a write that is short enough for the main thread", (sql) =>
     expect(isShort(sql)).toBe(false),

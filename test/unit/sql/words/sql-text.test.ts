@@ -1,15 +1,14 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { statementEnd, statementRanges, tokens } from "../../../../src/core/sql/words/mod.ts";
-
-test("the SQL tokenizer treats doubled quotes, parameters and comments as single tokens", () => {
-  const expected = ["'a''b'", '"c""d"', "`e``f`", "[g h]", "?12", ":i", "$j", "/* ' */", "(", "'unclosed; x"];
-  expect(expected.join(" ").match(tokens)).toEqual(expected);
-});
+import { statementEnd, statementRanges } from "../../../../src/core/sql/words/mod.ts";
 
 test("the string-based and the UTF-8 statement splitter find the same end of a statement", () => {
-  const parts = ["'", '"', "`", "[", "]", "--", "/*", "*/", "\n", ";", " END", " x", " CASE"];
-  const first = fc.constantFrom("SELECT ", "CREATE TRIGGER t BEGIN x", "EXPLAIN CREATE TEMP TRIGGER t BEGIN x");
+  const parts = ["'", '"', "`", "[", "]", "--", "/*", "*/", "\n", ";", " END", " x", " CASE", " $a(", ")"];
+  const first = fc.constantFrom(
+    "SELECT ",
+    "CREATE TRIGGER t BEGIN x",
+    "EXPLAIN QUERY PLAN CREATE TEMP TRIGGER t BEGIN x",
+  );
   fc.assert(
     fc.property(first, fc.array(fc.constantFrom(...parts)), (start, rest) => {
       const sql = start + rest.join("");
