@@ -31,9 +31,13 @@ const beforeRegExp = /(?:^|[=(,:;!&|?{}[+\-*%~^<>]|\b(?:return|typeof|case|in|of
 
 /**
  * Replaces comments by spaces, and the contents of strings and regular expressions unless `keepStrings` is set. Lines
- * and columns stay the same.
+ * and columns stay the same. `onRegExp` receives each regular expression with its flags, and its offset.
  */
-export function codeOnly(text: string, keepStrings = false): string {
+export function codeOnly(
+  text: string,
+  keepStrings = false,
+  onRegExp?: (literal: string, offset: number) => void,
+): string {
   let code = "";
   let at = 0;
   /** For each open template literal, the number of open braces inside its `${`. */
@@ -85,6 +89,7 @@ export function codeOnly(text: string, keepStrings = false): string {
         if (text[end] === "]") inClass = false;
         end += text[end] === "\\" ? 2 : 1;
       }
+      onRegExp?.(text.slice(at, end + 1) + /^[a-z]*/.exec(text.slice(end + 1, end + 9))?.[0], at);
       quoted(Math.min(end + 1, text.length));
     } else {
       if (depth !== undefined && one === "{") templates[templates.length - 1] = depth + 1;

@@ -132,6 +132,30 @@ const rules: readonly Rule[] = [
   { pattern: /[ \t]+$/gm, where: anywhere, within: "text", message: "white space at the end of a line" },
 ];
 
+/** DELETE is missing, because it is also a method of HTTP. */
+const keywords =
+  "alter|attach|autoincrement|begin|collate|commit|create|distinct|drop|explain|from|insert|join|last_insert_rowid|natural|order|pragma|" +
+  "random|release|replace|returning|rollback|savepoint|select|table|temp|trigger|unique|update|using|vacuum|values|view|virtual|where|with|without";
+const keyword = (words: string, flags: string): RegExp => new RegExp(`(?<![\\w-])(?:${words})(?![\\w-])`, flags);
+const [anyKeyword, capitalKeyword] = [keyword(keywords, "i"), keyword(keywords.toUpperCase(), "")];
+/** Parts of patterns for SQL's comments and strings. */
+const scannerParts = ["--[^\\n]", "--.*", "\\/\\*.", "\\/\\*[", "|'')", "''[^']", "`[^`]", "/'[^']*'|"];
+
+/**
+ * Returns whether a regular expression reads raw SQL. Keywords in that have any case, or capitals in the schema, whereas a pattern
+ * for the result of `codeOf` has them in lower case and needs no flag.
+ */
+function readsSql(literal: string): boolean {
+  const letters = literal.replace(/\\./g, " ");
+  const hasKeyword = (/\/[a-z]*i[a-z]*$/.test(literal) ? anyKeyword : capitalKeyword).test(letters);
+  return hasKeyword || scannerParts.some((part) => literal.includes(part));
+}
+
+/** A pattern that is built from a string, which `readsSql` checks like a literal. */
+const builtPattern = /(?:RegExp\(\s*(?:String\.raw)?|String\.raw)(["`])(.*?)\1(?:,\s*"(\w+)")?/g;
+const sqlMessage =
+  "a pattern can't tell SQL's code from its comments and strings: use sql/words, or match `codeOf` in lower case";
+
 /** A safety net, not a target: split a file when it has two jobs. */
 const linesMax = 1000;
 
@@ -146,7 +170,13 @@ export function checkTidy(sources: readonly SourceFile[]): readonly Finding[] {
   for (const source of sources) {
     const { path, text } = source;
     if (exempt.has(path)) continue;
-    const code = codeOnly(text);
+    const checkPattern = (literal: string, offset: number): void => {
+      if (/^src\/(?!core\/sql\/words\/)/.test(path) && readsSql(literal))
+        findings.push({ path, line: lineAt(text, offset), message: sqlMessage });
+    };
+    const code = codeOnly(text, false, checkPattern);
+    for (const { 2: pattern, 3: flags = "", index } of text.matchAll(builtPattern))
+      checkPattern(`/${pattern}/${flags}`, index);
     for (const rule of rules) {
       if (!rule.where.test(path)) continue;
       const searched = rule.within === "code" ? code : text;

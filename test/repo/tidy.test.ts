@@ -30,6 +30,12 @@ describe("banned code", () => {
     ["src/core/consensus/raft/log-utils.ts", "", "the concept that it holds"],
     ["src/core/consensus/raft/a.ts", "\n".repeat(1000), "split the file by concept"],
     ["src/runtime/http/a.ts", "class PartingServer {}", "the field's own term"],
+    ["src/core/client/a.ts", String.raw`const a = /^\s*select\b/i.test(sql);`, "use sql/words"],
+    ["src/core/sql/dump/a.ts", String.raw`const a = /\bAUTOINCREMENT\b/;`, "use sql/words"],
+    ["src/console/a.ts", 'const a = new RegExp("^pragma ", "is");', "use sql/words"],
+    ["src/core/sql/dump/a.ts", "const a = String.raw`^INSERT INTO `;", "use sql/words"],
+    ["src/core/cli/shell/a.ts", String.raw`const a = sql.replace(/--[^\n]*/g, "");`, "use sql/words"],
+    ["src/core/cli/shell/a.ts", "const a = /'(?:[^']|'')*'/;", "use sql/words"],
     ["src/core/client/a.ts", "const patienceMs = 1;", "the field's own term"],
   ])("the convention check rejects in %s, with an alternative: %s", (path, text, message) =>
     expect(messages(path, text)).toContain(message),
@@ -38,6 +44,9 @@ describe("banned code", () => {
 
 describe("allowed code", () => {
   test.each([
+    ["src/core/cli/shell/a.ts", "const a = /^create table /.test(codeOf(sql));"],
+    ["src/core/sql/words/a.ts", "const a = /^select/i;"],
+    ["src/core/api/http/a.ts", "const a = /^(?:GET|DELETE) selected/i;"],
     ["src/core/consensus/raft/a.ts", "// Date.now() is banned here"],
     ["src/core/consensus/raft/a.ts", `const text = "console.log";`],
     ["src/core/consensus/raft/a.ts", "/** When the term changes, the vote is reset. */"],
