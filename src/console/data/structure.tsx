@@ -1,6 +1,7 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
+import { terminated } from "../../core/sql/words/mod.ts";
 import { sendOnce } from "../client/connection.ts";
 import { sizeText } from "../parts/wording.ts";
 import type { Column, Table } from "../sql/table.ts";
@@ -56,7 +57,7 @@ export function Structure({ table }: { readonly table: Table }): VNode {
           ))}
         </tbody>
       </table>
-      <pre>{table.definitions.map((sql) => `${sql};`).join("\n\n")}</pre>
+      <pre>{table.definitions.map(terminated).join("\n\n")}</pre>
       {bytes.value !== null && <p class="quiet">The table takes {sizeText(bytes.value)}, with its indexes.</p>}
     </section>
   );

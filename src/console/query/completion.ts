@@ -1,8 +1,10 @@
 /** The SQL of the editor: SQLite's words, and the names of the schema. */
+
 import type { Completion, CompletionContext, CompletionResult } from "@codemirror/autocomplete";
 import { SQLite, sql } from "@codemirror/lang-sql";
 import { syntaxTree } from "@codemirror/language";
 import type { Extension } from "@codemirror/state";
+import { foldCase, nameOf, tokensOf } from "../../core/sql/words/mod.ts";
 import { quoted } from "../../core/tabular/writing/mod.ts";
 import { statementAt } from "../sql/statements.ts";
 import type { Column, Table } from "../sql/table.ts";
@@ -18,9 +20,9 @@ function bareColumns(tables: readonly Table[], context: CompletionContext): Comp
   const word = context.matchBefore(/\w+/);
   if (word === null || context.state.sliceDoc(word.from - 1, word.from) === ".") return null;
   if (/String|Comment|Quoted|Number/.test(syntaxTree(context.state).resolveInner(context.pos, -1).name)) return null;
-  const text = statementAt(context.state.doc.toString(), context.pos)?.sql.toLowerCase() ?? "";
-  const words = new Set(text.split(/\W+/));
-  const named = tables.filter(({ name }) => words.has(name.toLowerCase()) || text.includes(quoted(name).toLowerCase()));
+  const tokens = tokensOf(statementAt(context.state.doc.toString(), context.pos)?.sql ?? "");
+  const words = new Set(tokens.filter(({ type }) => type !== "string").map(nameOf));
+  const named = tables.filter(({ name }) => words.has(foldCase(name)));
   const columns = (named.length > 0 ? named : tables).flatMap(({ columns }) => columns);
   const options = new Map(
     columns.map((column) => [column.name, { ...completionOf(column), boost: named.length > 0 ? 10 : 0 }]),

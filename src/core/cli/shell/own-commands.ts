@@ -1,4 +1,5 @@
 import { parentOf, withSlashes } from "../../base/mod.ts";
+import { terminated } from "../../sql/words/mod.ts";
 import { literal } from "../../tabular/writing/mod.ts";
 import { type Command, confirm, dumpArguments, needed, unquoted, userSchema, wordsOf } from "./command.ts";
 import { databases, use } from "./database-commands.ts";
@@ -16,6 +17,7 @@ const listing = (
   rqlite: Command | undefined,
   argument: string,
   sql: (matches: (column: string) => string) => string,
+  lineOf = (text: string): string => text,
 ): Command => ({
   argument,
   sentence: rqlite?.sentence ?? "",
@@ -26,7 +28,7 @@ const listing = (
     const { values } = await session.query(
       sql((column) => `${column} LIKE ${like} AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\'`),
     );
-    session.result(values.map(([text = null]) => `${goText(text)}\n`).join(""));
+    session.result(values.map(([text = null]) => `${lineOf(goText(text))}\n`).join(""));
   },
 });
 
@@ -155,7 +157,8 @@ export const withOwnCommands = (rqlite: Readonly<Record<string, Command>>): Read
     rqlite.schema,
     "[PATTERN]",
     (matches) =>
-      `SELECT sql || ';' FROM ${userSchema} WHERE sql IS NOT NULL AND (${matches("tbl_name")} OR ${matches("name")}) ORDER BY rowid`,
+      `SELECT sql FROM ${userSchema} WHERE sql IS NOT NULL AND (${matches("tbl_name")} OR ${matches("name")}) ORDER BY rowid`,
+    terminated,
   ),
   separator: {
     argument: "TEXT",

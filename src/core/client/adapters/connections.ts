@@ -4,7 +4,7 @@
  * run at once.
  */
 import { encodeBaton, type HranaStream, hasOpenTransaction, newStream } from "../../sql/request/mod.ts";
-import { foldCase, nameOf, readStatement, tokensOf, wordFinder } from "../../sql/words/mod.ts";
+import { foldCase, nameOf, readStatement, terminated, tokensOf, wordFinder } from "../../sql/words/mod.ts";
 import {
   type BatchResponse,
   type BatchStatement,
@@ -201,7 +201,7 @@ export class Connection {
   /** Runs statements as one transaction. */
   async batch(statements: readonly BatchStatement[]): Promise<HranaResult[]> {
     const request = encodeBatch(statements);
-    const stream = await this.#streamFor(statements.map((statement) => Object(statement)[0]).join(";"));
+    const stream = await this.#streamFor(statements.map((statement) => terminated(`${Object(statement)[0]}`)).join(""));
     return batchResults(await stream.send<BatchResponse>([request], null));
   }
 

@@ -67,8 +67,8 @@ const savepointVerbs = ["savepoint", "release", "rollback"] as const;
 /** Whether a statement only reads or changes rows, or handles a savepoint that can't be confused with one of the writer's. */
 function isOrdinary({ kind, readonly }: SqlStatement, sql: Uint8Array): boolean {
   if (kind !== "transaction") return kind === "change" || kind === "with" || (kind === "other" && readonly);
-  const name = nameOf(tokensOf(decoder.decode(sql)).findLast(({ type }) => type !== "sign"));
-  return new WordReader(sql).takeOneOf(savepointVerbs) !== null && name !== "quolite_replay";
+  if (new WordReader(sql).takeOneOf(savepointVerbs) === null) return false;
+  return tokensOf(decoder.decode(sql)).every((token) => nameOf(token) !== "quolite_replay");
 }
 
 /** Whether a write certainly touches only the `temp` database. */

@@ -25,6 +25,7 @@ export function statementRanges(sql: string): readonly (readonly [start: number,
 
 /** Returns a statement with a semicolon that a comment at its end doesn't swallow. */
 export function terminated(statement: string): string {
+  if (!statement.includes("--") && !statement.includes("/*")) return `${statement};`;
   const endings = [";", "\n;", "*/;"];
   return statement + (endings.find((ending) => tokensOf(statement + ending).at(-1)?.text === ";") ?? ";");
 }

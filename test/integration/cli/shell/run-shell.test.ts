@@ -311,6 +311,17 @@ test(".read keeps a statement together across a comment, and finds the end of a 
   await run(["DROP TABLE noted"]);
 });
 
+test(".schema ends a definition behind its comment, and .read loads libSQL's inf", async () => {
+  const file = join(dir, "infinite.sql");
+  const lines = ["BEGIN;", "CREATE TABLE far(a);", "CREATE INDEX near ON far(a) -- why", ";"];
+  writeFileSync(file, [...lines, "INSERT INTO far VALUES(-inf);", "COMMIT;"].join("\n"));
+  expect((await run([`.read ${file}`])).code).toBe(0);
+  expect(await printed(".schema near", "SELECT a = -9e999 FROM far")).toBe(`${lines[2]}\n;\n1\n`);
+  await run(["CREATE VIEW wide AS SELECT 1 /* open"]);
+  expect(await printed(".schema wide")).toBe("CREATE VIEW wide AS SELECT 1 /* open*/;\n");
+  await run(["DROP TABLE far", "DROP VIEW wide"]);
+});
+
 test(".restore and .boot ask an interactive user for confirmation", async () => {
   const file = join(dir, "before.sqlite");
   await run([`.backup ${file}`, "CREATE TABLE later(a)"]);
