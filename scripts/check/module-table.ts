@@ -139,8 +139,9 @@ export const table: Readonly<Record<string, Module>> = {
       "storage/archive",
       "storage/inspection",
       "storage/work",
+      "sql/results",
     ],
-    types: ["sql/results", "storage/log"],
+    types: ["storage/log"],
   },
   "storage/workers": {
     modules: [

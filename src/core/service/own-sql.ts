@@ -105,6 +105,19 @@ export class OwnSql {
     return done(results.map(({ rows }) => rows.map((row) => row.map(({ value = null }) => value))));
   }
 
+  /** Prepares statements without running them. Returns the error of each, or null. */
+  async prepareErrors(
+    statements: readonly string[],
+    requestOptions: RequestOptions,
+  ): Result<readonly (string | null)[]> {
+    const body = encode({ requests: [...statements.map((sql) => ({ type: "describe", sql })), { type: "close" }] });
+    const call = { endpoint: "query", format: "pipeline", body, requestOptions } as const;
+    const answer = await this.#submit<{ results: readonly { readonly error?: Failure }[] }>(call);
+    return answer.ok
+      ? done(answer.value.body.results.map(({ error }) => (error ? plainMessage(error) : null)))
+      : answer;
+  }
+
   /** Changes the catalog of databases and tokens. The service validates a client's command. */
   catalog(
     command: DatabaseCommand | { readonly unchecked: JsonObject },

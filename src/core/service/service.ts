@@ -184,7 +184,8 @@ export type LeaseReply =
   | { readonly type: "taken"; readonly id: LeaseId; readonly holder: string | null }
   | Refusal;
 
-export type BackupFormat = "binary" | "delete" | "sql";
+/** `sql-rowids` also has the row IDs that no column holds. */
+export type BackupFormat = "binary" | "delete" | "sql" | "sql-rowids";
 
 /** Request to `/db/backup`. */
 export interface BackupCall extends ForwardCall, DatabaseChoice {

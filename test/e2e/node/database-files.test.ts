@@ -61,6 +61,42 @@ test("/boot and /db/load accept a valid SQLite file, and warn about features tha
   }
 });
 
+test("a load of a file or of SQL names the unknown functions that its schema calls", async () => {
+  const server = await startNode("bun", undefined, ["-extensions", "uuid"]);
+  const trigger = (event: string) =>
+    `CREATE TABLE t(a, b); CREATE TRIGGER r AFTER ${event} ON t BEGIN SELECT own(1); END`;
+  const own = "table t: unknown function: own()";
+  const schemas: readonly (readonly [sql: string, warning: string | null])[] = [
+    ["CREATE TABLE t(a VARCHAR(9) DEFAULT (uuid4()), b DEFAULT 'own(1)' /* own(2) */)", null],
+    ["CREATE TABLE t(a DEFAULT (own()))", own],
+    ["CREATE TABLE t(a DEFAULT (own()), b DEFAULT (other(1)))", `${own}; table t: unknown function: other()`],
+    ...["INSERT", "UPDATE OF b", "DELETE"].map((event) => [trigger(event), own] as const),
+    [`CREATE TABLE "a""%s"(a DEFAULT (own()))`, 'table a"%s: unknown function: own()'],
+    ["CREATE VIEW v AS SELECT 'a' REGEXP 'b'", "view v: unknown function: REGEXP()"],
+    ["CREATE VIEW v AS SELECT * FROM gone; CREATE TABLE t(a DEFAULT (own()))", own],
+  ];
+  const check = async (route: string, body: Bytes, warning: string | null): Promise<void> => {
+    const answer = await send(server, route, body);
+    expect(answer).toMatchObject({ status: 200, text: expect.not.stringContaining("error") });
+    expect(answer.warning?.split("; ").sort()).toEqual(warning?.split("; ").sort());
+    if (answer.warning !== null) await expect.poll(() => server.output).toContain(answer.warning);
+  };
+  const encoded = (sql: string): Bytes => new TextEncoder().encode(sql);
+  for (const [sql, warning] of schemas) {
+    await check("/db/load", fileOf(plants), null);
+    await check("/db/load", encoded(sql), warning);
+    await check("/db/load", fileOf(sql), warning);
+  }
+  for (const [at, [sql, warning]] of schemas.entries()) {
+    await send(server, `/databases/d${at}`, encoded(""));
+    await check(`/db/load?db=d${at}`, encoded(sql), warning);
+    await check(`/db/load?db=d${at}`, fileOf(sql), warning);
+  }
+  // SQLite refuses to create these without the function, so only a file can have them.
+  for (const sql of ["CREATE TABLE t(a CHECK (abs(a)))", "CREATE TABLE t(a); CREATE INDEX i ON t(abs(a))"])
+    await check("/db/load?db=d0", fileOf(sql, "abs(", "own("), own);
+});
+
 test("a loaded database with a trigger on its FTS5 content table accepts writes, even after a restart", async () => {
   const dir = join(workspace(), "data");
   const file = fileOf(`CREATE TABLE search_content(id INTEGER PRIMARY KEY, body);

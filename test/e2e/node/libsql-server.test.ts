@@ -120,7 +120,27 @@ describe("a cluster with -http-db-domain and -tx-immediate", () => {
     expect((await ask(node, "/dump", { headers: { "x-namespace": "acme" } })).text).toContain(
       "VALUES('acme');\nCOMMIT;",
     );
-    expect((await ask(node, "/dump?preserve_row_ids=true")).status).toBe(400);
+  });
+
+  test("/dump?preserve_row_ids=true keeps row IDs through a load, from the leader and from a follower", async () => {
+    await send(node, "/v1/namespaces/gaps/create", {});
+    const rows = ["CREATE TABLE t(name TEXT PRIMARY KEY)", "INSERT INTO t(rowid, name) VALUES(7, 'a'), (3, 'b')"];
+    await send(node, "/db/execute?db=gaps", rows);
+    expect((await ask(node, "/dev/gaps/dump?preserve_row_ids=false")).text).toContain(`"t" VALUES('b')`);
+    for (const source of [node, await shared.cluster.leader()]) {
+      const { text } = await ask(source, "/dev/gaps/dump?preserve_row_ids=true");
+      await send(node, "/db/load?db=gaps", `DROP TABLE t; ${text}`);
+      expect((await send(node, "/db/query?db=gaps", ["SELECT rowid, name FROM t ORDER BY 1"])).text).toContain(
+        '[[3,"b"],[7,"a"]]',
+      );
+    }
+  });
+
+  test("a follower passes on the warning about a dump that calls an unknown function", async () => {
+    await send(node, "/v1/namespaces/lacking/create", {});
+    expect(
+      await ask(node, "/db/load?db=lacking", { method: "POST", body: "CREATE TABLE t(id DEFAULT (uuid4()))" }),
+    ).toMatchObject({ status: 200, warning: "table t: unknown function: uuid4()" });
   });
 
   test.each([

@@ -5,8 +5,9 @@ import { DatabaseSync } from "node:sqlite";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parse } from "yaml";
+import { txid } from "../../../src/core/storage/ltx/mod.ts";
 import { eventually, idleCluster, numberOf, threeNodes } from "../../support/cluster-fixture.ts";
-import { ltxFiles, replicas } from "../../support/ltx-fixtures.ts";
+import { ltxFiles, replicas, writeLtx } from "../../support/ltx-fixtures.ts";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 import { runtimesFor } from "../../support/tier.ts";
@@ -28,6 +29,42 @@ test.each(runtimesFor("node"))("quolite restore writes the same file as litestre
     stderr: "checking the database\n",
   });
   expect(sha256(output)).toBe(newestState?.sha256);
+});
+
+/** Returns the URL of a replica with one snapshot of a file that libSQL has written. */
+function libsqlReplica(fixture: string, change = (_file: Buffer): void => {}): { url: string; file: Buffer } {
+  const file = gunzipSync(readFileSync(join(replicas, `../libsql/${fixture}.db.gz`)));
+  change(file);
+  const pageSize = file.readUInt16BE(16);
+  const pages = new Map<number, Uint8Array>();
+  for (let at = 0; at < file.length; at += pageSize) pages.set(pages.size + 1, file.subarray(at, at + pageSize));
+  const dir = workspace();
+  mkdirSync(join(dir, "ltx/9"), { recursive: true });
+  const range = { first: txid(1), last: txid(1) };
+  const times = { timeMs: 1e12, secondOpinionMs: null, runningMs: 0 };
+  const header = { ...range, ...times, pageSize, pageCount: pages.size, entry: null };
+  writeFileSync(join(dir, "ltx/9/0000000000000001-0000000000000001.ltx"), writeLtx(header, pages));
+  return { url: `file://${dir}`, file };
+}
+
+test.each([
+  ["vectors", "checking the database\n", /^verified /],
+  ["random-rowid", expect.stringMatching(/warning: .* not checked: .*RANDOM ROWID/), /can't be loaded: .*RANDOM ROWID/],
+])("quolite restore writes libSQL's file %s unchanged, and doesn't call it damaged", (fixture, stderr, verdict) => {
+  const { url, file } = libsqlReplica(fixture);
+  const output = join(workspace(), "out.db");
+  expect(restore("node", "-o", output, url)).toMatchObject({ status: 0, stderr });
+  expect(readFileSync(output).equals(file)).toBe(true);
+  const verified = restore("node", "-verify", url);
+  expect(verified.stdout || verified.stderr).toMatch(verdict);
+});
+
+test("quolite restore still finds damage in a file with libSQL's vector index", () => {
+  const { url } = libsqlReplica("vectors", (file) => void file.fill(0xff, file.readUInt16BE(16)));
+  expect(restore("node", "-o", join(workspace(), "out.db"), url)).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining("the database is damaged"),
+  });
 });
 
 test("quolite restore lists restore points, and restores one by -txid or -timestamp", () => {

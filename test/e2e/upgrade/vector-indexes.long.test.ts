@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { eventually, execute, idleCluster, numberOf, write } from "../../support/cluster-fixture.ts";
+import { eventually, execute, handOver, idleCluster, numberOf, write } from "../../support/cluster-fixture.ts";
 import { longRaftTimeouts } from "../../support/raft-timeouts.ts";
 import { releaseCheckout } from "../../support/release-checkout.ts";
 
@@ -25,4 +25,15 @@ test("the first vector index waits until no member runs 0.3.0, which could not w
   await old.start();
   await eventually(() => write(old, create));
   expect(await numberOf(old, "SELECT id FROM vector_top_k('near', '[1, 1]', 1)")).toBe(1);
+
+  // 0.3.0 doesn't know that it lacks the feature, so it starts and leads.
+  await old.stop();
+  old.checkout = await checkoutFor(context);
+  await old.start();
+  await handOver(cluster, old);
+  const insert = "INSERT INTO t SELECT v FROM t";
+  expect((await execute(node, [insert])).text).toContain("libsql_vector_idx");
+  await handOver(cluster, node);
+  await write(old, insert);
+  expect(await numberOf(node, "SELECT count(*) FROM vector_top_k('near', '[1, 1]', 9)")).toBe(2);
 });

@@ -78,7 +78,7 @@ export const parameters = {
     "`sql` is a dump, and `delete` a file that is not in WAL mode.",
   ),
   vacuum: flag("Compacts the file. It works only with `fmt=binary`, the default."),
-  preserve_row_ids: query({ ...boolean, const: false }, "A dump keeps only row IDs that are an `INTEGER PRIMARY KEY`."),
+  preserve_row_ids: query(boolean, "Keeps all row IDs, also those that are not an `INTEGER PRIMARY KEY`."),
   compress: flag("Compresses the body with gzip. `Content-Type` stays the same."),
 
   "q.watch": needed(watched),

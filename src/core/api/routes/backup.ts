@@ -25,6 +25,7 @@ import {
   wrappedFileError,
   writeJson,
 } from "../http/mod.ts";
+import { loadWarning } from "./load-warning.ts";
 
 /** `/db/backup`: streams the database, as a file or as SQL text. */
 export const backup: ApiHandler = async (c) => {
@@ -37,7 +38,7 @@ export const backup: ApiHandler = async (c) => {
   const sent = untilRevoked(compress ? gzip(reply.body) : reply.body, c.var);
   const { body, ended } = reported(sent, (reason) => c.var.config.notice(`a backup is incomplete: ${reason}`));
   c.set("ended", ended);
-  c.header("Content-Type", format === "sql" ? contentTypes.sql : contentTypes.binary);
+  c.header("Content-Type", format.startsWith("sql") ? contentTypes.sql : contentTypes.binary);
   return c.body(body, 200, servedBy(reply.servedBy));
 };
 
@@ -74,8 +75,11 @@ async function loadUnpacked(c: ApiContext, { head, body, isCompressed }: Unpacke
       const response = await submit("load", "text", sql.value, c.var);
       // A failed statement has the status 200.
       const text = response.body instanceof Uint8Array ? new TextDecoder().decode(response.body) : "";
-      if (text.includes('"error":')) c.set("details", { outcome: "error" });
-      return send(c, response);
+      const hasFailed = text.includes('"error":');
+      if (hasFailed) c.set("details", { outcome: "error" });
+      const warning = response.status === 200 && !hasFailed ? await loadWarning(c.var) : null;
+      if (warning !== null) config.notice(`warning: loaded SQL needs what the leader lacks: ${warning}`);
+      return send(c, { ...response, headers: { ...response.headers, ...fileWarning(warning) } });
     },
     isCompressed ? 0 : Number(c.req.header("content-length") ?? 0),
   );

@@ -37,12 +37,8 @@ export const version: ApiHandler = (c) => c.text(`quolite ${c.var.config.version
 
 /** `/dump`: the database as SQL. */
 export const dump: ApiHandler = (c, next) => {
-  if (c.req.query("preserve_row_ids") === "true")
-    return send(
-      c,
-      textError(400, "a dump keeps only row IDs that are an INTEGER PRIMARY KEY: use /db/backup to keep all"),
-    );
-  c.set("parameters", { ...c.var.parameters, format: "sql" });
+  const format = c.req.query("preserve_row_ids") === "true" ? "sql-rowids" : "sql";
+  c.set("parameters", { ...c.var.parameters, format });
   return backup(c, next);
 };
 

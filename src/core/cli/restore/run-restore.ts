@@ -17,7 +17,7 @@ import { storeSources } from "../../server/mod.ts";
 import { importFileChecks, type VerifiedFile } from "../../storage/background/mod.ts";
 import { txidText } from "../../storage/ltx/mod.ts";
 import { type RestoreCommand, restoreCommand, restoreOptions } from "./restore-options.ts";
-import { verifyBackup } from "./verify-backup.ts";
+import { isOnlyForLibsql, verifyBackup } from "./verify-backup.ts";
 
 /** Endings of files that SQLite would take for parts of the database. */
 const companions = ["-wal", "-shm", "-journal"] as const;
@@ -193,7 +193,8 @@ async function restoreInto(
   if (isTerminal) system.writeError(eraseLine);
   if (!restored.ok) return restored;
   if (!written.ok) return written;
-  if (!checked.ok) return failed(`the database is damaged: ${checked.error}`);
+  if (!checked.ok && !isOnlyForLibsql(checked.error)) return failed(`the database is damaged: ${checked.error}`);
+  if (!checked.ok) system.writeError(`warning: the database was not checked: ${checked.error}\n`);
   const finished = output.finish();
   if (!finished.ok) return finished;
   const { last, timeMs } = restored.value;

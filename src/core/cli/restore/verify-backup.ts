@@ -26,6 +26,10 @@ interface Drill {
 
 const progressIntervalMs = 10_000;
 
+/** Whether a check has failed at a table or a vector index that libSQL accepts, and quolite doesn't. */
+export const isOnlyForLibsql = (error: string): boolean =>
+  error.startsWith("vector index ") || error.includes("libSQL's RANDOM ROWID");
+
 /**
  * Restores a backup into a temporary file, checks it, and removes the file. `source` is a replica's URL or the path of an `-auto-backup`
  * file. Returns the text for the output. Rejects if the store or the disk fails.
@@ -45,7 +49,8 @@ export async function verifyBackup(source: string, target: RestoreTarget, drill:
     const { name, timeMs } = point.value;
     const { verifyAllDatabases } = await importFileChecks();
     const named = await verifyAllDatabases(file, await system.loadWasm(), { clock, entropy });
-    if (!named.ok) return failed(`${name} is damaged: ${named.error}`);
+    if (!named.ok)
+      return failed(`${name} ${isOnlyForLibsql(named.error) ? "can't be loaded" : "is damaged"}: ${named.error}`);
     const time = new Date(timeMs).toISOString();
     if (liesInFuture(timeMs, clock.nowMs()))
       return failed(

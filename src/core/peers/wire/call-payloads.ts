@@ -124,6 +124,17 @@ const nameCodec = {
   read: (reader: HeadReader): CallArguments["load"] => (reader.isAtEnd ? {} : { database: readDatabase(reader) }),
 };
 
+const backupCodec: Codec<CallArguments["backup"]> = {
+  write: (args) => [args.format, args.vacuum, args.tables, args.noleader, ...nameCodec.write(args)],
+  read: (reader) => ({
+    format: reader.oneOf(["binary", "delete", "sql", "sql-rowids"]),
+    vacuum: reader.flag(),
+    tables: reader.list(() => reader.text()),
+    noleader: reader.flag(),
+    ...nameCodec.read(reader),
+  }),
+};
+
 const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
   "node-meta": nothing,
   "node-state": { write: ({ apiUrl }) => [apiUrl], read: (reader) => ({ apiUrl: reader.text() }) },
@@ -169,16 +180,8 @@ const argumentCodecs: { readonly [N in CallName]: Codec<CallArguments[N]> } = {
   databases: statementsCodec(["json", "text", "batch", "pipeline", "cursor", "single", "transaction", "databases"]),
   once: idempotencyKeyCodec,
   import: importCodec,
-  backup: {
-    write: (args) => [args.format, args.vacuum, args.tables, args.noleader, ...nameCodec.write(args)],
-    read: (reader) => ({
-      format: reader.oneOf(["binary", "delete", "sql"]),
-      vacuum: reader.flag(),
-      tables: reader.list(() => reader.text()),
-      noleader: reader.flag(),
-      ...nameCodec.read(reader),
-    }),
-  },
+  backup: backupCodec,
+  dump: backupCodec,
   load: nameCodec,
   remove: { write: ({ id }) => [id], read: (reader) => ({ id: reader.text() }) },
   stepdown: {
@@ -298,6 +301,7 @@ const valueCodecs: { readonly [N in CallName]: Codec<CallValues[N]> } = {
   once: statementsValueCodec,
   import: statementsValueCodec,
   backup: nothing,
+  dump: nothing,
   load: nothing,
   remove: nothing,
   stepdown: nothing,

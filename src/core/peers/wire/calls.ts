@@ -144,12 +144,14 @@ export interface CallArguments {
   readonly import: CallArguments["statements"];
   /** The reply's body is the backup. */
   readonly backup: {
-    readonly format: "binary" | "delete" | "sql";
+    readonly format: "binary" | "delete" | "sql" | "sql-rowids";
     readonly vacuum: boolean;
     readonly tables: readonly string[];
     readonly noleader: boolean;
     readonly database?: string;
   };
+  /** The same with the format `sql-rowids`. Nodes up to 0.4.0 do not know this call. */
+  readonly dump: CallArguments["backup"];
   /** The body is the database file. */
   readonly load: { readonly database?: string };
   readonly remove: { readonly id: string };
@@ -202,6 +204,7 @@ export interface CallValues {
   readonly once: StatementsValue;
   readonly import: StatementsValue;
   readonly backup: Nothing;
+  readonly dump: Nothing;
   readonly load: Nothing;
   readonly remove: Nothing;
   readonly stepdown: Nothing;

@@ -41,6 +41,7 @@ import { type Attempt, type LeaderOperation, notLeader, refusedAttempt, retryAtL
 /** Counters of forwarded calls. Backups and loads count every attempt, the others only the first. */
 const counters: { readonly [Name in CallName]?: keyof ForwardingHost["metrics"]["proxy"] } = {
   backup: "remote_backups",
+  dump: "remote_backups",
   load: "remote_loads",
   remove: "remote_remove_node",
   stepdown: "remote_stepdowns",
@@ -63,7 +64,8 @@ export class Forwarder {
   backup(call: BackupCall, caller: Caller): Promise<BackupReply> {
     const { format, vacuum, tables } = call;
     const args = { format, vacuum, tables, noleader: false, ...nameOf(call) };
-    const there = this.#there({ name: "backup", args, authorization: caller.authorization }, backupMapping);
+    const name = format === "sql-rowids" ? "dump" : "backup";
+    const there = this.#there({ name, args, authorization: caller.authorization }, backupMapping);
     const here = async () => localAttempt(await this.#local.backup(call, caller));
     return this.#run({ here, there }, call.timeoutMs, caller, operationReply);
   }
@@ -171,7 +173,7 @@ export class Forwarder {
   #there<T, N extends CallName>(call: LeaderCall<N>, mapping: ReplyMapping<T, N>): LeaderOperation<T>["there"] {
     const counter = counters[call.name];
     let attempts = 0;
-    const isTransfer = call.name === "backup" || call.name === "load";
+    const isTransfer = counter === "remote_backups" || counter === "remote_loads";
     return (leader, leftMs, signal) => {
       if (counter !== undefined && (attempts++ === 0 || isTransfer)) this.#host.metrics.proxy[counter]++;
       return this.#client.call(leader, call, mapping, leftMs, signal);

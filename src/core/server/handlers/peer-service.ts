@@ -63,6 +63,7 @@ const needs: Needs = {
   once: forStatements,
   import: forStatements,
   backup: () => ["backup"],
+  dump: () => ["backup"],
   load: () => ["load"],
   remove: () => ["remove"],
   stepdown: () => ["leader-ops"],
@@ -128,7 +129,7 @@ export function heartbeatOf(
 /** Calls for database files and row changes, which `snapshotCalls` and `RowFeed` serve. */
 type ImageCallName = "snapshot-describe" | "snapshot-receipts" | "snapshot-ask" | "image-ask" | "rows";
 
-const auditedCalls: ReadonlySet<CallName> = new Set(["join", "remove", "load", "backup"]);
+const auditedCalls: ReadonlySet<CallName> = new Set(["join", "remove", "load", "backup", "dump"]);
 
 type AuditedReply = OutgoingReply<CallName> & { readonly ended?: Promise<string> };
 type Answers = { readonly [N in CallName]: (call: IncomingCall<N>) => Promise<OutgoingReply<N>> };
@@ -195,6 +196,7 @@ export class PeerService {
       once: (call) => this.#statements(call),
       import: (call) => this.#statements(call),
       backup: (call) => this.#backup(call),
+      dump: (call) => this.#backup(call),
       load: (call) => this.#load(call),
       remove: (call) => this.#remove(call),
       stepdown: (call) => this.#stepdown(call),
@@ -348,7 +350,7 @@ export class PeerService {
     }
   }
 
-  async #backup(call: IncomingCall<"backup">): Promise<OutgoingReply<"backup">> {
+  async #backup(call: IncomingCall<"backup" | "dump">): Promise<OutgoingReply<"backup">> {
     this.#options.host.metrics.cluster.num_backup_req++;
     const reply: BackupReply | NotLeader = await this.#options.local.backup(call.args, callerOf(call));
     if (reply.type !== "stream") return this.#refused(reply);

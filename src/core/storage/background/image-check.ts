@@ -1,6 +1,6 @@
 import { done, failed, type Hasher, type Outcome } from "../../base/mod.ts";
 import type { FileHandle } from "../../ports/mod.ts";
-import type { RunLimit } from "../../sql/results/mod.ts";
+import { type RunLimit, warningOf } from "../../sql/results/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
 import { libsqlIndexes } from "../../sql/vectors/mod.ts";
 import { checksumOf, type ImageShape } from "../files/mod.ts";
@@ -26,8 +26,6 @@ interface ReceivedFile {
   readonly receivedBytes: number;
 }
 
-/** Maximum findings listed in a warning. A file may have one for each of its tables. */
-const findingsMax = 10;
 const copyHint = 'copy a database in use with: sqlite3 FILE ".backup COPY"';
 const withoutWal = `because it is in WAL mode and came without its -wal file: ${copyHint}`;
 
@@ -72,7 +70,7 @@ export function checkImage(
   const readImage = imageReader(sqlite, pages, limit);
   const found = findDamage(readImage, { sqlBytesMax });
   if (!found.ok) return unsound(found.error);
-  const parts = readImage(findMissingParts);
+  const parts = readImage(findMissingParts, { readsChecks: true });
   // The whole database may be in the missing `-wal` file, and an empty one must not replace existing data.
   if (mayLackChanges && parts.isEmpty) return failed(`the file is empty, ${withoutWal}`);
   const databases = readImage(findDatabases);
@@ -86,11 +84,5 @@ export function checkImage(
   if (mayLackChanges) warnings.push(`the file may lack its newest changes, ${withoutWal}`);
   const hashes = pages.hashes();
   const shape = { pageSize, pageCount, checksum: checksumOf(hashes) };
-  return done({ shape, hashes, hasDatabases: databases.value, warning: listOf(warnings) });
-}
-
-function listOf(findings: readonly string[]): string | null {
-  if (findings.length === 0) return null;
-  const rest = findings.length - findingsMax;
-  return [...findings.slice(0, findingsMax), ...(rest > 0 ? [`and ${rest} more`] : [])].join("; ");
+  return done({ shape, hashes, hasDatabases: databases.value, warning: warningOf(warnings) });
 }

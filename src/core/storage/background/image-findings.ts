@@ -1,5 +1,5 @@
 import { done, failed, type Outcome } from "../../base/mod.ts";
-import type { RunLimit } from "../../sql/results/mod.ts";
+import { missingPartWarning, type RunLimit, schemaProbes } from "../../sql/results/mod.ts";
 import {
   type ConnectionOptions,
   moduleOf,
@@ -10,7 +10,8 @@ import {
   type Sqlite,
   textRows,
 } from "../../sql/sqlite/mod.ts";
-import { quotedName } from "../../sql/words/mod.ts";
+import { libsqlIndexes } from "../../sql/vectors/mod.ts";
+import { foldCase, quotedName } from "../../sql/words/mod.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -18,18 +19,28 @@ const decoder = new TextDecoder();
 /** Findings about values that SQLite can still read, such as NULL in a column that has since become NOT NULL. */
 const valueFinding = /^(NULL|NUMERIC|TEXT|non-\w+) value in /;
 const unknownFunction = /^unknown function: (.*)\(\)$/s;
-/** Errors for modules, collations and functions that another application has added to its SQLite. */
-const missingPart = /^(no such (module|tokenizer|collation sequence|function)|unknown function): /;
 
-type ReaderOptions = Pick<ConnectionOptions, "check" | "sqlBytesMax">;
+type ReaderOptions = Pick<ConnectionOptions, "check" | "sqlBytesMax"> & {
+  /** Opens a writer whose writes all fail, because a read-only connection leaves CHECK constraints out of its schema. */
+  readonly readsChecks?: true;
+};
 
 /** Calls `use` with a new connection to an image, and closes it afterwards. */
 type ImageReader = <T>(use: (connection: SqlConnection) => T, options?: ReaderOptions) => T;
 
 /** Returns an `ImageReader` for these pages, whose statements are interrupted by `limit`. */
 export function imageReader(sqlite: Sqlite, pages: SnapshotStore, limit: RunLimit): ImageReader {
-  return (use, options) => {
-    const connection = sqlite.openReader(pages, { foreignKeys: false, ...options });
+  const { pageSize, pageCount } = pages;
+  const unwritable = {
+    pageSize,
+    pageCount,
+    readPage: pages.readPage.bind(pages),
+    writePage: () => false,
+    truncate() {},
+  };
+  return (use, { readsChecks, ...given } = {}) => {
+    const options = { foreignKeys: false, ...given };
+    const connection = readsChecks ? sqlite.openWriter(unwritable, options) : sqlite.openReader(pages, options);
     connection.setInterrupt(() => limit.stopReason() !== null);
     const result = use(connection);
     connection.close();
@@ -49,9 +60,11 @@ export function findDamage(read: ImageReader, bounds: ReaderOptions = {}): Outco
   // The check's connection below has no modules and uses stubs, so it may accept a schema that a node can't read.
   const schema = read((connection) => connection.run("SELECT 1 FROM sqlite_schema LIMIT 1"), bounds);
   if (!schema.ok) return failed(namingRandomRowId(schema.error.message));
+  // libSQL leaves the B-trees of its vector indexes empty.
+  const harmless = read(libsqlIndexes, bounds).map(({ name }) => `wrong # of entries in index ${name}`);
   const unknownFunctions: string[] = [];
   for (;;) {
-    const found = read(quickCheck, { check: { unknownFunctions } });
+    const found = read((connection) => quickCheck(connection, harmless), { check: { unknownFunctions } });
     const unknown = found.ok ? undefined : unknownFunction.exec(found.error)?.[1];
     if (unknown === undefined || unknownFunctions.includes(unknown)) {
       // The stubs don't return the real values, so findings about values would be meaningless.
@@ -61,15 +74,21 @@ export function findDamage(read: ImageReader, bounds: ReaderOptions = {}): Outco
   }
 }
 
-/** Returns whether there are no tables, and warnings about tables that use what this SQLite lacks. */
+/** Returns whether there are no tables, and warnings about tables and views that use what this SQLite lacks. */
 export function findMissingParts(connection: SqlConnection): { isEmpty: boolean; warnings: readonly string[] } {
-  const listed = textRows(connection, "SELECT name, sql FROM sqlite_schema WHERE type = 'table'");
-  const tables = listed.ok ? listed.value : [];
-  const warnings = tables.flatMap(([name = "", sql = ""]) => {
-    const fault = missingPartOf(connection, quotedName(name), moduleOf(sql) === "fts5");
-    return fault === null ? [] : [`table ${name}: ${fault}`];
+  const probes = textRows(connection, schemaProbes);
+  const warnings = (probes.ok ? probes.value : []).flatMap(([label = "", sql = ""]) => {
+    const prepared = connection.prepare(encoder.encode(sql), 0);
+    if (prepared.ok) prepared.value.statement?.release();
+    return prepared.ok ? [] : missingPartWarning(label, prepared.error.message);
   });
-  return { isEmpty: listed.ok && tables.length === 0, warnings };
+  const listed = textRows(connection, "SELECT name, sql FROM sqlite_schema WHERE type = 'table'");
+  for (const [name = "", sql = ""] of listed.ok ? listed.value : []) {
+    // The tokenizer is loaded by the first search.
+    const search = moduleOf(sql) === "fts5" ? connection.run(`SELECT 1 FROM ${quotedName(name)}('x') LIMIT 1`) : null;
+    if (search?.ok === false) warnings.push(...missingPartWarning(`table ${name}`, search.error.message));
+  }
+  return { isEmpty: listed.ok && listed.value.length === 0, warnings };
 }
 
 /** Selects a table with its indexes and triggers. Unlike `=`, GLOB stops at a NUL character, as SQLite does when it reads the schema. */
@@ -93,34 +112,26 @@ export const findAlteredTable = (connection: SqlConnection): string | undefined 
     connection.firstColumn(`SELECT sql FROM ${objectsOf(name)} AND sql NOT NULL`).some((found) => found !== sql),
   )?.[0];
 
-/** Prepares statements that need all collations, functions and modules of a table. */
-function missingPartOf(connection: SqlConnection, table: string, isFullText: boolean): string | null {
-  for (const sql of [`SELECT DISTINCT * FROM ${table}`, `INSERT INTO ${table} DEFAULT VALUES`]) {
-    const prepared = connection.prepare(encoder.encode(sql), 0);
-    if (prepared.ok) prepared.value.statement?.release();
-    else if (missingPart.test(prepared.error.message)) return prepared.error.message;
-  }
-  // The tokenizer is loaded by the first search.
-  const search = isFullText ? connection.run(`SELECT 1 FROM ${table}('x') LIMIT 1`) : done(null);
-  return !search.ok && missingPart.test(search.error.message) ? search.error.message : null;
-}
-
 /** Accepts rows that violate a CHECK constraint, as SQLite does when it reads them. */
-function quickCheck(connection: SqlConnection): Outcome<readonly string[]> {
+function quickCheck(connection: SqlConnection, harmless: readonly string[]): Outcome<readonly string[]> {
   const lenient = connection.run("PRAGMA ignore_check_constraints=ON");
   if (!lenient.ok) return failed(lenient.error.message);
   // SQLite checks values last, so if the first finding is about a value, the structure is intact. Run again to list them all.
-  const first = findings(connection, 1);
-  return first.ok && first.value.length > 0 ? findings(connection, 2 ** 31 - 1) : first;
+  const first = findings(connection, 1, harmless);
+  return first.ok && first.value.length > 0 ? findings(connection, 2 ** 31 - 1, harmless) : first;
 }
 
-function findings(connection: SqlConnection, countMax: number): Outcome<readonly string[]> {
+function findings(
+  connection: SqlConnection,
+  countMax: number,
+  harmless: readonly string[],
+): Outcome<readonly string[]> {
   const found = new Set<string>();
   const run = connection.read(`PRAGMA quick_check(${countMax})`, (row) =>
     found.add(decoder.decode(row.columnBytes(0))),
   );
   if (!run.ok) return failed(run.error.message);
   found.delete("ok");
-  const damage = [...found].find((finding) => !valueFinding.test(finding));
+  const damage = [...found].find((finding) => !valueFinding.test(finding) && !harmless.includes(foldCase(finding)));
   return damage === undefined ? done([...found]) : failed(damage);
 }

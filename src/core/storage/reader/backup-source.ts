@@ -86,7 +86,8 @@ export function openBackup(
   const shown = database === undefined ? snapshot : showDatabase(snapshot, { database, isConfined: true });
   const pages = database === undefined ? snapshot.pages : pagesOf(snapshot.named.rows, database);
   if (shown === null || pages === null) return null;
-  if (tools === null && format === "sql") return done(openDump(shown, tables, limit));
+  if (tools === null && format.startsWith("sql"))
+    return done(openDump(shown, new SqlDump(shown.connection, tables, format === "sql-rowids"), limit));
   pages.pin();
   if (tools !== null) return openVacuumed(tools, pages, limit);
   const release = (): void => pages.release();
@@ -107,8 +108,7 @@ export function openBackup(
 }
 
 /** A dump has no timeout, but each row of a virtual table is limited to the database's `timeout_ms`, because the thread is shared. */
-function openDump({ connection, limits }: ShownDatabase, tables: readonly string[], limit: RequestLimit): ChunkSource {
-  const dump = new SqlDump(connection, tables);
+function openDump({ connection, limits }: ShownDatabase, dump: SqlDump, limit: RequestLimit): ChunkSource {
   let dueMs = 0;
   let lateChecks = 0;
   connection.setInterrupt(() => {

@@ -30,6 +30,12 @@ export function streamOf(...chunks: readonly (string | Uint8Array)[]): ReadableS
 /** Reads a whole stream as text. */
 export const textOf = (stream: ReadableStream<Uint8Array>): Promise<string> => new Response(stream).text();
 
+/** Whether a call is the read that follows a load of SQL text. The fake has no schema to check. */
+function isSchemaCheck(argument: unknown): boolean {
+  const { body } = Object(argument);
+  return body instanceof Uint8Array && new TextDecoder().decode(body).includes("pragma_table_xinfo(stored.name)");
+}
+
 /** The API of a node whose service gives fixed replies and records its calls. */
 export class FakeNode {
   readonly calls: Call[] = [];
@@ -83,7 +89,7 @@ export class FakeNode {
       get:
         (target, name: keyof Service) =>
         (argument: unknown, ...rest: unknown[]) => {
-          this.calls.push({ name, argument });
+          if (!isSchemaCheck(argument)) this.calls.push({ name, argument });
           return Reflect.apply(target[name], target, [argument, ...rest]);
         },
     });

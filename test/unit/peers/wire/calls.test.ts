@@ -91,6 +91,7 @@ const argumentExamples: { readonly [N in CallName]: CallArguments[N] } = {
     write: null,
   },
   backup: { format: "sql", vacuum: true, tables: ["a", "ü"], noleader: false },
+  dump: { format: "sql-rowids", vacuum: false, tables: [], noleader: false },
   load: {},
   abilities: {},
   heartbeat: {
@@ -176,6 +177,7 @@ const valueExamples: { readonly [N in CallName]: readonly CallValues[N][] } = {
     },
   ],
   backup: [{}],
+  dump: [{}],
   load: [{}],
   remove: [{}],
   stepdown: [{}],
@@ -221,7 +223,7 @@ function tryCall<N extends CallName>(name: N): void {
 
 test("the arguments and return values of every RPC survive encoding and decoding", () => {
   const names = Object.keys(argumentExamples).filter(isCallName);
-  expect(names.length).toBe(29);
+  expect(names.length).toBe(30);
   for (const name of names) tryCall(name);
   expect(isCallName("toString")).toBe(false);
 });
