@@ -123,11 +123,14 @@ export class Pool {
   /** Merges the changes that a stream has made since the state `before`. */
   async merge(stream: Stream, before: HranaStream): Promise<void> {
     const [own, after] = [this.state, stream.state];
+    const totalChanges = Math.max(
+      0,
+      own.counters.totalChanges + after.counters.totalChanges - before.counters.totalChanges,
+    );
     this.#state = {
       ...own,
-      counters: merged(own.counters, before.counters, after.counters),
+      counters: { ...merged(own.counters, before.counters, after.counters), totalChanges },
       settings: merged(own.settings, before.settings, after.settings),
-      totalChanges: Math.max(0, own.totalChanges + after.totalChanges - before.totalChanges),
     };
     sessions.delete(stream);
     if (stream.session === null) {

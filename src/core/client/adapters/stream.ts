@@ -107,9 +107,12 @@ export class Stream {
   async #runSingle(stmt: EncodedStatement, signal: AbortSignal | null): Promise<HranaResult> {
     const count = (changes: number, written: number, id: string | null): void => {
       if (isSelect(stmt.sql)) return;
-      const { counters, totalChanges } = this.state;
+      const { counters } = this.state;
       const lastInsertRowid = BigInt(id ?? 0) || counters.lastInsertRowid;
-      this.state = { ...this.state, counters: { changes, lastInsertRowid }, totalChanges: totalChanges + written };
+      this.state = {
+        ...this.state,
+        counters: { changes, lastInsertRowid, totalChanges: counters.totalChanges + written },
+      };
     };
     try {
       const { result } = await this.#database.send<SingleResponse>({ stmt }, signal);

@@ -97,7 +97,7 @@ const must = <T>(outcome: Outcome<T, SqlError>): T =>
 
 /** Runs the statement. SQLite must have accepted another ALTER TABLE of this column, which checks the names and the client's rights. */
 export function alterColumn(connection: SqlConnection, change: ColumnChange): SqlError | null {
-  const [counters, { totalChanges, settings }] = [connection.counters(), connection];
+  const [counters, { settings }] = [connection.counters(), connection];
   const hasForeignKeys = connection.uninterrupted(() => connection.firstColumn("PRAGMA foreign_keys")[0] === "1");
   const begun = connection.run("SAVEPOINT quolite_alter");
   if (!begun.ok) return begun.error;
@@ -125,7 +125,6 @@ export function alterColumn(connection: SqlConnection, change: ColumnChange): Sq
   settings.setTriggers(true);
   if (hasForeignKeys) settings.resumeForeignKeys();
   connection.restoreCounters(counters);
-  connection.totalChanges = totalChanges;
   return error;
 }
 

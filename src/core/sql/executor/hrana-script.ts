@@ -246,7 +246,7 @@ export class HranaScript implements ResultSink {
       return null;
     }
     const settings = connection.settings.changed();
-    const prepared = this.#scope.prepare(sql, 0);
+    const prepared = connection.describing(() => this.#scope.prepare(sql, 0));
     if (!prepared.ok) return prepared.error;
     const { statement } = prepared.value;
     if (statement === null) return noStatement;

@@ -7,7 +7,6 @@ import {
   type ParseMemory,
   parseBody,
   parseHrana,
-  restoreCounters,
   stateOf,
 } from "../request/mod.ts";
 import type { BodyFormat, JsonReply, RunLimit, StatementEndpoint, StatementOptions } from "../results/mod.ts";
@@ -119,7 +118,7 @@ export class HranaSession<Pages> {
   ) {
     this.#memory = memory;
     context.connection.setForeignKeys(settings.foreignKeys);
-    restoreCounters(context.connection, newStream);
+    context.connection.restoreCounters(newStream.counters);
     this.#context = context;
     this.#scope = new SessionScope(context, settings);
     this.#isInline = settings.isInline === true;
@@ -176,7 +175,7 @@ export class HranaSession<Pages> {
       this.hasMoreSql = (!this.#isInline && statements.length > 1) || mayContinueAfterCommit(parsed.value);
       if (this.#isInline && (this.hasMoreSql || Object.keys(stream.settings).length > 0)) return stopped;
       if (this.#stream === null) {
-        restoreCounters(scope.connection, stream);
+        scope.connection.restoreCounters(stream.counters);
         scope.connection.settings.change(stream.settings);
       }
       this.#texts = texts;

@@ -216,7 +216,8 @@ export class SessionScope extends Scope {
     }
     const error = super.change("rollback");
     const mayHaveChanged =
-      record.totalChanges !== this.connection.totalChanges || record.statements.some((one) => one.isFailedWrite);
+      record.counters.totalChanges !== this.connection.totalChanges ||
+      record.statements.some((one) => one.isFailedWrite);
     if (error === null) this.toReplay = this.isAltered || mayHaveChanged ? record : "nothing";
     return error;
   }
@@ -230,12 +231,12 @@ export class SessionScope extends Scope {
   #begin(mode: TransactionMode): StatementError | null {
     const { connection } = this;
     const { foreignKeys, isInline = false } = this.#settings;
-    const { settings, totalChanges, attached, hasCompiledExtensions } = connection;
+    const { settings, attached, hasCompiledExtensions } = connection;
     // A replay could fail forever on a random function in C, which only the mode that depends on replays has to accept.
     const isWanted = mode === "concurrent" ? !hasCompiledExtensions : mode === "parallel" || isInline;
     const isLikeWriter =
       attached.size === 0 && Object.keys(settings.changed()).every((name) => name === "busy_timeout");
-    const start = { mode, foreignKeys, identity: settings.identity, counters: connection.counters(), totalChanges };
+    const start = { mode, foreignKeys, identity: settings.identity, counters: connection.counters() };
     this.#record = isWanted && isLikeWriter ? { ...start, statements: [] } : null;
     this.#tape = null;
     this.#tookMs = 0;

@@ -1,7 +1,7 @@
 import { assert } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { abandonedDump, DumpLoad, keepLeases, leasesIn } from "../dump/mod.ts";
-import { foreignKeysOf, type ParsedBody, restoreCounters, stateOf } from "../request/mod.ts";
+import { foreignKeysOf, type ParsedBody } from "../request/mod.ts";
 import {
   changedError,
   commitResult,
@@ -22,7 +22,7 @@ import {
   type StatementOptions,
   type TransactionScope,
 } from "../results/mod.ts";
-import type { SqlConnection } from "../sqlite/mod.ts";
+import type { ChangeCounters, SqlConnection } from "../sqlite/mod.ts";
 import { readTransactionVerb } from "../words/mod.ts";
 import { noMemoryForEntries, reasonOf } from "./halt.ts";
 import { HranaScript } from "./hrana-script.ts";
@@ -108,7 +108,7 @@ export class StatementRunner {
     const { connection, clock } = context;
     this.#last = new Scope(context, kind, true);
     if (record.identity !== connection.settings.identity) return { type: "done", result: commitResult(changedError) };
-    const before = stateOf(connection);
+    const before = connection.counters();
     const dueMs = clock.monotonicMs() + replayMsMax;
     context.setLimit({ stopReason: () => limit.stopReason() ?? (clock.monotonicMs() < dueMs ? null : "timeout") });
     let outcome = context.runWatched("SAVEPOINT quolite_replay");
@@ -116,7 +116,7 @@ export class StatementRunner {
     const isSame = outcome.ok && different === null && !connection.hasDeferredViolations;
     if (isSame) outcome = context.runWatched("RELEASE quolite_replay");
     context.setLimit(null);
-    restoreCounters(connection, before);
+    connection.restoreCounters(before);
     this.#last.mayHaveChanged = isSame && outcome.ok;
     if (this.#last.mayHaveChanged) return { type: "done", result: commitResult(null) };
     const accident = outcome.ok ? different?.accident : outcome.error;
@@ -170,7 +170,7 @@ class Run implements ReadRun {
   readonly #scope: Scope;
   readonly #steps: Steps<JsonReply>;
   /** The connection's own counters, saved while those of a client's stream are in effect. */
-  readonly #before: ReturnType<typeof stateOf> | null = null;
+  readonly #before: ChangeCounters | null = null;
   /** When the latest pause began. Null until the first chunk has been sent. */
   #pausedAtMs: number | null = null;
   #isClosed = false;
@@ -180,8 +180,8 @@ class Run implements ReadRun {
     const { hrana } = body;
     this.#scope = scope;
     if (hrana !== undefined) {
-      this.#before = stateOf(connection);
-      restoreCounters(connection, hrana.stream);
+      this.#before = connection.counters();
+      connection.restoreCounters(hrana.stream.counters);
       if (scope.kind !== "group") connection.settings.change(hrana.stream.settings);
     } else if (options.settings !== undefined) connection.settings.change(options.settings);
     context.setLimit(limit);
@@ -240,7 +240,7 @@ class Run implements ReadRun {
     context.setLimit(null);
     context.clearOutput();
     if (kind !== "group") connection.resetState();
-    if (this.#before !== null) restoreCounters(connection, this.#before);
+    if (this.#before !== null) connection.restoreCounters(this.#before);
   }
 }
 

@@ -4,7 +4,6 @@
  */
 import { Packr } from "msgpackr/pack";
 import type { DatabaseIdentity } from "../../base/mod.ts";
-import { restoreCounters } from "../request/mod.ts";
 import { isConstraint } from "../results/mod.ts";
 import type {
   ChangeCounters,
@@ -28,7 +27,6 @@ export interface TransactionRecord {
   readonly foreignKeys: true | null;
   readonly identity: DatabaseIdentity;
   readonly counters: ChangeCounters;
-  readonly totalChanges: number;
   readonly statements: RecordedStatement[];
 }
 
@@ -212,7 +210,7 @@ export function replay(
   record: TransactionRecord,
   snapshot: "same" | "newer",
 ): Tape | null {
-  restoreCounters(connection, record);
+  connection.restoreCounters(record.counters);
   let [isLate, hasOtherEffects] = [false, false];
   const tapes = new Map(record.statements.map((original) => [original, new Tape(connection, null, original)]));
   for (const [original, tape] of tapes) {

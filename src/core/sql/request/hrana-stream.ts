@@ -5,7 +5,6 @@ import type { ChangeCounters, ConnectionSettings, SqlConnection } from "../sqlit
 /** The connection state that a Hrana stream keeps between requests. */
 interface ConnectionState {
   readonly counters: ChangeCounters;
-  readonly totalChanges: number;
   readonly settings: ConnectionSettings;
   /** The named database in which the stream has run. Absent if the stream is new, or its database has no identity. */
   readonly identity?: DatabaseIdentity;
@@ -21,27 +20,16 @@ export interface HranaStream extends ConnectionState {
 }
 
 export const newStream: HranaStream = {
-  counters: { lastInsertRowid: 0n, changes: 0 },
-  totalChanges: 0,
+  counters: { lastInsertRowid: 0n, changes: 0, totalChanges: 0 },
   settings: {},
   texts: new Map(),
 };
 
 export const stateOf = (connection: SqlConnection): ConnectionState => ({
   counters: connection.counters(),
-  totalChanges: connection.totalChanges,
   settings: connection.settings.changed(),
   ...(connection.settings.identity !== 0 && { identity: connection.settings.identity }),
 });
-
-/** Restores the counters but not the settings, because other requests may share the connection. */
-export function restoreCounters(
-  connection: SqlConnection,
-  { counters, totalChanges }: Omit<ConnectionState, "settings">,
-): void {
-  connection.restoreCounters(counters);
-  connection.totalChanges = totalChanges;
-}
 
 const textsMax = 150;
 /** Limit on the total length of the stored SQL, which travels in the baton for streams over HTTP. */
@@ -51,8 +39,8 @@ const batonLengthMax = 7 * textsLengthMax;
 const pattern = /^0\.(-?\d{1,19})\.(\d{1,15})\.(\d{1,15})(?:\.(\[.+))?$/s;
 
 /** Returns the baton for a stream: a version, the counters, and a list of its settings and stored SQL if there are any. */
-export function encodeBaton({ counters, totalChanges, settings, identity, texts }: HranaStream): string {
-  const baton = `0.${counters.lastInsertRowid}.${counters.changes}.${totalChanges}`;
+export function encodeBaton({ counters, settings, identity, texts }: HranaStream): string {
+  const baton = `0.${counters.lastInsertRowid}.${counters.changes}.${counters.totalChanges}`;
   // Earlier releases treat the identity as an unknown setting, and ignore it.
   const kept = [
     ...Object.entries(identity === undefined ? settings : { ...settings, identity: `${identity}` }),
@@ -91,9 +79,9 @@ export function decodeBaton(baton: string): Outcome<HranaStream> {
     else if (typeof name !== "number" || storeText(texts, name, value) !== null) return failed("unknown baton");
   }
   const rowid = BigInt.asIntN(64, BigInt(lastInsertRowid));
-  const counters = { lastInsertRowid: rowid, changes: Number(changes) };
+  const counters = { lastInsertRowid: rowid, changes: Number(changes), totalChanges: Number(totalChanges) };
   const { identity, ...pragmas } = settings;
-  const stream = { counters, totalChanges: Number(totalChanges), settings: pragmas, texts };
+  const stream = { counters, settings: pragmas, texts };
   return done(identity === undefined ? stream : { ...stream, identity: databaseIdentity(Number(identity)) });
 }
 

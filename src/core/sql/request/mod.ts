@@ -44,7 +44,6 @@ export {
   isResting,
   lostStream,
   newStream,
-  restoreCounters,
   stateOf,
   storeText,
   textsLengthMax,

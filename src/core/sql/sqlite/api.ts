@@ -175,14 +175,15 @@ export interface PreparedText {
   readonly tail: number;
 }
 
-/** Values of `last_insert_rowid()` and `changes()`, which responses contain. */
+/** The values of `last_insert_rowid()`, `changes()` and `total_changes()`. They follow a client from one connection to the next. */
 export interface ChangeCounters {
   readonly lastInsertRowid: bigint;
   readonly changes: number;
+  readonly totalChanges: number;
 }
 
 /** The counters of a new connection. */
-export const noCounters: ChangeCounters = { lastInsertRowid: 0n, changes: 0 };
+export const noCounters: ChangeCounters = { lastInsertRowid: 0n, changes: 0, totalChanges: 0 };
 
 /** Values of settings, by the names of their PRAGMAs. */
 export type ConnectionSettings = Readonly<Record<string, string>>;
@@ -262,8 +263,8 @@ export interface SqlConnection {
   counters(): ChangeCounters;
   /** Makes `counters()` and SQL's functions return these values until a statement changes them. */
   restoreCounters(counters: ChangeCounters): void;
-  /** The value of SQL's `total_changes()`. Settable, so that a client's stream can continue where it left off. */
-  totalChanges: number;
+  /** The value of SQL's `total_changes()`. */
+  readonly totalChanges: number;
   readonly settings: ChangeableSettings;
   /**
    * Whether an extension's module uses shadow tables with this suffix after `_`. False for unknown and built-in
@@ -294,6 +295,8 @@ export interface SqlConnection {
    * Costs little if nothing was changed. Returns true if a transaction was open.
    */
   resetState(): boolean;
+  /** Runs `work`, whose statements are prepared anew for the current schema. A cached one learns of new columns only when it runs. */
+  describing<T>(work: () => T): T;
   /** Makes SQLite read the schema again, even if its version is the same. */
   forgetSchema(): void;
   /** Whether the schema that the connection has read has this table. Much cheaper than a statement that fails. */

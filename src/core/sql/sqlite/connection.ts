@@ -5,6 +5,7 @@ import {
   indexBytesMax,
   parameterize,
   quotedText,
+  type StatementKind,
   statementKind,
   wholeSchema,
 } from "../words/mod.ts";
@@ -29,6 +30,7 @@ import { Settings } from "./connection-settings.ts";
 import type { Heap } from "./heap.ts";
 import { InnerTableGuard } from "./inner-tables.ts";
 import type { InstanceState, NativeConnection } from "./instance-state.ts";
+import { isIntegrityCheck, refreshSearchIndexes } from "./integrity-check.ts";
 import { type ObservedWrites, savepointTable } from "./observed-writes.ts";
 import { ParsedSchema } from "./parsed-schema.ts";
 import { pragmaRules } from "./pragma-rules.ts";
@@ -64,6 +66,10 @@ const pragmaBytesMax = 100;
 /** SQLite prepares this statement again after each change of the schema, so its number of preparations identifies the schema. */
 const schemaProbe = "SELECT 1 FROM main.sqlite_schema WHERE 0";
 const indexTexts = `SELECT octet_length(sql), iif(octet_length(sql) > ${indexBytesMax}, '', sql) FROM main.sqlite_schema WHERE type = 'index'`;
+
+const statistics = "SELECT substr(concat_ws(' ', tbl, idx, stat), 1, 1000) FROM main.sqlite_stat1";
+/** `SQLITE_TXN_WRITE`. */
+const writeTransaction = 2;
 
 /** Prefixes that match every name. */
 const everyPrefix = [""];
@@ -118,6 +124,9 @@ export class Connection implements NativeConnection {
   /** True if the statement being prepared sets a PRAGMA of the connection. */
   #setsPragma = false;
   #searchesRows = false;
+  #checksIntegrity = false;
+  /** True during `describing`. */
+  #isDescribing = false;
   /** True if a PRAGMA may have changed the writer's `temp` database, which all requests share. */
   #isTempChanged = false;
   /** A query to run in place of the PRAGMA being prepared, which the authorizer has turned into a no-op. Null for none. */
@@ -130,6 +139,8 @@ export class Connection implements NativeConnection {
   #schemaVersion: string | undefined;
   /** The result of `#indexedLiterals`, with the preparations of `schemaProbe` for which it holds. */
   #indexed: { readonly preparations: number; readonly literals: IndexedLiterals } | null = null;
+  /** The hash of the statistics at the last EXPLAIN. */
+  #statisticsHash: bigint | null = null;
   #changesShown: number | null = null;
   /** Added to SQLite's own number for `total_changes()`. */
   #totalChangesBefore = 0;
@@ -210,7 +221,7 @@ export class Connection implements NativeConnection {
   }
 
   #prepareGuarded(sql: Uint8Array, from: number): Outcome<Prepared, SqlError> {
-    const cacheable = sql.length - from <= cachedTextBytesMax;
+    const cacheable = sql.length - from <= cachedTextBytesMax && !this.#isDescribing;
     if (cacheable) {
       const idle = this.#cache.take(sql, from);
       if (idle !== null) {
@@ -270,6 +281,15 @@ export class Connection implements NativeConnection {
     );
     this.#indexed = ok ? { preparations, literals } : null;
     return ok ? literals : null;
+  }
+
+  describing<T>(work: () => T): T {
+    this.#isDescribing = true;
+    try {
+      return work();
+    } finally {
+      this.#isDescribing = false;
+    }
   }
 
   uninterrupted<T>(work: () => T): T {
@@ -396,6 +416,7 @@ export class Connection implements NativeConnection {
     return {
       lastInsertRowid: this.heap.exports.sqlite3_last_insert_rowid(this.database),
       changes: this.changes(),
+      totalChanges: this.totalChanges,
     };
   }
 
@@ -407,14 +428,11 @@ export class Connection implements NativeConnection {
   restoreCounters(counters: ChangeCounters): void {
     this.heap.exports.sqlite3_set_last_insert_rowid(this.database, counters.lastInsertRowid);
     this.#changesShown = counters.changes;
+    this.#totalChangesBefore += counters.totalChanges - this.totalChanges;
   }
 
   get totalChanges(): number {
     return this.#totalChangesBefore + Number(this.heap.exports.sqlite3_total_changes64(this.database));
-  }
-
-  set totalChanges(total: number) {
-    this.#totalChangesBefore += total - this.totalChanges;
   }
 
   isShadowName(module: string | null, ending: string): boolean {
@@ -563,6 +581,7 @@ export class Connection implements NativeConnection {
       return isAllowed || (action === Action.call && name() === rowIdFunction) ? Verdict.ok : Verdict.deny;
     }
     this.#guard.note(action, first, second);
+    this.#checksIntegrity ||= isIntegrityCheck(heap, action, first);
     if (action === Action.pragma) {
       this.#isTempChanged ||= rights.isWriter && heap.stringOrNull(database)?.toLowerCase() === "temp";
       return this.#authorizePragma(heap.string(first).toLowerCase(), second, database);
@@ -637,6 +656,21 @@ export class Connection implements NativeConnection {
     this.#schema.update();
   }
 
+  /** Brings the parsed schema up to date with the changes of other connections. */
+  #catchUp(kind: StatementKind): void {
+    this.#schema.update();
+    // During a write, FTS5 may buffer changes, which reading the schema again would hide from this transaction.
+    const isWriting = this.heap.exports.sqlite3_txn_state(this.database, 0) === writeTransaction;
+    if (kind !== "explain" || isWriting || !this.hasTable("sqlite_stat1")) return;
+    // ANALYZE leaves the schema's version as it is, so only the statistics themselves show that they have changed.
+    let hash = 0n;
+    this.read(statistics, (row) => {
+      hash = this.hasher.hash64(row.columnBytes(0), hash);
+    });
+    if (hash !== this.#statisticsHash) this.forgetSchema();
+    this.#statisticsHash = hash;
+  }
+
   #prepare(sql: Uint8Array, from: number, cacheable: boolean): Outcome<Prepared, SqlError> {
     const { heap, outPointer } = this.shared;
     if (this.isAborted) return failed(interrupted);
@@ -649,12 +683,14 @@ export class Connection implements NativeConnection {
     const kind = statementKind(sql, from);
     const refusal = kind === "vacuum" ? this.#options.vacuumRefusal?.(this) : null;
     if (typeof refusal === "string") return failed({ code: ResultCode.error, message: refusal });
+    // Other statements check the schema's version when they run, but these get their answer while they are prepared.
+    if (!this.#trusted && (kind === "pragma" || kind === "explain" || this.#isDescribing)) this.#catchUp(kind);
     // A PRAGMA may take effect while it is prepared, so a cached one would do nothing.
     const kept = cacheable && (kind === "change" || kind === "with" || kind === "transaction" || kind === "other");
     let previousError = "";
     for (let place = this.#window.place(sql, from); place !== 0; place = this.#window.grow(sql, from)) {
       this.#refusal = null;
-      this.#setsPragma = this.#searchesRows = false;
+      this.#setsPragma = this.#searchesRows = this.#checksIntegrity = false;
       this.#answer = null;
       const flags = kept ? preparePersistent : 0;
       this.#guard.begin();
@@ -701,13 +737,14 @@ export class Connection implements NativeConnection {
       const statement = new Statement(this, {
         ...found,
         kind,
-        text: kept && !changesSchema && !listsTables ? sql.slice(from) : noText,
+        text: kept && !changesSchema && !listsTables && !this.#checksIntegrity ? sql.slice(from) : noText,
         length,
         outsideTransaction: kind === "transaction" || kind === "vacuum" || kind === "attach" || this.#setsPragma,
         guardedChanges,
         schemaChanges: this.#schemaChanges,
       });
       if (this.#searchesRows && this.#role !== "reader") this.rowIds.queries.add(statement);
+      if (this.#checksIntegrity) refreshSearchIndexes(this);
       return done({ statement, tail: from + length });
     }
     return failed(noMemory);

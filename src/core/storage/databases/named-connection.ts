@@ -76,7 +76,6 @@ export class NamedConnection {
     const { connection } = present(this.#opened, "a database is shown");
     this.#isConfined = isConfined;
     connection.restoreCounters(noCounters);
-    connection.totalChanges = 0;
   }
 
   /** Call after a use that may have written. Rolls back uncommitted changes. Nothing else may have changed the default database. */

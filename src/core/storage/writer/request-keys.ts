@@ -119,11 +119,10 @@ export class RequestKeys {
       job.receipt = encodeReceipt(receipt);
       return outcome;
     }
-    const [counters, { totalChanges }] = [connection.counters(), connection];
+    const counters = connection.counters();
     const created = hasTable ? null : connection.runOnSchema(ownTables.sqlite_requests);
     const stored = created?.ok === false ? created : this.#store(connection, print.key, receipt, found.value === null);
     connection.restoreCounters(counters);
-    connection.totalChanges = totalChanges;
     return stored.ok ? outcome : refuse(stored.error, scope);
   }
 

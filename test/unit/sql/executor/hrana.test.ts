@@ -326,8 +326,7 @@ test("a Hrana stream keeps PRAGMA settings and change counters like a dedicated 
   fc.assert(
     fc.property(fc.array(statement, { maxLength: 20 }), (statements) => {
       const [served, lone] = [open(), open()];
-      lone.writer.totalChanges = 0;
-      lone.writer.restoreCounters({ lastInsertRowid: 0n, changes: 0 });
+      lone.writer.restoreCounters({ lastInsertRowid: 0n, changes: 0, totalChanges: 0 });
       let baton: string | null = null;
       for (const sql of statements) {
         const answer = JSON.parse(run(served, { baton, requests: [execute(sql)] }));

@@ -120,7 +120,7 @@ test("a new writer connection has the expected PRAGMA defaults and the requested
 describe("change counters", () => {
   test("last_insert_rowid and changes follow SQLite, and survive statements that change no rows", () => {
     const { writer } = database(sqlite, "CREATE TABLE t(a INTEGER PRIMARY KEY, b UNIQUE)");
-    expect(writer.counters()).toEqual({ lastInsertRowid: 0n, changes: 0 });
+    expect(writer.counters()).toEqual({ lastInsertRowid: 0n, changes: 0, totalChanges: 0 });
     const countersOf = (sql: string) => {
       rows(writer, sql);
       const { lastInsertRowid, changes } = writer.counters();
@@ -133,37 +133,37 @@ describe("change counters", () => {
     expect(countersOf("DELETE FROM t WHERE a = 5")).toEqual([6n, 1]);
     expect(countersOf("BEGIN; INSERT INTO u VALUES(1); ROLLBACK")).toEqual([1n, 1]);
     refusal(writer, "INSERT INTO t VALUES(7, 12)");
-    expect(writer.counters()).toEqual({ lastInsertRowid: 1n, changes: 0 });
+    expect(writer.counters()).toEqual({ lastInsertRowid: 1n, changes: 0, totalChanges: 6 });
     writer.resetState();
-    expect(writer.counters()).toEqual({ lastInsertRowid: 1n, changes: 0 });
+    expect(writer.counters()).toEqual({ lastInsertRowid: 1n, changes: 0, totalChanges: 6 });
     expect(countersOf("INSERT INTO t VALUES(9223372036854775807, 0)")).toEqual([2n ** 63n - 1n, 1]);
   });
 
-  test("restored values of last_insert_rowid() and changes() are visible in SQL until the next write", () => {
+  test("restored counters are visible in SQL until the next write", () => {
     const { writer } = database(sqlite, "CREATE TABLE t(a INTEGER PRIMARY KEY); INSERT INTO t VALUES(1)");
-    const seen = () => rows(writer, "SELECT last_insert_rowid(), changes()");
-    writer.restoreCounters({ lastInsertRowid: 77n, changes: 5 });
-    expect(writer.counters()).toEqual({ lastInsertRowid: 77n, changes: 5 });
-    expect(seen()).toEqual([[77, 5]]);
+    const seen = () => rows(writer, "SELECT last_insert_rowid(), changes(), total_changes()");
+    writer.restoreCounters({ lastInsertRowid: 77n, changes: 5, totalChanges: 40 });
+    expect(writer.counters()).toEqual({ lastInsertRowid: 77n, changes: 5, totalChanges: 40 });
+    expect(seen()).toEqual([[77, 5, 40]]);
     rows(writer, "CREATE TABLE u(a); BEGIN; COMMIT; PRAGMA user_version=1; WITH c(x) AS (SELECT 1) SELECT * FROM c");
-    expect(seen()).toEqual([[77, 5]]);
+    expect(seen()).toEqual([[77, 5, 40]]);
     rows(writer, "INSERT INTO u SELECT changes()");
     expect(rows(writer, "SELECT a FROM u")).toEqual([[5]]);
-    expect(writer.counters()).toEqual({ lastInsertRowid: 1n, changes: 1 });
-    writer.restoreCounters({ lastInsertRowid: 8n, changes: 3 });
+    expect(writer.counters()).toEqual({ lastInsertRowid: 1n, changes: 1, totalChanges: 41 });
+    writer.restoreCounters({ lastInsertRowid: 8n, changes: 3, totalChanges: 9 });
     rows(writer, "UPDATE u SET a = 1 WHERE 0");
-    expect(writer.counters()).toEqual({ lastInsertRowid: 8n, changes: 0 });
-    writer.restoreCounters({ lastInsertRowid: 8n, changes: 3 });
+    expect(writer.counters()).toEqual({ lastInsertRowid: 8n, changes: 0, totalChanges: 9 });
+    writer.restoreCounters({ lastInsertRowid: 8n, changes: 3, totalChanges: 9 });
     refusal(writer, "INSERT INTO t VALUES(1)");
     expect(writer.counters().changes).toBe(0);
-    writer.restoreCounters({ lastInsertRowid: 8n, changes: 3 });
+    writer.restoreCounters({ lastInsertRowid: 8n, changes: 3, totalChanges: 9 });
     refusal(writer, "INSERT INTO nowhere VALUES(1)");
     expect(writer.counters().changes).toBe(3);
     const statement = prepare(writer, "INSERT INTO t VALUES(2), (3) RETURNING a");
     expect(writer.counters().changes).toBe(3);
     expect(statement.step()).toBe("row");
     statement.release();
-    expect(writer.counters()).toEqual({ lastInsertRowid: 3n, changes: 2 });
+    expect(writer.counters()).toEqual({ lastInsertRowid: 3n, changes: 2, totalChanges: 11 });
   });
 });
 

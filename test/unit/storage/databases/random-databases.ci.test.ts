@@ -52,7 +52,7 @@ const content: Ask = {
 };
 
 function runInTwin(twin: GroupEngine, ask: Ask): string {
-  twin.connection.restoreCounters({ lastInsertRowid: 0n, changes: 0 });
+  twin.connection.restoreCounters({ lastInsertRowid: 0n, changes: 0, totalChanges: 0 });
   return twin.runAlone(ask);
 }
 
