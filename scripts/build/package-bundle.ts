@@ -321,6 +321,9 @@ export async function bundleClient(dir: string): Promise<void> {
     platform: "neutral",
     // Each line break costs about two bytes after compression.
     lineLimit: 1_000,
+    // Functions and classes keep their names for stack traces.
+    minifyIdentifiers: true,
+    keepNames: true,
     target: "es2022",
     format: "esm",
     entryPoints: [

@@ -5,4 +5,5 @@ export { TokensView } from "../cluster/tokens-view.tsx";
 export { exportQuery } from "../files/export.ts";
 export { ImportDialog } from "../files/import-dialog.tsx";
 export { QueryView } from "../query/query-view.tsx";
+export { ShopNote } from "./shop-note.tsx";
 export { Welcome } from "./welcome.tsx";

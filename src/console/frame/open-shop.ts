@@ -2,7 +2,8 @@
 import { transact } from "../client/transaction.ts";
 import { go, tableLink } from "../state/address.ts";
 import { loadSchema } from "../state/schema.ts";
-import { customers, mark, products, purchases, sell } from "./shop.ts";
+import { customers, products, purchases, sell } from "./shop.ts";
+import { mark } from "./shop-tables.ts";
 
 const pick = (list: string, index: string): string => `'${JSON.stringify(list.split(","))}' ->> (${index})`;
 

@@ -4,10 +4,9 @@ import { literal } from "../../core/tabular/writing/mod.ts";
 import { run, succeeded } from "../client/statements.ts";
 import { transact } from "../client/transaction.ts";
 import { go } from "../state/address.ts";
-import { loadSchema, tables } from "../state/schema.ts";
+import { loadSchema } from "../state/schema.ts";
+import { mark, shopTables } from "./shop-tables.ts";
 
-/** SQLite keeps this comment with each table, so any browser can tell the example from real data. */
-export const mark = "/* made-up data of the console's example */";
 /** Time after which a forgotten tab stops writing. */
 const sellingMs = 600_000;
 
@@ -18,14 +17,6 @@ export const purchases = (from: string, time: string): string =>
    SELECT c.id, p.id, quantity, round(p.price * quantity, 2), c.country, ${time}
    FROM (${from}) n JOIN customer c ON c.id = n.customer JOIN product p ON p.id = n.product ORDER BY 6`;
 
-/** The tables of the example that are in the database, children first. */
-const shopTables = computed(() =>
-  ["purchase", "customer", "product"].filter((shop) =>
-    tables.value?.some(({ name, definitions }) => name === shop && definitions[0]?.includes(mark)),
-  ),
-);
-
-export const hasShop = computed(() => shopTables.value.length > 0);
 export const removal = computed(() => shopTables.value.map((name) => `DROP TABLE ${name}`));
 export const isSelling = signal(false);
 

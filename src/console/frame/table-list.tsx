@@ -2,16 +2,15 @@ import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { may } from "../client/session.ts";
 import { takeFile } from "../files/chosen-file.ts";
-import { useAction } from "../parts/action.ts";
-import { Button, FileButton } from "../parts/controls.tsx";
+import { FileButton } from "../parts/controls.tsx";
 import { grouped } from "../parts/wording.ts";
 import type { Table } from "../sql/table.ts";
 import { address, go, tableLink } from "../state/address.ts";
 import { counts, touched } from "../state/counts.ts";
-import { complain } from "../state/notice.ts";
 import { tables } from "../state/schema.ts";
 import { DatabaseSwitch } from "./database-switch.tsx";
-import { hasShop, isSelling, removal, removeShop, sell } from "./shop.ts";
+import { later } from "./later.ts";
+import { shopTables } from "./shop-tables.ts";
 
 export function countText(table: string): string {
   const count = counts.value.get(table);
@@ -35,34 +34,9 @@ const Group = ({ title, members }: { readonly title: string; readonly members: r
     </>
   );
 
-function ShopNote(): VNode {
-  const removing = useAction(complain);
-  return (
-    <div class="note">
-      <p>The tea shop is an example with made-up data.</p>
-      {may("execute") && (
-        <p class="actions">
-          <Button kind="link" onClick={() => sell(!isSelling.value)}>
-            {isSelling.value ? "Stop purchases" : "Start purchases"}
-          </Button>
-          <Button
-            kind="link"
-            class="bad"
-            label="Remove the example"
-            title={removal.value.join(";\n")}
-            isBusy={removing.isBusy}
-            onClick={() => removing.start(removeShop)}
-          >
-            Remove
-          </Button>
-        </p>
-      )}
-    </div>
-  );
-}
-
 /** Tables and views with their numbers of rows. */
 export function TableList(): VNode {
+  const ShopNote = shopTables.value.length > 0 ? later()?.ShopNote : undefined;
   const search = useSignal("");
   const all = tables.value ?? [];
   const found = (): readonly Table[] =>
@@ -92,7 +66,7 @@ export function TableList(): VNode {
           <h2>{all.length === 0 ? "No tables yet" : "No such table"}</h2>
         )}
       </div>
-      {hasShop.value && <ShopNote />}
+      {ShopNote && <ShopNote />}
       {may("execute") && all.length > 0 && (
         <FileButton class="note" take={takeFile}>
           Drop a CSV or Excel file anywhere, or <u>choose one</u>.
