@@ -71,9 +71,15 @@ export function isOpen(sql: string): boolean {
   return isOpenTrigger(statementsOf(plain).at(-1) ?? "");
 }
 
-/** Returns whether the next line goes on with the statement: `WHERE …` after `DELETE FROM t`. Comments in between don't end it, but an empty line does. */
+/** Returns whether the text's last statement changes rows. Empty lines don't end it, because it would change too many without its `WHERE`. */
+export const endsInChange = (sql: string): boolean => changesRows(statementsOf(sql).at(-1) ?? "");
+
+/** Returns whether the following text goes on with the statement: `WHERE …` after `DELETE FROM t`. */
 export const isContinuation = (sql: string, rest: string): boolean =>
-  !beginning.test(firstWord(rest)) && !/^[\t\r ]*\n/.test(rest) && !sql.startsWith(".") && !codeOf(sql).endsWith(";");
+  !beginning.test(firstWord(rest)) &&
+  (!/^[\t\r ]*\n/.test(rest) || endsInChange(sql)) &&
+  !sql.startsWith(".") &&
+  !codeOf(sql).endsWith(";");
 
 /** Returns a statement as a single line, or null if a comment or a text in it needs its line ends. */
 export function oneLine(sql: string): string | null {

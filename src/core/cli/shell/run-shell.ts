@@ -9,11 +9,12 @@ import {
   type Terminal,
   type Timers,
 } from "../../ports/mod.ts";
+import { firstWord } from "../../sql/words/mod.ts";
 import { ApiClient, NoResponseError } from "./api-client.ts";
 import { runLine } from "./commands.ts";
 import { Completion } from "./completion.ts";
 import { useDatabase } from "./database-commands.ts";
-import { endsInWrite, isContinuation, isOpen, oneLine } from "./open-statement.ts";
+import { endsInChange, endsInWrite, isContinuation, isOpen, oneLine } from "./open-statement.ts";
 import { CommandError, Session } from "./session.ts";
 import { readShellOptions, type ShellSettings, type ShellWork, shellHelp } from "./shell-options.ts";
 
@@ -191,7 +192,8 @@ async function hasContinuation(timers: Timers, terminal: Terminal, text: string)
     await Promise.race([terminal.arrival(), delay(timers, restMs, ended.signal)]);
     ended.abort();
   }
-  return terminal.nextLine !== null && isContinuation(text, terminal.nextLine);
+  const { nextLine } = terminal;
+  return nextLine !== null && (firstWord(nextLine) === "" ? endsInChange(text) : isContinuation(text, nextLine));
 }
 
 /** Returns the settings for HTTPS. Throws FileError. */

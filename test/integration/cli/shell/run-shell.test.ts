@@ -220,6 +220,20 @@ test("the interactive shell waits for the semicolon before it runs a DELETE with
   expect(await printed("SELECT a FROM typed", "DROP TABLE typed")).toBe("-2\n-3\n");
 });
 
+test.each([[""], ["-- only one"], ["/* only", "", "one */", " "]])(
+  "a script keeps a DELETE's WHERE behind the lines %j",
+  async (...between) => {
+    const lines = ["DELETE FROM piped", ...between, "WHERE a = 1", ...between, "UPDATE piped SET a = -a", ...between];
+    const file = join(dir, "between.sql");
+    writeFileSync(file, lines.join("\n"));
+    for (const input of [lines, [`.read ${file}`]]) {
+      await db.exec("CREATE TABLE piped(a); INSERT INTO piped VALUES(1), (2)");
+      await run([], { input });
+      expect(await printed("SELECT a FROM piped", "DROP TABLE piped")).toBe("-2\n");
+    }
+  },
+);
+
 const person = (...input: string[]) => run([], { size: { columns: 80, rows: 24 }, input });
 
 test("the shell waits for the semicolon of a typed write, except when run as rqlite or from a pipe", async () => {
