@@ -5,7 +5,7 @@
 import type { Outcome } from "../../base/mod.ts";
 import { ResultCode, type SqlConnection, type SqlError, textRows, untrustedColumn } from "../sqlite/mod.ts";
 import { vectorIndexes } from "../vectors/mod.ts";
-import { foldCase, quotedName, quotedText, statementEnd, WordReader } from "../words/mod.ts";
+import { foldCase, hasAutoincrement, quotedName, quotedText, statementEnd, WordReader } from "../words/mod.ts";
 
 export interface ColumnChange {
   /** Names are in lower case. */
@@ -69,13 +69,13 @@ function skipItem(sql: Uint8Array, words: WordReader): number {
 }
 
 /** Returns what follows each use of a keyword in a column's definition. SQLite's PRAGMAs don't tell these clauses. */
-function clausesOf(definition: string, keyword: "as" | "autoincrement" | "check" | "collate" | "desc"): string[] {
+function clausesOf(definition: string, keyword: "as" | "check" | "collate"): string[] {
   const sql = encoder.encode(definition);
-  const [words, hasOperand] = [new WordReader(sql), keyword !== "autoincrement" && keyword !== "desc"];
+  const words = new WordReader(sql);
   const clauses: string[] = [];
   for (words.skip(); !words.isAtEnd; )
     if (!words.take(keyword)) skipItem(sql, words);
-    else clauses.push(hasOperand ? decoder.decode(sql.subarray(words.at, skipItem(sql, words))) : keyword);
+    else clauses.push(decoder.decode(sql.subarray(words.at, skipItem(sql, words))));
   return clauses;
 }
 
@@ -169,7 +169,11 @@ function replaceDefinition(
   must(connection.run("PRAGMA writable_schema=ON"));
   const after = describeTable(rows, name);
   const next = after.columns[at];
-  if (next === undefined || after.keys !== before.keys || differs("autoincrement"))
+  if (
+    next === undefined ||
+    after.keys !== before.keys ||
+    hasAutoincrement(definition) !== hasAutoincrement(oldDefinition)
+  )
     refuse(
       "PRIMARY KEY, AUTOINCREMENT, UNIQUE and GENERATED must stay as they are, and so must INTEGER in a primary key",
     );
@@ -186,7 +190,7 @@ function replaceDefinition(
     if (finding !== "ok") refuse(finding, constraint);
   };
   const converts = affinityOf(next.type) !== affinityOf(old.type);
-  const mustReindex = converts || differs("as") || differs("collate") || differs("desc");
+  const mustReindex = converts || differs("as") || differs("collate") || after.order !== before.order;
   const hasNewDefault = !old.isGenerated && (converts || next.initial !== old.initial);
   if (hasNewDefault) define(`${text(0, end)} DEFAULT ${markedDefault}${text(end)}`);
   const hasOlderRows =
@@ -248,16 +252,20 @@ interface Table {
   readonly columns: readonly Column[];
   /** Everything that determines the layout of rows and the indexes of constraints. */
   readonly keys: string;
+  /** The directions and collations of its indexes. */
+  readonly order: string;
   /** For a FROM clause that reads the rows themselves. SQLite ignores NOT INDEXED for a table WITHOUT ROWID. */
   readonly source: string;
 }
 
 function describeTable(rows: (sql: string) => readonly (readonly string[])[], table: string): Table {
   const columns = rows(`PRAGMA main.table_xinfo(${table})`);
-  const indexes = rows(`PRAGMA main.index_list(${table})`).map(
-    ([, name = "", , origin]) =>
-      [name, origin, rows(`PRAGMA main.index_info(${quotedName(name)})`).map(([, column]) => column)] as const,
-  );
+  const indexes = rows(`PRAGMA main.index_list(${table})`)
+    .map(
+      ([, name = "", , origin]) =>
+        [name, origin, rows(`PRAGMA main.index_info(${quotedName(name)})`).map(([, column]) => column)] as const,
+    )
+    .sort();
   const hasRowIds = rows(`PRAGMA main.index_info(${table})`).length === 0;
   const [key = ""] = indexes.find(([, origin]) => origin === "pk") ?? [];
   return {
@@ -269,7 +277,8 @@ function describeTable(rows: (sql: string) => readonly (readonly string[])[], ta
       isKey: key !== "0",
       isGenerated: hidden !== "0",
     })),
-    keys: JSON.stringify([columns.map(([, , , , , key, hidden]) => [key, hidden]), indexes.sort()]),
+    keys: JSON.stringify([columns.map(([, , , , , key, hidden]) => [key, hidden]), indexes]),
+    order: JSON.stringify(indexes.map(([name]) => rows(`PRAGMA main.index_xinfo(${quotedName(name)})`))),
     source: `main.${table} ${hasRowIds ? "NOT INDEXED" : `INDEXED BY ${quotedName(key)}`}`,
   };
 }

@@ -67,3 +67,9 @@ test.each(["", " WITHOUT ROWID"])(
     expect(costOf(script, `c TEXT DEFAULT '${"a".repeat(100)}' NOT NULL`)).toEqual({ scans: 1, written: 1 });
   },
 );
+
+test("an index is rebuilt if its order changes, although the keyword DESC stays", () => {
+  // Of two constraints that need the same index, the first decides its order.
+  const script = "CREATE TABLE t(id, c TEXT UNIQUE PRIMARY KEY DESC); INSERT INTO t VALUES(1, 'a'), (2, 'b'), (3, 'c')";
+  costOf(script, "c TEXT PRIMARY KEY DESC UNIQUE");
+});
