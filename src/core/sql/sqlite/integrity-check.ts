@@ -20,10 +20,9 @@ export function isIntegrityCheck(heap: Heap, action: number, name: number): bool
   return mayBeOne && checks.has(heap.string(name).toLowerCase());
 }
 
-/** Opens a cursor on each FTS5 table. Errors are left for the check to report. */
+/** Searches each FTS5 table for an empty phrase, which reads no content. Errors are left for the check to report. */
 export function refreshSearchIndexes(connection: SqlConnection): void {
   const tables = virtualTablesOf(connection);
   for (const { name, sql } of tables.ok ? tables.value : [])
-    if (moduleOf(sql) === "fts5")
-      connection.read(`SELECT 1 FROM main.${quotedName(name)} WHERE rowid = 0`, () => undefined);
+    if (moduleOf(sql) === "fts5") connection.read(`SELECT 1 FROM main.${quotedName(name)}('""')`, () => undefined);
 }
