@@ -12,7 +12,7 @@ export interface Vector {
 
 /** The same limit is in `distances.wat`. */
 export const dimensionsMax = 65_536;
-export const textBytesMax = 64 * dimensionsMax;
+const textBytesMax = 64 * dimensionsMax;
 const decimal = /^\s*[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?\s*$/i;
 const decoder = new TextDecoder();
 const { fround } = Math;

@@ -14,10 +14,12 @@ import {
 import { quotedName, quotedText } from "../words/mod.ts";
 import { query, queryOf } from "./codes.ts";
 import { distanceOf, inWasm } from "./distances.ts";
-import { textBytesMax, vectorOf } from "./formats.ts";
+import { vectorOf } from "./formats.ts";
 import { type IndexDefinition, ofColumn, readIndex } from "./index-definition.ts";
 
 const countMax = 100_000;
+/** A statement can have thousands of cursors, whose copies of their vectors are outside of SQLite's memory limit. */
+const rememberedBytesMax = 128 * 1024;
 const [filterFunction, distanceFunction] = ["quolite_may_be_near", "quolite_top_k_distance"];
 const declaration = "CREATE TABLE x(idx HIDDEN, vector HIDDEN, k HIDDEN, id)";
 /** Offsets in `sqlite3_vtab` and `sqlite3_vtab_cursor` with the fields that we append, and in `sqlite3_index_info`. */
@@ -126,8 +128,9 @@ export function topK(heap: Heap, revealSchema: (connection: number) => void): Bu
       refuse(`expected a whole number of rows from 0 to ${countMax}`);
     const given = new TextDecoder().decode(argumentAt(values, 0).bytes.subarray(0, 1024));
     const { type: vectorType, bytes: vectorBytes } = argumentAt(values, 1);
-    const wanted = `${count} ${vectorType} ${quotedText(given)} ${latin1.decode(vectorBytes.subarray(0, textBytesMax + 1))}`;
-    if (searched.get(at) === wanted) {
+    const isRemembered = vectorBytes.length <= rememberedBytesMax;
+    const wanted = isRemembered ? `${count} ${vectorType} ${quotedText(given)} ${latin1.decode(vectorBytes)}` : "";
+    if (isRemembered && searched.get(at) === wanted) {
       while (rankOf(at) > 0) next(at);
       next(at);
       return;

@@ -113,3 +113,13 @@ test.each([
   const query = documents(`WHERE ${condition}`, "UPDATE docs SET v = 'no vector' WHERE owner = 0");
   expect(query("SELECT id FROM vector_top_k('near', '[1, 0]', 2)").ids).toEqual(ids);
 });
+
+test("a cursor keeps no copy of a very long argument, and searches again instead", () => {
+  const query = documents();
+  const { distances } = query(`SELECT id FROM ${search}`);
+  const padded = "vector_top_k('near', format('[1,%300000s0]', ''), 6)";
+  expect(query(`SELECT count(*) FROM owners CROSS JOIN ${padded}`)).toMatchObject({
+    ids: [18],
+    distances: 3 * distances,
+  });
+});
