@@ -25,7 +25,7 @@ import {
   wrappedFileError,
   writeJson,
 } from "../http/mod.ts";
-import { loadWarning } from "./load-warning.ts";
+import { loadWarning, needsCheck } from "./load-warning.ts";
 
 /** `/db/backup`: streams the database, as a file or as SQL text. */
 export const backup: ApiHandler = async (c) => {
@@ -72,12 +72,13 @@ async function loadUnpacked(c: ApiContext, { head, body, isCompressed }: Unpacke
       if (!sql.ok) return send(c, invalidBodyResponse(sql.error, config));
       // rqlite sends this JSON as text.
       c.header("Content-Type", contentTypes.text);
+      const isChecked = needsCheck(sql.value);
       const response = await submit("load", "text", sql.value, c.var);
       // A failed statement has the status 200.
       const text = response.body instanceof Uint8Array ? new TextDecoder().decode(response.body) : "";
       const hasFailed = text.includes('"error":');
       if (hasFailed) c.set("details", { outcome: "error" });
-      const warning = response.status === 200 && !hasFailed ? await loadWarning(c.var) : null;
+      const warning = isChecked && response.status === 200 && !hasFailed ? await loadWarning(c.var) : null;
       if (warning !== null) config.notice(`warning: loaded SQL needs what the leader lacks: ${warning}`);
       return send(c, { ...response, headers: { ...response.headers, ...fileWarning(warning) } });
     },

@@ -70,7 +70,7 @@ export function checkImage(
   const readImage = imageReader(sqlite, pages, limit);
   const found = findDamage(readImage, { sqlBytesMax });
   if (!found.ok) return unsound(found.error);
-  const parts = readImage(findMissingParts, { readsChecks: true });
+  const parts = readImage((connection) => findMissingParts(connection, limit), { readsChecks: true });
   // The whole database may be in the missing `-wal` file, and an empty one must not replace existing data.
   if (mayLackChanges && parts.isEmpty) return failed(`the file is empty, ${withoutWal}`);
   const databases = readImage(findDatabases);

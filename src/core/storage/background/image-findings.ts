@@ -19,6 +19,8 @@ const decoder = new TextDecoder();
 /** Findings about values that SQLite can still read, such as NULL in a column that has since become NOT NULL. */
 const valueFinding = /^(NULL|NUMERIC|TEXT|non-\w+) value in /;
 const unknownFunction = /^unknown function: (.*)\(\)$/s;
+/** Interrupt checks for about 10,000 tables. Nested views could otherwise use up the time limit of the load. */
+const probeChecksMax = 3_000;
 
 type ReaderOptions = Pick<ConnectionOptions, "check" | "sqlBytesMax"> & {
   /** Opens a writer whose writes all fail, because a read-only connection leaves CHECK constraints out of its schema. */
@@ -75,18 +77,24 @@ export function findDamage(read: ImageReader, bounds: ReaderOptions = {}): Outco
 }
 
 /** Returns whether there are no tables, and warnings about tables and views that use what this SQLite lacks. */
-export function findMissingParts(connection: SqlConnection): { isEmpty: boolean; warnings: readonly string[] } {
-  const probes = textRows(connection, schemaProbes);
-  const warnings = (probes.ok ? probes.value : []).flatMap(([label = "", sql = ""]) => {
-    const prepared = connection.prepare(encoder.encode(sql), 0);
-    if (prepared.ok) prepared.value.statement?.release();
-    return prepared.ok ? [] : missingPartWarning(label, prepared.error.message);
-  });
+export function findMissingParts(
+  connection: SqlConnection,
+  limit: RunLimit,
+): { isEmpty: boolean; warnings: readonly string[] } {
   const listed = textRows(connection, "SELECT name, sql FROM sqlite_schema WHERE type = 'table'");
-  for (const [name = "", sql = ""] of listed.ok ? listed.value : []) {
+  const warnings = (listed.ok ? listed.value : []).flatMap(([name = "", sql = ""]) => {
     // The tokenizer is loaded by the first search.
     const search = moduleOf(sql) === "fts5" ? connection.run(`SELECT 1 FROM ${quotedName(name)}('x') LIMIT 1`) : null;
-    if (search?.ok === false) warnings.push(...missingPartWarning(`table ${name}`, search.error.message));
+    return search?.ok === false ? missingPartWarning(`table ${name}`, search.error.message) : [];
+  });
+  let checks = 0;
+  connection.setInterrupt(() => limit.stopReason() !== null || ++checks > probeChecksMax);
+  const probes = textRows(connection, schemaProbes);
+  for (const [label = "", sql = ""] of probes.ok ? probes.value : []) {
+    if (checks > probeChecksMax) break;
+    const prepared = connection.prepare(encoder.encode(sql), 0);
+    if (prepared.ok) prepared.value.statement?.release();
+    else warnings.push(...missingPartWarning(label, prepared.error.message));
   }
   return { isEmpty: listed.ok && listed.value.length === 0, warnings };
 }
