@@ -10,6 +10,7 @@ import {
 } from "../sqlite/mod.ts";
 import { dropShadowTables } from "../vectors/mod.ts";
 import {
+  eachToken,
   foldCase,
   isOn,
   nameOf,
@@ -18,7 +19,7 @@ import {
   readStatement,
   replaceTokens,
   statementEnd,
-  tokensOf,
+  type Token,
   unquoted,
   WordReader,
   wordOf,
@@ -35,6 +36,8 @@ const schemaRow =
 const sequenceTable = /^create table (?:if not exists )?sqlite_sequence \( name , seq \)$/;
 const statisticsTable = /^create table (?:if not exists )?sqlite_stat\d \([\w ,]*\)$/;
 const createdTable = /^create table (\w+) \(/;
+/** More than any of these patterns needs. */
+const tokensMax = 64;
 
 /** Creates SQLite's table of AUTOINCREMENT values. */
 const makeSequenceTable =
@@ -145,9 +148,10 @@ export class DumpLoad {
 
   #run(statement: string, refusal: SqlError): Outcome<unknown, SqlError> {
     const connection = this.#connection;
-    const tokens = tokensOf(statement);
+    const tokens: Token[] = [];
+    for (const token of eachToken(statement)) if (tokens.push(token) === tokensMax) break;
     const code = tokens.map(wordOf).join(" ");
-    const name = schemaRow.test(code) ? addedTable(tokens.filter(({ type }) => type === "string").map(unquoted)) : null;
+    const name = schemaRow.test(code) ? addedTable(tokens.filter((token) => wordOf(token) === "x")) : null;
     if (name !== null) {
       this.#added.add(name);
       return connection.runOnSchema(statement);
@@ -162,11 +166,16 @@ export class DumpLoad {
     if (isUnused && refusal.message.startsWith("no such table")) return done(null);
     if (refusal.message.endsWith(" already exists") && this.#isInnerDefinition(statement)) return done(null);
     // `sqlite3` 3.52 and 3.53 write an infinite number as `Inf`, and libSQL as `inf`. Before VALUES, that is a name.
-    const values = tokens.find((token) => wordOf(token) === "values");
-    const infinity = values !== undefined && refusal.message === "no such column: inf" ? "inf" : "Inf";
-    if (refusal.message !== `no such column: ${infinity}`) return failed(refusal);
+    const infinity = /^no such column: ([Ii]nf)$/.exec(refusal.message)?.[1];
+    if (infinity === undefined) return failed(refusal);
+    let valuesAt = infinity === "inf" ? Infinity : 0;
+    for (const token of eachToken(statement)) {
+      if (wordOf(token) !== "values") continue;
+      valuesAt = token.start;
+      break;
+    }
     const finite = replaceTokens(statement, ({ text, start }) =>
-      text === infinity && start > (values?.start ?? 0) ? "9e999" : text,
+      text === infinity && start > valuesAt ? "9e999" : text,
     );
     return untrustedColumn(connection, finite);
   }
@@ -192,10 +201,12 @@ export class DumpLoad {
 }
 
 /**
- * Returns the name of the virtual table that the strings of a `schemaRow` describe, or null. Its shadow tables follow as ordinary ones.
+ * Returns the name of the virtual table that the values of a `schemaRow` describe, or null. Its shadow tables follow as ordinary ones.
  * SQLite never creates a table whose name starts with `sqlite_`, and could never drop it.
  */
-function addedTable([type = "", name = "", table = "", sql = "", ...marks]: readonly string[]): string | null {
+function addedTable(values: readonly Token[]): string | null {
+  if (!values.every(({ text }) => text.startsWith("'"))) return null;
+  const [type = "", name = "", table = "", sql = "", ...marks] = values.map(unquoted);
   // A mark for line ends has a backslash, so replacing it can't change the first words.
   const isVirtual = foldCase(sql).startsWith("create virtual table ") && marks.every((mark) => /^\(?\\/.test(mark));
   const isNamed = foldCase(name) === foldCase(table) && !foldCase(name).startsWith("sqlite_");

@@ -6,7 +6,7 @@
  * table's key in SQLite's hash of tables, and the name resolves to `listingModules` instead.
  */
 
-import { foldCase, nameOf, tokensOf, wordFinder } from "../words/mod.ts";
+import { eachToken, foldCase, nameOf, type Token, tokenAt, wordFinder } from "../words/mod.ts";
 import { Action } from "./codes.ts";
 import type { NativeConnection } from "./instance-state.ts";
 import type { ListingOwner } from "./listing-modules.ts";
@@ -61,11 +61,14 @@ export class SchemaFilter implements ListingOwner {
   /** Call after a query is prepared. The authorizer isn't told about a table whose columns are only read by USING or NATURAL. */
   noteJoins(sql: string): void {
     if (this.#isChanging || !joinsByName(sql)) return;
-    const tokens = tokensOf(sql);
-    for (const [place, token] of tokens.entries()) {
-      if (token.type === "string" || !/^sqlite_(?:master|schema)$/.test(nameOf(token))) continue;
-      const name = tokens[place - 1]?.text === "." ? nameOf(tokens[place - 2]) : "main";
-      if (name !== "temp" && tokens[place + 1]?.text !== ".") this.#read.add(name);
+    let qualifier: Token | undefined;
+    let dot: Token | undefined;
+    for (const token of eachToken(sql)) {
+      if ((token.type === "word" || token.type === "name") && /^sqlite_(?:master|schema)$/.test(nameOf(token))) {
+        const name = dot?.text === "." ? nameOf(qualifier) : "main";
+        if (name !== "temp" && tokenAt(sql, token.end)?.text !== ".") this.#read.add(name);
+      }
+      [qualifier, dot] = [dot, token];
     }
   }
 

@@ -1,23 +1,26 @@
 /** Properties of a virtual table by its SQL in SQLite's schema: `CREATE VIRTUAL TABLE name USING module(…)`. */
-import { nameOf, tokensOf } from "../words/mod.ts";
+import { eachToken, nameOf, type Token } from "../words/mod.ts";
 
 /** FTS5 accepts any beginning of an option's name, and tries them in this order. */
 const options = ["content", "contentless_delete", "contentless_unindexed", "content_rowid", "columnsize"] as const;
 
 /** Returns the module's name in lower case, or null. */
 export function moduleOf(sql: string): string | null {
-  const [, virtual, , , using, module] = tokensOf(sql);
+  const [, virtual, , , using, module] = eachToken(sql);
   return nameOf(virtual) === "virtual" && nameOf(using) === "using" ? nameOf(module) : null;
 }
 
 /** Returns the value of an FTS5 table's option in lower case, or null if it is not given. */
 function optionOf(sql: string, option: (typeof options)[number]): string | null {
-  const tokens = tokensOf(sql);
-  const at = tokens.findLastIndex(
-    ({ text }, at) => text === "=" && options.find((name) => name.startsWith(nameOf(tokens[at - 1]))) === option,
-  );
-  if (at < 0) return null;
-  return tokens[at + 1]?.type === "sign" ? "" : nameOf(tokens[at + 1]);
+  let value: string | null = null;
+  let key: Token | undefined;
+  let sign: Token | undefined;
+  for (const token of eachToken(sql)) {
+    if (sign?.text === "=" && options.find((name) => name.startsWith(nameOf(key))) === option)
+      value = token.type === "sign" ? "" : nameOf(token);
+    [key, sign] = [sign, token];
+  }
+  return value;
 }
 
 /** Returns the suffixes (after `_`) of the table's shadow tables. Null if its module is an extension's, or has none. */

@@ -26,6 +26,7 @@ export {
 export {
   beginsWith,
   codeOf,
+  eachToken,
   firstWord,
   nameOf,
   replaceTokens,

@@ -1,5 +1,5 @@
 /** Splits SQL in a string into statements, and writes parts of SQL. */
-import { beginsWith, codeOf, semicolonAt, tokenAt, tokensOf, wordFinder } from "./tokens.ts";
+import { beginsWith, codeOf, eachToken, semicolonAt, tokenAt, wordFinder } from "./tokens.ts";
 
 const trigger = /^(?:explain (?:query plan )?)?create (?:temp |temporary )?trigger\b/;
 const mayBeTrigger = beginsWith("create", "explain");
@@ -26,8 +26,9 @@ export function statementRanges(sql: string): readonly (readonly [start: number,
 /** Returns a statement with a semicolon that a comment at its end doesn't swallow. */
 export function terminated(statement: string): string {
   if (!statement.includes("--") && !statement.includes("/*")) return `${statement};`;
-  const endings = [";", "\n;", "*/;"];
-  return statement + (endings.find((ending) => tokensOf(statement + ending).at(-1)?.text === ";") ?? ";");
+  let last = "";
+  for (const { text } of eachToken(`${statement};`, true)) last = text;
+  return statement + (last.startsWith("--") ? "\n;" : last.startsWith("/*") ? "*/;" : ";");
 }
 
 /** Returns whether the definition of a table or a column has the keyword AUTOINCREMENT. */

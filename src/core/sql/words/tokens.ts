@@ -74,18 +74,19 @@ export function semicolonAt(sql: string, from: number): number {
   return at;
 }
 
-/** Returns all tokens of the SQL. */
-export function tokensOf(sql: string, withComments = false): readonly Token[] {
-  const tokens: Token[] = [];
+/** Yields the tokens one by one. A node reads a client's SQL this way, because a list takes many times the memory of the text. */
+export function* eachToken(sql: string, withComments = false): Generator<Token, undefined> {
   for (let token = tokenAt(sql, 0, withComments); token !== null; token = tokenAt(sql, token.end, withComments))
-    tokens.push(token);
-  return tokens;
+    yield token;
 }
+
+/** Returns all tokens of the SQL. */
+export const tokensOf = (sql: string, withComments = false): readonly Token[] => [...eachToken(sql, withComments)];
 
 /** Returns the SQL with what `replace` returns in place of each token, comments included. */
 export function replaceTokens(sql: string, replace: (token: Token) => string): string {
   let [text, copied] = ["", 0];
-  for (let token = tokenAt(sql, 0, true); token !== null; token = tokenAt(sql, token.end, true)) {
+  for (const token of eachToken(sql, true)) {
     const replacement = replace(token);
     if (replacement === token.text) continue;
     text += sql.slice(copied, token.start) + replacement;

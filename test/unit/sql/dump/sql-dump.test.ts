@@ -347,3 +347,9 @@ describe("loading libSQL's dumps", () => {
     expect(database().write("load", row("VIRTUAL"))).toContain("may not be modified");
   });
 });
+
+test("a load takes only strings for the row of a virtual table, because names would hide what it inserts", () => {
+  const target = database();
+  const row = `'table', 'a', 'a', 0, replace("CREATE TABLE a(b)", 'create virtual table ', char(10))`;
+  expect(target.write("load", `INSERT INTO sqlite_schema VALUES(${row});`)).toContain("may not be modified");
+});
