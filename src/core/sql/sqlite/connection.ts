@@ -4,6 +4,7 @@ import {
   IndexedLiterals,
   indexBytesMax,
   parameterize,
+  quotedName,
   quotedText,
   type StatementKind,
   statementKind,
@@ -28,9 +29,8 @@ import { type AuthorizerContext, actionRefusal, changesUserTable, ownTableRefusa
 import { Action, LimitId, outOfMemory, preparePersistent, ResultCode, Verdict } from "./codes.ts";
 import { Settings } from "./connection-settings.ts";
 import type { Heap } from "./heap.ts";
-import { InnerTableGuard } from "./inner-tables.ts";
+import { InnerTableGuard, virtualTablesOf } from "./inner-tables.ts";
 import type { InstanceState, NativeConnection } from "./instance-state.ts";
-import { isIntegrityCheck, refreshSearchIndexes } from "./integrity-check.ts";
 import { type ObservedWrites, savepointTable } from "./observed-writes.ts";
 import { ParsedSchema } from "./parsed-schema.ts";
 import { pragmaRules } from "./pragma-rules.ts";
@@ -51,6 +51,7 @@ import { Statement } from "./statement.ts";
 import { cachedTextBytesMax, StatementCache } from "./statement-cache.ts";
 import { hasDeferredViolations, memoryUse } from "./status-counters.ts";
 import { textRows } from "./text-rows.ts";
+import { moduleOf } from "./virtual-table.ts";
 import type { Watchdog } from "./watchdog.ts";
 
 /** VM steps between two interrupt checks. That is a check every 20 to 50 µs. */
@@ -73,6 +74,26 @@ const writeTransaction = 2;
 
 /** Prefixes that match every name. */
 const everyPrefix = [""];
+
+const integrityChecks = new Set(["integrity_check", "quick_check", "pragma_integrity_check", "pragma_quick_check"]);
+const lowerCaseP = 0x70;
+
+/** Returns whether an authorizer call announces an integrity check, as a PRAGMA or as a table. `name` is a pointer. */
+function isIntegrityCheck(heap: Heap, action: number, name: number): boolean {
+  const mayBeOne =
+    action === Action.pragma || (action === Action.read && ((heap.bytes[name] ?? 0) | 0x20) === lowerCaseP);
+  return mayBeOne && integrityChecks.has(heap.string(name).toLowerCase());
+}
+
+/**
+ * FTS5 caches the list of its segments, and notices another connection's writes only when it opens a cursor. Its part of an integrity check
+ * opens none, and would call a healthy table corrupt. A search for an empty phrase opens one without reading any content.
+ */
+function refreshSearchIndexes(connection: Connection): void {
+  const tables = virtualTablesOf(connection);
+  for (const { name, sql } of tables.ok ? tables.value : [])
+    if (moduleOf(sql) === "fts5") connection.read(`SELECT 1 FROM main.${quotedName(name)}('""')`, () => undefined);
+}
 
 const noText = new Uint8Array(0);
 const noMemory: SqlError = { code: ResultCode.noMemory, message: outOfMemory };
