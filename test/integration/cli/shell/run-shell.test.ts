@@ -44,13 +44,25 @@ async function run(args: readonly string[], { input = [], program = "quolite", s
       error += text;
     },
   };
-  const openTerminal: typeof ports.openTerminal = async (options) => ({
-    ...(await ports.openTerminal({ ...options, lines: options.lines ?? input })),
-    isInteractive: size !== null,
-    isTyped: size !== null,
-    isOutputTerminal: size !== null,
-    window: () => size,
-  });
+  const openTerminal: typeof ports.openTerminal = async (options) => {
+    const terminal = await ports.openTerminal({ ...options, lines: options.lines ?? input });
+    let read = 0;
+    return {
+      ...terminal,
+      isInteractive: size !== null,
+      isTyped: size !== null,
+      isOutputTerminal: size !== null,
+      window: () => size,
+      // Only a pipe has its next line ready.
+      get nextLine() {
+        return size === null ? (input[read] ?? null) : null;
+      },
+      readLine(prompt) {
+        read++;
+        return terminal.readLine(prompt);
+      },
+    };
+  };
   const code = await runShell(
     { ...ports, process, openTerminal, httpClient: { ...ports.httpClient, ...clientOf(node) } },
     args,
