@@ -84,8 +84,8 @@ const rushClients = 4;
 const rushedFrom = 100;
 /** Number of the first client that runs a loop of a workload. */
 const loopingFrom = 70;
-/** Most unsent bytes of one connection: some of the largest messages. */
-const unsentBytesMax = 16 * 1024 * 1024;
+/** Most unsent bytes of one connection. A Raft link takes one more message of about 4 MiB at 16 MiB, and the network may duplicate it. */
+const unsentBytesMax = (16 + 2 * 4.25) * 1024 * 1024;
 
 /** Runs one seed from the first start of its nodes to their last stop. */
 export async function runSeed(
