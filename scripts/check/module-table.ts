@@ -152,6 +152,7 @@ export const table: Readonly<Record<string, Module>> = {
       "sql/extensions",
       "sql/vectors",
       "loader",
+      "storage/files",
       "storage/work",
       "storage/writer",
       "storage/reader",

@@ -30,6 +30,8 @@ export class Faults {
   pauseMostMs = 0;
   /** Set when the main thread waits for a hung disk, which pauses the whole node. */
   isFrozen = false;
+  /** Set once a thread has waited for a hung disk. */
+  #hasHung = false;
   #isOver = false;
   #stopsAtCommit = false;
   /** The remaining steps of the current targeted fault. */
@@ -147,11 +149,17 @@ export class Faults {
     process.faults.hangsUntilMs = this.#sim.nowMs + ms;
     process.onHang = (thread, hungMs) => {
       this.#hit("disk hangs");
+      this.#hasHung = true;
       if (!thread.name.endsWith("/main")) return;
       this.isFrozen = true;
       this.pauseMostMs = Math.max(this.pauseMostMs, hungMs);
       this.#hit("main thread hangs in a sync");
     };
+  }
+
+  /** Whether a hang or a pause may have kept the engine from answering in time when the node stopped. */
+  get mayHaveStalled(): boolean {
+    return this.#hasHung || this.pauseMostMs >= 5_000;
   }
 
   /** Whether a sync that begins now would hang. */

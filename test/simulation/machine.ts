@@ -81,7 +81,9 @@ export class Machine {
       this.faults.restartLater();
       return;
     }
-    const excuse = this.faults.takeExcuse();
+    const excuse =
+      this.faults.takeExcuse() ??
+      (this.faults.mayHaveStalled && words.includes("the disk hangs") ? "the engine stalled during the stop" : null);
     if (excuse === null) {
       sim.fail(new Violation("a node stops only for a reason", `${this.name}: ${words}`));
       return;

@@ -26,6 +26,8 @@ interface Owner {
 
 /** A file without its name. */
 class Inode {
+  static #count = 0;
+  readonly number = `${++Inode.#count}`;
   /** The content that every reader sees. */
   bytes = new Uint8Array(0);
   size = 0;
@@ -149,6 +151,10 @@ export class FaultyFiles implements Files {
 
   exists(path: string): boolean {
     return this.#names.has(path) || this.#dirs.has(path);
+  }
+
+  inode(path: string): string | null {
+    return this.#names.get(path)?.number ?? null;
   }
 
   modifiedMs(path: string): number {

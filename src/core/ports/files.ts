@@ -32,6 +32,8 @@ export type OpenMode = "read" | "write" | "create" | "create-shared";
 export interface Files {
   open(path: string, mode: OpenMode): FileHandle;
   exists(path: string): boolean;
+  /** Identifies a file or directory by its device and inode. Null if it is missing, and on Windows, which refuses to replace open files. */
+  inode(path: string): string | null;
   /** Returns all that a pipe or device delivers, or null for any other path. It is read once, and later calls get the same bytes. */
   readPipe?(path: string): Uint8Array | null;
   /** Time of the last change in Unix ms; 0 if the file is missing or a pipe. */

@@ -28,6 +28,10 @@ export class OwnedFiles implements Files {
     return this.#files.readPipe?.(path) ?? null;
   }
 
+  inode(path: string): string | null {
+    return this.#files.inode(path);
+  }
+
   modifiedMs(path: string): number {
     return this.#files.modifiedMs(path);
   }

@@ -41,6 +41,11 @@ export class PosixFiles implements Files {
     return attempt(() => this.#fs.existsSync(path));
   }
 
+  inode(path: string): string | null {
+    const stats = isWindows ? null : unlessMissing(null, () => this.#fs.statSync(path));
+    return stats && `${stats.dev}:${stats.ino}`;
+  }
+
   readPipe(path: string): Uint8Array | null {
     const stats = unlessMissing(null, () => this.#fs.statSync(path));
     if (stats === null || !isPipe(stats)) return null;

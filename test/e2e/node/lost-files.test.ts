@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { readdirSync, rmSync } from "node:fs";
+import { cpSync, lstatSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { post, startNode, workspace } from "../../support/node-fixture.ts";
@@ -45,6 +45,31 @@ test.each(["log/0000000000000001.log", "db.sqlite", "hard-state"])(
   "a node that runs writes on its main thread shuts down when its file %s is deleted",
   (path) => expectStop(path, 300),
 );
+
+test.each([
+  [".", 0],
+  [".", 300],
+  ["log", 300],
+  ["db.sqlite", 0],
+])("a node whose path %j is swapped for a copy after %i writes stops, and the copy opens", async (path, rows) => {
+  const { dir, node } = await nodeWithTable();
+  for (let row = 0; row < rows; row++) await insert(node, 1);
+  const original = join(dir, path);
+  node.signal("SIGSTOP");
+  cpSync(original, `${dir}-copy`, { recursive: true, filter: (from) => !lstatSync(from).isSocket() });
+  renameSync(original, `${dir}-before`);
+  renameSync(`${dir}-copy`, original);
+  node.signal("SIGCONT");
+  // A checkpoint would damage the copy, and needs no write.
+  if (rows === 0) await fetch(`${node.url}/snapshot`, { method: "POST" }).catch(String);
+  else await expect.poll(() => insert(node, 1), { timeout: 20_000 }).not.toContain("rows_affected");
+  expect([await node.ended, node.output]).toEqual([
+    1,
+    expect.stringContaining("was replaced while this node was running"),
+  ]);
+  const again = await startNode("bun", dir);
+  expect(await post(again.url, "/db/query", [`SELECT count(*) >= ${rows} FROM t`])).toContain("[[1]]");
+});
 
 test("an idle node whose data directory is deleted is not ready", async () => {
   const { dir, node } = await nodeWithTable();

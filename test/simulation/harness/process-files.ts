@@ -76,6 +76,10 @@ export class ProcessFiles implements Files {
     return this.#disk.exists(path);
   }
 
+  inode(path: string): string | null {
+    return this.#disk.inode(path);
+  }
+
   modifiedMs(path: string): number {
     this.#look(0, true);
     return this.#disk.modifiedMs(path);

@@ -85,7 +85,7 @@ export class LifeCycle {
   }
 
   /**
-   * Cancels all requests. Resolves once everything is synced and closed, or after a failure. If a statement can't be interrupted, gives up
+   * Cancels all requests. Resolves once everything is synced and closed, or after a failure. If the engine doesn't respond, fails
    * after 10 s and leaves the log as a crash would.
    */
   stop(): Promise<void> {
@@ -102,12 +102,12 @@ export class LifeCycle {
     this.#state = "stopping";
     requests.cancelAll();
     snapshots.close();
-    threads.checkEngine(timers, () => this.close());
+    threads.checkEngine(timers, (reason) => this.fail(reason));
     dispatch({ type: "stop" });
     nodeTimers.startChecks();
   }
 
-  /** Ends the threads. Called once the engine thread has closed the log, or can no longer do so. */
+  /** Ends the threads. Called once the engine thread has closed the log. */
   close(): void {
     this.#state = "stopped";
     this.#parts.nodeTimers.stop();

@@ -185,7 +185,13 @@ export class NodeHost implements RequestContext {
     );
     this.#threads = new StorageThreads(
       workers,
-      { ...this.#threadData, segmentBytes, keptBytesMax, diskCalls: this.#diskWatch.calls },
+      {
+        ...this.#threadData,
+        dirInode: ports.files.inode(config.dataDir),
+        segmentBytes,
+        keptBytesMax,
+        diskCalls: this.#diskWatch.calls,
+      },
       new SqlMemory(config.sqlMemoryBytesMax, config.memoryPlan.sizes, config.systemBytesMax),
       this.#watch,
       {

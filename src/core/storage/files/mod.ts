@@ -13,6 +13,7 @@ export {
   changesDir,
   databaseFile,
   fetchFile,
+  hardStateFile,
   inlinePendingFile,
   logDir,
   rowFilePath,

@@ -21,6 +21,10 @@ export class DraftFiles implements Files {
     return draft === undefined ? this.#files.exists(path) : draft !== null;
   }
 
+  inode(path: string): string | null {
+    return this.#files.inode(path);
+  }
+
   modifiedMs(path: string): number {
     return this.exists(path) ? this.#files.modifiedMs(path) : 0;
   }

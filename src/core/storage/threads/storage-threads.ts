@@ -88,12 +88,12 @@ export class StorageThreads {
     metrics: StorageMetrics,
     events: StorageThreadsEvents,
   ) {
-    const { dir, cells, wasm, extensions } = engine;
+    const { dir, dirInode, cells, wasm, extensions } = engine;
     const { sqlBytesMax } = engine.bounds;
     this.memory = memory;
     this.#workers = workers;
     this.#engineData = engine;
-    this.#backgroundData = { dir, cells, wasm, extensions, memory: this.memory.share(), sqlBytesMax };
+    this.#backgroundData = { dir, dirInode, cells, wasm, extensions, memory: this.memory.share(), sqlBytesMax };
     this.#events = events;
     this.#metrics = metrics;
     this.#engineHandlers = {
@@ -174,13 +174,14 @@ export class StorageThreads {
     this.toBackground({ type: "make-reserve", sizeBytes: this.#engineData.segmentBytes });
   }
 
-  /** Calls `lost` if the engine thread does not respond, because it is stuck in a statement that can't be interrupted. */
-  checkEngine(timers: Timers, lost: () => void): void {
+  /** Calls `lost` if the engine thread does not respond. */
+  checkEngine(timers: Timers, lost: (reason: string) => void): void {
     this.toEngine({ type: "ping" });
-    this.#cancelPing = timers.after(pingMsMax, () => {
-      this.#events.log("a statement can't be stopped; the log is left as after a power failure");
-      lost();
-    });
+    this.#cancelPing = timers.after(pingMsMax, () =>
+      lost(
+        "the disk hangs or a statement can't be stopped, so db.sqlite is incomplete until the next start recovers the log",
+      ),
+    );
   }
 
   terminate(): void {

@@ -5,9 +5,9 @@ import type { LtxHeader } from "../ltx/mod.ts";
 import type { PageRequest } from "../pages/mod.ts";
 import type { RowPosition } from "../rows/mod.ts";
 import type { CancelToken } from "./cancel-tokens.ts";
-import type { SqliteData } from "./thread-data.ts";
+import type { DataDirectory, SqliteData } from "./thread-data.ts";
 
-export interface BackgroundData extends SqliteData {
+export interface BackgroundData extends SqliteData, DataDirectory {
   readonly cells: Int32Array<SharedArrayBuffer>;
   /** See `StatementLimits`. Also applies to the statements in an uploaded database's schema. */
   readonly sqlBytesMax: number;

@@ -19,7 +19,7 @@ import type { PackedResults } from "./packed-results.ts";
 import { createCells } from "./shared-cells.ts";
 import type { SlowRequest } from "./slow-requests.ts";
 import type { WorkRequest } from "./statement-messages.ts";
-import type { ThreadData } from "./thread-data.ts";
+import type { DataDirectory, ThreadData } from "./thread-data.ts";
 
 /**
  * Total number of `append-entries` messages posted to the engine, in shared memory. It lets the engine see that another
@@ -38,7 +38,7 @@ export function countAppend(posted: AppendsPosted): void {
 export const hasMoreAppends = (posted: AppendsPosted, taken: number): boolean =>
   ((Atomics.load(posted, 0) - taken) | 0) > 0;
 
-export interface EngineData extends ThreadData {
+export interface EngineData extends ThreadData, DataDirectory {
   readonly segmentBytes: number;
   /** Maximum bytes of entries retained in the log after a checkpoint. */
   readonly keptBytesMax: number;

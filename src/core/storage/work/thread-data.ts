@@ -14,6 +14,13 @@ export interface SqliteData {
   readonly memory: MemoryShare;
 }
 
+/** Identifies the data directory for the threads that write to it. */
+export interface DataDirectory {
+  readonly dir: string;
+  /** Its `Files.inode` when the node started. */
+  readonly dirInode: string | null;
+}
+
 /** Settings that apply to clients' statements. */
 export interface StatementSettings {
   readonly dir: string;

@@ -16,6 +16,7 @@ import type { InlineReader, InlineReaderOptions } from "../reader/mod.ts";
 import { importInlineReader, importReaderWorker } from "../reader/mod.ts";
 import type {
   BackgroundData,
+  DataDirectory,
   EngineData,
   FromBackground,
   FromEngine,
@@ -28,6 +29,7 @@ import type {
 import { countCalls, handleMessage, ReportedCalls, type SharedCalls } from "../work/mod.ts";
 import type { InlineWriter, InlineWriterOptions } from "../writer/mod.ts";
 import { importEngineWorker, importInlineWriter } from "../writer/mod.ts";
+import { pinDirectory } from "./pinned-directory.ts";
 import { sqliteLoaders, type WorkerPorts } from "./sqlite-loaders.ts";
 
 type FromWorker = FromEngine | FromReader | FromBackground | PasswordChecked | FileReply | ModuleDescription;
@@ -121,7 +123,7 @@ async function startEngine(scope: WorkerScope, own: WorkerPorts, post: Post): Pr
   // Avoids an unhandled rejection until the promise is awaited below.
   loading.catch(() => undefined);
   const [hasher, { EngineWorker, openStorage }] = await Promise.all([createHasher(), importEngineWorker()]);
-  const parts = { ...ports, ...data, hasher, loadSqlite, post };
+  const parts = { ...ports, ...data, files: await pinDirectory(ports.files, data), hasher, loadSqlite, post };
   const opened = openStorage(parts);
   if (!opened.ok) return opened;
   const worker = new EngineWorker(await loading, opened.value, parts);
@@ -141,7 +143,14 @@ async function startBackground(scope: WorkerScope, ports: WorkerPorts, post: Pos
   const data = scope.data as BackgroundData;
   const [hasher, { backgroundWorker }] = await Promise.all([createHasher(), importBackgroundWorker()]);
   const loadSqlite = sqliteLoaders(data, ports, scriptPlace(scope)).reader;
-  const handlers = backgroundWorker({ ...ports, ...data, hasher, loadSqlite, post });
+  const handlers = backgroundWorker({
+    ...ports,
+    ...data,
+    files: await pinDirectory(ports.files, data),
+    hasher,
+    loadSqlite,
+    post,
+  });
   return done((message: ToBackground) => handleMessage(handlers, message));
 }
 
@@ -160,10 +169,17 @@ export async function loadInlineReader(
 
 /** Loads the inline writer into the main thread. `post` receives the messages that the engine thread would otherwise send. */
 export async function loadInlineWriter(
-  data: InlineWriterOptions & SqliteData,
+  data: InlineWriterOptions & SqliteData & DataDirectory,
   ports: WorkerPorts,
   post: (message: FromEngine) => void,
 ): Promise<InlineWriter> {
   const [hasher, { InlineWriter }] = await Promise.all([createHasher(), importInlineWriter()]);
-  return new InlineWriter({ ...ports, ...data, hasher, post, loadSqlite: inlineLoader(data, ports) });
+  return new InlineWriter({
+    ...ports,
+    ...data,
+    files: await pinDirectory(ports.files, data),
+    hasher,
+    post,
+    loadSqlite: inlineLoader(data, ports),
+  });
 }

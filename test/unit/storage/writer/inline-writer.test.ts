@@ -65,6 +65,7 @@ const inlineData = (segmentBytes = 256 * 1024) => ({
   foreignKeys: true,
   bounds: { sqlBytesMax: 1e9, resultBytesMax: 1 << 29 },
   slowMs: 1_000,
+  dirInode: null,
   segmentBytes,
 });
 
