@@ -30,12 +30,26 @@ const mallocTunables = Object.entries({
   trim_threshold: 1024 * mebibyte,
 }).map(([name, value]) => `glibc.malloc.${name}=${value}`);
 
-/** Runs seeds in a separate process. Resolves when it has ended. Other output of the process is printed. */
-export function runInProcess(
-  program: string,
-  range: SeedRange,
-  hear: (result: SeedResult) => "go on" | "stop",
-): Promise<void> {
+/** A process grows by about 100 MB with each seed, outside of the heap that V8 collects, so a long run would exhaust the machine. */
+const seedsPerProcess = 20;
+
+type Listener = (result: SeedResult) => "go on" | "stop";
+
+/** Runs seeds in separate processes, one after another. Other output of the processes is printed. */
+export async function runInProcess(program: string, range: SeedRange, hear: Listener): Promise<void> {
+  const startedMs = performance.now();
+  for (let done = 0; done < range.count; done += seedsPerProcess) {
+    const msMax = range.msMax - (performance.now() - startedMs);
+    const part = {
+      first: range.first + done * range.stride,
+      count: Math.min(seedsPerProcess, range.count - done),
+      msMax,
+    };
+    if (msMax <= 0 || (await runPart(program, { ...range, ...part }, hear)) === "stop") return;
+  }
+}
+
+function runPart(program: string, range: SeedRange, hear: Listener): Promise<ReturnType<Listener>> {
   return new Promise((resolve, reject) => {
     const child = spawn(
       process.execPath,
@@ -56,7 +70,7 @@ export function runInProcess(
     });
     child.on("error", reject);
     child.on("close", (code) => {
-      if (code === 0 || isStopped) resolve();
+      if (code === 0 || isStopped) resolve(isStopped ? "stop" : "go on");
       else reject(new Error(`the simulator ended with code ${code}`));
     });
   });
