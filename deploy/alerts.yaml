@@ -73,6 +73,13 @@ groups:
           summary: "The clocks of {{ $labels.instance }} and Prometheus differ by {{ $value | humanizeDuration }}."
           description: Tokens and restore points depend on the nodes' clocks. Synchronize them with NTP.
 
+      - alert: QuoliteRestorePointsInDoubt
+        expr: quolite_shipping_clock_doubt_seconds > 10
+        labels: { severity: warning }
+        annotations:
+          summary: "The restore points of {{ $labels.instance }} may be off by {{ $value | humanizeDuration }}."
+          description: Beyond a minute, restores by time are refused. See "A wrong clock" in docs/reference/troubleshooting.md.
+
       - alert: QuoliteCheckpointsFail
         expr: increase(quolite_checkpoints_total{outcome="error"}[1h]) > 0
         labels: { severity: critical }

@@ -27,6 +27,7 @@ import { Machine } from "./machine.ts";
 import { NetworkFaults } from "./network-faults.ts";
 import { Operator } from "./operator.ts";
 import {
+  dayMs,
   drawAction,
   drawOptions,
   drawWeights,
@@ -73,6 +74,9 @@ const answerMsMax = 30_000;
 const convergeMsMax = 60_000;
 const watchMsMax = 300_000;
 const disastersMsMax = 3_600_000;
+/** Number of daily restarts, and how long the nodes idle before each job. */
+const days = 5;
+const idleMs = 10_000;
 /** Probability that the disks of a cluster fill up after the faults. */
 const fullLeaderChance = 0.5;
 /** Number of reads that go through the log beside other writes. */
@@ -271,6 +275,7 @@ class Run {
 
   async live(): Promise<void> {
     this.#tellOptions();
+    if (this.#options.steadySkewMs !== 0) this.#machines[0]?.node.shiftClock(this.#options.steadySkewMs);
     this.#operator.form();
     this.#networkFaults.disturbForming(this.#options.formingFaults);
     await this.#until("the cluster is formed", setupMsMax, () => this.#operator.isFormed());
@@ -302,11 +307,32 @@ class Run {
     this.#streamClients.judge(this.#received);
     const lostBefore = Math.max(...this.#machines.map(({ node }) => node.changesLostBefore));
     this.#webhook.judge(this.#streamClients.commits, lostBefore);
-    const { faults, hasOneWrongClock, retentionMs } = this.#options;
-    this.#replica?.judge(faults.clockMs === null);
-    await this.#replica?.judgeTimes(this.#sim, retentionMs, faults.clockMs !== null && !hasOneWrongClock);
+    await this.#replica?.judge(this.#sim, this.#options);
     this.#judgeBounds();
-    await this.#sufferDisasters();
+    await (this.#options.restartsDaily ? this.#restartDaily() : this.#sufferDisasters());
+  }
+
+  /** The life of a device with a daily job: it starts, idles, writes once, and is stopped or killed. */
+  async #restartDaily(): Promise<void> {
+    const pass = (ms: number) => this.#sim.run(() => false, this.#sim.nowMs + ms);
+    for (let day = 0; day < days; day++) {
+      await this.#do("the daily job has run", answerMsMax, null, async (client) => {
+        const reply = await client.statements("execute", [[`CREATE TABLE IF NOT EXISTS day${day} (a)`]]);
+        return reply.outcome === "done";
+      });
+      if (day % 2 === 0) await this.#stop();
+      for (const { node, faults } of this.#machines) {
+        faults.isHeld = true;
+        if (node.isUp) node.kill();
+      }
+      await pass(dayMs);
+      this.#start();
+      await this.#settle();
+      await pass(idleMs);
+    }
+    await this.#replica?.judge(this.#sim, this.#options);
+    this.#replica?.judgeDailySize();
+    this.#sim.coverage.hit("replica bounded after daily restarts");
   }
 
   async #sufferDisasters(): Promise<void> {
@@ -651,12 +677,16 @@ class Run {
     const difference = compareDatabases(sound, settledIndex);
     if (difference !== null && !(difference.mayBeLag && attemptsLeft > 1))
       throw new Violation("databases are the same, byte by byte", difference.message);
+    this.#start();
+    const laterIndex = await this.#settle();
+    if (difference !== null) await this.#compareAcrossRestart(laterIndex, attemptsLeft - 1);
+  }
+
+  #start(): void {
     for (const { node, faults } of this.#machines) {
       faults.isHeld = false;
       node.start();
     }
-    const laterIndex = await this.#settle();
-    if (difference !== null) await this.#compareAcrossRestart(laterIndex, attemptsLeft - 1);
   }
 
   async #stop(): Promise<void> {

@@ -100,6 +100,7 @@ export const sometimes: readonly string[] = [
   "file of level 9 shipped",
   "file of the replica removed",
   "replica restored by time",
+  "replica bounded after daily restarts",
   "name of a file taken",
   "answer of the store lost",
   "store away",

@@ -64,7 +64,14 @@ class AutoBackup {
     });
     const lineage = new Lineage(writer, historyBytesMax, this.#ports);
     const time = new BackupClock(clock, writer.readClocks, (text) => this.#log.log("uploader", text));
-    const node = { service, isRestored, writer, lineage, time, changedMs: () => time.timeOf(lineage.history.newest) };
+    const node = {
+      service,
+      isRestored,
+      writer,
+      lineage,
+      time,
+      changedMs: () => time.date(lineage.history.newest).timeMs,
+    };
     const ports = { clock, timers, log: this.#log, counters: this.#counters, recipients: this.#recipients, signal };
     this.#scheduled = new ScheduledBackup(this.#plan, node, ports);
     this.#scheduled.start();

@@ -99,6 +99,11 @@ function addMetrics(registry: Registry, shipper: LogShipper): void {
     "On the leader: time since the backup replica was last found complete and restorable",
     () => shipper.successAgeMs && shipper.successAgeMs / 1000,
   );
+  registry.gauge(
+    "quolite_shipping_clock_doubt_seconds",
+    "On the leader: how far the times of recent restore points may be off, because clocks disagree",
+    () => shipper.clockDoubtMs && shipper.clockDoubtMs / 1000,
+  );
   const byLevel = (unit: "files" | "bytes") => (): readonly Sample[] =>
     Array.from(shipper.stored, ([level, counts]) => ({ labels: { level: String(level) }, value: counts[unit] }));
   registry.counter(

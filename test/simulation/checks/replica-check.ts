@@ -12,6 +12,7 @@ import { pageHash } from "../../../src/core/storage/pages/mod.ts";
 import { replicaFile, restoreDatabase } from "../../support/restored-database.ts";
 import type { SimulatedStore } from "../harness/simulated-store.ts";
 import { type Simulation, Violation } from "../harness/simulation.ts";
+import type { SwarmOptions } from "../swarm.ts";
 import type { ReceivedEntries } from "./log-follower.ts";
 import { RestorePoints } from "./restore-points.ts";
 
@@ -35,8 +36,48 @@ export class ReplicaCheck {
     return entry !== null && (entry.checksum === checksum || entry.index > index);
   }
 
+  /** Checks the replica's states, its retention, and unless several clocks may have been wrong, the restores by time. */
+  async judge(sim: Simulation, options: SwarmOptions): Promise<void> {
+    const { faults, hasOneWrongClock, steadySkewMs, nodes } = options;
+    const hasJumps = faults.clockMs !== null;
+    const hasDrift = nodes.some(({ clockRate }) => clockRate !== 1);
+    this.#judgeStates(!hasJumps && steadySkewMs === 0);
+    if (!hasJumps && !hasDrift && steadySkewMs === 0) this.#judgeDates();
+    const points = new RestorePoints(this.#store, steadySkewMs);
+    points.judgeRetention(options, hasJumps && !hasOneWrongClock);
+    if (hasJumps && !hasOneWrongClock) return;
+    const restores = await points.judgeTimes(
+      this.#files,
+      (key) => this.#headerOf(key),
+      sim.nowMs,
+      hasJumps || hasDrift,
+    );
+    if (restores > 0) sim.coverage.hit("replica restored by time");
+  }
+
+  /** After days with one job each, the replica has one snapshot more than steady running keeps, and a few files for each of them. */
+  judgeDailySize(): void {
+    const levels = this.#files.map(({ level }) => level);
+    if (levels.filter((level) => level === snapshotLevel).length > 4 || levels.length > 30)
+      throw new Violation("the replica's size is bounded", `it has files of the levels ${levels.sort().join(" ")}`);
+  }
+
+  /** No state is dated later than its last commit, unless the state before it has no time in the log, as a load has none. */
+  #judgeDates(): void {
+    const changes = this.#files
+      .filter(({ level }) => level === changesLevel)
+      .sort((left, right) => left.last - right.last);
+    let beforeMs = Number.POSITIVE_INFINITY;
+    for (const { last, timeMs, entry } of changes.map(({ key }) => this.#headerOf(key))) {
+      const loggedMs = (entry && this.#received.get(entry.index))?.timeMs ?? timeMs;
+      if (loggedMs > beforeMs && timeMs > loggedMs + clockToleranceMs)
+        throw new Violation("a write is dated by its commit", `TXID ${last} is dated ${timeMs - loggedMs} ms later`);
+      beforeMs = timeMs;
+    }
+  }
+
   /** Every state of the replica can be restored, was committed, and none is missing. */
-  judge(hasRightClocks: boolean): void {
+  #judgeStates(hasRightClocks: boolean): void {
     const files = this.#files;
     const oldest = Math.min(...files.filter(({ level }) => level === snapshotLevel).map(({ last }) => last));
     for (const through of new Set(files.map(({ last }) => last))) {
@@ -69,15 +110,6 @@ export class ReplicaCheck {
           `TXID ${last} of entry ${newer.entry?.index} (${newer.timeMs}) follows entry ${older.entry?.index} (${older.timeMs})`,
         );
     }
-  }
-
-  /** Checks the retention, and unless several clocks may have been wrong, the restores by time. */
-  async judgeTimes(sim: Simulation, retentionMs: number, hasSeveralWrongClocks: boolean): Promise<void> {
-    const points = new RestorePoints(this.#store);
-    points.judgeRetention(retentionMs);
-    if (hasSeveralWrongClocks) return;
-    const restores = await points.judgeTimes(this.#files, (key) => this.#headerOf(key), sim.nowMs);
-    if (restores > 0) sim.coverage.hit("replica restored by time");
   }
 
   #restore(through: number): ReturnType<typeof restoreDatabase> {

@@ -2,9 +2,10 @@ import { type Txid, type TxidRange, txid } from "../../storage/ltx/mod.ts";
 import { PageSet } from "./page-set.ts";
 import { isRestorable, newestOf, type ReplicaFile, snapshotLevel } from "./replica-files.ts";
 
+export const compactEveryMs = 5 * 60_000;
 /** The compaction levels and their schedule. Without compaction, a restore would need too many files. */
 const schedule = [
-  { level: 2, intervalMs: 5 * 60_000, filesMax: 300 },
+  { level: 2, intervalMs: compactEveryMs, filesMax: 300 },
   { level: 3, intervalMs: 60 * 60_000, filesMax: Number.POSITIVE_INFINITY },
 ];
 
@@ -76,17 +77,13 @@ export class ArchivePlan {
   #snapshot: Txid | 0;
   #snapshotMs: number;
   #needsSnapshot: boolean;
+  #hasBegun = false;
 
   /**
    * `files` lists the whole backup replica. `isBroken` means that the newest snapshot has a different page size than the files after it.
    * All times are Unix times.
    */
-  constructor(
-    files: readonly ReplicaFile[],
-    isBroken: boolean,
-    { snapshotIntervalMs }: { readonly snapshotIntervalMs: number },
-    nowMs: number,
-  ) {
+  constructor(files: readonly ReplicaFile[], isBroken: boolean, snapshotIntervalMs: number, nowMs: number) {
     const snapshot = newestOf(files, snapshotLevel);
     const newest = newestOf(files)?.last ?? 0;
     this.#snapshotIntervalMs = snapshotIntervalMs;
@@ -116,6 +113,9 @@ export class ArchivePlan {
   next(nowMs: number): ArchiveTask | null {
     if (this.#newest === 0) return null;
     if (this.#needsSnapshot) return { type: "snapshot", isFresh: true };
+    const isSnapshotDue = this.#snapshot < this.#newest && hasPassed(this.#snapshotIntervalMs, this.#snapshotMs, nowMs);
+    // Only a snapshot lets old files expire, so it comes first on a node that may run just briefly.
+    if (isSnapshotDue && !this.#hasBegun) return { type: "snapshot", isFresh: false };
     for (const [at, level] of this.#levels.entries()) {
       const { intervalMs = 0, filesMax = 0 } = schedule[at] ?? {};
       const { next, unknownThrough } = level;
@@ -125,12 +125,12 @@ export class ArchivePlan {
         return { type: "learn", level: level.level, range: { first: next, last: unknownThrough } };
       return { type: "compact", level: level.level, first: next, pages: level.pages };
     }
-    const isSnapshotDue = this.#snapshot < this.#newest && hasPassed(this.#snapshotIntervalMs, this.#snapshotMs, nowMs);
     return isSnapshotDue ? { type: "snapshot", isFresh: false } : null;
   }
 
   /** Called before the task runs. Changes from now on belong to the following file. */
   begin(task: ArchiveTask): void {
+    this.#hasBegun = true;
     if (task.type === "snapshot") this.#needsSnapshot = false;
     for (const level of this.#concerned(task)) level.take();
   }

@@ -1,13 +1,15 @@
 import { goDuration } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
-import type { ChangeHistory } from "./change-history.ts";
+import type { LtxTimes } from "../../storage/ltx/mod.ts";
 
 /** Clocks that differ by no more than this agree. A store's dates are only accurate to a second. */
 export const clockToleranceMs = 3_000;
+/** A restore by time accepts this much doubt about a restore point's time. */
+export const doubtMsMax = 60_000;
 /** How often the clocks are compared while this node's own runs steadily. */
 const compareEveryMs = 5 * 60_000;
-/** A jump that no other clock confirms or contradicts is accepted after this long. It exceeds the interval of level 2. */
-const acceptJumpMs = 10 * 60_000;
+/** How long a jump is ignored if there is no other clock, and how long a past doubt is reported. */
+const holdMs = 10 * 60_000;
 
 /** Another machine's clock. */
 export interface ClockReading {
@@ -17,28 +19,40 @@ export interface ClockReading {
   readonly mayBeOwn: boolean;
 }
 
+/** What is known about the time of a change. */
+export interface ChangeTime {
+  /** Unix time on the leader, or null if unknown. */
+  readonly timeMs: number | null;
+  /** Monotonic time at which this node received it, or null if that was before the history began. */
+  readonly receivedMs: number | null;
+  /** Whether this node's clock showed `timeMs` on its receipt. */
+  readonly isLive: boolean;
+}
+
 export const clocksAgree = (leftMs: number, rightMs: number): boolean => Math.abs(leftMs - rightMs) <= clockToleranceMs;
 
 /** Tells whether a backup's time is impossible. The margin allows for the clock of the machine that restores it. */
-export const liesInFuture = (timeMs: number, nowMs: number): boolean => timeMs > nowMs + 60_000;
+export const liesInFuture = (timeMs: number, nowMs: number): boolean => timeMs > nowMs + doubtMsMax;
 
-/**
- * The time of day for dating backups, which survives the error of any one clock. It follows the majority of this node's clock and the
- * others, and advances with the monotonic clock in between. Without a majority, it keeps a second opinion.
- */
+/** Returns the median of three or more clocks, and otherwise this node's, followed by the other clocks from the nearest to the farthest. */
+function ranked(ownMs: number, others: readonly number[]): readonly number[] {
+  const clocks = [ownMs, ...others].sort((left, right) => left - right);
+  const bestMs = clocks.length < 3 ? ownMs : (clocks[clocks.length >> 1] ?? ownMs);
+  return clocks.sort((left, right) => Math.abs(left - bestMs) - Math.abs(right - bestMs));
+}
+
+/** Dates backups by the first of the `ranked` clocks, and records the next as a second opinion. If only one clock is wrong, either is right. */
 export class BackupClock {
   readonly #clock: Clock;
   readonly #readOthers: () => Promise<readonly ClockReading[]>;
   readonly #say: (text: string) => void;
   /** Like all offsets here, a Unix time minus the monotonic time. Null before the first comparison. */
   #offsetMs: number | null = null;
-  /** The offset of a clock that disagrees and can't be outvoted, or null. */
-  #rivalMs: number | null = null;
-  #isConfirmed = false;
-  /** The monotonic time of the last comparison, and the offset of this node's clock then. */
-  #compared = { atMs: Number.NEGATIVE_INFINITY, ownMs: 0 };
-  /** Monotonic time at which an unexplained jump was first seen, or null. */
-  #jumpedMs: number | null = null;
+  /** How far the second opinion is ahead: 0 if it agrees, and null if there is no second clock. */
+  #secondAheadMs: number | null = null;
+  /** The monotonic time of the last comparison, this node's offset then, and the monotonic time at which that last jumped. */
+  #compared = { atMs: Number.NEGATIVE_INFINITY, ownMs: 0, jumpedMs: 0 };
+  #worst = { doubtMs: 0, untilMs: 0 };
   /** What is wrong with the clocks, or null. */
   warning: string | null = null;
 
@@ -49,6 +63,12 @@ export class BackupClock {
     this.#say = say;
   }
 
+  /** The current doubt, or a larger recent one, so that monitoring can't miss it between two scrapes. */
+  get doubtMs(): number {
+    const recentMs = this.#clock.monotonicMs() < this.#worst.untilMs ? this.#worst.doubtMs : 0;
+    return Math.max(recentMs, Math.abs(this.#secondAheadMs ?? 0));
+  }
+
   /** Returns the Unix time at a monotonic time, by default now. */
   timeMs(monotonicMs: number = this.#clock.monotonicMs()): number {
     const ownMs = this.#ownOffsetMs();
@@ -56,61 +76,53 @@ export class BackupClock {
     return Math.max(1, Math.round(monotonicMs + offsetMs));
   }
 
-  /** Returns the Unix time of a change. Its leader's time is more exact, but counts only if it is plausible. */
-  timeOf({ timeMs, receivedMs }: ChangeHistory["newest"]): number {
-    const seenMs = this.timeMs(receivedMs ?? undefined);
-    return timeMs !== null && clocksAgree(timeMs, seenMs) ? timeMs : seenMs;
-  }
-
   /** Returns what a second clock makes of a result of `timeMs`: the same if it confirms it, and null if there is no second clock. */
   secondOpinionMs(timeMs: number): number | null {
-    if (this.#rivalMs === null || this.#offsetMs === null) return this.#isConfirmed ? timeMs : null;
-    return Math.max(1, Math.round(timeMs + this.#rivalMs - this.#offsetMs));
+    return this.#secondAheadMs === null ? null : Math.max(1, Math.round(timeMs + this.#secondAheadMs));
+  }
+
+  /** Dates a change by its commit. `beforeMs` is the time of the previous restore point. */
+  date({ timeMs: loggedMs, receivedMs, isLive }: ChangeTime, beforeMs = 0): LtxTimes {
+    const seenMs = this.timeMs(receivedMs ?? undefined);
+    // After a crash or an election, only the log knows the time. No clock can confirm it, but it has to be possible.
+    const isLate = !isLive && loggedMs !== null && loggedMs > beforeMs - clockToleranceMs && loggedMs < seenMs;
+    const changedMs = loggedMs !== null && (isLate || clocksAgree(loggedMs, seenMs)) ? loggedMs : seenMs;
+    // Times increase, except after one that is clearly wrong, because hiding that would spread its error.
+    const timeMs = beforeMs < this.timeMs() + clockToleranceMs ? Math.max(changedMs, beforeMs + 1) : changedMs;
+    const doubtMs = Math.max(Math.abs(this.#secondAheadMs ?? 0), beforeMs - timeMs);
+    if (doubtMs >= this.doubtMs) this.#worst = { doubtMs, untilMs: this.#clock.monotonicMs() + holdMs };
+    return { timeMs, secondOpinionMs: isLate && this.#secondAheadMs === 0 ? null : this.secondOpinionMs(timeMs) };
   }
 
   /** Compares the clocks if that is due, or if this node's has jumped. Call it before dating anything. */
   async compare(): Promise<void> {
     const atMs = this.#clock.monotonicMs();
-    if (atMs - this.#compared.atMs < compareEveryMs && clocksAgree(this.#compared.ownMs, this.#ownOffsetMs())) return;
+    const hasJumped = (): boolean => !clocksAgree(this.#compared.ownMs, this.#ownOffsetMs());
+    if (atMs - this.#compared.atMs < compareEveryMs && !hasJumped()) return;
     const readings = await this.#readOthers();
     const ownMs = this.#ownOffsetMs();
-    const others = readings.filter(({ offsetMs, mayBeOwn }) => !mayBeOwn || !clocksAgree(offsetMs, ownMs));
-    this.#compared = { atMs, ownMs };
-    const offsetMs = this.#vote([ownMs, ...others.map(({ offsetMs }) => offsetMs)], ownMs, atMs);
-    this.#offsetMs = clocksAgree(offsetMs, ownMs) ? ownMs : offsetMs;
-    this.#warn(ownMs - this.#offsetMs || ownMs - (this.#rivalMs ?? ownMs));
+    this.#compared = { atMs, ownMs, jumpedMs: hasJumped() ? atMs : this.#compared.jumpedMs };
+    const counts = ({ offsetMs, mayBeOwn }: ClockReading): boolean => !mayBeOwn || !clocksAgree(offsetMs, ownMs);
+    const others = readings.filter(counts).map(({ offsetMs }) => offsetMs);
+    // This node votes with its time from before a jump if that is nearer to another clock, or for a while if there is none.
+    const earlierMs = this.#offsetMs ?? ownMs;
+    const distanceMs = (offsetMs: number): number => Math.min(...others.map((other) => Math.abs(other - offsetMs)));
+    const isRecent = atMs < this.#compared.jumpedMs + holdMs;
+    const isHeld = others.length === 0 ? isRecent : distanceMs(earlierMs) < distanceMs(ownMs);
+    const voteMs = isHeld && !clocksAgree(earlierMs, ownMs) ? earlierMs : ownMs;
+    const [bestMs = voteMs, secondMs = voteMs === ownMs ? null : ownMs] = ranked(voteMs, others);
+    this.#offsetMs = clocksAgree(bestMs, ownMs) ? ownMs : bestMs;
+    this.#secondAheadMs = secondMs === null ? null : clocksAgree(secondMs, bestMs) ? 0 : secondMs - this.#offsetMs;
+    const rival = others.length === 0 ? "its own earlier time" : "the others, whose time backups get";
+    if (this.#offsetMs !== ownMs) this.#warn(ownMs - bestMs, rival);
+    else this.#warn(-(this.#secondAheadMs ?? 0), "that of the store or of a member, and either may be wrong");
   }
 
-  /** Returns the offset to use from now on. The first of `offsets` wins a tie that nothing else decides. */
-  #vote(offsets: readonly number[], ownMs: number, atMs: number): number {
-    const votesFor = (offsetMs: number): number => offsets.filter((other) => clocksAgree(other, offsetMs)).length;
-    const votes = Math.max(...offsets.map(votesFor));
-    const winners = offsets.filter((offsetMs) => votesFor(offsetMs) === votes);
-    const [firstMs = ownMs] = winners;
-    const steadyMs = this.#offsetMs ?? firstMs;
-    const isSteady = winners.some((offsetMs) => clocksAgree(offsetMs, steadyMs));
-    const bestMs = isSteady ? steadyMs : firstMs;
-    const rivalMs = winners.find((offsetMs) => !clocksAgree(offsetMs, bestMs)) ?? null;
-    // The monotonic clock breaks a tie, unless all it knows comes from a clock that takes part in it.
-    const hasOwnJumped = this.#offsetMs !== null && this.#rivalMs === null && !clocksAgree(ownMs, steadyMs);
-    const isDecided = isSteady && (this.#isConfirmed || hasOwnJumped);
-    this.#isConfirmed = isDecided || (votes > 1 && rivalMs === null);
-    this.#rivalMs = isDecided ? null : rivalMs;
-    // On its own, a jump may be an error, but also a correction or the end of a suspension.
-    this.#jumpedMs = offsets.length === 1 && !isSteady ? (this.#jumpedMs ?? atMs) : null;
-    if (this.#jumpedMs === null || atMs - this.#jumpedMs >= acceptJumpMs) return bestMs;
-    this.#rivalMs = ownMs;
-    return steadyMs;
-  }
-
-  #warn(aheadMs: number): void {
-    const before = this.warning;
+  #warn(aheadMs: number, other: string): void {
     const error = `${goDuration(Math.round(Math.abs(aheadMs) / 1000) * 1000)} ${aheadMs > 0 ? "ahead of" : "behind"}`;
-    if (aheadMs === 0) this.warning = null;
-    else if (this.#rivalMs === null) this.warning = `this node's clock is ${error} the others, whose time backups get`;
-    else if (this.#jumpedMs !== null) this.warning = `this node's clock is ${error} its own earlier time`;
-    else this.warning = `this node's clock is ${error} that of the store or of a member, and either may be wrong`;
-    if (this.warning !== before) this.#say(this.warning ?? "backups are dated by this node's clock again");
+    const warning = aheadMs === 0 ? null : `this node's clock is ${error} ${other}`;
+    if (warning !== this.warning) this.#say(warning ?? "backups are dated by this node's clock again");
+    this.warning = warning;
   }
 
   #ownOffsetMs(): number {

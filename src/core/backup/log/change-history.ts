@@ -1,19 +1,13 @@
 import { widen } from "../../base/mod.ts";
+import type { Clock } from "../../ports/mod.ts";
 import type { CommittedEntry, DatabaseVersion } from "../../service/mod.ts";
+import { type ChangeTime, clocksAgree } from "./backup-clock.ts";
 import { PageSet } from "./page-set.ts";
 
 /** Entries within one period of this length share a set of pages. */
 const periodMs = 10_000;
 /** A period ends early after this many entries, so that old history can be dropped in small steps. */
 const periodEntriesMax = 32_768;
-
-/** A database version with its time. */
-interface TimedVersion extends DatabaseVersion {
-  /** Unix time on the leader, or null if unknown. */
-  readonly timeMs: number | null;
-  /** Monotonic time at which this node received it, or null if that was before the history began. */
-  readonly receivedMs: number | null;
-}
 
 /** A few seconds of entries: the database's checksum after each, and the union of the pages that they changed. */
 class Period {
@@ -65,13 +59,13 @@ export class ChangeHistory {
   /** The database's checksum before the first period. */
   #startChecksum: bigint;
   #startIndex: number;
-  #newest: TimedVersion;
+  #newest: DatabaseVersion & ChangeTime;
   #periods: Period[] = [];
 
   constructor(start: DatabaseVersion, memoryBytesMax: number) {
     this.#startChecksum = start.checksum;
     this.#startIndex = start.index;
-    this.#newest = { ...start, timeMs: null, receivedMs: null };
+    this.#newest = { ...start, timeMs: null, receivedMs: null, isLive: false };
     this.#memoryBytesMax = memoryBytesMax;
   }
 
@@ -81,12 +75,12 @@ export class ChangeHistory {
   }
 
   /** The database after the last entry. */
-  get newest(): TimedVersion {
+  get newest(): DatabaseVersion & ChangeTime {
     return this.#newest;
   }
 
-  /** Adds the next entry. `nowMs` is the monotonic time. */
-  add(entry: CommittedEntry, nowMs: number): void {
+  add(entry: CommittedEntry, clock: Clock): void {
+    const nowMs = clock.monotonicMs();
     let period = this.#periods.at(-1);
     if (period === undefined || nowMs - period.beganMs >= periodMs || period.isFull) {
       period = new Period(nowMs);
@@ -95,7 +89,8 @@ export class ChangeHistory {
     }
     period.add(entry);
     const { index, pageSize, pageCount, checksum, timeMs } = entry;
-    this.#newest = { index, pageSize, pageCount, checksum, timeMs, receivedMs: nowMs };
+    const isLive = clocksAgree(timeMs ?? 0, clock.nowMs());
+    this.#newest = { index, pageSize, pageCount, checksum, timeMs, receivedMs: nowMs, isLive };
   }
 
   /** Returns a superset of the pages changed since the database had this checksum, or null if the checksum is not in the history. */

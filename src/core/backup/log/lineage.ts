@@ -85,7 +85,7 @@ export class Lineage {
     const history = new ChangeHistory(start, this.#memoryBytesMax);
     committedLog.follow(start.index, {
       committed: (entry) => {
-        history.add(entry, this.#ports.clock.monotonicMs());
+        history.add(entry, this.#ports.clock);
         return this.#follower?.committed(entry);
       },
       compacted: () => {

@@ -306,7 +306,8 @@ export class LogShipper {
     // Files are never overwritten, so a snapshot for new keys needs a new state.
     const canBuildOn = newest?.entry != null && newest.pageSize === history.newest.pageSize && !needsReencryption;
     const changed = (canBuildOn ? history.since(newest.entry.checksum) : null) ?? allPages();
-    const plan = new ArchivePlan(files, isBroken, this.#options, this.#time.timeMs());
+    const { retentionMs, snapshotIntervalMs } = this.#options;
+    const plan = new ArchivePlan(files, isBroken, snapshotIntervalMs, this.#time.timeMs());
     this.#lineage.continued();
     const { clock, timers } = this.#ports;
     const { snapshots, packer, clusterId } = this.#node;
@@ -323,7 +324,8 @@ export class LogShipper {
         clock,
         time: this.#time,
         timers,
-        retentionMs: this.#options.retentionMs,
+        retentionMs,
+        snapshotIntervalMs,
         signal: this.#closing.signal,
       },
       { newest, changed, isFresh: changed.isAll, plan },
@@ -349,6 +351,11 @@ export class LogShipper {
     return this.#session.isComplete
       ? 0
       : this.#lineage.history.newest.index - (this.#session.newest?.entry?.index ?? 0);
+  }
+
+  /** The doubt about the times of new restore points, or null if another node is shipping. */
+  get clockDoubtMs(): number | null {
+    return this.#node.isLeader() ? this.#time.doubtMs : null;
   }
 
   /** Files and bytes that this node has stored, by level. */

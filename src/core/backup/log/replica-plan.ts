@@ -1,6 +1,6 @@
-import { done, failed, goTime, type Outcome, present } from "../../base/mod.ts";
+import { done, failed, goTime, type Outcome } from "../../base/mod.ts";
 import { type LtxHeader, type Txid, txidText } from "../../storage/ltx/mod.ts";
-import { clockToleranceMs, liesInFuture } from "./backup-clock.ts";
+import { doubtMsMax, liesInFuture } from "./backup-clock.ts";
 import { fileError } from "./replica.ts";
 import { chainOf, type ReplicaFile } from "./replica-files.ts";
 import type { RestoreTarget } from "./restore-target.ts";
@@ -9,6 +9,8 @@ import type { RestoreTarget } from "./restore-target.ts";
 export interface ReplicaPlan {
   readonly txid: Txid;
   readonly files: readonly ReplicaFile[];
+  /** Says how uncertain the times are by which the state was chosen. */
+  readonly warning?: string | undefined;
 }
 
 /**
@@ -56,9 +58,9 @@ export async function planRestore(
 ): Promise<Outcome<ReplicaPlan>> {
   const found = await findState(files, target, times, reached);
   if (!found.ok) return found;
-  const { last } = found.value;
+  const { last, warning } = found.value;
   const chain = chainOf(files, reached, last);
-  return chain === null ? failed(gapError(files, last)) : done({ txid: last, files: chain });
+  return chain === null ? failed(gapError(files, last)) : done({ txid: last, files: chain, warning });
 }
 
 async function findState(
@@ -66,7 +68,7 @@ async function findState(
   target: RestoreTarget,
   { nowMs, headersOf }: StateTimes,
   reached: Txid | 0,
-): Promise<Outcome<ReplicaFile>> {
+): Promise<Outcome<ReplicaFile & Pick<ReplicaPlan, "warning">>> {
   const all = statesOf(files);
   // Pruning leaves behind files of states that can't be restored any more. Error messages must not suggest those.
   const restorable = restorableStates(files);
@@ -87,29 +89,30 @@ async function findState(
     const oldestMs = headers[all.indexOf(oldest)]?.timeMs ?? oldest.modifiedMs;
     return failed(`the oldest state is of ${goTime(oldestMs)}, which is not before ${goTime(target.timeMs)}`);
   }
-  const dated = headers.filter((header) => header !== null);
-  const doubted = doubtedState(dated, state.last, target.timeMs, nowMs);
-  if (doubted === null) return done(state);
+  const doubts = doubtsMs(headers, at, target.timeMs, nowMs);
+  const doubtMs = doubts.reduce((most, one) => Math.max(most, one), 0);
+  const [doubted, targetText] = [headers[doubts.indexOf(doubtMs)], goTime(target.timeMs)];
+  const warning = `the clocks disagreed, so the state may be that of up to ${Math.ceil(doubtMs / 1000)}s before or after ${targetText}`;
+  if (doubtMs <= doubtMsMax || doubted == null) return done(doubtMs > 0 ? { ...state, warning } : state);
   return failed(
-    `the last state before ${goTime(target.timeMs)} may be ${txidText(state.last)}, but a clock was wrong: the state ${txidText(doubted.last)} of ${goTime(doubted.timeMs)} can't be placed in time. Choose a TXID from quolite restore -list`,
+    `the last state before ${targetText} may be ${txidText(state.last)}, but a clock was wrong: the state ${txidText(doubted.last)} of ${goTime(doubted.timeMs)} can't be placed in time. Choose a TXID from quolite restore -list`,
   );
 }
 
-/** Returns a state whose time casts doubt on `last` being the last state before `targetMs`, or null if there is none. */
-function doubtedState(states: readonly LtxHeader[], last: Txid, targetMs: number, nowMs: number): LtxHeader | null {
-  const earlier = states.filter((state) => state.last <= last);
-  const later = states.slice(earlier.length);
-  const [chosen, next] = [present(earlier.at(-1), "the chosen state has a time"), later[0]];
+/** Returns for each state how much doubt it casts on the one at `chosen` being the last before `targetMs`. */
+function doubtsMs(states: readonly (LtxHeader | null)[], chosen: number, targetMs: number, nowMs: number): number[] {
   const isPossible = (timeMs: number): boolean => !liesInFuture(timeMs, nowMs);
-  const secondMs = chosen.secondOpinionMs ?? chosen.timeMs;
-  if (secondMs >= targetMs && isPossible(secondMs)) return chosen;
-  const overtaken = earlier.find(({ timeMs }) => timeMs > chosen.timeMs + clockToleranceMs && isPossible(timeMs));
-  if (overtaken !== undefined || next === undefined) return overtaken ?? null;
-  const isMisdated =
-    (next.secondOpinionMs ?? next.timeMs) < targetMs ||
-    (isPossible(targetMs) && !isPossible(next.timeMs)) ||
-    later.some(({ timeMs }) => timeMs < next.timeMs - clockToleranceMs);
-  return isMisdated ? next : null;
+  const [chosenMs = 0, nextMs = 0] = [states[chosen]?.timeMs, states[chosen + 1]?.timeMs];
+  return states.map((state, at) => {
+    if (state === null) return 0;
+    const [timeMs, secondMs] = [state.timeMs, state.secondOpinionMs ?? state.timeMs];
+    // Other states may be out of order with the two around the target, and a second clock may put those two on its other side.
+    if (at < chosen) return isPossible(timeMs) ? timeMs - chosenMs : 0;
+    if (at > chosen + 1) return nextMs - timeMs;
+    if (at === chosen) return secondMs >= targetMs && isPossible(secondMs) ? secondMs - timeMs : 0;
+    if (secondMs < targetMs) return timeMs - secondMs;
+    return isPossible(targetMs) && !isPossible(timeMs) ? timeMs - nowMs : 0;
+  });
 }
 
 function unknownTxid(all: readonly ReplicaFile[], txid: Txid): string {

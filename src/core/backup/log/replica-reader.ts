@@ -17,8 +17,6 @@ const readAheadMax = 8;
 const headersMax = 16;
 /** How often a restore may start a new plan because a running cluster has compacted its files away. */
 const replansMax = 10;
-/** A file server without a time server drifts this far, and reading it doesn't reveal its time. */
-const driftMsMax = 60_000;
 /** The directory that backup replicas in Litestream 0.3's format use. */
 const oldDir = "generations";
 /** Litestream uses few levels, but any of them may be configured. */
@@ -83,7 +81,7 @@ export class ReplicaReader {
     into: FileHandle,
     events: RestoreEvents,
     readsTwins = false,
-  ): Promise<Outcome<LtxHeader>> {
+  ): Promise<Outcome<LtxHeader & Pick<ReplicaPlan, "warning">>> {
     const database = new DatabaseFile(into, this.#hasher);
     for (let replans = 0; replans < replansMax; replans++) {
       const plan = await this.#plan(target, database, readsTwins);
@@ -91,7 +89,8 @@ export class ReplicaReader {
       events.planned(plan.value);
       const applied = await this.#apply(plan.value.files, database, events);
       if (!applied.ok) return applied;
-      if (applied.value === "complete") return done(present(database.header, "a plan has files"));
+      const { warning } = plan.value;
+      if (applied.value === "complete") return done({ ...present(database.header, "a plan has files"), warning });
     }
     return failed("files are being deleted faster than they can be read");
   }
@@ -116,9 +115,8 @@ export class ReplicaReader {
   async #datedHeader(file: ReplicaFile): Promise<LtxHeader | null> {
     const header = await this.#replica.intactHeader(file, this.#signal);
     if (header?.secondOpinionMs == null) return header;
-    const [aheadMs, { clockAheadMs }] = [header.secondOpinionMs - header.timeMs, this.#place.store];
-    const isStoreWrong =
-      clockAheadMs === undefined ? Math.abs(aheadMs) < driftMsMax : clocksAgree(aheadMs, clockAheadMs);
+    const { clockAheadMs = Number.NaN } = this.#place.store;
+    const isStoreWrong = clocksAgree(header.secondOpinionMs - header.timeMs, clockAheadMs);
     return isStoreWrong ? { ...header, secondOpinionMs: null } : header;
   }
 

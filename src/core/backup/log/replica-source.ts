@@ -59,7 +59,8 @@ export class ReplicaSource implements RestoreSource {
       file.close();
       return restored;
     }
-    const { last, timeMs } = restored.value;
+    const { last, timeMs, warning } = restored.value;
+    if (warning !== undefined) say(warning);
     file.writeAt(rollbackJournal, journalAt);
     say(`downloaded the state ${txidText(last)} of ${new Date(timeMs).toISOString()}`);
     return check(fileStream(file, signal));

@@ -1,42 +1,46 @@
 import type { Clock } from "../../ports/mod.ts";
 import type { LtxHeader } from "../../storage/ltx/mod.ts";
+import { compactEveryMs } from "./archive-plan.ts";
 import type { BackupClock } from "./backup-clock.ts";
+import type { BackupReplica } from "./replica.ts";
 import { changesLevel, newestOf, type ReplicaFile, snapshotLevel } from "./replica-files.ts";
 
 /** How long level 0 files are kept after compaction, because Litestream's read replicas need them. */
 const changesMsMin = 15 * 60_000;
 
-interface RetentionDeps {
+export interface RetentionParts {
+  readonly replica: BackupReplica;
   readonly clock: Clock;
   readonly time: BackupClock;
   readonly retentionMs: number;
-  /** Resolves to null if the file is gone or damaged. */
-  headerOf(file: ReplicaFile): Promise<LtxHeader | null>;
+  readonly snapshotIntervalMs: number;
+  /** Aborted when the node stops. */
+  readonly signal: AbortSignal;
 }
 
 /**
- * Decides which files have expired. The time of day alone never does: every file also records the replica's running time, which each leader
- * continues on its monotonic clock.
+ * Returns the time that the dates of files prove to have passed, given the newest first. A gap counts as one interval at most, so it takes
+ * as many files as steady running would write. The longest gap doesn't count, because it may be a clock's error.
  */
-export class Retention {
-  readonly #deps: RetentionDeps;
-  readonly #inherited: LtxHeader | null;
-  readonly #beganMs: number;
-  /** The running time when this leader began, or null until it is needed. */
-  #baseMs: number | null = null;
-  readonly #headers = new Map<string, LtxHeader | null>();
-
-  /** `inherited` is the newest file of the previous leader. */
-  constructor(deps: RetentionDeps, inherited: LtxHeader | null) {
-    this.#deps = deps;
-    this.#inherited = inherited;
-    this.#beganMs = deps.clock.monotonicMs();
+function countedMs(dates: readonly number[], intervalMs: number): number {
+  let [laterMs = 0] = dates;
+  let [sumMs, longestMs] = [0, 0];
+  for (const dateMs of dates) {
+    if (dateMs > laterMs || dateMs < (dates.at(-1) ?? 0)) continue;
+    const gapMs = Math.min(intervalMs, laterMs - dateMs);
+    [laterMs, sumMs, longestMs] = [dateMs, sumMs + gapMs, Math.max(longestMs, gapMs)];
   }
+  return sumMs - longestMs;
+}
 
-  /** Returns the replica's running time. Call it only after the clocks have been compared. */
-  runningMs(): number {
-    this.#baseMs ??= this.#inherited === null ? 0 : this.#inherited.runningMs + this.#downtimeMs(this.#inherited);
-    return Math.round(this.#baseMs + this.#deps.clock.monotonicMs() - this.#beganMs);
+/** Decides which files have expired. One clock never does: a second one, the monotonic one, or the count of later files has to agree. */
+export class Retention {
+  readonly #parts: RetentionParts;
+  /** Each file's header, and the monotonic time at which this leader first read it. */
+  readonly #known = new Map<string, { readonly header: LtxHeader; readonly seenMs: number }>();
+
+  constructor(parts: RetentionParts) {
+    this.#parts = parts;
   }
 
   /**
@@ -47,10 +51,14 @@ export class Retention {
     const ofLevel = (level: number): readonly ReplicaFile[] =>
       files.filter((file) => file.level === level).sort((left, right) => left.last - right.last);
     const [snapshots, compacted] = [ofLevel(snapshotLevel), ofLevel(2)];
+    const { retentionMs, snapshotIntervalMs } = this.#parts;
     // Newer states are restored from the last snapshot before them.
-    const oldest = (await this.#lastOlder(snapshots, this.#deps.retentionMs)) ?? snapshots[0]?.last ?? 0;
+    const oldest = (await this.#lastOlder(snapshots, retentionMs, snapshotIntervalMs)) || (snapshots[0]?.last ?? 0);
     // Remove all the changes of a compacted file together, because each state needs the ones before it.
-    const settled = (await this.#lastOlder(compacted, changesMsMin)) ?? 0;
+    const settled = Math.max(
+      await this.#lastOlder(compacted, changesMsMin, compactEveryMs),
+      await this.#lastOlder(snapshots, Math.max(retentionMs, changesMsMin), snapshotIntervalMs),
+    );
     const newest = newestOf(files, changesLevel);
     const expired = files.filter((file) => {
       if (file.level === snapshotLevel) return file.last < oldest;
@@ -59,27 +67,27 @@ export class Retention {
       if (file === newest || file.last > settled) return false;
       return file.last <= oldest || compacted.some(({ first, last }) => first <= file.first && last >= file.last);
     });
-    for (const { key } of expired) this.#headers.delete(key);
+    for (const { key } of expired) this.#known.delete(key);
     return expired;
   }
 
-  /** Returns the time between a file and this leader's start. With only one clock, a downtime looks just like an error, so it counts as 0. */
-  #downtimeMs({ timeMs, secondOpinionMs }: LtxHeader): number {
-    const { time } = this.#deps;
-    const beganMs = time.timeMs(this.#beganMs);
-    const isConfirmed = secondOpinionMs === timeMs && time.secondOpinionMs(beganMs) === beganMs;
-    return isConfirmed ? Math.max(0, beganMs - timeMs) : 0;
-  }
-
-  /** Returns the last TXID of the newest file that has this age by both measures, or null. */
-  async #lastOlder(files: readonly ReplicaFile[], ageMs: number): Promise<number | null> {
+  /** Returns the last TXID of the newest file that has this age, or 0. Steady running writes one such file in each interval. */
+  async #lastOlder(files: readonly ReplicaFile[], ageMs: number, intervalMs: number): Promise<number> {
+    const { clock, time, replica, signal } = this.#parts;
+    const nowMs = time.timeMs();
+    const secondMs = time.secondOpinionMs(nowMs);
+    const dates = [secondMs ?? nowMs];
     for (const file of files.toReversed()) {
-      const header = this.#headers.get(file.key) ?? (await this.#deps.headerOf(file));
-      this.#headers.set(file.key, header);
+      const known = this.#known.get(file.key);
+      const { header = await replica.intactHeader(file, signal), seenMs = clock.monotonicMs() } = known ?? {};
       if (header === null) continue;
-      const agesMs = [this.#deps.time.timeMs() - header.timeMs, this.runningMs() - header.runningMs];
-      if (Math.min(...agesMs) >= ageMs) return file.last;
+      this.#known.set(file.key, { header, seenMs });
+      dates.push(header.secondOpinionMs ?? header.timeMs);
+      if (nowMs - header.timeMs < ageMs) continue;
+      const isConfirmed = secondMs === nowMs && header.secondOpinionMs === header.timeMs;
+      if (isConfirmed || Math.max(clock.monotonicMs() - seenMs, countedMs(dates, intervalMs)) >= ageMs)
+        return file.last;
     }
-    return null;
+    return 0;
   }
 }

@@ -1,30 +1,22 @@
 import { friendlySize } from "../../base/mod.ts";
-import { type Clock, delay, type Timers } from "../../ports/mod.ts";
+import { delay, type Timers } from "../../ports/mod.ts";
 import type { CommittedEntry, Snapshot, Snapshots } from "../../service/mod.ts";
 import { type LtxHeader, txid } from "../../storage/ltx/mod.ts";
 import type { ArchivePlan, ArchiveTask } from "./archive-plan.ts";
-import { type BackupClock, clockToleranceMs } from "./backup-clock.ts";
 import type { ChangeHistory } from "./change-history.ts";
 import { type FilePacker, fileBody } from "./file-body.ts";
 import { allPages, PageSet } from "./page-set.ts";
-import type { BackupReplica } from "./replica.ts";
 import { changesLevel, isRestorable, newestOf, snapshotLevel } from "./replica-files.ts";
-import { Retention } from "./retention.ts";
+import { Retention, type RetentionParts } from "./retention.ts";
 import type { ShippingReport } from "./shipping-report.ts";
 
-interface ShippingSessionParts {
-  readonly replica: BackupReplica;
+interface ShippingSessionParts extends RetentionParts {
   readonly snapshots: Snapshots;
   readonly packer: FilePacker;
   readonly history: ChangeHistory;
   readonly report: ShippingReport;
-  readonly clock: Clock;
-  readonly time: BackupClock;
   readonly timers: Pick<Timers, "after">;
   readonly clusterId: string;
-  readonly retentionMs: number;
-  /** Aborted when the node stops. */
-  readonly signal: AbortSignal;
 }
 
 /** The state from which a leader resumes shipping. */
@@ -67,8 +59,7 @@ export class ShippingSession {
     this.#changed = changed;
     this.#isFresh = isFresh;
     this.#plan = plan;
-    const { replica, signal } = parts;
-    this.#retention = new Retention({ ...parts, headerOf: (file) => replica.intactHeader(file, signal) }, newest);
+    this.#retention = new Retention(parts);
   }
 
   /** The newest file of level 0. */
@@ -155,14 +146,11 @@ export class ShippingSession {
 
   /** Returns the header of the newest file, which contains the snapshot, or null if another leader has stored that file. */
   async #shipChanges(snapshot: Snapshot, isNeeded: boolean): Promise<LtxHeader | null> {
-    const { history, replica, report, signal } = this.#parts;
+    const { history, replica, report, signal, time } = this.#parts;
     const { index, checksum, pageSize, pageCount } = history.newest;
     const [before, changed, isFresh] = [this.#newest, this.#changed, this.#isFresh];
-    if (before?.entry?.checksum === checksum && !isFresh) {
-      this.#changed = new PageSet();
-      return before;
-    }
     this.#changed = new PageSet();
+    if (before?.entry?.checksum === checksum && !isFresh) return before;
     this.#isFresh = false;
     if (isFresh && !report.isFailing)
       report.say(`shipping the whole database (${friendlySize(pageSize * pageCount)}) to ${replica.name}`);
@@ -173,7 +161,8 @@ export class ShippingSession {
         last: next,
         pageSize,
         pageCount,
-        ...this.#timesAfter(before),
+        ...time.date(history.newest, before?.timeMs),
+        runningMs: before?.runningMs ?? 0,
         entry: { index, checksum },
       };
       const pages = (await this.#hasShrunk(snapshot, before)) ? allPages() : changed;
@@ -189,16 +178,6 @@ export class ShippingSession {
       this.#isFresh ||= isFresh;
       throw error;
     }
-  }
-
-  /** Dates the newest change. Times increase, except after a file whose time is clearly wrong: hiding that would spread its error. */
-  #timesAfter(before: LtxHeader | null): Pick<LtxHeader, "timeMs" | "secondOpinionMs" | "runningMs"> {
-    const { history, time } = this.#parts;
-    const changedMs = time.timeOf(history.newest);
-    const earliestMs = (before?.timeMs ?? 0) + 1;
-    const isPlausible = earliestMs <= time.timeMs() + clockToleranceMs;
-    const timeMs = isPlausible ? Math.max(changedMs, earliestMs) : changedMs;
-    return { timeMs, secondOpinionMs: time.secondOpinionMs(timeMs), runningMs: this.#retention.runningMs() };
   }
 
   /** Returns whether a VACUUM has shrunk the database, in which case Litestream's read replicas need all pages. */
@@ -261,8 +240,7 @@ export class ShippingSession {
     try {
       const [level, first, pages] =
         task.type === "snapshot" ? [snapshotLevel, txid(1), allPages()] : [task.level, task.first, task.pages];
-      const header = { ...newest, first, runningMs: this.#retention.runningMs(), entry: null };
-      await this.#put(level, header, pages, snapshot, false);
+      await this.#put(level, { ...newest, first, entry: null }, pages, snapshot, false);
       this.#plan.stored(task, newest.last, time.timeMs());
     } catch (error) {
       this.#plan.failed(task);

@@ -197,7 +197,8 @@ async function restoreInto(
   if (!checked.ok) system.writeError(`warning: the database was not checked: ${checked.error}\n`);
   const finished = output.finish();
   if (!finished.ok) return finished;
-  const { last, timeMs } = restored.value;
+  const { last, timeMs, warning } = restored.value;
+  if (warning !== undefined) system.writeError(`warning: ${warning}\n`);
   const { pageSize, pageCount } = written.value;
   const state = `state ${txidText(last)} of ${new Date(timeMs).toISOString()}`;
   return done(`restored ${output.path}: ${state}, ${friendlySize(pageSize * pageCount)}\n`);

@@ -79,6 +79,7 @@ async function fetchReplica(
   const progress = new RestoreProgress(clock, progressIntervalMs, (text) => system.writeError(`${text}\n`));
   const restored = await reader.restore(target, file, progress, true);
   if (!restored.ok) return failed(`${name}: ${restored.error}`);
+  if (restored.value.warning !== undefined) system.writeError(`warning: ${restored.value.warning}\n`);
   return done({ name: `${name} (state ${txidText(restored.value.last)})`, timeMs: restored.value.timeMs });
 }
 

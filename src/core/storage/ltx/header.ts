@@ -41,15 +41,18 @@ interface EntryMark {
   readonly checksum: bigint;
 }
 
-export interface LtxHeader extends TxidRange {
-  readonly pageSize: number;
-  /** Number of pages in the database after this file. */
-  readonly pageCount: number;
+export interface LtxTimes {
   /** Unix time of the newest change in the file. */
   readonly timeMs: number;
   /** That time by a second clock: the same if it agrees, and null if the writer had none. */
   readonly secondOpinionMs: number | null;
-  /** The replica's running time when the file was written, or 0 if its writer kept none. See `Retention`. */
+}
+
+export interface LtxHeader extends TxidRange, LtxTimes {
+  readonly pageSize: number;
+  /** Number of pages in the database after this file. */
+  readonly pageCount: number;
+  /** How long leaders of version 0.4.0 have shipped there. They delete files by it, so later versions pass it on unchanged. */
   readonly runningMs: number;
   /** Null in all levels but 0. Files by Litestream have a meaningless one or none. */
   readonly entry: EntryMark | null;

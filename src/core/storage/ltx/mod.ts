@@ -2,6 +2,7 @@
 export {
   encodeLtxHeader,
   type LtxHeader,
+  type LtxTimes,
   ltxHeaderBytes,
   ltxName,
   parseLtxHeader,

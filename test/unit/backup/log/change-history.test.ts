@@ -4,6 +4,7 @@ import { ChangeHistory } from "../../../../src/core/backup/log/change-history.ts
 import { entryAt, versionAt } from "./committed-entries.ts";
 
 const ample = 2 ** 24;
+const clockAt = (ms: number) => ({ monotonicMs: () => ms, nowMs: () => ms });
 const pagesOf = (history: ChangeHistory, index: number): readonly number[] | null => {
   const changed = history.since(versionAt(index).checksum);
   return changed === null
@@ -14,21 +15,21 @@ const pagesOf = (history: ChangeHistory, index: number): readonly number[] | nul
 test("the log shipper's history returns the pages changed since a version, plus at most 10 s of earlier changes", () => {
   const history = new ChangeHistory(versionAt(3), ample);
   expect(pagesOf(history, 3)).toEqual([]);
-  history.add(entryAt(4, [1, 2]), 0);
-  history.add(entryAt(6, [7]), 9_999);
-  history.add(entryAt(9, [1, 5]), 10_000);
+  history.add(entryAt(4, [1, 2]), clockAt(0));
+  history.add(entryAt(6, [7]), clockAt(9_999));
+  history.add(entryAt(9, [1, 5]), clockAt(10_000));
   expect(pagesOf(history, 3)).toEqual([1, 2, 5, 7]);
   expect(pagesOf(history, 4)).toEqual([1, 2, 5, 7]);
   expect(pagesOf(history, 6)).toEqual([1, 5]);
   expect(pagesOf(history, 9)).toEqual([]);
   expect(pagesOf(history, 5)).toBeNull();
-  expect(history.newest).toEqual({ ...versionAt(9), timeMs: 9000, receivedMs: 10_000 });
+  expect(history.newest).toEqual({ ...versionAt(9), timeMs: 9000, receivedMs: 10_000, isLive: true });
 });
 
 test("the log shipper's history counts every page as changed after a database is loaded", () => {
   const history = new ChangeHistory(versionAt(0), ample);
-  history.add(entryAt(1, [1]), 0);
-  history.add(entryAt(2, "all"), 20_000);
+  history.add(entryAt(1, [1]), clockAt(0));
+  history.add(entryAt(2, "all"), clockAt(20_000));
   expect(history.since(versionAt(1).checksum)?.isAll).toBe(true);
   expect(history.since(versionAt(2).checksum)?.isEmpty).toBe(true);
 });
@@ -41,7 +42,7 @@ test("under any memory limit, the log shipper's history returns either all pages
       let nowMs = 0;
       for (const [at, { pages, afterMs }] of steps.entries()) {
         nowMs += afterMs;
-        history.add(entryAt(at + 1, pages), nowMs);
+        history.add(entryAt(at + 1, pages), clockAt(nowMs));
       }
       for (let index = 0; index <= steps.length; index++) {
         const told = pagesOf(history, index);

@@ -226,7 +226,8 @@ test("a restore target is parsed as a TXID or an RFC 3339 time, and anything els
 
 test.each([
   ["trusts the node's timestamps if the bucket's clock is still ahead by the same amount", 600_000, 600_000, true],
-  ["fails if the node's timestamps disagreed with a bucket whose clock is correct", 20_000, 0, false],
+  ["trusts the node's timestamps if they were a minute off a bucket whose clock is correct", 60_000, 0, true],
+  ["fails if they were further off a bucket whose clock is correct", 61_000, 0, false],
   ["trusts the node's timestamps if a file server's clock was slightly ahead", 20_000, undefined, true],
   ["fails if a file server's clock was far ahead of the node's", 600_000, undefined, false],
 ])("a point-in-time restore %s", async (_, aheadMs, clockAheadMs, isNodeTrusted) => {

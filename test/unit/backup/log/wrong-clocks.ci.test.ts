@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { planRestore } from "../../../../src/core/backup/log/replica-plan.ts";
 import { Prng } from "../../../../src/core/base/mod.ts";
@@ -21,7 +22,10 @@ class Cluster {
   readonly #clock = { ...time.clock, nowMs: () => time.nowMs + this.errorsMs.node };
   readonly #others: Others;
   readonly #retentionMs: number;
+  snapshotIntervalMs = minuteMs;
   node = leaderOf(this.log);
+  /** How many entries a start finds in the log after the last checkpoint. */
+  replayed = 0;
   shipping: ReturnType<typeof ship> | null = null;
 
   constructor(others: Others, retentionMs = dayMs) {
@@ -33,10 +37,15 @@ class Cluster {
   async restart(downtimeMs = 0): Promise<this> {
     await this.stop();
     await time.pass(downtimeMs);
-    this.node = leaderOf(this.log, this.log.frames.length);
+    this.node = leaderOf(this.log, this.log.frames.length - this.replayed);
+    this.node.catchUp();
     const member = { offsetMs: 0, mayBeOwn: false };
     if (this.#others === "two members") this.node.readClocks = async () => [member, member];
-    const options = { intervalMs: stepMs / 2, snapshotIntervalMs: minuteMs, retentionMs: this.#retentionMs };
+    const options = {
+      intervalMs: stepMs / 2,
+      snapshotIntervalMs: this.snapshotIntervalMs,
+      retentionMs: this.#retentionMs,
+    };
     this.shipping = ship(this.store, this.node, options, this.#clock);
     return this;
   }
@@ -55,7 +64,7 @@ class Cluster {
   }
 
   /** Restores to a moment between each change and the next. A state that has been compacted away counts as the one before it. */
-  async restores(): Promise<readonly ("right" | "refused" | "wrong")[]> {
+  async restores(): Promise<readonly ("right" | "uncertain" | "refused" | "wrong")[]> {
     const files = filesIn(this.store);
     const headers = new Map(files.map((file) => [file.key, headerOf(this.store, file)]));
     const headersOf = async (some: readonly { key: string }[]) => some.map(({ key }) => headers.get(key) ?? null);
@@ -63,6 +72,7 @@ class Cluster {
       const target = { type: "time", timeMs: changedMs + stepMs / 2 } as const;
       const plan = await planRestore(files, target, { nowMs: time.nowMs, headersOf });
       const expected = Math.max(...files.map(({ last }) => last).filter((last) => last <= at + 1));
+      if (plan.ok && plan.value.warning !== undefined) return "uncertain";
       return plan.ok ? (plan.value.txid === expected ? "right" : "wrong") : "refused";
     });
     return Promise.all(results);
@@ -182,8 +192,110 @@ test("clock skew between a single node and its object store is logged, and cause
   await cluster.stop();
 });
 
+const alertText = readFileSync(new URL("../../../../deploy/alerts.yaml", import.meta.url), "utf8");
+const alertMs = 1000 * Number(/quolite_shipping_clock_doubt_seconds > (\d+)\n +labels/.exec(alertText)?.[1]);
+
+test.each([5, 15, 59, 62, 600].flatMap((seconds) => [seconds, -seconds]))(
+  "a steady skew of %i s blocks restores only beyond a minute, and raises the alert with the first restore point",
+  async (seconds) => {
+    const cluster = new Cluster("the store");
+    cluster.errorsMs.node = seconds * 1000;
+    await (await cluster.restart()).run(1);
+    expect((cluster.shipping?.shipper.clockDoubtMs ?? 0) > alertMs).toBe(Math.abs(seconds) > 10);
+    await cluster.run(40);
+    // The first and the last minutes lie outside of the replica's times.
+    const results = (await cluster.restores()).slice(4, -4);
+    expect(results).not.toContain("wrong");
+    expect(results.includes("refused")).toBe(Math.abs(seconds) > 60);
+    expect(results.includes("uncertain")).toBe(Math.abs(seconds) > 10 && Math.abs(seconds) < 60);
+    await cluster.stop();
+  },
+);
+
+test("the alert fires for a while when a node without a second clock dates a restore point before the previous one", async () => {
+  const cluster = await new Cluster("none").restart();
+  await cluster.run(2);
+  cluster.errorsMs.node = -hourMs;
+  await (await cluster.restart()).run(20);
+  expect(cluster.shipping?.shipper.clockDoubtMs).toBeGreaterThan(alertMs);
+  await cluster.run(20);
+  expect(cluster.shipping?.shipper.clockDoubtMs).toBe(0);
+  await cluster.stop();
+});
+
+test("a store that refuses to overwrite the probe leaves the node with its own clock, and does no harm", async () => {
+  const cluster = await new Cluster("the store").restart();
+  await time.pass(stepMs);
+  cluster.store.next = (call) => (call === "put quolite-probe" ? "refused" : "answered");
+  await cluster.run(20);
+  expect(await cluster.restores()).toEqual(Array(20).fill("right"));
+  expect(cluster.shipping?.shipper).toMatchObject({ failures: 0, clockDoubtMs: 0 });
+  await cluster.stop();
+});
+
+/** A single node with the default schedule that has run for a few steps on each of several days. */
+async function dailyNode(days: number, steps: number, others: Others = "none"): Promise<Cluster> {
+  const cluster = Object.assign(new Cluster(others), { snapshotIntervalMs: dayMs });
+  for (let day = 0; day < days; day++) await (await cluster.restart(dayMs)).run(steps);
+  return cluster;
+}
+
+test.each([
+  [1, "none", 3],
+  [5, "none", 3],
+  [5, "the store", 2],
+] as const)(
+  "every level of the replica is bounded if a node makes %i changes a day and then stops (other clocks: %s)",
+  async (steps, others, snapshots) => {
+    const cluster = await dailyNode(30, steps, others);
+    expect(cluster.store.names("ltx/9/")).toHaveLength(snapshots);
+    expect(filesIn(cluster.store).length).toBeLessThanOrEqual(3 * (steps + 3));
+    expect(cluster.historyMs).toBeGreaterThanOrEqual(dayMs);
+    await cluster.stop();
+  },
+);
+
+test("the replica is bounded if a node begins every day with its clock in the distant past", async () => {
+  const cluster = await dailyNode(1, 1);
+  for (let day = 0; day < 12; day++) {
+    cluster.errorsMs.node = -dayMs - (time.nowMs - (cluster.changedMs[0] ?? 0));
+    await (await cluster.restart(dayMs)).run(1);
+    cluster.errorsMs.node = 0;
+    await cluster.run(50);
+  }
+  expect(cluster.store.names("ltx/9/").length).toBeLessThanOrEqual(6);
+  expect(cluster.historyMs).toBeGreaterThanOrEqual(dayMs);
+  await cluster.stop();
+});
+
+test.each(errors)("a daily node keeps its history if it starts several times with its clock %s", async (_, errorMs) => {
+  const cluster = await dailyNode(4, 2);
+  for (const nodeMs of [errorMs, errorMs, 0, errorMs, 0, errorMs, 0]) {
+    cluster.errorsMs.node = nodeMs;
+    await (await cluster.restart()).run(2);
+    expect(cluster.historyMs).toBeGreaterThanOrEqual(dayMs);
+  }
+  await cluster.stop();
+});
+
+test.each<Others>(["none", "the store", "two members"])(
+  "a change that is shipped only after a restart is dated by its commit (other clocks: %s)",
+  async (others) => {
+    const cluster = await new Cluster(others).restart();
+    await cluster.run(2);
+    await cluster.stop();
+    await cluster.run(1);
+    cluster.replayed = 1;
+    await cluster.restart(hourMs);
+    await time.pass(minuteMs);
+    await cluster.run(1);
+    expect(await cluster.restores()).toEqual(Array(4).fill("right"));
+    await cluster.stop();
+  },
+);
+
 test("temporary skew of any one clock never causes a wrong point-in-time restore or a loss of backup history", async () => {
-  const counts = { right: 0, refused: 0, wrong: 0 };
+  const counts = { right: 0, uncertain: 0, refused: 0, wrong: 0 };
   for (let seed = 1; seed <= 60; seed++) {
     const random = new Prng(seed);
     const pick = <T>(choices: readonly T[]): T => choices[random.word() % choices.length] as T;
