@@ -7,6 +7,8 @@ x-node: &node
   environment:
     QUOLITE_CLUSTER_KEY: ${QUOLITE_CLUSTER_KEY:?set it to the output of docker run --rm quolite quolite key}
   restart: unless-stopped
+  # Time to finish requests and, with -replicate, to upload the last changes (-replicate-stop-timeout).
+  stop_grace_period: 40s
 
 services:
   quolite1:

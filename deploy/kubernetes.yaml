@@ -75,6 +75,8 @@ spec:
           labelSelector:
             matchLabels:
               app: quolite
+      # Time to finish requests and, with -replicate, to upload the last changes (-replicate-stop-timeout).
+      terminationGracePeriodSeconds: 40
       containers:
         - name: quolite
           image: quolite

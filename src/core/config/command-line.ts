@@ -77,6 +77,7 @@ const shippingFlags = [
   "replicate-interval",
   "replicate-snapshot-interval",
   "replicate-retention",
+  "replicate-stop-timeout",
   "replicate-takeover",
 ] as const;
 
@@ -202,6 +203,7 @@ function boundError(values: OptionValues): string | null {
     return `-replicate-interval must be at least ${formatGoDuration(shippingIntervalNsMin)}`;
   if (values["replicate-snapshot-interval"] <= 0n) return "-replicate-snapshot-interval must be greater than zero";
   if (values["replicate-retention"] < 0n) return "-replicate-retention must not be negative";
+  if (values["replicate-stop-timeout"] < 0n) return "-replicate-stop-timeout must not be negative";
   if (values.readers > readersMax) return `-readers must be at most ${readersMax}`;
   if (values["http-threads"] < -1n || values["http-threads"] > httpThreadsMax)
     return `-http-threads must be between -1 and ${httpThreadsMax}`;
@@ -370,6 +372,7 @@ function replicate(values: OptionValues): ReplicateConfig | null {
     intervalMs: toMs(values["replicate-interval"]),
     snapshotIntervalMs: toMs(values["replicate-snapshot-interval"]),
     retentionMs: toMs(values["replicate-retention"]),
+    stopTimeoutMs: values["replicate-stop-timeout"] === 0n ? null : toMs(values["replicate-stop-timeout"]),
     takesOver: values["replicate-takeover"],
   });
 }

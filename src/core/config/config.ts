@@ -40,6 +40,8 @@ export interface ReplicateConfig {
   readonly snapshotIntervalMs: number;
   /** Time for which old states can be restored. */
   readonly retentionMs: number;
+  /** Time for the last upload at shutdown, or null for the default. */
+  readonly stopTimeoutMs: number | null;
   /** Whether the replica may belong to another cluster. */
   readonly takesOver: boolean;
 }

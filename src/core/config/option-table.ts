@@ -263,6 +263,11 @@ const backup = {
   }),
   "replicate-snapshot-interval": duration(86_400n * second, "How often a full snapshot is uploaded.", { ours: true }),
   "replicate-retention": duration(86_400n * second, "How long restore points are kept.", { ours: true }),
+  "replicate-stop-timeout": duration(
+    0n,
+    "How long a stopping node tries to upload its last changes. 0 means 9s, or 20s while it waits for a quiet owner.",
+    { ours: true },
+  ),
   "replicate-takeover": bool(false, "Take over a backup replica from another cluster or Litestream.", { ours: true }),
   "restore-from": string("", "URL", "quolite or Litestream backup replica to restore into a new cluster.", {
     ours: true,

@@ -178,6 +178,8 @@ export interface NodeOptions {
   readonly replicateSnapshotInterval?: string | undefined;
   /** `-replicate-retention`: How long restore points are kept. */
   readonly replicateRetention?: string | undefined;
+  /** `-replicate-stop-timeout`: How long a stopping node tries to upload its last changes. 0 means 9s, or 20s while it waits for a quiet owner. */
+  readonly replicateStopTimeout?: string | undefined;
   /** `-replicate-takeover`: Take over a backup replica from another cluster or Litestream. */
   readonly replicateTakeover?: boolean | undefined;
   /** `-restore-from`: quolite or Litestream backup replica to restore into a new cluster. */

@@ -1,3 +1,4 @@
+import type { ReplicaSource, ShippingOptions } from "../backup/log/mod.ts";
 import type { CheckedFile, Restore, RestoredNode, RestoreSource } from "../backup/scheduled/mod.ts";
 import { done, failed, type Outcome } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
@@ -9,6 +10,8 @@ import { openNameless } from "../storage/work/mod.ts";
 import { storeSources } from "./store-sources.ts";
 
 const retryMs = 5_000;
+/** How long a second restore waits for requests in progress. */
+const drainMsMax = 5_000;
 
 type RestoreConfig = Pick<Config, "autoRestoreFile" | "restoreFrom" | "backupIdentityFiles" | "dataDir">;
 
@@ -18,7 +21,9 @@ export class AutoRestore {
   readonly #log: Logger;
   readonly #metrics: Metrics;
   #source: RestoreSource | null = null;
+  #replica: ReplicaSource | null = null;
   #restore: Restore | null = null;
+  #isRepeating = false;
   #identityPaths: readonly string[] = [];
   #restoredFrom: string | null = null;
   /** Whether the source is the newest state of a backup replica. */
@@ -32,7 +37,7 @@ export class AutoRestore {
 
   /** True until the restore has finished. Anything that clients wrote before then would be lost. */
   get isInProgress(): boolean {
-    return this.#source !== null;
+    return this.#source !== null || this.#isRepeating;
   }
 
   /** Name of the backup that the cluster was started from, or null if this process restored none. */
@@ -52,6 +57,7 @@ export class AutoRestore {
       const source = await this.#openReplica(restoreFrom, dataDir);
       if (!source.ok) return failed(`failed to open the replica of -restore-from: ${source.error}`);
       this.#isContinuation = restoreFrom.at === null;
+      this.#replica = source.value;
       this.#source = source.value;
     }
     return done(null);
@@ -65,7 +71,7 @@ export class AutoRestore {
     return plan.ok ? done(new BackupSource(plan.value)) : failed(`failed to parse auto-restore file: ${plan.error}`);
   }
 
-  async #openReplica({ url, at }: NonNullable<Config["restoreFrom"]>, dir: string): Promise<Outcome<RestoreSource>> {
+  async #openReplica({ url, at }: NonNullable<Config["restoreFrom"]>, dir: string): Promise<Outcome<ReplicaSource>> {
     const { ReplicaSource, parseRestoreTarget } = await import("../backup/log/mod.ts");
     const { openStoreUrl } = await import("../backup/objects/mod.ts");
     const place = openStoreUrl(url, storeSources(this.#ports));
@@ -94,6 +100,34 @@ export class AutoRestore {
     const isRestored = (await this.#restore?.finish()) ?? false;
     if (isRestored) this.#restoredFrom = this.#source?.name ?? null;
     this.#source = null;
+  }
+
+  /** Describes the restore from a backup replica, for the log shipper. */
+  replicaState(host: NodeHost): ShippingOptions["restored"] {
+    const [replica, restore] = [this.#replica, this.#restore];
+    if (replica === null || restore === null) return null;
+    const { timers, clock } = this.#ports;
+    const again = async (isUnchanged: () => boolean): Promise<number | null> => {
+      this.#isRepeating = true;
+      try {
+        // The load would discard a write that was admitted earlier and commits just before it.
+        for (
+          const endMs = clock.monotonicMs() + drainMsMax;
+          host.requestsInFlight > 0 || host.writeLock.isTaken;
+          await delay(timers, 20)
+        )
+          if (clock.monotonicMs() > endMs)
+            throw new Error("requests in progress keep this node from loading its newer data");
+        // The download itself counts as a request.
+        const isLoaded = await restore.repeat(() => isUnchanged() && host.requestsInFlight <= 1);
+        // The shipper learns of the load from the log.
+        await delay(timers, 0);
+        return isLoaded ? replica.txid : null;
+      } finally {
+        this.#isRepeating = false;
+      }
+    };
+    return { txid: replica.txid, again: this.#isContinuation ? again : null };
   }
 }
 

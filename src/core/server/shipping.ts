@@ -8,10 +8,9 @@ import type { Registry, Sample } from "../metrics/mod.ts";
 import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import type { LocalOperations } from "../requests/local/mod.ts";
 import type { PlainObject } from "../service/mod.ts";
+import type { AutoRestore } from "./auto-restore.ts";
 import { backupWriter } from "./backup-writer.ts";
 
-/** Grace period for shipping the last changes at shutdown. */
-const finishMsMax = 5_000;
 /** Memory for the changes of the last minutes. */
 const historyBytesMax = 32 * 1024 * 1024;
 const historyBytesLeast = 1024 * 1024;
@@ -21,10 +20,11 @@ export class Shipping {
   readonly #ports: RuntimePorts;
   readonly #log: Logger;
   readonly #registry: Registry;
-  #plan: { readonly replica: BackupReplica; readonly options: Omit<ShippingOptions, "isRestored"> } | null = null;
+  #plan: { readonly replica: BackupReplica; readonly options: Omit<ShippingOptions, "restored"> } | null = null;
   #shipper: LogShipper | null = null;
   /** A node with `-restore-from` may run in a container, whose disk doesn't outlive it. */
   #mayLoseDisk = false;
+  #stopTimeoutMs: number | null = null;
 
   constructor(ports: RuntimePorts, log: Logger, registry: Registry) {
     this.#ports = ports;
@@ -40,6 +40,7 @@ export class Shipping {
   ): Promise<Outcome<null>> {
     if (replicate === null) return done(null);
     this.#mayLoseDisk = restoreFrom !== null;
+    this.#stopTimeoutMs = replicate.stopTimeoutMs;
     const { openStoreUrl } = await import("../backup/objects/mod.ts");
     const place = openStoreUrl(replicate.url, sources);
     if (!place.ok) return place;
@@ -51,16 +52,16 @@ export class Shipping {
     return done(null);
   }
 
-  /** Ships whenever this node leads. Call once it is in its cluster. `restoredFrom` names the backup just restored, if any. */
-  async start(host: NodeHost, local: LocalOperations, dataDir: string, restoredFrom: string | null): Promise<void> {
+  /** Ships whenever this node leads. Call once it is in its cluster. */
+  async start(host: NodeHost, local: LocalOperations, dataDir: string, restore: AutoRestore): Promise<void> {
     if (this.#plan === null) return;
     const { replica, options } = this.#plan;
-    const isRestored = restoredFrom === replica.name;
+    const restored = restore.restoredFrom === replica.name ? restore.replicaState(host) : null;
     const { LogShipper } = await import("../backup/log/mod.ts");
     const { clock, timers } = this.#ports;
     const node = backupWriter(host, local, this.#ports, { flag: "replicate", name: replica.name, dataDir });
     const ports = { clock, timers, log: this.#log };
-    this.#shipper = new LogShipper(replica, node, { ...options, isRestored }, ports);
+    this.#shipper = new LogShipper(replica, node, { ...options, restored }, ports);
     this.#shipper.start();
     addMetrics(this.#registry, this.#shipper);
     await this.#shipper.settled();
@@ -68,7 +69,7 @@ export class Shipping {
 
   /** Ships the last changes if this node leads. Returns an error if that fails and they may be lost. */
   async finish(): Promise<string | null> {
-    const lack = (await this.#shipper?.finish(finishMsMax)) ?? null;
+    const lack = (await this.#shipper?.finish(this.#stopTimeoutMs)) ?? null;
     return this.#mayLoseDisk ? lack : null;
   }
 

@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";
@@ -33,7 +33,7 @@ async function startOwner() {
     expect(restore("bun", "-o", output, replica).status).toBe(0);
     return readFileSync(output).includes(value);
   };
-  return { owner, has, flags: ["-restore-from", replica, "-replicate", replica] };
+  return { owner, replica, has, flags: ["-restore-from", replica, "-replicate", replica] };
 }
 
 test.each(runtimesFor("deno"))(
@@ -64,6 +64,31 @@ test("in an overlapping deployment, the new node ships its writes to the replica
   await insert(next, "second-row");
   expect(await Promise.all([next.end("SIGTERM"), owner.end("SIGTERM")])).toEqual([0, 0]);
   expect(has("second-row")).toBe(true);
+});
+
+test("in an overlapping deployment, a new node without writes restores the old node's last ones before it continues", async () => {
+  const { owner, has, flags } = await startOwner();
+  const next = await startNode("bun", undefined, flags);
+  await insert(owner, "late-row");
+  expect(await owner.end("SIGTERM")).toBe(0);
+  await eventually(async () => expect(await post(next.url, "/db/query", ["SELECT a FROM t"])).toContain("late-row"));
+  await insert(next, "second-row");
+  await shipped(next);
+  expect([has("late-row"), has("second-row")]).toEqual([true, true]);
+  expect(next.output).not.toContain("without the last changes");
+});
+
+test("-replicate-stop-timeout ends a stopping node's attempts to ship", async () => {
+  const { owner, replica, flags } = await startOwner();
+  await owner.end("SIGTERM");
+  const next = await startNode("bun", undefined, [...flags, "-replicate-stop-timeout", "300ms"]);
+  const dir = replica.slice("file://".length);
+  renameSync(dir, `${dir}.away`);
+  writeFileSync(dir, "");
+  await insert(next, "lost-row");
+  const ended = next.end("SIGTERM");
+  await eventually(() => expect(next.output).toContain("and this node stops"), 5_000);
+  expect(await ended).toBe(1);
 });
 
 test("a second node can't ship to a replica whose owner is running, and exits with 1 if it has unshipped writes", async () => {

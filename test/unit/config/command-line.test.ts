@@ -160,7 +160,7 @@ describe("help", () => {
   test("the help lists every flag once, in alphabetical order", () => {
     const listed = [...exitOf("-h", "quolite").error.matchAll(/^ {2}-([a-z-]+)/gm)].map(([, name]) => name);
     expect(listed).toEqual(Object.keys(optionTable).sort());
-    expect(listed).toHaveLength(109);
+    expect(listed).toHaveLength(110);
   });
   test("the help shows placeholders and defaults, in lines of at most 120 characters", () => {
     const { error } = exitOf("-h", "quolite");
@@ -242,6 +242,8 @@ describe("flag validation reports the first broken rule", () => {
     ["-backup-identity=AGE-SECRET-KEY-1A D", "-backup-identity must be the path of a file, not a key"],
     ["-restore-at=t D", "-restore-at needs -restore-from"],
     ["-replicate-interval=5s D", "-replicate-interval needs -replicate"],
+    ["-replicate-stop-timeout=5s D", "-replicate-stop-timeout needs -replicate"],
+    ["-replicate=file:///r -replicate-stop-timeout=-1s D", "-replicate-stop-timeout must not be negative"],
     ["-replicate-takeover D", "-replicate-takeover needs -replicate"],
     ["-join=r:1,x D", "x is an invalid join address"],
     ["-join=r:1, D", " is an invalid join address"],

@@ -1,6 +1,6 @@
 import { goDuration, goTime } from "../../base/mod.ts";
 import { type Clock, delay, type Logger, type Timers, unlessAborted, withTimeLimit } from "../../ports/mod.ts";
-import type { CommittedEntry, DatabaseVersion, PlainObject } from "../../service/mod.ts";
+import type { CommittedEntry, PlainObject } from "../../service/mod.ts";
 import { ArchivePlan } from "./archive-plan.ts";
 import { BackupClock, type ClockReading } from "./backup-clock.ts";
 import type { FilePacker } from "./file-body.ts";
@@ -10,8 +10,8 @@ import type { BackupReplica } from "./replica.ts";
 import { changesLevel } from "./replica-files.ts";
 import { ShippingReport } from "./shipping-report.ts";
 import { ShippingSession } from "./shipping-session.ts";
-import { defendEveryMs, type Recovery, Succession } from "./succession.ts";
-import { type OwnedReplica, Takeover } from "./takeover.ts";
+import { type Recovery, runningPace, Succession } from "./succession.ts";
+import { type OwnedReplica, type Restored, Takeover } from "./takeover.ts";
 
 export interface ShippedNode extends LineageNode {
   readonly packer: FilePacker;
@@ -32,8 +32,8 @@ export interface ShippingOptions {
   readonly retentionMs: number;
   /** Whether the operator allows taking over another cluster's backup replica. */
   readonly mayReplace: boolean;
-  /** Whether the cluster has just been restored from this backup replica. */
-  readonly isRestored: boolean;
+  /** Null unless the cluster has just been restored from this backup replica. */
+  readonly restored: Restored | null;
   readonly historyBytesMax: number;
 }
 
@@ -43,8 +43,15 @@ interface ShippingPorts {
   readonly log: Logger;
 }
 
-/** Maximum retry delay. */
+/** Bounds of the delay between two attempts to get the backup replica. The upper one also limits the delay after a failure. */
+const pauseMsMin = 500;
 const pauseMsMax = 10_000;
+/** A successor without changes asks at the shortest delay for this long, which outlasts the overlap of a deployment. */
+const eagerMs = 600_000;
+/** By default, a stopping node tries for this long, plus the time that an owner has to answer. */
+const finishMs = 5_000;
+/** Delay before rechecking a backup replica that this cluster may not continue. */
+const blockedPauseMs = 60_000;
 /** A step that takes this long is logged, because a request to a hanging store takes minutes to time out. */
 const slowMs = 30_000;
 /** A restored node stops waiting for the owner's answer after this long. */
@@ -53,8 +60,8 @@ const settleMsMax = 20_000;
 const readClockMsMax = 2_000;
 /** Delay before rechecking an unsuitable store, which may have been upgraded. */
 const unfitPauseMs = 600_000;
-/** Time between checks that no file is missing. Each costs one request for each level. */
-const checkEveryMs = 30_000;
+/** Time between checks that no file is missing. Each lists all levels, and listings are a bucket's most expensive reads. */
+const checkEveryMs = { directory: 30_000, bucket: 240_000 };
 
 /**
  * Ships committed changes to a backup replica in Litestream's format while this node is the leader. Every node tracks recent changes, so
@@ -73,8 +80,11 @@ export class LogShipper {
   readonly #succession: Succession;
   readonly #takeover: Takeover;
   readonly #time: BackupClock;
-  /** The log index after the restore from this backup replica. 0 if there was none, and once this cluster owns the replica. */
-  #restoredIndex = 0;
+  readonly #startedMs: number;
+  readonly #checkEveryMs: number;
+  /** Why this node last failed to get the backup replica, and the monotonic time of its next attempt, unless its changes call for one earlier. */
+  #refusal: { readonly type: "waiting" | "blocked"; readonly untilMs: number; readonly hadChanges: boolean } | null =
+    null;
   /** Null unless this node is the leader and has read the backup replica's position. */
   #session: ShippingSession | null = null;
   #isProbed = false;
@@ -95,15 +105,16 @@ export class LogShipper {
     this.#node = node;
     this.#options = options;
     this.#ports = ports;
-    this.#confirmedMs = ports.clock.monotonicMs();
+    this.#startedMs = ports.clock.monotonicMs();
+    this.#confirmedMs = this.#startedMs;
+    this.#checkEveryMs = checkEveryMs[replica.chargesRequests ? "bucket" : "directory"];
     this.#report = new ShippingReport(replica.name, ports.clock, ports.log);
     this.#succession = new Succession(replica, ports.clock, this.#closing.signal);
     const say = (text: string): void => this.#report.say(text);
     const readClocks = async () => (await Promise.all([node.readClocks(), this.#readStoreClock()])).flat();
     this.#time = new BackupClock(ports.clock, readClocks, say);
-    const restored = options.isRestored ? node.snapshots.open() : null;
-    restored?.release();
-    this.#restoredIndex = restored?.index ?? 0;
+    const state = node.snapshots.open();
+    state?.release();
     this.#lineage = new Lineage(node, options.historyBytesMax, ports, {
       committed: (entry) => this.#committed(entry),
       compacted: () => {
@@ -113,8 +124,16 @@ export class LogShipper {
     const { clock } = ports;
     const { signal } = this.#closing;
     const deps = { replica, lineage: this.#lineage, succession: this.#succession, clock, signal, say };
-    const uploads = (): number => this.#report.stored.get(changesLevel)?.files ?? 0;
-    this.#takeover = new Takeover({ ...deps, uploads, mayReplace: options.mayReplace }, options.isRestored);
+    const facts = {
+      uploads: () => this.#uploads,
+      isOnlyVoter: () => node.isOnlyVoter(),
+      mayReplace: options.mayReplace,
+    };
+    this.#takeover = new Takeover({ ...deps, ...facts }, options.restored, state?.checksum ?? 0n);
+  }
+
+  get #uploads(): number {
+    return this.#report.stored.get(changesLevel)?.files ?? 0;
   }
 
   start(): void {
@@ -131,21 +150,20 @@ export class LogShipper {
     const { clock, timers } = this.#ports;
     const endMs = clock.monotonicMs() + settleMsMax;
     const isUndecided = (): boolean =>
-      this.#takeover.isSuccessor && !this.#succession.wasRefused && this.failures === 0;
+      this.#takeover.isSuccessor &&
+      !this.#succession.wasRefused &&
+      this.#refusal?.type !== "blocked" &&
+      this.failures === 0;
     while (isUndecided() && this.#node.isOnlyVoter() && clock.monotonicMs() < endMs && !this.#finishing.signal.aborted)
       await delay(timers, 50);
   }
 
-  /**
-   * Ships the final changes if this node is the leader, and stops. Takes at most `limitMs`, plus the time that an owner has to answer.
-   * Returns what the backup replica lacks, or null.
-   */
-  async finish(limitMs: number): Promise<string | null> {
+  /** Ships the final changes if this node is the leader, and stops. Tries for `limitMs`, or for the default time. Returns what the backup replica lacks, or null. */
+  async finish(limitMs: number | null): Promise<string | null> {
     const { signal } = this.#closing;
     this.#finishing.abort();
-    const cancel = this.#ports.timers.after(
-      limitMs + (this.#takeover.isSuccessor ? this.#succession.ownerAnswerMs : 0),
-      () => this.#closing.abort(),
+    const cancel = this.#ports.timers.after(limitMs ?? finishMs + this.#succession.ownerAnswerMs, () =>
+      this.#closing.abort(),
     );
     await this.#running;
     // Other voters go on shipping. If this fails, a successor waits a few seconds longer.
@@ -167,12 +185,7 @@ export class LogShipper {
 
   #committed(entry: CommittedEntry): void {
     this.#session?.committed(entry);
-    if (this.#hasChanges(entry) && this.#node.isLeader()) this.#oldestMs ??= this.#ports.clock.monotonicMs();
-  }
-
-  /** Tells whether a state needs a backup. */
-  #hasChanges({ pageCount, index }: DatabaseVersion): boolean {
-    return pageCount > 0 && index > this.#restoredIndex;
+    if (this.#takeover.hasChanges && this.#node.isLeader()) this.#oldestMs ??= this.#ports.clock.monotonicMs();
   }
 
   async #run(): Promise<void> {
@@ -182,19 +195,23 @@ export class LogShipper {
       isLast = this.#finishing.signal.aborted;
       const beganMs = clock.monotonicMs();
       const stepMs = await this.#step();
-      // The owner may be stopping too.
-      const awaitsOwner = this.#takeover.isSuccessor && this.#oldestMs !== null;
-      if (this.#closing.signal.aborted || (isLast && stepMs > 0 && !awaitsOwner)) return;
-      pauseMs = Math.max(0, beganMs + stepMs - clock.monotonicMs());
+      // The store may come back, and the owner may be stopping too.
+      const hasHope = this.#failures > 0 || (this.#takeover.isSuccessor && this.#refusal?.type === "waiting");
+      if (this.#closing.signal.aborted || (isLast && stepMs > 0 && !(hasHope && this.#oldestMs !== null))) return;
+      pauseMs = Math.max(0, beganMs + (isLast ? Math.min(stepMs, pauseMsMin) : stepMs) - clock.monotonicMs());
     }
   }
 
   /** Refuses claims while this node ships, also during long uploads and intervals. The steps report the store's failures. */
   async #defend(): Promise<void> {
-    for (const { signal } = this.#closing; !signal.aborted; await delay(this.#ports.timers, defendEveryMs, signal)) {
+    for (
+      const { signal } = this.#closing;
+      !signal.aborted;
+      await delay(this.#ports.timers, runningPace.lookEveryMs, signal)
+    ) {
       const session = this.#session;
       if (session === null || !this.#node.isLeader()) continue;
-      const isOwner = await this.#succession.defend(this.#node.clusterId).catch(() => true);
+      const isOwner = await this.#succession.defend(this.#node.clusterId, this.#uploads).catch(() => true);
       if (!isOwner && session === this.#session) this.#session = null;
     }
   }
@@ -214,7 +231,7 @@ export class LogShipper {
     if (!isShipper) {
       this.#session = null;
       if (!this.#takeover.isSuccessor) this.#oldestMs = null;
-    } else if (this.#session === null && this.#hasChanges(this.#lineage.history.newest)) this.#oldestMs ??= nowMs;
+    } else if (this.#session === null && this.#takeover.hasChanges) this.#oldestMs ??= nowMs;
     if (!this.#node.isLeader() || this.#lineage.history.newest.pageCount === 0) this.#confirmedMs = nowMs;
     const cancel = this.#ports.timers.after(slowMs, () => this.#slow());
     try {
@@ -235,7 +252,9 @@ export class LogShipper {
           return 0;
         }
         this.#oldestMs = session.isComplete ? null : nowMs;
-        if (await this.#lacksFiles(session)) {
+        const checksum = (session.isComplete ? this.#lineage.history.newest : session.newest?.entry)?.checksum;
+        if (checksum !== undefined) this.#takeover.shared = { txid: session.newest?.last ?? 0, checksum };
+        if (await this.#isLost(session)) {
           this.#session = null;
           return 0;
         }
@@ -251,12 +270,14 @@ export class LogShipper {
     }
   }
 
-  /** Checks the backup replica if that is due. Taking it over again replaces missing files, unless it has another owner by then. */
-  async #lacksFiles(session: ShippingSession): Promise<boolean> {
+  /** Checks the backup replica if that is due. Returns whether to take it over again, because it has another owner or lacks files. */
+  async #isLost(session: ShippingSession): Promise<boolean> {
     const nowMs = this.#ports.clock.monotonicMs();
     if (nowMs < this.#checkFromMs || this.#finishing.signal.aborted) return false;
+    const { clusterId } = await this.#replica.owner(this.#closing.signal);
+    if (clusterId !== null && clusterId !== this.#node.clusterId) return true;
     const found = await session.check();
-    this.#checkFromMs = nowMs + checkEveryMs;
+    this.#checkFromMs = nowMs + this.#checkEveryMs;
     if (found === "restorable") this.#confirmedMs = nowMs;
     if (found !== "damaged") return false;
     this.#report.failures++;
@@ -285,18 +306,34 @@ export class LogShipper {
 
   /** Reads the backup replica's position. If this node can't continue from it yet, returns the delay until the next check. */
   async #takeOver(): Promise<ShippingSession | number> {
-    const need = this.#oldestMs === null ? "none" : this.#finishing.signal.aborted ? "stopping" : "changes";
-    const outcome = await this.#takeover.attempt(this.#node.clusterId, need);
+    const { clock } = this.#ports;
+    const { intervalMs } = this.#options;
+    const isStopping = this.#finishing.signal.aborted;
+    const hadChanges = this.#takeover.hasChanges;
+    const restMs = this.#refusal?.hadChanges === hadChanges ? this.#refusal.untilMs - clock.monotonicMs() : 0;
+    if (restMs > 0 && !isStopping) return Math.min(restMs, intervalMs);
+    // A node that is stopping has no use for newer data.
+    if (isStopping && this.#takeover.isSuccessor && !hadChanges) return intervalMs;
+    const beganMs = clock.monotonicMs();
+    const outcome = await this.#takeover.attempt(this.#node.clusterId, isStopping);
+    this.#refusal = null;
+    this.#failures = 0;
+    if (!this.#takeover.hasChanges) this.#oldestMs = null;
     switch (outcome.type) {
       case "owned":
         return this.#begin(outcome);
-      case "acquired":
+      case "changed":
         return 0;
       case "unsure":
-        return this.#options.intervalMs;
-      case "blocked":
+        return intervalMs;
+      case "waiting":
+      case "blocked": {
         this.#report.stopped(outcome.reason, this.#lacksSinceMs);
-        return outcome.pauseMs;
+        const isEager = this.#takeover.isSuccessor && (hadChanges || beganMs - this.#startedMs < eagerMs);
+        const pauseMs = outcome.type === "blocked" ? blockedPauseMs : isEager ? pauseMsMin : pauseMsMax;
+        this.#refusal = { type: outcome.type, untilMs: beganMs + pauseMs, hadChanges };
+        return Math.min(pauseMs, intervalMs);
+      }
     }
   }
 
@@ -311,8 +348,7 @@ export class LogShipper {
     this.#lineage.continued();
     const { clock, timers } = this.#ports;
     const { snapshots, packer, clusterId } = this.#node;
-    this.#checkFromMs = clock.monotonicMs() + checkEveryMs;
-    this.#restoredIndex = 0;
+    this.#checkFromMs = clock.monotonicMs() + this.#checkEveryMs;
     this.#session = new ShippingSession(
       {
         replica: this.#replica,

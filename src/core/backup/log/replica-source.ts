@@ -26,6 +26,8 @@ export class ReplicaSource implements RestoreSource {
   /** There is no timeout, because restoring a large database can take hours. */
   readonly timeoutMs = null;
   readonly continuesOnFailure = false;
+  /** The state that was downloaded last. */
+  txid = 0;
   readonly #place: ReplicaPlace;
   readonly #target: RestoreTarget;
   readonly #ports: ReplicaSourcePorts;
@@ -61,6 +63,7 @@ export class ReplicaSource implements RestoreSource {
     }
     const { last, timeMs, warning } = restored.value;
     if (warning !== undefined) say(warning);
+    this.txid = last;
     file.writeAt(rollbackJournal, journalAt);
     say(`downloaded the state ${txidText(last)} of ${new Date(timeMs).toISOString()}`);
     return check(fileStream(file, signal));

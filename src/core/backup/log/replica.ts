@@ -11,7 +11,7 @@ import {
   type TxidRange,
 } from "../../storage/ltx/mod.ts";
 import { beginsAsAge, labelEndAt, needsReencryption, parseLabel, type Recipients } from "../age/mod.ts";
-import type { ReplicaPlace } from "../objects/mod.ts";
+import { type ReplicaPlace, StoreRefusal } from "../objects/mod.ts";
 import type { ClockReading } from "./backup-clock.ts";
 import { PageSet } from "./page-set.ts";
 import { allLevels, chainOf, type ReplicaFile } from "./replica-files.ts";
@@ -33,12 +33,21 @@ interface StoredHeader extends LtxHeader {
   readonly recipientsId: string | null;
 }
 
+/** The last state that a cluster shared with the backup replica, by restoring it or by shipping it. */
+export interface SharedState {
+  readonly txid: number;
+  /** Of the cluster's database. */
+  readonly checksum: bigint;
+}
+
 /** The clusters recorded in a backup replica. */
 interface ReplicaOwner {
   /** ID of the cluster that ships there, or null if none is recorded. */
   readonly clusterId: string | null;
-  /** ID of a cluster that was restored from there and takes over once the owner is silent, or null. */
+  /** ID of a cluster that takes over once the owner is gone, or null. */
   readonly successorId: string | null;
+  /** The successor's state. Releases before 0.5.0 record none. */
+  readonly shared: SharedState | null;
   /** The last TXID from before the owner took over, or 0. That file's entry belongs to another log. */
   readonly inheritedTxid: number;
 }
@@ -52,8 +61,8 @@ interface ReplicaClaim {
   readonly isOpen: boolean;
 }
 
-/** What the owner last said about itself. Litestream and releases before 0.4.0 say nothing. */
-export type Presence = "running" | "stopped" | "unknown";
+/** What the owner last said about itself. "running" promises a quick answer to a claim. Litestream and 0.3.0 say nothing, and 0.4.0 reads "quiet" as that. */
+export type Presence = "running" | "quiet" | "stopped";
 
 class DamagedFileError extends Error {}
 
@@ -63,6 +72,7 @@ type FilePlace = Pick<ReplicaFile, "level" | "first" | "last">;
 /** The files of a backup replica in its store. Calls reject with an error written for the operator. */
 export class BackupReplica {
   readonly name: string;
+  readonly chargesRequests: boolean;
   readonly #place: ReplicaPlace;
   readonly #recipients: Recipients | null;
 
@@ -70,6 +80,7 @@ export class BackupReplica {
   constructor(place: ReplicaPlace, recipients: Recipients | null = null) {
     this.#recipients = recipients;
     this.name = place.name;
+    this.chargesRequests = place.store.chargesRequests === true;
     this.#place = place;
   }
 
@@ -92,11 +103,14 @@ export class BackupReplica {
     return null;
   }
 
-  /** Reads the store's clock from the date that it gives to a new file. */
+  /** Reads the store's clock from the date that it gives to a new file, or from its response if it refuses to overwrite one. */
   async readClock(clock: Clock, signal: AbortSignal): Promise<readonly ClockReading[]> {
     const { store, layout } = this.#place;
     const sentMs = clock.monotonicMs();
-    await store.put(layout.ownKey(probeFile), new Uint8Array(0), {}, signal);
+    if (!(await this.#overwrite(probeFile, [], signal))) {
+      const offsetMs = clock.nowMs() + (store.clockAheadMs ?? Number.NaN) - clock.monotonicMs();
+      return Number.isNaN(offsetMs) ? [] : [{ offsetMs, mayBeOwn: false }];
+    }
     const atMs = (sentMs + clock.monotonicMs()) / 2;
     const dateMs = (await store.head(layout.ownKey(probeFile), signal))?.modifiedMs ?? 0;
     return dateMs > 0 ? [{ offsetMs: dateMs - atMs, mayBeOwn: store.mayShareClock === true }] : [];
@@ -104,22 +118,30 @@ export class BackupReplica {
 
   async presence(clusterId: string | null, signal: AbortSignal): Promise<Presence> {
     const [writer, state] = await this.#readLines(presenceFile, signal);
-    return writer === clusterId && (state === "running" || state === "stopped") ? state : "unknown";
+    return writer === clusterId && (state === "running" || state === "stopped") ? state : "quiet";
   }
 
-  setPresence(clusterId: string, presence: Exclude<Presence, "unknown">, signal: AbortSignal): Promise<void> {
-    return this.#writeLines(presenceFile, [clusterId, presence], false, signal);
+  /** Does nothing on a store that forbids overwriting, where no successor can record itself as the owner either. */
+  async setPresence(clusterId: string, presence: Presence, signal: AbortSignal): Promise<void> {
+    await this.#overwrite(presenceFile, [clusterId, presence], signal);
   }
 
   async owner(signal: AbortSignal): Promise<ReplicaOwner> {
-    const [clusterId, successorId, inherited] = await this.#readLines(ownerFile, signal);
-    return { clusterId: clusterId || null, successorId: successorId || null, inheritedTxid: Number(inherited) || 0 };
+    const [clusterId, successorId, inherited, txid, checksum = ""] = await this.#readLines(ownerFile, signal);
+    const shared = /^\d+$/.test(checksum) ? { txid: Number(txid), checksum: BigInt(checksum) } : null;
+    return {
+      clusterId: clusterId || null,
+      successorId: successorId || null,
+      shared,
+      inheritedTxid: Number(inherited) || 0,
+    };
   }
 
   /** Replaces the IDs in `before`. Does nothing if there were none and another node has just set them. */
   setOwner(owner: ReplicaOwner, before: ReplicaOwner, signal: AbortSignal): Promise<void> {
     const ifAbsent = before.clusterId === null && before.successorId === null;
     const lines = [owner.clusterId ?? "", owner.successorId ?? "", owner.inheritedTxid];
+    if (owner.shared !== null) lines.push(owner.shared.txid, String(owner.shared.checksum));
     return this.#writeLines(ownerFile, lines, ifAbsent, signal);
   }
 
@@ -211,6 +233,17 @@ export class BackupReplica {
     const { store, layout } = this.#place;
     const body = await store.get(layout.ownKey(name), null, signal);
     return body === null ? [] : (await new Response(body).text()).split("\n");
+  }
+
+  /** Writes a file that shipping can do without. Returns false if the store refuses it. */
+  async #overwrite(name: string, lines: readonly string[], signal: AbortSignal): Promise<boolean> {
+    try {
+      await this.#writeLines(name, lines, false, signal);
+      return true;
+    } catch (error) {
+      if (error instanceof StoreRefusal) return false;
+      throw error;
+    }
   }
 
   async #writeLines(

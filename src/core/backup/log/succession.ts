@@ -14,34 +14,36 @@ export interface Recovery {
 
 export type ClaimState = "none" | "pending" | "granted" | "refused";
 
-/** How urgently a restored cluster needs the backup replica: it has no changes, has some, or is stopping with some. */
+/** How urgently a successor needs the backup replica: it has no changes, has some, or is stopping with some. */
 export type Need = "none" | "changes" | "stopping";
 
-/** How often the shipping leader looks for a claim. */
-export const defendEveryMs = 1_000;
-const readOwnerEveryMs = 10_000;
-/** A running owner refuses a claim within this time. */
-const answerMs = 4_000;
-/** The same for an owner that doesn't record its presence. Release 0.3.0 looks for a claim every ten seconds. */
-export const slowAnswerMs = 15_000;
+/** How often an owner looks for a claim, and the time within which it refuses one. 0.3.0 is always quiet. */
+export const runningPace = { lookEveryMs: 1_000, answerMs: 4_000 };
+export const quietPace = { lookEveryMs: 10_000, answerMs: 15_000 };
+/** Where requests cost money, an owner is quiet unless it has uploaded this many files between two of a quiet one's looks. */
+const busyUploadsMin = 5;
 /** Without urgency, a claim is granted once it has been open for this long, which outlasts the owner's restarts and elections. */
 const objectionMs = 30_000;
 
 /**
- * Passes a backup replica on to a recovered or restored cluster. A recovery looks just like a drill on a copy of a data directory, and an idle owner
- * uploads nothing. The recovered cluster therefore stores a claim, which an owner that is still running refuses.
+ * Finds out whether the owner of a backup replica is running. Its uploads can't tell, because an idle owner has none. A cluster that wants the
+ * replica therefore stores a claim, which a running owner refuses.
  */
 export class Succession {
   readonly #replica: BackupReplica;
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
   #hasClaimed = false;
-  #wasRefused = false;
+  /** Whether a running owner has refused this cluster's claim. */
+  wasRefused = false;
   /** The time within which the present owner refuses a claim. */
-  ownerAnswerMs = answerMs;
+  ownerAnswerMs = runningPace.answerMs;
   /** The open claim, and the monotonic time at which this node first saw it. */
   #seen: { readonly recoveredMs: number; readonly atMs: number } | null = null;
-  #readOwnerFromMs = Number.NEGATIVE_INFINITY;
+  /** As the owner: its presence, the claim that it saw last, and the monotonic time and number of uploads at which it last chose its pace. */
+  #presence: Presence = "quiet";
+  #lastClaim = "";
+  #paced = { atMs: 0, uploads: 0 };
 
   constructor(replica: BackupReplica, clock: Clock, signal: AbortSignal) {
     this.#replica = replica;
@@ -70,27 +72,18 @@ export class Succession {
     return this.#openMs(claim.recoveredMs, this.#clock.monotonicMs()) >= objectionMs ? "granted" : "pending";
   }
 
-  /** Whether a running owner has refused this cluster's claim. */
-  get wasRefused(): boolean {
-    return this.#wasRefused;
-  }
-
-  /**
-   * Keeps a claim open for a restored cluster, whose operator may stop the owner later. An owner that has answered before gets more time,
-   * as far as the need allows.
-   */
+  /** Keeps a claim open for a successor. An owner that has answered before gets more time, as far as the need allows. */
   async isOwnerGone(clusterId: string, presence: Presence, need: Need): Promise<boolean> {
-    this.ownerAnswerMs = presence === "unknown" ? slowAnswerMs : answerMs;
-    const mayBeDrill = this.#wasRefused && need === "none";
+    this.ownerAnswerMs = (presence === "quiet" ? quietPace : runningPace).answerMs;
+    const mayBeDrill = this.wasRefused && need === "none";
     if (presence === "stopped" && !mayBeDrill) return true;
     const readMs = this.#clock.monotonicMs();
     const claim = await this.#replica.claim(this.#signal);
     if (claim?.isOpen) {
-      const graceMs = this.#wasRefused && need === "changes" ? answerMs : 0;
-      const limitMs = mayBeDrill ? objectionMs : this.ownerAnswerMs + graceMs;
-      return this.#openMs(claim.recoveredMs, readMs) >= limitMs;
+      const graceMs = this.wasRefused && need === "changes" ? runningPace.answerMs : 0;
+      return this.#openMs(claim.recoveredMs, readMs) >= (mayBeDrill ? objectionMs : this.ownerAnswerMs + graceMs);
     }
-    this.#wasRefused ||=
+    this.wasRefused ||=
       claim !== null && (claim.clusterId === clusterId || claim.recoveredMs === this.#seen?.recoveredMs);
     const recoveredMs = this.#clock.nowMs();
     await this.#replica.setClaim({ clusterId, recoveredMs, isOpen: true }, this.#signal);
@@ -104,14 +97,32 @@ export class Succession {
     return readMs - this.#seen.atMs;
   }
 
-  /** Closes an open claim. The shipping leader calls this every `defendEveryMs`. Returns false if another cluster has become the owner. */
-  async defend(clusterId: string): Promise<boolean> {
+  /** Records that this cluster runs as the owner. Its next `defend` looks for a claim. */
+  async own(clusterId: string): Promise<void> {
+    this.#presence = this.#replica.chargesRequests ? "quiet" : "running";
+    await this.#replica.setPresence(clusterId, this.#presence, this.#signal);
+    this.#paced.atMs = Number.NEGATIVE_INFINITY;
+    this.ownerAnswerMs = runningPace.answerMs;
+  }
+
+  /** Refuses an open claim. The shipping leader calls this at the running pace. Returns false if another cluster has become the owner. */
+  async defend(clusterId: string, uploads: number): Promise<boolean> {
+    const atMs = this.#clock.monotonicMs();
+    const isDue = atMs - this.#paced.atMs >= quietPace.lookEveryMs;
+    if (!isDue && this.#presence === "quiet") return true;
     const claim = await this.#replica.claim(this.#signal);
-    if (!claim?.isOpen && this.#clock.monotonicMs() < this.#readOwnerFromMs) return true;
-    const owner = await this.#replica.owner(this.#signal);
-    if ((owner.clusterId ?? clusterId) !== clusterId) return false;
-    if (claim?.isOpen) await this.#replica.setClaim({ ...claim, isOpen: false }, this.#signal);
-    this.#readOwnerFromMs = this.#clock.monotonicMs() + readOwnerEveryMs;
+    // Every successor leaves a claim, so the owner needs no request of its own while that stays the same.
+    if (claim?.isOpen || JSON.stringify(claim) !== this.#lastClaim) {
+      if (((await this.#replica.owner(this.#signal)).clusterId ?? clusterId) !== clusterId) return false;
+      if (claim?.isOpen) await this.#replica.setClaim({ ...claim, isOpen: false }, this.#signal);
+      this.#lastClaim = JSON.stringify(claim);
+    }
+    if (!isDue) return true;
+    const isBusy = uploads - this.#paced.uploads >= busyUploadsMin;
+    const presence = isBusy || !this.#replica.chargesRequests ? "running" : "quiet";
+    if (presence !== this.#presence) await this.#replica.setPresence(clusterId, presence, this.#signal);
+    this.#presence = presence;
+    this.#paced = { atMs, uploads };
     return true;
   }
 }

@@ -1,16 +1,22 @@
 import type { Clock } from "../../ports/mod.ts";
 import { type LtxHeader, txidText } from "../../storage/ltx/mod.ts";
 import type { Lineage } from "./lineage.ts";
-import type { BackupReplica, Presence } from "./replica.ts";
+import type { BackupReplica, Presence, SharedState } from "./replica.ts";
 import { newestOf, type ReplicaFile, snapshotLevel } from "./replica-files.ts";
-import { type ClaimState, type Need, type Succession, slowAnswerMs } from "./succession.ts";
+import { type ClaimState, type Need, quietPace, type Succession } from "./succession.ts";
 
-/** Another cluster's backup replica counts as abandoned after this long without an upload. */
+/** `-replicate-takeover` takes a backup replica after this long without an upload. */
 const silenceMsMin = 60_000;
-/** Delays before rechecking a backup replica: one of another cluster, one that this cluster may get, and one that it was restored from. */
-const foreignPauseMs = 60_000;
-const busyPauseMs = 10_000;
-const successorPauseMs = 500;
+
+/** The restore from the backup replica with which this process began. */
+export interface Restored {
+  readonly txid: number;
+  /**
+   * Loads the newest state, unless `isUnchanged` fails first. Resolves to the TXID, or to null if it loaded nothing. Null if the
+   * operator chose a restore point.
+   */
+  readonly again: ((isUnchanged: () => boolean) => Promise<number | null>) | null;
+}
 
 interface TakeoverDeps {
   readonly replica: BackupReplica;
@@ -21,6 +27,7 @@ interface TakeoverDeps {
   readonly mayReplace: boolean;
   readonly signal: AbortSignal;
   say(text: string): void;
+  isOnlyVoter(): boolean;
   /** Returns the number of level 0 files that this node has stored. */
   uploads(): number;
 }
@@ -38,39 +45,66 @@ export interface OwnedReplica {
 
 type TakeoverOutcome =
   | OwnedReplica
-  /** This cluster has just recorded itself as the owner, and has to read the replica again. */
-  | { readonly type: "acquired" }
+  /** This cluster has just recorded itself as the owner or restored again, and has to read the replica again. */
+  | { readonly type: "changed" }
   /** This node may be a deposed leader, or may still be catching up. */
   | { readonly type: "unsure" }
-  | { readonly type: "blocked"; readonly reason: string; readonly pauseMs: number };
+  /** "waiting" ends when the owner is gone, and "blocked" only with a write or the operator's help. */
+  | { readonly type: "waiting" | "blocked"; readonly reason: string };
 
-/** Decides whether a new leader may continue a backup replica, and makes its cluster the owner if so. */
+/**
+ * Decides whether a leader may continue a backup replica, and makes its cluster the owner if so. A successor, which is a cluster that was restored
+ * from the replica or has lost it, takes over once the owner is gone. It replaces newer data only to save writes of its own.
+ */
 export class Takeover {
-  /** Whether this cluster was restored from the backup replica, and has yet to take it over. */
   isSuccessor: boolean;
+  /** Null if unknown, in which case the whole database counts as unshipped. */
+  shared: SharedState | null;
   readonly #deps: TakeoverDeps;
+  /** Null once this cluster has owned the replica: what replaced its data there may be a drill's, so it must not load that. */
+  #restored: Restored | null;
+  /** The state with which this node last recorded itself as the successor. Writing it only once keeps two successors from competing. */
+  #recorded: SharedState | null = null;
   /** The newest TXID, and the monotonic time at which this node first saw it. */
   #lastUpload = { txid: 0, atMs: 0 };
   /** The number of uploads when this node made its cluster the owner, or null if it never did. */
   #uploadsWhenAcquired: number | null = null;
 
-  constructor(deps: TakeoverDeps, isRestored: boolean) {
+  /** `checksum` is that of the database after the restore. */
+  constructor(deps: TakeoverDeps, restored: Restored | null, checksum: bigint) {
     this.#deps = deps;
-    this.isSuccessor = isRestored;
+    this.#restored = restored;
+    this.isSuccessor = restored !== null;
+    this.shared = restored && { txid: restored.txid, checksum };
   }
 
-  async attempt(clusterId: string, need: Need): Promise<TakeoverOutcome> {
-    const { replica, lineage, succession, signal, say } = this.#deps;
+  /** Whether the database has changed since it was last restored or shipped. */
+  get hasChanges(): boolean {
+    const { pageCount, checksum } = this.#deps.lineage.history.newest;
+    return pageCount > 0 && checksum !== this.shared?.checksum;
+  }
+
+  async attempt(clusterId: string, isStopping: boolean): Promise<TakeoverOutcome> {
+    const { replica, lineage, succession, mayReplace, signal, say } = this.#deps;
     const owner = await replica.owner(signal);
     const isOwn = owner.clusterId === clusterId;
-    this.isSuccessor ||= !isOwn && owner.successorId === clusterId;
-    const isSuccessor = !isOwn && this.isSuccessor;
-    const presence = isSuccessor ? await replica.presence(owner.clusterId, signal) : "unknown";
-    const isGone =
-      isSuccessor && (owner.clusterId === null || (await succession.isOwnerGone(clusterId, presence, need)));
+    const isRecorded = owner.successorId === clusterId;
+    if (isRecorded && !mayReplace) this.shared ??= owner.shared;
+    this.isSuccessor ||= !isOwn && (isRecorded || this.shared !== null);
+    const presence = this.isSuccessor ? await replica.presence(owner.clusterId, signal) : "quiet";
+    const need: Need = !this.hasChanges ? "none" : isStopping ? "stopping" : "changes";
+    const isGone = async () => owner.clusterId === null || succession.isOwnerGone(clusterId, presence, need);
+    const wait = async (): Promise<TakeoverOutcome> => {
+      // The record outlives a restart and an election.
+      if (this.isSuccessor && !isOwn && this.#recorded !== this.shared)
+        await replica.setOwner({ ...owner, successorId: clusterId, shared: this.shared }, owner, signal);
+      this.#recorded = this.shared;
+      return { type: "waiting", reason: `${nameOf(owner.clusterId)} ${this.#waitText(presence)}` };
+    };
+    const isOtherGone = this.isSuccessor && !isOwn && (await isGone());
     // This wait may last for days, so it lists no files.
-    if (isSuccessor && !isGone && succession.wasRefused && !this.#deps.mayReplace)
-      return this.#busy(owner.clusterId, presence);
+    if (this.isSuccessor && !isOwn && !isOtherGone && presence !== "stopped" && succession.wasRefused && !mayReplace)
+      return wait();
     const files = await replica.files(signal);
     const [file, snapshot] = [newestOf(files), newestOf(files, snapshotLevel)];
     const newest = file === null ? null : await replica.header(file, signal);
@@ -81,73 +115,95 @@ export class Takeover {
     if (isOwn && conflict === null) {
       const snapshotHeader = snapshot === null ? null : await replica.header(snapshot, signal);
       const needsReencryption = replica.needsReencryption([newest, snapshotHeader]);
-      await replica.setPresence(clusterId, "running", signal);
+      await succession.own(clusterId);
       this.isSuccessor = false;
+      this.#restored = null;
       const isBroken = snapshotHeader !== null && snapshotHeader.pageSize !== newest?.pageSize;
       return { type: "owned", files, newest, isBroken, needsReencryption };
     }
     const hasNewest = newest?.entry != null && lineage.history.since(newest.entry.checksum) !== null;
     // Until the new owner has stored a file, its predecessor may still add one.
     const isLateUpload = isOwn && this.#uploadsWhenAcquired === this.#deps.uploads();
+    // A copy of a data directory has the same ID, so only its files show that it has taken the replica.
+    this.isSuccessor ||= this.shared !== null;
+    const silentMs = this.#silentMs(file);
+    const hasGone = isLateUpload || isOtherGone || (this.isSuccessor && isOwn && (await isGone()));
+    // Litestream and 0.2.0 answer no claims, so only their uploads show that they are running.
+    const isAbandoned = isLateUpload || (hasGone && (presence !== "quiet" || silentMs >= quietPace.answerMs));
+    const isBehind = newest !== null && !hasNewest && this.#isBehind(newest);
+    if (isBehind && (isAbandoned || presence === "stopped")) return this.#catchUp(newest);
     // The file with the owner's name may have been removed.
     if (!isLateUpload && (owner.clusterId !== null || (newest !== null && !hasNewest))) {
-      const claim = isSuccessor ? "none" : await succession.stateOf(clusterId, isOwn ? newest : null);
-      const mayReplace = this.#deps.mayReplace || claim === "granted";
-      if (!mayReplace && !isSuccessor) return foreign(owner.clusterId, clusterId, conflict, claim);
-      const silentMs = this.#silentMs(file);
-      // Litestream and 0.2.0 answer no claims, so only their uploads show that they are running.
-      const isAbandoned = isGone && (presence !== "unknown" || silentMs >= slowAnswerMs);
-      if (newest !== null && !isAbandoned && !(mayReplace && silentMs >= silenceMsMin)) {
-        // This node may restart before the owner is gone.
-        if (isSuccessor && owner.successorId !== clusterId)
-          await replica.setOwner({ ...owner, successorId: clusterId }, owner, signal);
-        return this.#busy(owner.clusterId, presence);
-      }
+      const claim = this.isSuccessor ? "none" : await succession.stateOf(clusterId, isOwn ? newest : null);
+      const isAllowed = mayReplace || claim === "granted";
+      if (!isAllowed && !this.isSuccessor) return foreign(owner.clusterId, clusterId, conflict, claim);
+      if ((newest !== null || this.isSuccessor) && !isAbandoned && (isBehind || !isAllowed || silentMs < silenceMsMin))
+        return wait();
     }
-    await replica.setOwner({ clusterId, successorId: null, inheritedTxid: file?.last ?? 0 }, owner, signal);
+    await replica.setOwner(
+      { clusterId, successorId: null, shared: null, inheritedTxid: file?.last ?? 0 },
+      owner,
+      signal,
+    );
     this.#uploadsWhenAcquired = this.#deps.uploads();
-    if (newest?.entry && !hasNewest)
+    if (newest?.entry && !hasNewest && newest.last !== this.shared?.txid)
       say(
         `this cluster continues ${replica.name} without the last changes of its previous owner, which remain in the restore point ${txidText(newest.last)}`,
       );
-    return { type: "acquired" };
+    return { type: "changed" };
+  }
+
+  /** Whether the replica has newer data, and this cluster no write to save. Going back to a restore point counts as one, unless the owner ran on. */
+  #isBehind(newest: LtxHeader): boolean {
+    const isRollback = this.#restored?.again === null && !this.#deps.succession.wasRefused;
+    return this.shared !== null && newest.last > this.shared.txid && !this.hasChanges && !isRollback;
+  }
+
+  /** Restores again. Only a single voter can hold off writes meanwhile. */
+  async #catchUp(newest: LtxHeader): Promise<TakeoverOutcome> {
+    const again = this.#deps.isOnlyVoter() ? this.#restored?.again : null;
+    if (!again) {
+      const reason = `it has newer data than this cluster, which has no write to save. To continue from that data, start with an empty data directory and -restore-from. A write would replace it, except in the restore point ${txidText(newest.last)}`;
+      return { type: "blocked", reason };
+    }
+    const txid = await again(() => !this.hasChanges).catch((error: unknown) => {
+      // Each attempt makes the node unavailable.
+      this.#restored = null;
+      throw error;
+    });
+    if (txid !== null) this.shared = { txid, checksum: this.#deps.lineage.history.newest.checksum };
+    return { type: "changed" };
   }
 
   /** Returns the time since the newest file was uploaded. Its date may lie in the future, so this node also measures that time itself. */
   #silentMs(newest: ReplicaFile | null): number {
     const { clock } = this.#deps;
-    if (newest === null) return 0;
+    if (newest === null) return Number.POSITIVE_INFINITY;
     if (newest.last !== this.#lastUpload.txid) this.#lastUpload = { txid: newest.last, atMs: clock.monotonicMs() };
     return Math.max(clock.nowMs() - newest.modifiedMs, clock.monotonicMs() - this.#lastUpload.atMs);
   }
 
-  #busy(owner: string | null, presence: Presence): TakeoverOutcome {
-    if (presence === "stopped")
-      return blocked(
-        `${nameOf(owner)} has stopped. This cluster takes over at its first write, or within 30 seconds`,
-        successorPauseMs,
-      );
+  #waitText(presence: Presence): string {
+    if (!this.isSuccessor)
+      return "has written to it within the last minute. This cluster takes it over after a minute without uploads";
+    if (presence === "stopped") return "has stopped. This cluster takes over at its first write, or within 30 seconds";
     const state = this.#deps.succession.wasRefused ? "is still running" : "may still be running";
-    const reason = this.isSuccessor
-      ? `${state}. This cluster takes over as soon as that has stopped`
-      : "has written to it within the last minute. This cluster takes it over after a minute without uploads";
-    return blocked(`${nameOf(owner)} ${reason}`, this.isSuccessor ? successorPauseMs : busyPauseMs);
+    return `${state}. This cluster takes over as soon as that has stopped`;
   }
 }
 
 const nameOf = (owner: string | null): string => (owner === null ? "another program" : `the cluster ${owner}`);
-const blocked = (reason: string, pauseMs: number): TakeoverOutcome => ({ type: "blocked", reason, pauseMs });
 
 /** The backup replica belongs to another cluster, or to another copy of this one. */
 function foreign(owner: string | null, clusterId: string, conflict: string | null, claim: ClaimState): TakeoverOutcome {
   const writer = nameOf(owner);
   if (claim === "pending")
-    return blocked(
-      `this recovered cluster continues it within about a minute, unless ${writer} is still running`,
-      busyPauseMs,
-    );
+    return {
+      type: "waiting",
+      reason: `this recovered cluster continues it within about a minute, unless ${writer} is still running`,
+    };
   const ways = "Use another URL, restore from this one by -restore-from, or replace it by -replicate-takeover";
   const alive = claim === "refused" ? ", which was still running after this recovery or restore" : "";
   const reason = conflict ?? `it belongs to ${writer}${alive}, and this is the cluster ${clusterId}`;
-  return blocked(`${reason}. ${ways}`, foreignPauseMs);
+  return { type: "blocked", reason: `${reason}. ${ways}` };
 }

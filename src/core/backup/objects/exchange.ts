@@ -42,6 +42,16 @@ export interface StoreResponse {
   readonly retryAfterMs: number | null;
 }
 
+/** A permanent error returned by a store. */
+export class StoreRefusal extends Error {
+  override readonly name = "StoreRefusal";
+  readonly status: number;
+  constructor(message: string, status: number) {
+    super(message);
+    this.status = status;
+  }
+}
+
 /** A failure that is worth retrying. */
 export class TransientError extends Error {
   override readonly name = "TransientError";

@@ -1,7 +1,7 @@
 import { joinBytes, messageOf, parseJson } from "../../base/mod.ts";
 import { encodeText, queryOf } from "./aws-signature.ts";
 import { download, type Opened } from "./download.ts";
-import { busyError, exchange, type StoreRequest, type StoreResponse, withRetries } from "./exchange.ts";
+import { busyError, exchange, StoreRefusal, type StoreRequest, type StoreResponse, withRetries } from "./exchange.ts";
 import type { GoogleCredentials } from "./google-credentials.ts";
 import {
   type ByteRange,
@@ -35,6 +35,7 @@ const encoder = new TextEncoder();
 
 /** A bucket of Google Cloud Storage, over its JSON API. */
 export class GcsStore implements ObjectStore {
+  readonly chargesRequests = true;
   readonly clockAheadMs = Number.NaN;
   readonly #ports: StorePorts;
   readonly #options: GcsOptions;
@@ -199,7 +200,7 @@ export class GcsStore implements ObjectStore {
     const error = membersOf(text).get("error");
     const message = error instanceof Object && "message" in error ? String(error.message) : text.slice(0, 200).trim();
     const fault = `${action} ${this.#options.bucket}: ${message} (status ${status})`;
-    throw busyError(response, fault) ?? new Error(fault);
+    throw busyError(response, fault) ?? new StoreRefusal(fault, status);
   }
 
   #url(area: string, key: string | null, query: Query): string {

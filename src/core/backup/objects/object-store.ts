@@ -38,6 +38,8 @@ export type ConditionError = "unknown" | "ignored-for-parts";
  * failure, a call rejects with an error written for the operator.
  */
 export interface ObjectStore {
+  /** Whether each request costs money, as it does for a bucket. */
+  readonly chargesRequests?: boolean;
   /** Whether its dates may come from this machine's own clock. */
   readonly mayShareClock?: boolean;
   /** How far its clock was ahead of this machine's in its last response, or NaN if unknown. Absent for file servers. */

@@ -2,7 +2,15 @@ import { messageOf } from "../../base/mod.ts";
 import type { ClientTls } from "../../ports/mod.ts";
 import { type AwsKeys, awsHost, encodeText, queryOf, signAws } from "./aws-signature.ts";
 import { download, type Opened } from "./download.ts";
-import { busyError, exchange, isTransient, type StoreResponse, TransientError, withRetries } from "./exchange.ts";
+import {
+  busyError,
+  exchange,
+  isTransient,
+  StoreRefusal,
+  type StoreResponse,
+  TransientError,
+  withRetries,
+} from "./exchange.ts";
 import {
   type ByteRange,
   type ConditionError,
@@ -17,7 +25,7 @@ import {
   timeOf,
 } from "./object-store.ts";
 import { PartReader } from "./part-reader.ts";
-import { type S3Call, S3Refusal, S3Uploader } from "./s3-upload.ts";
+import { type S3Call, S3Uploader } from "./s3-upload.ts";
 import { xmlElements, xmlText } from "./xml-text.ts";
 
 interface S3Options {
@@ -56,6 +64,7 @@ const correctionsMax = 3;
 
 /** A bucket of Amazon S3, or of a store with the same API. */
 export class S3Store implements ObjectStore {
+  readonly chargesRequests = true;
   readonly #ports: StorePorts;
   readonly #options: S3Options;
   readonly #uploader: S3Uploader;
@@ -104,7 +113,7 @@ export class S3Store implements ObjectStore {
     try {
       await this.#uploader.put(upload, signal);
     } catch (error) {
-      if (error instanceof S3Refusal && error.status === 501) return "unknown";
+      if (error instanceof StoreRefusal && error.status === 501) return "unknown";
       throw error;
     }
     try {
@@ -160,7 +169,7 @@ export class S3Store implements ObjectStore {
         }
       } catch (error) {
         // A policy may allow only the configured prefix.
-        if (isFound || spelling === prefix || !(error instanceof S3Refusal)) throw error;
+        if (isFound || spelling === prefix || !(error instanceof StoreRefusal)) throw error;
       }
       if (isFound) return;
     }
@@ -225,7 +234,7 @@ export class S3Store implements ObjectStore {
         const fault = `${call.method} ${this.#options.bucket}/${call.key}: ${faultOf(response, code)}`;
         const isLater = laterCodes.includes(code) || response.status < 300;
         throw (
-          busyError(response, fault) ?? (isLater ? new TransientError(fault) : new S3Refusal(fault, response.status))
+          busyError(response, fault) ?? (isLater ? new TransientError(fault) : new StoreRefusal(fault, response.status))
         );
       }
     });

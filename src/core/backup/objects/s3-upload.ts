@@ -1,6 +1,6 @@
 import { messageOf } from "../../base/mod.ts";
 import { type Timers, withTimeLimit } from "../../ports/mod.ts";
-import { type StoreResponse, TransientError } from "./exchange.ts";
+import { StoreRefusal, type StoreResponse, TransientError } from "./exchange.ts";
 import type { ObjectHead } from "./object-store.ts";
 import type { Part } from "./part-reader.ts";
 import { xmlText } from "./xml-text.ts";
@@ -17,16 +17,6 @@ export interface S3Call {
   /** SHA-256 of the body, if it is known already. */
   readonly digest?: ArrayBuffer;
   readonly streams?: boolean;
-}
-
-/** A permanent error returned by a store. */
-export class S3Refusal extends Error {
-  override readonly name = "S3Refusal";
-  readonly status: number;
-  constructor(message: string, status: number) {
-    super(message);
-    this.status = status;
-  }
 }
 
 /** The bucket that takes uploads. */
@@ -168,7 +158,8 @@ const conditionOf = ({ ifAbsent }: S3Upload): Headers => (ifAbsent ? { "if-none-
 
 /** Stores report an unknown header as invalid, as not implemented, or as a signature mismatch. */
 const mayBeAboutChecksums = (error: unknown): boolean =>
-  error instanceof S3Refusal && ([400, 501].includes(error.status) || error.message.includes("SignatureDoesNotMatch"));
+  error instanceof StoreRefusal &&
+  ([400, 501].includes(error.status) || error.message.includes("SignatureDoesNotMatch"));
 
 /** Adds the body to a call, and its checksum if `isWanted`. */
 async function withChecksum(call: S3Call, body: Part["bytes"], isWanted: boolean): Promise<S3Call> {

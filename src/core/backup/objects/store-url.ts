@@ -143,7 +143,8 @@ function storeInHost(host: string, port: number | null): Pick<S3Settings, "bucke
   if (found === undefined) {
     // A bucket's name may have dots, so only a port marks the rest as a host. A bare IP address has no bucket.
     const [, bucket, server] = /^(?!(?:\d+\.){3}\d+$)([^.]+)\.(.+)$/.exec(host) ?? [];
-    return bucket && port !== null ? { bucket, endpoint: `http://${server}:${port}`, region: "us-east-1" } : null;
+    const endpoint = `${port === 443 ? "https" : "http"}://${server}:${port}`;
+    return bucket && port !== null ? { bucket, endpoint, region: "us-east-1" } : null;
   }
   const endpoint = `${found[0].replace(/^\./, "")}${port === null ? "" : `:${port}`}`;
   return { bucket: host.slice(0, found.index), endpoint, region: found[1] ?? "" };
@@ -158,7 +159,7 @@ function openS3Replica({ host, port, path, query }: Parts, sources: StoreSources
   const endpoint = query.get("endpoint") ?? named?.endpoint ?? "";
   const settings = {
     bucket: named?.bucket ?? host,
-    endpoint: isLocal.test(endpoint) ? `http://${endpoint}` : endpoint,
+    endpoint: isLocal.test(endpoint) && (query.has("endpoint") || port !== 443) ? `http://${endpoint}` : endpoint,
     region: query.get("region") ?? named?.region ?? "",
     forcePathStyle: style.value,
     keys: null,

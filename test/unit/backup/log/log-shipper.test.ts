@@ -382,10 +382,11 @@ describe("the backup of an idle database", () => {
   test("the log shipper doesn't repair a backup that now belongs to another cluster", async () => {
     const { store, shipper } = await idle();
     store.objects.clear();
-    await store.put("quolite-cluster", new TextEncoder().encode("two\n\n"), {});
-    await time.pass(60_000);
-    expect(store.names("")).toEqual(["quolite-cluster"]);
-    expect(shipper.status).toMatchObject({ error: expect.stringContaining("it belongs to the cluster two") });
+    const other = ship(store, leaderOf(new ModelLog(), 0, "two")).shipper;
+    await time.pass(90_000);
+    expect(store.names("ltx/")).toEqual([]);
+    expect(shipper.status).toMatchObject({ error: expect.stringContaining("the cluster two is still running") });
+    await other.finish(0);
     await shipper.finish(0);
   });
 });

@@ -11,6 +11,7 @@ export type CallOutcome = "answered" | "lost" | "refused";
 /** A store in memory, with faults that the test decides. */
 export class MemoryStore implements ObjectStore {
   readonly objects = new Map<string, StoredObject>();
+  chargesRequests = false;
   readonly #nowMs: () => number;
   /** Called before each call. */
   next: (call: string) => CallOutcome | Promise<CallOutcome> = () => "answered";

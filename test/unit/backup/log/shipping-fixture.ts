@@ -11,7 +11,7 @@ const options: ShippingOptions = {
   snapshotIntervalMs: 24 * 3_600_000,
   retentionMs: 24 * 3_600_000,
   mayReplace: false,
-  isRestored: false,
+  restored: null,
   historyBytesMax: 2 ** 20,
 };
 

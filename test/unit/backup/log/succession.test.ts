@@ -1,18 +1,19 @@
 import { describe, expect, test } from "vitest";
+import { StoreRefusal } from "../../../../src/core/backup/objects/mod.ts";
 import { MemoryStore } from "./memory-store.ts";
 import { ModelLog, restore } from "./model-log.ts";
 import { checkReplica, copyOf, leaderOf, ship, time, write } from "./shipping-fixture.ts";
 
 /** Starts a single node that has shipped two states. `kill` cuts it off from the store for good. */
-async function startOwner(options = {}) {
-  const [store, log] = [new MemoryStore(time.clock.nowMs), new ModelLog()];
+async function startOwner(storeChanges: Partial<MemoryStore> = {}) {
+  const [store, log] = [Object.assign(new MemoryStore(time.clock.nowMs), storeChanges), new ModelLog()];
   const node = leaderOf(log);
   const change = async (pgno: number): Promise<void> => {
     write(log, [pgno], 50);
     node.catchUp();
     await time.pass(1_500);
   };
-  const { shipper } = ship(store, node, options);
+  const { shipper } = ship(store, node);
   await change(1);
   await change(2);
   const kill = async (): Promise<void> => {
@@ -25,7 +26,7 @@ async function startOwner(options = {}) {
 /** Starts a cluster that was restored from the second state. */
 function startSuccessor(store: MemoryStore, log: ModelLog, clusterId = "two") {
   const { own, node } = copyOf(log, 2, 0, clusterId);
-  const shipping = ship(store, node, { isRestored: true });
+  const shipping = ship(store, node, { restored: { txid: 2, again: null } });
   const startedMs = time.nowMs;
   const change = (): void => {
     write(own, [30], 50);
@@ -37,8 +38,8 @@ function startSuccessor(store: MemoryStore, log: ModelLog, clusterId = "two") {
 const ownerOf = async (store: MemoryStore) =>
   (await new Response(await store.get("quolite-cluster", null)).text()).split("\n")[0];
 
-async function stop(shipper: { finish(limitMs: number): Promise<string | null> }): Promise<string | null> {
-  const finishing = shipper.finish(5_000);
+async function stop(shipper: { finish(limitMs: number | null): Promise<string | null> }): Promise<string | null> {
+  const finishing = shipper.finish(null);
   await time.pass(10_000);
   return finishing;
 }
@@ -175,7 +176,7 @@ describe("a restored cluster while the backup's owner is running", () => {
       const next = startSuccessor(owner.store, owner.log);
       next.change();
       await time.pass(12_000);
-      const finishing = next.shipper.finish(5_000);
+      const finishing = next.shipper.finish(null);
       await time.pass(1_500);
       await (how === "is killed" ? owner.kill() : owner.shipper.finish(5_000));
       await time.pass(9_000);
@@ -195,21 +196,160 @@ describe("a restored cluster while the backup's owner is running", () => {
   });
 });
 
-test("a restored cluster that has lost the backup to its own successor never takes it back", async () => {
-  const owner = await startOwner();
-  await stop(owner.shipper);
-  const second = startSuccessor(owner.store, owner.log);
-  await time.pass(2_000);
-  second.node.isLeading = false;
-  const third = startSuccessor(owner.store, owner.log, "three");
-  await time.pass(10_000);
-  second.node.isLeading = true;
-  second.change();
-  await stop(third.shipper);
-  await time.pass(120_000);
-  expect(second.shipper.status).toMatchObject({ error: expect.stringContaining("it belongs to the cluster three") });
-  await stop(second.shipper);
+describe("a successor without writes of its own", () => {
+  test("never replaces the owner's later writes, even after a restart, and says why it stays out", async () => {
+    const owner = await startOwner();
+    const idle = startSuccessor(owner.store, owner.log);
+    await time.pass(3_000);
+    await owner.change(3);
+    await stop(owner.shipper);
+    await time.pass(40_000);
+    expect(idle.shipper.status).toMatchObject({ error: expect.stringContaining("it has newer data") });
+    expect(await stop(idle.shipper)).toBeNull();
+    const restarted = ship(owner.store, idle.node).shipper;
+    await time.pass(40_000);
+    expect([await ownerOf(owner.store), checkReplica(owner.store, owner.log)]).toEqual(["one", [1, 2, 3]]);
+    idle.change();
+    await time.pass(2_000);
+    expect(restore(owner.store, 4)).toEqual(idle.own.newest);
+    await stop(restarted);
+  });
+
+  test("tries only once to restore again, because each attempt makes the node unavailable", async () => {
+    const owner = await startOwner();
+    await owner.change(3);
+    await stop(owner.shipper);
+    let attempts = 0;
+    const again = () => Promise.reject(new Error(`attempt ${++attempts}`));
+    const { shipper } = ship(owner.store, copyOf(owner.log, 2, 0, "two").node, { restored: { txid: 2, again } });
+    await time.pass(70_000);
+    expect([attempts, await ownerOf(owner.store)]).toEqual([1, "one"]);
+    await stop(shipper);
+  });
+
+  test("goes back to a chosen restore point if the owner had stopped before", async () => {
+    const owner = await startOwner();
+    await owner.change(3);
+    await stop(owner.shipper);
+    const next = startSuccessor(owner.store, owner.log);
+    await time.pass(2_000);
+    expect(restore(owner.store, 4)).toEqual(next.own.newest);
+    await stop(next.shipper);
+  });
 });
+
+describe.each([
+  ["a restored cluster", false],
+  ["a copy of its data directory", true],
+])("an owner that has lost the backup to %s", (_, isCopy) => {
+  async function lose() {
+    const owner = await startOwner();
+    owner.node.isLeading = false;
+    const { own, node } = copyOf(owner.log, 2, 1, isCopy ? "one" : "two");
+    const drill = ship(owner.store, node, { restored: isCopy ? null : { txid: 2, again: null } }).shipper;
+    await time.pass(10_000);
+    owner.node.isLeading = true;
+    await time.pass(5_000);
+    expect(restore(owner.store, 3)).toEqual(own.newest);
+    return { owner, drill };
+  }
+
+  test("gets it back with its unshipped writes once the other has stopped", async () => {
+    const { owner, drill } = await lose();
+    await owner.change(3);
+    await time.pass(20_000);
+    expect(owner.shipper.status).toMatchObject({ error: expect.stringContaining("is still running") });
+    await stop(drill);
+    expect(restore(owner.store, 4)).toEqual(owner.log.newest);
+    expect(await stop(owner.shipper)).toBeNull();
+  });
+
+  test("leaves the newer data alone until it has a write to save", async () => {
+    const { owner, drill } = await lose();
+    await stop(drill);
+    await time.pass(40_000);
+    expect(owner.store.names("ltx/0/")).toHaveLength(3);
+    await owner.change(3);
+    expect(restore(owner.store, 4)).toEqual(owner.log.newest);
+    await stop(owner.shipper);
+  });
+});
+
+describe("an owner whose store charges for requests", () => {
+  test("sends fewer than 12,000 requests a day while it is idle, of which 1,800 are listings", async () => {
+    const owner = await startOwner({ chargesRequests: true });
+    await time.pass(360_000);
+    const calls: string[] = [];
+    owner.store.next = (call) => {
+      calls.push(call);
+      return "answered";
+    };
+    await time.pass(480_000);
+    const perDay = (kind: string) => calls.filter((call) => call.startsWith(kind)).length * 180;
+    expect([perDay("put"), perDay("list")]).toEqual([0, 1_800]);
+    expect(perDay("")).toBeLessThan(12_000);
+    expect(owner.shipper.successAgeMs).toBeLessThan(300_000);
+    await stop(owner.shipper);
+  });
+
+  test("keeps the backup against a drill while it is idle", async () => {
+    const owner = await startOwner({ chargesRequests: true });
+    const drill = startSuccessor(owner.store, owner.log);
+    drill.change();
+    await time.pass(60_000);
+    expect(await ownerOf(owner.store)).toBe("one");
+    await stop(drill.shipper);
+    await stop(owner.shipper);
+  });
+
+  test.each([
+    ["idle", 0, 16_000],
+    ["busy", 10, 5_000],
+  ])("is succeeded in time if it is killed while %s", async (_, changes, withinMs) => {
+    const owner = await startOwner({ chargesRequests: true });
+    for (let change = 0; change < changes; change++) await owner.change(3);
+    await owner.kill();
+    const next = startSuccessor(owner.store, owner.log);
+    await time.pass(withinMs);
+    expect(next.shipper.status).toMatchObject({ shipping: true });
+    await stop(next.shipper);
+  });
+});
+
+test("a store that forbids overwriting gets every change without a failure, also after a restart", async () => {
+  const owner = await startOwner({
+    put(this: MemoryStore, key, body, options) {
+      if (options.ifAbsent !== true) return Promise.reject(new StoreRefusal("AccessDenied", 403));
+      return MemoryStore.prototype.put.call(this, key, body, options);
+    },
+  });
+  expect(await stop(owner.shipper)).toBeNull();
+  const { shipper } = ship(owner.store, owner.node);
+  await owner.change(3);
+  expect([checkReplica(owner.store, owner.log), owner.shipper.failures, shipper.failures]).toEqual([[1, 2, 3], 0, 0]);
+  await stop(shipper);
+});
+
+test.each([
+  [null, 8_000, true],
+  [null, 10_000, false],
+  [25_000, 24_000, true],
+  [2_000, 3_000, false],
+])(
+  "with a stop timeout of %s ms and a store that fails for %i ms, the last write is shipped: %s",
+  async (limitMs, awayMs, isShipped) => {
+    const owner = await startOwner();
+    owner.store.next = () => "refused";
+    await owner.change(3);
+    const finishing = owner.shipper.finish(limitMs);
+    await time.pass(awayMs);
+    owner.store.next = () => "answered";
+    await time.pass(1_000);
+    expect([await finishing, checkReplica(owner.store, owner.log).length]).toEqual(
+      isShipped ? [null, 3] : [expect.stringContaining("lacks"), 2],
+    );
+  },
+);
 
 test("a restored cluster continues the backup after a delayed upload from the previous owner arrives", async () => {
   const owner = await startOwner();
@@ -251,7 +391,7 @@ test("a restored cluster that is shutting down waits until an older release's cl
   next.change();
   await time.pass(5_000);
   await owner.kill();
-  const finishing = next.shipper.finish(5_000);
+  const finishing = next.shipper.finish(null);
   await time.pass(20_000);
   expect([await finishing, restore(owner.store, 3)]).toEqual([null, next.own.newest]);
 });

@@ -60,6 +60,8 @@ test.each([
   ["b.s3.eu-west-1.amazonaws.com/p", "https://b.s3.eu-west-1.amazonaws.com/p/x", "eu-west-1"],
   ["b.s3.eu-west-1.amazonaws.com/p?region=r", "https://b.s3.r.amazonaws.com/p/x", "r"],
   ["b.c.s3.amazonaws.com/p", "https://s3.us-east-1.amazonaws.com/b.c/p/x", "us-east-1"],
+  ["b.minio.example:443/p", "https://minio.example:443/b/p/x", "us-east-1"],
+  ["b.minio.local:443/p", "https://minio.local:443/b/p/x", "us-east-1"],
   ["b.minio:9000/p", "http://minio:9000/b/p/x", "us-east-1"],
   ["b.minio.ns.svc:9000/p?region=r", "http://minio.ns.svc:9000/b/p/x", "r"],
   ["b.127.0.0.1:9000/p", "http://127.0.0.1:9000/b/p/x", "us-east-1"],
