@@ -11,7 +11,7 @@
  *   --interactive          gives every seed the workloads for optimistic transactions
  *   --keys                 gives every seed the clients that retry writes with idempotency keys
  *   --leases               gives every seed the clients that compete for locks
- *   --disaster NAME        ends every run with this disaster: recovery, restore, load or "lost receipts". Can be repeated
+ *   --disaster NAME        ends every run with this disaster: recovery, restore, load, "lost receipts" or "second node". Can be repeated
  *   --favor ACTION         lets clients choose this action much more often than others
  *   --targeted-fault NAME  injects this fault from test/simulation/targeted-faults.ts
  *   --http-threads N       number of serving threads of every node

@@ -8,6 +8,7 @@ import type { HttpRequest } from "./harness/simulated-http.ts";
 import type { SimulatedNetwork } from "./harness/simulated-network.ts";
 import { type Simulation, Violation } from "./harness/simulation.ts";
 import type { Machine } from "./machine.ts";
+import { SecondNode } from "./second-node.ts";
 import type { Payments } from "./workload/payments.ts";
 import { Client, type WorkloadContext } from "./workload/workload-context.ts";
 
@@ -78,6 +79,7 @@ export class Disasters {
     this.#watchElections();
     this.#supervise();
     for (const name of names) {
+      if (name === "second node") continue;
       this.#startClients();
       await this.#pause(1_500);
       this.#site.payments.proxy.hold();
@@ -89,10 +91,24 @@ export class Disasters {
       check?.(numbers);
     }
     this.#supervised.clear();
+    if (overridden?.includes("second node") ?? rng.chance(0.3)) await this.#addSecondNode();
+  }
+
+  /** Comes last, because the clients' checks expect a single cluster. */
+  async #addSecondNode(): Promise<void> {
+    const { machines, context } = this.#site;
+    const [owner, second] = machines;
+    if (!context.options.isShipping || owner === undefined || second === undefined) return;
+    this.#sim.line("sim", "disaster: second node");
+    this.#sim.coverage.hit("disaster: second node");
+    this.#stop(machines);
+    await new SecondNode(this.#sim).run(owner.node, second.node);
   }
 
   /** Returns a further check of the payments that the cluster has afterwards. */
-  async #suffer(name: DisasterName): Promise<((numbers: readonly number[]) => void) | undefined> {
+  async #suffer(
+    name: Exclude<DisasterName, "second node">,
+  ): Promise<((numbers: readonly number[]) => void) | undefined> {
     this.#sim.coverage.hit(`disaster: ${name}`);
     switch (name) {
       case "recovery":

@@ -338,6 +338,7 @@ class Run {
   async #sufferDisasters(): Promise<void> {
     watchServers(null);
     this.#store.hook = () => undefined;
+    this.#store.isWriteOnce = false;
     const parts = {
       context: this.#context,
       network: this.#network,

@@ -10,8 +10,10 @@ import { openNameless } from "../storage/work/mod.ts";
 import { storeSources } from "./store-sources.ts";
 
 const retryMs = 5_000;
-/** How long a second restore waits for requests in progress. */
+/** How long a restore waits for requests in progress. */
 const drainMsMax = 5_000;
+/** Longer than the pause before a sweep. */
+const sweepPauseMs = 100;
 
 type RestoreConfig = Pick<Config, "autoRestoreFile" | "restoreFrom" | "backupIdentityFiles" | "dataDir">;
 
@@ -146,6 +148,14 @@ function restoredNode(
       await delay(timers, retryMs, signal);
     }
   };
+  /** Waits for the sweep that follows a load of named databases, whose changes would otherwise count as a client's writes. */
+  const swept = async (): Promise<void> => {
+    for (let index = -1, waitedMs = 0; waitedMs < drainMsMax; waitedMs += sweepPauseMs) {
+      if (index === host.node.lastIndex && host.requestsInFlight === 0) return;
+      index = host.node.lastIndex;
+      await delay(timers, sweepPauseMs, signal);
+    }
+  };
   const caller = { isClosed: () => signal.aborted, remoteAddress: "this node" };
   return {
     isEmpty: () => host.store.history.isEmpty && !host.hasDiscardedData,
@@ -157,7 +167,9 @@ function restoredNode(
       const load = async (): Promise<string | null> => {
         if (checked.hasDatabases) await allowDatabases();
         checked.isContinuation = isContinuation;
-        return faultOf(await local.install(checked));
+        const fault = faultOf(await local.install(checked));
+        if (checked.hasDatabases) await swept();
+        return fault;
       };
       const file: CheckedFile = { load, drop: () => checked.drop() };
       return done(file);

@@ -18,6 +18,8 @@ export interface StoreRates {
   readonly lostChance: number;
   /** Probability that an upload of changes gets the status 403. Unlike after the other faults, a node does not retry the request. */
   readonly deniedChance?: number;
+  /** Whether the bucket refuses to replace an object, until the disasters begin, whose takeovers need that right. */
+  readonly isWriteOnce?: boolean;
 }
 
 interface StoredObject {
@@ -45,6 +47,7 @@ export class SimulatedStore {
   /** End of the store's absence. */
   #awayUntilMs = 0;
   areFaultsOver = false;
+  isWriteOnce: boolean;
   /** Receives what is sent to the host `hooks`. */
   hook: (body: Uint8Array) => void = () => undefined;
 
@@ -52,6 +55,7 @@ export class SimulatedStore {
     this.#sim = sim;
     this.#rng = sim.rng("store");
     this.#rates = rates;
+    this.isWriteOnce = rates.isWriteOnce === true;
   }
 
   /** Makes the store unreachable for some time. */
@@ -137,6 +141,10 @@ export class SimulatedStore {
     if (isNew && this.objects.has(name)) {
       if (name.includes("/ltx/0/")) this.#sim.coverage.hit("name of a file taken");
       return { status: 412, body: {} };
+    }
+    if (this.isWriteOnce && this.objects.has(name)) {
+      this.#sim.coverage.hit("store refuses to overwrite");
+      return { status: 403, body: {} };
     }
     this.objects.set(name, { bytes: body.slice(contentAt, contentEnd), updatedMs: this.#sim.nowMs, metadata });
     this.uploadedMs.set(name, this.#sim.nowMs);

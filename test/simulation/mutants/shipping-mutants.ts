@@ -65,4 +65,22 @@ export const shippingMutants: readonly Mutant[] = [
     where: { ...alone, uses: ["shipping", "daily restarts"] },
     seedsMax: 20,
   },
+  {
+    name: "idle-successor-replaces-newer-data",
+    about: "a second node without writes uploads its stale database as the newest state",
+    file: "src/core/backup/log/takeover.ts",
+    from: "newest.last > this.shared.txid",
+    to: "newest.last < this.shared.txid",
+    where: { ...three, uses: ["shipping"], disasters: ["second node"] },
+    seedsMax: 20,
+  },
+  {
+    name: "presence-needs-overwriting",
+    about: "nothing is shipped after a restart on a bucket that forbids overwriting",
+    file: "src/core/backup/log/replica.ts",
+    from: "if (isRefusal(error)) return false;",
+    to: "",
+    where: { ...alone, uses: ["shipping", "write-once store"] },
+    seedsMax: 20,
+  },
 ];

@@ -298,8 +298,8 @@ describe("an owner whose store charges for requests", () => {
     drill.change();
     await time.pass(60_000);
     expect(await ownerOf(owner.store)).toBe("one");
-    await stop(drill.shipper);
     await stop(owner.shipper);
+    await stop(drill.shipper);
   });
 
   test.each([
