@@ -1,5 +1,5 @@
 import type { ReplicaSource, ShippingOptions } from "../backup/log/mod.ts";
-import type { CheckedFile, Restore, RestoredNode, RestoreSource } from "../backup/scheduled/mod.ts";
+import type { CheckedFile, Receiver, Restore, RestoredNode, RestoreSource } from "../backup/scheduled/mod.ts";
 import { done, failed, type Outcome } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import { type Config, readNamedFile } from "../config/mod.ts";
@@ -10,10 +10,8 @@ import { openNameless } from "../storage/work/mod.ts";
 import { storeSources } from "./store-sources.ts";
 
 const retryMs = 5_000;
-/** How long a restore waits for requests in progress. */
+/** How long a second restore waits for requests in progress. */
 const drainMsMax = 5_000;
-/** Longer than the pause before a sweep. */
-const sweepPauseMs = 100;
 
 type RestoreConfig = Pick<Config, "autoRestoreFile" | "restoreFrom" | "backupIdentityFiles" | "dataDir">;
 
@@ -25,6 +23,7 @@ export class AutoRestore {
   #source: RestoreSource | null = null;
   #replica: ReplicaSource | null = null;
   #restore: Restore | null = null;
+  #receiver: Omit<Receiver, "say"> | null = null;
   #isRepeating = false;
   #identityPaths: readonly string[] = [];
   #restoredFrom: string | null = null;
@@ -92,7 +91,9 @@ export class AutoRestore {
     const { clock, timers, files } = this.#ports;
     const identity = new IdentityFile(files, "-backup-identity", this.#identityPaths);
     const ports = { identity, clock, timers, log: this.#log, metrics: this.#metrics, signal };
-    this.#restore = new Restore(this.#source, restoredNode(host, local, this.#isContinuation, ports), ports);
+    const node = restoredNode(host, local, this.#isContinuation, ports);
+    this.#receiver = { identity, check: node.check, received: () => undefined };
+    this.#restore = new Restore(this.#source, node, ports);
     const prepared = await this.#restore.prepare();
     if (!this.#restore.hasFile) this.#source = null;
     return prepared;
@@ -105,9 +106,10 @@ export class AutoRestore {
   }
 
   /** Describes the restore from a backup replica, for the log shipper. */
-  replicaState(host: NodeHost): ShippingOptions["restored"] {
-    const [replica, restore] = [this.#replica, this.#restore];
-    if (replica === null || restore === null) return null;
+  replicaState(host: NodeHost, signal: AbortSignal): ShippingOptions["restored"] {
+    const [replica, receiver] = [this.#replica, this.#receiver];
+    if (replica === null || receiver === null) return null;
+    const say = (text: string): void => this.#log.log("downloader", text);
     const { timers, clock } = this.#ports;
     const again = async (isUnchanged: () => boolean): Promise<number | null> => {
       this.#isRepeating = true;
@@ -120,11 +122,19 @@ export class AutoRestore {
         )
           if (clock.monotonicMs() > endMs)
             throw new Error("requests in progress keep this node from loading its newer data");
-        // The download itself counts as a request.
-        const isLoaded = await restore.repeat(() => isUnchanged() && host.requestsInFlight <= 1);
+        const file = await replica.download({ ...receiver, say }, signal);
+        if (!file.ok) throw new Error(file.error);
+        // The file itself counts as a request.
+        if (!isUnchanged() || host.requestsInFlight > 1) {
+          file.value.drop();
+          return null;
+        }
+        const fault = await file.value.load();
+        if (fault !== null) throw new Error(`failed to load its newer data: ${fault}`);
+        say(`restored ${replica.name} again, because it had newer data`);
         // The shipper learns of the load from the log.
         await delay(timers, 0);
-        return isLoaded ? replica.txid : null;
+        return replica.txid;
       } finally {
         this.#isRepeating = false;
       }
@@ -148,14 +158,6 @@ function restoredNode(
       await delay(timers, retryMs, signal);
     }
   };
-  /** Waits for the sweep that follows a load of named databases, whose changes would otherwise count as a client's writes. */
-  const swept = async (): Promise<void> => {
-    for (let index = -1, waitedMs = 0; waitedMs < drainMsMax; waitedMs += sweepPauseMs) {
-      if (index === host.node.lastIndex && host.requestsInFlight === 0) return;
-      index = host.node.lastIndex;
-      await delay(timers, sweepPauseMs, signal);
-    }
-  };
   const caller = { isClosed: () => signal.aborted, remoteAddress: "this node" };
   return {
     isEmpty: () => host.store.history.isEmpty && !host.hasDiscardedData,
@@ -167,9 +169,7 @@ function restoredNode(
       const load = async (): Promise<string | null> => {
         if (checked.hasDatabases) await allowDatabases();
         checked.isContinuation = isContinuation;
-        const fault = faultOf(await local.install(checked));
-        if (checked.hasDatabases) await swept();
-        return fault;
+        return faultOf(await local.install(checked));
       };
       const file: CheckedFile = { load, drop: () => checked.drop() };
       return done(file);

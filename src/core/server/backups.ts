@@ -172,7 +172,7 @@ export class Backups {
     if (signal.aborted) return;
     const isRestored = this.#restore.restoredFrom !== null;
     this.#isSettling = isRestored;
-    await this.#shipping.start(host, local, this.#dataDir, this.#restore);
+    await this.#shipping.start(host, local, this.#dataDir, this.#restore, signal);
     this.#isSettling = false;
     await this.#scheduled.start(host, local, service, { dataDir: this.#dataDir, isRestored }, signal);
   }

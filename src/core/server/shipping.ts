@@ -53,10 +53,16 @@ export class Shipping {
   }
 
   /** Ships whenever this node leads. Call once it is in its cluster. */
-  async start(host: NodeHost, local: LocalOperations, dataDir: string, restore: AutoRestore): Promise<void> {
+  async start(
+    host: NodeHost,
+    local: LocalOperations,
+    dataDir: string,
+    restore: AutoRestore,
+    signal: AbortSignal,
+  ): Promise<void> {
     if (this.#plan === null) return;
     const { replica, options } = this.#plan;
-    const restored = restore.restoredFrom === replica.name ? restore.replicaState(host) : null;
+    const restored = restore.restoredFrom === replica.name ? restore.replicaState(host, signal) : null;
     const { LogShipper } = await import("../backup/log/mod.ts");
     const { clock, timers } = this.#ports;
     const node = backupWriter(host, local, this.#ports, { flag: "replicate", name: replica.name, dataDir });

@@ -11,7 +11,7 @@ import {
   type TxidRange,
 } from "../../storage/ltx/mod.ts";
 import { beginsAsAge, labelEndAt, needsReencryption, parseLabel, type Recipients } from "../age/mod.ts";
-import { type ReplicaPlace, StoreRefusal } from "../objects/mod.ts";
+import type { ReplicaPlace } from "../objects/mod.ts";
 import type { ClockReading } from "./backup-clock.ts";
 import { PageSet } from "./page-set.ts";
 import { allLevels, chainOf, type ReplicaFile } from "./replica-files.ts";
@@ -65,6 +65,8 @@ interface ReplicaClaim {
 export type Presence = "running" | "quiet" | "stopped";
 
 class DamagedFileError extends Error {}
+
+const isRefusal = (error: unknown): boolean => error instanceof Error && error.name === "StoreRefusal";
 
 /** Identifies a file within a backup replica. */
 type FilePlace = Pick<ReplicaFile, "level" | "first" | "last">;
@@ -241,7 +243,7 @@ export class BackupReplica {
       await this.#writeLines(name, lines, false, signal);
       return true;
     } catch (error) {
-      if (error instanceof StoreRefusal) return false;
+      if (isRefusal(error)) return false;
       throw error;
     }
   }

@@ -112,19 +112,6 @@ export class Restore {
     }
   }
 
-  /**
-   * Replaces the database with a new download, unless `isUnchanged` fails just before. Returns whether it did, and rejects after a failure.
-   * The caller must hold off writes.
-   */
-  async repeat(isUnchanged: () => boolean): Promise<boolean> {
-    const file = await this.#source.download(this.#receiver, this.#ports.signal);
-    if (!file.ok) throw new Error(file.error);
-    if (!isUnchanged()) file.value.drop();
-    else if (await this.#load(file.value)) return true;
-    else throw new Error("failed to load its newer data");
-    return false;
-  }
-
   get #receiver(): Receiver {
     const { downloader } = this.#ports.metrics;
     return {

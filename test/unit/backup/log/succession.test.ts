@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { StoreRefusal } from "../../../../src/core/backup/objects/mod.ts";
+import { StoreRefusal } from "../../../../src/core/backup/objects/exchange.ts";
 import { MemoryStore } from "./memory-store.ts";
 import { ModelLog, restore } from "./model-log.ts";
 import { checkReplica, copyOf, leaderOf, ship, time, write } from "./shipping-fixture.ts";
