@@ -79,10 +79,7 @@ export class ArchivePlan {
   #needsSnapshot: boolean;
   #hasBegun = false;
 
-  /**
-   * `files` lists the whole backup replica. `isBroken` means that the newest snapshot has a different page size than the files after it.
-   * All times are Unix times.
-   */
+  /** `files` is the whole replica, and `nowMs` a Unix time. `isBroken` means that the newest snapshot has another page size than later files. */
   constructor(files: readonly ReplicaFile[], isBroken: boolean, snapshotIntervalMs: number, nowMs: number) {
     const snapshot = newestOf(files, snapshotLevel);
     const newest = newestOf(files)?.last ?? 0;
