@@ -10,14 +10,20 @@ const noticeMs = 6_500;
 const statementMs = 11_000;
 /** Too short for a leader to step down by itself. */
 const transferMs = 4_500;
+/** Time within which a leader gives way if each of its syncs takes seconds. Its checkpoints don't count toward the limit. */
+const slowMsMax = 90_000;
+/** Longer than a leader puts up with a disk that is slower than the others. */
+const slowMs = 25_000;
 const pollMs = 250;
 /** Enough small writes in a row for a node to take the write lease. */
 const leaseWrites = 12;
 /** Heartbeats make virtual time expensive, so a seed runs one scenario at most. */
 const scenarios = [null, null, null, null, "leader", "leader", "transfer", "follower", "all", "statement"] as const;
+/** For the seeds in which no disk hangs. */
+const slowScenarios = [null, null, null, null, null, "slow leader", "slow leader", "all slow"] as const;
 
 /**
- * Makes disks of a calm cluster hang, and checks that the leadership moves if that helps, and only then. Returns false if the cluster
+ * Makes disks of a calm cluster hang or crawl, and checks that the leadership moves if that helps, and only then. Returns false if the cluster
  * is not calm yet. With `isAfterSmallWrites`, all disks hang when a node is most likely to have the write lease.
  */
 export async function hangDisks(
@@ -28,7 +34,7 @@ export async function hangDisks(
   isAfterSmallWrites = false,
 ): Promise<boolean> {
   const rng = context.sim.rng("hung disks");
-  const scenario = isAfterSmallWrites ? "all" : rng.pick(scenarios);
+  const scenario = isAfterSmallWrites ? "all" : (rng.pick(scenarios) ?? rng.pick(slowScenarios));
   if (scenario === null) return true;
   const leader = machines.find(({ name }) => name === safety.leader);
   const isBusy = machines.some(({ node, faults }) => node.isStopping || faults.isHanging);
@@ -36,7 +42,8 @@ export async function hangDisks(
   const voters = safety.membersOf(leader.name).filter(({ voter }) => voter);
   const others = machines.filter((machine) => machine !== leader && voters.some(({ id }) => id === machine.name));
   // A small write is fit for the write lease, and a large one often needs a new segment before it can be replicated.
-  const isSmall = isAfterSmallWrites || rng.chance(0.5);
+  // A slow disk delays only the first sync of a job here, so that must be the entry's.
+  const isSmall = isAfterSmallWrites || scenario === "slow leader" || rng.chance(0.5);
   const cluster = new HungCluster(context, safety, leader, isSmall ? 10 : 70_000);
   for (let left = isSmall ? leaseWrites : 0; left > 0; left--) await cluster.write(leader);
   if (safety.leader !== leader.name) return false;
@@ -44,8 +51,10 @@ export async function hangDisks(
   const follower = others[rng.below(others.length)];
   if (scenario === "statement") await cluster.runLongStatement();
   else if (scenario === "all") await cluster.hangWithoutSuccessor(machines);
+  else if (scenario === "all slow") await cluster.slowDownAll(machines, rng.pick([1_500, 3_500]));
   else if (follower === undefined || others.length < 2) await cluster.hangWithoutSuccessor([leader]);
   else if (scenario === "leader") await cluster.hangLeader(follower);
+  else if (scenario === "slow leader") await cluster.slowDownLeader(follower, rng.pick([2_000, 3_500, 4_500]));
   else if (scenario === "transfer") await cluster.transfer(rng.pick([leader, follower]));
   else await cluster.hangFollower(follower);
   // Late heartbeats could have other causes, so this checks for the cause instead of the election.
@@ -98,6 +107,42 @@ class HungCluster {
     for (const { faults } of machines) faults.hang(noticeMs);
     await this.#keepingLeader(noticeMs, () => this.write(this.#leader));
     this.#context.sim.coverage.hit("leader with a hung disk has no successor");
+  }
+
+  async slowDownLeader(follower: Machine, syncMs: number): Promise<void> {
+    const { sim } = this.#context;
+    const { name } = this.#leader;
+    await this.#writeSlowly([this.#leader], syncMs, follower, slowMsMax, () => this.#safety.isLeader(name));
+    this.#context.check(!this.#safety.isLeader(name), "a leader with a slow disk gives way", `${name} still leads`);
+    await this.#expectProgress(follower, resumeMsMax);
+    sim.coverage.hit("leader with a slow disk replaced");
+  }
+
+  async slowDownAll(machines: readonly Machine[], syncMs: number): Promise<void> {
+    await this.#keepingLeader(0, () => this.#writeSlowly(machines, syncMs, this.#leader, slowMs, () => true));
+  }
+
+  /** Keeps writing for up to `ms`, while the disks finish their syncs only once in `syncMs`. */
+  async #writeSlowly(
+    slow: readonly Machine[],
+    syncMs: number,
+    through: Machine,
+    ms: number,
+    goesOn: () => boolean,
+  ): Promise<void> {
+    const { sim } = this.#context;
+    const endMs = sim.nowMs + ms;
+    const isOn = (): boolean => sim.nowMs < endMs && goesOn();
+    const crawl = async (): Promise<void> => {
+      while (isOn()) {
+        for (const { faults } of slow) faults.hang(syncMs);
+        await sim.sleep(syncMs);
+      }
+    };
+    const write = async (): Promise<void> => {
+      while (isOn()) if (!(await this.write(through))) await sim.sleep(pollMs);
+    };
+    await Promise.all([crawl(), write()]);
   }
 
   /** To the other threads, a paused engine looks like one that runs a statement, and it takes no real time. */

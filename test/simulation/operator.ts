@@ -29,6 +29,9 @@ const joinMsMax = 10_000;
 /** Probability that the operator moves a node instead of replacing it. Clusters of two voters are rare, and a case of their own. */
 const moveChance = 0.3;
 const moveOfTwoChance = 0.9;
+/** Probability that a voter misses a move after the faults, because its engine pauses for `missMs`. */
+const missChance = 0.3;
+const missMs = 10_000;
 /** Requests of a node from before its end are done after this time. */
 const lateJoinMs = 1_000;
 /** A node that was removed earlier after its start may take this for the reason why it should join. */
@@ -118,14 +121,6 @@ export class Operator {
     return this.#machines.every(({ node }) => addresses.has(node.raftAddress));
   }
 
-  /** Returns whether a node has missed a move. Its votes go to the old address, so the cluster may need all other voters. */
-  #hasOldAddress(): boolean {
-    const addresses = new Map(this.#machines.map(({ name, node }) => [name, node.raftAddress]));
-    return this.#machines.some(({ name }) =>
-      this.#safety.membersOf(name).some(({ id, address }) => addresses.get(id) !== address),
-    );
-  }
-
   isVoter(machine: Machine): boolean {
     return this.#voters.has(machine);
   }
@@ -137,9 +132,14 @@ export class Operator {
     this.#every(transferMs, () => this.#transfer());
   }
 
-  /** Starts no new actions. */
+  /** Starts no new actions, except for one that needs a calm cluster. */
   end(): void {
     this.#isOver = true;
+    if (this.#rates.replaceMs === null || !this.#sim.rng("missed move").chance(missChance)) return;
+    this.#busy++;
+    this.#missMove()
+      .catch((error) => this.#sim.fail(error))
+      .finally(() => this.#busy--);
   }
 
   /** Whether all actions are done. */
@@ -163,11 +163,11 @@ export class Operator {
     const inside = this.#machines.filter((machine) => !this.#outside.has(machine));
     const machine = inside[rng.below(inside.length)];
     const votersIn = inside.filter((one) => this.#voters.has(one)).length;
-    // Nodes that search for each other at old addresses would need the operator's help.
-    const mayMove = this.#outside.size === 0 && this.#machines.every((one) => this.#knowsAll(one));
     if (
       machine !== undefined &&
-      mayMove &&
+      this.#outside.size === 0 &&
+      // Two nodes that each look for the other at an old address would need `peers.json`.
+      this.#knowsAll(machine) &&
       this.#moveRng.chance(this.#voters.size === 2 ? moveOfTwoChance : moveChance)
     ) {
       this.#outside.add(machine);
@@ -180,7 +180,7 @@ export class Operator {
     const others = inside.filter((one) => one !== machine);
     // The others need a majority to remove it.
     const isDisposable = !this.#voters.has(machine) || votersIn > 2;
-    if (isDisposable && this.#diskRng.chance(wipeChance / 2) && !this.#hasOldAddress()) await this.#loseDisk(machine);
+    if (isDisposable && this.#diskRng.chance(wipeChance / 2)) await this.#loseDisk(machine);
     else await this.#takeOut(machine, others, inside);
     await this.#sim.sleep(rng.random() * rng.pick([0, 500, 5_000]));
     await this.#bringBack(machine, false);
@@ -199,6 +199,57 @@ export class Operator {
     node.moreFlags = this.#joinFlags(machine, this.#machines, true);
     await this.#bringBack(machine, true);
     this.#sim.coverage.hit(this.#voters.size === 2 ? "node of two voters moved" : "node moved");
+    for (const other of this.#voters) this.#tellOfMove(other).catch((error) => this.#sim.fail(error));
+  }
+
+  /** Restarts a voter with the present addresses in `-join`, as documented, if it has missed a move and there is no leader. */
+  async #tellOfMove(machine: Machine): Promise<void> {
+    const { node, faults, name } = machine;
+    const hasOldAddress = (): boolean =>
+      this.#safety
+        .membersOf(name)
+        .some(({ address }) => this.#machines.every((one) => one.node.raftAddress !== address));
+    // A restart can lose a move that was only in memory, so this watches until the operator's work is over.
+    for (;;) {
+      await this.#sim.sleep(joinMsMax);
+      if (this.#isOver && this.isIdle) return;
+      if (this.#hasLeader || !hasOldAddress() || faults.isHeld || !node.isUp) continue;
+      const flags = this.#joinFlags(machine, this.#machines, true);
+      if (flags[0] === node.moreFlags[0]) continue;
+      this.#sim.line("operator", `tells ${name} the new addresses`);
+      this.#sim.coverage.hit("voter told of a move that it has missed");
+      node.moreFlags = flags;
+      node.kill();
+      faults.restartLater();
+    }
+  }
+
+  get #hasLeader(): boolean {
+    return this.#machines.some(({ name, node }) => node.isUp && this.#safety.isLeader(name));
+  }
+
+  /** Lets one of three voters miss the move of another, and keeps the third down until those two have a leader. */
+  async #missMove(): Promise<void> {
+    const sim = this.#sim;
+    while (this.#busy > 1) await sim.sleep(50);
+    await sim.sleep(settledMs);
+    const down = this.#machines.find(({ name }) => name === this.#safety.leader);
+    const [moved, late] = [...this.#voters].filter((one) => one !== down);
+    const isCalm = this.isFormed() && this.#machines.every((one) => this.#knowsAll(one));
+    if (!isCalm || this.#voters.size !== 3 || down === undefined || moved === undefined || late === undefined) return;
+    // It answers heartbeats, but stores nothing.
+    late.node.process?.threads.find(({ name }) => name.endsWith("/engine1"))?.pause(missMs);
+    await this.#move(moved);
+    const { name } = moved;
+    while (!this.#knowsAll(moved) || this.#safety.commitIndexOf(name) < this.#safety.lastIndexOf(name))
+      await sim.sleep(50);
+    sim.line("operator", `stops ${down.name}, and restarts ${late.name}`);
+    down.faults.isHeld = true;
+    for (const { node } of [down, late]) if (node.isUp) node.kill();
+    late.faults.restartLater();
+    while (!late.node.hasOpened || down.node.isUp || !this.#hasLeader) await sim.sleep(50);
+    down.faults.isHeld = false;
+    down.faults.restartLater();
   }
 
   /** Deletes a member's data. The others must notice by themselves that it has forgotten its promises. */

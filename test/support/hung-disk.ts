@@ -17,8 +17,8 @@ export const delayingSyncs = (delayMs: number): readonly string[] => [
  * Makes the syncs of a running process hang, until the returned function is called. Returns null if the system lacks `strace`, or does
  * not let it attach.
  */
-export async function hangSyncs(pid: number): Promise<(() => void) | null> {
-  const [program = "", ...args] = delayingSyncs(600_000);
+export async function hangSyncs(pid: number, delayMs = 600_000): Promise<(() => void) | null> {
+  const [program = "", ...args] = delayingSyncs(delayMs);
   const tracer = spawn(program, [...args, `--attach=${pid}`], { stdio: ["ignore", "ignore", "pipe"] });
   leash(tracer);
   const failed = once(tracer, "error").then(() => "");

@@ -1,7 +1,7 @@
 import { type LogIndex, messageOf, type NodeId, present, type Term } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import { ClusterNode, ClusterState, type NodeEffect, type NodeEvent } from "../../consensus/node/mod.ts";
-import { eraOf, type Message } from "../../consensus/raft/mod.ts";
+import { eraOf, type Message, type PreVote } from "../../consensus/raft/mod.ts";
 import type { Metrics, Registry } from "../../metrics/mod.ts";
 import type { EntryPayload, Network } from "../../peers/transport/mod.ts";
 import { type Logger, privateBytes, type RuntimePorts, randomInteger, type Workers } from "../../ports/mod.ts";
@@ -41,6 +41,7 @@ import { EventLoop } from "./event-loop.ts";
 import type { Identity } from "./identity.ts";
 import { LeadershipLog } from "./leadership-log.ts";
 import { LifeCycle, type LifeCycleEvents } from "./life-cycle.ts";
+import { followMissedMoves } from "./missed-moves.ts";
 import { type NodeSizes, nodeOptions, poolLimits, replicationLimits, threadSettings } from "./node-limits.ts";
 import { type NodeTimerEvent, NodeTimers } from "./node-timers.ts";
 import { OpenStore, type RecoveredStore } from "./open-store.ts";
@@ -104,6 +105,7 @@ export class NodeHost implements RequestContext {
   readonly #watch: StorageMetrics;
   readonly #timers: NodeTimers;
   readonly #diskWatch = new DiskWatch();
+  readonly #followMove: (request: PreVote) => Promise<void>;
   readonly #requests = new RequestTable(this.cancelTokens);
   readonly #logged: PendingCommits;
   readonly #lifeCycle: LifeCycle;
@@ -128,6 +130,7 @@ export class NodeHost implements RequestContext {
     this.apiUrl = apiUrlOf(config);
     const raft = raftSettings(config, identity.id);
     this.node = new ClusterNode(nodeOptions(config, raft.options, sizes));
+    this.#followMove = followMissedMoves(this, config.join, options.log);
     this.#events = new EventLoop(
       this.node,
       (effect) => this.#do(effect),
@@ -142,8 +145,10 @@ export class NodeHost implements RequestContext {
           for (let given = 0; given < count && !this.#lifeCycle.isOver; given++)
             this.#events.dispatch({ type: "tick" });
           const { diskWaitMs } = this;
-          if (diskWaitMs >= stallMsMin && !this.#lifeCycle.isOver)
-            this.#events.dispatch({ type: "disk-stalled", ticks: Math.floor(diskWaitMs / raft.tickMs) });
+          if (diskWaitMs < stallMsMin || this.#lifeCycle.isOver) return;
+          const { role } = this.cluster;
+          this.#events.dispatch({ type: "disk-stalled", ticks: Math.floor(diskWaitMs / raft.tickMs) });
+          if (role !== this.cluster.role) options.log.log("store", "the disk is too slow, so this node stops leading");
         }),
       ticksAtOnce: () => this.node.ticksAtOnce,
     });
@@ -379,6 +384,7 @@ export class NodeHost implements RequestContext {
   receive(message: Message, batch: EntryPayload | null): void {
     this.#lifeCycle.guard(() => {
       if (this.#store === null || this.cluster.isShutDown) return;
+      if (message.type === "pre-vote") void this.#followMove(message);
       const isContradicted = this.node.isContradictedBy(message);
       if (!isContradicted && !this.node.mayLoseEntriesTo(message)) this.#replication.receive(message, batch);
       else if (this.#survivorCopy === this.node.commitIndex) {

@@ -51,6 +51,10 @@ export class Checkpoints {
     return this.#logBytes;
   }
 
+  get isCopying(): boolean {
+    return this.#step === "copy";
+  }
+
   get running(): boolean {
     return this.#step !== "none";
   }

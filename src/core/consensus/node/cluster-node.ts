@@ -224,7 +224,7 @@ export class ClusterNode {
         return;
       case "disk-stalled":
         this.#transfer.tryStart(true);
-        this.#step(event);
+        this.#step({ ...event, isCheckpointing: this.#checkpoints.isCopying });
         return;
       case "time-passed":
         this.#timePassed(event.nowMs);

@@ -160,7 +160,7 @@ export type NodeEvent =
   | { readonly type: "group-delay-passed" }
   /** One unit of Raft's time has passed. */
   | { readonly type: "tick" }
-  | Extract<RaftInput, { type: "disk-stalled" }>
+  | Omit<Extract<RaftInput, { type: "disk-stalled" }>, "isCheckpointing">
   /** Sent at intervals while `isBusy`. */
   | { readonly type: "time-passed"; readonly nowMs: number }
   /** Drains the requests in flight, takes a final checkpoint, then closes the log. */

@@ -143,7 +143,7 @@ export type RaftInput =
   /** A peer's address refuses connections, so its process has probably died. */
   | { readonly type: "peer-gone"; readonly id: NodeId }
   /** The engine has been waiting for one disk access for `ticks`. Repeated as long as it does. */
-  | { readonly type: "disk-stalled"; readonly ticks: number }
+  | { readonly type: "disk-stalled"; readonly ticks: number; readonly isCheckpointing: boolean }
   /** The hard state of this ticket is on disk, and so are all earlier ones. */
   | { readonly type: "hard-state-saved"; readonly ticket: Ticket }
   /**

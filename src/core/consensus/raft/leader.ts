@@ -21,6 +21,7 @@ export function advanceCommit(server: Server, leader: Leader): void {
   const index = heldByMajority(held);
   if (index <= server.commitIndex || server.log.termAt(index) !== server.currentTerm) return;
   server.commitTo(index);
+  leader.commitTick = server.nowTick;
   advanceReads(server, leader);
   configurationCommitted(server, leader);
 }
@@ -39,6 +40,8 @@ export function becomeLeader(server: Server): void {
     change: null,
     joining: null,
     transfer: null,
+    commitTick: server.nowTick,
+    diskLag: { ticks: 0, atTick: server.nowTick },
   };
   server.role = leader;
   server.leader = server.id;
@@ -120,17 +123,39 @@ const hasMajorityContact = (server: Server, leader: Leader): boolean =>
 
 /**
  * Steps down if the disk has stalled while a majority of other voters respond and have not been waiting for theirs. Without an entry that
- * they have stored meanwhile, their disks may be just as slow, so the leader waits twice as long.
+ * they have stored meanwhile, their disks may be just as slow, so the leader waits twice as long. Shorter stalls add up to that
+ * longer limit.
  */
-export function diskStalled(server: Server, ticks: number): void {
+export function diskStalled(server: Server, ticks: number, isCheckpointing: boolean): void {
   const { role, nowTick, options } = server;
-  const ticksMax = options.diskStallTicks * (server.commitIndex > server.durableIndex ? 1 : 2);
-  if (role.name !== "leader" || role.transfer !== null || ticks < ticksMax) return;
+  if (role.name !== "leader" || role.transfer !== null) return;
+  const isSlow = addDiskLag(server, role, ticks, isCheckpointing) >= 2 * options.diskStallTicks;
+  const ticksMax = isSlow ? ticks / 2 : options.diskStallTicks * (server.commitIndex > server.durableIndex ? 1 : 2);
+  if (ticks < ticksMax) return;
   const isHealthy = (voter: NodeId): boolean => {
     const { contactTick = Number.NEGATIVE_INFINITY, syncingTick = nowTick } = role.progress.get(voter) ?? {};
     return nowTick - contactTick <= options.leaderLeaseTicks && nowTick - syncingTick >= ticksMax;
   };
   if (hasMajority(server.voters, isHealthy)) resign(server, role);
+}
+
+/** A sync of more than this may be slow on a sound disk. */
+const ordinarySyncBytesMax = 1024 * 1024;
+
+/**
+ * Adds a stall to `diskLag` and returns the sum, or returns 0 if the stall says nothing against this disk. It counts only if a majority
+ * stored the entry quickly, so the successor's disk is much faster and the leadership won't come back. The time between stalls is
+ * subtracted, so the sum grows only while writes wait more than half of the time.
+ */
+function addDiskLag(server: Server, leader: Leader, ticks: number, isCheckpointing: boolean): number {
+  const { nowTick, commitIndex, durableIndex, log, options } = server;
+  const { ticks: before, atTick } = leader.diskLag;
+  const sinceTick = nowTick - ticks;
+  const isOvertaken = commitIndex > durableIndex && leader.commitTick - sinceTick <= options.diskStallTicks / 10;
+  const counts = isOvertaken && !isCheckpointing && log.bytesAfter(durableIndex) <= ordinarySyncBytesMax;
+  const left = Math.max(0, before - Math.max(0, sinceTick - atTick));
+  leader.diskLag = { ticks: left + (counts ? Math.min(ticks, nowTick - atTick) : 0), atTick: nowTick };
+  return counts ? leader.diskLag.ticks : 0;
 }
 
 /** Handles the result of AppendEntries: updates nextIndex and matchIndex (Figure 2, Rules for Servers, Leaders). */

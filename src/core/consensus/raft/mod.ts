@@ -37,6 +37,6 @@ export {
   type Ticket,
 } from "./interface.ts";
 export { forceConfiguration } from "./membership.ts";
-export type { AppendEntries, InstallSnapshot, Message } from "./messages.ts";
+export type { AppendEntries, InstallSnapshot, Message, PreVote } from "./messages.ts";
 export { Raft } from "./raft.ts";
 export type { RaftStatus } from "./state.ts";

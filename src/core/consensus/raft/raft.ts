@@ -331,7 +331,7 @@ export class Raft {
         leaderGone(server, input.id);
         break;
       case "disk-stalled":
-        diskStalled(server, input.ticks);
+        diskStalled(server, input.ticks, input.isCheckpointing);
         break;
       case "hard-state-saved":
         server.hardStateSaved(input.ticket);

@@ -83,6 +83,10 @@ export interface Leader {
   change: PendingChange | null;
   joining: Joining | null;
   transfer: Transfer | null;
+  /** Tick at which the commit index last advanced. */
+  commitTick: number;
+  /** The ticks for which writes have waited for this server's disk alone, less all other ticks, up to `atTick`. */
+  diskLag: { readonly ticks: number; readonly atTick: number };
 }
 
 type Role = Follower | PreCandidate | Candidate | Leader;

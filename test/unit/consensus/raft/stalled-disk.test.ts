@@ -18,7 +18,7 @@ function syncing(server: OneServer, from: NodeId): void {
 function stall(server: OneServer, respond: (ticks: number) => unknown): number | null {
   for (let ticks = 1; ticks <= 10 * diskStallTicks; ticks++) {
     respond(ticks);
-    server.tick(1).step({ type: "disk-stalled", ticks });
+    server.tick(1).step({ type: "disk-stalled", ticks, isCheckpointing: false });
     if (server.raft.role !== "leader") return ticks;
   }
   return null;
@@ -59,4 +59,51 @@ test.each<[string, readonly NodeId[], (server: OneServer) => unknown]>([
 ])("a leader with a stalled disk does not step down if %s", (_, followers, respond) => {
   const server = leaderOf(...followers).appendOwn();
   expect(stall(server, () => respond(server))).toBeNull();
+});
+
+interface Syncs {
+  readonly followers?: readonly NodeId[];
+  readonly syncTicks?: number;
+  readonly followerTicks?: number;
+  readonly idleTicks?: number;
+  readonly bytes?: number;
+  readonly isCheckpointing?: boolean;
+}
+
+/** Writes 50 entries, none of whose syncs is long enough for a hang. Returns the number of the one that ends the leadership, or null. */
+function crawl(syncs: Syncs): number | null {
+  const { followers = [s2, s3], syncTicks = 21, followerTicks = 1, idleTicks = 0, isCheckpointing = false } = syncs;
+  const server = leaderOf(...followers);
+  for (let nth = 1; nth <= 50; nth++) {
+    server.appendOwn(syncs.bytes);
+    for (let ticks = 1; ticks <= syncTicks + idleTicks; ticks++) {
+      server.tick(1);
+      for (const id of followers) server.match(id, ticks >= followerTicks ? nth + 1 : nth);
+      if (ticks <= syncTicks && ticks >= diskStallTicks / 5)
+        server.step({ type: "disk-stalled", ticks, isCheckpointing });
+      if (server.raft.role !== "leader") return nth;
+      if (ticks === syncTicks) server.persist();
+    }
+  }
+  return null;
+}
+
+test.each<[Syncs, number]>([
+  [{}, 3],
+  [{ syncTicks: 7 }, 9],
+  [{ idleTicks: 11 }, 5],
+])("a leader steps down once its slow syncs add up to twice the limit for a hang: %j", (syncs, nth) => {
+  expect(crawl(syncs)).toBe(nth);
+});
+
+test.each<[string, Syncs]>([
+  ["it is the only voter", { followers: [] }],
+  ["it has only one follower", { followers: [s2] }],
+  ["all disks are equally slow", { followerTicks: 21 }],
+  ["the other disks are slow too, although faster", { followerTicks: 8 }],
+  ["writes wait for it only half of the time", { idleTicks: 21 }],
+  ["its writes are large", { bytes: 2_000_000 }],
+  ["a checkpoint is running", { isCheckpointing: true }],
+])("a leader with a slow disk stays if %s", (_, syncs) => {
+  expect(crawl(syncs)).toBeNull();
 });
