@@ -4,8 +4,6 @@ import { type Simulation, Violation } from "./harness/simulation.ts";
 
 /** Longer than any wait of a takeover, including the one for an owner that has answered before. */
 const takeoverMs = 40_000;
-/** Time for the restored leases to end, which would count as a write of the second node. */
-const leasesMs = 100_000;
 const progressMsMax = 120_000;
 
 /**
@@ -24,7 +22,6 @@ export class SecondNode {
   /** All nodes must be down. */
   async run(owner: SimulatedNode, second: SimulatedNode): Promise<void> {
     await this.#restore(owner);
-    await this.#sim.sleep(leasesMs);
     await this.#write(owner, "early");
     await this.#shipped(owner, "a successor takes over once the owner is gone");
     await this.#restore(second);

@@ -18,7 +18,7 @@ import type { Config } from "../config/mod.ts";
 import type { Logger, RuntimePorts } from "../ports/mod.ts";
 import { Forwarder, LeaderClient, LeaderWatch, StatementForwarder } from "../requests/forwarding/mod.ts";
 import { IdempotentWrites, LocalOperations, localSql } from "../requests/local/mod.ts";
-import { internalOptions, type Service } from "../service/mod.ts";
+import { housekeeper, internalOptions, type Service } from "../service/mod.ts";
 import { MeasuredMemory } from "../storage/work/mod.ts";
 import { isLoopback } from "./bound-address.ts";
 import {
@@ -208,7 +208,7 @@ export class NodeServices {
 
 /** Adapts the node to the interface that `Maintenance` needs. */
 function maintained(host: NodeHost, local: LocalOperations, signal: AbortSignal): MaintainedNode {
-  const caller = { isClosed: () => signal.aborted, remoteAddress: "this node", authorization: null };
+  const caller = { ...housekeeper, isClosed: () => signal.aborted };
   return {
     get isLeader() {
       return host.isOpen && host.cluster.role === "leader";

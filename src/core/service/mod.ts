@@ -23,6 +23,7 @@ export type {
 } from "./capabilities.ts";
 export {
   catalogResultOf,
+  housekeeper,
   internalOptions,
   type OwnFailure,
   type OwnRow,

@@ -39,6 +39,7 @@ interface Steps {
 
 /** The caller of the node's internal requests. */
 export const ownCaller: Caller = { isClosed: () => false, remoteAddress: "this node", authorization: null };
+export const housekeeper: Caller = { ...ownCaller, isHousekeeping: true };
 
 /** Returns the options for an internal request. One that may be forwarded needs a timeout. */
 export const internalOptions = (level: ReadLevel, options = plainOptions, timeoutMs = Infinity): RequestOptions => ({

@@ -314,4 +314,6 @@ export interface ProcessVars {
 export interface Caller extends ConnectionInfo {
   /** The `Authorization` header. Null: there was none. */
   readonly authorization: string | null;
+  /** Marks the node's own upkeep, such as ending leases, whose changes no client would miss. */
+  readonly isHousekeeping?: boolean;
 }

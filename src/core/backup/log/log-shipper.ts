@@ -21,6 +21,8 @@ export interface ShippedNode extends LineageNode {
   readonly recovery: Recovery | null;
   isLeader(): boolean;
   isOnlyVoter(): boolean;
+  /** Counts the writes that clients have begun on this node. */
+  clientWrites(): number;
   /** Reads the clocks of the other members that answer promptly. */
   readClocks(): Promise<readonly ClockReading[]>;
 }
@@ -127,9 +129,10 @@ export class LogShipper {
     const facts = {
       uploads: () => this.#uploads,
       isOnlyVoter: () => node.isOnlyVoter(),
+      clientWrites: () => node.clientWrites(),
       mayReplace: options.mayReplace,
     };
-    this.#takeover = new Takeover({ ...deps, ...facts }, options.restored, state?.checksum ?? 0n);
+    this.#takeover = new Takeover({ ...deps, ...facts }, options.restored, state);
   }
 
   get #uploads(): number {
@@ -185,6 +188,7 @@ export class LogShipper {
 
   #committed(entry: CommittedEntry): void {
     this.#session?.committed(entry);
+    this.#takeover.committed(entry);
     if (this.#takeover.hasChanges && this.#node.isLeader()) this.#oldestMs ??= this.#ports.clock.monotonicMs();
   }
 

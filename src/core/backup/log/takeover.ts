@@ -1,4 +1,5 @@
 import type { Clock } from "../../ports/mod.ts";
+import type { CommittedEntry } from "../../service/mod.ts";
 import { type LtxHeader, txidText } from "../../storage/ltx/mod.ts";
 import type { Lineage } from "./lineage.ts";
 import type { BackupReplica, Presence, SharedState } from "./replica.ts";
@@ -28,6 +29,7 @@ interface TakeoverDeps {
   readonly signal: AbortSignal;
   say(text: string): void;
   isOnlyVoter(): boolean;
+  clientWrites(): number;
   /** Returns the number of level 0 files that this node has stored. */
   uploads(): number;
 }
@@ -61,8 +63,11 @@ export class Takeover {
   /** Null if unknown, in which case the whole database counts as unshipped. */
   shared: SharedState | null;
   readonly #deps: TakeoverDeps;
+  readonly #startIndex: number;
   /** Null once this cluster has owned the replica: what replaced its data there may be a drill's, so it must not load that. */
   #restored: Restored | null;
+  /** The count of clients' writes at the restore. Null once an entry may have come from a client. */
+  #writesAtRestore: number | null = 0;
   /** The state with which this node last recorded itself as the successor. Writing it only once keeps two successors from competing. */
   #recorded: SharedState | null = null;
   /** The newest TXID, and the monotonic time at which this node first saw it. */
@@ -70,18 +75,28 @@ export class Takeover {
   /** The number of uploads when this node made its cluster the owner, or null if it never did. */
   #uploadsWhenAcquired: number | null = null;
 
-  /** `checksum` is that of the database after the restore. */
-  constructor(deps: TakeoverDeps, restored: Restored | null, checksum: bigint) {
+  /** `start` is the database after the restore. */
+  constructor(deps: TakeoverDeps, restored: Restored | null, start: Pick<CommittedEntry, "index" | "checksum"> | null) {
+    this.#startIndex = start?.index ?? 0;
     this.#deps = deps;
     this.#restored = restored;
     this.isSuccessor = restored !== null;
-    this.shared = restored && { txid: restored.txid, checksum };
+    this.shared = restored && { txid: restored.txid, checksum: start?.checksum ?? 0n };
   }
 
   /** Whether the database has changed since it was last restored or shipped. */
   get hasChanges(): boolean {
     const { pageCount, checksum } = this.#deps.lineage.history.newest;
     return pageCount > 0 && checksum !== this.shared?.checksum;
+  }
+
+  /** A restored node's housekeeping, such as ending the owner's leases, is not worth replacing newer data for. */
+  committed({ index, pages, checksum }: CommittedEntry): void {
+    if (this.#restored === null || this.shared === null || index <= this.#startIndex) return;
+    const isHousekeeping =
+      pages !== "all" && this.#deps.isOnlyVoter() && this.#deps.clientWrites() === this.#writesAtRestore;
+    if (isHousekeeping) this.shared = { ...this.shared, checksum };
+    else this.#writesAtRestore = null;
   }
 
   async attempt(clusterId: string, isStopping: boolean): Promise<TakeoverOutcome> {
@@ -166,12 +181,15 @@ export class Takeover {
       const reason = `it has newer data than this cluster, which has no write to save. To continue from that data, start with an empty data directory and -restore-from. A write would replace it, except in the restore point ${txidText(newest.last)}`;
       return { type: "blocked", reason };
     }
+    const writes = this.#deps.clientWrites();
     const txid = await again(() => !this.hasChanges).catch((error: unknown) => {
       // Each attempt makes the node unavailable.
       this.#restored = null;
       throw error;
     });
-    if (txid !== null) this.shared = { txid, checksum: this.#deps.lineage.history.newest.checksum };
+    if (txid === null) return { type: "changed" };
+    this.shared = { txid, checksum: this.#deps.lineage.history.newest.checksum };
+    this.#writesAtRestore = writes;
     return { type: "changed" };
   }
 

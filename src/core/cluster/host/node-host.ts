@@ -277,6 +277,7 @@ export class NodeHost implements RequestContext {
   }
 
   writeStartedMs = 0;
+  clientWrites = 0;
 
   isBlockedTooLong(waitedMs: number): boolean {
     const { applyTimeoutMs } = this.#options.config;

@@ -1,5 +1,5 @@
 import type { ConnectionInfo } from "../../ports/mod.ts";
-import { type Caller, OwnSql, ownCaller, type Reply, type RequestOptions } from "../../service/mod.ts";
+import { type Caller, housekeeper, OwnSql, type Reply, type RequestOptions } from "../../service/mod.ts";
 import { plainWrite, type RequestSummary, summaryOf } from "../../sql/request/mod.ts";
 import { isHrana, refusal, sessionWrite } from "../../sql/results/mod.ts";
 import type { SqlWork, WatchedResults, Work, WorkOf } from "../../storage/work/mod.ts";
@@ -111,7 +111,7 @@ export const impatient = (client: ConnectionInfo): ConnectionInfo => ({
 /** Returns a client for internal SQL that is never forwarded. What only a leader can run fails with `no-leader` on a follower. */
 export function localSql(
   local: { statements(work: NodeWork, caller: Caller): LocalReply | Promise<LocalReply> },
-  caller = ownCaller,
+  caller = housekeeper,
 ): OwnSql {
   return new OwnSql({ submit: async (call) => withoutLeader(await local.statements(call, caller)) });
 }

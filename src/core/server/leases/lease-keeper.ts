@@ -18,11 +18,11 @@ import {
   type NotLeader,
 } from "../../requests/local/mod.ts";
 import {
+  housekeeper,
   internalOptions,
   type OwnFailure,
   type OwnRow,
   type OwnStatement,
-  ownCaller,
   type Refusal,
   rowsOfEntry,
 } from "../../service/mod.ts";
@@ -295,7 +295,7 @@ export class LeaseKeeper {
   #run(work: NodeWork): LocalReply | Promise<LocalReply> {
     const { host, local } = this.#context;
     if (this.#isOver || !host.isOpen) return notLeader;
-    return local.statements({ ...work, write: { forwardId: null, isAllowed: () => !this.#isOver } }, ownCaller);
+    return local.statements({ ...work, write: { forwardId: null, isAllowed: () => !this.#isOver } }, housekeeper);
   }
 
   #after(delayMs: number, run: () => Promise<void>): void {

@@ -133,6 +133,9 @@ export class ModelNode implements ShippedNode {
   }
 
   isOnlyVoter = (): boolean => true;
+  #clientWrites = 0;
+  /** Every change is a client's. */
+  clientWrites = (): number => ++this.#clientWrites;
   readClocks: ShippedNode["readClocks"] = async () => [];
 
   async confirmLeadership(): Promise<boolean> {

@@ -45,6 +45,7 @@ export class HostDouble implements RequestContext {
   };
   readonly mayReadNow = (): boolean => false;
   writeStartedMs = 0;
+  clientWrites = 0;
   readonly isBlockedTooLong = (): boolean => false;
   readonly isOpen = true;
   readonly shortReads: RequestContext["shortReads"] = { add: (_, answered) => answered(null, false), read: () => null };
