@@ -1,6 +1,6 @@
 import type { ClusterNode, ClusterState, NodeEvent } from "../../consensus/node/mod.ts";
 import { isOnlyVoter } from "../../consensus/raft/mod.ts";
-import type { Timers } from "../../ports/mod.ts";
+import { failureText, type Timers } from "../../ports/mod.ts";
 import type { RequestTable } from "../../requests/local/mod.ts";
 import type { StorageThreads } from "../../storage/threads/mod.ts";
 import type { SnapshotServer } from "../replication/mod.ts";
@@ -128,8 +128,7 @@ export class LifeCycle {
   }
 
   /** Fails the node on an exception, because stopping is safer than continuing with possibly corrupt state. */
-  readonly failWith = (error: unknown): void =>
-    this.fail(error instanceof Error ? (error.stack ?? error.message) : String(error));
+  readonly failWith = (error: unknown): void => this.fail(failureText(error));
 
   /** Calls `run`. An exception fails the node. */
   guard(run: () => void): void {
