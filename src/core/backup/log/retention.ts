@@ -36,11 +36,15 @@ function countedMs(dates: readonly number[], intervalMs: number): number {
 /** Decides which files have expired. One clock never does: a second one, the monotonic one, or the count of later files has to agree. */
 export class Retention {
   readonly #parts: RetentionParts;
+  /** From this leader's start on, only the monotonic clock measures ages, because the second clock may jump along with the first. */
+  readonly #began: { readonly txid: number; readonly offsetMs: number };
   /** Each file's header, and the monotonic time at which this leader first read it. */
   readonly #known = new Map<string, { readonly header: LtxHeader; readonly seenMs: number }>();
 
-  constructor(parts: RetentionParts) {
+  /** `txid` is the newest state of the previous leader. */
+  constructor(parts: RetentionParts, txid: number) {
     this.#parts = parts;
+    this.#began = { txid, offsetMs: parts.time.timeMs() - parts.clock.monotonicMs() };
   }
 
   /**
@@ -85,7 +89,8 @@ export class Retention {
       dates.push(header.secondOpinionMs ?? header.timeMs);
       if (nowMs - header.timeMs < ageMs) continue;
       const isConfirmed = secondMs === nowMs && header.secondOpinionMs === header.timeMs;
-      if (isConfirmed || Math.max(clock.monotonicMs() - seenMs, countedMs(dates, intervalMs)) >= ageMs)
+      const bornMs = isConfirmed && file.last <= this.#began.txid ? header.timeMs - this.#began.offsetMs : seenMs;
+      if (Math.max(clock.monotonicMs() - Math.min(bornMs, seenMs), countedMs(dates, intervalMs)) >= ageMs)
         return file.last;
     }
     return 0;

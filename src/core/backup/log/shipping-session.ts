@@ -59,7 +59,7 @@ export class ShippingSession {
     this.#changed = changed;
     this.#isFresh = isFresh;
     this.#plan = plan;
-    this.#retention = new Retention(parts);
+    this.#retention = new Retention(parts, newest?.last ?? 0);
   }
 
   /** The newest file of level 0. */

@@ -140,6 +140,21 @@ describe.each(errors)("a leader whose clock is %s", (direction, errorMs) => {
     },
   );
 
+  test.each([0, 1])(
+    "no history is lost if the store shares the clock that jumps (restarts before: %i)",
+    async (restarts) => {
+      const cluster = await new Cluster("the store").restart();
+      await cluster.run(10);
+      if (restarts > 0) await cluster.restart();
+      for (const bothMs of [0, errorMs, 0]) {
+        Object.assign(cluster.errorsMs, { node: bothMs, store: bothMs });
+        await cluster.run(20);
+      }
+      expect(cluster.historyMs).toBe(70 * stepMs);
+      await cluster.stop();
+    },
+  );
+
   test("backups keep their full retention period and are still pruned while the clock stays skewed", async () => {
     const cluster = await new Cluster("none", 20 * minuteMs).restart();
     await cluster.run(30);
