@@ -112,6 +112,10 @@ export class AutoRestore {
     const say = (text: string): void => this.#log.log("downloader", text);
     const { timers, clock } = this.#ports;
     const again = async (isUnchanged: () => boolean): Promise<number | null> => {
+      // A transaction could neither commit nor roll back once requests are refused.
+      if (host.writeLock.isTaken) say(`${replica.name} has newer data; waiting for a transaction before restoring it`);
+      while (host.writeLock.isTaken && isUnchanged() && !signal.aborted) await delay(timers, 20);
+      if (!isUnchanged()) return null;
       this.#isRepeating = true;
       try {
         // The load would discard a write that was admitted earlier and commits just before it.

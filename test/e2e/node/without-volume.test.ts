@@ -83,6 +83,26 @@ test("in an overlapping deployment, a new node without writes restores the old n
   expect(next.output).not.toContain("without the last changes");
 });
 
+test("a new node lets an open transaction end before it restores the old node's last writes", async () => {
+  const { owner, flags } = await startOwner();
+  const next = await startNode("bun", undefined, flags);
+  const execute = async (baton: string | null, sql: string) => {
+    const body = JSON.stringify({ baton, requests: [{ type: "execute", stmt: { sql } }] });
+    const text = await (await fetch(`${next.url}/v2/pipeline`, { method: "POST", body })).text();
+    expect(text).toContain('"type":"ok"');
+    return JSON.parse(text).baton;
+  };
+  let baton = await execute(await execute(null, "BEGIN IMMEDIATE"), "INSERT INTO t VALUES ('undone-row')");
+  await insert(owner, "late-row");
+  expect(await owner.end("SIGTERM")).toBe(0);
+  await eventually(async () => {
+    baton = await execute(baton, "SELECT 1");
+    expect(next.output).toContain("waiting for a transaction");
+  }, 4_000);
+  await execute(baton, "ROLLBACK");
+  await eventually(async () => expect(await post(next.url, "/db/query", ["SELECT a FROM t"])).toContain("late-row"));
+});
+
 test("-replicate-stop-timeout ends a stopping node's attempts to ship", async () => {
   const { owner, replica, flags } = await startOwner();
   await owner.end("SIGTERM");
