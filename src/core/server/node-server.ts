@@ -26,7 +26,7 @@ import {
 import type { FormationOutcome } from "../cluster/membership/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { type Network, NoNetwork } from "../peers/transport/mod.ts";
-import type { Logger, Process, RuntimePorts } from "../ports/mod.ts";
+import { delay, type Logger, type Process, type RuntimePorts } from "../ports/mod.ts";
 import { BatchWriter, QueuedWrites } from "../requests/queue/mod.ts";
 import type { CommittedLog, RowChanges, Service, SettingsService, Snapshots } from "../service/mod.ts";
 import type { Extensions } from "../sql/extensions/mod.ts";
@@ -70,6 +70,7 @@ const lateWriterMsMax = 1_000;
 const queueGraceMs = 5_000;
 /** Grace period for sending finished responses after a failure. */
 const failureGraceMs = 200;
+const restorePollMs = 50;
 
 interface NodeServerOptions {
   readonly ports: RuntimePorts;
@@ -468,7 +469,14 @@ export class NodeServer {
     if (this.#state !== "running") return;
     joinAddresses.report?.(host.cluster, this.#stopping.signal).catch((error) => this.#breakOff(error));
     const { metrics } = this.#monitoring;
-    this.#queue.open(new BatchWriter(statementForwarder, leaderWatch, metrics.http, this.#log));
+    const writer = new BatchWriter(statementForwarder, leaderWatch, metrics.http, this.#log);
+    this.#queue.open({
+      write: async (batch, signal) => {
+        // With `noleader`, the queue accepts writes even while a restore is about to replace the database.
+        while (this.#backups.isRestoring && !signal.aborted) await delay(this.#ports.timers, restorePollMs, signal);
+        return writer.write(batch, signal);
+      },
+    });
     const preparing = this.#backups.prepare(host, local, this.#stopping.signal);
     this.#forming = preparing.then((prepared) =>
       prepared.ok ? formation.run() : { type: "failed", reason: prepared.error },

@@ -103,6 +103,21 @@ test("a new node lets an open transaction end before it restores the old node's 
   await eventually(async () => expect(await post(next.url, "/db/query", ["SELECT a FROM t"])).toContain("late-row"));
 });
 
+test("a write that is queued while a new node restores again is applied to the restored data", async () => {
+  const { owner, flags } = await startOwner();
+  const next = await startNode("bun", undefined, flags);
+  const rows = () => post(next.url, "/db/query", ["SELECT a FROM t"]);
+  await insert(owner, "late-row");
+  const endless = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT max(n) FROM c";
+  // The restore refuses requests, and then waits for this one.
+  const reading = post(next.url, "/db/query?db_timeout=3s", [endless]);
+  expect(await owner.end("SIGTERM")).toBe(0);
+  await eventually(async () => expect(await rows()).toContain("not open"));
+  await post(next.url, "/db/execute?queue&noleader", ["INSERT INTO t VALUES ('queued-row')"]);
+  await reading;
+  await eventually(async () => expect(await rows()).toContain('["late-row"],["queued-row"]'));
+});
+
 test("-replicate-stop-timeout ends a stopping node's attempts to ship", async () => {
   const { owner, replica, flags } = await startOwner();
   await owner.end("SIGTERM");
