@@ -125,14 +125,9 @@ export class LogShipper {
     });
     const { clock } = ports;
     const { signal } = this.#closing;
-    const deps = { replica, lineage: this.#lineage, succession: this.#succession, clock, signal, say };
-    const facts = {
-      uploads: () => this.#uploads,
-      isOnlyVoter: () => node.isOnlyVoter(),
-      clientWrites: () => node.clientWrites(),
-      mayReplace: options.mayReplace,
-    };
-    this.#takeover = new Takeover({ ...deps, ...facts }, options.restored, state);
+    const { mayReplace, restored } = options;
+    const deps = { node, replica, lineage: this.#lineage, succession: this.#succession, clock, signal, say };
+    this.#takeover = new Takeover({ ...deps, mayReplace, uploads: () => this.#uploads }, restored, state);
   }
 
   get #uploads(): number {
@@ -208,11 +203,8 @@ export class LogShipper {
 
   /** Refuses claims while this node ships, also during long uploads and intervals. The steps report the store's failures. */
   async #defend(): Promise<void> {
-    for (
-      const { signal } = this.#closing;
-      !signal.aborted;
-      await delay(this.#ports.timers, runningPace.lookEveryMs, signal)
-    ) {
+    const { signal } = this.#closing;
+    for (; !signal.aborted; await delay(this.#ports.timers, runningPace.lookEveryMs, signal)) {
       const session = this.#session;
       if (session === null || !this.#node.isLeader()) continue;
       const isOwner = await this.#succession.defend(this.#node.clusterId, this.#uploads).catch(() => true);

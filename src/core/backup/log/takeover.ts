@@ -20,6 +20,7 @@ export interface Restored {
 }
 
 interface TakeoverDeps {
+  readonly node: { isOnlyVoter(): boolean; clientWrites(): number };
   readonly replica: BackupReplica;
   readonly lineage: Lineage;
   readonly succession: Succession;
@@ -28,8 +29,6 @@ interface TakeoverDeps {
   readonly mayReplace: boolean;
   readonly signal: AbortSignal;
   say(text: string): void;
-  isOnlyVoter(): boolean;
-  clientWrites(): number;
   /** Returns the number of level 0 files that this node has stored. */
   uploads(): number;
 }
@@ -94,7 +93,7 @@ export class Takeover {
   committed({ index, pages, checksum }: CommittedEntry): void {
     if (this.#restored === null || this.shared === null || index <= this.#startIndex) return;
     const isHousekeeping =
-      pages !== "all" && this.#deps.isOnlyVoter() && this.#deps.clientWrites() === this.#writesAtRestore;
+      pages !== "all" && this.#deps.node.isOnlyVoter() && this.#deps.node.clientWrites() === this.#writesAtRestore;
     if (isHousekeeping) this.shared = { ...this.shared, checksum };
     else this.#writesAtRestore = null;
   }
@@ -104,8 +103,10 @@ export class Takeover {
     const owner = await replica.owner(signal);
     const isOwn = owner.clusterId === clusterId;
     const isRecorded = owner.successorId === clusterId;
-    if (isRecorded && !mayReplace) this.shared ??= owner.shared;
+    // Another member may have shipped more since this node last led.
+    if (isRecorded && !mayReplace && (owner.shared?.txid ?? -1) > (this.shared?.txid ?? -1)) this.shared = owner.shared;
     this.isSuccessor ||= !isOwn && (isRecorded || this.shared !== null);
+    const awaitsOther = this.isSuccessor && !isOwn;
     const presence = this.isSuccessor ? await replica.presence(owner.clusterId, signal) : "quiet";
     const need: Need = !this.hasChanges ? "none" : isStopping ? "stopping" : "changes";
     const isGone = async () => owner.clusterId === null || succession.isOwnerGone(clusterId, presence, need);
@@ -116,10 +117,9 @@ export class Takeover {
       this.#recorded = this.shared;
       return { type: "waiting", reason: `${nameOf(owner.clusterId)} ${this.#waitText(presence)}` };
     };
-    const isOtherGone = this.isSuccessor && !isOwn && (await isGone());
+    const isOtherGone = awaitsOther && (await isGone());
     // This wait may last for days, so it lists no files.
-    if (this.isSuccessor && !isOwn && !isOtherGone && presence !== "stopped" && succession.wasRefused && !mayReplace)
-      return wait();
+    if (awaitsOther && !isOtherGone && presence !== "stopped" && succession.wasRefused && !mayReplace) return wait();
     const files = await replica.files(signal);
     const [file, snapshot] = [newestOf(files), newestOf(files, snapshotLevel)];
     const newest = file === null ? null : await replica.header(file, signal);
@@ -155,11 +155,8 @@ export class Takeover {
       if ((newest !== null || this.isSuccessor) && !isAbandoned && (isBehind || !isAllowed || silentMs < silenceMsMin))
         return wait();
     }
-    await replica.setOwner(
-      { clusterId, successorId: null, shared: null, inheritedTxid: file?.last ?? 0 },
-      owner,
-      signal,
-    );
+    const inheritedTxid = file?.last ?? 0;
+    await replica.setOwner({ clusterId, successorId: null, shared: null, inheritedTxid }, owner, signal);
     this.#uploadsWhenAcquired = this.#deps.uploads();
     if (newest?.entry && !hasNewest && newest.last !== this.shared?.txid)
       say(
@@ -176,12 +173,12 @@ export class Takeover {
 
   /** Restores again. Only a single voter can hold off writes meanwhile. */
   async #catchUp(newest: LtxHeader): Promise<TakeoverOutcome> {
-    const again = this.#deps.isOnlyVoter() ? this.#restored?.again : null;
+    const again = this.#deps.node.isOnlyVoter() ? this.#restored?.again : null;
     if (!again) {
       const reason = `it has newer data than this cluster, which has no write to save. To continue from that data, start with an empty data directory and -restore-from. A write would replace it, except in the restore point ${txidText(newest.last)}`;
       return { type: "blocked", reason };
     }
-    const writes = this.#deps.clientWrites();
+    const writes = this.#deps.node.clientWrites();
     const txid = await again(() => !this.hasChanges).catch((error: unknown) => {
       // Each attempt makes the node unavailable.
       this.#restored = null;

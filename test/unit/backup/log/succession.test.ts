@@ -275,6 +275,27 @@ describe.each([
   });
 });
 
+test("an earlier leader of a cluster that has lost the backup doesn't mistake shipped writes for unshipped ones", async () => {
+  const owner = await startOwner();
+  owner.node.isLeading = false;
+  const later = leaderOf(owner.log, 2);
+  const { shipper } = ship(owner.store, later);
+  write(owner.log, [3], 50);
+  for (const node of [owner.node, later]) node.catchUp();
+  await time.pass(2_000);
+  later.isLeading = false;
+  const drill = ship(owner.store, copyOf(owner.log, 3, 1, "two").node, { restored: { txid: 3, again: null } }).shipper;
+  await time.pass(10_000);
+  later.isLeading = true;
+  await time.pass(5_000);
+  [later.isLeading, owner.node.isLeading] = [false, true];
+  await stop(drill);
+  await time.pass(40_000);
+  expect([await ownerOf(owner.store), owner.store.names("ltx/0/").length]).toEqual(["two", 4]);
+  await stop(shipper);
+  await stop(owner.shipper);
+});
+
 describe("an owner whose store charges for requests", () => {
   test("sends fewer than 12,000 requests a day while it is idle, of which 1,800 are listings", async () => {
     const owner = await startOwner({ chargesRequests: true });
