@@ -217,7 +217,7 @@ function foreign(owner: string | null, clusterId: string, conflict: string | nul
       type: "waiting",
       reason: `this recovered cluster continues it within about a minute, unless ${writer} is still running`,
     };
-  const ways = "Use another URL, restore from this one by -restore-from, or replace it by -replicate-takeover";
+  const ways = "To back up this cluster's data, use another URL, or replace the newest state by -replicate-takeover";
   const alive = claim === "refused" ? ", which was still running after this recovery or restore" : "";
   const reason = conflict ?? `it belongs to ${writer}${alive}, and this is the cluster ${clusterId}`;
   return { type: "blocked", reason: `${reason}. ${ways}` };
