@@ -27,6 +27,8 @@ export interface MemorySizes {
   readonly readerScanBytes: number;
   /** Page cache for short reads, in the main thread and in each serving thread. A miss makes a point read 20 % slower. */
   readonly shortCacheBytes: number;
+  /** Parsed schemas of named databases, per pool of connections. A tenant with 30 tables takes about 200 KiB. 0 for none. */
+  readonly schemaCacheBytes: number;
   /** Soft heap limit of an instance, above which its page caches stop growing. Null for no limit. */
   readonly softHeapBytes: number | null;
   /** Soft heap limit of a reader. It always has one, because each of its sessions has its own page caches. */
@@ -72,6 +74,7 @@ export function memorySizes(nodeBytes: number): MemorySizes {
     readerCacheBytes: nodeBytes >= 1024 * mebibyte ? null : part(64, 2, 16),
     readerScanBytes: nodeBytes > 1536 * mebibyte ? 52 * mebibyte : 0,
     shortCacheBytes: part(64, 4, 16),
+    schemaCacheBytes: isSmall ? 0 : part(64, 4, 24),
     softHeapBytes: nodeBytes >= 1024 * mebibyte ? null : part(12, 10, 128),
     readerSoftHeapBytes: part(12, 10, 64),
     sessionBytes: part(10, 13, 96),

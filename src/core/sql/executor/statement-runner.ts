@@ -47,6 +47,11 @@ export class StatementRunner {
     this.#last = new Scope(this.#context, "alone", true);
   }
 
+  /** Frees a grown output buffer before an idle time. No run may be in progress. */
+  shrink(): void {
+    this.#context.output.shrink();
+  }
+
   /** False if the last `runWrite` certainly changed nothing. */
   get mayHaveChanged(): boolean {
     return this.#last.mayHaveChanged;

@@ -299,6 +299,11 @@ export interface SqlConnection {
   describing<T>(work: () => T): T;
   /** Makes SQLite read the schema again, even if its version is the same. */
   forgetSchema(): void;
+  /**
+   * Frees memory before an idle time, and returns about how much the connection still holds. It keeps the parsed schema, and also
+   * its prepared statements unless both together take more than `bytesMax`. Costs little if there is nothing new to free.
+   */
+  shrink(bytesMax: number): number;
   /** Whether the schema that the connection has read has this table. Much cheaper than a statement that fails. */
   hasTable(name: string): boolean;
   /**
@@ -437,6 +442,8 @@ export interface Sqlite {
   readonly isLarge: boolean;
   /** Whether it runs on a node with so little memory that every megabyte counts. */
   readonly isOnSmallNode: boolean;
+  /** See `SqlitePorts`. */
+  readonly schemaCacheBytes: number;
   /**
    * Opens the writer: exclusive, with a temporary journal, without syncs. Changed pages go to the store. Throws an
    * error with SQLite's message if the database can't be opened.

@@ -61,6 +61,10 @@ const stepsPerCheckOfShort = 100;
 /** Maximum number of internal statements that stay prepared. */
 const ownStatementsMax = 64;
 const nestedStatementsMax = 256;
+/** A page cache up to this size is not worth the PRAGMA that empties it. */
+const idleCacheBytes = 64 * 1024;
+/** Measuring walks the schema and all statements, so it is only repeated after this many new statements. */
+const unmeasuredStatementsMax = 8;
 /** A SQL length limit that just fits quolite's own PRAGMAs and SQLite's definition of its schema table. */
 const pragmaBytesMax = 100;
 
@@ -162,6 +166,8 @@ export class Connection implements NativeConnection {
   #indexed: { readonly preparations: number; readonly literals: IndexedLiterals } | null = null;
   /** The hash of the statistics at the last EXPLAIN. */
   #statisticsHash: bigint | null = null;
+  /** The memory of the schema and the statements, with the counts at which `shrink` measured it. */
+  #measured = { bytes: 0, schemaChanges: -1, addedCount: 0 };
   #changesShown: number | null = null;
   /** Added to SQLite's own number for `total_changes()`. */
   #totalChangesBefore = 0;
@@ -502,6 +508,25 @@ export class Connection implements NativeConnection {
   forgetSchema(): void {
     this.#schemaChanges++;
     this.mustRun("PRAGMA writable_schema=RESET");
+  }
+
+  shrink(bytesMax: number): number {
+    const use = this.memoryUse();
+    this.#window.free();
+    if (use.cacheBytes() > idleCacheBytes) this.run("PRAGMA shrink_memory");
+    const { addedCount } = this.#cache;
+    const hasGrown = addedCount - this.#measured.addedCount >= unmeasuredStatementsMax;
+    if (hasGrown || this.#measured.schemaChanges !== this.#schemaChanges) {
+      const bytes = use.schemaBytes();
+      const evicted = bytes > bytesMax ? this.#cache.trim(0) : [];
+      for (const statement of evicted) this.#finalize(statement);
+      this.#measured = {
+        bytes: evicted.length > 0 ? use.schemaBytes() : bytes,
+        schemaChanges: this.#schemaChanges,
+        addedCount,
+      };
+    }
+    return this.#measured.bytes + use.cacheBytes();
   }
 
   refresh(): boolean {

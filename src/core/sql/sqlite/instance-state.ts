@@ -63,6 +63,8 @@ export interface SqlitePorts {
   readonly readerCacheBytes?: number | null;
   /** Size of each of the `ScanCaches`. By default there are none. */
   readonly scanCacheBytes?: number;
+  /** Size of each cache for the parsed schemas of named databases. By default there are none. */
+  readonly schemaCacheBytes?: number;
   /**
    * Soft heap limit, excluding the stack, above which page caches stop growing. It also bounds the caches of temporary
    * tables, which SQLite gives 16 MiB each. Default: no limit.

@@ -229,6 +229,10 @@ class Instance implements Sqlite {
     return this.#memory.isOnSmallNode;
   }
 
+  get schemaCacheBytes(): number {
+    return this.#ports.schemaCacheBytes ?? 0;
+  }
+
   get isLarge(): boolean {
     return this.#memory.isLarge;
   }

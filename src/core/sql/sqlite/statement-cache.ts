@@ -30,6 +30,8 @@ interface Entry<S> {
 export class StatementCache<S extends CachedStatement> {
   readonly #entries = new Map<number, Entry<S>>();
   #bytes = 0;
+  /** Counts the statements that were ever added. */
+  addedCount = 0;
   /** Statements that were put since the last hit. */
   #missCount = 0;
   readonly #refused = new Int32Array(refusedMax);
@@ -62,10 +64,16 @@ export class StatementCache<S extends CachedStatement> {
     const known = this.#entries.get(key);
     if (known?.isIdle === true) return [statement];
     this.#entries.set(key, { statement, isIdle: true, wasUsed: known !== undefined });
+    this.addedCount++;
     this.#bytes += statement.text.length - (known?.statement.text.length ?? 0);
+    return this.trim(statementsMax);
+  }
+
+  /** Evicts statements until at most `countMax` are left. Returns those that the caller must finalize now. */
+  trim(countMax: number): readonly S[] {
     const out: S[] = [];
     for (const [oldest, entry] of this.#entries) {
-      if (this.#entries.size <= statementsMax && this.#bytes <= bytesMax) break;
+      if (this.#entries.size <= countMax && this.#bytes <= bytesMax) break;
       this.#entries.delete(oldest);
       if (entry.wasUsed) this.#entries.set(oldest, { ...entry, wasUsed: false });
       else {

@@ -18,7 +18,7 @@ export class DatabasePages implements TransactionStore {
   stamp = 0;
   /** Numbers of the pages that were changed since the last `show`. */
   readonly written = new Set<number>();
-  readonly #rows: DatabaseRows;
+  #rows: DatabaseRows;
   #database: StoredDatabase;
   #firstPage: Uint8Array;
   /** Number of pages beyond which a write fails. */
@@ -57,7 +57,8 @@ export class DatabasePages implements TransactionStore {
   }
 
   /** Switches to another database, or reloads the same one after changes by others. SQLite must have no open transaction. */
-  show(database: StoredDatabase): void {
+  show(database: StoredDatabase, rows = this.#rows): void {
+    this.#rows = rows;
     this.#database = database;
     this.written.clear();
     this.#firstPage = this.#rows.firstPage(database, this.#firstPage);

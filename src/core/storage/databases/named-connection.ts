@@ -5,6 +5,7 @@ import type { StatementOptions } from "../../sql/results/mod.ts";
 import { type ConnectionOptions, noCounters, type SqlConnection } from "../../sql/sqlite/mod.ts";
 import { DatabasePages, pagesOf } from "./database-pages.ts";
 import { type DatabaseRows, type StoredDatabase, unusable } from "./database-rows.ts";
+import type { SchemaCache, SchemaConnection } from "./schema-cache.ts";
 import { StoredSchema } from "./stored-schema.ts";
 
 /** A connection that is currently pointed at a database. */
@@ -20,33 +21,25 @@ type Opener = (
   options: Pick<ConnectionOptions, "attach" | "cacheBytes" | "tenant">,
 ) => Omit<ShownDatabase, "limits">;
 
-interface Opened extends Omit<ShownDatabase, "limits"> {
-  readonly pages: DatabasePages;
-  /** The schema that the connection has parsed, if it has parsed one. */
-  schema: StoredSchema;
-  name: string;
-  id: number;
-}
-
 /** Small, because the default database's cache has the same pages, and this one only serves a single request. */
 const cacheBytes = 2 * 1024 * 1024;
 
 /**
- * A single connection that is switched between named databases. Databases with identical schemas share the parsed
- * schema and the prepared statements, so an idle database takes no memory.
+ * Gives access to one named database at a time. Databases with identical schemas share a connection, with its parsed schema and
+ * prepared statements. Connections with other schemas wait in the cache.
  */
 export class NamedConnection {
   readonly rows: DatabaseRows;
+  readonly cache: SchemaCache;
   readonly #open: Opener;
-  readonly #isOnSmallNode: boolean;
   /** True while the user may access no other database. */
   #isConfined = true;
-  #opened: Opened | null = null;
+  #opened: SchemaConnection | null = null;
   /** The default database's stamp at the last `show`. */
   #stamp: number | null = null;
 
-  constructor(rows: DatabaseRows, open: Opener, isOnSmallNode: boolean) {
-    this.#isOnSmallNode = isOnSmallNode;
+  constructor(rows: DatabaseRows, open: Opener, cache: SchemaCache) {
+    this.cache = cache;
     this.rows = rows;
     this.#open = open;
   }
@@ -59,7 +52,7 @@ export class NamedConnection {
     const database = this.rows.find(name, identity);
     if (database === null) return null;
     const stamp = below?.stamp ?? null;
-    if (stamp === null || stamp !== this.#stamp || name !== this.#opened?.name) this.#switch(name, database);
+    if (stamp === null || stamp !== this.#stamp || name !== this.#opened?.user.name) this.#switch(name, database);
     this.#stamp = stamp;
     const { connection, runner } = present(this.#opened, "a database is shown");
     connection.settings.identity = database.identity;
@@ -84,10 +77,13 @@ export class NamedConnection {
     if (opened === null) return;
     opened.connection.resetState();
     opened.pages.clearTrunks();
-    if (opened.schema.wasChangedIn(opened.pages)) opened.schema = new StoredSchema(opened.pages, this.#isOnSmallNode);
+    const { schema, pages } = opened;
+    if (schema.wasChangedIn(pages)) opened.schema = this.#schemaOf(pages);
+    // SQLite keeps using the statistics of a dropped `sqlite_stat1`, and would apply them to other databases with this schema.
+    if (schema.hasStatistics && !opened.schema.hasStatistics) opened.connection.forgetSchema();
   }
 
-  /** If the connection has an open write transaction, the default database's transaction must be rolled back afterwards. */
+  /** Leaves the cache as it is. If the connection has an open write transaction, the default database's transaction must be rolled back afterwards. */
   close(): void {
     this.rows.isDiscarding = true;
     this.#opened?.connection.close();
@@ -96,34 +92,66 @@ export class NamedConnection {
   }
 
   #switch(name: string, database: StoredDatabase): void {
-    const opened = this.#opened;
-    const identity = opened?.pages.identity;
-    opened?.pages.show(database);
-    if (opened === null || !opened.schema.hasLayoutOf(opened.pages)) {
-      this.close();
-      this.#opened = this.#openOn(name, database);
-      return;
+    const { cache } = this;
+    const current = this.#opened;
+    const fits = (opened: SchemaConnection): boolean => this.#fits(opened, name, database);
+    const isSameName = current?.user.name === name;
+    const found =
+      (isSameName ? null : cache.takeOwn(name, fits)) ??
+      (current !== null && fits(current) ? current : cache.takeShared(fits));
+    if (found !== null && !isSameName) found.isAdmitted = cache.canHold(found.schema);
+    const isOverwritten = found === null && (isSameName || current?.isAdmitted === false);
+    if (current === null || (found !== current && !isOverwritten)) {
+      // From here on, `close` reaches the connection if a damaged database throws.
+      this.#opened = found ?? cache.takeSpare();
+      if (current !== null) cache.park(current);
     }
-    const { schema, pages, connection } = opened;
-    const isOther = name !== opened.name || database.id !== opened.id || database.identity !== identity;
-    const isSame = schema.isIn(pages);
-    if (!isSame) opened.schema = new StoredSchema(pages, this.#isOnSmallNode);
-    if (!isSame || (isOther && schema.hasOwnState)) connection.forgetSchema();
-    opened.name = name;
-    opened.id = database.id;
+    const opened = found ?? this.#parse(name, database);
+    opened.user.name = name;
+    opened.user.attach = this.#attach;
+    opened.database = database;
   }
 
-  #openOn(name: string, database: StoredDatabase): Opened {
+  /** Points a connection at the database, and returns whether its parsed schema is valid there. */
+  #fits(opened: SchemaConnection, name: string, database: StoredDatabase): boolean {
+    const { schema, pages, user } = opened;
+    const { id, identity } = opened.database;
+    const isOther = name !== user.name || database.id !== id || database.identity !== identity;
+    if (isOther && schema.hasOwnState) return false;
+    pages.show(database, this.rows);
+    // The pages are compared every time, because after a rollback or a restore, an ID and a schema version can mean another schema.
+    return schema.isIn(pages);
+  }
+
+  /** Makes the current connection parse the database's schema, or replaces it if it has another page layout. */
+  #parse(name: string, database: StoredDatabase): SchemaConnection {
+    let opened = this.#opened;
+    opened?.pages.show(database, this.rows);
+    if (opened?.schema.hasLayoutOf(opened.pages) === true) {
+      opened.schema = this.#schemaOf(opened.pages);
+      opened.connection.forgetSchema();
+    } else {
+      this.close();
+      opened = this.#opened = this.#openOn(name, database);
+    }
+    opened.isAdmitted = this.cache.admits(name, opened.schema);
+    return opened;
+  }
+
+  #openOn(name: string, database: StoredDatabase): SchemaConnection {
     const pages = new DatabasePages(this.rows, database);
-    const schema = new StoredSchema(pages, this.#isOnSmallNode);
-    const tenant = () => ({ name: this.#opened?.name ?? name });
-    const options = { cacheBytes, tenant, attach: (other: string) => this.#attach(other) };
-    return { ...openOrUnusable(() => this.#open(pages, options)), pages, schema, name, id: database.id };
+    const schema = this.#schemaOf(pages);
+    const user = { name, attach: this.#attach };
+    const options = { cacheBytes, tenant: () => ({ name: user.name }), attach: (other: string) => user.attach(other) };
+    return { ...openOrUnusable(() => this.#open(pages, options)), pages, schema, user, database, isAdmitted: false };
   }
 
-  #attach(name: string): DatabasePages | string {
-    return attachedPages(this.rows, name, this.#opened?.name ?? "", this.#isConfined);
+  #schemaOf(pages: DatabasePages): StoredSchema {
+    return new StoredSchema(pages, this.cache.isOnSmallNode);
   }
+
+  readonly #attach = (name: string): DatabasePages | string =>
+    attachedPages(this.rows, name, this.#opened?.user.name ?? "", this.#isConfined);
 }
 
 /** Opening a connection fails if the database's header is damaged. */

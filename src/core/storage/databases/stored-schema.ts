@@ -7,32 +7,43 @@ import type { DatabasePages } from "./database-pages.ts";
 const schemaBytesMax = { usual: 4 * 1024 * 1024, smallNode: 1024 * 1024 } as const;
 /** Parts of the header that SQLite keeps in an open connection: page size, reserved bytes, and automatic vacuum. */
 const layoutBytes = [16, 17, 20, 52, 53, 54, 55, 67];
-const ownStateTexts = ["CREATE VIRTUAL TABLE", "sqlite_stat1"].map((text) => new TextEncoder().encode(text));
+const encoder = new TextEncoder();
+const ownStateTexts = ["CREATE VIRTUAL TABLE", "sqlite_stat1"].map((text) => encoder.encode(text));
+/** In the row that describes the statistics table, only the number of its root page stands between these texts. */
+const beforeStatisticsRoot = encoder.encode("tablesqlite_stat1sqlite_stat1");
+const afterStatisticsRoot = encoder.encode("CREATE TABLE sqlite_stat1");
 
 /**
- * A copy of a database's schema pages: page 1 and the rest of `sqlite_schema`. SQLite only compares schema version numbers,
- * which different databases may share. The bytes are compared instead of a hash, because a false match would corrupt data.
+ * A copy of a database's schema pages: page 1, the rest of `sqlite_schema`, and the statistics. SQLite only compares schema version
+ * numbers, which different databases may share, and which ANALYZE doesn't change. The bytes are compared instead of a hash,
+ * because a false match would corrupt data.
  */
 export class StoredSchema {
-  /** Empty if the schema is too large to compare. */
-  readonly #pages: readonly Uint8Array[];
+  /** Incomplete unless `#isWhole`. */
+  readonly #pages: Uint8Array[] = [];
   readonly #isWhole: boolean;
   readonly #firstPage: Uint8Array;
   readonly #pgnos: number[] = [];
   readonly #page: Uint8Array;
   /** Whether it may have virtual tables or statistics, parts of whose content SQLite caches with the parsed schema. */
   readonly hasOwnState: boolean;
+  readonly hasStatistics: boolean;
 
   constructor(store: DatabasePages, isOnSmallNode = false) {
     this.#firstPage = store.firstPage.slice();
     this.#page = new Uint8Array(store.pageSize);
-    this.#isWhole = this.#walk(store, isOnSmallNode ? schemaBytesMax.smallNode : schemaBytesMax.usual);
-    this.#pages = (this.#isWhole ? this.#pgnos : []).map((pgno) => {
-      store.readPage(pgno, this.#page);
-      return this.#page.slice();
-    });
+    const bytesMax = isOnSmallNode ? schemaBytesMax.smallNode : schemaBytesMax.usual;
+    const isWhole = this.#copy(store, [1], bytesMax);
     const pages = [this.#firstPage, ...this.#pages];
-    this.hasOwnState = ownStateTexts.some((text) => pages.some((page) => contains(page, text)));
+    this.hasOwnState = ownStateTexts.some((text) => pages.some((page) => indexOf(page, text) >= 0));
+    const roots = this.hasOwnState ? pages.flatMap(statisticsRoots) : [];
+    this.hasStatistics = roots.length > 0;
+    this.#isWhole = isWhole && (!this.hasStatistics || this.#copy(store, roots, bytesMax));
+  }
+
+  /** The size of the copy, or infinity if it is incomplete. */
+  get sizeBytes(): number {
+    return this.#isWhole ? (this.#pages.length + 2) * this.#page.length : Number.POSITIVE_INFINITY;
   }
 
   /** Returns whether the store has the same schema. */
@@ -59,19 +70,32 @@ export class StoredSchema {
     return layoutBytes.every((at) => firstPage[at] === this.#firstPage[at]);
   }
 
-  /** Lists the B-tree's pages and its overflow pages. Returns false if there are too many, or if they are damaged. */
-  #walk(store: DatabasePages, bytesMax: number): boolean {
-    for (const found of treePages(store, [1])) {
+  /** Copies B-trees with their overflow pages. Returns false if there are too many pages, or if they are damaged. */
+  #copy(store: DatabasePages, roots: readonly number[], bytesMax: number): boolean {
+    for (const found of treePages(store, roots)) {
       if (found === null || this.#pgnos.length * store.pageSize > bytesMax) return false;
       if (found.pgno !== 1) this.#pgnos.push(found.pgno);
+    }
+    for (const pgno of this.#pgnos.slice(this.#pages.length)) {
+      store.readPage(pgno, this.#page);
+      this.#pages.push(this.#page.slice());
     }
     return true;
   }
 }
 
-function contains(page: Uint8Array, text: Uint8Array): boolean {
-  const [first = 0] = text;
-  for (let at = page.indexOf(first); at >= 0; at = page.indexOf(first, at + 1))
-    if (text.every((byte, offset) => page[at + offset] === byte)) return true;
-  return false;
+/** Returns the root page of `sqlite_stat1`, if this page of the schema has its row. */
+function statisticsRoots(page: Uint8Array): readonly number[] {
+  const at = indexOf(page, beforeStatisticsRoot);
+  const rest = page.subarray(at + beforeStatisticsRoot.length);
+  const length = at < 0 ? -1 : indexOf(rest, afterStatisticsRoot);
+  return length >= 1 && length <= 4 ? [rest.subarray(0, length).reduce((root, byte) => root * 256 + byte, 0)] : [];
+}
+
+function indexOf(page: Uint8Array, text: Uint8Array): number {
+  const [first, second] = text;
+  for (let at = 0; at + text.length <= page.length; at++)
+    if (page[at] === first && page[at + 1] === second && equalBytes(page.subarray(at, at + text.length), text))
+      return at;
+  return -1;
 }

@@ -99,7 +99,7 @@ export class SessionConnections {
     for (const { connection } of this.#idle.splice(0)) connection.close();
   }
 
-  beginGeneration(): void {
+  renew(): void {
     this.#generation++;
     for (const { connection } of this.#idle.splice(0)) connection.close();
   }

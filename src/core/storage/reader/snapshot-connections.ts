@@ -2,7 +2,7 @@ import type { LogIndex } from "../../base/mod.ts";
 import { StatementRunner } from "../../sql/executor/mod.ts";
 import type { DatabaseChoice } from "../../sql/results/mod.ts";
 import { type ConnectionOptions, NoMemoryError, type SnapshotStore, type Sqlite } from "../../sql/sqlite/mod.ts";
-import { DatabaseRows, NamedConnection, orUnusable, type ShownDatabase } from "../databases/mod.ts";
+import { DatabaseRows, NamedConnection, orUnusable, SchemaCache, type ShownDatabase } from "../databases/mod.ts";
 import { PageVersions, type SnapshotPages } from "../files/mod.ts";
 import type { BaseShape, EntryFrames } from "../pages/mod.ts";
 import type { DirPorts, StatementSettings } from "../work/mod.ts";
@@ -57,7 +57,7 @@ export class ReaderView {
   /** The instance on which new connections are opened. */
   sqlite: Sqlite;
   versions: PageVersions;
-  readonly pools: Pick<SnapshotConnections, "beginGeneration" | "isUnused">[] = [];
+  readonly pools: Pick<SnapshotConnections, "renew" | "isUnused">[] = [];
 
   constructor(sqlite: Sqlite, parts: DirPorts & StatementSettings, base: BaseShape) {
     this.parts = parts;
@@ -76,7 +76,7 @@ export class ReaderView {
   /** Replaces each connection as soon as it is idle. The previous instance is freed when its last connection closes. */
   renew(sqlite = this.sqlite): void {
     this.sqlite = sqlite;
-    for (const pool of this.pools) pool.beginGeneration();
+    for (const pool of this.pools) pool.renew();
   }
 }
 
@@ -93,6 +93,8 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
   readonly #idle: SnapshotConnection<Pages>[] = [];
   /** The only connection that gets `hasScanCache`. It is kept and used in preference to the others. */
   #scanning: SnapshotConnection<Pages> | null = null;
+  /** Outlives generations, so that one interrupted read does not cost all tenants their parsed schemas. */
+  #schemas: SchemaCache;
   #taken = 0;
   /** How many of the checked-out connections belong to the current generation. */
   #takenOfGeneration = 0;
@@ -109,6 +111,7 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     this.#Pages = Pages;
     this.#connectionsMax = connectionsMax;
     this.#options = options;
+    this.#schemas = new SchemaCache(view.sqlite);
     view.pools.push(this);
   }
 
@@ -152,10 +155,14 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     return this.take(at);
   }
 
-  /**
-   * Starts a new generation, retiring all connections. Needed when the database is replaced, because SQLite only
-   * compares schema version numbers, which may be equal.
-   */
+  /** Retires all connections and cached schemas, when the instance or the database is replaced. Schema versions may be equal then. */
+  renew(): void {
+    this.#schemas.close();
+    this.#schemas = new SchemaCache(this.#view.sqlite);
+    this.beginGeneration();
+  }
+
+  /** Starts a new generation, retiring all connections. */
   beginGeneration(): void {
     this.#generation++;
     this.#scanning = null;
@@ -178,7 +185,7 @@ export class SnapshotConnections<Pages extends SnapshotPages = SnapshotPages> {
     try {
       const hasScanCache = this.#options.hasScanCache === true && (this.#scanning?.connection.isAborted ?? true);
       const first = open(pages, { hasScanCache });
-      const named = new NamedConnection(new DatabaseRows(first.connection), open, sqlite.isOnSmallNode);
+      const named = new NamedConnection(new DatabaseRows(first.connection), open, this.#schemas);
       const opened = { ...first, limits: {}, pages, named, generation: this.#generation };
       if (hasScanCache) this.#scanning = opened;
       return opened;

@@ -86,7 +86,7 @@ export function sqliteLoaders({ wasm, memory, dir, extensions }: SqliteData, por
       scanCacheBytes: sizes.readerScanBytes,
     }),
     /** For short statements only. */
-    inline: loader(44 * mebibyte + 2 * sizes.shortCacheBytes, 4 * mebibyte, {
+    inline: loader(44 * mebibyte + 2 * (sizes.shortCacheBytes + sizes.schemaCacheBytes), 4 * mebibyte, {
       graceMs: 10,
       scanCacheBytes: sizes.shortCacheBytes,
     }),

@@ -13,6 +13,7 @@ import {
   DefaultDatabasePages,
   hasNamedDatabases,
   NamedConnection,
+  SchemaCache,
   vacuumRefusal,
 } from "../databases/mod.ts";
 import type { DirPorts, StatementSettings } from "../work/mod.ts";
@@ -146,7 +147,7 @@ export class Writer {
     const named = new NamedConnection(
       new DatabaseRows(first.connection),
       (pages, own) => running(this.#sqlite.openSession(pages, { ...shared, ...own })),
-      this.#sqlite.isOnSmallNode,
+      new SchemaCache(this.#sqlite),
     );
     const ports = { ...this.#parts, openOther: this.openOther.bind(this) };
     return { ...first, named: new NamedWriter(named, store, nested, ports), isCaptured: observer !== null };

@@ -1,5 +1,6 @@
-import { present } from "../../../../src/core/base/mod.ts";
+import { present, term } from "../../../../src/core/base/mod.ts";
 import type { DatabaseCommand } from "../../../../src/core/sql/request/mod.ts";
+import type { Sqlite } from "../../../../src/core/sql/sqlite/mod.ts";
 import { DatabaseRows } from "../../../../src/core/storage/databases/mod.ts";
 import type { WorkRequest } from "../../../../src/core/storage/work/mod.ts";
 import { type Ask, GroupEngine, resultText } from "../writer/group-fixture.ts";
@@ -66,3 +67,21 @@ export const ask = (database: string, ...sql: string[]): Ask => ({ endpoint: "re
 export const fill = (rows: number, letter = "x"): string =>
   `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${rows})
    INSERT INTO t(v) SELECT printf('%.*c', 1000, '${letter}') || i FROM n`;
+
+/** Runs a request in a standalone database, with the fresh counters that a named one has. */
+export function runInTwin(twin: GroupEngine, ask: Ask): string {
+  twin.connection.restoreCounters({ lastInsertRowid: 0n, changes: 0, totalChanges: 0 });
+  return twin.runAlone(ask);
+}
+
+export function copyOf({ storage }: GroupEngine, instance: Sqlite): GroupEngine {
+  const copy = new GroupEngine(instance, false, storage.pageSize);
+  copy.close();
+  const page = new Uint8Array(storage.pageSize);
+  for (let pgno = 1; pgno <= storage.pageCount; pgno++) {
+    storage.readPage(pgno, page);
+    copy.storage.writePage(pgno, page);
+  }
+  copy.storage.appendPending(term(1), new Uint8Array(0));
+  return copy;
+}

@@ -1,9 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { term } from "../../../../src/core/base/mod.ts";
 import type { WorkRequest } from "../../../../src/core/storage/work/mod.ts";
 import { type Ask, GroupEngine, resultText, sqlite } from "../writer/group-fixture.ts";
-import { DatabasesEngine, fill } from "./databases-fixture.ts";
+import { copyOf, DatabasesEngine, fill, runInTwin } from "./databases-fixture.ts";
 
 const instance = await sqlite();
 const names = ["a", "b", "c", "d", "e"];
@@ -51,23 +50,6 @@ const content: Ask = {
   ],
 };
 
-function runInTwin(twin: GroupEngine, ask: Ask): string {
-  twin.connection.restoreCounters({ lastInsertRowid: 0n, changes: 0, totalChanges: 0 });
-  return twin.runAlone(ask);
-}
-
-function copyOf({ storage }: GroupEngine): GroupEngine {
-  const copy = new GroupEngine(instance, false, storage.pageSize);
-  copy.close();
-  const page = new Uint8Array(storage.pageSize);
-  for (let pgno = 1; pgno <= storage.pageCount; pgno++) {
-    storage.readPage(pgno, page);
-    copy.storage.writePage(pgno, page);
-  }
-  copy.storage.appendPending(term(1), new Uint8Array(0));
-  return copy;
-}
-
 test.for(Array.from({ length: seeds }, (_, seed) => seed))(
   "named databases return the same results as standalone ones across random copies, drops and cleanups (seed %i)",
   (seed) => {
@@ -86,7 +68,7 @@ test.for(Array.from({ length: seeds }, (_, seed) => seed))(
       const original = twins.get(other);
       const choice = draw(24);
       if (twin === undefined && choice < 16) {
-        twins.set(database, original === undefined ? new GroupEngine(instance) : copyOf(original));
+        twins.set(database, original === undefined ? new GroupEngine(instance) : copyOf(original, instance));
         return [engine.commandRequest({ type: "create", name: database, ...(original && { from: other }) }), "{"];
       }
       if (choice === 0 || choice === 1)

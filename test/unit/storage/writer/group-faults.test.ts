@@ -16,6 +16,7 @@ async function limited(...pragmas: string[]): Promise<Sqlite> {
     compileOptions: inner.compileOptions,
     isLarge: false,
     isOnSmallNode: false,
+    schemaCacheBytes: 0,
     retire: () => undefined,
     abandon: () => undefined,
     openReader: (store, options) => inner.openReader(store, options),

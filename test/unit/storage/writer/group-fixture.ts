@@ -51,7 +51,7 @@ export const writerParts = {
 };
 
 /** Loads an instance for a test that changes it for good, for example by a heap limit, which SQL can only lower. */
-export const ownSqlite = (): Promise<Sqlite> => loadSqlite(wasm, { clock, entropy });
+export const ownSqlite = (): Promise<Sqlite> => loadSqlite(wasm, { clock, entropy, schemaCacheBytes: 4 << 20 });
 
 let loading: Promise<Sqlite> | null = null;
 /** Returns the instance that all test files of a worker share. Each engine has its own connection. */

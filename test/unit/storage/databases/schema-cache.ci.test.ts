@@ -1,0 +1,235 @@
+import { afterEach, expect, test } from "vitest";
+import { memorySizes, present } from "../../../../src/core/base/mod.ts";
+import { StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
+import { textRows } from "../../../../src/core/sql/sqlite/mod.ts";
+import {
+  DatabaseRows,
+  finishLoad,
+  loadEntry,
+  NamedConnection,
+  SchemaCache,
+} from "../../../../src/core/storage/databases/mod.ts";
+import { historySql, templateSql } from "../../../support/aged-fleet.ts";
+import { Rng } from "../../../support/rng.ts";
+import { clock, GroupEngine, resultText, sqlite } from "../writer/group-fixture.ts";
+import { ask, copyOf, DatabasesEngine, fill, runInTwin } from "./databases-fixture.ts";
+
+const instance = await sqlite();
+const mebibyte = 1024 * 1024;
+const seeds = Number(process.env.QUOLITE_DATABASE_SEEDS ?? 4);
+const opened: { close(): void }[] = [];
+afterEach(() => {
+  for (const each of opened.splice(0).reverse()) each.close();
+});
+
+/** Reads an engine's databases as a reader thread does: through connections of its own, which see none of the writes happen. */
+class Reader {
+  readonly named: NamedConnection;
+  readonly cache: SchemaCache;
+  parses = 0;
+  opens = 0;
+
+  constructor(engine: GroupEngine, schemaCacheBytes: number) {
+    this.cache = new SchemaCache({ isOnSmallNode: false, schemaCacheBytes });
+    const open: ConstructorParameters<typeof NamedConnection>[1] = (pages, options) => {
+      const connection = instance.openReader(pages, { foreignKeys: false, ...options });
+      const forget = connection.forgetSchema.bind(connection);
+      connection.forgetSchema = () => {
+        this.parses++;
+        forget();
+      };
+      this.opens++;
+      this.parses++;
+      return { connection, runner: new StatementRunner(connection, clock) };
+    };
+    this.named = new NamedConnection(new DatabaseRows(engine.connection), open, this.cache);
+    opened.push(this);
+  }
+
+  rows(name: string, sql: string) {
+    return textRows(present(this.named.show(name), "the database exists").connection, sql);
+  }
+
+  /** Returns how many schemas were parsed for a read of each tenant. */
+  visit(names: readonly string[]): number {
+    const before = this.parses;
+    for (const name of names) expect(this.rows(name, "SELECT count(*) FROM events").ok).toBe(true);
+    return this.parses - before;
+  }
+
+  close(): void {
+    this.named.close();
+    this.cache.close();
+  }
+}
+
+function newEngine(): DatabasesEngine {
+  const engine = new DatabasesEngine(instance);
+  opened.push(engine);
+  return engine;
+}
+
+function agedFleet(count: number) {
+  const engine = newEngine();
+  engine.create("template");
+  engine.in("template", ...templateSql);
+  const names = Array.from({ length: count }, (_, at) => `aged${at + 1}`);
+  for (const [at, name] of names.entries()) {
+    engine.command({ type: "create", name, from: "template" });
+    expect(engine.in(name, ...historySql(at + 1, count))).not.toContain(`"error"`);
+  }
+  return { engine, names };
+}
+
+const instanceBytes = (engine: GroupEngine): number => engine.connection.memoryUse().instanceBytes;
+
+test("50 aged tenants keep their schemas on a node with 1 GiB, and none does on a node with 128 MiB", () => {
+  const { engine, names } = agedFleet(50);
+  const onNode = (size: number): Reader => new Reader(engine, memorySizes(size * mebibyte).schemaCacheBytes);
+  const [large, small] = [onNode(1024), onNode(128)];
+  expect([large.visit(names), large.opens, large.visit(names), large.visit(names)]).toEqual([50, 1, 50, 0]);
+  expect([small.visit(names), small.visit(names), small.visit(names), small.opens]).toEqual([50, 50, 50, 1]);
+  // An interrupted read closes the connection in use.
+  large.named.close();
+  expect(large.visit(names)).toBe(1);
+});
+
+test("a rotation over too many tenants displaces no schema, but tenants that are used more often do", () => {
+  const { engine, names } = agedFleet(16);
+  const reader = new Reader(engine, 2 * mebibyte);
+  for (let round = 0; round < 3; round++) reader.visit(names);
+  const { opens } = reader;
+  expect(reader.visit(names)).toBeLessThan(12);
+  expect(reader.opens).toBe(opens);
+  const busy = names.slice(-3);
+  for (let round = 0; round < 3; round++) reader.visit(busy);
+  expect(reader.visit(busy)).toBe(0);
+});
+
+test("the cache stays within its size, whatever the tenants read and prepare, and frees everything when it closes", () => {
+  const { engine, names } = agedFleet(16);
+  const work = (reader: Reader): void => {
+    for (const name of [...names, ...names, ...names]) {
+      reader.rows(name, "SELECT max(body) FROM t0");
+      const { connection } = present(reader.named.show(name), "the database exists");
+      for (let at = 0; at < 40; at++) {
+        const sql = new TextEncoder().encode(`SELECT *, 1 AS c${at} FROM t1, t2, t3, t4, t5, t6`);
+        const prepared = connection.prepare(sql, 0);
+        if (prepared.ok) prepared.value.statement?.release();
+      }
+    }
+    reader.named.close();
+  };
+  // This fills the default database's page cache.
+  work(new Reader(engine, 0));
+  const beforeBytes = instanceBytes(engine);
+  const reader = new Reader(engine, 2 * mebibyte);
+  work(reader);
+  expect(instanceBytes(engine) - beforeBytes).toBeGreaterThan(mebibyte / 2);
+  expect(instanceBytes(engine) - beforeBytes).toBeLessThan(2 * mebibyte);
+  reader.close();
+  expect(instanceBytes(engine) - beforeBytes).toBeLessThan(16 * 1024);
+});
+
+test("tenants in two versions of a schema share one connection for each", () => {
+  const engine = newEngine();
+  const names = Array.from("abcdefgh");
+  engine.create(...names);
+  for (const [at, name] of names.entries()) engine.in(name, `CREATE TABLE events(v${(at >> 1) % 2})`);
+  const reader = new Reader(engine, 2 * mebibyte);
+  expect([reader.visit(names), reader.visit(names), reader.opens]).toEqual([2, 0, 2]);
+});
+
+/** The long views push the other objects out of page 1, which is then equal in databases with different schemas. */
+const start = [
+  ...Array.from("abc", (name) => `CREATE VIEW padding_${name} AS SELECT '${"x".repeat(2500)}'`),
+  "CREATE TABLE t(id INTEGER PRIMARY KEY, v, a, b); CREATE INDEX by_a ON t(a, v); CREATE INDEX by_b ON t(b, v DESC)",
+  "INSERT INTO t(v, a, b) VALUES('p', 1, 1), ('q', 1, 1)",
+];
+const checks = [
+  // The order of these rows shows which index the statistics favour. An EXPLAIN would read the statistics again.
+  "SELECT id FROM t WHERE a = 1 AND b = 1",
+  "SELECT * FROM u",
+  "SELECT * FROM w",
+  "SELECT rowid, round(rank, 6) FROM search('word') ORDER BY rank, rowid",
+];
+
+function change(rng: Rng, mark: string): readonly string[] {
+  const table = rng.pick(["u", "w"]);
+  const column = rng.pick(["a", "b"]);
+  const create = `CREATE TABLE ${table}(c${rng.below(2)} DEFAULT 'd${rng.below(2)}', k UNIQUE)`;
+  const search = `INSERT INTO search VALUES('word ${mark}', '${"word ".repeat(rng.below(4))}')`;
+  return rng.pick<readonly string[]>([
+    [create, `INSERT INTO ${table}(k) VALUES('${mark}')`],
+    [`DROP TABLE IF EXISTS ${table}`, create, `INSERT INTO ${table}(k) VALUES('${mark}')`],
+    [`ALTER TABLE ${table} ADD COLUMN x${rng.below(2)} DEFAULT ${rng.below(9)}`],
+    ["BEGIN", `DROP TABLE IF EXISTS ${table}`, create, "ROLLBACK"],
+    ["BEGIN", search, "INSERT OR ROLLBACK INTO t(id) VALUES(1)"],
+    ["INSERT OR ROLLBACK INTO t(id) VALUES(1)"],
+    [fill(rng.within(1, 12))],
+    ...Array(3).fill([`UPDATE t SET a = 1, b = 1`, `UPDATE t SET ${column} = id WHERE id > 2`, fill(1), "ANALYZE"]),
+    ["DROP TABLE IF EXISTS sqlite_stat1", create],
+    ["CREATE VIRTUAL TABLE IF NOT EXISTS search USING fts5(title, body)", search],
+    [search, `INSERT INTO search(search, rank) VALUES('rank', 'bm25(${rng.within(1, 9)}, 1)')`],
+    ["VACUUM"],
+  ]);
+}
+
+/** Replaces a database's content in the way of `/db/load`. */
+function load(engine: DatabasesEngine, name: string, { storage }: GroupEngine): void {
+  const rows = new DatabaseRows(engine.connection);
+  const page = new Uint8Array(storage.pageSize);
+  engine.connection.run("BEGIN");
+  const id = loadEntry(rows, 1, 1);
+  for (let pgno = 1; pgno <= storage.pageCount; pgno++) {
+    storage.readPage(pgno, page);
+    rows.write({ id }, pgno, page);
+  }
+  finishLoad(rows, id, present(rows.find(name), "the database exists").id);
+  engine.connection.run("COMMIT");
+  engine.sweepAll();
+}
+
+test.for(Array.from({ length: seeds }, (_, seed) => seed))(
+  "cached schemas give the results of fresh connections across loads, rollbacks, copies, renames, ANALYZE and FTS5 (seed %i)",
+  (seed) => {
+    const rng = new Rng(seed, "schema cache");
+    const engine = newEngine();
+    const readers = [new Reader(engine, 8 * mebibyte), new Reader(engine, 1.25 * mebibyte)] as const;
+    const first = new GroupEngine(instance);
+    first.run({ sql: start });
+    opened.push(first);
+    /** Standalone databases, which are closed after each use. */
+    const twins = new Map<string, GroupEngine>();
+    const anyName = (): string => rng.pick(["a", "b", "c", "d", "e", "f"]);
+    const run = (name: string, sql: readonly string[]): void => {
+      const twin = present(twins.get(name), "the database exists");
+      const [answer] = engine.runRequests([engine.request(ask(name, ...sql))]).map(resultText);
+      expect(answer, `${name}: ${sql}`).toBe(runInTwin(twin, ask(name, ...sql)));
+      twin.close();
+    };
+    for (let step = 0; step < 200; step++) {
+      const [name, other] = [anyName(), anyName()];
+      const [twin, original] = [twins.get(name), twins.get(other)];
+      const choice = rng.below(20);
+      if (twin === undefined || choice === 0) {
+        const isCopy = twin === undefined && original !== undefined;
+        if (twin === undefined) engine.command({ type: "create", name, ...(isCopy && { from: other }) });
+        if (!isCopy) load(engine, name, original ?? first);
+        twins.set(name, copyOf(original ?? first, instance));
+      } else if (choice <= 2 && name !== other) {
+        engine.command({ type: "drop", name: other }, { type: "change", name, newName: other });
+        engine.sweepAll();
+        twins.set(other, twin).delete(name);
+      } else run(name, change(rng, `${name}${step}`));
+      const checked = anyName();
+      const reference = twins.get(checked);
+      if (reference === undefined) continue;
+      const expected = checks.map((sql) => textRows(reference.connection, sql));
+      const reader = rng.pick(readers);
+      expect(checks.map((sql) => reader.rows(checked, sql))).toEqual(expected);
+      run(checked, checks);
+    }
+    expect(readers[0].opens).toBeGreaterThan(3);
+  },
+);
