@@ -10,6 +10,7 @@ const programs: Readonly<Record<string, readonly string[]>> = {
     "maintenance",
     "memory",
     "scan",
+    "tenants",
     "tokens",
     "transactions",
     "vectors",

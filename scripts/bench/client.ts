@@ -17,8 +17,9 @@ let running = true;
 function nextRequest(): string {
   const drawn = Math.random();
   const { head = "", body = "", randomMax = 1 } = templates.find(({ below }) => drawn < below) ?? {};
-  const filled = (text: string): string =>
-    text.replaceAll(randomMark, () => String(1 + Math.floor(Math.random() * randomMax)));
+  const number = (): number =>
+    load.isZipf === true ? (randomMax + 1) ** Math.random() : 1 + Math.random() * randomMax;
+  const filled = (text: string): string => text.replaceAll(randomMark, () => String(Math.floor(number())));
   const content = filled(body);
   return `${filled(head)}${Buffer.byteLength(content)}\r\n\r\n${content}`;
 }

@@ -3,12 +3,10 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { execute, query } from "../../test/support/http-calls.ts";
 import type { Contest, Contestant } from "./contest.ts";
-import { randomMark } from "./load.ts";
 import { checkedRate, elapsedMs, leaderUrl, type Row, type Subject } from "./rows.ts";
 
 type Measure = (subject: Subject) => Promise<number>;
 
-const databaseCount = 1000;
 const csvRows = 50_000;
 const headers = { "content-type": "application/json" };
 const createEvents = "CREATE TABLE events(id INTEGER PRIMARY KEY, name TEXT)";
@@ -25,7 +23,7 @@ async function post(url: string, body = ""): Promise<string> {
 }
 
 function load(path: string, sql: string, expected: string): Measure {
-  const request = { path, body: JSON.stringify([sql]), clients: 64, randomMax: databaseCount };
+  const request = { path, body: JSON.stringify([sql]), clients: 64 };
   return (subject) => checkedRate(subject, request, expected);
 }
 
@@ -33,22 +31,12 @@ const inserts = (parameters = ""): Measure => load(`/db/execute${parameters}`, i
 const reads = (parameters = ""): Measure =>
   load(`/db/query${parameters}`, "SELECT * FROM events WHERE id = 1", `"values":[[1,`);
 
-/** An insert gives each copy a page of its own. */
-async function createDatabases(url: string): Promise<void> {
-  await post(`${url}/databases/template`);
-  await execute(url, [createEvents], "?db=template");
-  let created = 0;
-  const client = async (): Promise<void> => {
-    while (created < databaseCount) {
-      const name = `n${++created}`;
-      await post(`${url}/databases/${name}?from=template`);
-      await execute(url, [insertEvent], `?db=${name}`);
-    }
-  };
-  await Promise.all(Array.from({ length: 64 }, client));
-}
+const oneDatabase = "?db=named";
 
-const [oneDatabase, anyDatabase] = ["?db=n1", `?db=n${randomMark}`];
+async function createDatabase(url: string): Promise<void> {
+  await post(`${url}/databases/named`);
+  await execute(url, [createEvents, insertEvent], oneDatabase);
+}
 
 function paired(name: string, measure: Measure, measurePlain: Measure): Row {
   return { name, unit: "/s", measure, measurePlain };
@@ -164,12 +152,10 @@ interface Feature extends Pick<Contestant, "flags" | "prepare"> {
 
 const features: readonly Feature[] = [
   {
-    prepare: createDatabases,
+    prepare: createDatabase,
     rows: [
       paired("inserts into one named database", inserts(oneDatabase), inserts()),
-      paired("inserts spread over 1,000 databases", inserts(anyDatabase), inserts()),
       paired("point reads in one named database", reads(oneDatabase), reads()),
-      paired("point reads spread over 1,000 databases", reads(anyDatabase), reads()),
     ],
   },
   {
@@ -202,8 +188,6 @@ const features: readonly Feature[] = [
   },
   { rows: [{ name: "rows of a CSV import", unit: "/s", measure: importCsv }] },
 ];
-
-export const featureRows: readonly Row[] = features.flatMap(({ rows }) => rows);
 
 export function featureContests(program: Contestant): readonly Contest[] {
   const plain: Contestant = { ...program, name: "baseline" };

@@ -15,6 +15,8 @@ export interface LoadRequest {
 export interface Load extends LoadRequest {
   /** Other requests, each of which replaces a random `share` of the load's own. */
   readonly mix?: readonly (LoadRequest & { readonly share: number })[];
+  /** Whether the random numbers follow Zipf's law, so that 1 is about twice as frequent as 2. By default they are uniform. */
+  readonly isZipf?: boolean;
   readonly authorization?: string;
   readonly clients: number;
   readonly seconds: number;
@@ -63,7 +65,8 @@ const lua = (text: string): string =>
 /** Returns a script for `wrk` that only joins strings and reads no responses. `wrk` counts their statuses itself. */
 function wrkScript(host: string, load: Load): string {
   const choices = requestTemplates(host, load).map(({ head, body, randomMax, below }) => {
-    const filled = (text: string): string => text.split(randomMark).map(lua).join(` .. math.random(${randomMax}) .. `);
+    const number = load.isZipf === true ? `math.floor(${randomMax + 1} ^ math.random())` : `math.random(${randomMax})`;
+    const filled = (text: string): string => text.split(randomMark).map(lua).join(` .. ${number} .. `);
     return `if drawn < ${below} then local body = ${filled(body)}; return ${filled(head)} .. #body .. ${lua("\r\n\r\n")} .. body end`;
   });
   return `math.randomseed(os.time())
