@@ -1,5 +1,5 @@
-import { assert, equalBytes, type LogIndex, logIndex, type Outcome, type SegmentId } from "../../base/mod.ts";
-import { FileError, type FileHandle } from "../../ports/mod.ts";
+import { assert, type LogIndex, logIndex, type Outcome, type SegmentId } from "../../base/mod.ts";
+import { FileError } from "../../ports/mod.ts";
 import {
   type CheckpointRecord,
   checksumAfter,
@@ -26,6 +26,7 @@ import { LogWriter, type LogWriterOptions, type SealedEntry } from "./log-writer
 import { hardStateFile, segmentPath } from "./paths.ts";
 import { clearAfterEnd, markEnd, newestAt, saveLogEnd } from "./recovery.ts";
 import type { EntryBatch } from "./shapes.ts";
+import { fillWithZeros } from "./spare-segments.ts";
 
 /** Tracks the log's membership entries or its settings entries. At any index, the newest one applies. */
 class NewestEntries<T extends { readonly index: LogIndex }> {
@@ -77,9 +78,6 @@ class NewestEntries<T extends { readonly index: LogIndex }> {
     this.#entries = first === null ? [] : [first];
   }
 }
-
-/** Chunk size for erasing. */
-const zeroedBytes = 256 * 1024;
 
 /** The state that compacted entries have established at the start of the log. */
 type StartOfLog = Pick<CheckpointRecord, "membership" | "settings">;
@@ -305,8 +303,8 @@ export class EntryLog {
       if (position === 0) continue;
       const handle = files.open(segmentPath(dir, segment), "write");
       try {
-        if (segment === start.segment) zero(handle, segmentHeaderBytes, start.position);
-        zero(handle, position, handle.sizeBytes());
+        if (segment === start.segment) fillWithZeros(handle, segmentHeaderBytes, start.position);
+        fillWithZeros(handle, position, handle.sizeBytes());
         if (segment === writer.segment) markEnd(handle, hasher, { segment, position });
         handle.dataSync();
       } finally {
@@ -337,15 +335,5 @@ export class EntryLog {
       const { entry, segment } = this.#reader.readOne(this.table, logIndex(index));
       this.frameIndexer.add(entry, segment);
     }
-  }
-}
-
-/** Zeroes a range. Skips chunks that are already zero, because the log is blocked meanwhile. */
-function zero(handle: FileHandle, from: number, to: number): void {
-  const [zeros, found] = [new Uint8Array(zeroedBytes), new Uint8Array(zeroedBytes)];
-  for (let at = from; at < to; at += zeroedBytes) {
-    const length = handle.readAt(found.subarray(0, to - at), at);
-    if (!equalBytes(found.subarray(0, length), zeros.subarray(0, length)))
-      handle.writeAt(zeros.subarray(0, length), at);
   }
 }

@@ -1,9 +1,9 @@
-import { assert, done, failed, type Outcome, present } from "../../base/mod.ts";
-import { type Files, isDiskFull } from "../../ports/mod.ts";
+import { assert, done, equalBytes, failed, type Outcome, present } from "../../base/mod.ts";
+import { type FileHandle, type Files, isDiskFull } from "../../ports/mod.ts";
 import { logDir, spareNumbersOf, sparePath } from "./paths.ts";
 import { SyncingWriter } from "./syncing-writer.ts";
 
-const fillBytes = 1024 * 1024;
+const fillBytes = 256 * 1024;
 /** Size of a segment that has to be created synchronously, while a write group waits. */
 const urgentBytes = 1024 * 1024;
 /** Number of spares that should exist or be requested. */
@@ -11,18 +11,29 @@ const sparesMin = 2;
 /** Maximum number of spares that are kept when segments become free. */
 const sparesMax = 4;
 
+/** Fills a range with zeros. Skips the chunks that are zero already, because rewriting them would wear out flash memory. */
+export function fillWithZeros(
+  handle: FileHandle,
+  from: number,
+  to: number,
+  writer: Pick<FileHandle, "writeAt"> = handle,
+): void {
+  const [chunk, found] = [new Uint8Array(fillBytes), new Uint8Array(fillBytes)];
+  for (let at = from; at < to; at += fillBytes) {
+    const zeros = chunk.subarray(0, to - at);
+    const length = handle.readAt(found.subarray(0, zeros.length), at);
+    if (!equalBytes(found.subarray(0, length), zeros)) writer.writeAt(zeros, at);
+  }
+}
+
 /**
- * Preallocates a zero-filled, synced file, so that later writes and syncs in it are cheap. Throws FileError (ENOSPC, …)
- * after removing the file.
+ * Preallocates a zero-filled, synced file, so that later writes and syncs in it are cheap, or erases an existing one. Throws FileError
+ * (ENOSPC, …) after removing the file.
  */
 export function makeSpare(files: Files, path: string, sizeBytes: number): void {
   const handle = files.open(path, "create");
   try {
-    const writer = new SyncingWriter(handle);
-    const zeros = new Uint8Array(Math.min(fillBytes, sizeBytes));
-    for (let position = 0; position < sizeBytes; position += zeros.length) {
-      writer.writeAt(zeros.subarray(0, Math.min(zeros.length, sizeBytes - position)), position);
-    }
+    fillWithZeros(handle, 0, sizeBytes, new SyncingWriter(handle));
     handle.dataSync();
   } catch (error) {
     handle.close();
@@ -36,6 +47,8 @@ export function makeSpare(files: Files, path: string, sizeBytes: number): void {
 interface Spare {
   readonly path: string;
   readonly sizeBytes: number;
+  /** False if it may still contain entries: it is a recycled segment, or an earlier process has left it. */
+  readonly isBlank: boolean;
 }
 
 /** Source of the log's next segments. */
@@ -56,6 +69,8 @@ export class Spares {
   readonly #options: SparesOptions;
   readonly #ready: Spare[] = [];
   readonly #requested = new Set<string>();
+  /** The spares that were requested at the end of the last `erase`. */
+  #erasing: readonly string[] = [];
   #lastNumber = 0;
 
   /** Adopts the complete spares of an earlier process, and deletes the rest. Throws FileError. */
@@ -63,23 +78,24 @@ export class Spares {
     this.#options = options;
     for (const number of spareNumbersOf(options.files.list(logDir(options.dir)))) {
       this.#lastNumber = Math.max(this.#lastNumber, number);
-      this.#add(sparePath(options.dir, number));
+      this.#add(sparePath(options.dir, number), false);
     }
   }
 
   /** Requests the missing spares. */
   ask(): void {
-    while (this.#ready.length + this.#requested.size < sparesMin) {
-      const path = this.#newPath();
-      this.#requested.add(path);
-      this.#options.wantSpare(path, this.#options.segmentBytes);
-    }
+    while (this.#ready.length + this.#requested.size < sparesMin) this.#request(this.#newPath());
   }
 
-  /** Adds a requested spare that is ready. */
+  #request(path: string): void {
+    this.#requested.add(path);
+    this.#options.wantSpare(path, this.#options.segmentBytes);
+  }
+
+  /** Adds a requested spare that is ready, unless `freeDiskSpace` has deleted it meanwhile. */
   add(path: string): void {
     this.#requested.delete(path);
-    this.#add(path);
+    if (this.#options.files.exists(path)) this.#add(path, true);
   }
 
   /** Called when a requested spare could not be created. It is requested again when the next spare is taken. */
@@ -104,7 +120,7 @@ export class Spares {
       if (!isDiskFull(error)) throw error;
       return failed(`no room for the log: ${error.message}`);
     }
-    this.#ready.splice(nth, 0, { path, sizeBytes });
+    this.#ready.splice(nth, 0, { path, sizeBytes, isBlank: true });
     return done(sizeBytes);
   }
 
@@ -120,12 +136,23 @@ export class Spares {
     return surplus.length > 0;
   }
 
-  /** Replaces all spares with new files, because recycled segments still contain their old entries. Throws FileError. */
-  renew(): void {
+  /** Removes the spares that may contain entries, or requests them again, which zeroes them in the background. Throws FileError. */
+  erase(): void {
     const { files, dir } = this.#options;
-    for (const { path } of this.#ready.splice(0)) files.remove(path);
+    const spares = this.#ready.splice(0);
+    this.#ready.push(...spares.filter(({ isBlank }) => isBlank));
+    // A recycled segment must not get its old name back in a power loss, once its header is gone.
     files.syncDir(logDir(dir));
-    this.ask();
+    for (const { path } of spares.filter(({ isBlank }) => !isBlank)) {
+      if (this.#ready.length + this.#requested.size < sparesMin) this.#request(path);
+      else files.remove(path);
+    }
+    this.#erasing = [...this.#requested];
+  }
+
+  /** True until the background work of the last `erase` has ended. */
+  get isErasing(): boolean {
+    return this.#erasing.some((path) => this.#requested.has(path));
   }
 
   /** Returns the next spare, for which `ensure` was called. Throws FileError. */
@@ -148,15 +175,15 @@ export class Spares {
       files.remove(path);
       return;
     }
-    this.#add(spare);
+    this.#add(spare, false);
   }
 
-  #add(path: string): void {
+  #add(path: string, isBlank: boolean): void {
     const { files, segmentBytes } = this.#options;
     const handle = files.open(path, "read");
     const sizeBytes = handle.sizeBytes();
     handle.close();
-    if (sizeBytes === segmentBytes && this.#ready.length < sparesMax) this.#ready.push({ path, sizeBytes });
+    if (sizeBytes === segmentBytes && this.#ready.length < sparesMax) this.#ready.push({ path, sizeBytes, isBlank });
     else files.remove(path);
   }
 

@@ -110,6 +110,8 @@ export class Storage {
   /** The settings entry that currently determines whether change capture is on. */
   #followed: SettingsEntry | null = null;
   readonly #past: PastSegments;
+  /** The argument of the last `eraseLog` that has begun its work. */
+  #erasedThrough: LogIndex | null = null;
 
   readonly log: EntryLog;
   /** The pages that the writer reads and changes. */
@@ -454,11 +456,16 @@ export class Storage {
     this.#past.recycle(through);
   }
 
-  /** Erases all traces of the entries up to `through`. Returns false if the log or a reader still needs one of them. */
+  /** Erases all traces of the entries up to `through`. Returns false if one of them is still needed, or spares are being zeroed. */
   eraseLog(through: LogIndex): boolean {
     if (Math.min(this.logStart, this.versions.index.base.index) < through || !this.#past.isEmpty) return false;
-    this.log.eraseAroundEntries();
-    this.#spares.renew();
+    if (through !== this.#erasedThrough) {
+      this.log.eraseAroundEntries();
+      this.#spares.erase();
+      this.#erasedThrough = through;
+    }
+    if (this.#spares.isErasing) return false;
+    this.#options.files.syncDir(logDir(this.#options.dir));
     return true;
   }
 

@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { Budget, logIndex, Prng, Reservation, term } from "../../../../src/core/base/mod.ts";
 import { FileError } from "../../../../src/core/ports/mod.ts";
 import { runCheckpoint } from "../../../../src/core/storage/files/checkpoint.ts";
@@ -354,6 +354,54 @@ describe("log segments", () => {
     const again = mustOpen(openStorage(files, 32_768));
     expect([again.lastIndex, again.cut]).toEqual([120, null]);
   });
+
+  /** Erases the whole log, with the background thread's part. Returns the bytes written, and the files that have a page of this byte. */
+  function erase(files: FaultyFiles, storage: Storage, wanted: Parameters<typeof fillSpares>[2], byte: number) {
+    checkpoint(files, storage);
+    storage.recycle(storage.checkpointIndex);
+    const writes = vi.spyOn(files, "write");
+    while (!storage.eraseLog(storage.lastIndex)) fillSpares(files, storage, wanted);
+    const writtenBytes = writes.mock.calls.reduce((sum, [, , bytes]) => sum + bytes.length, 0);
+    writes.mockRestore();
+    const crashed = files.clone();
+    crashed.crash(() => 0.5);
+    const hasPage = (name: string) => Buffer.from(crashed.bytes(`${dir}/log/${name}`)).includes(Buffer.alloc(64, byte));
+    return { writtenBytes, traces: crashed.list(`${dir}/log`).filter(hasPage) };
+  }
+
+  test.for([0, 1, 3])(
+    "an erasure clears the spares that %i restarts have inherited, and later ones don't rewrite them",
+    (restarts) => {
+      const files = new FaultyFiles();
+      const wanted: { path: string; sizeBytes: number }[] = [];
+      const start = () => mustOpen(openStorage(files, megabyte, 1, wanted));
+      let storage = start();
+      storage.saveHardState(firstTerm, null);
+      const append = (byte: number, pageCount: number): void => {
+        write(storage, Object.fromEntries(Array.from({ length: pageCount }, (_, at) => [at + 1, byte])));
+        mustDo(storage.appendPending(firstTerm));
+        storage.flush();
+      };
+      for (const byte of [7, 8, 7, 8, 7, 8]) append(byte, 200);
+      checkpoint(files, storage);
+      storage.recycle(storage.checkpointIndex);
+      for (let round = 0; round < 4; round++) {
+        if (round < restarts) {
+          storage.close();
+          wanted.length = 0;
+          storage = start();
+        }
+        append(7 + 2 * round, 1);
+        // The first spares that were requested are still missing, so all that are ready are recycled segments.
+        if (round === 0) for (const { path } of wanted.splice(0)) storage.spareFailed(path);
+        const { writtenBytes, traces } = erase(files, storage, wanted, 7 + 2 * round);
+        expect(traces).toEqual([]);
+        expect(writtenBytes).toBeLessThan(round === 0 ? 3.1 * megabyte : 0.3 * megabyte);
+        expect(files.list(`${dir}/log`).filter((name) => name.startsWith("spare"))).toHaveLength(2);
+      }
+      expect(mustOpen(openStorage(files, megabyte)).lastIndex).toBe(10);
+    },
+  );
 
   test("startup deletes spare segments of the wrong size and segments from before the checkpoint", () => {
     const files = new FaultyFiles();
