@@ -17,7 +17,7 @@ export const disasterMutants: readonly Mutant[] = [
     name: "lost-receipts-count-as-none",
     about: "a leader that has lost its receipts runs a retry again",
     file: "src/core/requests/local/automatic-keys.ts",
-    from: "(receipt !== undefined || index >= receipts.forgottenIndex)",
+    from: "index >= forgottenIndex",
     to: "true",
     where: { ...alone, disasters: ["lost receipts", "lost receipts"] },
     seedsMax: 40,

@@ -1,7 +1,7 @@
 import { protocolTexts } from "../../base/mod.ts";
 import type { Clock, ConnectionInfo } from "../../ports/mod.ts";
 import { refusal } from "../../sql/results/mod.ts";
-import { scopeOf } from "../../storage/log/mod.ts";
+import { ownerOf, scopeOf } from "../../storage/log/mod.ts";
 import { aheadUsMax } from "./receipt-cache.ts";
 import { canceled, type LocalReply } from "./refusal-reply.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
@@ -40,8 +40,8 @@ export const onlyReading = (work: NodeWork): NodeWork => ({
  *
  * A client reuses a few random keys, and numbers their writes. A write with a known key is new if its number is higher than the receipt's.
  * To judge an unknown key, the leader needs to know when the write began. So the key ends with a *ticket*, which the client has fetched
- * beforehand: the name of the cluster's history, and an index that was committed in it. The write is new if the leader has all receipts
- * after that index. Otherwise its outcome is unknown.
+ * beforehand: the name of the cluster's history, and an index that was committed in it. The write is new if the leader has all of its
+ * database's receipts after that index. Otherwise its outcome is unknown.
  *
  * Clients of 0.3.0 have no tickets. Their numbers are their clocks, in microseconds, and they take a new key if the leader refuses one.
  */
@@ -78,18 +78,18 @@ export class AutomaticKeys {
       return void wait.then(() => (caller.isClosed() ? ended(canceled) : this.run(work, caller, start, ended)));
     // A member that does not answer had the ability if any leader has written a receipt.
     const isLogged = state === "all" || (state === "unknown" && !receipts.isEmpty);
-    const [receipt, seq] = [receipts.find(key, scope), idempotencyKey.seq];
+    const [{ receipt, forgottenIndex }, seq] = [receipts.lookUp(key, scope), idempotencyKey.seq];
     const isRepeated = receipt !== undefined && receipt.seq >= seq;
     const { term } = host.cluster;
     if (since === undefined) {
-      const refusal = isRepeated ? null : this.#refusalOf(seq, receipt === undefined);
+      const refusal = isRepeated ? null : this.#refusalOf(seq, receipt === undefined || forgottenIndex > 0);
       if (refusal !== null) return void ended(refusal);
     } else {
       const index = Number.parseInt(since, 16);
       // The application may repeat a call in another database, to which a load has brought the write. A load may also have undone it.
       if (resumed === "1" && index < receipts.lastLoad(scope)) return void ended(unknownWrite);
       const isOurs = history === host.historyAt(term) && index <= host.node.lastIndex;
-      const isNew = isOurs && !receipts.hasRun(key, seq) && (receipt !== undefined || index >= receipts.forgottenIndex);
+      const isNew = isOurs && !receipts.hasRun(key, seq) && index >= forgottenIndex;
       const isTooHigh = seq > this.#clock.nowMs() * 1000 + ticketAheadUsMax;
       if (!isRepeated && (!isNew || isTooHigh)) return void ended(unknownWrite);
     }
@@ -97,6 +97,7 @@ export class AutomaticKeys {
       ...idempotencyKey,
       key: resumed === "1" ? idempotencyKey.key.replace(/1$/, "0") : idempotencyKey.key,
       receipt: isRepeated ? receipt : undefined,
+      owner: ownerOf(scope),
     };
     const keyed: NodeWork = {
       ...work,

@@ -9,6 +9,8 @@ import {
   type LoggedReply,
   loadMark,
   loadMarkKey,
+  ownerIn,
+  ownerOf,
 } from "../../storage/log/mod.ts";
 
 type Receipt = ReturnType<typeof decodeReceipt>;
@@ -20,6 +22,11 @@ const keepMs = 3_600_000;
 const bytesMaxDefault = 8 * 1024 * 1024;
 /** Memory charged for each receipt on top of its answer. */
 const overheadBytes = 400;
+/**
+ * The share of the cache below which a database doesn't lose its receipts ahead of older ones. Otherwise thousands of idle databases
+ * with one receipt each would cost a busy one the receipts of its running writes.
+ */
+const protectedShare = 1 / 16;
 /** The most links that a lookup follows. A cache full of renames would otherwise block the main thread for 14 ms per write. */
 const linksMax = 100;
 const noAnswer = new Uint8Array(0);
@@ -33,6 +40,8 @@ const before = (receipt: Receipt): Receipt => ({ ...receipt, seq: receipt.seq - 
 /** A receipt, a link (see `encodeLink`) or a load mark in the cache. */
 interface Item {
   readonly key: bigint;
+  /** See `ownerIn`. */
+  readonly owner: number;
   /** The item's rank in the log, which also orders the items of one entry. */
   readonly position: number;
   /** Monotonic time. */
@@ -41,7 +50,15 @@ interface Item {
   receipt: Receipt;
 }
 
+interface Lookup {
+  readonly receipt: Receipt | undefined;
+  /** A write that began after this entry has no newer receipt than `receipt`. That of an earlier write may have been evicted. */
+  readonly forgottenIndex: number;
+}
+
 const isLink = (key: bigint): boolean => (key & 1n) === 0n;
+
+const bytesOf = (item: Item): number => overheadBytes + item.receipt.answer.length;
 
 /** Returns how many items of a list, which is oldest first, come before a position. */
 const countBefore = (items: readonly Item[], position: number): number =>
@@ -49,7 +66,7 @@ const countBefore = (items: readonly Item[], position: number): number =>
 
 /** The newest receipt of each automatic key in this node's log, and in the entries that checkpoints have replaced. */
 export class ReceiptCache {
-  /** No receipt that was dropped came from a later entry. So a write that began after this one and has an unknown key has not run. */
+  /** No receipt that was dropped came from a later entry, except those that `#trimmed` tells of. */
   forgottenIndex = logIndex(0);
   /** The same for keys without a ticket: no receipt that was dropped had a higher number. */
   forgottenSeq = 0;
@@ -59,6 +76,8 @@ export class ReceiptCache {
   readonly #items = new Set<Item>();
   /** Each list is oldest first. A key has several items only if several databases have had its name. */
   readonly #byKey = new Map<bigint, Item[]>();
+  /** For each owner that has lost receipts ahead of older ones, the last entry that they came from. */
+  readonly #trimmed = new Map<number, LogIndex>();
   /** The receipts up to this entry are lost, or were restored. */
   #gapEnd = logIndex(0);
   #bytes = 0;
@@ -73,11 +92,21 @@ export class ReceiptCache {
     return this.#items.size === 0;
   }
 
-  /**
-   * Returns a key's newest receipt in the database that now has this scope, including those from before a rename or copy. If that
-   * takes more than `linksMax` links, forgets everything older, so read `forgottenIndex` afterwards.
-   */
+  /** The last entry from which any owner has lost a receipt ahead of older ones, or 0. */
+  get #trimmedIndex(): number {
+    return Math.max(0, ...this.#trimmed.values());
+  }
+
   find(key: bigint, scope = 0n): Receipt | undefined {
+    return this.lookUp(key, scope).receipt;
+  }
+
+  /**
+   * Finds a key's newest receipt in the database that now has this scope, including those from before a rename or copy. If that
+   * takes more than `linksMax` links, forgets everything older.
+   */
+  lookUp(key: bigint, scope: bigint): Lookup {
+    let [trimmedIndex, endIndex] = [0, Number.POSITIVE_INFINITY];
     // Each step covers the time from `link` to `end`, in which the database or its original had the scope `source`.
     for (let source = scope, end = Number.POSITIVE_INFINITY, links = 0; ; links++) {
       const [named, own] = [this.#byKey.get(source) ?? [], this.#byKey.get(key ^ scope ^ source) ?? []];
@@ -85,12 +114,18 @@ export class ReceiptCache {
       let newest: Receipt | undefined;
       for (const { receipt } of own.slice(countBefore(own, link?.position ?? 0), countBefore(own, end)))
         if (receipt.seq > (newest?.seq ?? 0)) newest = receipt;
-      if (newest !== undefined || link === undefined) return newest;
-      const origin = BigInt.asUintN(64, link.receipt.digest);
-      if (origin === source) return undefined;
-      if (links === linksMax) return void this.#evict(Number.NEGATIVE_INFINITY, link.position);
-      [source, end] = [origin, link.position];
+      // An owner loses its oldest receipts first, so only the steps before this one can have had a newer receipt.
+      if (newest !== undefined) return { receipt: newest, forgottenIndex: trimmedIndex };
+      trimmedIndex = Math.max(trimmedIndex, Math.min(endIndex, this.#trimmed.get(ownerOf(source)) ?? 0));
+      const origin = link === undefined ? source : BigInt.asUintN(64, link.receipt.digest);
+      if (link === undefined || origin === source) break;
+      if (links === linksMax) {
+        this.#evict(Number.NEGATIVE_INFINITY, link.position);
+        break;
+      }
+      [source, end, endIndex] = [origin, link.position, link.index];
     }
+    return { receipt: undefined, forgottenIndex: Math.max(trimmedIndex, this.forgottenIndex) };
   }
 
   /** Returns whether a write has run in any database that ever had the name for which `key` is scoped. */
@@ -112,7 +147,7 @@ export class ReceiptCache {
 
   logged(key: bigint, index: LogIndex, bytes: Uint8Array): void {
     // A link affects only earlier receipts, and must not count as a sign that all members know receipts.
-    if (index <= this.#gapEnd || (isLink(key) && this.isEmpty)) return;
+    if (index <= this.#gapEnd || (isLink(key) && this.isEmpty && this.#trimmed.size === 0)) return;
     const decoded = decodeReceipt(bytes);
     // A load mark is numbered by its entry, so that `find` returns the newest.
     const receipt = isLink(key) && decoded.failed ? { ...decoded, seq: index } : decoded;
@@ -120,9 +155,11 @@ export class ReceiptCache {
     // A number that isn't higher comes from a database that has reused the name. The earlier database may still need its receipt.
     if (last !== undefined && !isLink(key) && receipt.seq > last.receipt.seq) this.#drop(last);
     const addedMs = this.#clock.monotonicMs();
-    this.#add({ key, position: ++this.#addedCount, addedMs, index, receipt });
+    this.#add({ key, owner: ownerIn(bytes), position: ++this.#addedCount, addedMs, index, receipt });
     // A scan from the start of a Set has to skip its deleted slots, so evict in batches.
-    if (this.#bytes > this.#bytesMax || this.#addedCount % 1024 === 0) this.#evict(addedMs - keepMs);
+    if (this.#bytes <= this.#bytesMax && this.#addedCount % 1024 !== 0) return;
+    this.#trimLargest();
+    this.#evict(addedMs - keepMs);
   }
 
   /** Called when the entries from `from` on are truncated. */
@@ -139,20 +176,28 @@ export class ReceiptCache {
 
   /**
    * Returns the content as of a committed entry. Answers through `erasure` are left out, because they may quote a dropped database. Each
-   * item follows its index, and `forgottenIndex` comes last. These numbers are forward IDs without a response, which 0.3.0 skips.
+   * item follows its index. At the end come `forgottenIndex` and the pairs of `#trimmed`. These numbers are forward IDs without a
+   * response, which 0.3.0 skips.
+   *
+   * 0.4.0 reads only the last number of a run, and relies on having lost the oldest items only. So each run ends with a number for it:
+   * 0 makes it skip an item that is not newer than all evicted ones, and the very last is its `forgottenIndex`.
    */
   save(index: LogIndex, erasure = 0): SavedReceipts {
     const items = [...this.#items].filter((item) => item.index <= index || !isLink(item.key));
     const numbered = (number: number): LoggedReply => ({ forwardId: BigInt(number), response: null });
-    const replies = items.flatMap(({ key, index: own, receipt }): LoggedReply[] => {
+    const trimmedIndex = this.#trimmedIndex;
+    let { forgottenSeq } = this;
+    const replies = items.flatMap(({ key, owner, index: own, receipt }): LoggedReply[] => {
       const kept = own > index ? before(receipt) : own <= erasure ? { ...receipt, answer: noAnswer } : receipt;
+      const isSkipped = own <= trimmedIndex;
+      if (isSkipped && !isLink(key)) forgottenSeq = Math.max(forgottenSeq, Math.ceil(receipt.seq));
       return [
-        numbered(Math.min(own, index)),
-        { forwardId: key, response: { kind: "json", bytes: encodeReceipt(kept) } },
+        ...[Math.min(own, index), ...(isSkipped ? [0] : [])].map(numbered),
+        { forwardId: key, response: { kind: "json", bytes: encodeReceipt(kept, owner) } },
       ];
     });
-    replies.push(numbered(this.forgottenIndex));
-    return { index, forgottenSeq: this.forgottenSeq, replies: encodeReplies(replies, this.#bytesMax) };
+    const ending = [this.forgottenIndex, ...[...this.#trimmed].flat(), Math.max(this.forgottenIndex, trimmedIndex)];
+    return { index, forgottenSeq, replies: encodeReplies([...replies, ...ending.map(numbered)], this.#bytesMax) };
   }
 
   /**
@@ -161,18 +206,23 @@ export class ReceiptCache {
    */
   restore(saved: SavedReceipts | null, base: LogIndex, last: LogIndex): void {
     this.#evict(Number.POSITIVE_INFINITY);
+    this.#trimmed.clear();
     if (saved === null || saved.index < base || saved.index > last) {
       this.#gapEnd = this.forgottenIndex = base;
       if (base > 0) this.forgottenSeq = Math.max(this.forgottenSeq, Math.ceil(this.#clock.nowMs() * 1000) + aheadUsMax);
       return;
     }
     [this.#gapEnd, this.forgottenIndex, this.forgottenSeq] = [logIndex(0), logIndex(0), saved.forgottenSeq];
+    const replies = [...(decodeReplies(saved.replies) ?? [])];
+    const ending = replies.splice(replies.findLastIndex(({ response }) => response !== null) + 1);
+    const [forgotten, ...pairs] = ending.map(({ forwardId }) => logIndex(Number(forwardId)));
+    for (let at = 1; at < pairs.length; at += 2) this.#trimmed.set(pairs[at - 1] ?? 0, pairs[at] ?? saved.index);
+    this.forgottenIndex = forgotten ?? logIndex(saved.forgottenSeq > 0 ? saved.index : 0);
     let index: LogIndex | null = null;
-    for (const { forwardId, response } of decodeReplies(saved.replies) ?? []) {
+    for (const { forwardId, response } of replies) {
       if (response !== null) this.logged(forwardId, index ?? saved.index, response.bytes);
-      index = response === null ? logIndex(Number(forwardId)) : null;
+      index = response === null ? (index ?? logIndex(Number(forwardId))) : null;
     }
-    this.forgottenIndex = logIndex(Math.max(this.forgottenIndex, index ?? (saved.forgottenSeq > 0 ? saved.index : 0)));
     this.#gapEnd = saved.index;
   }
 
@@ -181,18 +231,40 @@ export class ReceiptCache {
     const others = this.#byKey.get(item.key);
     if (others === undefined) this.#byKey.set(item.key, [item]);
     else others.push(item);
-    this.#bytes += overheadBytes + item.receipt.answer.length;
+    this.#bytes += bytesOf(item);
   }
 
-  #evict(expiredMs: number, throughPosition = 0): void {
+  /** Makes room at the expense of the owners that have most. Items without an owner are only ever evicted oldest first. */
+  #trimLargest(): void {
+    const excessBytes = this.#bytes - 0.9 * this.#bytesMax;
+    if (excessBytes <= 0) return;
+    const owned = new Map<number, number>();
+    for (const item of this.#items) owned.set(item.owner, (owned.get(item.owner) ?? 0) + bytesOf(item));
+    const keptBytes = Math.max(protectedShare * this.#bytesMax, Math.max(...owned.values()) - excessBytes);
     for (const item of this.#items) {
-      if (item.addedMs > expiredMs && item.position > throughPosition && this.#bytes <= 0.9 * this.#bytesMax) return;
-      if (!isLink(item.key)) {
-        this.forgottenIndex = logIndex(Math.max(this.forgottenIndex, item.index));
-        this.forgottenSeq = Math.max(this.forgottenSeq, Math.ceil(item.receipt.seq));
-      }
+      const ownedBytes = owned.get(item.owner) ?? 0;
+      if (item.owner === 0 || ownedBytes <= keptBytes) continue;
+      owned.set(item.owner, ownedBytes - bytesOf(item));
+      this.#trimmed.set(item.owner, logIndex(Math.max(this.#trimmed.get(item.owner) ?? 0, item.index)));
+      this.forgottenSeq = Math.max(this.forgottenSeq, Math.ceil(item.receipt.seq));
       this.#drop(item);
     }
+  }
+
+  /** Evicts the oldest items. */
+  #evict(expiredMs: number, throughPosition = 0): void {
+    const trimmedIndex = this.#trimmedIndex;
+    for (const item of this.#items) {
+      if (item.addedMs > expiredMs && item.position > throughPosition && this.#bytes <= 0.9 * this.#bytesMax) break;
+      // Without a link, a lookup no longer learns that the former name has lost receipts.
+      const lostIndex = isLink(item.key) ? Math.min(item.index, trimmedIndex) : item.index;
+      this.forgottenIndex = logIndex(Math.max(this.forgottenIndex, lostIndex));
+      if (!isLink(item.key)) this.forgottenSeq = Math.max(this.forgottenSeq, Math.ceil(item.receipt.seq));
+      this.#drop(item);
+    }
+    const oldestIndex = this.#items.values().next().value?.index ?? Number.POSITIVE_INFINITY;
+    for (const [owner, index] of this.#trimmed)
+      if (index <= this.forgottenIndex && index < oldestIndex) this.#trimmed.delete(owner);
   }
 
   #drop(item: Item): void {
@@ -200,6 +272,6 @@ export class ReceiptCache {
     const all = this.#byKey.get(item.key) ?? [];
     if (all.length > 1) all.splice(all.indexOf(item), 1);
     else this.#byKey.delete(item.key);
-    this.#bytes -= overheadBytes + item.receipt.answer.length;
+    this.#bytes -= bytesOf(item);
   }
 }

@@ -38,7 +38,17 @@ export {
   plainHead,
   recordedRows,
 } from "./pages-body.ts";
-export { decodeReceipt, encodeLink, encodeReceipt, isReceipt, loadMark, loadMarkKey, scopeOf } from "./receipts.ts";
+export {
+  decodeReceipt,
+  encodeLink,
+  encodeReceipt,
+  isReceipt,
+  loadMark,
+  loadMarkKey,
+  ownerIn,
+  ownerOf,
+  scopeOf,
+} from "./receipts.ts";
 export { type LogEnd, LogRecovery, type RecoveredLog, repairAdvice } from "./recovery.ts";
 export { reservedSpaceBytes } from "./reserved-space.ts";
 export {

@@ -2,7 +2,7 @@
 
 import type { Receipt } from "../../sql/results/mod.ts";
 
-const at = { failed: 1, size: 4, seq: 8, digest: 16, answer: 24 } as const;
+const at = { failed: 1, owner: 2, size: 4, seq: 8, digest: 16, answer: 24 } as const;
 
 /** The length of a receipt without its answer. */
 export const receiptHeadBytes = at.answer;
@@ -12,12 +12,22 @@ const mark = 0xff;
 
 export const isReceipt = (bytes: Uint8Array): boolean => bytes.length >= at.answer && bytes[0] === mark;
 
+/**
+ * Returns the 16 bits, never 0, by which a receipt tells its database. A few databases share them. The calculation is part of the log's
+ * format.
+ */
+export const ownerOf = (scope: bigint): number => 1 + (Number(scope >> 48n) % 0xffff);
+
+/** Returns 0 for a link, a load mark, and a receipt that a release up to 0.4.0 has written or saved. */
+export const ownerIn = (bytes: Uint8Array): number => (bytes[at.owner] ?? 0) | ((bytes[at.owner + 1] ?? 0) << 8);
+
 /** `seq` must not be null, which holds for automatic keys. */
-export function encodeReceipt({ seq, digest, failed, size, answer }: Receipt): Uint8Array {
+export function encodeReceipt({ seq, digest, failed, size, answer }: Receipt, owner = 0): Uint8Array {
   const bytes = new Uint8Array(at.answer + answer.length);
   const view = new DataView(bytes.buffer);
   bytes[0] = mark;
   bytes[at.failed] = Number(failed);
+  view.setUint16(at.owner, owner, true);
   view.setUint32(at.size, size, true);
   view.setFloat64(at.seq, seq ?? 0, true);
   view.setBigInt64(at.digest, digest, true);

@@ -116,7 +116,7 @@ export class RequestKeys {
     }
     const receipt = receiptOf(print, outcome.result, idempotencyKey);
     if (isLogged) {
-      job.receipt = encodeReceipt(receipt);
+      job.receipt = encodeReceipt(receipt, idempotencyKey.owner);
       return outcome;
     }
     const counters = connection.counters();

@@ -1,12 +1,15 @@
 import { expect, test } from "vitest";
-import { logIndex } from "../../../../src/core/base/mod.ts";
+import { logIndex, Prng, present } from "../../../../src/core/base/mod.ts";
 import { aheadUsMax, ReceiptCache } from "../../../../src/core/requests/local/receipt-cache.ts";
 import {
+  decodeReceipt,
+  decodeReplies,
   encodeLink,
   encodeReceipt,
   encodeReplies,
   loadMark,
   loadMarkKey,
+  ownerOf,
   scopeOf,
 } from "../../../../src/core/storage/log/mod.ts";
 
@@ -147,4 +150,100 @@ test("an idempotency record survives 100 renames of its database, and counts as 
   expect([cache.find(1n ^ a, a)?.seq, cache.forgottenSeq]).toEqual([10, 0]);
   rename(101);
   expect([cache.find(1n ^ b, b), cache.forgottenSeq, cache.find(3n ^ b, b)?.seq]).toEqual([undefined, 10, 20]);
+});
+
+/** A cache for about 250 receipts, with a log of one write or link per entry. */
+class Tenants {
+  cache = new ReceiptCache(clock, 100_000);
+  index = 0;
+
+  write(name: string, key: number, owner = ownerOf(scopeOf(name))): void {
+    const receipt = encodeReceipt({ seq: ++this.index, digest: 0n, failed: false, size: 6, answer }, owner);
+    this.cache.logged(BigInt(2 * key + 1) ^ scopeOf(name), logIndex(this.index), receipt);
+  }
+
+  flood(name: string, count: number): void {
+    for (let at = 0; at < count; at++) this.write(name, 1000 + this.index);
+  }
+
+  link(name: string, source: string): void {
+    this.cache.logged(scopeOf(name), logIndex(++this.index), encodeLink(source));
+  }
+
+  lookUp(name: string, key: number, cache = this.cache) {
+    return cache.lookUp(BigInt(2 * key + 1) ^ scopeOf(name), scopeOf(name));
+  }
+
+  /** Returns a cache with the saved content. 0.4.0 knows no owners, and reads only the last number of each run. */
+  reloaded(isOldRelease: boolean): ReceiptCache {
+    const saved = this.cache.save(logIndex(this.index));
+    const old = (decodeReplies(saved.replies) ?? [])
+      .filter(({ response }, at, all) => response !== null || all[at + 1]?.response !== null)
+      .map(({ forwardId, response }) => ({
+        forwardId,
+        response: response && { ...response, bytes: encodeReceipt(decodeReceipt(response.bytes)) },
+      }));
+    const cache = new ReceiptCache(clock, 100_000);
+    cache.restore(isOldRelease ? { ...saved, replies: encodeReplies(old) } : saved, saved.index, saved.index);
+    return cache;
+  }
+}
+
+test.for([["a"], [""], ["a", "b", "c", "d", "e", "f"]])(
+  "databases that flood the idempotency cache lose their own records, and the others keep their proof (%#)",
+  (floods) => {
+    const tenants = new Tenants();
+    tenants.write("quiet", 1);
+    for (let round = 0; round < 20; round++) for (const name of floods) tenants.flood(name, 100);
+    for (const cache of [tenants.cache, tenants.reloaded(false)]) {
+      expect(tenants.lookUp("quiet", 1, cache).receipt?.seq).toBe(1);
+      expect(tenants.lookUp("quiet", 2, cache)).toEqual({ receipt: undefined, forgottenIndex: 0 });
+      for (const name of floods) expect(tenants.lookUp(name, 2, cache).forgottenIndex).toBeGreaterThan(1000);
+    }
+  },
+);
+
+test("a busy database keeps its recent idempotency records when many idle ones fill the cache", () => {
+  const tenants = new Tenants();
+  for (let at = 0; at < 240; at++) tenants.write(`idle-${at}`, 1);
+  tenants.flood("busy", 12);
+  expect(tenants.lookUp("idle-0", 1).receipt).toBeUndefined();
+  expect(tenants.lookUp("busy", 1).forgottenIndex).toBeLessThan(50);
+});
+
+test("a template that floods the idempotency cache doesn't affect the writes to its earlier copies", () => {
+  const tenants = new Tenants();
+  tenants.write("other", 1);
+  tenants.link("copy", "template");
+  tenants.flood("template", 1000);
+  expect(tenants.lookUp("copy", 1).forgottenIndex).toBe(2);
+});
+
+test("no write that has run counts as new after evictions, renames, restarts and changes of release", () => {
+  for (let seed = 1; seed <= 6; seed++) {
+    const [rng, tenants] = [new Prng(seed), new Tenants()];
+    /** Each database maps a key to the index of its last write, which is also that write's number. */
+    const databases = ["a", "b", "c", "d"].map((name) => ({ name, writes: new Map<number, number>() }));
+    for (let step = 0; step < 200; step++) {
+      const [database, choice] = [present(databases[rng.below(4)], "there are four"), rng.below(100)];
+      if (choice < 65) {
+        const key = rng.below(6);
+        tenants.write(database.name, key, choice < 5 ? 0 : undefined);
+        database.writes.set(key, tenants.index);
+      } else if (choice < 80) tenants.flood(database.name, rng.below(150));
+      else if (choice < 95) {
+        tenants.link(`name-${step}`, database.name);
+        database.name = `name-${step}`;
+      } else tenants.cache = tenants.reloaded(choice === 99);
+      for (const cache of step % 10 === 0 ? [tenants.cache, tenants.reloaded(true)] : [tenants.cache]) {
+        const forgotten = databases.flatMap(({ name, writes }) =>
+          [...writes].filter(([key, index]) => {
+            const { receipt, forgottenIndex } = tenants.lookUp(name, key, cache);
+            return receipt?.seq !== index && (forgottenIndex < index || cache.forgottenSeq < index);
+          }),
+        );
+        expect(forgotten, `seed ${seed}, step ${step}`).toEqual([]);
+      }
+    }
+  }
 });
