@@ -86,7 +86,6 @@ test("runbook: -restore-from rebuilds a cluster from its replica after all nodes
   await site.expectHealthy();
 });
 
-// The page's loop starts `quolite key` for each of its hundreds of requests.
 test("runbook: a cluster recovers after a tenant, and then another program, fills all disks", {
   timeout: 900_000,
 }, async ({ skip }) => {
@@ -111,14 +110,14 @@ test("runbook: a cluster recovers after a tenant, and then another program, fill
   const left = await count();
   expect(await site.send("POST /db/execute?db=acme", ["VACUUM"])).toContain(quoted("database or disk is full"));
   await site.shell(blockWith("backup.part"));
-  const release = blockWith("quolite_zeros");
+  const release = blockWith('"release":true');
   await site.shell(release);
   expect(await count()).toBe(left);
   await site.write("globex", create);
   for (let megabytes = 0; megabytes < 30; megabytes++) await eventually(() => site.write("globex", insert));
   for (const owner of ["acme", "globex"] as const) {
     await eventually(() => site.write(owner, "DELETE FROM files"));
-    await site.shell(release.replace("db=acme", `db=${owner}`));
+    await site.shell(release.replace("acme", owner));
   }
   await site.write("app", "VACUUM");
   await site.expectHealthy();

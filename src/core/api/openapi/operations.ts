@@ -197,11 +197,16 @@ export const operationsByTag: Readonly<Record<string, Readonly<Record<string, Op
       isBodyOptional: true,
       also: { 201: named, 409: text },
     }),
-    "PATCH /databases/*": op("changeDatabase", "Rename a database or change its limits", named, {
-      takes: ["name", ...toLeader],
-      body: json("DatabaseChange", { name: "acme-2" }),
-      also: { 409: text },
-    }),
+    "PATCH /databases/*": op(
+      "changeDatabase",
+      "Rename a database, change its limits or release its free pages",
+      named,
+      {
+        takes: ["name", ...toLeader],
+        body: json("DatabaseChange", { name: "acme-2" }),
+        also: { 409: text },
+      },
+    ),
     "DELETE /databases/*": op("dropDatabase", "Drop a database with all its data", named, taking("name", ...toLeader)),
     "POST /erase": op("eraseDropped", "Erase dropped databases on all nodes", json("Erasure"), taking(...toLeader)),
   },

@@ -138,7 +138,19 @@ const administration: Members = {
   Databases: object({ databases: listOf(ref("Database")), next: nullable(string) }),
   DatabaseName: object({ name: databaseName }),
   NewDatabase: closed(object({}, { limits: ref("Limits") })),
-  DatabaseChange: { ...closed(object({}, { name: databaseName, limits: ref("Limits") })), minProperties: 1 },
+  DatabaseChange: {
+    ...closed(
+      object(
+        {},
+        {
+          name: databaseName,
+          limits: ref("Limits"),
+          release: described(boolean, "If `true`, and alone, releases the free pages."),
+        },
+      ),
+    ),
+    minProperties: 1,
+  },
   NewToken: closed(
     object({ perms: listOf(choice(...clientPermissions)) }, { db: databaseName, expires: string, subject: string }),
   ),

@@ -80,11 +80,15 @@ export const createDatabase: ApiHandler = async (c) => {
 /** `POST /databases` */
 export const refuseNameless: ApiHandler = (c) => invalid(c, "the name belongs in the path: POST /databases/NAME");
 
-/** `PATCH /databases/NAME`: renames a database, or changes its limits. */
+/** `PATCH /databases/NAME`: renames a database, changes its limits, or releases its free pages. */
 export const changeDatabase: ApiHandler = async (c) => {
-  const wishes = await wishesOf(c, ["name", "limits"]);
+  const wishes = await wishesOf(c, ["name", "limits", "release"]);
   if (!wishes.ok) return invalid(c, wishes.error);
-  const { name: newName, limits } = wishes.value;
+  const { name: newName, limits, release } = wishes.value;
+  if (release !== undefined) {
+    const isAlone = release === true && newName === undefined && limits === undefined;
+    return isAlone ? command(c, { type: "release" }, 200) : invalid(c, 'a body with release must be {"release":true}');
+  }
   if (typeof newName === "string") c.set("details", { to: newName });
   if (newName === undefined && limits === undefined) return invalid(c, "the body must have name or limits");
   return command(c, { type: "change", newName, limits }, 200);

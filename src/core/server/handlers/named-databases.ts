@@ -33,6 +33,7 @@ const erasureDelayMs = 10_000;
 const interimErasureMs = 20_000;
 const erasureRetryMs = 1_000;
 const erasurePollMs = 100;
+const roomPollMs = 200;
 /** Maximum time that sweeps pause for the leader's own erasure. */
 const ownErasureMsMax = 3_000;
 /** Lifetime and size limit of the cache of names known to exist. */
@@ -101,6 +102,8 @@ export class NamedDatabases {
       const refused = missing ?? (await this.#context.settings.useDatabases());
       if (refused !== null) return refused;
     }
+    if (command.value.type === "release" && command.value.after === undefined)
+      return this.#release(command.value.name, call, caller);
     const reply = await send();
     this.ordered(reply);
     if (command.value.type !== "erase") return reply;
@@ -111,6 +114,27 @@ export class NamedDatabases {
       (catalogResultOf(reply) === null ? null : await this.#awaitErasure(call.requestOptions.timeoutMs, caller)) ??
       reply
     );
+  }
+
+  /** Releases a database's free pages in small steps, between which others can write and checkpoints make room for the log. */
+  async #release(name: string, call: ServiceCall, caller: Caller): Promise<Reply> {
+    const { closing } = this.#context;
+    for (let after = 0, waitedMs = 0; !caller.isClosed() && !closing.aborted; ) {
+      const body = new TextEncoder().encode(JSON.stringify({ type: "release", name, after }));
+      const reply = await this.#service.submit({ ...call, body }, caller);
+      if (reply.type === "text" && reply.status === 400)
+        return unavailable("the leader's version of quolite can't release free pages: upgrade it first");
+      const next = catalogResultOf(reply)?.after;
+      const failure = reply.type === "json" ? reply.failure : "message" in reply ? reply : null;
+      if (next !== undefined) [after, waitedMs] = [next, 0];
+      else if (!failure?.message.includes("no room for the log") || waitedMs >= call.requestOptions.timeoutMs)
+        return reply;
+      else {
+        waitedMs += roomPollMs;
+        await delay(this.#ports.timers, roomPollMs, closing);
+      }
+    }
+    return unavailable("the release was interrupted: repeat the request");
   }
 
   /** Waits until all members have erased everything dropped so far. Returns null, or an error on timeout. */

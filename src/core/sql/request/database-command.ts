@@ -50,6 +50,8 @@ export type DatabaseCommand =
   | { readonly type: "create"; readonly name: string; readonly from?: string; readonly limits?: LimitChanges }
   | { readonly type: "change"; readonly name: string; readonly newName?: string; readonly limits?: LimitChanges }
   | { readonly type: "drop"; readonly name: string }
+  /** Deletes the stored content of a database's free pages: of all of them, or in one step, of some that follow the page `after`. */
+  | { readonly type: "release"; readonly name: string; readonly after?: number }
   /** Requests an erasure that also covers data left behind by earlier releases and by later writes to copies. */
   | { readonly type: "erase" }
   /** Notes whether a database may have leases, so that a new leader need not open the others. Copies inherit the mark. */
@@ -72,6 +74,8 @@ export interface DatabaseCommandReply {
   readonly needsErasure?: true;
   /** Present if a client waits for the erasure. */
   readonly isUrgent?: true;
+  /** The `after` of the next step of a `release`, unless this one was the last. */
+  readonly after?: number;
   /** Present if a token was added. */
   readonly hasNewToken?: true;
   /** The name that this command has freed, by a drop or a rename. */

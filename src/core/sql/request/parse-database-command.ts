@@ -38,11 +38,12 @@ const membersByType = new Map<unknown, readonly string[]>([
   ["create", ["name", "from", "limits"]],
   ["change", ["name", "newName", "limits"]],
   ["drop", ["name"]],
+  ["release", ["name", "after"]],
   ["erase", []],
 ]);
 
 /** A client's command for one database. */
-export type ClientCommand = Extract<DatabaseCommand, { name: string }>;
+export type ClientCommand = Extract<DatabaseCommand, { type: "create" | "change" | "drop" }>;
 /** Only the leader itself issues these. */
 type ParsedCommand = Exclude<DatabaseCommand, { type: "sweep" | "mark" | "seal-tokens" }>;
 
@@ -70,7 +71,8 @@ export function databaseCommandError({ type, ...members }: JsonObject): string |
   const known = membersByType.get(type);
   if (known === undefined || Object.keys(members).some((name) => !known.includes(name))) return unknownCommand;
   if (known.includes("name") && !("name" in members)) return unknownCommand;
-  const { limits = {}, ...names } = members;
+  const { limits = {}, after = 0, ...names } = members;
+  if (typeof after !== "number" || !isCount(after + 1)) return unknownCommand;
   const faults = Object.values(names).map((name) => databaseNameError(typeof name === "string" ? name : ""));
   return faults.find((fault) => fault !== null) ?? limitsError(limits);
 }

@@ -1,11 +1,13 @@
-/** Finds the pages of a base that no database built on it reads any more. */
-import { type DatabaseRows, rowOf } from "./database-rows.ts";
+/** Finds the pages of a base that no database built on it reads any more, and the free pages of a database. */
+import { type DatabaseRows, rowOf, type StoredDatabase } from "./database-rows.ts";
 import { requestErasure } from "./erasure.ts";
 import { pageCountIn } from "./packed-page.ts";
 import { forEachLeaf, trunksOf } from "./unused-bytes.ts";
 
 /** Looking for this many pages costs about as much as changing one row. */
 const lookupsPerRow = 32;
+/** Pages that one step of a release examines, which costs up to 1 MiB of log. */
+const pagesPerRelease = 256;
 const storedSql = `SELECT json_group_array(value) FROM json_each(?2)
   WHERE EXISTS(SELECT 1 FROM sqlite_pages WHERE id = ${rowOf("?1", "value")})`;
 const nextSql = "SELECT id, name IS NOT NULL FROM sqlite_databases WHERE base = ?1 AND id > ?2 ORDER BY id LIMIT 1";
@@ -41,6 +43,14 @@ function unusedBy(rows: DatabaseRows, id: number, base: number, pgnos: ReadonlyS
       if (pgnos.has(leaf)) unused.add(leaf);
     });
   return unused;
+}
+
+/** Deletes a database's own versions of some free pages that follow `after`. Returns the last page examined, or null at the end. */
+export function releaseFreePages(rows: DatabaseRows, { id, layers }: StoredDatabase, after: number): number | null {
+  const pgnos = new Set(Array.from({ length: pagesPerRelease }, (_, at) => Math.max(1, after) + 1 + at));
+  rows.remove({ id }, [...storedBy(rows, id, unusedBy(rows, id, layers[1] ?? 0, pgnos))]);
+  const last = Math.max(...pgnos);
+  return last < (rows.pageCountOf(id) ?? 0) ? last : null;
 }
 
 /**

@@ -150,6 +150,8 @@ test.each([
   ["PATCH", "/databases/a", { limits: { writer_share: 1.5 } }, "writer_share must be"],
   ["PATCH", "/databases/a", { name: null }, "1 to 64 characters"],
   ["PATCH", "/databases/a", undefined, "name or limits"],
+  ["PATCH", "/databases/a", { release: false }, "a body with release must be"],
+  ["PATCH", "/databases/a", { release: true, name: "b" }, "a body with release must be"],
   ["GET", "/databases?prefix='", undefined, "1 to 64 characters"],
   ["GET", "/databases/'", undefined, "1 to 64 characters"],
   ["GET", "/databases?limit=0", undefined, "limit must be"],
@@ -157,6 +159,19 @@ test.each([
 ])("%s %s with the body %j returns 400 with an explanation", async (method, path, body, text) => {
   expect(await ask(method, path, body)).toMatch(new RegExp(`^400 .*${text}`));
   expect(await db.databases.get("a")).toBeNull();
+});
+
+test("one request releases all free pages of a database, and keeps its rows", async () => {
+  const stored = async () => Number((await db.query("SELECT sum(length(data)) AS bytes FROM sqlite_pages"))[0]?.bytes);
+  const roomy = await db.databases.create("roomy");
+  await roomy.exec("CREATE TABLE t(v); INSERT INTO t VALUES(randomblob(5000000)), ('kept')");
+  await roomy.exec("DELETE FROM t WHERE rowid = 1");
+  const before = await stored();
+  expect(await ask("PATCH", "/databases/roomy", { release: true })).toBe('200 {"name":"roomy"}');
+  expect(before - (await stored())).toBeGreaterThan(4_900_000);
+  expect(await roomy.query("SELECT v FROM t")).toEqual([{ v: "kept" }]);
+  expect(await ask("PATCH", "/databases/nobody", { release: true })).toBe("404 no such database: nobody");
+  await db.databases.drop("roomy");
 });
 
 test("the leader frees the pages of a dropped database", async () => {

@@ -98,6 +98,34 @@ test.for([
   expect(checks(undefined, ...names)).toEqual(["ok", ...names.map(() => "ok")]);
 });
 
+test.for([
+  [0, false],
+  [2, false],
+  [0, true],
+] as const)(
+  "releasing a database's free pages makes room for others, between its own writes (auto_vacuum %i, a copy: %s)",
+  ([mode, isCopy]) => {
+    engine.create("first", "other");
+    engine.in("first", `PRAGMA auto_vacuum=${mode}`, "VACUUM");
+    engine.in("first", "CREATE TABLE t(v)", fill(100));
+    const name = isCopy ? "copy" : "first";
+    if (isCopy) engine.command({ type: "create", name, from: "first" });
+    engine.in(name, fill(4000, "S"), fill(100), "DELETE FROM t WHERE v LIKE 'S%' OR rowid < 51");
+    let steps = 0;
+    for (let after = 0; after !== undefined; steps++) {
+      after = JSON.parse(engine.command({ type: "release", name, after })).after;
+      engine.in(name, fill(10));
+    }
+    expect([steps, pagesWith("SSSSSSSS")]).toEqual([6, 0]);
+    const { pageCount } = engine.storage;
+    engine.in("other", "CREATE TABLE t(v)", fill(3600));
+    expect(engine.storage.pageCount).toBe(pageCount);
+    engine.in(name, fill(4000));
+    expect(engine.values(name, "SELECT count(*) FROM t")).toEqual([[4210]]);
+    expect(checks(undefined, name, "first")).toEqual(["ok", "ok", "ok"]);
+  },
+);
+
 test("the cleanup checks a dropped database's copies in batches, and keeps its pages until no copy uses them", () => {
   engine.create("original");
   engine.in("original", "CREATE TABLE t(v)", fill(1, "S"));
