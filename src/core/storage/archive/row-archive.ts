@@ -96,6 +96,9 @@ const fileBytesMost = 16 * 1024 * 1024;
 const fileBytesLeast = 64 * 1024;
 /** Retention deletes whole files, so there should be at least this many. */
 const filesLeast = 8;
+/** An erasure rewrites whole files, so they exceed this size only in an archive that would otherwise have more than `filesUsual`. */
+const fileBytesUsual = 2 * 1024 * 1024;
+const filesUsual = 128;
 const bufferBytesMax = 256 * 1024;
 /** Size of the cache of file offsets. It helps because consumers continue where they stopped. */
 const placesMax = 64;
@@ -299,7 +302,8 @@ export class RowArchive {
 
   /** Starts a new file if the newest is large enough for an archive of `bytesMax`. Call it between entries. */
   roll(bytesMax: number): void {
-    const wantedBytes = Math.max(fileBytesLeast, Math.min(fileBytesMost, bytesMax / filesLeast));
+    const usualBytes = Math.max(fileBytesUsual, bytesMax / filesUsual);
+    const wantedBytes = Math.max(fileBytesLeast, Math.min(fileBytesMost, usualBytes, bytesMax / filesLeast));
     if (this.#newest.sizeBytes >= wantedBytes) this.#begin();
   }
 

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { logIndex } from "../../../../src/core/base/mod.ts";
 import { RowArchive } from "../../../../src/core/storage/archive/row-archive.ts";
 import { eraseDropped } from "../../../../src/core/storage/archive/row-eraser.ts";
@@ -73,4 +73,26 @@ test("erasing dropped databases discards archived row changes before a gap, beca
   append(archive, "b:2");
   Array.from(eraseDropped(archive));
   expect([archive.after, entriesOf(archive)]).toEqual([9, ["b:2"]]);
+});
+
+test("erasing one row from a change archive of the default size rewrites less than 3 MB", () => {
+  const place = options();
+  const archive = RowArchive.create(place, logIndex(0));
+  append(archive, "gone:1");
+  const encoder = new RowEncoder();
+  encoder.begin();
+  encoder.table(0, table);
+  encoder.change(18, 0);
+  encoder.blob(new Uint8Array(500_000), 0, 500_000);
+  while (archive.sizeBytes < 6e6) {
+    const index = logIndex(archive.through + 1);
+    archive.append({ type: "rows", index, timeMs: 1, firstRow: 0, rowCount: null, changes: encoder.bytes });
+    archive.roll(256 * 1024 * 1024);
+  }
+  append(archive, "gone:dropped");
+  archive.sync();
+  const writes = vi.spyOn(place.files, "write");
+  Array.from(eraseDropped(archive));
+  expect(entriesOf(archive)[0]).toBe("?");
+  expect(writes.mock.calls.reduce((sum, [, , bytes]) => sum + bytes.length, 0)).toBeLessThan(3e6);
 });
