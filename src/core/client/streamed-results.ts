@@ -1,5 +1,6 @@
 /** Decodes the responses that are streamed: cursors, changes and live queries. */
 
+import { protocolTexts } from "../base/mod.ts";
 import type { SqlValue } from "../sql/extensions/mod.ts";
 import { bytesOfBase64 } from "../sql/results/mod.ts";
 import type { Change, ChangeEvent, Row } from "./database.ts";
@@ -64,7 +65,9 @@ export async function* changeEvents(
 export async function* liveResults(batches: AsyncIterable<readonly NodeEvent[]>): AsyncGenerator<Row[], void> {
   for await (const events of batches) {
     const newest = events.findLast((event) => event.type === "result");
-    if (newest?.error !== undefined) throw failure("SQLITE_UNKNOWN", newest.error);
+    const error = newest?.error;
+    if (error !== undefined)
+      throw failure(error.startsWith(protocolTexts.noSuchDatabase) ? "NO_SUCH_DATABASE" : "SQLITE_UNKNOWN", error);
     if (newest !== undefined) {
       const { columns = [], values = [] } = newest.result ?? {};
       yield values.map((row) => Object.fromEntries(columns.map((name, position) => [name, sqlValue(row[position])])));

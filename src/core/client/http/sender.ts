@@ -143,6 +143,8 @@ export class Sender {
     const isResumed = exchange.keyed?.key !== undefined && idempotencyKey?.[1] !== undefined;
     /** Set once an attempt may have applied the write. */
     let lost: string | null = isResumed ? "any node since its first attempt" : null;
+    /** Set once a node has refused the request because its writer was busy. */
+    let busy: string | null = null;
     for (let failures = 1; ; failures++) {
       const node = this.#nodes.current;
       const keyed: Attempt<T> | null =
@@ -159,11 +161,14 @@ export class Sender {
       this.#nodes.failOver(node);
       const reason: string = `${node.url}: ${attempt.reason}`;
       if (attempt.type === "lost" && exchange.kind !== "read") lost = reason;
+      if (attempt.reason === protocolTexts.enqueueTimeout) busy = reason;
       endMs ??= clock.monotonicMs() + retryMs;
       const { count } = this.#nodes;
       const isOver = this.isClosed || (failures >= count && clock.monotonicMs() >= endMs);
       if (lost !== null && (isOver || (exchange.kind === "write" && keyed === null)))
         throw Object.assign(unknown(lost), keyed && { key: exchange.keyed?.key ?? idempotencyKey?.join("#") });
+      if (isOver && busy !== null)
+        throw failure("UNAVAILABLE", `the write waited too long for other writes, and was not applied: ${busy}`);
       if (isOver) throw failure("UNAVAILABLE", `no node is available. The last one tried was ${reason}`);
       if (failures % count === 0) await this.pause(failures / count - 1, exchange.signal);
     }

@@ -12,6 +12,7 @@ type Fault =
   | "silent"
   | "no leader"
   | "not leader"
+  | "timed out enqueuing operation"
   | "unreached"
   | "half"
   | "no table"
@@ -39,7 +40,7 @@ function faultyAnswer(fault: Fault, signal: AbortSignal | null | undefined): Pro
     return Promise.resolve(
       Response.json({ code: "FAILED", message: fault, error: fault, retryable: true }, { status: 500 }),
     );
-  if (fault === "not leader")
+  if (fault === "not leader" || fault === "timed out enqueuing operation")
     return Promise.resolve(Response.json({ code: "FAILED", message: fault, error: fault }, { status: 500 }));
   const code = { refused: "ECONNREFUSED", reset: "ECONNRESET", opaque: undefined }[fault];
   return Promise.reject(new TypeError("fetch failed", { cause: code && Object.assign(new Error(code), { code }) }));
@@ -355,4 +356,12 @@ test("a live query that is too long for a URL fails with an error that names -ht
 test("db.changes rejects a table name that contains a comma", async () => {
   const { db, outcome } = await client("http://a");
   expect(await outcome(drain(db.changes({ tables: ["a,b"] })))).toBe("ARGS_INVALID");
+});
+
+test("a write that waits too long for the writer says so, even if the last node tried is down", async () => {
+  const { db, faults, outcome } = await client("http://a,http://b");
+  faults.set("a", "timed out enqueuing operation").set("b", "refused");
+  const write = db.execute("DELETE FROM foo");
+  expect(await outcome(write)).toBe("UNAVAILABLE");
+  await expect(write).rejects.toThrow(/^the write waited too long for other writes, and was not applied: http:..a: /);
 });
