@@ -433,6 +433,7 @@ export const table: Readonly<Record<string, Module>> = {
       "cli/bench",
       "cli/inspect",
       "cli/manual",
+      "cli/migrate",
       "cli/restore",
     ],
     types: ["ports"],
@@ -469,6 +470,7 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["consensus/raft"],
   },
   "cli/manual": { modules: ["base", "config"] },
+  "cli/migrate": { modules: ["base", "ports", "config", "sql/words", "client/http", "cli/shell"], types: ["client"] },
   "cli/restore": {
     modules: [
       "base",

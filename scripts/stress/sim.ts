@@ -11,6 +11,7 @@
  *   --interactive          gives every seed the workloads for optimistic transactions
  *   --keys                 gives every seed the clients that retry writes with idempotency keys
  *   --leases               gives every seed the clients that compete for locks
+ *   --migrations           gives every seed the runners that migrate all tenants
  *   --disaster NAME        ends every run with this disaster: recovery, restore, load, "lost receipts" or "second node". Can be repeated
  *   --favor ACTION         lets clients choose this action much more often than others
  *   --targeted-fault NAME  injects this fault from test/simulation/targeted-faults.ts
@@ -52,6 +53,7 @@ const { values, positionals } = parseArgs({
     "open-often": { type: "boolean", default: false },
     interactive: { type: "boolean", default: false },
     keys: { type: "boolean", default: false },
+    migrations: { type: "boolean", default: false },
     leases: { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
     "trace-all": { type: "boolean", default: false },
@@ -74,6 +76,7 @@ const overrides = {
   uses: [
     ...(values.interactive ? (["interactive workloads"] as const) : []),
     ...(values.keys ? (["idempotency keys"] as const) : []),
+    ...(values.migrations ? (["migrations"] as const) : []),
     ...(values.leases ? (["leases"] as const) : []),
   ],
 };

@@ -44,6 +44,7 @@ import { interactiveWorkloads } from "./workload/interactive.ts";
 import { Lists } from "./workload/lists.ts";
 import { Locks } from "./workload/locks.ts";
 import { Marks } from "./workload/marks.ts";
+import { Migrations } from "./workload/migrations.ts";
 import { OvertakenReads } from "./workload/overtaken-reads.ts";
 import { Payments } from "./workload/payments.ts";
 import { Queue } from "./workload/queue.ts";
@@ -263,6 +264,7 @@ class Run {
       ...(uses.includes("overtaken reads") ? [new OvertakenReads(context)] : []),
       ...(uses.includes("idempotency keys") ? [new Retries(context, tenantCount > 0)] : []),
       ...(uses.includes("leases") ? [new Locks(context)] : []),
+      ...(uses.includes("migrations") ? [new Migrations(context, this.#payments)] : []),
     ];
     this.#workloads = [...content, this.#images, this.#tenants, ...overridden];
     this.#actions = this.#workloads.flatMap(({ actions }) => actions);

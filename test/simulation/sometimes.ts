@@ -38,6 +38,7 @@ export const sometimes: readonly string[] = [
   // Named databases.
   "transfer between attached databases",
   "database copied",
+  "sign-up during a migration",
   "database dropped",
   // The network, and several machines at once.
   "network split",

@@ -36,6 +36,12 @@ export const commands = {
     options: async () => (await import("./shell/mod.ts")).shellOptions,
     run: async (ports, args) => (await import("./shell/mod.ts")).runShell(ports, args),
   },
+  migrate: {
+    usage: "[flags] DIR",
+    sentence: "Apply a directory of SQL files to one database of a running node, or to many.",
+    options: async () => listFlags((await import("./migrate/mod.ts")).migrateOptions),
+    run: async (ports, args) => (await import("./migrate/mod.ts")).runMigrate(ports, args),
+  },
   bench: {
     usage: "[flags] SQL",
     sentence: "Measure how fast a running node answers a statement.",

@@ -34,13 +34,14 @@ export function chooseCommand(
   if (fixed !== undefined || program !== "quolite") return done({ name: fixed ?? null, args: words });
   const [first = "", ...args] = words;
   const name = commandNames.find((one) => one === first);
-  // A word alone starts the node whose data directory has that name.
-  if (name !== undefined && (args.length > 0 || !exists(`${name}/lock`))) return done({ name, args });
+  // A word alone starts the node whose data directory has that name. `migrate` alone always does, as in earlier releases.
+  const isDirectory = args.length === 0 && (name === "migrate" || exists(`${name}/lock`));
+  if (name !== undefined && !isDirectory) return done({ name, args });
   if (name !== undefined || !/^\w+$/.test(first) || exists(first)) return done({ name: null, args: words });
-  // Directories such as `keys` were accepted before there was a command `key`, and must stay so.
+  // Directories such as `keys` and `migrated` were accepted before there were commands of similar names, and must stay so.
   const similar = nearest(
     first,
-    commandNames.filter((one) => one !== "key"),
+    commandNames.filter((one) => one !== "key" && one !== "migrate"),
   );
   const way = Object.hasOwn(foreign, first)
     ? `${foreign[first]}.`
@@ -66,5 +67,7 @@ export async function runQuolite(ports: RuntimePorts, sizes?: NodeSizes): Promis
     return system.exit(1);
   }
   const { name, args } = chosen.value;
+  if (name === null && system.program === "quolite" && args[0] === "migrate")
+    system.writeError("running a node in ./migrate; to apply SQL files instead, see quolite help migrate\n");
   system.exit(await (name === null ? runNode(ports, args, sizes) : commands[name].run(ports, args)));
 }

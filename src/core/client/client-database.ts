@@ -18,6 +18,8 @@ import type {
   Lease,
   LeaseOptions,
   LockOptions,
+  Migrated,
+  MigrateOptions,
   Row,
   Sql,
   SqlParameters,
@@ -32,6 +34,7 @@ import type { HeldLeases } from "./held-leases.ts";
 import { KeptPragmas, pragmasParameter } from "./kept-pragmas.ts";
 import { Link } from "./link.ts";
 import { withLiterals } from "./literals.ts";
+import { Migration, type MigrationTarget } from "./migration.ts";
 import { changeEvents, encodeCursor, liveResults, rowsOfCursor } from "./streamed-results.ts";
 import { tokensOver } from "./tokens.ts";
 import { checkedMode, retryConflicts, type TransactionAttempt } from "./transaction-modes.ts";
@@ -98,7 +101,7 @@ export class ClientDatabase implements Database {
     this.#named = named;
   }
 
-  database(name: string): Database {
+  database(name: string): ClientDatabase {
     const named = { name: checkedName(name), root: this.#root };
     return new ClientDatabase(named.root.#transport.inDatabase(name), this.#transactions, this.#leases, named);
   }
@@ -108,7 +111,11 @@ export class ClientDatabase implements Database {
   }
 
   get databases(): Databases {
-    return new DatabaseList(this.#root, async (command) => {
+    const targetOf = (name: string, options: MigrateOptions): MigrationTarget => {
+      this.#link.requireOpen();
+      return this.database(name).#migrationTarget(options);
+    };
+    return new DatabaseList(this.#root, targetOf, async (command) => {
       await this.#link.run(() => this.#root.#transport.command(command));
       if (command.type !== "create")
         this.#pragmas.move(command.name, command.type === "change" ? (command.newName ?? command.name) : undefined);
@@ -221,6 +228,18 @@ export class ClientDatabase implements Database {
     }
   }
 
+  async migrate(steps: readonly string[], options: MigrateOptions = {}): Promise<Migrated> {
+    try {
+      return await new Migration(steps, options).apply(this.#migrationTarget(options));
+    } catch (error) {
+      throw fromCall(this.migrate, error);
+    }
+  }
+
+  #migrationTarget({ signal, liftTimeout }: MigrateOptions): MigrationTarget {
+    return (request) => untilAborted(signal ?? null, () => this.#send(request, signal ?? null, undefined, liftTimeout));
+  }
+
   async import(table: string, data: ImportData, options: ImportOptions = {}): Promise<ImportResult> {
     const signal = options.signal ?? null;
     try {
@@ -327,9 +346,9 @@ export class ClientDatabase implements Database {
     return this.#closed;
   }
 
-  #send<T>(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<T> {
+  #send<T>(request: HranaRequest, signal: AbortSignal | null, key?: string, liftsTimeout?: boolean): Promise<T> {
     const baton = this.#baton("stmt" in request ? request.stmt.sql : "");
-    return this.#link.send(baton === null ? request : { baton, ...request }, signal, key);
+    return this.#link.send(baton === null ? request : { baton, ...request }, signal, key, liftsTimeout);
   }
 
   async #run(stmt: EncodedStatement, signal: AbortSignal | null, key?: string): Promise<HranaResult> {

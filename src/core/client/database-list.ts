@@ -8,8 +8,9 @@ import {
   listedDatabase,
   listQuery,
 } from "../sql/request/mod.ts";
-import type { Database, DatabaseInfo, Databases } from "./database.ts";
+import type { Database, DatabaseInfo, Databases, MigrateAllOptions, MigratedAll, MigrateOptions } from "./database.ts";
 import { failure, fromCall } from "./failure.ts";
+import { Migration, type MigrationTarget } from "./migration.ts";
 
 const pageLength = 1_000;
 
@@ -20,14 +21,22 @@ export function checkedName(name: string): string {
   return name;
 }
 
+type TargetOf = (name: string, options: MigrateOptions) => MigrationTarget;
+
 /** Manages named databases through a transport. The node validates names and limits. */
 export class DatabaseList implements Databases {
   readonly #root: Pick<Database, "database" | "query">;
+  readonly #targetOf: TargetOf;
   readonly #send: (command: ClientCommand) => Promise<void>;
 
   /** `root` is the default database, which stores the list. */
-  constructor(root: Pick<Database, "database" | "query">, send: (command: ClientCommand) => Promise<void>) {
+  constructor(
+    root: Pick<Database, "database" | "query">,
+    targetOf: TargetOf,
+    send: (command: ClientCommand) => Promise<void>,
+  ) {
     this.#root = root;
+    this.#targetOf = targetOf;
     this.#send = send;
   }
 
@@ -63,6 +72,16 @@ export class DatabaseList implements Databases {
 
   async drop(name: string): Promise<void> {
     await this.#command(this.drop, { type: "drop", name });
+  }
+
+  async migrate(steps: readonly string[], options: MigrateAllOptions = {}): Promise<MigratedAll> {
+    try {
+      const migration = new Migration(steps, options, ["template", "prefix", "onProgress"]);
+      if (options.prefix !== undefined && options.prefix !== "") checkedName(options.prefix);
+      return await migration.applyToAll(this, (name) => this.#targetOf(name, options));
+    } catch (error) {
+      throw fromCall(this.migrate, error);
+    }
   }
 
   async #command(

@@ -106,6 +106,8 @@ export interface DatabaseError extends Error {
   readonly extendedCode?: string;
   /** With `OUTCOME_UNKNOWN`, the `key` with which the same call can safely be repeated, if there is one. */
   readonly key?: string;
+  /** The step of a migration that has failed, counted from 1. */
+  readonly step?: number;
 }
 
 interface Statements {
@@ -235,6 +237,50 @@ export interface DatabaseInfo {
   readonly name: string;
   readonly bytes: number;
   readonly limits: Limits;
+  /** Its `PRAGMA user_version`, in which `migrate` counts the steps that it has applied. */
+  readonly userVersion: number;
+}
+
+/** Options of `migrate`. */
+export interface MigrateOptions {
+  /** The number of steps that a database with tables, but with version 0, has already had by other means. */
+  readonly baseline?: number | undefined;
+  /** Lets the steps exceed a database's `timeoutMs`. A remote client needs the permission `all`. */
+  readonly liftTimeout?: boolean | undefined;
+  /** Stops the migration, which a later call resumes. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of `databases.migrate`. */
+export interface MigrateAllOptions extends MigrateOptions {
+  /** The database to migrate first, so that new copies of it are up to date. If it fails, the call rejects. */
+  readonly template?: string | undefined;
+  /** Selects the databases whose names start with it. Default: all named databases. */
+  readonly prefix?: string | undefined;
+  /** Called after each database other than the template. */
+  readonly onProgress?: ((progress: MigrationProgress) => void) | undefined;
+}
+
+/** The counts of databases after the one called `name`. `remaining` grows again if databases are added meanwhile. */
+export interface MigrationProgress {
+  readonly name: string;
+  readonly migrated: number;
+  readonly failed: number;
+  readonly remaining: number;
+}
+
+/** A database's versions before and after `migrate`. */
+export interface Migrated {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** The result of `databases.migrate`. */
+export interface MigratedAll {
+  /** The number of databases, including the template, that were behind and are now up to date. */
+  readonly migrated: number;
+  /** The errors of the databases that are not up to date, by name. */
+  readonly failed: ReadonlyMap<string, DatabaseError>;
 }
 
 /** The named databases of a node or cluster. A name has 1 to 64 characters: `a-z`, `0-9`, `-` and `_`. */
@@ -255,7 +301,7 @@ export interface Databases {
    */
   list(options?: { readonly prefix?: string | undefined }): AsyncIterable<DatabaseInfo>;
   /**
-   * Returns the size and limits of a database, or null if it doesn't exist.
+   * Returns the size, limits and version of a database, or null if it doesn't exist.
    * @example
    * const exists = (await db.databases.get("acme")) !== null;
    */
@@ -278,6 +324,13 @@ export interface Databases {
    * await db.databases.drop("acme");
    */
   drop(name: string): Promise<void>;
+  /**
+   * Runs `Database.migrate` on many databases, including those that are created meanwhile. One that fails doesn't stop
+   * the others, so check `failed`. To resume, call it again.
+   * @example
+   * const { migrated, failed } = await db.databases.migrate(["CREATE TABLE tags(name TEXT)"], { prefix: "a" });
+   */
+  migrate(steps: readonly string[], options?: MigrateAllOptions): Promise<MigratedAll>;
 }
 
 /** Options of `tokens.create`. */
@@ -396,6 +449,13 @@ export interface Database extends Statements {
    * });
    */
   transaction<T>(work: (transaction: Transaction) => Promise<T>, mode?: TransactionMode): Promise<T>;
+  /**
+   * Applies the SQL scripts that the database hasn't had yet, each exactly once and in a transaction of its own.
+   * `PRAGMA user_version` counts them, so only ever append to `steps`.
+   * @example
+   * await db.migrate(["CREATE TABLE tags(name TEXT)", "ALTER TABLE tags ADD COLUMN color TEXT"]);
+   */
+  migrate(steps: readonly string[], options?: MigrateOptions): Promise<Migrated>;
   /**
    * Atomically adds the rows of a file to a table, which is created if it doesn't exist.
    * @example

@@ -18,8 +18,8 @@ export class Link {
   }
 
   /** Returns the parsed response. Rejects if the request fails as a whole or `signal` cancels it. */
-  async send<T>(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<T> {
-    return (await this.run(() => this.#transport.send(request, signal, checkedKey(key)))) as T;
+  async send<T>(request: HranaRequest, signal: AbortSignal | null, key?: string, liftsTimeout?: boolean): Promise<T> {
+    return (await this.run(() => this.#transport.send(request, signal, checkedKey(key), liftsTimeout))) as T;
   }
 
   /** Sends a request even after `close`. */

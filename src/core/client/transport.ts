@@ -13,8 +13,8 @@ export interface Transport {
   readonly direct: DirectCalls | null;
   /** How often a remote node has failed to answer, or credentials were renewed. Either may have cost a transaction. */
   readonly failovers?: number;
-  /** Returns the parsed response. Rejects if the request has failed as a whole. */
-  send(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<unknown>;
+  /** Returns the parsed response. Rejects if the request has failed as a whole. `liftsTimeout` is the API's `lift_timeout`. */
+  send(request: HranaRequest, signal: AbortSignal | null, key?: string, liftsTimeout?: boolean): Promise<unknown>;
   /** Returns the response to a cursor request as a stream. */
   stream(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<ReadableStream<Uint8Array>>;
   /** Yields events in batches as they arrive, until `close`. */

@@ -35,7 +35,7 @@ import type {
   StatementCall,
 } from "../service/mod.ts";
 import type { ClientCommand, LeaseRequest } from "../sql/request/mod.ts";
-import { choiceOf, idempotencyKeyOf, plainOptions, withKey } from "../sql/results/mod.ts";
+import { choiceOf, idempotencyKeyOf, liftedTimeoutMs, plainOptions, withKey } from "../sql/results/mod.ts";
 import { directBytes, directWrite, executionOfDirect } from "./direct-write.ts";
 
 /**
@@ -65,6 +65,12 @@ const requestOptions: RequestOptions = Object.freeze({
   linearizableTimeoutMs: 10_000,
   timeoutMs: 30_000,
   redirect: false,
+});
+/** The same as the API's `lift_timeout`. */
+const withLiftedTimeout = (given: RequestOptions): RequestOptions => ({
+  ...given,
+  timeoutMs: 600_000,
+  options: { ...given.options, dbTimeoutMs: liftedTimeoutMs },
 });
 /** The minimum interval between two runs of a live query, the same as over HTTP. */
 const liveIntervalMs = 100;
@@ -180,8 +186,14 @@ export class NodeTransport implements Transport {
     throw reply.type === "not-open" ? failure("UNAVAILABLE", this.#root.#closedReason) : failureOf(reply);
   }
 
-  async send(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<unknown> {
-    return JSON.parse(await textOf(await this.#reply(() => callOf(request, this.#requestOptions, key), signal)));
+  async send(
+    request: HranaRequest,
+    signal: AbortSignal | null,
+    key?: string,
+    liftsTimeout?: boolean,
+  ): Promise<unknown> {
+    const options = liftsTimeout ? withLiftedTimeout(this.#requestOptions) : this.#requestOptions;
+    return JSON.parse(await textOf(await this.#reply(() => callOf(request, options, key), signal)));
   }
 
   async stream(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<ReadableStream<Uint8Array>> {

@@ -40,8 +40,8 @@ export interface Files {
   modifiedMs(path: string): number;
   /** Sets the time of the last change, to the millisecond. */
   setModified(path: string, timeMs: number): void;
-  /** Returns the sorted names of the files in a directory, or none if it is missing. */
-  list(dir: string): readonly string[];
+  /** Returns the sorted names of the files in a directory, or of its subdirectories, or none if it is missing. */
+  list(dir: string, kind?: "directories"): readonly string[];
   /** Removes a file if it exists. Open handles stay usable, and the name is free at once. */
   remove(path: string): void;
   /** Replaces `to` atomically. `from` may be open, but Windows refuses with `EPERM` while any thread has `to` open. */

@@ -66,12 +66,12 @@ export class PosixFiles implements Files {
     attempt(() => this.#fs.utimesSync(path, seconds, seconds));
   }
 
-  list(directory: string): readonly string[] {
+  list(directory: string, kind?: "directories"): readonly string[] {
     const entries = unlessMissing([], () =>
       this.#withDescriptor(() => this.#fs.readdirSync(directory, { withFileTypes: true })),
     );
     return entries
-      .filter((entry) => !entry.isDirectory())
+      .filter((entry) => entry.isDirectory() === (kind === "directories"))
       .map((entry) => entry.name)
       .sort();
   }

@@ -62,12 +62,15 @@ test.each(["embedded", "remote"] as const)(
     await db.databases.setLimits("zeta", { writerShare: 0.5 });
     expect(await texts(acme.database("zeta"))).toEqual(all);
     expect(await listOf(db.databases.list({ prefix: "z" }))).toEqual([
-      { name: "zeta", bytes: 8192, limits: { bytesMax: 1e6, writerShare: 0.5 } },
+      { name: "zeta", bytes: 8192, limits: { bytesMax: 1e6, writerShare: 0.5 }, userVersion: 0 },
     ]);
+    const watching = db.database("zeta").live("SELECT 1 FROM notes")[Symbol.asyncIterator]();
+    await watching.next();
     await db.databases.drop("zeta");
 
     const gone = db.database("zeta");
     const failing = [
+      watching.next(),
       texts(gone),
       gone.execute("DELETE FROM notes"),
       gone.transaction((tx) => tx.execute("DELETE FROM notes")),

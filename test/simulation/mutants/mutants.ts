@@ -7,6 +7,7 @@ import { diskMutants } from "./disk-mutants.ts";
 import { keyMutants } from "./key-mutants.ts";
 import { leaseMutants } from "./lease-mutants.ts";
 import { logMutants } from "./log-mutants.ts";
+import { migrationMutants } from "./migration-mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { raftMutants } from "./raft-mutants.ts";
 import { replayMutants } from "./replay-mutants.ts";
@@ -31,6 +32,7 @@ export const mutants: readonly Mutant[] = [
   ...replayMutants,
   ...servingMutants,
   ...databaseMutants,
+  ...migrationMutants,
   ...keyMutants,
   ...leaseMutants,
   ...disasterMutants,

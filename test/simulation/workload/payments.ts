@@ -51,7 +51,7 @@ export class Payments implements Workload {
 
   /** Makes a new call, or repeats one whose outcome is unknown. */
   async pay(client: Client): Promise<void> {
-    const db = await this.#connectionOf(client);
+    const db = await this.connectionOf(client);
     if (db === null) return;
     const { sim } = this.#context;
     const repeated = client.rng.chance(0.7) ? this.#calls.find(({ key }) => key !== null) : undefined;
@@ -124,7 +124,7 @@ export class Payments implements Workload {
   judge(): void {}
 
   /** Returns null while the client can't connect. */
-  async #connectionOf({ number, rng }: Client): Promise<Database | null> {
+  async connectionOf({ number, rng }: Client): Promise<Database | null> {
     const known = this.#connections.get(number);
     if (known !== undefined) return known;
     const { sim } = this.#context;

@@ -13,6 +13,11 @@ test("quolite treats its first argument as a subcommand, unless it stands alone 
   for (const line of ["", "-fk help", "data", "./help"]) expect(choose(line)).toEqual(node);
 });
 
+test("the command migrate leaves data directories of the same or a similar name alone, even new ones", () => {
+  for (const line of ["migrate", "migrated", "migrat", "-fk migrate"]) expect(choose(line)).toEqual(node);
+  expect(choose("migrate steps", "quolite", "migrate/lock")).toMatchObject({ value: { name: "migrate" } });
+});
+
 test("the executable names rqlited, rqlite and rqbench each imply their subcommand", () => {
   expect(choose("help", "rqlited")).toEqual({ ok: true, value: { name: null, args: ["help"] } });
   expect(choose("help", "rqlite")).toEqual({ ok: true, value: { name: "sql", args: ["help"] } });

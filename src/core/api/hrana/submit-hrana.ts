@@ -13,6 +13,7 @@ import {
 import {
   type ApiResponse,
   admit,
+  authorize,
   type Bytes,
   boundText,
   deniedTokenText,
@@ -23,6 +24,7 @@ import {
   untilRevoked,
   useBody,
   withIdempotencyKey,
+  withLiftedTimeout,
 } from "../http/mod.ts";
 
 /** libSQL clients ignore the body of an error if its content type has a charset. */
@@ -82,6 +84,14 @@ type Admission = Outcome<Access, ApiResponse>;
 
 /** Returns what the caller may do. The error is the response for a caller who may not even read. */
 export function accessOf(context: HranaContext): Admission | Promise<Admission> {
+  const { caller, config, parameters } = context;
+  // `admit` would also accept a user who is bound to a database.
+  if (parameters.liftsTimeout)
+    return andThen(authorize(caller, ["all"], config, parameters), (decision) => {
+      if (decision === "allow") return done({ endpoint: "request", parameters: withLiftedTimeout(parameters) });
+      if (decision !== "deny") return admissionOf(failed(decision), "request", context);
+      return failed(errorResponse(401, "unauthorized: lifting the timeout needs the permission all", "UNAUTHORIZED"));
+    });
   return andThen(admit(context, ["query", "execute"]), (entry) =>
     entry.ok || entry.error !== "deny"
       ? admissionOf(entry, "request", context)

@@ -30,7 +30,7 @@ export type { Logins } from "./logins.ts";
 export { routesInDatabase } from "./namespaces.ts";
 export { nodeStruct } from "./node-report.ts";
 export type { Page } from "./page-guard.ts";
-export { commaList, type Parameters } from "./parameters.ts";
+export { commaList, type Parameters, withLiftedTimeout } from "./parameters.ts";
 export {
   type ApiResponse,
   type ContentType,

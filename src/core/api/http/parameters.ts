@@ -9,7 +9,12 @@ import {
   resultLimitMax,
 } from "../../base/mod.ts";
 import type { BackupFormat, ReadLevel, RequestOptions } from "../../service/mod.ts";
-import { lastingPragmas, type StatementEndpoint, type StatementOptions } from "../../sql/results/mod.ts";
+import {
+  lastingPragmas,
+  liftedTimeoutMs,
+  type StatementEndpoint,
+  type StatementOptions,
+} from "../../sql/results/mod.ts";
 import { parseQueryString } from "./query-string.ts";
 
 /** The parameters of a query string. Frozen, and shared by all requests with the same query string. */
@@ -23,6 +28,8 @@ export interface Parameters {
   readonly database: string | null;
   readonly format: BackupFormat;
   readonly key: string;
+  /** `lift_timeout`, which has no effect until `withLiftedTimeout` applies it for an administrator. */
+  readonly liftsTimeout: boolean;
   /** Mode in which a transaction begins. */
   readonly mode: string;
   readonly noleader: boolean;
@@ -87,6 +94,7 @@ export const knownNames = [
   "interval",
   "key",
   "level",
+  "lift_timeout",
   "lossless",
   "limit",
   "mode",
@@ -228,6 +236,7 @@ export function parseParameters(rawQuery: string): Outcome<Parameters> {
     database: null,
     format: backupFormat(values.get("fmt")),
     key: values.get("key") ?? "",
+    liftsTimeout: values.has("lift_timeout"),
     mode: values.get("mode") ?? "deferred",
     noleader: values.has("noleader"),
     nonvoters: values.has("nonvoters"),
@@ -260,6 +269,14 @@ export function inDatabase(parameters: Parameters, database: string, isConfined:
   const { execute, query, request, load } = parameters.requestOptions;
   const requestOptions = { execute: named(execute), query: named(query), request: named(request), load: named(load) };
   return { ...parameters, database, requestOptions };
+}
+
+/** Exempts a libSQL request from its database's `timeout_ms`, and lets a follower wait as long as for a load. */
+export function withLiftedTimeout(parameters: Parameters): Parameters {
+  const { requestOptions, transferTimeoutMs: timeoutMs } = parameters;
+  const { options } = requestOptions.query;
+  const query = { ...requestOptions.query, timeoutMs, options: { ...options, dbTimeoutMs: liftedTimeoutMs } };
+  return { ...parameters, requestOptions: { ...requestOptions, query } };
 }
 
 /** Parameters that are not allowed inside an open transaction. */

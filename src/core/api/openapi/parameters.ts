@@ -39,6 +39,7 @@ export const parameters = {
   freshness: duration("With `level=none`, fails unless the node has heard from the leader within this time."),
   freshness_strict: flag("The data must not be older than `freshness` either."),
   linearizable_timeout: duration("Limit for a linearizable read; 10 s by default."),
+  lift_timeout: flag("Exempts the request from its database's `timeout_ms`. Needs the permission `all`."),
   db_timeout: duration("Limit for all statements of the request together; none by default."),
   timeout: duration("Limit for waiting on other nodes; 30 s by default, and 10 min for a load, an import or a backup."),
   retries: query(integer, "Further attempts to reach another node."),

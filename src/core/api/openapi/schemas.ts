@@ -134,7 +134,12 @@ const clusterReport: Members = {
 
 const administration: Members = {
   Limits: closed(object({}, Object.fromEntries(limits))),
-  Database: object({ name: databaseName, bytes: integer, limits: object({}, Object.fromEntries(limits)) }),
+  Database: object({
+    name: databaseName,
+    bytes: integer,
+    limits: object({}, Object.fromEntries(limits)),
+    user_version: integer,
+  }),
   Databases: object({ databases: listOf(ref("Database")), next: nullable(string) }),
   DatabaseName: object({ name: databaseName }),
   NewDatabase: closed(object({}, { limits: ref("Limits") })),

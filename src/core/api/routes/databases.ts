@@ -32,7 +32,11 @@ async function list(range: ListRange, c: ApiContext): Promise<readonly ListedDat
   return "type" in rows ? rows : rows.map(listedDatabase);
 }
 
-const reportOf = (listed: ListedDatabase): object => ({ ...listed, limits: limitsOverHttp(listed.limits) });
+const reportOf = ({ userVersion, ...listed }: ListedDatabase): object => ({
+  ...listed,
+  limits: limitsOverHttp(listed.limits),
+  user_version: userVersion,
+});
 
 const report = (c: ApiContext, value: object): Response =>
   c.body(JSON.stringify(value, null, c.var.parameters.pretty ? 4 : 0));
@@ -56,7 +60,7 @@ export const listDatabases: ApiHandler = async (c) => {
   return report(c, { databases: rows.slice(0, limit).map(reportOf), next });
 };
 
-/** `GET /databases/NAME`: its size and limits. */
+/** `GET /databases/NAME`: its size, limits and version. */
 export const describeDatabase: ApiHandler = async (c) => {
   const name = nameOf(c);
   const error = databaseNameError(name);

@@ -1,3 +1,3 @@
 /** cli/shell: the shell, also as rqlite's: lines of SQL and dot commands for a node. */
-export { runShell } from "./run-shell.ts";
+export { readTls, runShell } from "./run-shell.ts";
 export { shellOptions } from "./shell-options.ts";

@@ -197,7 +197,10 @@ async function hasContinuation(timers: Timers, terminal: Terminal, text: string)
 }
 
 /** Returns the settings for HTTPS. Throws FileError. */
-function readTls(files: Files, settings: ShellSettings): ClientTls | null {
+export function readTls(
+  files: Files,
+  settings: Pick<ShellSettings, "scheme" | "insecure" | "caFile" | "certFile" | "keyFile">,
+): ClientTls | null {
   if (settings.scheme === "http") return null;
   const read = (path: string): string | null => {
     if (path === "") return null;

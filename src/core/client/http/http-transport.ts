@@ -196,8 +196,9 @@ export class HttpTransport implements Transport {
     await this.#sender.discover();
   }
 
-  send(request: HranaRequest, signal: AbortSignal | null, key?: string): Promise<unknown> {
-    const exchange = exchangeOf(request, signal, readJson, key);
+  send(request: HranaRequest, signal: AbortSignal | null, key?: string, liftsTimeout?: boolean): Promise<unknown> {
+    const plain = exchangeOf(request, signal, readJson, key);
+    const exchange = liftsTimeout ? { ...plain, path: `${plain.path}?lift_timeout` } : plain;
     const sent = (): Promise<unknown> => this.#send(exchange);
     return this.#queues[exchange.kind]?.run(sent) ?? sent();
   }

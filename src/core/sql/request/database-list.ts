@@ -13,6 +13,7 @@ export interface ListedDatabase {
   /** Size that it would have as a standalone SQLite file. */
   readonly bytes: number;
   readonly limits: DatabaseLimits;
+  readonly userVersion: number;
 }
 
 /** A range of the catalog. Its strings must be empty or have passed `databaseNameError`, because they are pasted into SQL. */
@@ -22,9 +23,9 @@ export type ListRange =
 
 /** Returns the query on the default database that lists a range of the catalog, ordered by name. */
 export function listQuery(range: ListRange): string {
-  // Page size and page count are in the file header, which begins 4 bytes into the row of page 1.
+  // Page size, page count and user version are in the file header, which begins 4 bytes into the row of page 1.
   const all = `SELECT name, iif(json_valid(settings), settings, NULL),
-    hex(substr(data, 21, 2)), hex(substr(data, 33, 4)) FROM sqlite_databases AS list
+    hex(substr(data, 21, 2)), hex(substr(data, 33, 4)), hex(substr(data, 65, 4)) FROM sqlite_databases AS list
     LEFT JOIN sqlite_pages AS pages ON pages.id = (list.id << ${pgnoBits}) + 1`;
   if ("name" in range) return `${all} WHERE name = '${range.name}'`;
   const { prefix, after, limit } = range;
@@ -40,10 +41,12 @@ export const markedQuery = `SELECT name FROM sqlite_databases WHERE instr(settin
 export const isListMissing = (error: string): boolean => error.startsWith("no such table: sqlite_");
 
 /** Decodes a row of `listQuery`. */
-export function listedDatabase([name, settings, pageSize, pageCount]: readonly unknown[]): ListedDatabase {
-  const [size = 0, count = 0] = [pageSize, pageCount].map((hex) => Number.parseInt(`0${hex}`, 16));
+export function listedDatabase([name, settings, pageSize, pageCount, version]: readonly unknown[]): ListedDatabase {
+  const [size = 0, count = 0, unsigned = 0] = [pageSize, pageCount, version].map((hex) =>
+    Number.parseInt(`0${hex}`, 16),
+  );
   const { identity: _, leases: _mark, ...limits } = JSON.parse(String(settings)) ?? {};
-  return { name: String(name), bytes: (size === 1 ? 65_536 : size) * count, limits };
+  return { name: String(name), bytes: (size === 1 ? 65_536 : size) * count, limits, userVersion: unsigned | 0 };
 }
 
 /** Decodes the database's identity from a row of `listQuery`. */

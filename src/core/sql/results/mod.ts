@@ -47,6 +47,7 @@ export {
   type IdempotencyKey,
   isHrana,
   lastingPragmas,
+  liftedTimeoutMs,
   plainOptions,
   type Receipt,
   type StatementEndpoint,

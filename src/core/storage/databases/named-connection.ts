@@ -1,7 +1,7 @@
 import { type DatabaseIdentity, messageOf, present } from "../../base/mod.ts";
 import type { StatementRunner } from "../../sql/executor/mod.ts";
 import { type DatabaseLimits, noSuchDatabase } from "../../sql/request/mod.ts";
-import type { StatementOptions } from "../../sql/results/mod.ts";
+import { liftedTimeoutMs, type StatementOptions } from "../../sql/results/mod.ts";
 import { type ConnectionOptions, noCounters, type SqlConnection } from "../../sql/sqlite/mod.ts";
 import { DatabasePages, pagesOf } from "./database-pages.ts";
 import { type DatabaseRows, type StoredDatabase, unusable } from "./database-rows.ts";
@@ -182,5 +182,6 @@ const confinedTimeoutMs = 5000;
 export function timeoutMsOf(options: StatementOptions, limits: DatabaseLimits, holdsWriter: boolean): number {
   const ownMs = limits.timeoutMs ?? (holdsWriter && options.isConfined === true ? confinedTimeoutMs : 0);
   const { dbTimeoutMs } = options;
+  if (dbTimeoutMs === liftedTimeoutMs && options.isConfined !== true) return 0;
   return ownMs === 0 || dbTimeoutMs === 0 ? ownMs + dbTimeoutMs : Math.min(ownMs, dbTimeoutMs);
 }

@@ -160,6 +160,7 @@ export const libsqlCases: readonly HttpCase[] = [
   ...["/dev/acme/v2", "/dev/missing/v2", "/dev/v2", "/any/prefix/v3"].map((path) =>
     pipeline("SELECT count(*) FROM sqlite_schema", `${path}/pipeline`),
   ),
+  pipeline("SELECT 1", "/dev/acme/v3/pipeline?lift_timeout"),
   get("/dev/acme/v3"),
   ...["/info", "/export/1", "/sync/1/2/3"].map((path) => get(path)),
   ...["/wal_log.ReplicationLog/Hello", "/proxy.Proxy/Execute"].map((path) => post(path)),

@@ -50,8 +50,12 @@ test("/databases creates, copies, renames, limits and drops databases without af
   expect(await ask("PATCH", "/databases/copy", { name: "acme" })).toMatch(/^409 /);
   const change = { name: "zeta", limits: { bytes_max: null, timeout_ms: 50 } };
   expect(await ask("PATCH", "/databases/copy", change)).toBe('200 {"name":"zeta"}');
-  expect(await ask("GET", "/databases/zeta")).toBe('200 {"name":"zeta","bytes":8192,"limits":{"timeout_ms":50}}');
-  expect(await ask("GET", "/databases/acme")).toBe('200 {"name":"acme","bytes":8192,"limits":{"bytes_max":1000000}}');
+  expect(await ask("GET", "/databases/zeta")).toBe(
+    '200 {"name":"zeta","bytes":8192,"limits":{"timeout_ms":50},"user_version":0}',
+  );
+  expect(await ask("GET", "/databases/acme")).toBe(
+    '200 {"name":"acme","bytes":8192,"limits":{"bytes_max":1000000},"user_version":0}',
+  );
   expect(await Promise.all(["acme", "zeta", "copy"].map(notes))).toEqual([
     "200 text\r\nacme",
     "200 text\r\ncopy",

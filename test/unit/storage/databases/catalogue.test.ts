@@ -274,7 +274,7 @@ test("a named database with a corrupt catalog row can still be listed, queried a
   filled("a", 2);
   engine.connection.run("UPDATE sqlite_databases SET base = id, settings = '['");
   const listed = engine.values(undefined, listQuery({ name: "a" })) as unknown[][];
-  expect(listed.map(listedDatabase)).toEqual([{ name: "a", bytes: 8192, limits: {} }]);
+  expect(listed.map(listedDatabase)).toEqual([{ name: "a", bytes: 8192, limits: {}, userVersion: 0 }]);
   expect(letters("a")).toEqual([["x", 2]]);
   expect([drop("a"), engine.count("sqlite_pages")]).toEqual([expect.stringContaining(`"vacated":"a"`), 0]);
 });
