@@ -9,11 +9,11 @@ import { messageOf, sizeText } from "../parts/wording.ts";
 import { address } from "../state/address.ts";
 
 interface ListPage {
-  readonly databases: readonly { readonly name: string; readonly bytes: number }[];
+  readonly databases: readonly { readonly name: string; readonly bytes: number; readonly user_version: number }[];
   readonly next: string | null;
 }
 
-interface Found {
+export interface Found {
   readonly prefix: string;
   readonly targets: readonly Target[];
   readonly remark: string | null;
@@ -23,11 +23,16 @@ const shownMax = 10;
 const defaultName = "Default database";
 const prefixOf = (text: string): string => text.trim().toLowerCase();
 
-async function find(prefix: string): Promise<Found> {
+/** Returns the first named databases whose names begin with `prefix`. */
+export async function find(prefix: string): Promise<Found> {
   if (!/^[a-z0-9_-]{0,64}$/.test(prefix)) return { prefix, targets: [], remark: null };
   try {
     const { databases, next } = await sendWithRetries<ListPage>(`databases?limit=${shownMax}&prefix=${prefix}`);
-    const targets = databases.map(({ name, bytes }) => ({ name, hint: sizeText(bytes), link: `?db=${name}` }));
+    const targets = databases.map(({ name, bytes, user_version }) => ({
+      name,
+      hint: `version ${user_version}, ${sizeText(bytes)}`,
+      link: `?db=${name}`,
+    }));
     return { prefix, targets, remark: next === null ? null : "There are more. Type the beginning of a name." };
   } catch (error) {
     return { prefix, targets: [], remark: messageOf(error) };
@@ -63,7 +68,7 @@ export function DatabaseSwitch(): VNode | null {
   if (!maySwitch) return <p class="database">{name}</p>;
   return (
     <>
-      <Button kind="text" class="database" label={`Switch the database: ${name}`} onClick={show(true)}>
+      <Button kind="text" class="database" label={`${name}: switch the database`} onClick={show(true)}>
         <span>{name}</span> <small>Switch</small>
       </Button>
       {isOpen.value && (

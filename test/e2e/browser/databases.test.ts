@@ -17,11 +17,14 @@ describe.skipIf(!hasChromium)("the console", () => {
     for (let nth = 10; nth < 22; nth++) await db.databases.create(`customer-${nth}`, { from: "template" });
 
     const tab = await open(`${url}/console/`);
-    await tab.button("Switch the database: Default database").click();
-    await tab.shows(".palette", /^Default database.*customer-10 \d+ kB.*customer-19 \d+ kBThere are more/);
+    await tab.button("Default database: switch the database").click();
+    await tab.shows(
+      ".palette",
+      /^Default database.*customer-10 version 0, \d+ kB.*customer-19 version 0, \d+ kBThere are more/,
+    );
     expect(await tab.violations()).toEqual([]);
     await tab.press(..."customer-21");
-    await tab.shows(".palette", /^customer-21 \d+ kB$/);
+    await tab.shows(".palette", /^customer-21 version 0, \d+ kB$/);
     await tab.press("Enter");
     await tab.shows(".side", /^customer-21.*track 4/);
     await tab.link("Query").click();
@@ -33,11 +36,24 @@ describe.skipIf(!hasChromium)("the console", () => {
 
     await tab.page.setViewportSize(telephone.viewport);
     await tab.page.getByLabel("Find a table").waitFor({ state: "hidden" });
-    await tab.button("Switch the database: customer-21").click();
+    await tab.button("customer-21: switch the database").click();
     await tab.page.getByPlaceholder("Go to a database").waitFor();
 
     tab.expected.push(/status of 404 .*db=templat\b/);
     await tab.page.goto(`${url}/console/?db=templat`);
     await tab.shows("main .empty", /no such database: templat$/);
+  });
+
+  test("the console offers the named databases with their versions if the default one is empty", async () => {
+    const { url } = (await startCluster(["bun"])).node(1);
+    const db = await connect({ url });
+    for (let nth = 10; nth < 22; nth++) await db.databases.create(`customer-${nth}`);
+    await db.database("customer-11").migrate(["CREATE TABLE orders(item)", "CREATE TABLE wishes(item)"]);
+    await db.close();
+    const tab = await open(`${url}/console/`);
+    await tab.shows(".welcome", /^Choose a database.*finds the others.*customer-11\s*version 2, \d+ kB/);
+    expect(await tab.violations()).toEqual([]);
+    await tab.link("Open customer-10").click();
+    await tab.shows(".welcome", /^This database is empty/);
   });
 });
