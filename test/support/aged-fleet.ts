@@ -5,6 +5,8 @@ export const fullFleetCount = 10_000;
 /** The largest tenant of the full fleet has 200 MB. A smaller fleet has smaller tenants too. */
 const largestBytesPerTenant = 20_000;
 const rowBytes = 1000;
+/** Larger tenants are created alone, because other writes could time out while they wait for the writer. */
+const concurrentRowsMax = 1000;
 
 /** The 30 tables of a new tenant. Requests use `events`, which no migration changes. */
 export const templateSql: readonly string[] = [
@@ -27,13 +29,15 @@ const migrations: readonly (readonly string[])[] = [
 
 export const insertEvent = "INSERT INTO events(name) VALUES('fiona')";
 
-/**
- * Returns the history of the tenant with this number, from 1 to `count`. Sizes follow a power law, independently of the number.
- * Every 20th tenant is empty, and every 10th lacks the last migration.
- */
-export function historySql(number: number, count: number): readonly string[] {
+/** Sizes follow a power law, independently of the tenant's number. */
+function rowCountOf(number: number, count: number): number {
   const sizeRank = ((number * 7919) % count) + 1;
-  const rows = Math.ceil((largestBytesPerTenant * count) / sizeRank ** 1.5 / rowBytes);
+  return Math.ceil((largestBytesPerTenant * count) / sizeRank ** 1.5 / rowBytes);
+}
+
+/** Returns the history of the tenant with this number, from 1 to `count`. Every 20th is empty, and every 10th lacks the last migration. */
+export function historySql(number: number, count: number): readonly string[] {
+  const rows = rowCountOf(number, count);
   const growth = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${rows})
     INSERT INTO t0(owner, title, body) SELECT i % 97, 'tenant${number} note' || i, printf('%.*c', ${rowBytes - 80}, 'x') FROM n`;
   const applied = migrations.slice(0, number % 10 === 3 ? -1 : undefined);
@@ -51,15 +55,17 @@ async function create(url: string, name: string, parameters = ""): Promise<void>
 export async function createFleet(url: string, agedCount: number, newCount = 0): Promise<void> {
   await create(url, "template");
   await execute(url, templateSql, "?db=template&transaction");
-  const tenants = [
-    ...Array.from({ length: agedCount }, (_, at) => ({ name: `aged${at + 1}`, sql: historySql(at + 1, agedCount) })),
-    ...Array.from({ length: newCount }, (_, at) => ({ name: `new${at + 1}`, sql: [insertEvent] })),
-  ].values();
-  const client = async (): Promise<void> => {
-    for (const { name, sql } of tenants) {
-      await create(url, name, "?from=template");
-      await execute(url, sql, `?db=${name}&transaction`);
-    }
+  const add = async (name: string, sql: readonly string[]): Promise<void> => {
+    await create(url, name, "?from=template");
+    await execute(url, sql, `?db=${name}&transaction`);
   };
-  await Promise.all(Array.from({ length: 4 }, client));
+  const addAged = async (numbers: Iterable<number>): Promise<void> => {
+    for (const number of numbers) await add(`aged${number}`, historySql(number, agedCount));
+  };
+  const numbers = Array.from({ length: agedCount }, (_, at) => at + 1);
+  const isLarge = (number: number): boolean => rowCountOf(number, agedCount) > concurrentRowsMax;
+  await addAged(numbers.filter(isLarge));
+  const small = numbers.filter((number) => !isLarge(number)).values();
+  await Promise.all(Array.from({ length: 4 }, () => addAged(small)));
+  for (let number = 1; number <= newCount; number++) await add(`new${number}`, [insertEvent]);
 }

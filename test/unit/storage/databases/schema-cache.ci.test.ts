@@ -140,6 +140,29 @@ test("tenants in two versions of a schema share one connection for each", () => 
   expect([reader.visit(names), reader.visit(names), reader.opens]).toEqual([2, 0, 2]);
 });
 
+test("tenants with equal schemas don't share the settings of an FTS5 table, even under a reused name", () => {
+  const engine = newEngine();
+  const reader = new Reader(engine, 2 * mebibyte);
+  const createRanked = (name: string, rank: string): void => {
+    engine.create(name);
+    engine.in(
+      name,
+      "CREATE VIRTUAL TABLE search USING fts5(title, body)",
+      "INSERT INTO search VALUES('word', 'other'), ('other', 'word')",
+      `INSERT INTO search(search, rank) VALUES('rank', '${rank}')`,
+    );
+  };
+  const best = (name: string) => reader.rows(name, "SELECT rowid FROM search('word') ORDER BY rank LIMIT 1");
+  const rows = (...ids: string[]) => ids.map((id) => ({ ok: true, value: [[id]] }));
+  createRanked("a", "bm25(9, 1)");
+  createRanked("b", "bm25(1, 9)");
+  expect(Array.from("ababab", best)).toEqual(rows(..."121212"));
+  engine.command({ type: "drop", name: "b" });
+  engine.sweepAll();
+  createRanked("b", "bm25(9, 1)");
+  expect(Array.from("ab", best)).toEqual(rows("1", "1"));
+});
+
 /** The long views push the other objects out of page 1, which is then equal in databases with different schemas. */
 const start = [
   ...Array.from("abc", (name) => `CREATE VIEW padding_${name} AS SELECT '${"x".repeat(2500)}'`),
