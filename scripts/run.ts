@@ -8,6 +8,7 @@ const programs: Readonly<Record<string, readonly string[]>> = {
     "library",
     "locks",
     "maintenance",
+    "many-tenants",
     "memory",
     "scan",
     "tenants",
