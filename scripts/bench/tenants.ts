@@ -61,31 +61,33 @@ async function start(path: string | undefined) {
   const tempDir = mkdtempSync(join(dir, "data-"));
   const cluster = await ClusterProcess.form({ runtimes: [binary ? "compiled" : "node"], binary, tempDir });
   stack.defer(() => cluster.end());
-  return cluster.leader();
+  const { url, server } = await cluster.leader();
+  return { url, server, end: () => cluster.end() };
 }
 
-const ours = await start(values["single-file"]);
-await execute(ours.url, [...templateSql, insertEvent]);
-await createFleet(ours.url, count, activeCount);
-const nodes = [ours];
-if (values.baseline !== undefined) {
-  const [other, backup] = [await start(values.baseline), join(dir, "fleet.sqlite")];
-  await pipeline(await download(`${ours.url}/db/backup`), createWriteStream(backup));
-  await postFile(`${other.url}/boot`, backup);
-  rmSync(backup);
-  nodes.push(other);
-}
+// Each measured node starts from a backup, so that none has the heap and the log that building the fleet leaves behind.
+const backup = join(dir, "fleet.sqlite");
+const builder = await start(values["single-file"]);
+await execute(builder.url, [...templateSql, insertEvent]);
+await createFleet(builder.url, count, activeCount);
+await pipeline(await download(`${builder.url}/db/backup`), createWriteStream(backup));
+await builder.end();
+const nodes = [await start(values["single-file"])];
+if (values.baseline !== undefined) nodes.push(await start(values.baseline));
+for (const { url } of nodes) await postFile(`${url}/boot`, backup);
 console.error("the fleet is ready");
 
 /** Returns a node's microseconds of processor time per request. */
 async function measure(
-  { url, server }: typeof ours,
+  { url, server }: typeof builder,
   { path, sql, check }: (typeof workloads)[number],
   { name: _, prefix, ...draw }: (typeof targets)[number],
 ): Promise<number> {
   const parameters = (number: string): string => (prefix === undefined ? "" : `?db=${prefix}${number}`);
-  // An error of SQL has the status 200, so the load would count it as an answer.
-  await check(url, sql, parameters("1"));
+  // These requests are checked, whereas the load would count an error of SQL as an answer. They also bring back the schemas that
+  // the turn before has displaced.
+  const checks = draw.randomMax === activeCount ? 3 * activeCount : 1;
+  for (let at = 0; at < checks; at++) await check(url, sql, parameters(String(1 + (at % activeCount))));
   const beforeMs = server.usage().cpuMs;
   const load = { ...draw, path: path + parameters(randomMark), body: JSON.stringify([sql]), clients: 16, seconds: 1 };
   const { requests } = await turn(url, load);
