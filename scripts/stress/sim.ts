@@ -12,6 +12,7 @@
  *   --keys                 gives every seed the clients that retry writes with idempotency keys
  *   --leases               gives every seed the clients that compete for locks
  *   --migrations           gives every seed the runners that migrate all tenants
+ *   --long-writes          gives every seed named databases, whose writes all run beside the writer and commit in pieces
  *   --disaster NAME        ends every run with this disaster: recovery, restore, load, "lost receipts" or "second node". Can be repeated
  *   --favor ACTION         lets clients choose this action much more often than others
  *   --targeted-fault NAME  injects this fault from test/simulation/targeted-faults.ts
@@ -54,6 +55,7 @@ const { values, positionals } = parseArgs({
     interactive: { type: "boolean", default: false },
     keys: { type: "boolean", default: false },
     migrations: { type: "boolean", default: false },
+    "long-writes": { type: "boolean" },
     leases: { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
     "trace-all": { type: "boolean", default: false },
@@ -77,6 +79,7 @@ const overrides = {
     ...(values.interactive ? (["interactive workloads"] as const) : []),
     ...(values.keys ? (["idempotency keys"] as const) : []),
     ...(values.migrations ? (["migrations"] as const) : []),
+    ...(values["long-writes"] ? (["named databases", "long writes"] as const) : []),
     ...(values.leases ? (["leases"] as const) : []),
   ],
 };

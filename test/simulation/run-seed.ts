@@ -173,6 +173,7 @@ class Run {
       shipping: sim.rng("shipping options"),
       transactions: sim.rng("transaction options"),
       serving: sim.rng("serving options"),
+      longWrites: sim.rng("options of long writes"),
     };
     const options = drawOptions(rng, others, overrides);
     this.#options = options;

@@ -1,4 +1,4 @@
-import { alone, type Mutant } from "./mutant.ts";
+import { alone, type Mutant, three } from "./mutant.ts";
 
 const room = "src/core/storage/databases";
 
@@ -38,6 +38,33 @@ export const databaseMutants: readonly Mutant[] = [
     from: "if (!marked.isNamed && child === 0) return free(rows, marked, limit);",
     to: "if (!marked.isNamed && rows.number(above, id, 1) === 0) return free(rows, marked, limit);",
     where: { ...alone, uses: ["named databases"], favors: ["copy or drop"] },
+    seedsMax: 60,
+  },
+  {
+    name: "commit-skips-piece",
+    about: "a commit in pieces loses some of its pages",
+    file: "src/core/requests/local/commit-pieces.ts",
+    from: "this.#writingCount = Math.ceil(pgnos.length / this.#piecePages);",
+    to: "this.#writingCount = Math.ceil(pgnos.length / this.#piecePages) - 3;",
+    where: { ...alone, uses: ["named databases", "long writes"], favors: ["long write"] },
+    seedsMax: 20,
+  },
+  {
+    name: "long-write-loses-receipt",
+    about: "a write that ran beside the writer is applied again when its client retries",
+    file: "src/core/storage/writer/job-runner.ts",
+    from: "job.receipt = answer.receipt;",
+    to: "",
+    where: { ...alone, uses: ["named databases", "long writes", "idempotency keys"] },
+    seedsMax: 40,
+  },
+  {
+    name: "long-write-repeats-unknown",
+    about: "a long write whose commit has an unknown outcome runs again",
+    file: "src/core/requests/local/statement-task.ts",
+    from: 'fate !== null && fate !== "refused" && fate !== "stopped"',
+    to: 'fate === "written"',
+    where: { ...three, uses: ["named databases", "long writes"], favors: ["long write"], suffers: "isolation" },
     seedsMax: 60,
   },
 ];

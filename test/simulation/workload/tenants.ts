@@ -63,6 +63,7 @@ export class Tenants implements Workload {
         : [
             { name: "work in a named database", weight: 50, run: (client) => this.#work(client) },
             { name: "undone group", weight: 10, run: (client) => this.#undoGroup(client) },
+            { name: "long write", weight: 8, run: (client) => this.#writeLong(client) },
             { name: "attached transfer", weight: 5, run: (client) => this.#transfer(client) },
             { name: "attached sum", weight: 3, run: (client) => this.#sum(client) },
             { name: "copy or drop", weight: 4, run: (client) => this.#copyOrDrop(client) },
@@ -86,9 +87,12 @@ export class Tenants implements Workload {
         "CREATE TABLE once(id INTEGER PRIMARY KEY, number INTEGER NOT NULL)",
         "CREATE TABLE epoch AS SELECT 0 AS id",
         `CREATE TABLE purse AS SELECT ${initialCoins} AS coins, x'' AS pad`,
+        "CREATE TABLE wide AS SELECT 0 AS version, zeroblob(3000) AS pad FROM (VALUES (1), (2), (3), (4), (5), (6), (7), (8))",
       ];
       const statements = sql.map((text): Statement => [text]);
-      const reply = await client.within(name, () => client.statements("execute", statements, "transaction"));
+      // A commit in tiny pieces takes longer than some seeds' clients wait.
+      const how = { waitMsMax: 20_000 };
+      const reply = await client.within(name, () => client.statements("execute", statements, "transaction", how));
       if (reply.outcome !== "done") return false;
     }
     return true;
@@ -101,8 +105,12 @@ export class Tenants implements Workload {
     return client.outwaitQueue(node);
   }
 
-  /** Checks that all databases are sound. Returns false if there was no answer. */
+  /** Checks that all databases are sound. Returns false if there was no answer, or while hidden copies are left to free or to merge. */
   async look(client: Client): Promise<boolean> {
+    if (this.#tenants.length > 0) {
+      const marked = await client.query([["SELECT 1 FROM sqlite_sweeps WHERE id != 0"]]);
+      if (marked.outcome !== "done" || rowsOf(marked.results[0], "the list of sweeps").length > 0) return false;
+    }
     for (const { name } of [...this.#tenants, ...this.#copies.filter(({ isBeingDropped }) => !isBeingDropped)])
       if (!(await this.#backup(client, name, "&noleader"))) return false;
     return this.#tenants.length === 0 || this.#sum(client);
@@ -149,6 +157,28 @@ export class Tenants implements Workload {
         const isRight = count === (outcome === "done" ? 1 : 0) || (outcome === "unknown" && count === 1);
         context.check(isRight, "every write happens once", `${numbers[at]} is ${outcome}, and there ${count} times`);
       }
+    });
+  }
+
+  /** Changes enough pages for a commit in pieces, during which the leader may fail and the database may be copied. */
+  #writeLong(client: Client): Promise<void> {
+    const context = this.#context;
+    const number = context.fresh();
+    const statements: Statement[] = [
+      ["UPDATE wide SET version = ?, pad = randomblob(?)", number, client.rng.pick([2000, 3000, 9000])],
+      ["INSERT INTO once(number) VALUES(?)", number],
+    ];
+    const check = "SELECT count(DISTINCT version), (SELECT count(*) FROM once WHERE number = ?) FROM wide";
+    return client.within(this.#pick(client).name, async () => {
+      context.leaderFaults().tempt();
+      const written = await client.statements("execute", statements, "transaction");
+      const reply = await client.statements("request", [[check, number], ["DELETE FROM once WHERE number = 0"]]);
+      if (reply.outcome !== "done") return;
+      const [versions, count] = (rowsOf(reply.results[0], "a check of a long write")[0] ?? []).map(numberOf);
+      const isDone = written.outcome === "done" && written.results.every(({ error }) => error === undefined);
+      const isOnce = count === Number(isDone) || (written.outcome === "unknown" && count === 1);
+      context.check(versions === 1, "a long write is atomic", `its rows have ${versions} versions`);
+      context.check(isOnce, "every write happens once", `${number} is ${written.outcome}, and there ${count} times`);
     });
   }
 

@@ -285,7 +285,7 @@ export class Client {
     endpoint: "execute" | "query" | "request",
     statements: readonly Statement[],
     query = "",
-    how: Pick<HttpRequest, "pauseMs"> = {},
+    how: Pick<HttpRequest, "pauseMs"> & { readonly waitMsMax?: number } = {},
   ): Promise<Reply> {
     const speaksHrana = query === "transaction" && this.#speaksHrana;
     // A refused request did not happen, so the client may ask another node.

@@ -6,6 +6,7 @@ import type { Metrics, Registry } from "../../metrics/mod.ts";
 import type { EntryPayload, Network } from "../../peers/transport/mod.ts";
 import { type Logger, privateBytes, type RuntimePorts, randomInteger, type Workers } from "../../ports/mod.ts";
 import {
+  LongWrites,
   PendingCommits,
   type RecentWrites,
   type RequestContext,
@@ -85,6 +86,7 @@ export class NodeHost implements RequestContext {
   readonly cancelTokens = new CancelTokenPool();
   readonly writeLock = new WriteLock();
   readonly writerShares: WriterShares;
+  readonly longWrites: LongWrites;
   readonly metrics: Metrics;
   readonly servedBy: string;
   readonly apiUrl: string;
@@ -112,6 +114,8 @@ export class NodeHost implements RequestContext {
   readonly #events: EventLoop;
   /** The index at which this node has saved its database, because a recovery may replace it. */
   #survivorCopy: LogIndex | "none" | "saving" = "none";
+  /** The largest database that the disks of a majority of the voters can hold. */
+  #majorityBytesMax = Number.POSITIVE_INFINITY;
   /** Null until the log is recovered. */
   #store: OpenStore | null = null;
 
@@ -207,6 +211,7 @@ export class NodeHost implements RequestContext {
       },
     );
     this.writerShares = new WriterShares(ports);
+    this.longWrites = new LongWrites(this, sizes.longWrites);
     this.#logged = new PendingCommits(this.#requests, this.#threads, this.writerShares);
     this.#lifeCycle = new LifeCycle(
       {
@@ -313,7 +318,12 @@ export class NodeHost implements RequestContext {
     return pageSize * pageCount;
   }
 
+  get growthBytesMax(): number {
+    return Math.min(this.roomBytes, this.#majorityBytesMax - this.databaseBytes);
+  }
+
   limitGrowth(databaseBytesMax: number): void {
+    this.#majorityBytesMax = databaseBytesMax;
     if (!this.#lifeCycle.isOver)
       this.#lifeCycle.guard(() => this.#threads.toEngine({ type: "limit-growth", databaseBytesMax }));
   }
@@ -449,6 +459,12 @@ export class NodeHost implements RequestContext {
 
   isInProgress(task: Task): boolean {
     return this.#requests.has(task);
+  }
+
+  /** Called after a named database was dropped or renamed. */
+  vacated(name: string): void {
+    this.writerShares.forget(name);
+    this.#requests.vacated(name);
   }
 
   stop(): Promise<void> {
@@ -676,7 +692,8 @@ export class NodeHost implements RequestContext {
       if (this.node.isBusy) this.dispatch({ type: "time-passed", nowMs });
       this.#requests.checkTime(nowMs);
       this.#replication.check();
-      this.#watch.writer.check(this.diskWaitMs);
+      const isContended = this.#requests.isWriterContended(this.writeLock.isWantedIn([]));
+      this.#watch.writer.check(this.diskWaitMs, this.#store !== null && this.longWrites.check(isContended));
       // A streamed result pins the log from its snapshot on, so a client that stops reading could fill the disk.
       const isLogHeld = this.node.logBytes >= this.#options.sizes.logBytesMax * 2;
       this.#requests.cancelAbandoned(nowMs, isLogHeld ? idleMsMax : Number.POSITIVE_INFINITY);

@@ -2,6 +2,7 @@ import { memoryShare } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { NodeOptions } from "../../consensus/node/mod.ts";
 import type { RaftOptions } from "../../consensus/raft/mod.ts";
+import type { LongWriteSizes } from "../../requests/local/mod.ts";
 import { cancelTokensMax } from "../../storage/work/mod.ts";
 
 /** Tuning parameters that have no flag. Tests use smaller values. */
@@ -28,6 +29,7 @@ export interface NodeSizes {
   readonly webhookIdleMsMax: number;
   /** Interval at which the node checks whether it is idle and can give memory back (`IdleMemory`). */
   readonly idleCheckMs: number;
+  readonly longWrites: LongWriteSizes;
 }
 
 const hourMs = 3_600_000;
@@ -53,6 +55,7 @@ export function nodeSizes({ logSegmentBytes }: Pick<Config, "logSegmentBytes">, 
     captureIdleMsMax: hourMs,
     webhookIdleMsMax: 24 * hourMs,
     idleCheckMs: 10_000,
+    longWrites: { patienceMs: 100, pieceBytes: 1024 * 1024 },
   };
 }
 

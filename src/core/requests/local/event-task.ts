@@ -23,6 +23,10 @@ export class EventTask extends Task {
     this.answered = receive;
   }
 
+  override get writerUser(): string | null {
+    return this.change === null ? null : "";
+  }
+
   override refused(reason: RefusalReason): void {
     this.answered({ type: "refused", reason });
   }

@@ -5,6 +5,7 @@ export { EventTask } from "./event-task.ts";
 export { type IdempotentResult, IdempotentWrites } from "./idempotent-writes.ts";
 export { localLiveReads } from "./live-reads.ts";
 export { LocalOperations } from "./local-operations.ts";
+export { type LongWriteSizes, LongWrites } from "./long-writes.ts";
 export { PendingCommits } from "./pending-commits.ts";
 export { RecentWrites } from "./recent-writes.ts";
 export {

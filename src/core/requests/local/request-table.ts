@@ -65,6 +65,22 @@ export class RequestTable {
     for (const [, task] of this.#tasks.entries()) task.checkTime(nowMs);
   }
 
+  /** Returns whether a long write should make way for another database. `isDefaultWaiting` counts as a request of the default one. */
+  isWriterContended(isDefaultWaiting: boolean): boolean {
+    let first = isDefaultWaiting ? "" : null;
+    let isContended = false;
+    for (const [, { writerUser, mustKeepWriter }] of this.#tasks.entries()) {
+      if (mustKeepWriter) return false;
+      first ??= writerUser;
+      isContended ||= writerUser !== null && writerUser !== first;
+    }
+    return isContended;
+  }
+
+  vacated(name: string): void {
+    for (const [, task] of this.#tasks.entries()) task.vacated(name);
+  }
+
   cancelAll(): void {
     for (const [, task] of this.#tasks.entries()) task.cancel();
   }

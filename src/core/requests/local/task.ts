@@ -40,6 +40,16 @@ export abstract class Task {
   /** The node has failed. A write in the log may still be committed. */
   abstract nodeFailed(reason: string): void;
 
+  /** The database for which the request needs the writer, with "" for the default one or the cluster. Null if it does not. */
+  get writerUser(): string | null {
+    return null;
+  }
+  /** True for a write that the writer has started, and that has no time left to start again. */
+  get mustKeepWriter(): boolean {
+    return false;
+  }
+  /** A named database was dropped or renamed. */
+  vacated(_name: string): void {}
   /** True if the client has disconnected. */
   get isAbandoned(): boolean {
     return this.connection?.isClosed() === true;

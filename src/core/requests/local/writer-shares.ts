@@ -98,10 +98,15 @@ export class WriterShares {
     writers.set(name, this.#ports.clock.monotonicMs());
   }
 
+  /** Returns whether another database has written within this time. */
+  hasNeighbours(name: string, withinMs: number): boolean {
+    return this.#countWriters(name, this.#ports.clock.monotonicMs(), withinMs) > 1;
+  }
+
   /** Returns the number of active writers, including this database. */
-  #countWriters(name: string, nowMs: number): number {
+  #countWriters(name: string, nowMs: number, withinMs = activeMs): number {
     let writers = 1;
-    for (const [other, wroteMs] of this.#writers) if (other !== name && nowMs - wroteMs < activeMs) writers++;
+    for (const [other, wroteMs] of this.#writers) if (other !== name && nowMs - wroteMs < withinMs) writers++;
     return Math.min(writers, writersMax);
   }
 

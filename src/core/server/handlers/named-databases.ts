@@ -47,7 +47,7 @@ const erasureQuery = "SELECT 1 FROM sqlite_sweeps WHERE id >= 0 LIMIT 1";
 const nothingToErase: Reply = { type: "json", body: new TextEncoder().encode("{}"), failure: null };
 
 interface NamedContext {
-  readonly host: Pick<NodeHost, "cluster" | "store" | "node" | "writerShares">;
+  readonly host: Pick<NodeHost, "cluster" | "store" | "node" | "vacated">;
   readonly local: Pick<LocalOperations, "statements" | "transactions" | "standalonePragmas"> & {
     readonly namedLoads: { readonly keys: readonly number[] };
   };
@@ -179,7 +179,7 @@ export class NamedDatabases {
     if (marked !== undefined) leases.keeper?.replaced(marked);
     if (vacated !== undefined) {
       this.#known.delete(vacated);
-      host.writerShares.forget(vacated);
+      host.vacated(vacated);
       local.transactions.vacated(vacated);
       local.standalonePragmas.vacated(vacated);
       leases.keeper?.vacated(vacated);

@@ -50,16 +50,19 @@ export const noMemoryForResponse = unavailable(
  * - `thread`: on a worker thread, because it may be too slow for the main thread, or has failed there.
  * - `writer`: on the writer, because a reader has found a write in it.
  * - `group`: at the head of a new group, because it is slow and holds up earlier writes.
+ * - `aside`: beside the writer, because it is a slow write to a named database and holds up other databases.
  * - `alone`: outside of a group (VACUUM, BEGIN, a full rollback, a deferred foreign key, …).
  */
-export interface Move<To extends "thread" | "writer" | "group" | "alone"> {
+export interface Move<To extends MoveTarget> {
   readonly type: "move";
   readonly to: To;
   /** True if the attempt had a cost: changes or an ended transaction that the caller must roll back, or wasted time. */
   readonly touched: boolean;
 }
 
-export const move = <To extends "thread" | "writer" | "group" | "alone">(to: To, touched = false): Move<To> => ({
+type MoveTarget = "thread" | "writer" | "group" | "aside" | "alone";
+
+export const move = <To extends MoveTarget>(to: To, touched = false): Move<To> => ({
   type: "move",
   to,
   touched,

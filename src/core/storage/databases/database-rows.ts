@@ -11,6 +11,10 @@ export const rowOf = (database: string, pgno: string | number): string => `((${d
 export const rowsOf = (database: string, from: string | number): string =>
   `id BETWEEN ${rowOf(database, from)} AND ${rowOf(database, pgnoMax)}`;
 
+/** Returns whether an entry stores any page but the first itself. */
+export const hasOwnPages = (rows: DatabaseRows, id: number): boolean =>
+  rows.number(`SELECT 1 FROM sqlite_pages WHERE ${rowsOf("?1", 2)}`, id) === 1;
+
 const findSql = "SELECT id, base, settings FROM sqlite_databases WHERE name = ?1";
 const baseSql = "SELECT base FROM sqlite_databases WHERE id = ?1";
 const readSql = `SELECT data FROM sqlite_pages WHERE id = ${rowOf("?1", "?2")}`;

@@ -46,6 +46,13 @@ export function abandonLoads(rows: DatabaseRows, running: readonly number[]): vo
   rows.run(sql, JSON.stringify(running));
 }
 
+/** Marks a dropped database's hidden copies for sweeping (see `hidden-copy.ts`), so that they are erased with it. */
+export function abandonHiddenCopies(rows: DatabaseRows, { identity }: StoredDatabase): void {
+  const owner =
+    "SELECT iif(json_valid(settings), settings ->> 'identity', NULL) FROM sqlite_databases WHERE id = -mark.id";
+  rows.run(`UPDATE OR REPLACE sqlite_sweeps AS mark SET id = -id, pgno = 0 WHERE id < 0 AND (${owner}) = ?1`, identity);
+}
+
 /** Returns the entry to sweep next, or null. Newest first, because a base must not be merged with a half-freed entry. */
 export function nextMarked(rows: DatabaseRows, onlyFrees: boolean): Marked | null {
   const isNeedless =
@@ -142,6 +149,8 @@ function free(rows: DatabaseRows, { id, base }: Pick<Marked, "id" | "base">, lim
   // Another entry may get this number.
   if (rows.search?.id === id) rows.search = null;
   unmark(rows, id);
+  // A merge marks a hidden copy that its original has left.
+  unmark(rows, -id);
   markForSweep(rows, base);
   return count;
 }

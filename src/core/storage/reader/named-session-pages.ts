@@ -41,6 +41,10 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
     return this.#below.limits;
   }
 
+  get pagesMax(): number {
+    return this.#below.pagesMax;
+  }
+
   get identity(): DatabasePages["identity"] {
     return this.#below.identity;
   }
@@ -85,7 +89,7 @@ export class NamedSessionPages extends OverlaidPages implements TransactionStore
   }
 
   override writePage(pgno: number, bytes: Uint8Array): boolean {
-    return pgno <= this.#below.pagesMax && super.writePage(pgno, bytes);
+    return pgno <= this.pagesMax && super.writePage(pgno, bytes);
   }
 
   /** Returns the read and write sets since `restart`. */

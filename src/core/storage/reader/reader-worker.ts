@@ -26,6 +26,7 @@ import {
   unpackRequests,
 } from "../work/mod.ts";
 import { openBackup } from "./backup-source.ts";
+import { LongWrite } from "./long-write.ts";
 import { type ChunkSource, ReadStreams } from "./read-streams.ts";
 import { SessionWorker } from "./session-worker.ts";
 import {
@@ -45,8 +46,8 @@ const gatherMs = 2;
 type BackupMessage = Extract<ToReader, { type: "backup" }>;
 
 interface ReaderParts extends ReaderData, ThreadPorts<FromReader> {
-  /** Loads a dedicated instance for one vacuumed backup, which may be as large as the disk allows. */
-  loadForVacuum(): Promise<Sqlite>;
+  /** Loads a dedicated instance for one vacuumed backup or long write, which may be as large as the disk allows. */
+  loadWriter(): Promise<Sqlite>;
 }
 
 /** A reader thread's worker. It runs each batch of reads on one snapshot, and streams large results. */
@@ -61,6 +62,7 @@ export class ReaderWorker {
   readonly #slow: SlowRequests;
   readonly #packer = new ResultPacker();
   #gatheringSinceMs = 0;
+  #longWrite: LongWrite | null = null;
   /** Messages that wait for a new SQLite instance, in order. */
   readonly #held: ToReader[] = [];
 
@@ -68,7 +70,7 @@ export class ReaderWorker {
     read: ({ at, requests }) => this.#read(at, unpackRequests(requests)),
     backup: (message) =>
       message.command.vacuum
-        ? this.#parts.loadForVacuum().then((sqlite) => this.#backup(message, sqlite))
+        ? this.#parts.loadWriter().then((sqlite) => this.#backup(message, sqlite))
         : this.#backup(message, null),
     "drop-versions": ({ base }) => {
       this.#view.versions.dropThrough(base.index);
@@ -82,7 +84,16 @@ export class ReaderWorker {
       pages.release();
       this.#parts.post({ type: "snapshot-chunk", id, bytes }, [bytes.buffer]);
     },
+    "long-write": async ({ id, at, ...order }) => {
+      this.#longWrite = new LongWrite(id, order, { ...this.#parts, versions: this.#view.versions, slow: this.#slow });
+      const body = await this.#longWrite.run(at);
+      this.#parts.post({ type: "session", id, step: body === null ? { type: "stopped" } : { type: "commit", body } });
+    },
     session: ({ id, at, command }) => {
+      if (this.#longWrite?.id === id) {
+        this.#longWrite.close();
+        this.#longWrite = null;
+      }
       const step = this.#sessions.receive(id, at, command);
       if (step !== null) this.#parts.post({ type: "session", id, step });
       if (command.type === "end") this.#parts.post({ type: "session-ended", id });

@@ -18,6 +18,8 @@ class WriterWatch {
   /** Monotonic time at which the engine was free to start the oldest unfinished group. */
   #sinceMs = 0;
   #isLogged = false;
+  /** Monotonic time at which the writer was last seen in a write that steps aside for others. */
+  #yieldingMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, log: (text: string) => void) {
     this.#clock = clock;
@@ -30,7 +32,7 @@ class WriterWatch {
   }
 
   get isStalled(): boolean {
-    return this.busyMs >= stalledMs;
+    return this.busyMs >= stalledMs && this.#clock.monotonicMs() - this.#yieldingMs >= stalledMs;
   }
 
   posted(ticket: number): void {
@@ -47,7 +49,8 @@ class WriterWatch {
   }
 
   /** Logs each stall once. Call it periodically while requests are in flight. */
-  check(diskWaitMs: number): void {
+  check(diskWaitMs: number, mayYield = false): void {
+    if (mayYield) this.#yieldingMs = this.#clock.monotonicMs();
     if (this.#isLogged || !this.isStalled) return;
     this.#isLogged = true;
     const cause =

@@ -14,13 +14,19 @@ export interface CancelToken {
 /** Maximum requests in flight on a node. This also bounds every queue downstream. */
 export const cancelTokensMax = 16_384;
 
+/**
+ * The cells behind those of the tokens. In `patience`, the main thread tells the writer after how many ms a write to a named database
+ * has to step aside, or 0 for never. The writer sets `mayYield` to 1 again and again while it runs a write that can do so.
+ */
+export const WriterCell = { patience: cancelTokensMax, mayYield: cancelTokensMax + 1 } as const;
+
 const stopped = 0;
 const queued = (key: number): number => key * 2;
 const running = (key: number): number => key * 2 + 1;
 
 /** Creates the shared cells. The main thread owns them and passes the buffer to every worker. */
 export function createCancelTokens(): Int32Array<SharedArrayBuffer> {
-  return createCells(cancelTokensMax);
+  return createCells(cancelTokensMax + Object.keys(WriterCell).length);
 }
 
 /** Atomically claims the request for a worker. Returns false if the main thread has cancelled or reclaimed it. */

@@ -69,7 +69,7 @@ export type ThreadResult =
   | RunResult
   /** The first bytes of a large body. Streams can't be passed between threads, so the rest follows as `chunk` messages. */
   | { readonly type: "stream"; readonly body: Uint8Array<ArrayBuffer>; readonly statements?: number }
-  | Move<"writer" | "group">
+  | Move<"writer" | "group" | "aside">
   | ({ readonly type: "watched" } & WatchedResults);
 
 /** The parts of a request that affect its result. */

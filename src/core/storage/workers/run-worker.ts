@@ -134,7 +134,7 @@ async function startReader(scope: WorkerScope, ports: WorkerPorts, post: Post): 
   const data = scope.data as ReaderData;
   const load = sqliteLoaders(data, ports, scriptPlace(scope, data.calls));
   const [sqlite, hasher, { ReaderWorker }] = await Promise.all([load.reader(), createHasher(), importReaderWorker()]);
-  const parts = { ...ports, ...data, hasher, loadSqlite: load.reader, loadForVacuum: load.writer, post };
+  const parts = { ...ports, ...data, hasher, loadSqlite: load.reader, loadWriter: load.writer, post };
   const worker = new ReaderWorker(sqlite, parts);
   return done((message) => worker.receive(message));
 }

@@ -1,18 +1,21 @@
 import { assert, freeBytes, present, type Term } from "../../base/mod.ts";
 import type { ParsedBody } from "../../sql/request/mod.ts";
 import { encodeErrors, notBegun, parseBody, refusedBody } from "../../sql/request/mod.ts";
-import { type GroupRunResult, namingLimit, type RunResult, type TransactionScope } from "../../sql/results/mod.ts";
+import type { GroupRunResult, TransactionScope } from "../../sql/results/mod.ts";
 import { type ChangeCounters, noCounters, type Sqlite, SqliteCrash, StatementAborted } from "../../sql/sqlite/mod.ts";
 import type { Storage, TransactionChanges } from "../files/mod.ts";
 import type { EntryReplies } from "../log/mod.ts";
 import type { EntryFrames } from "../pages/mod.ts";
 import type { PackedResults, StatementSettings, WorkRequest } from "../work/mod.ts";
-import { beginCancelToken, failedRequest, longBodyBytes, RequestLimit, ResultPacker } from "../work/mod.ts";
+import { beginCancelToken, longBodyBytes, RequestLimit, ResultPacker } from "../work/mod.ts";
 import {
+  abortMessageOf,
   createJob,
+  failureOf,
   foreignKeysIn,
   hasHugeBody,
   type Job,
+  mayRestart,
   packJob,
   repliesOf,
   settle,
@@ -61,13 +64,6 @@ interface Group {
 const slowMs = 1_000;
 /** The same limit in a group that has had a slow request, so that further ones don't waste a second each. */
 const laterSlowMs = 250;
-
-/** Queued writes must stay in order, and a short timeout ends the wait soon enough. */
-const mayRestart = ({ request: { format, options } }: Job): boolean =>
-  format !== null &&
-  format !== "batch" &&
-  !options.isUrgent &&
-  !(options.dbTimeoutMs > 0 && options.dbTimeoutMs <= 5 * slowMs);
 
 /** Returns the changed pages if a request commits a session in the default database. */
 const defaultChangesOf = (job: Job | undefined): TransactionChanges | null =>
@@ -171,10 +167,8 @@ export class GroupRunner {
     const isAborted = crash instanceof StatementAborted;
     const { parts } = job.body;
     const place = parts === undefined ? 0 : (this.#writer.named.runner ?? this.#writer.runner).batchIndex;
-    const message = isAborted
-      ? namingLimit("execute timeout, and nothing of this request was written", job.request.options)
-      : `${crash.message}; nothing of this request was written`;
-    if (isAborted && job.limit?.stopReason() === "stopped") settle(job, stoppedResult);
+    const message = isAborted ? abortMessageOf(job) : `${crash.message}; nothing of this request was written`;
+    if (job.isDisplaced || (isAborted && job.limit?.stopReason() === "stopped")) settle(job, stoppedResult);
     else if (parts === undefined)
       settleFailure(job, failureOf(job, isAborted ? "SQLITE_INTERRUPT" : "SQLITE_ERROR", message), true);
     // Queued writes get their full time limit only when their batch runs alone (`BatchLimit`).
@@ -330,7 +324,10 @@ export class GroupRunner {
       if (answers.length > 0) group.answers.push({ index: appended.value.index, bytes: answers });
     }
     const index = appended.value?.index ?? this.#storage.lastIndex;
-    for (const job of ran) settle(job, withIndex(job, index));
+    for (const job of ran) {
+      job.isLogged = true;
+      settle(job, withIndex(job, index));
+    }
     return true;
   }
 
@@ -351,7 +348,7 @@ export class GroupRunner {
     job.isPostponed = this.#jobs.mustWait(job, resultBytes);
     if (job.limit === null && !job.isPostponed && beginCancelToken(this.#parts.cells, cancelToken))
       job.limit = new RequestLimit(this.#parts, cancelToken, options.dbTimeoutMs);
-    if (job.limit !== null && job !== jobs[0] && mayRestart(job))
+    if (job.limit !== null && job !== jobs[0] && mayRestart(job, options.dbTimeoutMs, 5 * slowMs))
       job.limit.stopAtMs = job.limit.elapsedMs + (isSlow ? laterSlowMs : slowMs);
     if (!job.isPostponed && job.limit !== null && job.limit.stopReason() !== "stopped") return job.limit;
     settle(job, stoppedResult);
@@ -371,9 +368,4 @@ function withFailedPart(batch: ParsedBody, place: number, fault: string): Parsed
 /** Fails a request that has written nothing. */
 function fail(job: Job, code: string, message: string): void {
   settle(job, failureOf(job, code, message));
-}
-
-function failureOf(job: Job, code: string, message: string): RunResult {
-  const elapsedMs = job.request.options.timings ? (job.limit?.elapsedMs ?? null) : null;
-  return failedRequest(job.request, code, message, elapsedMs);
 }

@@ -5,13 +5,20 @@ import {
   isAutomatic,
   type JsonReply,
   move,
+  namingLimit,
   type RunResult,
   type RunTally,
   type StatementEndpoint,
   withRaftIndex,
 } from "../../sql/results/mod.ts";
 import { encodeReplies, type LoggedReply, noReplies } from "../log/mod.ts";
-import type { RequestLimit, ResultPacker, WorkRequest } from "../work/mod.ts";
+import {
+  failedRequest,
+  type LongWriteAnswer,
+  type RequestLimit,
+  type ResultPacker,
+  type WorkRequest,
+} from "../work/mod.ts";
 
 /** One write request of a group. Rerunning it replaces its result, unless `final` is set. */
 export interface Job {
@@ -39,6 +46,10 @@ export interface Job {
   alone: boolean;
   /** True if it was not run, and the main thread has to resubmit it. */
   isPostponed: boolean;
+  /** True once it was stopped, so that it runs beside the writer instead. */
+  isDisplaced: boolean;
+  /** True once its changes, if it has any, are in the log. */
+  isLogged: boolean;
   /** How much of its database's timeout it had used before it was told to run alone. */
   spentMs: number;
 }
@@ -51,6 +62,14 @@ const noStatements: ParsedBody = { statements: [], disallowedPragma: false };
 export const foreignKeysIn = ({ record, body }: Job): true | null => record?.foreignKeys ?? foreignKeysOf(body);
 
 export const hasHugeBody = ({ request: { body } }: Job): boolean => "length" in body && body.length >= hugeBodyBytes;
+
+/** Queued writes must stay in order, and a short timeout ends the wait soon enough. */
+export const mayRestart = ({ request: { format, options } }: Job, timeoutMs: number, shortTimeoutMs: number): boolean =>
+  format !== null && format !== "batch" && !options.isUrgent && !(timeoutMs > 0 && timeoutMs <= shortTimeoutMs);
+
+/** Returns the answer that a job brings along if it commits a write that has run beside the writer. */
+export const answerOf = ({ request }: Job): LongWriteAnswer | undefined =>
+  request.endpoint === "commit" && "answer" in request.body ? request.body.answer : undefined;
 
 export function createJob(request: WorkRequest, body = noStatements): Job {
   const { endpoint, options } = request;
@@ -69,6 +88,8 @@ export function createJob(request: WorkRequest, body = noStatements): Job {
     limit: null,
     alone: endpoint === "load" || options.dbTimeoutMs > 0 || endpoint === "commit",
     isPostponed: false,
+    isDisplaced: false,
+    isLogged: false,
     spentMs: 0,
   };
 }
@@ -94,15 +115,26 @@ export function settleFailure(job: Job, result: RunResult, isTransient = false):
   else settle(job, result);
 }
 
+/** The error message for a request that the watchdog has aborted. */
+export const abortMessageOf = ({ request }: Job): string =>
+  namingLimit("execute timeout, and nothing of this request was written", request.options);
+
+export function failureOf(job: Job, code: string, message: string): RunResult {
+  const elapsedMs = job.request.options.timings ? (job.limit?.elapsedMs ?? null) : null;
+  return failedRequest(job.request, code, message, elapsedMs);
+}
+
 /** Adds the request's result to the packer and counts its statements. */
-export function packJob(
-  packer: ResultPacker,
-  { request, endpoint, body, result, tally, isPostponed, limit }: Job,
-): void {
-  const { id, options } = request;
-  const statements = body.statements.length;
-  const isSlow = result.type === "stopped" && limit?.isSlow === true;
-  packer.add(id, isPostponed ? move("writer") : isSlow ? move("group") : result, statements);
+export function packJob(packer: ResultPacker, job: Job): void {
+  const { id, options } = job.request;
+  const answer = answerOf(job);
+  const { endpoint, tally } = answer ?? job;
+  const statements = answer?.statements ?? job.body.statements.length;
+  // If the commit of a long write fails, the write runs again, and gets the error in its own format.
+  const result = answer === undefined || job.isLogged ? job.result : stoppedResult;
+  const restart = job.isDisplaced ? "aside" : job.limit?.isSlow === true ? "group" : null;
+  const target = job.isPostponed ? "writer" : result.type === "stopped" ? restart : null;
+  packer.add(id, target === null ? result : move(target), statements);
   if (tally === null || result.type === "stopped") return;
   packer.counter.add(endpoint, options.transaction, statements);
   packer.counter.tally(endpoint, tally);

@@ -1,12 +1,14 @@
 import { logIndex, nodeId, type RequestId, requestId, term } from "../../../../src/core/base/mod.ts";
 import type { ClusterState, NodeEvent } from "../../../../src/core/consensus/node/mod.ts";
 import { createMetrics } from "../../../../src/core/metrics/mod.ts";
+import { LongWrites } from "../../../../src/core/requests/local/long-writes.ts";
 import { RecentWrites } from "../../../../src/core/requests/local/recent-writes.ts";
 import type { RequestContext } from "../../../../src/core/requests/local/request-context.ts";
 import type { Task } from "../../../../src/core/requests/local/task.ts";
 import { WriteLock } from "../../../../src/core/requests/local/write-lock.ts";
 import { WriterShares } from "../../../../src/core/requests/local/writer-shares.ts";
 import { CancelTokenPool } from "../../../../src/core/storage/threads/cancel-tokens.ts";
+import type { ReaderPool } from "../../../../src/core/storage/threads/mod.ts";
 import { VirtualTime } from "../../cdc/virtual-time.ts";
 
 export const transactionLimits = {
@@ -53,11 +55,15 @@ export class HostDouble implements RequestContext {
   readonly events: NodeEvent[] = [];
   isFull = false;
   #last = 0;
-  readonly pool: RequestContext["pool"] = {
+  readonly growthBytesMax = 0;
+  readonly longWrites: LongWrites = new LongWrites(this, { patienceMs: 100, pieceBytes: 4096 });
+  readonly pool: RequestContext["pool"] & Pick<ReaderPool, "runLongWrite"> = {
     add: () => {},
     stop: () => {},
     credit: () => {},
     openSession: () => null,
+    longWritesMax: 0,
+    runLongWrite: () => null,
     memory: { heldFor: () => ({ hold: () => {}, release: () => {} }) },
   };
 

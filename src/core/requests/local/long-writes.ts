@@ -1,0 +1,168 @@
+import { present, takeOut } from "../../base/mod.ts";
+import type { StopSignal } from "../../base/streams/mod.ts";
+import type { CancelTokenPool, ReaderPool } from "../../storage/threads/mod.ts";
+import {
+  type NamedPiece,
+  type NamedTransaction,
+  type PageChanges,
+  type SessionStep,
+  type StatementRequest,
+  WriterCell,
+} from "../../storage/work/mod.ts";
+import { CommitPieces } from "./commit-pieces.ts";
+import { LockRequest } from "./lock-request.ts";
+import type { WriteLock } from "./write-lock.ts";
+import type { WriterShares } from "./writer-shares.ts";
+
+export interface LongWriteSizes {
+  /** How long a write to a named database may keep other databases from the writer. With 0, it does not even begin there. */
+  readonly patienceMs: number;
+  /** Bytes of pages in one piece of a large commit. */
+  readonly pieceBytes: number;
+}
+
+interface LongWritesHost {
+  readonly cancelTokens: CancelTokenPool;
+  readonly writeLock: WriteLock;
+  readonly writerShares: WriterShares;
+  readonly pool: Pick<ReaderPool, "longWritesMax" | "runLongWrite">;
+  readonly isCapturing: boolean;
+  /** Bytes by which the database can grow on this node and on most voters. */
+  readonly growthBytesMax: number;
+  nowMs(): number;
+}
+
+/** Keeps sweeps from a hidden copy while `work` runs. `write` returns whether a piece was committed. */
+export interface PieceWriter {
+  withKey<T>(work: (key: number) => Promise<T>): Promise<T>;
+  write(piece: NamedPiece): Promise<boolean>;
+}
+
+/** A transaction of at most this many pieces is committed at once. */
+const piecesAtOnceMax = 4;
+/**
+ * A commit in pieces needs this multiple of its pages on the disk, for the copy and for the log of the pieces and of their merge. Finding
+ * that out halfway would be too late, because the database file does not shrink again.
+ */
+const diskFactor = 5;
+/** The pieces may take this many times as long as the SQL did. Without that much time, a single commit is more likely to finish. */
+const piecesTimeFactor = 2;
+/** A database that has written this recently is likely to write again during a large commit. */
+const neighbourMs = 60_000;
+
+/**
+ * Keeps a named database's long writes from stopping the others. The writer gives such a write up when others wait. It then runs in a
+ * reader thread, under its database's lock, and its pages are committed in pieces between the others' writes.
+ */
+export class LongWrites {
+  /** Set once the node is fully constructed. */
+  pieces: PieceWriter | null = null;
+  readonly sizes: LongWriteSizes;
+  readonly #host: LongWritesHost;
+  /** The writes that wait for a thread, oldest first. */
+  readonly #waiting: LockRequest[] = [];
+  #running = 0;
+
+  constructor(host: LongWritesHost, sizes: LongWriteSizes) {
+    this.#host = host;
+    this.sizes = sizes;
+  }
+
+  /** Tells the writer whether several databases want it. Returns whether it has run a write that can step aside since the last call. */
+  check(isContended: boolean): boolean {
+    const {
+      cancelTokens: { flags },
+      pool,
+    } = this.#host;
+    if (pool.longWritesMax === 0) return false;
+    // A write that is slow only because the machine is busy should not have to wait for a thread.
+    const patienceMs = this.sizes.patienceMs * (this.#running < pool.longWritesMax ? 1 : 2);
+    Atomics.store(flags, WriterCell.patience, isContended ? patienceMs : 0);
+    return Atomics.exchange(flags, WriterCell.mayYield, 0) === 1;
+  }
+
+  /**
+   * Runs a write beside the writer, and calls `commit` at most once, with the commit that makes it visible. Returns null if that was not
+   * called, in which case the write has had no effect. `dueMs` is the monotonic time at which its client stops waiting.
+   */
+  async run<T>(
+    request: StatementRequest,
+    dueMs: number,
+    signal: StopSignal,
+    commit: (last: PageChanges) => Promise<T>,
+  ): Promise<T | null> {
+    const { writeLock, pool } = this.#host;
+    const cleanUps: (() => void)[] = [];
+    const queue = (enter: (granted: () => void) => LockRequest): Promise<void> =>
+      new Promise((resolve) => {
+        if (signal.aborted) return resolve();
+        signal.addEventListener("abort", resolve);
+        const turn = enter(() => resolve());
+        cleanUps.push(() => turn.leave());
+      });
+    try {
+      await queue((granted) => writeLock.acquire(granted, [request.options.database ?? ""]));
+      await queue((granted) => this.#enter(granted));
+      if (signal.aborted) return null;
+      const beganMs = this.#host.nowMs();
+      const step = await new Promise<SessionStep | null>((stepped) => {
+        const broken = (): void => stepped(null);
+        const session = pool.runLongWrite({ request, isCapturing: this.#host.isCapturing }, { stepped, broken });
+        if (session === null) return broken();
+        cleanUps.push(() => session.command({ type: "end" }, false));
+      });
+      const body = step?.type === "commit" ? step.body : null;
+      if (body === null || body instanceof Uint8Array || body.type !== "transaction") return null;
+      const commitInTurn = async (last: PageChanges): Promise<T | null> => {
+        await queue((granted) => writeLock.enter(granted));
+        return signal.aborted ? null : commit(last);
+      };
+      const nowMs = this.#host.nowMs();
+      const hasTime = dueMs - nowMs >= piecesTimeFactor * (nowMs - beganMs);
+      return await (hasTime ? this.commit(body, signal, commitInTurn) : commitInTurn(body));
+    } finally {
+      for (const cleanUp of cleanUps.reverse()) cleanUp();
+    }
+  }
+
+  /**
+   * Writes a large transaction in pieces, and calls `commit` with the last one. Calls it with the whole transaction instead if pieces are
+   * not worth their cost, or if one was refused. Without the database's lock, any write to that database would cause a refusal.
+   */
+  commit<T>(
+    whole: NamedTransaction,
+    signal: Pick<StopSignal, "aborted">,
+    commit: (last: PageChanges) => Promise<T>,
+  ): Promise<T> {
+    const [changes, other] = whole.databases;
+    if (changes === undefined || other !== undefined) return commit(whole);
+    const host = this.#host;
+    const pieces = new CommitPieces(whole, changes, this.sizes.pieceBytes);
+    const isWorthIt = pieces.count > piecesAtOnceMax && host.writerShares.hasNeighbours(changes.name, neighbourMs);
+    if (!isWorthIt || diskFactor * pieces.bytes > host.growthBytesMax) return commit(whole);
+    const writer = present(this.pieces, "the node has all its parts");
+    return writer.withKey(async (key) => {
+      for (let place = 0; place < pieces.count; place++)
+        if (signal.aborted || !(await writer.write(pieces.at(place, key)))) return commit(whole);
+      return commit(pieces.at(pieces.count, key));
+    });
+  }
+
+  /** Calls `granted` when the write may have a thread. */
+  #enter(granted: () => void): LockRequest {
+    const turn = new LockRequest(granted, (_, hasBegun) => {
+      if (hasBegun) this.#running--;
+      else takeOut(this.#waiting, turn);
+      this.#advance();
+    });
+    this.#waiting.push(turn);
+    this.#advance();
+    return turn;
+  }
+
+  #advance(): void {
+    if (this.#waiting.length === 0 || this.#running >= this.#host.pool.longWritesMax) return;
+    this.#running++;
+    this.#waiting.shift()?.start();
+  }
+}

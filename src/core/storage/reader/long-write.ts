@@ -1,0 +1,196 @@
+import { freeIfLong, type LogIndex } from "../../base/mod.ts";
+import { StatementRunner } from "../../sql/executor/mod.ts";
+import { parseBody } from "../../sql/request/mod.ts";
+import type { RunLimit } from "../../sql/results/mod.ts";
+import { NoMemoryError, type SqlConnection, type Sqlite, SqliteCrash, StatementAborted } from "../../sql/sqlite/mod.ts";
+import { attachedPages, DatabaseRows, pagesOf, timeoutMsOf } from "../databases/mod.ts";
+import { type PageVersions, PendingPages, PendingRows, SnapshotPages } from "../files/mod.ts";
+import {
+  beginCancelToken,
+  type DirPorts,
+  isStopped,
+  type LongWriteOrder,
+  type NamedTransaction,
+  RequestLimit,
+  type SlowRequests,
+  type ThreadData,
+  transactionName,
+} from "../work/mod.ts";
+import {
+  abortMessageOf,
+  createJob,
+  failureOf,
+  foreignKeysIn,
+  type Job,
+  RequestKeys,
+  RowCapture,
+  settleFailure,
+} from "../writer/mod.ts";
+import { NamedSessionPages } from "./named-session-pages.ts";
+
+interface LongWriteParts extends DirPorts, ThreadData {
+  readonly versions: PageVersions;
+  readonly slow: SlowRequests;
+  /** Loads an instance with the writer's limits. */
+  loadWriter(): Promise<Sqlite>;
+}
+
+/** What one run has changed. `undone`: it has failed as a whole. Null: the writer has to run the request. */
+type Attempt = Pick<NamedTransaction, "databases" | "rows"> | "undone" | null;
+
+/** As on the writer. */
+const cacheBytes = 2 * 1024 * 1024;
+/** Even with the time for its pages, a write ends at this multiple of its time limit. */
+const overtimeFactor = 2;
+
+/** Pages whose reading, hashing and spilling does not count against the time limit, so that a write that fits on the writer fits here. */
+class UntimedPages extends NamedSessionPages {
+  limit: RequestLimit | null = null;
+  /** True if a page was refused because of the database's quota, which the writer would do too. */
+  isOverQuota = false;
+
+  override readPage(pgno: number, into: Uint8Array): void {
+    this.limit?.pause();
+    super.readPage(pgno, into);
+    this.limit?.resume();
+  }
+
+  override writePage(pgno: number, bytes: Uint8Array): boolean {
+    this.isOverQuota ||= pgno > this.pagesMax;
+    this.limit?.pause();
+    const isWritten = super.writePage(pgno, bytes);
+    this.limit?.resume();
+    return isWritten;
+  }
+}
+
+/**
+ * Runs a write to a named database on a snapshot, with the writer's code and in an instance of its own. Whatever might end differently on
+ * the writer is left to the writer, so this changes only who waits.
+ */
+export class LongWrite {
+  readonly id: number;
+  readonly #order: LongWriteOrder;
+  readonly #parts: LongWriteParts;
+  readonly #path: string;
+  #pending: PendingPages | null = null;
+  /** True once the request has attached a database, or has changed more rows than a message can hold. */
+  #needsWriter = false;
+
+  constructor(id: number, order: LongWriteOrder, parts: LongWriteParts) {
+    this.id = id;
+    this.#order = order;
+    this.#parts = parts;
+    this.#path = `${parts.dir}/${transactionName(id)}`;
+  }
+
+  /** Returns what the writer has to commit, or null if it has to run the request itself, or if the request was cancelled. */
+  async run(at: LogIndex): Promise<NamedTransaction | null> {
+    const { request } = this.#order;
+    const parsed = parseBody(request.format, request.body, this.#parts.bounds);
+    if (!parsed.ok || !beginCancelToken(this.#parts.cells, request.cancelToken)) return null;
+    const job = createJob(request, parsed.value);
+    let attempt: Attempt = "undone";
+    // A request with an idempotency key runs once more, to store its failure.
+    while (attempt === "undone" && !job.final) attempt = this.#attempt(job, await this.#parts.loadWriter(), at);
+    freeIfLong(request.body);
+    if (attempt === null) return null;
+    const { result, receipt, mayHaveChanged, endpoint, tally } = job;
+    const answer = { result, receipt, mayHaveChanged, endpoint, tally, statements: job.body.statements.length };
+    return { type: "transaction", ...(attempt === "undone" ? { databases: [], rows: null } : attempt), answer };
+  }
+
+  /** Deletes the spill file, which the writer needs until the commit. */
+  close(): void {
+    this.#pending?.close();
+  }
+
+  #attempt(job: Job, sqlite: Sqlite, at: LogIndex): Attempt {
+    const { cells, files, memory } = this.#parts;
+    const rows = new PendingRows(files, `${this.#path}-rows`, memory.sizes.temporaryBytes, {
+      handedBytesMax: memory.sizes.sessionRowBytesMax,
+    });
+    const opened: SqlConnection[] = [];
+    let attempt: Attempt = null;
+    try {
+      // The snapshot of a cancelled write may be gone.
+      if (!isStopped(cells, job.request.cancelToken)) attempt = this.#runIn(job, sqlite, at, rows, opened);
+      for (const connection of opened.reverse()) connection.close();
+      sqlite.retire();
+    } catch (error) {
+      sqlite.abandon();
+      if (!(error instanceof SqliteCrash || error instanceof NoMemoryError)) throw error;
+      const isTimeout = error instanceof StatementAborted && job.limit?.stopReason() !== "stopped";
+      attempt = isTimeout && !this.#needsWriter ? "undone" : null;
+      settleFailure(job, failureOf(job, "SQLITE_INTERRUPT", abortMessageOf(job)), true);
+    }
+    rows.close();
+    if (attempt !== "undone" && attempt !== null) return attempt;
+    this.close();
+    job.mayHaveChanged = false;
+    job.receipt = null;
+    return attempt;
+  }
+
+  #runIn(job: Job, sqlite: Sqlite, at: LogIndex, rows: PendingRows, opened: SqlConnection[]): Attempt {
+    const parts = this.#parts;
+    const {
+      bounds,
+      foreignKeys,
+      memory: { sizes },
+    } = parts;
+    const { options, cancelToken } = job.request;
+    const { database: name = "", isConfined = false } = options;
+    const common = { foreignKeys, sqlBytesMax: bounds.sqlBytesMax, cacheBytes };
+    const snapshot = new SnapshotPages(parts.versions);
+    snapshot.target(at);
+    const first = sqlite.openReader(snapshot, common);
+    opened.push(first);
+    first.run("BEGIN");
+    const stored = new DatabaseRows(first);
+    const below = pagesOf(stored, name, options.identity);
+    if (below === null) return null;
+    this.#pending = new PendingPages(parts.files, this.#path, below.pageSize, sizes.temporaryBytes, sizes);
+    const pages = new UntimedPages(name, below, this.#pending, parts.hasher);
+    rows.capture(this.#order.isCapturing);
+    const observer = new RowCapture(rows);
+    observer.enter(name);
+    const attach = (other: string): string => {
+      const refusal = attachedPages(stored, other, name, isConfined);
+      this.#needsWriter ||= typeof refusal !== "string";
+      return typeof refusal === "string" ? refusal : "only the writer can attach databases";
+    };
+    const own = { isShared: true, attach, tenant: () => ({ name }), ...(rows.isOn && { observer }) };
+    const connection = sqlite.openSession(pages, { ...common, ...own });
+    opened.push(connection);
+    connection.settings.identity = pages.identity;
+    connection.setForeignKeys(foreignKeysIn(job));
+    const runner = new StatementRunner(connection, parts.clock, bounds.resultBytesMax);
+    const timeoutMs = timeoutMsOf(options, pages.limits, true);
+    const timed = new RequestLimit(parts, cancelToken, timeoutMs);
+    job.limit = pages.limit = timed;
+    const limit: RunLimit = {
+      stopReason: () => {
+        this.#needsWriter ||= rows.bytes > sizes.sessionRowBytesMax;
+        if (this.#needsWriter) return "stopped";
+        return (
+          timed.stopReason() ?? (timeoutMs > 0 && timed.elapsedMs >= overtimeFactor * timeoutMs ? "timeout" : null)
+        );
+      },
+    };
+    const outcome = new RequestKeys(parts, true).run(job, { connection, runner }, "alone", limit);
+    const reason = limit.stopReason();
+    // The writer may have the memory or the disk space that was lacking here.
+    const isShort = runner.hasTransientError && reason === null && !pages.isOverQuota;
+    if (!("result" in outcome) || reason === "stopped" || isShort) return null;
+    parts.slow.ran(job.body, timed);
+    job.result = outcome.result;
+    if (outcome.type === "undone") {
+      settleFailure(job, outcome.result, reason === "timeout");
+      return outcome.result.type === "json" ? "undone" : null;
+    }
+    connection.resetState();
+    const changed = rows.handOver();
+    return typeof changed === "string" ? null : { databases: [pages.changes()], rows: changed };
+  }
+}
