@@ -43,7 +43,7 @@ export abstract class PageFile implements VfsFile {
   protected readonly heap: Heap;
   readonly #store: PageStore;
   /** The same store, or null if the file can't be written. */
-  readonly #written: WritablePageStore | null;
+  readonly written: WritablePageStore | null;
   /** Buffer for pages that can't be used in WASM memory. */
   #page: Uint8Array<ArrayBuffer> = new Uint8Array(0);
   /** The change counter as the store has it. Null: page 1 was never read. */
@@ -52,7 +52,7 @@ export abstract class PageFile implements VfsFile {
   constructor(heap: Heap, store: PageStore, written: WritablePageStore | null) {
     this.heap = heap;
     this.#store = store;
-    this.#written = written;
+    this.written = written;
   }
 
   /** Replaces the fields of page 1 that SQLite must not see as they are stored. */
@@ -90,7 +90,7 @@ export abstract class PageFile implements VfsFile {
    * otherwise every transaction would change page 1.
    */
   write(from: number, length: number, offset: number): number {
-    const store = this.#written;
+    const store = this.written;
     if (store === null) return ResultCode.ioErrorWrite;
     const { pageSize } = store;
     assert(length === pageSize && offset % pageSize === 0, "SQLite writes whole pages");
@@ -105,7 +105,7 @@ export abstract class PageFile implements VfsFile {
   }
 
   truncate(sizeBytes: number): number {
-    const store = this.#written;
+    const store = this.written;
     if (store === null) return ResultCode.ioErrorTruncate;
     assert(sizeBytes % store.pageSize === 0, `SQLite truncates to whole pages, not to ${sizeBytes}`);
     store.truncate(sizeBytes / store.pageSize);

@@ -79,8 +79,7 @@ export class ScratchFile implements VfsFile {
     this.#budget = budget;
   }
 
-  read(into: number, length: number, offset: number): number {
-    const bytes = this.#heap.bytes;
+  read(into: number, length: number, offset: number, bytes: Uint8Array = this.#heap.bytes): number {
     const readable = Math.max(0, Math.min(length, this.#sizeBytes - offset));
     for (let done = 0; done < readable; ) {
       const at = (offset + done) % chunkBytes;

@@ -2,6 +2,7 @@ import { assert, present } from "../../base/mod.ts";
 import { OpenFlag, ResultCode } from "./codes.ts";
 import type { Caller, Heap } from "./heap.ts";
 import type { SqlitePorts } from "./instance-state.ts";
+import { playBack } from "./journal-playback.ts";
 import type { VfsFile } from "./page-file.ts";
 import { ReaderFile } from "./page-file.ts";
 import { ScratchBudget, ScratchFile } from "./scratch-file.ts";
@@ -9,8 +10,9 @@ import { ScratchBudget, ScratchFile } from "./scratch-file.ts";
 /** Field counts of the C structures `sqlite3_vfs` and `sqlite3_io_methods`. Each field has 32 bits. */
 const vfsFields = 22;
 const methodFields = 13;
-/** Size of `sqlite3_file`, which is a pointer to the methods. */
-const fileBytes = 4;
+/** Size of `sqlite3_file`, which is a pointer to the methods, followed by our pointer to the file's name. */
+const fileBytes = 8;
+const nameAt = 4;
 /** Enough for a database's name plus the suffix of its journal. */
 const pathBytesMax = 128;
 /**
@@ -41,6 +43,8 @@ export class Vfs {
   readonly #files = new Map<number, VfsFile>();
   readonly #scratch: ScratchBudget;
   #names = 0;
+  /** Pointer to a session's database file whose last write was refused, or 0. */
+  #refused = 0;
 
   constructor(heap: Heap, ports: SqlitePorts) {
     this.#heap = heap;
@@ -81,6 +85,23 @@ export class Vfs {
     return attached === null ? null : new ReaderFile(this.#heap, attached, attached);
   }
 
+  #noteWrite(pointer: number, code: number): number {
+    if (code === ResultCode.full && this.#files.get(pointer) instanceof ReaderFile) this.#refused = pointer;
+    else if (pointer === this.#refused) this.#refused = 0;
+    return code;
+  }
+
+  /** Plays back a journal that SQLite closes without having rolled back. */
+  #closing(pointer: number, closed: VfsFile): void {
+    const heap = this.#heap;
+    const database = this.#files.get(this.#refused);
+    const nameOf = (file: number): string | null => heap.stringOrNull(heap.word(file + nameAt));
+    const store = database instanceof ReaderFile ? database.written : null;
+    if (store !== null && nameOf(pointer) !== `${nameOf(this.#refused)}-journal`) return;
+    this.#refused = 0;
+    if (store !== null && closed instanceof ScratchFile && !heap.broken) playBack(closed, store);
+  }
+
   /** Returns the pointer to a `sqlite3_io_methods`. */
   #makeMethods(): number {
     const heap = this.#heap;
@@ -91,13 +112,19 @@ export class Vfs {
         const closed = file(pointer);
         this.#files.delete(pointer);
         heap.setWord(pointer, 0);
-        closed.close?.();
+        try {
+          if (this.#refused !== 0) this.#closing(pointer, closed);
+        } finally {
+          closed.close?.();
+        }
       }),
       method("i(ppij)", ResultCode.ioErrorRead, (pointer: number, into: number, length: number, offset: bigint) =>
         file(pointer).read(into, length, Number(offset)),
       ),
       method("i(ppij)", ResultCode.ioErrorWrite, (pointer: number, from: number, length: number, offset: bigint) =>
-        heap.broken ? ResultCode.ioErrorWrite : file(pointer).write(from, length, Number(offset)),
+        heap.broken
+          ? ResultCode.ioErrorWrite
+          : this.#noteWrite(pointer, file(pointer).write(from, length, Number(offset))),
       ),
       method("i(pj)", ResultCode.ioErrorTruncate, (pointer: number, size: bigint) =>
         heap.broken ? ResultCode.ioErrorTruncate : file(pointer).truncate(Number(size)),
@@ -125,6 +152,7 @@ export class Vfs {
       if (file === null) return ResultCode.cantOpen;
       this.#files.set(pointer, file);
       heap.setWord(pointer, methods);
+      heap.setWord(pointer + nameAt, name);
       if (flagsOut !== 0) heap.setWord(flagsOut, flags);
       return ResultCode.ok;
     };
