@@ -33,6 +33,8 @@ interface LongWriteParts extends DirPorts, ThreadData {
   readonly slow: SlowRequests;
   /** Loads an instance with the writer's limits. */
   loadWriter(): Promise<Sqlite>;
+  /** The instance that the thread's last long write has left, if it is small enough to keep. */
+  readonly spares: Sqlite[];
 }
 
 /** What one run has changed. `undone`: it has failed as a whole. Null: the writer has to run the request. */
@@ -92,7 +94,8 @@ export class LongWrite {
     const job = createJob(request, parsed.value);
     let attempt: Attempt = "undone";
     // A request with an idempotency key runs once more, to store its failure.
-    while (attempt === "undone" && !job.final) attempt = this.#attempt(job, await this.#parts.loadWriter(), at);
+    while (attempt === "undone" && !job.final)
+      attempt = this.#attempt(job, this.#parts.spares.pop() ?? (await this.#parts.loadWriter()), at);
     freeIfLong(request.body);
     if (attempt === null) return null;
     const { result, receipt, mayHaveChanged, endpoint, tally } = job;
@@ -116,7 +119,8 @@ export class LongWrite {
       // The snapshot of a cancelled write may be gone.
       if (!isStopped(cells, job.request.cancelToken)) attempt = this.#runIn(job, sqlite, at, rows, opened);
       for (const connection of opened.reverse()) connection.close();
-      sqlite.retire();
+      if (sqlite.isLarge) sqlite.retire();
+      else this.#parts.spares.push(sqlite);
     } catch (error) {
       sqlite.abandon();
       if (!(error instanceof SqliteCrash || error instanceof NoMemoryError)) throw error;

@@ -63,6 +63,7 @@ export class ReaderWorker {
   readonly #packer = new ResultPacker();
   #gatheringSinceMs = 0;
   #longWrite: LongWrite | null = null;
+  readonly #spareWriters: Sqlite[] = [];
   /** Messages that wait for a new SQLite instance, in order. */
   readonly #held: ToReader[] = [];
 
@@ -85,7 +86,8 @@ export class ReaderWorker {
       this.#parts.post({ type: "snapshot-chunk", id, bytes }, [bytes.buffer]);
     },
     "long-write": async ({ id, at, ...order }) => {
-      this.#longWrite = new LongWrite(id, order, { ...this.#parts, versions: this.#view.versions, slow: this.#slow });
+      const own = { versions: this.#view.versions, slow: this.#slow, spares: this.#spareWriters };
+      this.#longWrite = new LongWrite(id, order, { ...this.#parts, ...own });
       const body = await this.#longWrite.run(at);
       this.#parts.post({ type: "session", id, step: body === null ? { type: "stopped" } : { type: "commit", body } });
     },
@@ -99,6 +101,7 @@ export class ReaderWorker {
       if (command.type === "end") this.#parts.post({ type: "session-ended", id });
     },
     "drop-caches": () => {
+      for (const sqlite of this.#spareWriters.splice(0)) sqlite.retire();
       if (this.#isInstanceUnused()) this.#recycler.replace((sqlite) => this.#view.renew(sqlite));
     },
     credit: ({ id }) => this.#streams.advance(id),
