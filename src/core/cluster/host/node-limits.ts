@@ -55,7 +55,7 @@ export function nodeSizes({ logSegmentBytes }: Pick<Config, "logSegmentBytes">, 
     captureIdleMsMax: hourMs,
     webhookIdleMsMax: 24 * hourMs,
     idleCheckMs: 10_000,
-    longWrites: { patienceMs: 100, pieceBytes: 1024 * 1024 },
+    longWrites: { yieldAfterMs: 100, pieceBytes: 1024 * 1024 },
   };
 }
 

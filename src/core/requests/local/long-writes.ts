@@ -16,7 +16,7 @@ import type { WriterShares } from "./writer-shares.ts";
 
 export interface LongWriteSizes {
   /** How long a write to a named database may keep other databases from the writer. With 0, it does not even begin there. */
-  readonly patienceMs: number;
+  readonly yieldAfterMs: number;
   /** Bytes of pages in one piece of a large commit. */
   readonly pieceBytes: number;
 }
@@ -76,8 +76,8 @@ export class LongWrites {
     } = this.#host;
     if (pool.longWritesMax === 0) return false;
     // A write that is slow only because the machine is busy should not have to wait for a thread.
-    const patienceMs = this.sizes.patienceMs * (this.#running < pool.longWritesMax ? 1 : 2);
-    Atomics.store(flags, WriterCell.patience, isContended ? patienceMs : 0);
+    const yieldAfterMs = this.sizes.yieldAfterMs * (this.#running < pool.longWritesMax ? 1 : 2);
+    Atomics.store(flags, WriterCell.yieldAfterMs, isContended ? yieldAfterMs : 0);
     return Atomics.exchange(flags, WriterCell.mayYield, 0) === 1;
   }
 

@@ -1,5 +1,5 @@
 import { Budget } from "../../base/mod.ts";
-import type { ScratchDisk, Tenant } from "./api.ts";
+import type { ScratchDisk, Tenant, WritablePageStore } from "./api.ts";
 import { ResultCode } from "./codes.ts";
 import type { Caller, Heap } from "./heap.ts";
 import type { SqlitePorts } from "./instance-state.ts";
@@ -157,4 +157,39 @@ export class ScratchFile implements VfsFile {
 function copyBytes(from: Uint8Array, fromAt: number, into: Uint8Array, intoAt: number, length: number): void {
   if (length > 16) into.set(from.subarray(fromAt, fromAt + length), intoAt);
   else for (let at = 0; at < length; at++) into[intoAt + at] = from[fromAt + at] ?? 0;
+}
+
+const journalHeaderBytes = 28;
+const journalMagic = 0xd9d505f9;
+/** Offsets of a journal header's fields. */
+const JournalField = { records: 8, pageCount: 16, sectorBytes: 20 } as const;
+/** A record has the page's number before the page, and a checksum after it. */
+const numberBytes = 4;
+
+/**
+ * Restores the pages and the size that a database had before the journal's transaction (sqlite.org/fileformat2.html §3). If a page can't
+ * be spilled from the cache, SQLite does not roll back. It closes the journal and expects to find it again, but closing deletes it here.
+ */
+export function playBack(journal: ScratchFile, store: WritablePageStore): void {
+  const recordBytes = store.pageSize + 2 * numberBytes;
+  const bytes = new Uint8Array(recordBytes);
+  const fields = new DataView(bytes.buffer);
+  let pageCount = store.pageCount;
+  for (let at = 0; at + journalHeaderBytes <= journal.sizeBytes(); ) {
+    journal.read(0, journalHeaderBytes, at, bytes);
+    // SQLite completes a header before it writes any of the following pages to the database.
+    if (fields.getUint32(0) !== journalMagic) break;
+    const sectorBytes = fields.getUint32(JournalField.sectorBytes);
+    pageCount = fields.getUint32(JournalField.pageCount);
+    at += sectorBytes;
+    for (let left = fields.getUint32(JournalField.records); left > 0; left--, at += recordBytes) {
+      if (at + recordBytes > journal.sizeBytes()) break;
+      journal.read(0, recordBytes, at, bytes);
+      const pgno = fields.getUint32(0);
+      // Page 1 is never spilled, and the store refuses only pages that it has not changed.
+      if (pgno > 1 && pgno <= pageCount) store.writePage(pgno, bytes.subarray(numberBytes, -numberBytes));
+    }
+    at = Math.ceil(at / sectorBytes) * sectorBytes;
+  }
+  if (pageCount < store.pageCount) store.truncate(pageCount);
 }

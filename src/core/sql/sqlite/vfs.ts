@@ -2,10 +2,9 @@ import { assert, present } from "../../base/mod.ts";
 import { OpenFlag, ResultCode } from "./codes.ts";
 import type { Caller, Heap } from "./heap.ts";
 import type { SqlitePorts } from "./instance-state.ts";
-import { playBack } from "./journal-playback.ts";
 import type { VfsFile } from "./page-file.ts";
 import { ReaderFile } from "./page-file.ts";
-import { ScratchBudget, ScratchFile } from "./scratch-file.ts";
+import { playBack, ScratchBudget, ScratchFile } from "./scratch-file.ts";
 
 /** Field counts of the C structures `sqlite3_vfs` and `sqlite3_io_methods`. Each field has 32 bits. */
 const vfsFields = 22;

@@ -15,10 +15,10 @@ export interface CancelToken {
 export const cancelTokensMax = 16_384;
 
 /**
- * The cells behind those of the tokens. In `patience`, the main thread tells the writer after how many ms a write to a named database
+ * The cells behind those of the tokens. In `yieldAfterMs`, the main thread tells the writer after how many ms a write to a named database
  * has to step aside, or 0 for never. The writer sets `mayYield` to 1 again and again while it runs a write that can do so.
  */
-export const WriterCell = { patience: cancelTokensMax, mayYield: cancelTokensMax + 1 } as const;
+export const WriterCell = { yieldAfterMs: cancelTokensMax, mayYield: cancelTokensMax + 1 } as const;
 
 const stopped = 0;
 const queued = (key: number): number => key * 2;
