@@ -79,7 +79,8 @@ describe.for([[["bun"]], [["node", "bun", "bun"]]] as const)("on %j", ([runtimes
     expect(await run([endless], "&db_timeout=1s")).toContain("execute timeout");
     expect(await run([`UPDATE t SET s = s || s || s WHERE ${slowValue(2e6)}`])).toContain("database or disk is full");
     await ask(node, "/databases/other", { method: "POST" });
-    const attaching = [slowUpdate, "ATTACH other AS other", "CREATE TABLE other.t AS SELECT 5 AS n"];
+    const update = `UPDATE t SET n = n + 1 WHERE ${slowValue(5e5)}`;
+    const attaching = ["ATTACH other AS other", update, "CREATE TABLE other.t AS SELECT 5 AS n"];
     expect(await run(attaching, "&transaction")).not.toContain("error");
     expect(await numberOf(node, "SELECT sum(n) FROM t", "?db=limited")).toBe(rows);
     expect(await numberOf(node, "SELECT n FROM t", "?db=other")).toBe(5);
