@@ -22,7 +22,8 @@ export function fillWithZeros(
   for (let at = from; at < to; at += fillBytes) {
     const zeros = chunk.subarray(0, to - at);
     const length = handle.readAt(found.subarray(0, zeros.length), at);
-    if (!equalBytes(found.subarray(0, length), zeros)) writer.writeAt(zeros, at);
+    const skipped = equalBytes(found.subarray(0, length), zeros.subarray(0, length)) ? length : 0;
+    if (skipped < zeros.length) writer.writeAt(zeros.subarray(skipped), at + skipped);
   }
 }
 
@@ -139,15 +140,28 @@ export class Spares {
   /** Removes the spares that may contain entries, or requests them again, which zeroes them in the background. Throws FileError. */
   erase(): void {
     const { files, dir } = this.#options;
-    const spares = this.#ready.splice(0);
-    this.#ready.push(...spares.filter(({ isBlank }) => isBlank));
     // A recycled segment must not get its old name back in a power loss, once its header is gone.
     files.syncDir(logDir(dir));
-    for (const { path } of spares.filter(({ isBlank }) => !isBlank)) {
-      if (this.#ready.length + this.#requested.size < sparesMin) this.#request(path);
-      else files.remove(path);
+    const blankCount = this.#ready.filter(({ isBlank }) => isBlank).length;
+    for (const spare of this.#ready.filter(({ isBlank }) => !isBlank)) {
+      if (blankCount + this.#requested.size < sparesMin && files.exists(spare.path)) {
+        this.#markIncomplete(spare);
+        this.#request(spare.path);
+      } else files.remove(spare.path);
+      // This comes last, so that a call after an error finds the spare again.
+      this.#ready.splice(this.#ready.indexOf(spare), 1);
     }
     this.#erasing = [...this.#requested];
+  }
+
+  /** Shortens a spare until its last write, so that a reopened node can't adopt it while a terminated thread is still zeroing it. */
+  #markIncomplete({ path, sizeBytes }: Spare): void {
+    const handle = this.#options.files.open(path, "write");
+    try {
+      handle.truncate(sizeBytes - 1);
+    } finally {
+      handle.close();
+    }
   }
 
   /** True until the background work of the last `erase` has ended. */
