@@ -1,11 +1,16 @@
-import { codeOf, replaceTokens, statementRanges } from "../sql/words/mod.ts";
+import { codeOf, readStatement, replaceTokens, statementRanges } from "../sql/words/mod.ts";
 import { failure } from "./failure.ts";
 
 /** Drizzle ends a statement with this comment, with or without a semicolon. */
 const breakpoint = "--> statement-breakpoint";
 const outsideTransaction = /^(?:begin|commit|end|vacuum|rollback(?! (?:transaction )?to\b))\b/;
+const encoder = new TextEncoder();
+
 /** Foreign keys must stay off for the whole step, and are checked at its end. */
-const foreignKeysPragma = /^pragma (?:\w+ \. )?foreign_key(?:s|_check)\b/;
+function isForeignKeysPragma(statement: string): boolean {
+  const words = readStatement(encoder.encode(statement));
+  return words.type === "pragma" && (words.name === "foreign_keys" || words.name === "foreign_key_check");
+}
 
 /** Splits each step of a migration into statements. Throws if a step can't run in one transaction. */
 export function statementsOfSteps(steps: readonly string[]): readonly (readonly string[])[] {
@@ -17,9 +22,8 @@ export function statementsOfSteps(steps: readonly string[]): readonly (readonly 
     );
     return statementRanges(sql).flatMap((range) => {
       const statement = sql.slice(...range).trim();
-      const code = codeOf(statement);
-      const [verb] = outsideTransaction.exec(code) ?? [];
-      if (verb === undefined) return foreignKeysPragma.test(code) ? [] : statement;
+      const [verb] = outsideTransaction.exec(codeOf(statement)) ?? [];
+      if (verb === undefined) return isForeignKeysPragma(statement) ? [] : statement;
       const message = `step ${at + 1} can't contain ${verb.toUpperCase()}, because each step runs in a transaction`;
       throw Object.assign(failure("ARGS_INVALID", message), { step: at + 1 });
     });

@@ -13,23 +13,31 @@ const attemptsMax = 3;
 /** The guard makes it safe to repeat a step after these errors. */
 const transientCodes = ["OUTCOME_UNKNOWN", "UNAVAILABLE", "SQLITE_BUSY"];
 
+/** Queries for the number of migrations that other tools have applied, by the table in which they record them. */
+const journalQueries = {
+  __drizzle_migrations: "SELECT count(DISTINCT created_at) AS count FROM __drizzle_migrations",
+  _prisma_migrations:
+    "SELECT count(DISTINCT migration_name) AS count FROM _prisma_migrations WHERE finished_at NOTNULL",
+};
+
+// The prefix `temp.` keeps a table of the same name from hiding a PRAGMA function.
 const stateQuery = `SELECT user_version AS version,
   (SELECT count(*) FROM sqlite_schema WHERE tbl_name NOT GLOB 'sqlite_*' AND tbl_name NOT GLOB 'quolite_*') AS objects,
   (SELECT name FROM sqlite_schema WHERE name IN ('__drizzle_migrations', '_prisma_migrations')) AS journal
-  FROM pragma_user_version`;
+  FROM temp.pragma_user_version`;
 
 type State = {
   readonly version: number;
   readonly objects: number;
   /** The table in which another tool records its migrations. */
-  readonly journal: string | null;
+  readonly journal: keyof typeof journalQueries | null;
 };
 
 /** SQLite has no RAISE outside of triggers, but an invalid JSON path fails with its own text. */
 const raise = (text: string): string => `SELECT json_extract('{}', ${text})`;
 const guard = (version: number): string =>
-  `${raise("'the version is now ' || user_version")} FROM pragma_user_version WHERE user_version <> ${version}`;
-const foreignKeyCheck = `${raise(`'orphan: ' || "table" || ' refers to a missing row of ' || parent`)} FROM pragma_foreign_key_check`;
+  `${raise("'the version is now ' || user_version")} FROM temp.pragma_user_version WHERE user_version <> ${version}`;
+const foreignKeyCheck = `${raise(`'orphan: ' || "table" || ' refers to a missing row of ' || parent`)} FROM temp.pragma_foreign_key_check`;
 
 /** One run of a migration. Its only state is each database's `user_version`, so runs may overlap or be cut off. */
 export class Migration {
@@ -53,18 +61,22 @@ export class Migration {
   async apply(send: MigrationTarget): Promise<Migrated> {
     const { baseline } = this.#options;
     const to = this.#steps.length;
-    const readState = async (): Promise<State> => {
-      const { result } = await send<{ result: HranaResult }>({ stmt: encodeStatement(stateQuery, [], true) });
-      return rowsOf(result)[0] as State;
+    const read = async <Row>(sql: string): Promise<Row> => {
+      const { result } = await send<{ result: HranaResult }>({ stmt: encodeStatement(sql, [], true) });
+      return rowsOf(result)[0] as Row;
     };
-    let state = await readState();
+    let state = await read<State>(stateQuery);
     const from = state.version;
     for (let attempts = 1; state.version !== to; ) {
       const { version, objects, journal } = state;
       if (version < 0 || version > to)
         throw failure("VERSION_UNKNOWN", `the database has version ${version}, but the steps end at ${to}`);
-      if (version === 0 && journal !== null && baseline === undefined)
-        throw failure("VERSION_UNKNOWN", `the database has ${journal}: set baseline to the number of steps it has had`);
+      if (version === 0 && journal !== null) {
+        const { count } = await read<{ count: number }>(journalQueries[journal]);
+        const found = `the baseline is ${baseline ?? "not set"}, but ${journal} records ${count}`;
+        if (count !== baseline)
+          throw failure("VERSION_UNKNOWN", `${found}: set baseline or user_version to the number of steps it has had`);
+      }
       const skipped = version === 0 && objects > 0 ? baseline : 0;
       const step = skipped || version + 1;
       const statements = skipped ? [] : [...(this.#steps[version] ?? []), foreignKeyCheck];
@@ -75,7 +87,7 @@ export class Migration {
         [state, attempts] = [{ ...state, version: step }, 1];
       } catch (error) {
         // Another run may have been faster, or only the response was lost.
-        state = await readState();
+        state = await read<State>(stateQuery);
         if (state.version !== version) continue;
         if (attempts++ < attemptsMax && transientCodes.some((code) => hasCode(error, code))) continue;
         const [, orphan] = /JSON path.* 'orphan: (.*)'$/.exec(Object(error).message) ?? [];

@@ -114,13 +114,46 @@ describe.each(["embedded", "remote"] as const)("a migration (%s client)", (way) 
 
   test("takes over at a baseline from another tool, and still starts an empty database at the first step", async () => {
     const db = await opened("old", "empty", "negative");
-    await db.database("old").exec(`${steps[0]}; CREATE TABLE __drizzle_migrations(hash)`);
+    await db.database("old").exec(`${steps[0]}; CREATE TABLE __drizzle_migrations AS SELECT 1 AS created_at`);
     await db.database("negative").exec("PRAGMA user_version = -1");
     await expect(db.database("old").migrate(steps)).rejects.toThrow("set baseline");
     const { failed } = await db.databases.migrate(steps, { baseline: 1 });
     expect([[...failed.keys()], await versions(db)]).toEqual([["negative"], { empty: 2, negative: -1, old: 2 }]);
     for (const name of ["old", "empty"])
       expect(await db.database(name).query("SELECT cents FROM credit")).toEqual([{ cents: 101 }]);
+  });
+
+  test("refuses a baseline for a database whose other tool has recorded fewer or more steps", async () => {
+    const db = await opened("ahead", "behind", "prisma", "twice");
+    const drizzle = (rows: string) =>
+      `CREATE TABLE __drizzle_migrations AS SELECT value AS created_at FROM json_each('${rows}')`;
+    const journals = {
+      ahead: drizzle("[1, 2]"),
+      behind: drizzle("[]"),
+      twice: drizzle("[1, 1]"),
+      prisma: `CREATE TABLE _prisma_migrations(migration_name, finished_at);
+        INSERT INTO _prisma_migrations VALUES('a', 1), ('b', NULL)`,
+    };
+    for (const [name, sql] of Object.entries(journals)) await db.database(name).exec(`${steps[0]}; ${sql}`);
+    const { failed } = await db.databases.migrate(steps, { baseline: 1 });
+    expect(await versions(db)).toEqual({ ahead: 0, behind: 0, prisma: 2, twice: 2 });
+    expect(failed.get("ahead")?.message).toContain("the baseline is 1, but __drizzle_migrations records 2");
+    expect(await db.database("ahead").migrate(steps, { baseline: 2 })).toEqual({ from: 0, to: 2 });
+  });
+
+  test("is not misled by a tenant's tables that are named like SQLite's PRAGMA functions", async () => {
+    const acme = (await opened("acme")).database("acme");
+    await acme.exec(`CREATE TABLE pragma_user_version AS SELECT 1 AS user_version;
+      CREATE TABLE pragma_foreign_key_check("table", parent)`);
+    expect(await acme.migrate([family])).toEqual({ from: 0, to: 1 });
+    await expect(acme.migrate([family, "DELETE FROM parent"])).rejects.toThrow("FOREIGN KEY");
+  });
+
+  test("keeps foreign keys off however a step spells the PRAGMA", async () => {
+    const acme = (await opened("acme")).database("acme");
+    const pragmas = ['"foreign_keys"=ON', "'foreign_keys'=1", "[main].`FOREIGN_KEYS`(yes)"];
+    await acme.migrate([family, ...pragmas.map((pragma) => [`PRAGMA ${pragma}`, ...rebuild].join(";"))]);
+    expect(await acme.query("SELECT * FROM child")).toEqual([{ parent: 1 }]);
   });
 
   test("exceeds a tenant's timeout only if that is lifted", async () => {
