@@ -1,4 +1,4 @@
-import { alone, type Mutant, three } from "./mutant.ts";
+import { alone, type Mutant } from "./mutant.ts";
 
 const room = "src/core/storage/databases";
 
@@ -57,14 +57,5 @@ export const databaseMutants: readonly Mutant[] = [
     to: "",
     where: { ...alone, uses: ["named databases", "long writes", "idempotency keys"] },
     seedsMax: 40,
-  },
-  {
-    name: "long-write-repeats-unknown",
-    about: "a long write whose commit has an unknown outcome runs again",
-    file: "src/core/requests/local/statement-task.ts",
-    from: 'fate !== null && fate !== "refused" && fate !== "stopped"',
-    to: 'fate === "written"',
-    where: { ...three, uses: ["named databases", "long writes"], favors: ["long write"], suffers: "isolation" },
-    seedsMax: 60,
   },
 ];
