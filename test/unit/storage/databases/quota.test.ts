@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
+import { startSqlite } from "../../sql/sqlite/sqlite-fixture.ts";
 import { sqlite } from "../writer/group-fixture.ts";
 import { DatabasesEngine, fill } from "./databases-fixture.ts";
 
@@ -22,3 +23,14 @@ test.for(["own", "attached"] as const)(
     expect(engine.count("sqlite_pages") - 1).toBe((engine.values("a", "PRAGMA page_count") as [[number]])[0][0]);
   },
 );
+
+test("a write that has spilled pages is rolled back when its journal finds no more space", async () => {
+  const engine = new DatabasesEngine(await startSqlite({ scratchBytesMax: 12e6 }));
+  onTestFinished(() => engine.close());
+  engine.create("a");
+  engine.in("a", "CREATE TABLE t(v)");
+  for (let part = 0; part < 4; part++) engine.in("a", fill(4000));
+  expect(engine.in("a", "UPDATE t SET v = upper(v)")).toContain("is full");
+  const state = "SELECT count(*), sum(v GLOB 'X*'), (SELECT * FROM pragma_quick_check) FROM t";
+  expect(engine.values("a", state)).toEqual([[16_000, 0, "ok"]]);
+});
