@@ -1,0 +1,22 @@
+import { expect, onTestFinished, test } from "vitest";
+import { WriterCell } from "../../../../src/core/storage/work/mod.ts";
+import { sqlite } from "../writer/group-fixture.ts";
+import { DatabasesEngine, fill } from "./databases-fixture.ts";
+
+test.for([
+  ["a client's own write steps aside", {}, "move"],
+  ["a forwarded write without a time limit keeps the writer", { followerWaitMs: 30_000 }, "json"],
+  ["a forwarded write with a long time limit keeps the writer", { followerWaitMs: 30_000, dbTimeoutMs: 5001 }, "json"],
+  ["a forwarded write that has time to run again steps aside", { followerWaitMs: 30_000, dbTimeoutMs: 5000 }, "move"],
+] as const)("%s", async ([, options, type]) => {
+  let nowMs = 0;
+  const engine = new DatabasesEngine(await sqlite(), false, 4096, { nowMs: () => 0, monotonicMs: () => ++nowMs });
+  onTestFinished(() => engine.close());
+  engine.create("a");
+  engine.in("a", "CREATE TABLE t(v)");
+  Atomics.store(engine.cells, WriterCell.yieldAfterMs, 1);
+  const request = engine.request({ sql: [fill(1000), fill(1000)], options: { database: "a", ...options } });
+  expect(JSON.stringify(engine.runRequests([request]))).toContain(`"type":"${type}"`);
+  Atomics.store(engine.cells, WriterCell.yieldAfterMs, 0);
+  expect(engine.values("a", "SELECT count(*) FROM t")).toEqual([[type === "move" ? 0 : 2000]]);
+});
