@@ -9,7 +9,7 @@ import {
   listQuery,
 } from "../sql/request/mod.ts";
 import type { Database, DatabaseInfo, Databases, MigrateAllOptions, MigratedAll, MigrateOptions } from "./database.ts";
-import { failure, fromCall } from "./failure.ts";
+import { failure, fromCall, hasCode } from "./failure.ts";
 import { Migration, type MigrationTarget } from "./migration.ts";
 
 const pageLength = 1_000;
@@ -78,6 +78,13 @@ export class DatabaseList implements Databases {
     try {
       const migration = new Migration(steps, options, ["template", "prefix", "onProgress"]);
       if (options.prefix !== undefined && options.prefix !== "") checkedName(options.prefix);
+      // A user who is bound to one database sees an empty list, and would migrate nothing. Such a user may not ask for another name.
+      await this.#root
+        .database("quolite-migrate")
+        .query("SELECT 1")
+        .catch((error: unknown) => {
+          if (!hasCode(error, "NO_SUCH_DATABASE")) throw error;
+        });
       return await migration.applyToAll(this, (name) => this.#targetOf(name, options));
     } catch (error) {
       throw fromCall(this.migrate, error);

@@ -57,4 +57,6 @@ test("quolite migrate lists failures, resumes, and lifts a timeout through a fol
   expect(migrate("bun", "admin", "-db c-ada -lift-timeout").stdout).toBe("migrated from version 2 to 3\n");
   for (const flags of ["-db a -all", "-template t", "-prefix=", "extra"])
     expect(migrate("bun", "admin", flags).status).toBe(2);
+  // A user who is bound to one database can't list the others.
+  expect(migrate("bun", "ada", "-all")).toMatchObject({ status: 1, stderr: expect.stringMatching(/unauthorized/i) });
 });
