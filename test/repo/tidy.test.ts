@@ -36,7 +36,7 @@ describe("banned code", () => {
     ["src/core/sql/dump/a.ts", "const a = String.raw`^INSERT INTO `;", "use sql/words"],
     ["src/core/cli/shell/a.ts", String.raw`const a = sql.replace(/--[^\n]*/g, "");`, "use sql/words"],
     ["src/core/cli/shell/a.ts", "const a = /'(?:[^']|'')*'/;", "use sql/words"],
-    ["src/core/client/a.ts", "const yieldAfterMs = 1;", "the field's own term"],
+    ["src/core/client/a.ts", "const patienceMs = 1;", "the field's own term"],
   ])("the convention check rejects in %s, with an alternative: %s", (path, text, message) =>
     expect(messages(path, text)).toContain(message),
   );

@@ -14,7 +14,7 @@ import { releaseCommits } from "./releases.ts";
 import { savedDirs, unpack } from "./saved-directories.ts";
 
 const texts = z.record(z.string(), z.string());
-const Databases = z.object({ list: z.array(z.unknown()), ordersSql: z.string(), orders: texts });
+const Databases = z.object({ list: z.array(z.looseObject({})), ordersSql: z.string(), orders: texts });
 const Held = z.object({
   writes: z.array(z.object({ path: z.string(), headers: texts, body: z.unknown(), answer: z.string() })).nonempty(),
   leases: z.array(z.object({ id: z.number(), name: z.string(), query: z.string() })).nonempty(),
@@ -51,7 +51,9 @@ async function expectDatabases(
       expect((await query(node, "PRAGMA integrity_check", `?db=${name}`)).text).toContain(`[["ok"]]`);
     }
   };
-  expect(JSON.parse((await ask(node, "/databases")).text).databases).toEqual(list);
+  // Releases before 0.5.0 list no versions.
+  const listed = list.map((one) => ({ user_version: 0, ...one }));
+  expect(JSON.parse((await ask(node, "/databases")).text).databases).toEqual(listed);
   await expectOrders();
   await eventually(async () => expect(await ask(node, "/erase", { method: "POST" })).toMatchObject({ status: 200 }));
   await eventually(() => expect(filesWithSecret(node)).toEqual([]));

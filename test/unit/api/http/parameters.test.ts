@@ -153,6 +153,7 @@ describe("URL parameter values", () => {
       database: null,
       format: "binary",
       key: "",
+      liftsTimeout: false,
       mode: "deferred",
       noleader: false,
       nonvoters: false,
