@@ -36,7 +36,8 @@ test("the first commands of docs/security.md secure three nodes, and create, use
   expect(
     await shell.run(`curl -s -w 'status %{http_code}' --cacert ca.pem https://localhost:${port(4003)}/nodes`),
   ).toContain("status 401");
-  expect(shell.output).toContain("the shell also needs a token in QUOLITE_TOKEN");
+  // A node is ready before its bootstrap loop ends, and only then prints how to connect.
+  await expect.poll(() => shell.output).toContain("the shell also needs a token in QUOLITE_TOKEN");
   expect(shell.output).not.toMatch(/ql[kan]_/);
 
   const [tokens = ""] = under("Tokens");
