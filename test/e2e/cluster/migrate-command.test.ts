@@ -45,6 +45,11 @@ test("quolite migrate lists failures, resumes, and lifts a timeout through a fol
   });
   await db.database("c-bob").exec("DROP TABLE b");
   expect(migrate("deno", "app", "-all")).toMatchObject({ status: 0, stdout: "1 migrated to version 2, 0 failed\n" });
+  expect(migrate("bun", "app", "-prefix c-")).toMatchObject({ status: 0, stderr: "" });
+  expect(migrate("bun", "app", "-prefix d-")).toMatchObject({
+    status: 0,
+    stderr: 'warning: no database has a name that begins with "d-"\n',
+  });
 
   await db.databases.setLimits("c-ada", { timeoutMs: 100 });
   write("prisma/20250303_slow/migration.sql", `INSERT INTO a ${slow}`);

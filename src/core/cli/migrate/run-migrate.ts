@@ -89,6 +89,9 @@ async function migrate(
     .migrate(texts, { ...options, prefix: values.prefix, template: values.template || undefined, onProgress })
     .finally(() => isTerminal && system.writeError("\r\u001b[K"));
   for (const name of [...failed.keys()].sort()) system.writeError(`${name}: ${errorText(failed.get(name), steps)}\n`);
+  // This is no failure, because a new deployment has no tenants yet.
+  if (values.prefix !== "" && (await db.databases.list({ prefix: values.prefix })[Symbol.asyncIterator]().next()).done)
+    system.writeError(`warning: no database has a name that begins with "${values.prefix}"\n`);
   system.writeOut(`${migrated} migrated to version ${steps.length}, ${failed.size} failed\n`);
   return failed.size === 0 ? 0 : 1;
 }
