@@ -10,8 +10,6 @@ const slowValue = (rows: number) => `(${series(rows)} SELECT count(*) FROM c)`;
 const endless = `UPDATE t SET n = n + 1 WHERE ${slowValue(1e15)}`;
 const slowUpdate = `UPDATE t SET n = n + 1 WHERE ${slowValue(4e6)}`;
 const rows = 12_000;
-/** A forwarded write steps aside only if the follower waits much longer than its SQL may run. */
-const patient = "timeout=20m&db_timeout=3m";
 
 /** Creates a database of 12 MB, which is more than a long write keeps in memory. */
 async function createLarge(node: MemberProcess, name: string): Promise<void> {
@@ -47,7 +45,7 @@ describe.for([[["bun"]], [["node", "bun", "bun"]]] as const)("on %j", ([runtimes
   test("an endless write stops neither writes nor sign-ups, and ends with its database", async () => {
     const node = await entrance();
     await createLarge(node, "endless");
-    const long = execute(node, [endless], `?db=endless&${patient}`);
+    const long = execute(node, [endless], "?db=endless");
     await sleep(1000);
     expect((await ask(node, "/databases/newcomer", { method: "POST" })).status).toBe(201);
     expect((await execute(node, ["CREATE TABLE t(n)"], "?db=newcomer")).text).toBe('{"results":[{}]}');
@@ -60,7 +58,7 @@ describe.for([[["bun"]], [["node", "bun", "bun"]]] as const)("on %j", ([runtimes
     const node = await entrance();
     await createLarge(node, "keyed");
     const init = { ...postOf([slowUpdate]), headers: { "content-type": "application/json", "idempotency-key": "one" } };
-    const send = () => ask(node, `/db/execute?db=keyed&${patient}`, init);
+    const send = () => ask(node, "/db/execute?db=keyed", init);
     const [first, overtakers] = await beside(node, send());
     expect([first.text, overtakers > 5]).toEqual([`{"results":[{"rows_affected":${rows}}]}`, true]);
     expect((await send()).text).toBe(first.text);
@@ -76,7 +74,7 @@ describe.for([[["bun"]], [["node", "bun", "bun"]]] as const)("on %j", ([runtimes
       await execute(node, ["CREATE TABLE t(n)", "INSERT INTO t VALUES(0)"], `?db=${name}`);
     }
     const update = `UPDATE t SET n = n + 1 WHERE ${slowValue(1e6)}`;
-    const writes = [...names, ...names].map((name) => execute(node, [update], `?db=${name}&${patient}`));
+    const writes = [...names, ...names].map((name) => execute(node, [update], `?db=${name}`));
     const [answers] = await beside(node, Promise.all(writes));
     for (const { text } of answers) expect(text).toContain('"rows_affected":1');
     for (const name of names) expect(await numberOf(node, "SELECT n FROM t", `?db=${name}`)).toBe(2);
@@ -90,14 +88,14 @@ describe.for([[["bun"]], [["node", "bun", "bun"]]] as const)("on %j", ([runtimes
       method: "PATCH",
       body: '{"limits":{"bytes_max":20000000}}',
     });
-    const run = async (sql: readonly string[], limits = patient) =>
+    const run = async (sql: readonly string[], limits = "") =>
       (await beside(node, execute(node, sql, `?db=limited&${limits}`)))[0].text;
-    expect(await run([endless], "timeout=1m&db_timeout=1s")).toContain("execute timeout");
+    expect(await run([endless], "db_timeout=1s")).toContain("execute timeout");
     expect(await run([`UPDATE t SET s = s || s || s WHERE ${slowValue(2e6)}`])).toContain("database or disk is full");
     await ask(node, "/databases/other", { method: "POST" });
     const update = `UPDATE t SET n = n + 1 WHERE ${slowValue(5e5)}`;
     const attaching = ["ATTACH other AS other", update, "CREATE TABLE other.t AS SELECT 5 AS n"];
-    expect(await run(attaching, `${patient}&transaction`)).not.toContain("error");
+    expect(await run(attaching, "transaction")).not.toContain("error");
     expect(await numberOf(node, "SELECT sum(n) FROM t", "?db=limited")).toBe(rows);
     expect(await numberOf(node, "SELECT n FROM t", "?db=other")).toBe(5);
   });
@@ -112,14 +110,11 @@ describe.for([[["bun"]], [["node", "bun", "bun"]]] as const)("on %j", ([runtimes
       "ALTER TABLE t ALTER COLUMN n TO n NOT NULL",
     ];
     for (const step of steps) {
-      const [{ text }] = await beside(
-        node,
-        execute(node, [`SELECT ${slowValue(1e6)}`, step], `?db=migrated&${patient}`),
-      );
+      const [{ text }] = await beside(node, execute(node, [`SELECT ${slowValue(1e6)}`, step], "?db=migrated"));
       expect(text).not.toContain("error");
     }
     const load = { method: "POST", body: `BEGIN; ${slowUpdate}; COMMIT;` };
-    expect((await beside(node, ask(node, `/db/load?db=migrated&${patient}`, load)))[0].text).not.toContain("error");
+    expect((await beside(node, ask(node, "/db/load?db=migrated", load)))[0].text).not.toContain("error");
     const sound = "SELECT sum(n) FROM t WHERE (SELECT * FROM pragma_integrity_check) = 'ok'";
     expect(await numberOf(node, sound, "?db=migrated")).toBe(rows / 2);
   });
@@ -129,7 +124,7 @@ test("a long write whose leader is killed between two pieces is applied once, an
   const cluster = await startCluster(["bun", "bun", "bun"], longRaftTimeouts);
   const [leader, follower] = [await cluster.leader(), await cluster.follower()];
   await createLarge(leader, "large");
-  const long = execute(follower, [slowUpdate], `?db=large&${patient}`);
+  const long = execute(follower, [slowUpdate], "?db=large");
   while ((await numberOf(leader, "SELECT count(*) FROM sqlite_sweeps WHERE id < 0")) === 0)
     await execute(leader, ["CREATE TABLE IF NOT EXISTS probe(n)"]);
   await leader.kill();

@@ -64,7 +64,8 @@ class CallDeadlines {
   #setTimer(atMs: number): void {
     this.#cancelTimer();
     this.#firesAtMs = atMs;
-    this.#cancelTimer = this.#ports.timers.after(atMs - this.#ports.clock.monotonicMs(), () => this.#check());
+    const delayMs = Math.min(atMs - this.#ports.clock.monotonicMs(), timerMsMax);
+    this.#cancelTimer = this.#ports.timers.after(delayMs, () => this.#check());
   }
 
   #check(): void {
@@ -342,6 +343,9 @@ export class CallClient implements ConnectionEvents {
         this.#finish(call, frame.reason);
         call.incoming?.fail(frame.reason);
         call.unanswered(frame.reason);
+        return null;
+      case "extend":
+        call.deadlineMs = Math.max(call.deadlineMs, this.#ports.clock.monotonicMs() + frame.timeoutMs);
         return null;
       case "credit":
         call.outgoing?.credit(frame.bytes);

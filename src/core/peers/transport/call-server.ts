@@ -79,15 +79,17 @@ class ReceivedCall<N extends CallName> implements IncomingCall<N> {
   readonly authorization: string | null;
   readonly from: NodeAddress;
   readonly deadlineMs: number;
+  readonly extend: (timeoutMs: number) => void;
   readonly #entry: ActiveCall;
 
-  constructor(fields: Omit<IncomingCall<N>, "signal">, entry: ActiveCall) {
+  constructor(fields: Omit<IncomingCall<N>, "signal" | "extend">, entry: ActiveCall) {
     this.name = fields.name;
     this.args = fields.args;
     this.body = fields.body;
     this.authorization = fields.authorization;
     this.from = fields.from;
     this.deadlineMs = fields.deadlineMs;
+    this.extend = entry.extend;
     this.#entry = entry;
   }
 
@@ -100,6 +102,7 @@ class ReceivedCall<N extends CallName> implements IncomingCall<N> {
 /** State of a call until its reply is sent. */
 class ActiveCall {
   readonly id: number;
+  readonly extend: (timeoutMs: number) => void;
   /** Size of the request's body, if it was sent as bytes. */
   bodyBytes = 0;
   incoming: IncomingBody | null = null;
@@ -107,8 +110,9 @@ class ActiveCall {
   #controller: AbortController | null = null;
   #isAborted = false;
 
-  constructor(id: number) {
+  constructor(id: number, extend: (timeoutMs: number) => void) {
     this.id = id;
+    this.extend = extend;
   }
 
   get isAborted(): boolean {
@@ -238,7 +242,7 @@ export class CallServer {
   ): string | null {
     const read = readArguments("statements", args);
     if (!read.ok) return read.error;
-    const { endpoint, format, requestOptions, write } = read.value;
+    const { write } = read.value;
     const members = unpackCalls(calls, tail.length);
     if (!members.ok) return members.error;
     const deadlineMs = this.#handler.nowMs() + timeoutMs;
@@ -251,7 +255,7 @@ export class CallServer {
       this.#lastId = Math.max(this.#lastId, id);
       const entry = this.#admit(id, bodyBytes);
       if (entry === null) continue;
-      const own = { endpoint, format, requestOptions, write: write === null ? null : { ...write, id: forwardId } };
+      const own = { ...read.value, write: write === null ? null : { ...write, id: forwardId } };
       const fields = { name: "statements", args: own, body, authorization, deadlineMs, from: this.#from } as const;
       void this.#answer(entry, new ReceivedCall(fields, entry));
     }
@@ -266,7 +270,7 @@ export class CallServer {
       this.#fail(id, { type: "refused", message: "too many calls are in progress" });
       return null;
     }
-    const entry = new ActiveCall(id);
+    const entry = new ActiveCall(id, (timeoutMs) => this.#send({ type: "extend", id, timeoutMs }));
     entry.bodyBytes = bodyBytes;
     this.#bodyBytes += bodyBytes;
     this.#calls.set(id, entry);

@@ -26,6 +26,8 @@ export interface IncomingCall<N extends CallName> {
   readonly deadlineMs: number;
   /** Aborted when the caller cancels the call or its connection closes. */
   readonly signal: AbortSignal;
+  /** Makes the caller wait for at least `timeoutMs` from now. Only for calls whose arguments say `isExtensible`. */
+  extend(timeoutMs: number): void;
 }
 
 export type OutgoingReply<N extends CallName> =

@@ -27,6 +27,8 @@ export type CallFrame<Payload> =
     }
   /** The caller no longer waits. */
   | { readonly type: "cancel"; readonly id: number }
+  /** The caller should wait at least this long from now. */
+  | { readonly type: "extend"; readonly id: number; readonly timeoutMs: number }
   | { readonly type: "answer"; readonly id: number; readonly body: BodyForm; readonly value: Payload }
   /** The frame's tail has the refusal's code: `encodeReasonCode`. */
   | { readonly type: "failed"; readonly id: number; readonly error: CallError }
@@ -81,6 +83,7 @@ const codes = {
   goodbye: 10,
   calls: 11,
   answers: 12,
+  extend: 13,
 } as const satisfies Record<(CallFrame<never> | GroupFrame<never>)["type"], number>;
 
 /** Returns the header of a call's frame. */
@@ -104,6 +107,8 @@ export function encodeCallFrame(frame: CallFrame<HeadValue> | GroupFrame<HeadVal
       return [code, frame.id, frame.reason];
     case "credit":
       return [code, frame.id, frame.bytes];
+    case "extend":
+      return [code, frame.id, frame.timeoutMs];
     default:
       return [code, frame.id];
   }
@@ -136,6 +141,8 @@ export function decodeCallFrame(head: unknown): Outcome<CallFrame<unknown> | Gro
       });
     case codes.cancel:
       return reader.finish<CallFrame<unknown>>({ type: "cancel", id });
+    case codes.extend:
+      return reader.finish<CallFrame<unknown>>({ type: "extend", id, timeoutMs: reader.number() });
     case codes.answer:
       return reader.finish<CallFrame<unknown>>({ type: "answer", id, body: readForm(reader), value: reader.raw() });
     case codes.failed:

@@ -40,12 +40,12 @@ function statementsCodec(
   formats: readonly [BodyFormat, ...(BodyFormat | "databases")[]],
 ): Codec<CallArguments["statements"]> {
   return {
-    write: ({ endpoint, format, requestOptions, write }) => {
+    write: ({ endpoint, format, requestOptions, write, isExtensible }) => {
       const rules = endpoint === "catalog" ? "execute" : endpoint;
       const fields = [
         rules,
         format ?? "databases",
-        ...writeForwardedOptions(requestOptions),
+        ...writeForwardedOptions(requestOptions, isExtensible),
         writeForwardAttempt(write),
       ];
       const { database, isConfined = false } = requestOptions.options;
@@ -64,7 +64,8 @@ function statementsCodec(
       const write = readForwardAttempt(reader);
       if (reader.isAtEnd) return { endpoint, format, requestOptions, write };
       const options = { ...requestOptions.options, ...readChoice(reader) };
-      return { endpoint, format, requestOptions: { ...requestOptions, options }, write };
+      const args = { endpoint, format, requestOptions: { ...requestOptions, options }, write } as const;
+      return given.linearizableTimeoutMs === markOrigin ? { ...args, isExtensible: true } : args;
     },
   };
 }
@@ -446,18 +447,18 @@ const packResultForm = ({ exact, rowsMax, valueBytesMax }: StatementOptions): nu
 
 /**
  * Freshness is irrelevant on the leader, so older nodes ignore that field. It carries a database's identity instead, as an offset from this
- * number, which is far below any duration.
+ * number, which is far below any duration. They also ignore `linearizableTimeoutMs`, where this number stands for `isExtensible`.
  */
-const identityOrigin = -(2 ** 50);
+const markOrigin = -(2 ** 50);
 
-function writeForwardedOptions({ options, ...requestOptions }: ForwardedOptions): readonly HeadValue[] {
+function writeForwardedOptions({ options, ...asked }: ForwardedOptions, isExtensible = false): readonly HeadValue[] {
   return [
-    requestOptions.timeoutMs,
+    asked.timeoutMs,
     packResultForm(options),
-    requestOptions.isForSession === true ? "strong" : requestOptions.level,
-    options.identity === undefined ? requestOptions.freshnessMs : identityOrigin + options.identity,
-    requestOptions.freshnessStrict,
-    requestOptions.linearizableTimeoutMs,
+    asked.isForSession === true ? "strong" : asked.level,
+    options.identity === undefined ? asked.freshnessMs : markOrigin + options.identity,
+    asked.freshnessStrict,
+    isExtensible ? markOrigin : asked.linearizableTimeoutMs,
     options.transaction,
     options.associative,
     options.blobArray,
@@ -474,7 +475,7 @@ function readForwardedOptions(reader: HeadReader): ForwardedOptions {
   const packed = Math.max(0, Math.floor(-reader.number()));
   const level = reader.oneOf(["none", "weak", "strong", "auto", "linearizable"]);
   const freshnessMs = reader.number();
-  const hasIdentity = freshnessMs < identityOrigin / 2;
+  const hasIdentity = freshnessMs < markOrigin / 2;
   return {
     timeoutMs,
     level,
@@ -493,7 +494,7 @@ function readForwardedOptions(reader: HeadReader): ForwardedOptions {
       timings: reader.flag(),
       raftIndex: reader.flag(),
       dbTimeoutMs: reader.number(),
-      ...(hasIdentity && { identity: databaseIdentity(freshnessMs - identityOrigin) }),
+      ...(hasIdentity && { identity: databaseIdentity(freshnessMs - markOrigin) }),
     },
   };
 }

@@ -133,6 +133,8 @@ export interface CallArguments {
     readonly requestOptions: ForwardedOptions;
     /** Null if the request changes nothing. */
     readonly write: ForwardAttempt | null;
+    /** True if the caller knows the frame `extend`, which nodes up to 0.4.0 reject. */
+    readonly isExtensible?: boolean;
   };
   /** The same with requests of libSQL's clients, which older nodes don't know. */
   readonly pipeline: CallArguments["statements"];

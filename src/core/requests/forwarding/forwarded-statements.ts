@@ -92,9 +92,10 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     const mapping = hasBaton ? transactionMapping : statementMappings[rulesOf(endpoint)];
     const keyedName =
       requestOptions.options.idempotencyKey?.outer === undefined ? ("once" as const) : ("import" as const);
+    const forwardId = write?.forwardId(client.host.cluster.term) ?? null;
     const call = {
       name: hasKey ? keyedName : callNameOf(this.#call, client.host),
-      args: { endpoint, format, requestOptions, write: write?.forwardId(client.host.cluster.term) ?? null },
+      args: { endpoint, format, requestOptions, write: forwardId, isExtensible: asked.options.database !== undefined },
       authorization: this.#caller.authorization,
       body,
       // The next leader deduplicates a write by its forward ID or key.

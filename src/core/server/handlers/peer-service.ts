@@ -129,6 +129,9 @@ export function heartbeatOf(
 /** Calls for database files and row changes, which `snapshotCalls` and `RowFeed` serve. */
 type ImageCallName = "snapshot-describe" | "snapshot-receipts" | "snapshot-ask" | "image-ask" | "rows";
 
+/** A long write that fits its `timeout` on the writer may take twice that beside it, and run once more back on it, and must then commit. */
+const extraTimeouts = 5;
+
 const auditedCalls: ReadonlySet<CallName> = new Set(["join", "remove", "load", "backup", "dump"]);
 
 type AuditedReply = OutgoingReply<CallName> & { readonly ended?: Promise<string> };
@@ -294,6 +297,11 @@ export class PeerService {
     else cluster.num_execute_req++;
     // The call's deadline may be much later than `timeoutMs`, as for a write that the other node makes for itself.
     const startByMs = Math.max(this.#options.host.nowMs() + requestOptions.timeoutMs, call.deadlineMs - refusalMsMax);
+    const extend = (): void => {
+      followerWait.dueMs = startByMs + extraTimeouts * requestOptions.timeoutMs;
+      call.extend(followerWait.dueMs + refusalMsMax - this.#options.host.nowMs());
+    };
+    const followerWait = { dueMs: startByMs, extend };
     const body = call.body instanceof ReadableStream ? await bytesOf(call.body) : (call.body ?? new Uint8Array(0));
     // A forwarded read is for the leader, so "auto" must not become "none" here.
     const level = requestOptions.level === "auto" ? "weak" : requestOptions.level;
@@ -304,6 +312,7 @@ export class PeerService {
       requestOptions: { ...requestOptions, level },
       isForwarded: true,
       startByMs,
+      followerWait: call.args.isExtensible ? followerWait : undefined,
     } as NodeWork;
     const { local, idempotentWrites, databases } = this.#options;
     const caller = callerOf(call);

@@ -239,6 +239,25 @@ describe("RPCs between nodes", () => {
     expect(b.calls.length).toBe(3);
   });
 
+  test("the called node can lengthen an RPC's timeout but not shorten it, and a lost connection still ends the wait", async () => {
+    const harness = new Loopback();
+    const [a, b] = await nodesOf(harness, "a", "b");
+    if (a === undefined || b === undefined) throw new Error("two nodes");
+    b.answers.remove = (call) => new Promise(() => call.extend(Number(call.args.id)));
+    const calls = ["10", "3000", "1e15"].map((id) =>
+      watched(a.network.call("b:4002", "remove", { id }, { timeoutMs: 1000 })),
+    );
+    const endedAfter = async (ms: number) => {
+      await harness.run(ms);
+      return calls.map(({ value }) => value !== null);
+    };
+    expect(await endedAfter(990)).toEqual([false, false, false]);
+    expect(await endedAfter(2000)).toEqual([true, false, false]);
+    expect(await endedAfter(100)).toEqual([true, true, false]);
+    harness.pairs[0]?.cut();
+    expect(await endedAfter(50)).toEqual([true, true, true]);
+  });
+
   test("an RPC written to an already closed connection is sent over a new one", async () => {
     const harness = new Loopback();
     const [a, b] = await nodesOf(harness, "a", "b");

@@ -238,6 +238,13 @@ test("result format options are encoded in a numeric RPC field that older nodes 
   });
 });
 
+test("a caller says that its wait can be extended in a field that older leaders ignore", () => {
+  const plain = [writeArguments("databases", argumentExamples.databases)].flat();
+  const marked = [writeArguments("databases", { ...argumentExamples.databases, isExtensible: true })].flat();
+  expect(marked.with(7, requestOptions.linearizableTimeoutMs)).toEqual(plain);
+  expect(readArguments("databases", overTheWire(marked))).toMatchObject({ value: { isExtensible: true } });
+});
+
 test("malformed RPC arguments are rejected without an exception", () => {
   fc.assert(
     fc.property(
@@ -260,6 +267,7 @@ test("every type of RPC frame survives encoding and decoding", () => {
     { type: "call", id: 1, name: "load", timeoutMs: 12.5, authorization: "Basic x", body: "stream", args: [] },
     { type: "call", id: 1, name: "new", timeoutMs: 1, authorization: null, body: 300_000, args: [1, ["a"]] },
     { type: "cancel", id: 2 },
+    { type: "extend", id: 2, timeoutMs: 150_000.5 },
     { type: "answer", id: 3, body: null, value: ["json"] },
     { type: "answer", id: 3, body: "whole", value: [] },
     { type: "failed", id: 4, error: { type: "not-leader", leader: { id: nodeId("n"), address: "h:1" } } },
