@@ -4,8 +4,8 @@
  * number of pieces that it has taken.
  */
 import { copyEntry } from "./catalogue.ts";
-import { type DatabaseRows, hasOwnPages, pgnoMax, type StoredDatabase } from "./database-rows.ts";
-import { freeAtOnce, handOver } from "./sweep.ts";
+import { type DatabaseRows, hasOwnPages, type StoredDatabase } from "./database-rows.ts";
+import { freeAtOnce, handOver, mergeOnly } from "./sweep.ts";
 
 /** Copies a database for the transaction with this key. That may give the original another ID. */
 export function beginHiddenCopy(rows: DatabaseRows, name: string, original: StoredDatabase, key: number): void {
@@ -33,11 +33,7 @@ export function continueHiddenCopy(
 
 /** Puts the hidden copy in the place of the original, and schedules its merge into the base. */
 export function finishHiddenCopy(rows: DatabaseRows, copy: StoredDatabase, original: StoredDatabase): void {
-  const [, base] = copy.layers;
   handOver(rows, original.id, copy.id);
   rows.run("DELETE FROM sqlite_sweeps WHERE id = -?1", copy.id);
-  // Unless a drop has marked the base, it counts as pruned, because pruning would make all nodes erase their logs.
-  const pruned = rows.number("SELECT coalesce((SELECT pgno FROM sqlite_sweeps WHERE id = ?1), ?2)", base ?? 0, pgnoMax);
-  freeAtOnce(rows, original);
-  if (base !== undefined) rows.run("UPDATE sqlite_sweeps SET pgno = ?2 WHERE id = ?1", base, pruned);
+  freeAtOnce(rows, original, mergeOnly);
 }

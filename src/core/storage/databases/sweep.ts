@@ -25,16 +25,20 @@ export const layersMax = 32;
 /** An entry that is marked for sweeping. */
 interface Marked {
   readonly id: number;
-  /** The last page that `separate` or `prune` has handled. */
+  /** The last page that `separate` or `prune` has handled, or `mergeOnly`. */
   readonly pgno: number;
   readonly isNamed: boolean;
   /** 0: none. */
   readonly base: number;
 }
 
-/** Marks an entry for sweeping, unless `id` is 0. */
-export function markForSweep(rows: DatabaseRows, id: number): void {
-  if (id !== 0) rows.run("INSERT OR REPLACE INTO sqlite_sweeps VALUES(?1, 0)", id);
+/** The mark that a hidden copy leaves. It counts as pruned, because pruning makes all nodes erase their logs, and nothing was dropped. */
+export const mergeOnly: number = pgnoMax;
+
+/** Marks an entry for sweeping, unless `id` is 0. `cause` is the mark that led here: `mergeOnly` is passed on, and replaces no other. */
+export function markForSweep(rows: DatabaseRows, id: number, cause = 0): void {
+  const [conflict, pgno] = cause === mergeOnly ? ["IGNORE", mergeOnly] : ["REPLACE", 0];
+  if (id !== 0) rows.run(`INSERT OR ${conflict} INTO sqlite_sweeps VALUES(?1, ?2)`, id, pgno);
 }
 
 const unmark = (rows: DatabaseRows, id: number): void => rows.run("DELETE FROM sqlite_sweeps WHERE id = ?1", id);
@@ -42,8 +46,8 @@ const unmark = (rows: DatabaseRows, id: number): void => rows.run("DELETE FROM s
 /** Marks the entries of all loads for sweeping, except the `running` ones. */
 export function abandonLoads(rows: DatabaseRows, running: readonly number[]): void {
   const sql =
-    "UPDATE OR REPLACE sqlite_sweeps SET id = -id, pgno = 0 WHERE id < 0 AND pgno NOT IN (SELECT value FROM json_each(?1))";
-  rows.run(sql, JSON.stringify(running));
+    "UPDATE OR REPLACE sqlite_sweeps SET id = -id, pgno = ?2 WHERE id < 0 AND pgno NOT IN (SELECT value FROM json_each(?1))";
+  rows.run(sql, JSON.stringify(running), mergeOnly);
 }
 
 /** Marks a dropped database's hidden copies for sweeping (see `hidden-copy.ts`), so that they are erased with it. */
@@ -84,8 +88,8 @@ export function keepPace(rows: DatabaseRows): void {
 }
 
 /** Frees the first pages of a dropped database. Returns true if that has removed it completely. */
-export const freeAtOnce = (rows: DatabaseRows, { id, layers }: StoredDatabase): boolean =>
-  free(rows, { id, base: layers[1] ?? 0 }, rowsPerSweep) < rowsPerSweep;
+export const freeAtOnce = (rows: DatabaseRows, { id, layers }: StoredDatabase, pgno = 0): boolean =>
+  free(rows, { id, pgno, base: layers[1] ?? 0 }, rowsPerSweep) < rowsPerSweep;
 
 /** Changes at most about `limit` rows, and returns how many it changed. The functions below do the same. */
 function step(rows: DatabaseRows, marked: Marked, limit: number): number {
@@ -102,12 +106,12 @@ function step(rows: DatabaseRows, marked: Marked, limit: number): number {
     const some = "SELECT id FROM sqlite_databases WHERE base = ?1 LIMIT ?3";
     return changed(rows, `UPDATE sqlite_databases SET base = nullif(?2, 0) WHERE id IN (${some})`, id, base, limit);
   }
-  if (rows.number(above, id, 1) === 0) return join(rows, id, child, limit);
+  if (rows.number(above, id, 1) === 0) return join(rows, marked, child, limit);
   // Every database has a page 1 of its own. Only the sweeps read the header of this one.
   const header = rows.soundFirstPage(id)?.fill(0, fileHeaderBytes);
   if (header !== undefined) rows.write({ id }, 1, header);
   unmark(rows, id);
-  if (base < id) markForSweep(rows, base);
+  if (base < id) markForSweep(rows, base, pgno);
   return 1;
 }
 
@@ -142,7 +146,7 @@ function remove(rows: DatabaseRows, id: number, from: number, limit: number): nu
 }
 
 /** Deletes an entry that nothing depends on. Its base may then be unneeded too. */
-function free(rows: DatabaseRows, { id, base }: Pick<Marked, "id" | "base">, limit: number): number {
+function free(rows: DatabaseRows, { id, pgno, base }: Omit<Marked, "isNamed">, limit: number): number {
   const count = remove(rows, id, 1, limit);
   if (count === limit) return count;
   rows.run("DELETE FROM sqlite_databases WHERE id = ?1", id);
@@ -151,12 +155,12 @@ function free(rows: DatabaseRows, { id, base }: Pick<Marked, "id" | "base">, lim
   unmark(rows, id);
   // A merge marks a hidden copy that its original has left.
   unmark(rows, -id);
-  markForSweep(rows, base);
+  markForSweep(rows, base, pgno);
   return count;
 }
 
 /** Merges a base's only child into the base. The child's pages are the changes since the copy, which are usually few. */
-function join(rows: DatabaseRows, base: number, child: number, limit: number): number {
+function join(rows: DatabaseRows, { id: base, pgno }: Marked, child: number, limit: number): number {
   const hasPages = rows.number(`SELECT 1 FROM sqlite_pages WHERE ${rowsOf("?1", 1)}`, child) === 1;
   const isNamed = rows.number("SELECT name IS NOT NULL FROM sqlite_databases WHERE id = ?1", child) === 1;
   const move = (from: number, count: number): number => {
@@ -175,11 +179,11 @@ function join(rows: DatabaseRows, base: number, child: number, limit: number): n
   }
   unmark(rows, base);
   if (!isNamed) {
-    markForSweep(rows, child);
+    markForSweep(rows, child, pgno);
     return count;
   }
   // The next base may have pages that only the dropped database was reading.
-  markForSweep(rows, rows.number("SELECT base FROM sqlite_databases WHERE id = ?1 AND base < id", base));
+  markForSweep(rows, rows.number("SELECT base FROM sqlite_databases WHERE id = ?1 AND base < id", base), pgno);
   handOver(rows, child, base);
   rows.run("DELETE FROM sqlite_databases WHERE id = ?1", child);
   return count;

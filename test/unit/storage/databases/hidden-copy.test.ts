@@ -79,6 +79,47 @@ test("a commit in pieces is invisible until its last piece, and is merged withou
   ]);
 });
 
+/** Sweeps to the end, and returns whether the nodes have to erase their files. */
+function needsErasure(engine: DatabasesEngine): boolean {
+  while (engine.command({ type: "sweep" }).includes('"needsSweep":true'));
+  return engine.count("sqlite_sweeps WHERE id = 0") === 1;
+}
+
+/** Like `prepare`, but `a` shares a base with a template, and neither reads the base's pages of `t` any more. */
+async function prepareCopy() {
+  const prepared = await prepare();
+  const { engine } = prepared;
+  engine.command({ type: "create", name: "template", from: "a" });
+  for (const name of ["template", "a"]) engine.in(name, "UPDATE t SET v = 'z' || substr(v, 2)");
+  engine.in("a", "UPDATE t SET v = 'x' || substr(v, 2)");
+  return prepared;
+}
+
+test.for(["finished", "abandoned"])("a copy's %s commit in pieces needs no erasure, but a drop does", async (end) => {
+  const { engine, send, last } = await prepareCopy();
+  expect([send(0, end === "finished" ? last : 2), needsErasure(engine)]).toEqual([true, false]);
+  expect([engine.values("a", state), engine.count("sqlite_databases")]).toEqual([
+    end === "finished" ? after : before,
+    3,
+  ]);
+  engine.command({ type: "drop", name: "template" });
+  expect([needsErasure(engine), engine.count("sqlite_databases")]).toEqual([true, 1]);
+});
+
+test.for([
+  ["a drop", { type: "drop", name: "other" }],
+  ["an erasure", { type: "erase" }],
+] as const)("%s before the merge of a commit in pieces still removes the unread pages", async ([, command]) => {
+  const { engine, send, last } = await prepareCopy();
+  send(0, 2);
+  engine.command({ type: "create", name: "other", from: "a" }, { type: "create", name: "stays", from: "a" });
+  send(3, last);
+  for (const name of ["other", "stays"]) engine.in(name, "UPDATE t SET v = 'z' || substr(v, 2)");
+  engine.command(command);
+  const oldRows = () => engine.count(`sqlite_pages WHERE instr(data, CAST('${"x".repeat(1000)}17' AS BLOB))`);
+  expect([oldRows(), needsErasure(engine), oldRows()]).toEqual([2, true, 0]);
+});
+
 test("a copy that is made between two pieces keeps the old rows, and new limits are kept", async () => {
   const { engine, send, last } = await prepare();
   send(0, 2);
