@@ -50,8 +50,21 @@ describe.for([[["bun"]], [["node", "bun", "bun"]]] as const)("on %j", ([runtimes
     expect((await ask(node, "/databases/newcomer", { method: "POST" })).status).toBe(201);
     expect((await execute(node, ["CREATE TABLE t(n)"], "?db=newcomer")).text).toBe('{"results":[{}]}');
     expect((await ask(node, "/readyz")).status).toBe(200);
-    await ask(node, "/databases/endless", { method: "DELETE" });
+    await ask(node, "/databases/endless?timeout=6s", { method: "DELETE" });
     expect(await long).toMatchObject({ status: 404, text: expect.stringContaining("no such database") });
+  });
+
+  test("a rename waits for a long write", async () => {
+    const node = await entrance();
+    await createLarge(node, "before");
+    // A write that still waits for its database's share of the writer is not running, so sit out that pause first.
+    await execute(node, ["DELETE FROM t WHERE 0"], "?db=before");
+    const long = execute(node, [slowUpdate], "?db=before");
+    await sleep(500);
+    const rename = { ...postOf([]), method: "PATCH", body: '{"name":"after"}' };
+    expect((await ask(node, "/databases/before?timeout=4m", rename)).status).toBe(200);
+    expect((await long).text).toBe(`{"results":[{"rows_affected":${rows}}]}`);
+    expect(await numberOf(node, "SELECT sum(n) FROM t", "?db=after")).toBe(rows);
   });
 
   test("a long write is applied once, with its own answer, and a retry with its key gets that answer", async () => {

@@ -211,7 +211,7 @@ export class NodeHost implements RequestContext {
       },
     );
     this.writerShares = new WriterShares(ports);
-    this.longWrites = new LongWrites(this, sizes.longWrites);
+    this.longWrites = new LongWrites(this, sizes.longWrites, () => this.#requests.all(), ports.timers);
     this.#logged = new PendingCommits(this.#requests, this.#threads, this.writerShares);
     this.#lifeCycle = new LifeCycle(
       {
@@ -464,7 +464,7 @@ export class NodeHost implements RequestContext {
   /** Called after a named database was dropped or renamed. */
   vacated(name: string): void {
     this.writerShares.forget(name);
-    this.#requests.vacated(name);
+    for (const task of this.#requests.all()) task.vacated(name);
   }
 
   stop(): Promise<void> {

@@ -1,5 +1,7 @@
 import { present, takeOut } from "../../base/mod.ts";
 import type { StopSignal } from "../../base/streams/mod.ts";
+import type { Timers } from "../../ports/mod.ts";
+import { parseDatabaseCommand } from "../../sql/request/mod.ts";
 import type { CancelTokenPool, ReaderPool } from "../../storage/threads/mod.ts";
 import {
   type NamedPiece,
@@ -11,6 +13,7 @@ import {
 } from "../../storage/work/mod.ts";
 import { CommitPieces } from "./commit-pieces.ts";
 import { LockRequest } from "./lock-request.ts";
+import type { Task } from "./task.ts";
 import type { WriteLock } from "./write-lock.ts";
 import type { WriterShares } from "./writer-shares.ts";
 
@@ -49,6 +52,9 @@ const diskFactor = 5;
 const piecesTimeFactor = 2;
 /** A database that has written this recently is likely to write again during a large commit. */
 const neighbourMs = 60_000;
+/** A drop waits only for this share of its timeout, because it is the only way to end another client's endless write. */
+const dropWaitShare = 2 / 3;
+const pollMs = 10;
 
 /**
  * Keeps a named database's long writes from stopping the others. The writer gives such a write up when others wait. It then runs in a
@@ -62,10 +68,42 @@ export class LongWrites {
   /** The writes that wait for a thread, oldest first. */
   readonly #waiting: LockRequest[] = [];
   #running = 0;
+  /** The databases with a commit in pieces, which has no task between two of them. */
+  readonly #committing = new Set<string>();
+  readonly #tasks: () => readonly Task[];
+  readonly #timers: Timers;
 
-  constructor(host: LongWritesHost, sizes: LongWriteSizes) {
+  constructor(host: LongWritesHost, sizes: LongWriteSizes, tasks: () => readonly Task[], timers: Timers) {
+    this.#tasks = tasks;
+    this.#timers = timers;
     this.#host = host;
     this.sizes = sizes;
+  }
+
+  /**
+   * Calls `begin`, perhaps synchronously, after the writes that are now under way in a named database, or in all of them. Any of these may
+   * step aside, and would then be overtaken. This takes no lock, and does not wait for an open transaction in that database.
+   */
+  after(name: string | undefined, begin: () => void, limitMs = Number.POSITIVE_INFINITY): LockRequest {
+    const [{ writeLock }, timers] = [this.#host, this.#timers];
+    const isMeant = (other?: string): boolean => other !== undefined && other === (name ?? other);
+    const writes = this.#tasks().filter((task) => isMeant(task.namedDatabase) && task.writeStage !== null);
+    const committing = [...this.#committing].filter(isMeant);
+    const mustWait = (): boolean =>
+      committing.some((other) => this.#committing.has(other)) ||
+      writes.some(({ writeStage }) => (writeStage === "locked-out" ? writeLock.isWantedIn([]) : writeStage !== null));
+    const turn = new LockRequest(begin, () => {});
+    const poll = (leftMs: number): unknown =>
+      turn.isWaiting && leftMs > 0 && mustWait() ? timers.after(pollMs, () => poll(leftMs - pollMs)) : turn.start();
+    poll(limitMs);
+    return turn;
+  }
+
+  /** Like `after`, for a catalog command. A copy does not wait, and takes the state before a running write. */
+  orderCommand(body: Uint8Array, begin: () => void, timeoutMs = Number.POSITIVE_INFINITY): LockRequest | undefined {
+    const parsed = parseDatabaseCommand(body);
+    if (!parsed.ok || !("name" in parsed.value) || parsed.value.type === "create") return void begin();
+    return this.after(parsed.value.name, begin, parsed.value.type === "drop" ? dropWaitShare * timeoutMs : undefined);
   }
 
   /** Tells the writer whether several databases want it. Returns whether it has run a write that can step aside since the last call. */
@@ -141,11 +179,13 @@ export class LongWrites {
     const isWorthIt = pieces.count > piecesAtOnceMax && host.writerShares.hasNeighbours(changes.name, neighbourMs);
     if (!isWorthIt || diskFactor * pieces.bytes > host.growthBytesMax) return commit(whole);
     const writer = present(this.pieces, "the node has all its parts");
-    return writer.withKey(async (key) => {
+    this.#committing.add(changes.name);
+    const committed = writer.withKey(async (key) => {
       for (let place = 0; place < pieces.count; place++)
         if (signal.aborted || !(await writer.write(pieces.at(place, key)))) return commit(whole);
       return commit(pieces.at(pieces.count, key));
     });
+    return committed.finally(() => this.#committing.delete(changes.name));
   }
 
   /** Calls `granted` when the write may have a thread. */

@@ -77,8 +77,8 @@ export class RequestTable {
     return isContended;
   }
 
-  vacated(name: string): void {
-    for (const [, task] of this.#tasks.entries()) task.vacated(name);
+  all(): readonly Task[] {
+    return [...this.#tasks.entries()].map(([, task]) => task);
   }
 
   cancelAll(): void {

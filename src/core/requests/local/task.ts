@@ -48,6 +48,10 @@ export abstract class Task {
   get mustKeepWriter(): boolean {
     return false;
   }
+  /** Null unless this is an unfinished write that its database's share of the writer has let through. */
+  get writeStage(): "running" | "locked-out" | null {
+    return null;
+  }
   /** A named database was dropped or renamed. */
   vacated(_name: string): void {}
   /** True if the client has disconnected. */

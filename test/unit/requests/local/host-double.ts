@@ -56,7 +56,12 @@ export class HostDouble implements RequestContext {
   isFull = false;
   #last = 0;
   readonly growthBytesMax = 0;
-  readonly longWrites: LongWrites = new LongWrites(this, { yieldAfterMs: 100, pieceBytes: 4096 });
+  readonly longWrites: LongWrites = new LongWrites(
+    this,
+    { yieldAfterMs: 100, pieceBytes: 4096 },
+    () => [],
+    new VirtualTime(),
+  );
   readonly pool: RequestContext["pool"] & Pick<ReaderPool, "runLongWrite"> = {
     add: () => {},
     stop: () => {},

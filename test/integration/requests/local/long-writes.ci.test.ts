@@ -1,0 +1,187 @@
+/** Tests what happens beside a named database's long write, on a whole node in this process. */
+import { cpSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, onTestFinished, test } from "vitest";
+import type { Database } from "../../../../src/core/client/mod.ts";
+import { adminSecret, keyFile } from "../../../support/fixed-key.ts";
+import { workspace } from "../../../support/node-fixture.ts";
+import { open } from "../../../support/this-runtime.ts";
+
+const series = (rows: number) => `WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < ${rows})`;
+/** Outlasts the 250 ms after which the node notices that others wait. */
+const slowUpdate = (steps = 2e6) => `UPDATE t SET n = n + 1 WHERE (${series(steps)} SELECT count(*) FROM c)`;
+const updated = (rows: number) => `{"results":[{"rows_affected":${rows}}]}`;
+/** Enough for a commit in pieces. */
+const manyRows = 6_000;
+
+async function opened(options = {}): Promise<Database> {
+  const db = await open({
+    dir: join(workspace(), "data"),
+    clusterKey: keyFile,
+    txLockMax: "4m",
+    txIdleMax: "4m",
+    ...options,
+  });
+  onTestFinished(() => db.close());
+  return db;
+}
+
+async function tenantOf(db: Database, rows: number): Promise<Database> {
+  const acme = await db.databases.create("acme", { limits: { timeoutMs: 240_000 } });
+  await acme.exec(`CREATE TABLE t(n, s); INSERT INTO t ${series(rows)} SELECT 0, hex(randomblob(480)) FROM c`);
+  // A write that still waits for its database's share of the writer is not running, so sit out that pause first.
+  await acme.execute("DELETE FROM t WHERE 0");
+  return acme;
+}
+
+const ask = (db: Database, method: string, path: string, body: string | Uint8Array | null = null, headers = {}) =>
+  db.fetch(path, { method, body, headers: { authorization: `Bearer ${adminSecret}`, ...headers } });
+const execute = async (db: Database, sql: string, headers = {}) => {
+  const json = { "content-type": "application/json", ...headers };
+  return (await ask(db, "POST", "/db/execute?db=acme", JSON.stringify([sql]), json)).text();
+};
+const backupOf = async (db: Database, query = "") => (await ask(db, "GET", `/db/backup${query}`)).bytes();
+const load = async (db: Database, file: Uint8Array, query = "") => {
+  const response = await ask(db, "POST", `/db/load${query}`, file, { "content-type": "application/octet-stream" });
+  expect([await response.text(), response.status]).toEqual([expect.not.stringContaining("error"), 200]);
+};
+const sumIn = async (db: Database) =>
+  (await db.query("SELECT sum(n) AS n FROM t WHERE (SELECT * FROM pragma_integrity_check) = 'ok'"))[0]?.n;
+const countOf = async (db: Pick<Database, "query">, from: string) =>
+  (await db.query(`SELECT count(*) AS n FROM ${from}`))[0]?.n;
+
+/** Calls `between` after the first piece of a commit. The next piece has to wait for the default database's transaction. */
+async function betweenPieces(db: Database, write: Promise<unknown>, between: () => Promise<void>): Promise<void> {
+  let answer: unknown = null;
+  void Promise.allSettled([write]).then((end) => {
+    answer = end;
+  });
+  for (let wasCalled = false; !wasCalled; ) {
+    expect(answer, "the write has ended without pieces").toBeNull();
+    await db.exec("CREATE TABLE IF NOT EXISTS neighbour(n)");
+    await db.transaction(async (tx) => {
+      wasCalled = (await countOf(tx, "sqlite_sweeps WHERE id < 0")) === 1;
+      await (wasCalled ? between() : sleep(5));
+    });
+  }
+}
+
+test("a rename waits for the database's long write, and sign-ups don't", async () => {
+  const db = await opened();
+  await tenantOf(db, 1);
+  const write = execute(db, slowUpdate());
+  await sleep(50);
+  const order: string[] = [];
+  const renamed = db.databases.rename("acme", "renamed").then(() => order.push("rename"));
+  await db.databases.create("copy", { from: "acme" }).then(() => order.push("sign-up"));
+  expect(await write).toBe(updated(1));
+  await renamed;
+  const sums = [await sumIn(db.database("renamed")), await sumIn(db.database("copy"))];
+  expect([order, sums]).toEqual([
+    ["sign-up", "rename"],
+    [1, 0],
+  ]);
+});
+
+test("a lower quota applies only after the running long write", async () => {
+  const db = await opened();
+  await tenantOf(db, 100);
+  const write = execute(db, slowUpdate().replace("n + 1", "1, s = s || s"));
+  await sleep(50);
+  await db.databases.setLimits("acme", { bytesMax: 120_000 });
+  expect(await write).toBe(updated(100));
+});
+
+test.for(["?db=acme", ""])("a load replaces the result of the running long write (/db/load%s)", async (query) => {
+  const db = await opened();
+  const acme = await tenantOf(db, 1);
+  const file = await backupOf(db, query);
+  const write = execute(db, slowUpdate());
+  await sleep(50);
+  await Promise.all([load(db, file, query), sleep(150).then(() => db.databases.create("neighbour"))]);
+  expect([await write, await sumIn(acme)]).toEqual([updated(1), 0]);
+});
+
+test("a drop waits for a long write, but ends one that outlasts most of its timeout", async () => {
+  const db = await opened();
+  for (const [steps, timeout, answer] of [
+    [2e6, "4m", updated(1)],
+    [1e15, "600ms", "no such database"],
+  ] as const) {
+    await tenantOf(db, 1);
+    const write = execute(db, slowUpdate(steps));
+    await sleep(50);
+    expect((await ask(db, "DELETE", `/databases/acme?timeout=${timeout}`)).ok).toBe(true);
+    expect(await write).toContain(answer);
+  }
+});
+
+test("a rename waits for a transaction that commits in pieces", async () => {
+  const db = await opened();
+  const acme = await tenantOf(db, manyRows);
+  const write = acme.transaction((tx) => tx.execute("UPDATE t SET n = 2"));
+  let renamed: Promise<unknown> | undefined;
+  await betweenPieces(db, write, async () => {
+    renamed = db.databases.rename("acme", "renamed");
+  });
+  await Promise.all([write, renamed]);
+  expect(await sumIn(db.database("renamed"))).toBe(2 * manyRows);
+});
+
+test("a write in pieces reaches streams once, answers its retry, and outlives its token", async () => {
+  const db = await opened();
+  const acme = await tenantOf(db, manyRows);
+  const { secret } = await acme.tokens.create("shop", { perms: ["execute"] });
+  const live = acme.live("SELECT sum(n) AS n FROM t")[Symbol.asyncIterator]();
+  const changes = acme.changes()[Symbol.asyncIterator]();
+  expect([(await live.next()).value, (await changes.next()).value.type]).toEqual([[{ n: 0 }], "position"]);
+  const send = () => execute(db, slowUpdate(), { authorization: `Bearer ${secret}`, "idempotency-key": "one" });
+  const writes = [send()];
+  let withdrawn: Promise<void> | undefined;
+  await betweenPieces(db, Promise.all(writes), async () => {
+    writes.push(send());
+    await sleep(50);
+    withdrawn = acme.tokens.drop("shop");
+  });
+  await withdrawn;
+  expect(await Promise.all(writes)).toEqual([updated(manyRows), updated(manyRows)]);
+  expect(await send()).not.toContain("results");
+  expect([(await live.next()).value, await sumIn(acme)]).toEqual([[{ n: manyRows }], manyRows]);
+  await acme.execute("INSERT INTO t VALUES(-1, '')");
+  const values: unknown[] = [];
+  while (values.at(-1) !== -1) {
+    const { value } = await changes.next();
+    expect(value.type).not.toBe("reset");
+    for (const { after } of value.events ?? []) values.push(after.n);
+  }
+  expect(values).toEqual([...Array(manyRows).fill(1), -1]);
+  await Promise.all([live.return?.(), changes.return?.()]);
+});
+
+test("backups and a replica from between two pieces have the old rows, and their hidden copy is freed", async () => {
+  const [replica, copied] = [join(workspace(), "replica"), join(workspace(), "replica")];
+  const db = await opened({ replicate: `file://${replica}`, replicateInterval: "100ms" });
+  const acme = await tenantOf(db, manyRows);
+  const write = execute(db, slowUpdate());
+  const files: Uint8Array[] = [];
+  await betweenPieces(db, write, async () => {
+    files.push(await backupOf(db), await backupOf(db, "?db=acme"));
+    const replication = async () => (await ask(db, "GET", "/status?key=replication")).json();
+    await expect.poll(replication).toMatchObject({ shipping: true });
+    await expect.poll(replication).not.toHaveProperty("lacks_since");
+    cpSync(replica, copied, { recursive: true, filter: (path) => !path.endsWith(".tmp") });
+  });
+  expect([await write, await sumIn(acme)]).toEqual([updated(manyRows), manyRows]);
+  const restored = await opened({ restoreFrom: `file://${copied}` });
+  const expectOldRows = async (): Promise<void> => {
+    expect(await sumIn(restored.database("acme"))).toBe(0);
+    await expect.poll(() => countOf(restored, "sqlite_databases")).toBe(1);
+  };
+  await expectOldRows();
+  for (const [at, file] of files.entries()) {
+    await restored.database("acme").execute("UPDATE t SET n = 5 WHERE rowid = 1");
+    await load(restored, file, at === 0 ? "" : "?db=acme");
+    await expectOldRows();
+  }
+});
