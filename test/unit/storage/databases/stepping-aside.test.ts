@@ -5,9 +5,7 @@ import { DatabasesEngine, fill } from "./databases-fixture.ts";
 
 test.for([
   ["a client's own write steps aside", {}, "move"],
-  ["a forwarded write without a time limit keeps the writer", { followerWaitMs: 30_000 }, "json"],
-  ["a forwarded write with a long time limit keeps the writer", { followerWaitMs: 30_000, dbTimeoutMs: 5001 }, "json"],
-  ["a forwarded write that has time to run again steps aside", { followerWaitMs: 30_000, dbTimeoutMs: 5000 }, "move"],
+  ["a write whose follower cannot wait longer keeps the writer", { keepsWriter: true }, "json"],
 ] as const)("%s", async ([, options, type]) => {
   let nowMs = 0;
   const engine = new DatabasesEngine(await sqlite(), false, 4096, { nowMs: () => 0, monotonicMs: () => ++nowMs });
