@@ -299,6 +299,8 @@ export interface SqlConnection {
   describing<T>(work: () => T): T;
   /** Makes SQLite read the schema again, even if its version is the same. */
   forgetSchema(): void;
+  /** For a named database: false if the parsed schema has only the stored statistics, and no content that a virtual table has read. */
+  readonly mayHoldContent: boolean;
   /**
    * Frees memory before an idle time, and returns about how much the connection still holds. It keeps the parsed schema, and also
    * its prepared statements unless both together take more than `bytesMax`. Costs little if there is nothing new to free.

@@ -94,11 +94,13 @@ export const Action = {
   pragma: 19,
   read: 20,
   select: 21,
+  transaction: 22,
   update: 23,
   attach: 24,
   detach: 25,
   alterTable: 26,
   call: 31,
+  savepoint: 32,
 } as const;
 
 /** SQLite's message, with the flag that sets the limit. */

@@ -29,7 +29,7 @@ import { type AuthorizerContext, actionRefusal, changesUserTable, ownTableRefusa
 import { Action, LimitId, outOfMemory, preparePersistent, ResultCode, Verdict } from "./codes.ts";
 import { Settings } from "./connection-settings.ts";
 import type { Heap } from "./heap.ts";
-import { InnerTableGuard, virtualTablesOf } from "./inner-tables.ts";
+import { InnerTableGuard, mayLoadContent, virtualTablesOf } from "./inner-tables.ts";
 import type { InstanceState, NativeConnection } from "./instance-state.ts";
 import { type ObservedWrites, savepointTable } from "./observed-writes.ts";
 import { ParsedSchema } from "./parsed-schema.ts";
@@ -122,6 +122,8 @@ export class Connection implements NativeConnection {
   tape: StatementTape | null = null;
   closed = false;
   isAborted = false;
+  /** True once the authorizer has seen `mayLoadContent`, until the schema is forgotten. */
+  #mayHaveLoaded = false;
   /** Null if this connection has no observer. */
   observed: ObservedWrites | null = null;
   readonly #options: ConnectionOptions;
@@ -508,6 +510,12 @@ export class Connection implements NativeConnection {
   forgetSchema(): void {
     this.#schemaChanges++;
     this.mustRun("PRAGMA writable_schema=RESET");
+    // A transaction may have changed statistics that its rollback restores.
+    this.#mayHaveLoaded &&= this.inTransaction;
+  }
+
+  get mayHoldContent(): boolean {
+    return this.#mayHaveLoaded || this.hasCompiledExtensions;
   }
 
   shrink(bytesMax: number): number {
@@ -601,6 +609,8 @@ export class Connection implements NativeConnection {
   /** SQLite's authorizer callback. */
   authorize(action: number, first: number, second: number, database: number, trigger: number): Verdict {
     const { heap } = this;
+    if (this.#rights.isNamed && !(this.#trusted && action === Action.pragma))
+      this.#mayHaveLoaded ||= mayLoadContent(heap.bytes, action, first);
     if (this.#isNested && changesUserTable(heap, action, first))
       return this.#refuse(`table ${heap.string(first)} has a foreign key to an internal table`);
     if (this.#trusted) return Verdict.ok;

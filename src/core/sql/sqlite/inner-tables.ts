@@ -26,6 +26,9 @@ const typicalColumns: ReadonlyMap<string, string> = new Map(
   }),
 );
 const typicalEndings = Array.from(typicalColumns.keys(), (ending) => `_${ending}`);
+const contentEndings = [...typicalEndings, "sqlite_stat1"];
+const rowActions: readonly number[] = [Action.read, Action.insert, Action.update, Action.delete];
+const tablelessActions: readonly number[] = [Action.select, Action.call, Action.transaction, Action.savepoint];
 const virtualTables = "SELECT name, sql FROM main.sqlite_schema WHERE type = 'table' AND rootpage = 0";
 
 /** A virtual table with the text of its CREATE statement. */
@@ -97,7 +100,7 @@ export class InnerTableGuard {
     this.#lastName = name;
     const { heap, extensions } = this.#connection.shared;
     // Decoding every name would make the preparation of a short write a third slower.
-    if (extensions === null && !hasTypicalEnding(heap.bytes, name)) return;
+    if (extensions === null && !hasEnding(heap.bytes, name, typicalEndings)) return;
     const table = heap.string(name);
     if (this.#changes?.some((change) => change.table === table)) return;
     const isNamedSo = splits(table).some(([, ending]) => typicalColumns.has(ending) || this.#isExtensions(ending));
@@ -146,11 +149,19 @@ function verbOf(action: number): TableChange["verb"] | null {
   return action === Action.alterTable ? "altered" : null;
 }
 
-/** Whether the C string at `start` ends with a shadow table suffix of a built-in module. */
-function hasTypicalEnding(bytes: Uint8Array, start: number): boolean {
+/**
+ * Whether an authorizer call may lead SQLite to keep some of the database's content with the parsed schema. The built-in modules read
+ * their shadow tables when they are first used, and statistics change through their table or through actions such as ANALYZE.
+ */
+export function mayLoadContent(bytes: Uint8Array, action: number, name: number): boolean {
+  return rowActions.includes(action) ? hasEnding(bytes, name, contentEndings) : !tablelessActions.includes(action);
+}
+
+/** Whether the C string at `start` has one of these endings. */
+function hasEnding(bytes: Uint8Array, start: number, endings: readonly string[]): boolean {
   let end = start;
   while (bytes[end] !== 0) end++;
-  for (const ending of typicalEndings) {
+  for (const ending of endings) {
     const from = end - ending.length;
     let at = 0;
     while (at < ending.length && bytes[from + at] === ending.charCodeAt(at)) at++;

@@ -18,6 +18,8 @@ export class DatabasePages implements TransactionStore {
   stamp = 0;
   /** Numbers of the pages that were changed since the last `show`. */
   readonly written = new Set<number>();
+  /** Copies of pages that were read since the last `show`, so that SQLite need not look them up again. */
+  copies: ReadonlyMap<number, Uint8Array> | null = null;
   #rows: DatabaseRows;
   #database: StoredDatabase;
   #firstPage: Uint8Array;
@@ -61,6 +63,7 @@ export class DatabasePages implements TransactionStore {
     this.#rows = rows;
     this.#database = database;
     this.written.clear();
+    this.copies = null;
     this.#firstPage = this.#rows.firstPage(database, this.#firstPage);
     this.pageCount = pageCountIn(this.#firstPage);
     this.#isOutdated = true;
@@ -76,8 +79,9 @@ export class DatabasePages implements TransactionStore {
   release(): void {}
 
   readPage(pgno: number, into: Uint8Array): void {
-    if (pgno === 1) into.set(this.#firstPage);
-    else this.#rows.read(this.#database, pgno, into);
+    const copy = pgno === 1 ? this.#firstPage : this.copies?.get(pgno);
+    if (copy === undefined) this.#rows.read(this.#database, pgno, into);
+    else into.set(copy);
   }
 
   /** Fills `into` with pages, beginning with `pgno`. */
@@ -90,6 +94,7 @@ export class DatabasePages implements TransactionStore {
   /** Also zeroes the unused bytes in `bytes`. */
   writePage(pgno: number, bytes: Uint8Array): boolean {
     if (pgno > this.#pagesMax) return false;
+    this.copies = null;
     this.#isOutdated = true;
     // SQLite writes page 1 in each transaction.
     if (pgno === 1 && equalBytes(bytes, this.#firstPage)) return true;

@@ -37,6 +37,8 @@ export class NamedConnection {
   #opened: SchemaConnection | null = null;
   /** The default database's stamp at the last `show`. */
   #stamp: number | null = null;
+  /** The IDs of the databases in which each schema was found at this stamp. Null until a stamp is shown for the second time. */
+  #verified: WeakMap<StoredSchema, Set<number>> | null = null;
 
   constructor(rows: DatabaseRows, open: Opener, cache: SchemaCache) {
     this.cache = cache;
@@ -52,7 +54,8 @@ export class NamedConnection {
     const database = this.rows.find(name, identity);
     if (database === null) return null;
     const stamp = below?.stamp ?? null;
-    if (stamp === null || stamp !== this.#stamp || name !== this.#opened?.user.name) this.#switch(name, database);
+    this.#verified = stamp !== null && stamp === this.#stamp ? (this.#verified ?? new WeakMap()) : null;
+    if (this.#verified === null || name !== this.#opened?.user.name) this.#switch(name, database);
     this.#stamp = stamp;
     const { connection, runner } = present(this.#opened, "a database is shown");
     connection.settings.identity = database.identity;
@@ -88,7 +91,7 @@ export class NamedConnection {
     this.rows.isDiscarding = true;
     this.#opened?.connection.close();
     this.rows.isDiscarding = false;
-    this.#opened = null;
+    this.#opened = this.#stamp = null;
   }
 
   #switch(name: string, database: StoredDatabase): void {
@@ -114,13 +117,17 @@ export class NamedConnection {
 
   /** Points a connection at the database, and returns whether its parsed schema is valid there. */
   #fits(opened: SchemaConnection, name: string, database: StoredDatabase): boolean {
-    const { schema, pages, user } = opened;
+    const { connection, schema, pages, user } = opened;
     const { id, identity } = opened.database;
     const isOther = name !== user.name || database.id !== id || database.identity !== identity;
-    if (isOther && schema.hasOwnState) return false;
+    // To find a view's columns, SQLite opens its virtual tables without telling the authorizer.
+    if (isOther && schema.hasOwnState && (connection.mayHoldContent || schema.hasViews)) return false;
     pages.show(database, this.rows);
-    // The pages are compared every time, because after a rollback or a restore, an ID and a schema version can mean another schema.
-    return schema.isIn(pages);
+    // Each snapshot is compared anew, because after a rollback or a restore, an ID and a schema version can mean another schema.
+    const ids = this.#verified?.get(schema);
+    if (ids?.has(database.id) !== true && !schema.isIn(pages)) return false;
+    this.#verified?.set(schema, (ids ?? new Set<number>()).add(database.id));
+    return true;
   }
 
   /** Makes the current connection parse the database's schema, or replaces it if it has another page layout. */
@@ -134,6 +141,7 @@ export class NamedConnection {
       this.close();
       opened = this.#opened = this.#openOn(name, database);
     }
+    opened.pages.copies = opened.schema.pages;
     opened.isAdmitted = this.cache.admits(name, opened.schema);
     return opened;
   }

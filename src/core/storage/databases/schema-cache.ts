@@ -31,6 +31,8 @@ const fairCount = 64;
 const storedShareMax = 1 / 40;
 /** How many of the latest connections a database without its own is compared with. A migration leaves two or three versions. */
 const sharedMax = 3;
+/** A full cache admits a database only if it returns within this many turns for each parked connection. Others would seldom get a hit. */
+const recentTurnsEach = 3;
 const missesMax = 4096;
 
 /**
@@ -43,6 +45,8 @@ export class SchemaCache {
   #bytes = 0;
   /** The least recently used comes first. */
   readonly #parked: Parked[] = [];
+  /** The connection that each database parked last. Searching a full cache by name would make every switch slower. */
+  readonly #own = new Map<string, Parked>();
   /** Counts parkings and misses, to tell which of two databases was used later. */
   #turn = 0;
   /** The turn at which each database's schema was last parsed. */
@@ -55,21 +59,19 @@ export class SchemaCache {
 
   /** Removes and returns the connection that this database used last, if it still `fits`. */
   takeOwn(name: string, fits: (opened: SchemaConnection) => boolean): SchemaConnection | null {
-    const at = this.#parked.findLastIndex(({ opened }) => opened.user.name === name);
-    const own = this.#parked[at];
-    return own !== undefined && fits(own.opened) ? this.#take(at) : null;
+    const own = this.#own.get(name);
+    return own !== undefined && fits(own.opened) ? this.#take(own) : null;
   }
 
   /** Removes and returns a recent connection of another database that `fits`. */
   takeShared(fits: (opened: SchemaConnection) => boolean): SchemaConnection | null {
-    const first = this.#parked.length - sharedMax;
-    return this.#take(this.#parked.findLastIndex(({ opened }, at) => at >= first && fits(opened)));
+    return this.#take(this.#parked.slice(-sharedMax).findLast(({ opened }) => fits(opened)));
   }
 
   /** Removes and returns a connection whose schema may be overwritten. Returns null if there is room for a new one. */
   takeSpare(): SchemaConnection | null {
-    const at = this.#parked.findIndex(({ opened }) => !opened.isAdmitted);
-    return this.#take(at < 0 && this.#isFull ? 0 : at);
+    const spare = this.#parked.find(({ opened }) => !opened.isAdmitted);
+    return this.#take(spare ?? (this.#isFull ? this.#parked[0] : undefined));
   }
 
   /**
@@ -81,7 +83,8 @@ export class SchemaCache {
     const previous = this.#misses.get(name) ?? -1;
     if (this.#misses.size === missesMax) this.#misses.clear();
     this.#misses.set(name, ++this.#turn);
-    return previous > (this.#isFull ? (this.#parked[0]?.turn ?? 0) : 0);
+    const recentTurn = Math.max(this.#parked[0]?.turn ?? 0, this.#turn - recentTurnsEach * this.#parked.length);
+    return previous > (this.#isFull ? recentTurn : 0);
   }
 
   canHold(schema: StoredSchema): boolean {
@@ -98,13 +101,15 @@ export class SchemaCache {
     runner.shrink();
     const heldBytes = connection.shrink(this.#isFull ? this.#bytesMax / fairCount : this.#bytesMax / 4);
     const bytes = connectionBytes + schema.sizeBytes + heldBytes;
-    this.#parked.push({ opened, bytes, turn: ++this.#turn });
+    const parked = { opened, bytes, turn: ++this.#turn };
+    this.#parked.push(parked);
+    this.#own.set(opened.user.name, parked);
     this.#bytes += bytes;
-    while (this.#bytes > this.#bytesMax) this.#take(0)?.connection.close();
+    while (this.#bytes > this.#bytesMax) this.#take(this.#parked[0])?.connection.close();
   }
 
   clear(): void {
-    while (this.#parked.length > 0) this.#take(0)?.connection.close();
+    while (this.#parked.length > 0) this.#take(this.#parked[0])?.connection.close();
     this.#misses.clear();
   }
 
@@ -119,9 +124,11 @@ export class SchemaCache {
     return this.#bytes + (3 * this.#bytes) / Math.max(1, this.#parked.length) > this.#bytesMax;
   }
 
-  #take(at: number): SchemaConnection | null {
-    const [parked] = at < 0 ? [] : this.#parked.splice(at, 1);
-    this.#bytes -= parked?.bytes ?? 0;
-    return parked?.opened ?? null;
+  #take(parked: Parked | undefined): SchemaConnection | null {
+    if (parked === undefined) return null;
+    this.#parked.splice(this.#parked.indexOf(parked), 1);
+    this.#bytes -= parked.bytes;
+    if (this.#own.get(parked.opened.user.name) === parked) this.#own.delete(parked.opened.user.name);
+    return parked.opened;
   }
 }

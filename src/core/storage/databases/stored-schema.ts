@@ -9,9 +9,14 @@ const schemaBytesMax = { usual: 4 * 1024 * 1024, smallNode: 1024 * 1024 } as con
 const layoutBytes = [16, 17, 20, 52, 53, 54, 55, 67];
 const encoder = new TextEncoder();
 const ownStateTexts = ["CREATE VIRTUAL TABLE", "sqlite_stat1"].map((text) => encoder.encode(text));
+const viewText = encoder.encode("CREATE VIEW");
 /** In the row that describes the statistics table, only the number of its root page stands between these texts. */
 const beforeStatisticsRoot = encoder.encode("tablesqlite_stat1sqlite_stat1");
 const afterStatisticsRoot = encoder.encode("CREATE TABLE sqlite_stat1");
+/** Letters that are rare in a schema. Each of the texts above has one. */
+const rareLetters = encoder.encode("Vq");
+/** The page that is being compared. */
+let scratch = new Uint8Array(0);
 
 /**
  * A copy of a database's schema pages: page 1, the rest of `sqlite_schema`, and the statistics. SQLite only compares schema version
@@ -19,31 +24,33 @@ const afterStatisticsRoot = encoder.encode("CREATE TABLE sqlite_stat1");
  * because a false match would corrupt data.
  */
 export class StoredSchema {
-  /** Incomplete unless `#isWhole`. */
-  readonly #pages: Uint8Array[] = [];
+  /** The pages besides the first, by their numbers. The statistics come first, because they differ most often. Empty unless `#isWhole`. */
+  readonly pages: ReadonlyMap<number, Uint8Array>;
   readonly #isWhole: boolean;
   readonly #firstPage: Uint8Array;
-  readonly #pgnos: number[] = [];
-  readonly #page: Uint8Array;
   /** Whether it may have virtual tables or statistics, parts of whose content SQLite caches with the parsed schema. */
   readonly hasOwnState: boolean;
   readonly hasStatistics: boolean;
+  readonly hasViews: boolean;
 
   constructor(store: DatabasePages, isOnSmallNode = false) {
     this.#firstPage = store.firstPage.slice();
-    this.#page = new Uint8Array(store.pageSize);
     const bytesMax = isOnSmallNode ? schemaBytesMax.smallNode : schemaBytesMax.usual;
-    const isWhole = this.#copy(store, [1], bytesMax);
-    const pages = [this.#firstPage, ...this.#pages];
-    this.hasOwnState = ownStateTexts.some((text) => pages.some((page) => indexOf(page, text) >= 0));
-    const roots = this.hasOwnState ? pages.flatMap(statisticsRoots) : [];
+    const tree = copyOf(store, [1], bytesMax);
+    const pages = [this.#firstPage, ...(tree?.values() ?? [])];
+    const has = (text: Uint8Array): boolean => pages.some((page) => indexOf(page, text) >= 0);
+    this.hasOwnState = ownStateTexts.some(has);
+    this.hasViews = has(viewText);
+    const roots = pages.flatMap(statisticsRoots);
     this.hasStatistics = roots.length > 0;
-    this.#isWhole = isWhole && (!this.hasStatistics || this.#copy(store, roots, bytesMax));
+    const statistics = tree && (this.hasStatistics ? copyOf(store, roots, bytesMax - tree.size * store.pageSize) : []);
+    this.#isWhole = statistics !== null;
+    this.pages = new Map(tree && statistics && [...statistics, ...tree]);
   }
 
   /** The size of the copy, or infinity if it is incomplete. */
   get sizeBytes(): number {
-    return this.#isWhole ? (this.#pages.length + 2) * this.#page.length : Number.POSITIVE_INFINITY;
+    return this.#isWhole ? (this.pages.size + 1) * this.#firstPage.length : Number.POSITIVE_INFINITY;
   }
 
   /** Returns whether the store has the same schema. */
@@ -52,36 +59,35 @@ export class StoredSchema {
     if (!this.#isWhole || firstPage.length !== this.#firstPage.length) return false;
     for (const at of sizeFieldOffsets) this.#firstPage[at] = firstPage[at] ?? 0;
     if (!equalBytes(firstPage, this.#firstPage)) return false;
+    if (scratch.length !== firstPage.length) scratch = new Uint8Array(firstPage.length);
     // Equal pages have equal child pointers, so comparing the same page numbers is enough.
-    return this.#pages.every((page, at) => {
-      store.readPage(this.#pgnos[at] ?? 1, this.#page);
-      return equalBytes(page, this.#page);
+    return [...this.pages].every(([pgno, page]) => {
+      store.readPage(pgno, scratch);
+      return equalBytes(page, scratch);
     });
   }
 
   /** Whether writes since the store's last `show` have changed this schema. */
   wasChangedIn(store: DatabasePages): boolean {
-    const { written } = store;
-    return (written.has(1) || this.#pgnos.some((pgno) => written.has(pgno))) && !this.isIn(store);
+    for (const pgno of store.written) if (pgno === 1 || this.pages.has(pgno)) return !this.isIn(store);
+    return false;
   }
 
   /** Whether a connection opened on this database can be switched to the store's. */
   hasLayoutOf({ firstPage }: DatabasePages): boolean {
     return layoutBytes.every((at) => firstPage[at] === this.#firstPage[at]);
   }
+}
 
-  /** Copies B-trees with their overflow pages. Returns false if there are too many pages, or if they are damaged. */
-  #copy(store: DatabasePages, roots: readonly number[], bytesMax: number): boolean {
-    for (const found of treePages(store, roots)) {
-      if (found === null || this.#pgnos.length * store.pageSize > bytesMax) return false;
-      if (found.pgno !== 1) this.#pgnos.push(found.pgno);
-    }
-    for (const pgno of this.#pgnos.slice(this.#pages.length)) {
-      store.readPage(pgno, this.#page);
-      this.#pages.push(this.#page.slice());
-    }
-    return true;
+/** Copies B-trees with their overflow pages, except for page 1. Returns null if there are too many pages, or if they are damaged. */
+function copyOf(store: DatabasePages, roots: readonly number[], bytesMax: number): Map<number, Uint8Array> | null {
+  const pages = new Map<number, Uint8Array>();
+  let count = 0;
+  for (const found of treePages(store, roots)) {
+    if (found === null || count++ * store.pageSize > bytesMax) return null;
+    if (found.pgno !== 1) pages.set(found.pgno, found.page.slice());
   }
+  return pages;
 }
 
 /** Returns the root page of `sqlite_stat1`, if this page of the schema has its row. */
@@ -92,10 +98,11 @@ function statisticsRoots(page: Uint8Array): readonly number[] {
   return length >= 1 && length <= 4 ? [rest.subarray(0, length).reduce((root, byte) => root * 256 + byte, 0)] : [];
 }
 
+/** Lets the runtime search for the text's rare letter, which is several times as fast as a loop over the page. */
 function indexOf(page: Uint8Array, text: Uint8Array): number {
-  const [first, second] = text;
-  for (let at = 0; at + text.length <= page.length; at++)
-    if (page[at] === first && page[at + 1] === second && equalBytes(page.subarray(at, at + text.length), text))
-      return at;
+  const offset = text.findIndex((letter) => rareLetters.includes(letter));
+  const rare = text[offset] ?? 0;
+  for (let at = page.indexOf(rare, offset); at >= 0; at = page.indexOf(rare, at + 1))
+    if (text.every((letter, place) => page[at - offset + place] === letter)) return at - offset;
   return -1;
 }

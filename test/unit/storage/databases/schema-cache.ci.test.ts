@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from "vitest";
-import { memorySizes, present } from "../../../../src/core/base/mod.ts";
+import { memorySizes, present, term } from "../../../../src/core/base/mod.ts";
 import { StatementRunner } from "../../../../src/core/sql/executor/mod.ts";
 import { textRows } from "../../../../src/core/sql/sqlite/mod.ts";
 import {
@@ -26,10 +26,12 @@ afterEach(() => {
 class Reader {
   readonly named: NamedConnection;
   readonly cache: SchemaCache;
+  readonly engine: GroupEngine;
   parses = 0;
   opens = 0;
 
   constructor(engine: GroupEngine, schemaCacheBytes: number) {
+    this.engine = engine;
     this.cache = new SchemaCache({ isOnSmallNode: false, schemaCacheBytes });
     const open: ConstructorParameters<typeof NamedConnection>[1] = (pages, options) => {
       const connection = instance.openReader(pages, { foreignKeys: false, ...options });
@@ -47,7 +49,8 @@ class Reader {
   }
 
   rows(name: string, sql: string) {
-    return textRows(present(this.named.show(name), "the database exists").connection, sql);
+    const shown = this.named.show(name, { stamp: this.engine.storage.lastIndex });
+    return textRows(present(shown, "the database exists").connection, sql);
   }
 
   /** Returns how many schemas were parsed for a read of each tenant. */
@@ -76,6 +79,9 @@ function agedFleet(count: number) {
   const names = Array.from({ length: count }, (_, at) => `aged${at + 1}`);
   for (const [at, name] of names.entries()) {
     engine.command({ type: "create", name, from: "template" });
+    // This gives each tenant other statistics.
+    const rows = Array(at + 1).fill("(1, 'note')");
+    engine.in(name, `INSERT INTO t2(owner, title) VALUES${rows}`);
     expect(engine.in(name, ...historySql(at + 1, count))).not.toContain(`"error"`);
   }
   return { engine, names };
@@ -163,9 +169,71 @@ test("tenants with equal schemas don't share the settings of an FTS5 table, even
   expect(Array.from("ab", best)).toEqual(rows("1", "1"));
 });
 
-/** The long views push the other objects out of page 1, which is then equal in databases with different schemas. */
+/** Creates the tenants `a` and `b`, whose schemas and statistics are equal but whose searches rank their rows differently. */
+function searchingTenants(...sql: string[]): DatabasesEngine {
+  const engine = newEngine();
+  for (const [name, rank] of Object.entries({ a: "bm25(9, 1)", b: "bm25(1, 9)" })) {
+    engine.create(name);
+    const answer = engine.in(
+      name,
+      "CREATE TABLE events(id INTEGER PRIMARY KEY, v, a, b); CREATE INDEX by_a ON events(a, v); CREATE INDEX by_b ON events(b, v DESC)",
+      "INSERT INTO events VALUES(1, 'p', 1, 1), (2, 'q', 1, 1), (3, 'r', 3, 1), (4, 's', 4, 1), (5, 't', 5, 1)",
+      "CREATE VIRTUAL TABLE search USING fts5(title, body)",
+      "INSERT INTO search VALUES('word', 'other'), ('other', 'word')",
+      `INSERT INTO search(search, rank) VALUES('rank', '${rank}')`,
+      ...sql,
+      "ANALYZE",
+    );
+    expect(answer).not.toContain(`"error"`);
+  }
+  return engine;
+}
+
+test("tenants with equal schemas and statistics share a connection until one of them uses a virtual table", () => {
+  const reader = new Reader(searchingTenants(), 0);
+  expect(reader.visit([..."ababa"])).toBe(1);
+  reader.rows("a", "SELECT * FROM search('word')");
+  expect(reader.visit([..."ababa"])).toBe(1);
+});
+
+test("tenants with a virtual table and a view never share a connection, because a view opens its tables unnoticed", () => {
+  const reader = new Reader(searchingTenants("CREATE VIEW found AS SELECT * FROM search"), 0);
+  expect(reader.visit([..."abab"])).toBe(4);
+});
+
+test.for([
+  "SELECT missing FROM search",
+  "SELECT count(*) FROM search",
+  "EXPLAIN SELECT * FROM search('word') ORDER BY rank",
+  "INSERT INTO search(search) VALUES('integrity-check')",
+  "PRAGMA integrity_check",
+  "PRAGMA table_info(search)",
+  "SELECT * FROM pragma_integrity_check",
+  "SELECT * FROM found, missing",
+])("%s leaves no settings of an FTS5 table for the next tenant", (sql) => {
+  const engine = searchingTenants(...(sql.includes("found") ? ["CREATE VIEW found AS SELECT * FROM search"] : []));
+  const reader = new Reader(engine, 0);
+  const best = "SELECT rowid FROM search('word') ORDER BY rank LIMIT 1";
+  engine.in("a", sql);
+  reader.rows("a", sql);
+  expect([engine.values("b", best), reader.rows("b", best)]).toEqual([[[2]], { ok: true, value: [["2"]] }]);
+});
+
+test.for([
+  ["UPDATE events SET a = 1, b = iif(id > 2, id, 1)", "ANALYZE"],
+  ["UPDATE events SET a = 1, b = iif(id > 2, id, 1)", "ANALYZE events"],
+  ["UPDATE sqlite_stat1 SET stat = '5 1 1' WHERE idx = 'by_b'", "ANALYZE sqlite_schema"],
+])("statistics that were rolled back don't reach another tenant: %s", (sql) => {
+  const engine = searchingTenants();
+  const query = "SELECT id FROM events WHERE a = 1 AND b = 1";
+  expect(engine.values("a", query)).toEqual([[1], [2]]);
+  expect(engine.in("a", "BEGIN", ...sql, query, "ROLLBACK")).toContain("[[2],[1]]");
+  expect(engine.values("b", query)).toEqual([[1], [2]]);
+});
+
+/** The long defaults push the other objects out of page 1, which is then equal in databases with different schemas. */
 const start = [
-  ...Array.from("abc", (name) => `CREATE VIEW padding_${name} AS SELECT '${"x".repeat(2500)}'`),
+  ...Array.from("abc", (name) => `CREATE TABLE padding_${name}(v DEFAULT '${"x".repeat(2500)}')`),
   "CREATE TABLE t(id INTEGER PRIMARY KEY, v, a, b); CREATE INDEX by_a ON t(a, v); CREATE INDEX by_b ON t(b, v DESC)",
   "INSERT INTO t(v, a, b) VALUES('p', 1, 1), ('q', 1, 1)",
 ];
@@ -210,6 +278,7 @@ function load(engine: DatabasesEngine, name: string, { storage }: GroupEngine): 
   }
   finishLoad(rows, id, present(rows.find(name), "the database exists").id);
   engine.connection.run("COMMIT");
+  engine.storage.appendPending(term(1), new Uint8Array(0));
   engine.sweepAll();
 }
 
@@ -245,13 +314,14 @@ test.for(Array.from({ length: seeds }, (_, seed) => seed))(
         engine.sweepAll();
         twins.set(other, twin).delete(name);
       } else run(name, change(rng, `${name}${step}`));
-      const checked = anyName();
-      const reference = twins.get(checked);
-      if (reference === undefined) continue;
-      const expected = checks.map((sql) => textRows(reference.connection, sql));
       const reader = rng.pick(readers);
-      expect(checks.map((sql) => reader.rows(checked, sql))).toEqual(expected);
-      run(checked, checks);
+      const checked = [anyName(), anyName()].filter((each) => twins.has(each));
+      // A reader that returns to a tenant within one snapshot does not compare its pages again.
+      for (const each of [...checked, ...checked]) {
+        const expected = checks.map((sql) => textRows(present(twins.get(each), "the database exists").connection, sql));
+        expect(checks.map((sql) => reader.rows(each, sql))).toEqual(expected);
+      }
+      for (const each of checked.slice(0, 1)) run(each, checks);
     }
     expect(readers[0].opens).toBeGreaterThan(3);
   },

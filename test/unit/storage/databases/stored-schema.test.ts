@@ -13,10 +13,8 @@ test("a node with little memory does not cache a copy of a named database's mult
   engine.in("acme", ...Array.from("abc", (name) => `CREATE VIEW ${name} AS SELECT '${"x".repeat(900_000)}'`));
   const rows = new DatabaseRows(engine.connection);
   const pages = new DatabasePages(rows, present(rows.find("acme"), "the database exists"));
-  const beforeBytes = process.memoryUsage().arrayBuffers;
-  const copies = Array.from({ length: 20 }, () => new StoredSchema(pages, true));
-  expect(process.memoryUsage().arrayBuffers - beforeBytes).toBeLessThan(10e6);
-  expect(copies.some((copy) => copy.isIn(pages))).toBe(false);
+  const copy = new StoredSchema(pages, true);
+  expect([copy.pages.size, copy.isIn(pages)]).toEqual([0, false]);
   expect(new StoredSchema(pages).isIn(pages)).toBe(true);
   engine.close();
 });
