@@ -51,6 +51,16 @@ test("a write that has stepped aside gets its answer after its timeout", async (
   expect((await long).text).toContain("execute timeout");
 });
 
+test("a forwarded change of limits waits beyond its timeout for a write that has stepped aside", async () => {
+  const follower = await followerWith("limited");
+  const long = execute(follower, [endless], "?db=limited&db_timeout=2s");
+  await overtake(follower);
+  const change = { method: "PATCH", body: JSON.stringify({ limits: { timeout_ms: 1000 } }) };
+  const changed = await ask(follower, "/databases/limited?timeout=2s", change);
+  expect(changed.status, changed.text).toBe(200);
+  expect((await long).text).toContain("execute timeout");
+});
+
 test("the follower gives up after six timeouts, which frees the database", async () => {
   const follower = await followerWith("bounded");
   const beganMs = performance.now();

@@ -62,9 +62,10 @@ function statementsCodec(
       const isForSession = given.level === "strong" && (format === "pipeline" || format === "cursor");
       const requestOptions = isForSession ? { ...given, isForSession } : given;
       const write = readForwardAttempt(reader);
-      if (reader.isAtEnd) return { endpoint, format, requestOptions, write };
-      const options = { ...requestOptions.options, ...readChoice(reader) };
-      const args = { endpoint, format, requestOptions: { ...requestOptions, options }, write } as const;
+      const chosen = reader.isAtEnd
+        ? requestOptions
+        : { ...requestOptions, options: { ...requestOptions.options, ...readChoice(reader) } };
+      const args = { endpoint, format, requestOptions: chosen, write } as const;
       return given.linearizableTimeoutMs === markOrigin ? { ...args, isExtensible: true } : args;
     },
   };

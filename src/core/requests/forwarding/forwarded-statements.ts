@@ -93,9 +93,10 @@ export class ForwardedStatements implements LeaderOperation<Reply> {
     const keyedName =
       requestOptions.options.idempotencyKey?.outer === undefined ? ("once" as const) : ("import" as const);
     const forwardId = write?.forwardId(client.host.cluster.term) ?? null;
+    const isExtensible = endpoint === "catalog" || asked.options.database !== undefined;
     const call = {
       name: hasKey ? keyedName : callNameOf(this.#call, client.host),
-      args: { endpoint, format, requestOptions, write: forwardId, isExtensible: asked.options.database !== undefined },
+      args: { endpoint, format, requestOptions, write: forwardId, isExtensible },
       authorization: this.#caller.authorization,
       body,
       // The next leader deduplicates a write by its forward ID or key.

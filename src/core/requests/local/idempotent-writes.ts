@@ -16,7 +16,7 @@ import { notKept } from "./open-transaction.ts";
 import type { RecentWrite } from "./recent-writes.ts";
 import type { LocalReply } from "./refusal-reply.ts";
 import { canceled, type UnknownOutcome } from "./refusal-reply.ts";
-import { leadsIn, type RequestContext } from "./request-context.ts";
+import { leadsIn, type RequestContext, type WorkOrigin } from "./request-context.ts";
 import type { NodeWork } from "./request-routing.ts";
 import type { Fate } from "./statement-task.ts";
 import { StatementTask } from "./statement-task.ts";
@@ -57,7 +57,7 @@ export class IdempotentWrites {
     this.#host = host;
   }
 
-  async run(work: NodeWork, forwardId: ForwardAttempt, caller: ConnectionInfo): Promise<IdempotentResult> {
+  async run(work: NodeWork & WorkOrigin, forwardId: ForwardAttempt, caller: ConnectionInfo): Promise<IdempotentResult> {
     const { recent } = this.#host;
     const { id, sinceIndex, isRetry } = forwardId;
     for (;;) {
@@ -65,6 +65,8 @@ export class IdempotentWrites {
       const running = this.#running.get(id);
       if (running !== undefined) {
         running.callers.push(caller);
+        // The write may step aside or have done so, and it extends only the wait of the call that started it.
+        work.followerWait?.extend();
         const end = await running.end;
         // Don't share a stream, which has only one reader, or a cancellation, which concerned only the other callers.
         if (end[1] !== "stopped" && end[0].type !== "stream") return outcomeOf(end, forwardId, caller);

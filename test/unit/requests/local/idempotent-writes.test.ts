@@ -77,6 +77,18 @@ describe("a retried write", () => {
     expect(host.requestsOf("write").length).toBe(1);
   });
 
+  test("a follower whose retry finds the write still running waits longer for it", async () => {
+    const extended: string[] = [];
+    const workOf = (name: string) => ({
+      ...workWith(),
+      followerWait: { dueMs: 1e9, extend: () => extended.push(name) },
+    });
+    const both = [run(tokenOf(), new Caller(), workOf("first")), run(retry, new Caller(), workOf("retry"))];
+    executed(11);
+    await Promise.all(both);
+    expect(extended).toEqual(["retry"]);
+  });
+
   test("a retried write keeps running for its remaining callers after the first one disconnects", async () => {
     const [first, second] = [new Caller(), new Caller()];
     const both = [run(tokenOf(), first), run(retry, second)];
