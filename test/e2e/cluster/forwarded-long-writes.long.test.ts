@@ -61,6 +61,18 @@ test("a forwarded change of limits waits beyond its timeout for a write that has
   expect((await long).text).toContain("execute timeout");
 });
 
+test.for(["db=loaded&", ""])("a forwarded load waits beyond its timeout too (/db/load?%s)", async (query) => {
+  const db = query === "" ? "among-all" : "loaded";
+  const follower = await followerWith(db);
+  const body = await (await fetch(`${follower.url}/db/backup?${query}`)).bytes();
+  const long = execute(follower, [endless], `?db=${db}&db_timeout=3s`);
+  await overtake(follower);
+  const headers = { "content-type": "application/octet-stream" };
+  const loaded = await ask(follower, `/db/load?${query}timeout=2s`, { method: "POST", headers, body });
+  expect([loaded.status, loaded.text]).toEqual([200, expect.not.stringContaining("error")]);
+  expect((await long).text).toContain("execute timeout");
+});
+
 test("the follower gives up after six timeouts, which frees the database", async () => {
   const follower = await followerWith("bounded");
   const beganMs = performance.now();

@@ -28,5 +28,17 @@ test.for(["follower", "leader"])(
     expect(await besideOther(counting(2_000_000), "")).toContain('"rows_affected":1');
     expect(await besideOther(counting(-1), "&timeout=6s&db_timeout=20s")).toContain("i/o timeout");
     expect(await numberOf(follower, "SELECT sum(n) FROM t", "?db=acme")).toBe(2_000_000);
+
+    // A load and a change of limits wait for a running write, and an old follower would reject an extension of that wait.
+    const body = await (await fetch(`${leader.url}/db/backup?db=acme`)).bytes();
+    const long = execute(leader, [counting(-1)], "?db=acme&db_timeout=1s");
+    await later(300);
+    const headers = { "content-type": "application/octet-stream" };
+    const answers = await Promise.all([
+      ask(follower, "/db/load?db=acme", { method: "POST", headers, body }),
+      ask(follower, "/databases/acme", { method: "PATCH", body: '{"limits":{"timeout_ms":9000}}' }),
+      long,
+    ]);
+    expect(answers.map(({ status }) => status)).toEqual([200, 200, 200]);
   },
 );

@@ -3,6 +3,7 @@
 export { CommonAbility } from "./common-ability.ts";
 export { Formation, type FormationOutcome } from "./formation.ts";
 export { FullLeader } from "./full-leader.ts";
+export { hasAbility } from "./has-ability.ts";
 export { JoinGuard } from "./join-guard.ts";
 export { GracefulLeave } from "./leave.ts";
 export { MajoritySpace } from "./majority-space.ts";

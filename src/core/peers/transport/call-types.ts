@@ -26,7 +26,7 @@ export interface IncomingCall<N extends CallName> {
   readonly deadlineMs: number;
   /** Aborted when the caller cancels the call or its connection closes. */
   readonly signal: AbortSignal;
-  /** Makes the caller wait for at least `timeoutMs` from now. Only for calls whose arguments say `isExtensible`. */
+  /** Makes the caller wait for at least `timeoutMs` from now. The caller must have sent `isExtensible`, or have the ability `extend`. */
   extend(timeoutMs: number): void;
 }
 

@@ -11,6 +11,7 @@ import type { NodeAddress } from "./calls.ts";
  * - `tokens`: accepts and protects the tokens of the cluster, and reads the settings entry that enables them.
  * - `receipts`: looks for the automatic keys of clients in the log.
  * - `vector-indexes`: can write to a table with a vector index.
+ * - `extend`: accepts the frame of that name.
  */
 const known = [
   "row-changes",
@@ -22,6 +23,7 @@ const known = [
   "tokens",
   "receipts",
   "vector-indexes",
+  "extend",
 ] as const;
 export type Ability = (typeof known)[number];
 

@@ -2,7 +2,7 @@ import type { Authorizer, Decision, FindUser, Permission } from "../../auth/mod.
 import { andThen, isUnchecked, logFields, logIndex, logWord, nodeId, uncheckedTexts } from "../../base/mod.ts";
 import { reported } from "../../base/streams/mod.ts";
 import type { Founder, NodeHost } from "../../cluster/host/mod.ts";
-import type { Membership } from "../../cluster/membership/mod.ts";
+import type { hasAbility, Membership } from "../../cluster/membership/mod.ts";
 import type { SharedSettings } from "../../cluster/settings/mod.ts";
 import { type AppendEntries, type Configuration, isOtherDataDir, memberOf } from "../../consensus/raft/mod.ts";
 import {
@@ -148,6 +148,7 @@ interface PeerServiceOptions {
   readonly local: LocalOperations;
   readonly idempotentWrites: IdempotentWrites;
   readonly membership: Membership;
+  readonly hasAbility: typeof hasAbility;
   readonly settings: SharedSettings;
   readonly databases: NamedDatabases;
   readonly leases: Leases;
@@ -368,11 +369,17 @@ export class PeerService {
   }
 
   async #load(call: IncomingCall<"load">): Promise<OutgoingReply<"load">> {
-    const { host, local } = this.#options;
+    const { host, local, hasAbility } = this.#options;
     host.metrics.cluster.num_load_req++;
     const { body } = call;
     if (!(body instanceof ReadableStream)) return failed({ type: "refused", message: "no file" });
-    const end = await local.load(body, callerOf(call), call.args.database);
+    const timeoutMs = call.deadlineMs - host.nowMs();
+    // Older leaders would reject `isExtensible` among a load's arguments, so the leader asks instead.
+    const onWait = async (): Promise<void> => {
+      if (await hasAbility(host.network, call.from.address, "extend", { timeoutMs, signal: call.signal }))
+        call.extend(call.deadlineMs + extraTimeouts * timeoutMs - host.nowMs());
+    };
+    const end = await local.load(body, { ...callerOf(call), onWait }, call.args.database);
     switch (end.type) {
       case "installed":
         return { type: "answered", value: {}, body: end.warning === null ? null : encoder.encode(end.warning) };
