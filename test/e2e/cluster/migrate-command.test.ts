@@ -35,6 +35,8 @@ test("quolite migrate lists failures, resumes, and lifts a timeout through a fol
   write("prisma/migration_lock.toml", 'provider = "sqlite"');
   write("prisma/20250101_init/migration.sql", "\ufeffCREATE TABLE a(x);\r\n");
   write("prisma/20250202_more/migration.sql", "CREATE TABLE b(x);\r\n");
+  await db.databases.create("template");
+  expect(migrate("bun", "app", "-prefix c- -template template")).toMatchObject({ status: 0, stderr: "" });
   await db.databases.create("c-ada");
   await (await db.databases.create("c-bob")).exec("CREATE TABLE b(y)");
 
@@ -45,10 +47,9 @@ test("quolite migrate lists failures, resumes, and lifts a timeout through a fol
   });
   await db.database("c-bob").exec("DROP TABLE b");
   expect(migrate("deno", "app", "-all")).toMatchObject({ status: 0, stdout: "1 migrated to version 2, 0 failed\n" });
-  expect(migrate("bun", "app", "-prefix c-")).toMatchObject({ status: 0, stderr: "" });
   expect(migrate("bun", "app", "-prefix d-")).toMatchObject({
-    status: 0,
-    stderr: 'warning: no database has a name that begins with "d-"\n',
+    status: 1,
+    stderr: 'fatal: there are named databases, but none whose name begins with "d-"\n',
   });
 
   await db.databases.setLimits("c-ada", { timeoutMs: 100 });

@@ -77,6 +77,9 @@ async function migrate(
     system.writeOut(from === to ? `already at version ${to}\n` : `migrated from version ${from} to ${to}\n`);
     return 0;
   }
+  // A new deployment has no tenants yet, which is no mistake.
+  if (!(await hasTenant(db, values.prefix)) && (await hasTenant(db, "", values.template)))
+    throw new Error(`there are named databases, but none whose name begins with "${values.prefix}"`);
   const isTerminal = system.hasErrorTerminal();
   let dueMs = 0;
   const onProgress = ({ migrated, failed, remaining }: MigrationProgress): void => {
@@ -89,11 +92,13 @@ async function migrate(
     .migrate(texts, { ...options, prefix: values.prefix, template: values.template || undefined, onProgress })
     .finally(() => isTerminal && system.writeError("\r\u001b[K"));
   for (const name of [...failed.keys()].sort()) system.writeError(`${name}: ${errorText(failed.get(name), steps)}\n`);
-  // This is no failure, because a new deployment has no tenants yet.
-  if (values.prefix !== "" && (await db.databases.list({ prefix: values.prefix })[Symbol.asyncIterator]().next()).done)
-    system.writeError(`warning: no database has a name that begins with "${values.prefix}"\n`);
   system.writeOut(`${migrated} migrated to version ${steps.length}, ${failed.size} failed\n`);
   return failed.size === 0 ? 0 : 1;
+}
+
+async function hasTenant(db: Database, prefix: string, template?: string): Promise<boolean> {
+  for await (const { name } of db.databases.list({ prefix })) if (name !== template) return true;
+  return false;
 }
 
 function errorText(error: unknown, steps: readonly StepFile[]): string {
