@@ -1,7 +1,7 @@
 /**
  * Builds one executable with Bun, which contains SQLite's WASM file, the program of the worker threads and the console.
  * `node scripts/build/compile.ts` builds `dist/quolite` for this machine and tests it from another directory.
- * Executables for Windows end in `.exe`.
+ * A first build is run briefly, so that the second can order its bytecode. Executables for Windows end in `.exe`.
  * `node scripts/build/compile.ts --target linux-arm64` builds `dist/quolite-linux-arm64`. `scripts/check/smoke-arm64.ts` tests it.
  */
 import { execSync, spawnSync } from "node:child_process";
@@ -9,6 +9,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { recordBytecodeOrder } from "./bytecode-order.ts";
 import { bundleConsole } from "./console-bundle.ts";
 import { withoutSignature } from "./mach-o.ts";
 import { nativeAddOns } from "./native-add-ons.ts";
@@ -35,6 +36,11 @@ const options = [
   // Bytecode saves the parsing, which takes half of the start time.
   "--bytecode",
   "--format=esm",
+  // Without chunks, each of the three entry points would have its own copy of the code that they share.
+  "--splitting",
+  // Names and lines stay, for stack traces. Minifying whitespace would save 1.4 MB, and the source map that it calls for takes 5.5 MB.
+  "--minify-syntax",
+  "--keep-names",
   ...nativeAddOns.map((name) => `--external=${name}`),
   // A server must not load the `bunfig.toml` or `.env` of its working directory.
   "--no-compile-autoload-dotenv",
@@ -79,17 +85,36 @@ function embedWasm(dir: string): string {
   return `--tsconfig-override=${config}`;
 }
 
+function compile(file: string, more: readonly string[]): void {
+  const entries = ["main", "worker", "serving"].map((name) => `src/runtime/bun/${name}.ts`);
+  run(bun, ["build", "--compile", ...options, ...more, ...entries, "--outfile", file], root);
+}
+
+/** macOS kills a program whose signature is wrong, and Bun leaves an old one in programs for Intel. */
+function sign(file: string): void {
+  run("codesign", ["--remove-signature", file], root);
+  run("codesign", ["--force", "--sign", "-", file], root);
+}
+
+/** Builds and runs a first executable for this machine, and returns the options that order the bytecode by what it ran. */
+async function orderOptions(wasm: string, dir: string): Promise<readonly string[]> {
+  // Bun records the order when the process exits, and Windows has no signal that stops it cleanly.
+  if (process.platform === "win32") return [];
+  const first = join(dir, "quolite");
+  compile(first, [wasm]);
+  if (process.platform === "darwin") sign(first);
+  return (await recordBytecodeOrder(first, dir)).map((file) => `--bytecode-order=${file}`);
+}
+
 const scratch = mkdtempSync(join(tmpdir(), "quolite-compile-"));
 try {
   await bundleConsole();
   const foreign =
     target === null ? [] : [`--target=bun-${values.target}`, `--compile-executable-path=${fetchBun(target, scratch)}`];
-  const entries = ["main", "worker", "serving"].map((name) => `src/runtime/bun/${name}.ts`);
-  run(bun, ["build", "--compile", ...options, ...foreign, embedWasm(scratch), ...entries, "--outfile", out], root);
+  const wasm = embedWasm(scratch);
+  compile(out, [wasm, ...foreign, ...(await orderOptions(wasm, scratch))]);
   if (process.platform === "darwin" && system.startsWith("darwin")) {
-    // macOS kills a program whose signature is wrong, and Bun leaves an old one in programs for Intel.
-    run("codesign", ["--remove-signature", out], root);
-    run("codesign", ["--force", "--sign", "-", out], root);
+    sign(out);
   } else if (system === "darwin-x64") {
     // Intel Macs run programs that have no signature. Bun itself signs those for Apple silicon.
     writeFileSync(out, withoutSignature(readFileSync(out)));
