@@ -1,4 +1,4 @@
-/** Measures quolite beside rqlite in one paired run, and writes the tables of docs/benchmarks.md. See `usage`. */
+/** Measures quolite beside rqlite in one paired run, and writes the tables of the manual. See `usage`. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus, tmpdir, totalmem } from "node:os";
@@ -8,7 +8,9 @@ import { type Contest, type Contestant, runContest } from "./contest.ts";
 import { featureContests } from "./features.ts";
 import { fillLargeTable, largeTableRows } from "./large-table.ts";
 import { hasWrk } from "./load.ts";
-import { pooled, type Result, short, summaryOf, table, withFigures } from "./report.ts";
+import { figuresOf, merged, selectionOf, summaryOf, withFigures } from "./pages.ts";
+import { quietRows, quietTables, runQuiet } from "./quiet.ts";
+import { pooled, type Result, short, table } from "./report.ts";
 import { clusterRows, loadRows, singleNodeRows } from "./rows.ts";
 
 const usage = `npm run bench -- OPTIONS (defaults are in parentheses)
@@ -16,12 +18,13 @@ const usage = `npm run bench -- OPTIONS (defaults are in parentheses)
   --baseline PATH     compare with another executable of quolite
   --features          measure what features cost, which needs no rqlited
   --http-threads N    compare a node that has N serving threads with one that has none
-  --write             put the tables into docs/benchmarks.md, and some of their rows into README.md
-  --only PATTERN      measure only the rows whose "table: row" matches this regular expression, such as "point reads"
-  --runs N            measure everything N times with new processes, and mark the ratios that differ (1, or 2 with --write)
-  --turns N           turns of each contestant for each row and run (5; at most 3 for features)
+  --write             replace the measured rows in the manual and in README.md
+  --only PATTERN      measure only the rows whose "table: row" matches this regular expression, such as "quiet"
+  --runs N            measure N times with new processes, and mark the ratios that differ (1, or 2 with --write; quiet nodes once)
+  --turns N           turns of each contestant for each row and run (5; 3 for quiet nodes; at most 3 for features)
   --seconds N         length of a turn of load (3)
-  --rows N            size of the table that is read, updated and indexed (500000); the large table has twice as many
+  --pause N           seconds without requests, for quiet nodes (45)
+  --rows N            size of the table that is read, updated and indexed (500000); the large table has twice as many, a quiet one 40 %
   --dir DIR           keep the data on the disk of this directory (the temporary one)
   --single-file PATH  measure this executable of quolite, instead of compiling the checkout
 `;
@@ -41,7 +44,8 @@ const { values } = parseArgs({
     "http-threads": { type: "string" },
     write: { type: "boolean", default: false },
     only: { type: "string" },
-    turns: { type: "string", default: "5" },
+    turns: { type: "string" },
+    pause: { type: "string", default: "45" },
     seconds: { type: "string", default: "3" },
     runs: { type: "string" },
     rows: { type: "string", default: "500000" },
@@ -55,7 +59,7 @@ if (values.help) {
   process.exit(0);
 }
 
-function count(option: "runs" | "turns" | "seconds" | "rows" | "http-threads"): number {
+function count(option: "runs" | "turns" | "seconds" | "pause" | "rows" | "http-threads"): number {
   const text = values[option] ?? "";
   if (!/^[1-9]\d{0,6}$/.test(text)) throw new Error(`--${option}: expected 1 to 9999999, found "${text}"`);
   return Number(text);
@@ -65,11 +69,8 @@ for (const option of ["rqlite", "baseline", "single-file", "dir"] as const) {
   const path = values[option];
   if (path !== undefined && !existsSync(path)) throw new Error(`--${option}: expected a path, but ${path} is missing`);
 }
-const isPartial = (values.only ?? values.baseline ?? values["http-threads"] ?? values["single-file"]) !== undefined;
-if (values.write && (isPartial || values.rqlite === undefined))
-  throw new Error(
-    "--write needs a complete run of this checkout: give --rqlite, and leave out --only, --baseline, --http-threads and --single-file",
-  );
+if (values.write && (values.baseline ?? values["http-threads"] ?? values["single-file"]) !== undefined)
+  throw new Error("--write publishes this checkout's figures: leave out --baseline, --http-threads and --single-file");
 
 const executable = resolve(values["single-file"] ?? join(root, "dist/quolite"));
 const singleFile: Contestant = { name: "executable", runtime: "compiled", binary: executable };
@@ -78,9 +79,9 @@ const contests: Contest[] = [];
 const others: readonly Contestant[] = (["baseline", "rqlite"] as const).flatMap((name) =>
   values[name] === undefined ? [] : { name, runtime: "compiled", binary: resolve(values[name]) },
 );
+const contestants = [singleFile, ...others];
 if (others.length > 0) {
   const node: readonly Contestant[] = values.baseline === undefined ? [{ name: "Node", runtime: "node" }] : [];
-  const contestants = [singleFile, ...others];
   contests.push(
     { title: "one node", nodes: 1, contestants: [...node, ...contestants], rows: singleNodeRows },
     { title: "a large table", nodes: 1, contestants, rows: largeTableRows, fill: fillLargeTable },
@@ -97,14 +98,25 @@ if (contests.length === 0)
   throw new Error("expected something to compare with: give --rqlite, --baseline, --features or --http-threads");
 
 const only = new RegExp(values.only ?? "");
+const pauseSeconds = count("pause");
+const quiet = others.length === 0 ? [] : quietTables.map((plan) => ({ ...plan, rows: quietRows(pauseSeconds) }));
+const isChosen = (title: string, { name }: { readonly name: string }): boolean => only.test(`${title}: ${name}`);
+const chosenQuiet = quiet.filter(({ title, rows }) => rows.some((row) => isChosen(title, row)));
 const chosen = contests
-  .map((contest) => ({ ...contest, rows: contest.rows.filter(({ name }) => only.test(`${contest.title}: ${name}`)) }))
+  .map((contest) => ({ ...contest, rows: contest.rows.filter((row) => isChosen(contest.title, row)) }))
   .filter(({ rows }) => rows.length > 0);
-if (chosen.length === 0) {
-  const names = new Set(contests.flatMap(({ title, rows }) => rows.map(({ name }) => `${title}: ${name}`)));
-  throw new Error(`--only: "${values.only}" matches none of the rows:\n${[...names].join("\n")}`);
+if (chosen.length + chosenQuiet.length === 0) {
+  const names = [...quiet, ...contests].flatMap(({ title, rows }) => rows.map(({ name }) => `${title}: ${name}`));
+  throw new Error(`--only: "${values.only}" matches none of the rows:\n${names.join("\n")}`);
 }
-const [turns, turnSeconds, tableRows] = [count("turns"), count("seconds"), count("rows")];
+for (const { title, rows } of values.write ? contests : []) {
+  const last = rows.findLast((row) => row.needsEarlierRows && isChosen(title, row));
+  if (last !== undefined && !rows.slice(0, rows.indexOf(last)).every((row) => isChosen(title, row)))
+    throw new Error(`--write: "${title}: ${last.name}" depends on the rows before it, so --only must match them too`);
+}
+const [turns, quietTurns] = values.turns === undefined ? [5, 3] : [count("turns"), count("turns")];
+const [turnSeconds, tableRows] = [count("seconds"), count("rows")];
+const quietTableRows = Math.ceil(0.4 * tableRows);
 const runs = values.runs === undefined ? (values.write ? 2 : 1) : count("runs");
 if (values.write && runs < 2) throw new Error("--write needs at least two runs, to tell which ratios can be repeated");
 process.setUncaughtExceptionCaptureCallback(null);
@@ -121,14 +133,20 @@ function conditions(): string {
   const git = (...args: string[]): string => execFileSync("git", args, { cwd: root, encoding: "utf8" }).trim();
   const changes = git("status", "--porcelain", "src", "scripts") === "" ? "" : " with uncommitted changes";
   const tmpfs = 0x01021994;
+  const isUsed = (name: string): boolean =>
+    [...chosen, ...chosenQuiet.map(() => ({ contestants }))].some((plan) =>
+      plan.contestants.some((contestant) => contestant.name === name),
+    );
+  const load = `Load: ${hasWrk ? "`wrk`" : "the built-in client"}; runs: ${runs}; turns: ${turns} of ${turnSeconds} s; rows: ${short(tableRows)}`;
   return [
     `Commit: \`${git("rev-parse", "--short=8", "HEAD")}\`${changes}, measured on ${new Date().toISOString().slice(0, 10)}`,
     `Machine: ${availableParallelism()} cores (${cpus()[0]?.model}), ${Math.round(totalmem() / 2 ** 30)} GiB, ${process.platform}, ` +
       `data ${statfsSync(values.dir).type === tmpfs ? "in memory" : "on one disk"}`,
-    `Node: ${process.version}, running the source`,
+    ...(isUsed("Node") ? [`Node: ${process.version}, running the source`] : []),
     `Executable: ${versionOf(executable)}`,
-    ...(rqlited === null ? [] : [`rqlite: ${versionOf(rqlited)}`]),
-    `Load: ${hasWrk ? "`wrk`" : "the built-in client"}; runs: ${runs}; turns for each row and run: ${turns}, with ${turnSeconds} s of load; rows in the table: ${short(tableRows)}, and twice as many in the large one`,
+    ...(rqlited !== null && isUsed("rqlite") ? [`rqlite: ${versionOf(rqlited)}`] : []),
+    ...(chosenQuiet.length > 0 ? [`Quiet nodes: turns: ${quietTurns}; rows: ${short(quietTableRows)}`] : []),
+    ...(chosen.length > 0 ? [load] : []),
   ]
     .map((line) => `- ${line}`)
     .join("\n");
@@ -142,6 +160,12 @@ const dir = mkdtempSync(join(values.dir, "quolite-bench-"));
 process.once("exit", () => rmSync(dir, { recursive: true, force: true, maxRetries: 5 }));
 process.once("SIGINT", () => process.exit(130));
 process.once("SIGTERM", () => process.exit(143));
+const quietSettings = { dir, turns: quietTurns, turnSeconds, tableRows: quietTableRows, pauseSeconds };
+const quietResults = chosenQuiet.length === 0 ? [] : await runQuiet(chosenQuiet, contestants, quietSettings);
+for (const [place, { title }] of chosenQuiet.entries()) {
+  const results = quietResults[place]?.filter((result) => isChosen(title, result)) ?? [];
+  parts.push(table([title, ...contestants.map(({ name }) => name)], results));
+}
 // A whole run lies between the repetitions of a row, so that they also show how the machine changes.
 const measured = new Map(chosen.map((contest) => [contest, [] as (readonly Result[])[]]));
 for (let run = 0; run < runs; run++)
@@ -156,14 +180,15 @@ for (const [title, group] of Map.groupBy(chosen, (contest) => contest.title)) {
     ),
   );
 }
-const figures = parts.join("\n\n");
-console.log(figures);
+const report = parts.join("\n\n");
+console.log(report);
 
-function write(page: string, text: string): void {
-  const path = join(root, page);
-  writeFileSync(path, withFigures(readFileSync(path, "utf8"), text));
-}
+const read = (page: string): string => readFileSync(join(root, page), "utf8");
+const write = (page: string, text: string): void => writeFileSync(join(root, page), withFigures(read(page), text));
 if (values.write) {
-  write("docs/benchmarks.md", figures);
+  const reference = "docs/reference/benchmarks.md";
+  const figures = merged(figuresOf(read(reference)), report);
+  write(reference, figures);
+  write("docs/benchmarks.md", selectionOf(figures));
   write("README.md", summaryOf(figures));
 }

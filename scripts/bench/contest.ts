@@ -16,7 +16,7 @@ export interface Contestant {
   /** `tempDir` is a directory that lasts as long as the contest. */
   readonly flags?: (tempDir: string) => readonly string[];
   /** Creates data that only this contestant has. */
-  readonly prepare?: (url: string) => Promise<void>;
+  readonly prepare?: ((url: string) => Promise<void>) | undefined;
 }
 
 /** The plan for a table. Contests with the same title share one. */
@@ -33,7 +33,7 @@ export interface Contest {
   readonly fill?: (subject: Subject) => Promise<void>;
 }
 
-interface Settings extends Pick<Subject, "tableRows" | "turnSeconds"> {
+export interface Settings extends Pick<Subject, "tableRows" | "turnSeconds"> {
   readonly dir: string;
   readonly turns: number;
 }
@@ -89,29 +89,41 @@ async function takeTurns(row: Row, subjects: readonly Subject[], turns: number):
   }));
 }
 
-/** Starts the contestants with equal data, measures each row, and ends them. Progress goes to stderr. */
-export async function runContest(contest: Contest, { dir, turns, ...sizes }: Settings): Promise<readonly Result[]> {
+/** Starts a cluster for each contestant, and ends them all after `work`. */
+export async function withSubjects<T>(
+  contestants: readonly (Contestant & Pick<Contest, "nodes">)[],
+  { dir, tableRows, turnSeconds }: Settings,
+  work: (subjects: readonly Subject[]) => Promise<T>,
+): Promise<T> {
   const subjects: Subject[] = [];
   try {
-    for (const { name, runtime, binary, flags, prepare } of contest.contestants) {
-      const runtimes = Array.from({ length: contest.nodes }, () => runtime);
+    for (const { name, runtime, binary, flags, prepare, nodes } of contestants) {
+      const runtimes = Array.from({ length: nodes }, () => runtime);
       const tempDir = mkdtempSync(join(dir, "data-"));
       const cluster = await ClusterProcess.form({ runtimes, binary, flags: flags?.(tempDir) ?? [], tempDir });
-      subjects.push({ name, cluster, ...sizes });
+      subjects.push({ name, cluster, tableRows, turnSeconds });
       await prepare?.(cluster.node(1).url);
     }
-    for (const subject of subjects) await (contest.fill ?? fill)(subject);
-    const results: Result[] = [];
-    for (const row of contest.rows) {
-      const measured = await takeTurns(row, subjects, Math.min(turns, contest.turnsMax ?? turns));
-      for (const result of measured) console.error(`${contest.title}: ${cells(result).join(" | ")}`);
-      results.push(...measured);
-    }
-    return results;
+    return await work(subjects);
   } finally {
     for (const { cluster } of subjects) {
       await cluster.end();
       rmSync(cluster.tempDir, { recursive: true, force: true });
     }
   }
+}
+
+/** Measures each row on contestants with equal data. Progress goes to stderr. */
+export function runContest(contest: Contest, settings: Settings): Promise<readonly Result[]> {
+  const contestants = contest.contestants.map((contestant) => ({ ...contestant, nodes: contest.nodes }));
+  return withSubjects(contestants, settings, async (subjects) => {
+    for (const subject of subjects) await (contest.fill ?? fill)(subject);
+    const results: Result[] = [];
+    for (const row of contest.rows) {
+      const measured = await takeTurns(row, subjects, Math.min(settings.turns, contest.turnsMax ?? settings.turns));
+      for (const result of measured) console.error(`${contest.title}: ${cells(result).join(" | ")}`);
+      results.push(...measured);
+    }
+    return results;
+  });
 }

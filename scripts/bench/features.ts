@@ -126,10 +126,33 @@ function createVectors(url: string): Promise<void> {
   ]);
 }
 
-async function searchVectors(subject: Subject): Promise<number> {
-  const url = await leaderUrl(subject);
-  const sql = `SELECT rowid FROM vectors ORDER BY vec_distance_cosine(vector, vec_f32('${randomVector()}')) LIMIT 10`;
-  return elapsedMs(() => query(url, sql));
+/** Measures one search. `sqlOf` gets a random vector as an SQL string. */
+function search(sqlOf: (vector: string) => string): Measure {
+  return async (subject) => {
+    const [url, sql] = [await leaderUrl(subject), sqlOf(`'${randomVector()}'`)];
+    return elapsedMs(() => query(url, sql));
+  };
+}
+
+const searchVectors = search(
+  (vector) => `SELECT rowid FROM vectors ORDER BY vec_distance_cosine(vector, vec_f32(${vector})) LIMIT 10`,
+);
+
+/** An index needs distinct vectors. Each is a window of 384 numbers into one of a hundred random sequences. */
+function createEmbeddings(url: string): Promise<void> {
+  const sequence = (): string =>
+    Buffer.from(Float32Array.from({ length: 1000 + 384 }, () => Math.random() - 0.5).buffer).toString("hex");
+  return execute(url, [
+    "CREATE TABLE sequences(bytes BLOB)",
+    ...Array.from({ length: 100 }, () => `INSERT INTO sequences VALUES(x'${sequence()}')`),
+    "CREATE TABLE embeddings(vector F32_BLOB(384))",
+    `INSERT INTO embeddings ${numbers(1000)} SELECT substr(bytes, 4 * i + 1, 4 * 384) FROM sequences, n`,
+  ]);
+}
+
+async function createIndexedEmbeddings(url: string): Promise<void> {
+  await createEmbeddings(url);
+  await execute(url, ["CREATE INDEX near ON embeddings(libsql_vector_idx(vector))"]);
 }
 
 async function importCsv(subject: Subject): Promise<number> {
@@ -146,6 +169,8 @@ async function importCsv(subject: Subject): Promise<number> {
 }
 
 interface Feature extends Pick<Contestant, "flags" | "prepare"> {
+  /** Creates the baseline's data. */
+  readonly preparePlain?: (url: string) => Promise<void>;
   /** Either all of them have a baseline, or none has. */
   readonly rows: readonly Row[];
 }
@@ -154,8 +179,8 @@ const features: readonly Feature[] = [
   {
     prepare: createDatabase,
     rows: [
-      paired("inserts into one named database", inserts(oneDatabase), inserts()),
-      paired("point reads in one named database", reads(oneDatabase), reads()),
+      paired("inserts into a named database, against the default one", inserts(oneDatabase), inserts()),
+      paired("point reads in a named database, against the default one", reads(oneDatabase), reads()),
     ],
   },
   {
@@ -167,15 +192,15 @@ const features: readonly Feature[] = [
       ),
     ],
   },
-  { rows: [paired("inserts with a change stream open", insertsWithStream, inserts())] },
+  { rows: [paired("inserts with a change stream, against none", insertsWithStream, inserts())] },
   {
     flags: (tempDir) => ["-replicate", `file://${replicaIn(tempDir)}`],
-    rows: [paired("inserts with `-replicate` to a directory", insertsWithReplica, longInserts)],
+    rows: [paired("inserts with `-replicate` to a directory, against none", insertsWithReplica, longInserts)],
   },
   {
     rows: [
       paired(
-        "interactive transactions, 1 client",
+        "interactive transactions of five requests, against one batch",
         repeated(interactiveTransaction),
         repeated((url) => post(`${url}/db/request?transaction`, JSON.stringify(transactionSql))),
       ),
@@ -184,17 +209,33 @@ const features: readonly Feature[] = [
   {
     flags: () => ["-extensions", "vector"],
     prepare: createVectors,
-    rows: [{ name: "nearest 10 of 100,000 vectors", unit: " ms", measure: searchVectors }],
+    rows: [{ name: "nearest 10 of 100,000 vectors without an index", unit: " ms", measure: searchVectors }],
+  },
+  {
+    prepare: createIndexedEmbeddings,
+    preparePlain: createEmbeddings,
+    rows: [
+      {
+        name: "nearest 10 of 100,000 vectors by an index, against a scan",
+        unit: " ms",
+        measure: search((vector) => `SELECT id FROM vector_top_k('near', vector32(${vector}), 10)`),
+        measurePlain: search(
+          (vector) => `SELECT rowid FROM embeddings ORDER BY vector_distance_cos(vector, vector32(${vector})) LIMIT 10`,
+        ),
+      },
+    ],
   },
   { rows: [{ name: "rows of a CSV import", unit: "/s", measure: importCsv }] },
 ];
 
 export function featureContests(program: Contestant): readonly Contest[] {
-  const plain: Contestant = { ...program, name: "baseline" };
-  return features.map(({ rows, ...setup }) => ({
+  return features.map(({ rows, preparePlain, ...setup }) => ({
     title: "what features cost",
     nodes: 1,
-    contestants: [{ ...program, ...setup }, ...(rows.some((row) => row.measurePlain) ? [plain] : [])],
+    contestants: [
+      { ...program, ...setup },
+      ...(rows.some((row) => row.measurePlain) ? [{ ...program, name: "baseline", prepare: preparePlain }] : []),
+    ],
     rows,
     turnsMax: 3,
     fill: async (subject) => execute(await leaderUrl(subject), [createEvents, insertEvent]),

@@ -89,7 +89,7 @@ function load(name: string, clients: number, main: CheckedRequest, mix: Mix = []
   };
   const details = [
     { name: "– p99", unit: " ms" },
-    { name: "– CPU time per request", unit: " µs" },
+    { name: "– CPU time", unit: " µs" },
   ] as const;
   return { name, unit: "/s", details, measure };
 }

@@ -20,6 +20,8 @@ export interface Row {
   readonly unit: Unit;
   /** True if the row measures a start or a state. All others are warmed up until they are steady. */
   readonly isCold?: boolean;
+  /** True if the figure is a result of the rows before it, so that it means something else without them. */
+  readonly needsEarlierRows?: boolean;
   /** Further figures of the same turns, which follow the row in the table. */
   readonly details?: readonly { readonly name: string; readonly unit: Unit }[];
   /** Runs once, before the first turn. */
@@ -172,7 +174,7 @@ const firstScan: Row = {
 
 export function memory(name: string, counter: "residentBytes" | "peakResidentBytes"): Row {
   const measure: Row["measure"] = async ({ cluster }) => cluster.node(1).server.usage()[counter] / 1e6;
-  return { name, unit: " MB", measure, isCold: true };
+  return { name, unit: " MB", measure, isCold: true, needsEarlierRows: true };
 }
 
 /** Rows that depend on the amount of data come before the loads, which leave a faster contestant with more of it. */

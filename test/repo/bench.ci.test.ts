@@ -3,26 +3,97 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { isSteady } from "../../scripts/bench/contest.ts";
-import { cells, figuresOf, pooled, summaryOf, table, withFigures } from "../../scripts/bench/report.ts";
+import { featureContests } from "../../scripts/bench/features.ts";
+import { largeTableRows } from "../../scripts/bench/large-table.ts";
+import {
+  figuresOf,
+  merged,
+  readmeChoices,
+  selectionOf,
+  summaryOf,
+  userTables,
+  withFigures,
+} from "../../scripts/bench/pages.ts";
+import { quietRows, quietTables } from "../../scripts/bench/quiet.ts";
+import { cells, pooled, table } from "../../scripts/bench/report.ts";
+import { clusterRows, singleNodeRows } from "../../scripts/bench/rows.ts";
 
 describe("figures", () => {
   const read = (page: string): string => readFileSync(join(import.meta.dirname, "../..", page), "utf8");
-  const page = read("docs/benchmarks.md");
+  const page = read("docs/reference/benchmarks.md");
 
-  test("the README's figures equal those of docs/benchmarks.md", () => {
+  test("the figures of the README and of the page for users equal those of the reference", () => {
     expect(figuresOf(read("README.md"))).toBe(summaryOf(figuresOf(page)));
+    expect(figuresOf(read("docs/benchmarks.md"))).toBe(selectionOf(figuresOf(page)));
   });
 
-  test("a benchmark's ratio is the median of its rounds' ratios, not the ratio of the medians", () => {
-    const [ours, theirs] = [
-      [20_000, 30_049, 80_000],
-      [10_000, 30_000, 40_000],
-    ];
-    expect(cells({ name: "inserts", unit: "/s", turns: [ours, theirs] })).toEqual([
-      "inserts",
-      "30,000/s (2.0×, 1.0–2.0)",
-      "30,000/s",
-    ]);
+  test("the benchmark measures every row that is published or chosen for a page", () => {
+    const measured = [
+      ...quietTables.map(({ title }) => ({ title, rows: quietRows(45) })),
+      { title: "one node", rows: singleNodeRows },
+      { title: "a large table", rows: largeTableRows },
+      { title: "three nodes", rows: clusterRows },
+      ...featureContests({ name: "executable", runtime: "compiled" }),
+    ].flatMap(({ title, rows }) => rows.map(({ name }) => `${title}: ${name}`));
+    const published = figuresOf(page)
+      .split("\n\n")
+      .flatMap((text) => {
+        const [title, ...names] = text.match(/(?<=^\| )[^–].*?(?= \|)/gm) ?? [];
+        return names.map((name) => [title, name]);
+      });
+    const wanted = [...published, ...readmeChoices, ...userTables.flatMap(({ choices }) => choices)];
+    expect(wanted.map(([title, name]) => `${title}: ${name}`).filter((row) => !measured.includes(row))).toEqual([]);
+  });
+
+  test.each([
+    {
+      unit: "/s",
+      turns: [
+        [20_000, 30_049, 80_000],
+        [10_000, 30_000, 40_000],
+      ],
+      cell: "30,000/s (1.0×, 1.0–2.0)",
+    },
+    { unit: " ms", turns: [[1.004], [0.996]], cell: "1 ms (1.00×)" },
+  ] as const)(
+    "a ratio is that of the printed medians, and its range that of the turns: $cell",
+    ({ unit, turns, cell }) => {
+      expect(cells({ name: "row", unit, turns })[1]).toBe(cell);
+    },
+  );
+
+  describe("a partial run", () => {
+    const report = (commit: string, ...rows: string[]): string =>
+      `- Commit: ${commit}, measured today\n- Machine: small\n\n| one node | ours | theirs |\n|---|---:|---:|\n${rows.join("\n")}`;
+    const inserts = (rate: number): string =>
+      `| inserts, 64 clients | ${rate}/s | 1/s |\n| – p99 | ${rate} ms | 1 ms |`;
+    const scan = "| full scan with a filter | 5 ms | 4 ms |\n| – p99 | 7 ms | 6 ms |";
+    const [old, partial] = [report("old", inserts(2), scan), report("new", inserts(3))];
+
+    test("replaces its rows with their details, and leaves the others under their own conditions", () => {
+      expect(merged(old, partial)).toBe(`${partial}\n\n${report("old", scan)}`);
+    });
+
+    test("leaves a row of the same name in another table alone", () => {
+      const cluster = old.replace("one node", "three nodes");
+      expect(merged(cluster, partial)).toBe(`${partial}\n\n${cluster}`);
+    });
+
+    test("removes the conditions that no row is left under", () => {
+      const last = report("last", scan);
+      expect(merged(merged(old, partial), last)).toBe(`${last}\n\n${partial}`);
+    });
+
+    test("gives users the measured rows only, with every commit that they come from", () => {
+      expect(selectionOf(merged(old, partial)).split("\n")).toEqual([
+        "| under load (new; old) | quolite | rqlite |",
+        "|---|---:|---:|",
+        "| inserts, 64 clients | 3/s | 1/s |",
+        "| full scan with a filter | 5 ms | 4 ms |",
+        "",
+        "Machine: small.",
+      ]);
+    });
   });
 
   test.each([
@@ -36,8 +107,8 @@ describe("figures", () => {
   test("the README leaves out a ratio that the runs disagree on", () => {
     const marked = figuresOf(page)
       .replaceAll("†", "")
-      .replace(/^(\| ORM queries.*?×)/m, "$1†");
-    expect([summaryOf(marked), summaryOf(marked.replace("†", ""))].map((text) => text.includes("ORM"))).toEqual([
+      .replace(/^(\| full scan with a filter.*×)/m, "$1†");
+    expect([summaryOf(marked), summaryOf(marked.replace("†", ""))].map((text) => text.includes("full scan"))).toEqual([
       false,
       true,
     ]);
@@ -88,8 +159,8 @@ test.each([
   { flags: ["--http-threads", "2", "--turns", "0"], says: "--turns: expected 1 to" },
   { flags: ["--http-threads", "2", "--only", "nonsense"], says: "matches none of the rows" },
   { flags: ["--rqlite", process.execPath, "--write", "--runs", "1"], says: "--write needs at least two runs" },
-  { flags: ["--features", "--write"], says: "--write needs a complete run" },
-  { flags: ["--http-threads", "2", "--write"], says: "--write needs a complete run" },
+  { flags: ["--rqlite", process.execPath, "--write", "--only", "peak"], says: "depends on the rows before it" },
+  { flags: ["--http-threads", "2", "--write"], says: "--write publishes this checkout's figures" },
 ])("the benchmark script rejects the flags $flags with exit code 2", ({ flags, says }) => {
   const run = spawnSync(process.execPath, [join(import.meta.dirname, "../../scripts/bench/bench.ts"), ...flags], {
     encoding: "utf8",

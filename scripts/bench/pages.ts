@@ -1,0 +1,156 @@
+/**
+ * Publishes figures. The reference page holds all of them as a series of reports, each of which is a list of conditions
+ * followed by the tables that were measured under them. The page for users and the README repeat some rows.
+ */
+import { disagreementMark, markdown } from "./report.ts";
+
+/** A table's title and a row's name, and the row's label if it differs from the name. */
+type Choice = readonly [title: string, name: string, label?: string];
+
+const quiet = "one quiet node";
+const quietReads: Choice = [quiet, "reads 21–100", "20 rows by an index"];
+const quietUpdates: Choice = [quiet, "updates 21–100", "one update"];
+const firstRead: Choice = [quiet, "first read after 45 s idle"];
+const inserts: Choice = ["one node", "inserts, 64 clients"];
+const clusterInserts: Choice = ["three nodes", "inserts, 64 clients", "inserts on three nodes, 64 clients"];
+const pointReads: Choice = ["a large table", "point reads, 64 clients"];
+const ormQueries: Choice = ["a large table", "ORM queries, 16 clients"];
+const scan: Choice = ["one node", "full scan with a filter"];
+const peakMemory: Choice = ["a large table", "peak resident memory"];
+const features = "what features cost";
+
+/** The tables of the page for users. */
+export const userTables: readonly { readonly head: readonly string[]; readonly choices: readonly Choice[] }[] = [
+  {
+    head: ["one node, eight requests a second", "quolite", "rqlite"],
+    choices: [
+      quietReads,
+      quietUpdates,
+      [quiet, "reads 1–20 after a start"],
+      firstRead,
+      [quiet, "reads 2–21 after 45 s idle"],
+    ],
+  },
+  {
+    head: ["under load", "quolite", "rqlite"],
+    choices: [
+      inserts,
+      clusterInserts,
+      pointReads,
+      scan,
+      ["one node", "restart after SIGKILL"],
+      ["three nodes", "time without writes after the leader is killed"],
+      peakMemory,
+    ],
+  },
+  {
+    head: [features, "with the feature", "baseline"],
+    choices: [
+      [features, "inserts into a named database, against the default one"],
+      [features, "inserts with a change stream, against none"],
+      [features, "interactive transactions of five requests, against one batch"],
+      [features, "nearest 10 of 100,000 vectors by an index, against a scan"],
+    ],
+  },
+];
+
+const markedFigures = /(?<=<!-- npm run bench writes from here -->\n\n).*(?=\n\n<!-- to here -->)/s;
+
+interface Report {
+  readonly conditions: string;
+  /** A row includes the lines of its details, which start with a dash. */
+  readonly tables: readonly { readonly head: string; readonly rows: readonly string[] }[];
+}
+
+const cellsOf = (row: string): readonly string[] => (row.split("\n")[0] ?? "").slice(2, -2).split(" | ");
+const nameOf = (row: string): string | undefined => cellsOf(row)[0];
+
+function reportsOf(figures: string): readonly Report[] {
+  return figures.split(/\n\n(?=- )/).map((report) => {
+    const [conditions = "", ...texts] = report.split("\n\n");
+    const tables = texts.map((text) => {
+      const [head = "", ...rows] = text.split(/\n(?=\| [^–])/);
+      return { head, rows };
+    });
+    return { conditions, tables };
+  });
+}
+
+function find(reports: readonly Report[], title?: string, name?: string): { row: string; conditions: string } | null {
+  for (const { conditions, tables } of reports) {
+    const row = tables.find(({ head }) => nameOf(head) === title)?.rows.find((text) => nameOf(text) === name);
+    if (row !== undefined) return { row, conditions };
+  }
+  return null;
+}
+
+/** Puts a new report first, and removes its rows from the earlier ones. Their other rows stay under their own conditions. */
+export function merged(figures: string, report: string): string {
+  const measured = reportsOf(report);
+  const earlier = reportsOf(figures).flatMap(({ conditions, tables }) => {
+    const texts = tables.flatMap(({ head, rows }) => {
+      const kept = rows.filter((row) => find(measured, nameOf(head), nameOf(row)) === null);
+      return kept.length === 0 ? [] : [head, ...kept].join("\n");
+    });
+    return texts.length === 0 ? [] : [conditions, ...texts];
+  });
+  return [report, ...earlier].join("\n\n");
+}
+
+/** Returns the last two columns of those chosen rows that have been measured. */
+function select(figures: string, choices: readonly Choice[]): readonly { cells: string[]; conditions: string }[] {
+  const reports = reportsOf(figures);
+  return choices.flatMap(([title, name, label = name]) => {
+    const found = find(reports, title, name);
+    return found === null ? [] : { cells: [label, ...cellsOf(found.row).slice(-2)], conditions: found.conditions };
+  });
+}
+
+/** Returns the tables of the page for users, each with the commits that its rows come from, and then the machines. */
+export function selectionOf(figures: string): string {
+  const tables = userTables
+    .map(({ head, choices }) => ({ head, rows: select(figures, choices) }))
+    .filter(({ rows }) => rows.length > 0);
+  const distinct = (rows: readonly { conditions: string }[], pattern: RegExp): string =>
+    [...new Set(rows.map(({ conditions }) => pattern.exec(conditions)?.[0]))].join("; ");
+  const texts = tables.map(({ head: [title, ...names], rows }) =>
+    markdown(
+      [`${title} (${distinct(rows, /(?<=Commit: )[^,]*/)})`, ...names],
+      rows.map(({ cells }) => cells),
+    ),
+  );
+  const allRows = tables.flatMap(({ rows }) => rows);
+  return [...texts, `Machine: ${distinct(allRows, /(?<=Machine: ).*/)}.`].join("\n\n");
+}
+
+/** The rows that the README repeats if the runs agree on them. */
+export const readmeChoices: readonly Choice[] = [
+  ...[quietReads, quietUpdates, firstRead].map(
+    ([title, name, label = name]): Choice => [title, name, `${title}: ${label}`],
+  ),
+  ...[inserts, clusterInserts, pointReads, ormQueries, scan, peakMemory].map(
+    ([title, name]): Choice => [title, name, `${title}: ${name}`],
+  ),
+];
+
+/** Returns the README's table. */
+export function summaryOf(figures: string): string {
+  const rows = select(figures, readmeChoices).map(({ cells }) => cells);
+  return markdown(
+    ["measurement", "quolite (single executable)", "rqlite"],
+    rows.filter((row) => !row.join().includes(disagreementMark)),
+  );
+}
+
+/** Returns the text between a page's markers. Throws if the page has none. */
+export function figuresOf(page: string): string {
+  const figures = markedFigures.exec(page)?.[0];
+  if (figures === undefined) throw new Error(`expected markers in the page that match ${markedFigures}`);
+  return figures;
+}
+
+/** Replaces the text between a page's markers. Throws if the page has none. */
+export function withFigures(page: string, figures: string): string {
+  figuresOf(page);
+  return page.replace(markedFigures, () => figures);
+}
