@@ -3,6 +3,7 @@ import { protocolTexts } from "../../base/mod.ts";
 import {
   type Attempts,
   backoffMs,
+  isHarmlessPragma,
   KeySlots,
   nextNode,
   sendIdempotent,
@@ -34,7 +35,7 @@ export function isRead(sql: string): boolean {
   if (statementRanges(sql).length > 1) return false;
   const words = readStatement(new TextEncoder().encode(sql));
   if (words.type !== "pragma") return words.type === "read" || firstWord(sql) === "explain";
-  return words.argument === null || (words.name !== "user_version" && words.name !== "application_id");
+  return isHarmlessPragma(words);
 }
 /** After these faults the request may have been carried out. */
 const uncertainErrors: readonly string[] = ["reset", "timeout", "protocol"];
@@ -73,10 +74,10 @@ export class ApiClient {
   readonly #headers: Readonly<Record<string, string>>;
   /** The named database of all requests about data. Null: the default database. */
   database: string | null = null;
-  readonly slots: KeySlots = new KeySlots(
-    () => randomHex(this.#ports.entropy, 16),
-    () => this.#ports.clock.nowMs(),
-  );
+  readonly slots: KeySlots = new KeySlots(() => randomHex(this.#ports.entropy, 16), {
+    nowMs: () => this.#ports.clock.nowMs(),
+    monotonicMs: () => this.#ports.clock.monotonicMs(),
+  });
   #current = 0;
   #running: AbortController | null = null;
 

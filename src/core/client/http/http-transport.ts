@@ -189,11 +189,11 @@ export class HttpTransport implements Transport {
     return request.type === "grant" ? this.#sender.withAutomaticKey(send, signal, this.#named?.name) : send(null);
   }
 
-  /** Finds a node that accepts the credentials, and discovers the other members. */
+  /** Finds a node that accepts the credentials, discovers the other members, and fetches the first write's ticket. */
   async open(): Promise<void> {
     if (Object(await this.send(simpleRead, null)).result === undefined)
       throw new Error("the response does not come from a quolite node");
-    await this.#sender.discover();
+    await Promise.all([this.#sender.discover(), this.#sender.prefetchTicket()]);
   }
 
   send(request: HranaRequest, signal: AbortSignal | null, key?: string, liftsTimeout?: boolean): Promise<unknown> {

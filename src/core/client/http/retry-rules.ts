@@ -1,6 +1,7 @@
 import { hasOpenTransaction, isResting } from "../../sql/request/mod.ts";
 import { readStatement, WordReader } from "../../sql/words/mod.ts";
 import { beginSql, type HranaRequest } from "../mod.ts";
+import { isHarmlessPragma } from "../protocol/mod.ts";
 
 /**
  * Determines whether a request may be retried after its response is lost. A `read` changes nothing. A `continuation`
@@ -35,8 +36,9 @@ export function beginsTransaction(request: HranaRequest): boolean {
 /** Retrying BEGIN is harmless, because the first transaction is rolled back when nobody uses its baton. */
 function changesNothing(sql: string): boolean {
   const bytes = encoder.encode(sql);
-  const { type } = readStatement(bytes);
-  return ["read", "begin", "commit", "rollback"].includes(type) || new WordReader(bytes).take("explain");
+  const words = readStatement(bytes);
+  if (words.type === "pragma") return isHarmlessPragma(words);
+  return ["read", "begin", "commit", "rollback"].includes(words.type) || new WordReader(bytes).take("explain");
 }
 
 /** Our code for a refusal, and Node's and Bun's codes and Deno's message for a connection that was never established. */

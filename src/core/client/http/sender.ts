@@ -13,6 +13,7 @@ import {
   backoffMs,
   type IdempotencyKey,
   KeySlots,
+  lastingTicketMs,
   retryMs,
   ticketMs,
   ticketSql,
@@ -32,7 +33,7 @@ const keylessMs = 2_000;
 const unknownEnvelope = /^(?:stmt or batch is missing|requests must be a list|batch must be an object)$/;
 const tooOld = "the node runs a version of quolite without idempotency keys: upgrade it first";
 /** Errors that are the stored outcome of a write with a key. The others say nothing about an earlier attempt. */
-const outcomeCodes = /^(?:SQL(?!ITE_BUSY)|ARGS_|ANSWER_|LEASE_LOST|TRANSACTION_UNSUPPORTED|IDEMPOTENCY_KEY_REUSED)/;
+const outcomeCodes = /^(?:SQL(?!ITE_BUSY)|ARGS_|ANSWER_|LEASE_LOST|TRANSACTION_UNSUPPORTED|IDEMPOTENCY_(?:KEY|SEQ))/;
 const tooLong = "the request is over -http-header-max. A live query has its values in its URL";
 
 /** A request, and the function that reads its response. */
@@ -54,7 +55,7 @@ export interface Exchange<T> {
 type Attempt<T> =
   | { readonly type: "done"; readonly value: T }
   | { readonly type: "refused"; readonly error: DatabaseError; readonly isOfTransaction: boolean }
-  | { readonly type: "unsent" | "lost"; readonly reason: string };
+  | { readonly type: "unsent" | "lost"; readonly reason: string; readonly isUnconnected?: true };
 
 /** Sends each request to a live node, and retries it when that is safe. */
 export class Sender {
@@ -65,10 +66,7 @@ export class Sender {
   readonly #stops = new Set<AbortController>();
   /** Responses whose bodies are still arriving. */
   readonly #bodies = new Set<AbortController>();
-  readonly #slots = new KeySlots(
-    () => randomHex(this.#ports.entropy, 16),
-    () => this.#ports.clock.nowMs(),
-  );
+  readonly #slots: KeySlots;
   /** Whether the last write with a key was accepted. */
   #acceptsKeys = false;
   #ticketTripMs = 0;
@@ -79,6 +77,7 @@ export class Sender {
     this.#ports = ports;
     this.#nodes = nodes;
     this.#credentials = credentials;
+    this.#slots = new KeySlots(() => randomHex(ports.entropy, 16), ports.clock);
   }
 
   get failovers(): number {
@@ -90,41 +89,65 @@ export class Sender {
     const { keyed, signal } = exchange;
     if (keyed === undefined) return this.#retry(exchange, null);
     if (keyed.key !== undefined) return this.#retry(exchange, resumedKey(keyed.key) ?? [keyed.key]);
-    return this.withAutomaticKey((idempotencyKey) => this.#retry(exchange, idempotencyKey), signal, database);
+    return this.withAutomaticKey(
+      (idempotencyKey) => this.#retry(exchange, idempotencyKey, database),
+      signal,
+      database,
+      true,
+    );
   }
 
-  /** Returns an automatic key for a write to a database. Fails only if the write would find no node either. */
-  async takeKey(signal: AbortSignal | null, database: string | null = null): Promise<IdempotencyKey> {
-    const ask = (idempotencyKey: IdempotencyKey): Promise<string> => {
-      const init = {
-        method: "POST",
-        headers: { "content-type": "application/json" },
-        body: withKey(idempotencyKey, `{"stmt":{"sql":"${ticketSql}"}}`),
-      };
-      const { clock } = this.#ports;
-      const askedMs = clock.monotonicMs();
-      const read: Exchange<string>["read"] = (response, node, stop) => {
-        this.#ticketTripMs = clock.monotonicMs() - askedMs;
-        return node.watch(response.text(), stop);
-      };
-      const path = withDatabase("/v1/execute", database);
-      return this.#retry({ path, init, kind: "read", signal: null, errors: "codes", read }, null).catch((error) => {
+  /**
+   * Returns an automatic key for a write to a database. Fails only if the write would find no node either. A write that `canRenew` its
+   * ticket may get an old one.
+   */
+  async takeKey(signal: AbortSignal | null, database?: string, canRenew = false): Promise<IdempotencyKey> {
+    await this.#refreshTicket(signal, database, canRenew);
+    return this.#slots.take();
+  }
+
+  /** Makes a single attempt, because the user may not be allowed to write. */
+  prefetchTicket(): Promise<void> {
+    return this.#slots.refresh(async (idempotencyKey) => {
+      const attempt = await this.#attempt(this.#nodes.current, this.#ticketExchange(idempotencyKey));
+      this.#acceptsKeys = attempt.type === "done";
+      return attempt.type === "done" ? attempt.value : "";
+    });
+  }
+
+  async #refreshTicket(signal: AbortSignal | null, database: string | undefined, canRenew: boolean): Promise<void> {
+    const slots = this.#slots;
+    const ask = (idempotencyKey: IdempotencyKey): Promise<string> =>
+      this.#retry(this.#ticketExchange(idempotencyKey, database), null).catch((error) => {
         if (error.code === "UNAVAILABLE") throw error;
         return error.code === "UNAUTHORIZED" ? "" : messageOf(error);
       });
+    const ageMsMax = canRenew && slots.isLasting ? lastingTicketMs : ticketMs;
+    await this.#until(signal, new AbortController(), () => slots.refresh(ask, ageMsMax));
+    // The next ticket is fetched in the background, early enough for the distance from the leader, but not right after the last one.
+    const dueMs = slots.isLasting ? lastingTicketMs / 6 : Math.max(ticketMs / 2 - this.#ticketTripMs, ticketMs / 10);
+    slots.refresh(ask, dueMs).catch(() => undefined);
+  }
+
+  #ticketExchange(idempotencyKey: IdempotencyKey, database: string | null = null): Exchange<string> {
+    const body = withKey(idempotencyKey, `{"stmt":{"sql":"${ticketSql}"}}`);
+    const init = { method: "POST", headers: { "content-type": "application/json" }, body };
+    const { clock } = this.#ports;
+    const askedMs = clock.monotonicMs();
+    const read: Exchange<string>["read"] = (response, node, stop) => {
+      this.#ticketTripMs = clock.monotonicMs() - askedMs;
+      return node.watch(response.text(), stop);
     };
-    await this.#until(signal, new AbortController(), () => this.#slots.refresh(ask));
-    // A busy client fetches the next ticket in the background, early enough for its distance from the leader.
-    this.#slots.refresh(ask, ticketMs / 2 - this.#ticketTripMs).catch(() => undefined);
-    return this.#slots.take();
+    return { path: withDatabase("/v1/execute", database), init, kind: "read", signal: null, errors: "codes", read };
   }
 
   async withAutomaticKey<T>(
     write: (idempotencyKey: IdempotencyKey) => Promise<T>,
     signal: AbortSignal | null,
     database?: string,
+    canRenew = false,
   ): Promise<T> {
-    const idempotencyKey = await this.takeKey(signal, database);
+    const idempotencyKey = await this.takeKey(signal, database, canRenew);
     try {
       const result = await write(idempotencyKey);
       this.#slots.release(idempotencyKey);
@@ -136,11 +159,15 @@ export class Sender {
     }
   }
 
-  async #retry<T>(exchange: Exchange<T>, idempotencyKey: IdempotencyKey | null): Promise<T> {
-    const { clock } = this.#ports;
+  async #retry<T>(exchange: Exchange<T>, idempotencyKey: IdempotencyKey | null, database?: string): Promise<T> {
+    const [{ clock }, slots, ownKey] = [this.#ports, this.#slots, exchange.keyed?.key];
+    const isAutomatic = idempotencyKey !== null && ownKey === undefined;
+    let renew = isAutomatic ? slots.beginWrite() : null;
+    /** Whether no attempt has had a connection, so that not even a proxy can have a copy. */
+    let isUnseen = isAutomatic;
     let endMs: number | null = null;
     // The application can only have an automatic key from an `OUTCOME_UNKNOWN`.
-    const isResumed = exchange.keyed?.key !== undefined && idempotencyKey?.[1] !== undefined;
+    const isResumed = ownKey !== undefined && idempotencyKey?.[1] !== undefined;
     /** Set once an attempt may have applied the write. */
     let lost: string | null = isResumed ? "any node since its first attempt" : null;
     /** Set once a node has refused the request because its writer was busy. */
@@ -156,9 +183,19 @@ export class Sender {
         return attempt.value;
       }
       exchange.signal?.throwIfAborted();
+      isUnseen &&= "isUnconnected" in attempt;
+      if (idempotencyKey !== null && attempt.type === "refused" && isUndecided(attempt.error, isAutomatic)) {
+        const { message } = attempt.error;
+        // Even a first attempt may have run, as a copy from a proxy.
+        if (!renew?.(message))
+          throw Object.assign(failure("OUTCOME_UNKNOWN", message), { key: ownKey ?? idempotencyKey.join("#") });
+        idempotencyKey = slots.withTicket(idempotencyKey);
+        continue;
+      }
       // Only an error of the transaction itself tells what became of an earlier attempt.
       if (attempt.type === "refused") throw lost === null || attempt.isOfTransaction ? attempt.error : unknown(lost);
       this.#nodes.failOver(node);
+      slots.isLasting = false;
       const reason: string = `${node.url}: ${attempt.reason}`;
       if (attempt.type === "lost" && exchange.kind !== "read") lost = reason;
       if (attempt.reason === protocolTexts.enqueueTimeout) busy = reason;
@@ -166,11 +203,15 @@ export class Sender {
       const { count } = this.#nodes;
       const isOver = this.isClosed || (failures >= count && clock.monotonicMs() >= endMs);
       if (lost !== null && (isOver || (exchange.kind === "write" && keyed === null)))
-        throw Object.assign(unknown(lost), keyed && { key: exchange.keyed?.key ?? idempotencyKey?.join("#") });
+        throw Object.assign(unknown(lost), keyed && { key: ownKey ?? idempotencyKey?.join("#") });
       if (isOver && busy !== null)
         throw failure("UNAVAILABLE", `the write waited too long for other writes, and was not applied: ${busy}`);
       if (isOver) throw failure("UNAVAILABLE", `no node is available. The last one tried was ${reason}`);
       if (failures % count === 0) await this.pause(failures / count - 1, exchange.signal);
+      if (idempotencyKey === null || !isUnseen) continue;
+      // The node may come back with another history.
+      await this.#refreshTicket(exchange.signal, database, true);
+      [idempotencyKey, renew] = [slots.withTicket(idempotencyKey), slots.beginWrite()];
     }
   }
 
@@ -190,9 +231,6 @@ export class Sender {
     if (attempt.type === "done") this.#acceptsKeys = true;
     if (attempt.type !== "refused") return attempt;
     const { code, message } = attempt.error;
-    // Even a first attempt may have run, as a copy from a proxy.
-    if (code === "IDEMPOTENCY_SEQ_STALE")
-      throw Object.assign(failure("OUTCOME_UNKNOWN", message), { key: key ?? idempotencyKey.join("#") });
     if (code === "IDEMPOTENCY_UNSUPPORTED") {
       this.#acceptsKeys = false;
       // A new node may refuse just this request's key, so the other writes keep theirs.
@@ -250,7 +288,7 @@ export class Sender {
     signal?.throwIfAborted();
     // Check the node first, because a write to one that died a while ago would have an unknown outcome.
     const unhealthy = kind === "write" && !isRepeatable ? await node.checkHealth() : null;
-    if (unhealthy !== null) return { type: "unsent", reason: reasonOf(unhealthy) };
+    if (unhealthy !== null) return { type: "unsent", reason: reasonOf(unhealthy), isUnconnected: true };
     signal?.throwIfAborted();
     const stop = new AbortController();
     // The application's own signal for `fetch` also cancels the body.
@@ -269,7 +307,10 @@ export class Sender {
       return await this.#until(signal, stop, perform);
     } catch (error) {
       // After an abort the error comes from the health check, and a refused check proves nothing about this request.
-      return { type: !stop.signal.aborted && isUnsent(error) ? "unsent" : "lost", reason: reasonOf(error) };
+      const reason = reasonOf(error);
+      return stop.signal.aborted || !isUnsent(error)
+        ? { type: "lost", reason }
+        : { type: "unsent", reason, isUnconnected: true };
     }
   }
 
@@ -376,6 +417,10 @@ export class Sender {
 /** Returns the error for a write whose response was lost. */
 const unknown = (reason: string): DatabaseError =>
   failure("OUTCOME_UNKNOWN", `the write may have happened, but there was no response from ${reason}`);
+
+/** An automatic key counts as reused if a copy of the write has run with its earlier ticket. */
+const isUndecided = ({ code }: DatabaseError, isAutomatic: boolean): boolean =>
+  code === "IDEMPOTENCY_SEQ_STALE" || (isAutomatic && code === "IDEMPOTENCY_KEY_REUSED");
 
 /** A node also ends a transaction whose token expires. Its retry fails again, but renews the token for a replay. */
 const isAboutCredentials = ({ code, message }: DatabaseError): boolean =>

@@ -1,4 +1,5 @@
-import { answerLost, outcomeUnknown } from "../../base/protocol/mod.ts";
+import { answerLost, outcomeUnknown, renewalMark } from "../../base/protocol/mod.ts";
+import type { Clock } from "../../ports/mod.ts";
 
 /** An idempotency key, with a sequence number if the client reuses it. */
 export type IdempotencyKey = readonly [key: string, seq?: number];
@@ -12,22 +13,30 @@ export const keyParameter = (idempotencyKey: IdempotencyKey): string =>
   `once=${encodeURIComponent(JSON.stringify(idempotencyKey))}`;
 
 /** Asks for a ticket. Releases that have none refuse the number and name a better one, or fail to parse the statement. */
-const ticketKey: IdempotencyKey = [`quolite-at-${"0".repeat(55)}`, Number.MAX_SAFE_INTEGER];
+const ticketKey: IdempotencyKey = [
+  `quolite-at-${renewalMark.padStart(32, "0").padEnd(55, "0")}`,
+  Number.MAX_SAFE_INTEGER,
+];
 export const ticketSql = "INSERT";
 export const ticketBody = '["INSERT"]';
-const ticketAnswer = /(?:"seq":|close to )(\d+)(?:,"ticket":"(\w+))?/;
-/** Shorter than any restore or recovery, because the outcome of a write whose ticket predates one is unknown. */
+const ticketAnswer = /(?:"seq":|close to )(\d+)(?:,"ticket":"(\w+)(","lasts)?)?/;
+const ticketOffer = /ticket (\w+) is for writes younger than (\d+)/;
+/** For a ticket that can't be renewed. Shorter than any restore or recovery, because one makes the write's outcome unknown. */
 export const ticketMs = 250;
+/** For one that can. After a longer pause, a request for a ticket finds an outage before a write gets lost in it. */
+export const lastingTicketMs = 60_000;
 /** The length of a key without its ticket. */
 const slotLength = 43;
 
 /**
  * A client's automatic keys. Nodes remember the last write of each, so there are only as many as there were writes in flight at once.
- * A key ends with a recent ticket (see `AutomaticKeys`). Once a write has its key, that never changes, because a proxy may hold a copy.
+ * A key ends with a ticket (see `AutomaticKeys`). A write keeps the rest of its key and its number, because a proxy may hold a copy.
  */
 export class KeySlots {
+  /** Whether the leader has promised to renew the ticket. Callers clear it when a node fails. */
+  isLasting = false;
   readonly #randomHex: () => string;
-  readonly #nowMs: () => number;
+  readonly #clock: Clock;
   #free: IdempotencyKey[] = [];
   /** How far the leader's clock is ahead of ours. A leader of 0.3.0 expects its time as a write's number. */
   #offsetUs = 0;
@@ -35,21 +44,22 @@ export class KeySlots {
   #ticketSinceMs = Number.NEGATIVE_INFINITY;
   #asking: Promise<void> | null = null;
 
-  constructor(randomHex: () => string, nowMs: () => number) {
+  constructor(randomHex: () => string, clock: Clock) {
     this.#randomHex = randomHex;
-    this.#nowMs = nowMs;
+    this.#clock = clock;
   }
 
   /** Fetches a ticket unless the last one is recent. `ask` sends `ticketSql` with a key, and returns the text of the response. */
   async refresh(ask: (idempotencyKey: IdempotencyKey) => Promise<string>, ageMsMax = ticketMs): Promise<void> {
-    if (Math.abs(this.#nowMs() - this.#ticketSinceMs) < ageMsMax) return;
+    if (Math.abs(this.#clock.nowMs() - this.#ticketSinceMs) < ageMsMax) return;
     this.#asking ??= ask(ticketKey)
       .then((text) => {
-        const [, seq, ticket = ""] = ticketAnswer.exec(text) ?? [];
+        const [, seq, ticket = "", lasts] = ticketAnswer.exec(text) ?? [];
         // A 401 has no text. The user may still have the permission for another route or database.
-        if (text !== "") this.#ticketSinceMs = this.#nowMs();
+        if (text !== "") this.#ticketSinceMs = this.#clock.nowMs();
+        this.isLasting = lasts !== undefined;
         if (seq === undefined) return;
-        [this.#ticket, this.#offsetUs] = [ticket, Number(seq) - this.#nowMs() * 1000];
+        [this.#ticket, this.#offsetUs] = [ticket, Number(seq) - this.#clock.nowMs() * 1000];
         // The leader may refuse the numbers of a clock that was ahead.
         this.#free = this.#free.filter(([, next = 0]) => next < Number(seq) + 1e6);
       })
@@ -58,8 +68,28 @@ export class KeySlots {
   }
 
   take(): IdempotencyKey {
-    const [key = `quolite-at-${this.#randomHex()}`, seq = 0] = this.#free.pop() ?? [];
-    return [key + this.#ticket, Math.max(seq, Math.ceil(this.#nowMs() * 1000 + this.#offsetUs))];
+    const [key = `quolite-at-${this.#randomHex().slice(0, 24)}${renewalMark}`, seq = 0] = this.#free.pop() ?? [];
+    return [key + this.#ticket, Math.max(seq, Math.ceil(this.#clock.nowMs() * 1000 + this.#offsetUs))];
+  }
+
+  /** Gives a write the current ticket. No copy of the write may have run before that ticket was issued. */
+  withTicket([key, seq = 0]: IdempotencyKey): IdempotencyKey {
+    return [key.slice(0, slotLength) + this.#ticket, seq];
+  }
+
+  /** Call before a write is first sent. The result takes the ticket that a refusal offers, and returns true, if the write is young enough. */
+  beginWrite(): (refusal: string) => boolean {
+    const clock = this.#clock;
+    const [beganMs, beganAtMs] = [clock.monotonicMs(), clock.nowMs()];
+    let mayRenew = true;
+    return (refusal) => {
+      const [, ticket = "", ageMsMax] = ticketOffer.exec(refusal) ?? [];
+      // Monotonic time may stand still while the machine sleeps, and the leader's may run a little faster.
+      const ageMs = 1.01 * Math.max(clock.monotonicMs() - beganMs, clock.nowMs() - beganAtMs);
+      if (!(mayRenew && ageMs < Number(ageMsMax))) return false;
+      [this.#ticket, mayRenew] = [ticket, false];
+      return true;
+    };
   }
 
   /** The write may still be under way, because nodes refuse it once they have seen a higher number. */
@@ -97,27 +127,37 @@ export async function sendIdempotent<R extends TextResponse>(
 ): Promise<R | null> {
   if (isRead) return repeat(body, null, attempts);
   let asked: R | null | undefined;
-  await slots.refresh(async (idempotencyKey) => {
-    asked = await repeat(ticketBody, idempotencyKey, attempts);
-    return asked?.text ?? "";
-  });
+  await slots.refresh(
+    async (idempotencyKey) => {
+      asked = await repeat(ticketBody, idempotencyKey, attempts);
+      return asked?.text ?? "";
+    },
+    slots.isLasting ? lastingTicketMs : ticketMs,
+  );
   if (asked === null || asked?.status === 503) return asked;
-  const idempotencyKey = slots.take();
-  return repeat(body, idempotencyKey, attempts).finally(() => slots.release(idempotencyKey));
+  const [idempotencyKey, renew] = [slots.take(), slots.beginWrite()];
+  const renewed = (refusal: string): IdempotencyKey | null =>
+    renew(refusal) ? slots.withTicket(idempotencyKey) : null;
+  return repeat(body, idempotencyKey, attempts, renewed).finally(() => slots.release(idempotencyKey));
 }
 
 async function repeat<R extends TextResponse>(
   body: string,
   idempotencyKey: IdempotencyKey | null,
   { post, prepareRetry }: Attempts<R>,
+  renewed?: (refusal: string) => IdempotencyKey | null,
 ): Promise<R | null> {
   for (let [rounds, mayHaveRun] = [0, false]; ; rounds++) {
     const response = await post(idempotencyKey === null ? body : withKey(idempotencyKey, body), mayHaveRun);
     const { status, text } = response ?? { status: 502, text: "" };
     const error = status !== 200 || text.startsWith('{"results":[],"error":') ? text : null;
     if (error === null || error.includes(answerLost)) return response;
-    if (isUndecided(status, text))
-      return idempotencyKey === ticketKey || text.includes(outcomeUnknown) ? response : null;
+    if (isUndecided(status, text)) {
+      const isFinal = idempotencyKey === ticketKey || text.includes(outcomeUnknown);
+      idempotencyKey = renewed?.(text) ?? null;
+      if (idempotencyKey !== null) continue;
+      return isFinal ? response : null;
+    }
     // A proxy may respond with 503 after the commit, and it does so with a page or with JSON.
     mayHaveRun ||= status === 503 ? /^\s*[<{]/.test(text) : status > 501 || error.includes(outcomeUnknown);
     const needsNoKey = idempotencyKey !== null && idempotencyKey !== ticketKey && (status === 400 || status === 501);

@@ -6,6 +6,7 @@ export {
   isUndecided,
   KeySlots,
   keyParameter,
+  lastingTicketMs,
   sendIdempotent,
   ticketBody,
   ticketMs,
@@ -13,4 +14,4 @@ export {
   withKey,
 } from "./idempotency.ts";
 export { linesOf } from "./lines.ts";
-export { backoffMs, nextNode, retryMs, withDatabase } from "./routing.ts";
+export { backoffMs, isHarmlessPragma, nextNode, retryMs, withDatabase } from "./routing.ts";

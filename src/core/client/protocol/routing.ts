@@ -13,3 +13,7 @@ export const withDatabase = (address: string, name: string | null): string =>
   name === null
     ? address
     : address.replace(/\?|(?=#)|$/, (mark) => `?db=${encodeURIComponent(name)}${mark === "" ? "" : "&"}`);
+
+/** Returns whether a PRAGMA leaves the database as it is, so that it needs no idempotency key. */
+export const isHarmlessPragma = ({ name, argument }: { readonly name: string; readonly argument: unknown }): boolean =>
+  name !== "incremental_vacuum" && (argument === null || (name !== "user_version" && name !== "application_id"));

@@ -7,7 +7,12 @@ import { delay, type Timers } from "../../ports/mod.ts";
 /** Interval at which a member is asked again, until it has the abilities. */
 const askIntervalMs = 5_000;
 const askMsMax = 2_000;
-const wanted = ["log-differences", "receipts", "vector-indexes"] as const satisfies readonly Ability[];
+const wanted = [
+  "log-differences",
+  "receipts",
+  "ticket-renewal",
+  "vector-indexes",
+] as const satisfies readonly Ability[];
 type Wanted = (typeof wanted)[number];
 
 interface AskingNode {
@@ -37,6 +42,7 @@ export class CommonAbility {
   readonly states: Record<Wanted, "all" | "not-all" | "unknown"> = {
     "log-differences": "unknown",
     receipts: "unknown",
+    "ticket-renewal": "unknown",
     "vector-indexes": "unknown",
   };
   readonly #node: AskingNode;

@@ -10,6 +10,7 @@ import type { NodeAddress } from "./calls.ts";
  * - `leases`: serves the call `lease`, and expires leases while it leads.
  * - `tokens`: accepts and protects the tokens of the cluster, and reads the settings entry that enables them.
  * - `receipts`: looks for the automatic keys of clients in the log.
+ * - `ticket-renewal`: offers a new key ticket to a write whose old one it refuses.
  * - `vector-indexes`: can write to a table with a vector index.
  * - `extend`: accepts the frame of that name.
  */
@@ -22,6 +23,7 @@ const known = [
   "leases",
   "tokens",
   "receipts",
+  "ticket-renewal",
   "vector-indexes",
   "extend",
 ] as const;

@@ -1,4 +1,5 @@
 import { protocolTexts } from "../../base/mod.ts";
+import { renewalMark } from "../../base/protocol/mod.ts";
 import type { Clock, ConnectionInfo } from "../../ports/mod.ts";
 import { refusal } from "../../sql/results/mod.ts";
 import { ownerOf, scopeOf } from "../../storage/log/mod.ts";
@@ -7,9 +8,9 @@ import { canceled, type LocalReply } from "./refusal-reply.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
 import type { NodeWork } from "./request-routing.ts";
 
-/** Whether the members look for automatic keys in the log. */
+/** Whether the members look for automatic keys in the log, and whether they renew tickets. */
 export interface MemberSupport {
-  readonly states: { readonly receipts: "all" | "not-all" | "unknown" };
+  readonly states: Readonly<Record<"receipts" | "ticket-renewal", "all" | "not-all" | "unknown">>;
   /** Resolves when all members have been asked once. Null if they have. */
   readonly asking: Promise<unknown> | null;
 }
@@ -19,15 +20,22 @@ type Start = (work: NodeWork, ended: Ended) => void;
 
 /** The random part, then a ticket's history and index and 1 for a resumed call. The number after the line break is the try of a lease's grant. */
 const automaticKey = /^0:quolite-at-([\da-f]{16})(?:[\da-f]{16}([\da-f]{8})([\da-f]{14})([01])|[\da-f]*)(?:\n(\d+))?$/;
+const markOffset = "0:quolite-at-".length + 32 - renewalMark.length;
 /** The random part of the key with which a client asks for a ticket. */
 const ticketRequest = "0".repeat(16);
 /** A ticket's number decides nothing, but it becomes `forgottenSeq` one day, which clients of 0.3.0 then have to exceed. */
 const ticketAheadUsMax = 7 * 86_400_000_000;
 
-const unknownWrite = refusal(
-  "IDEMPOTENCY_SEQ_STALE",
-  `this idempotency key is older than the leader's receipts, or than a restore, load or recovery${protocolTexts.unknownEnding}`,
-);
+/** A write can't run in one history and reach another through a backup in less time. This covers the refusal's way to a far client. */
+const restoreMsMin = 100;
+/** Longer than any client retries a write. */
+const completeMsMax = 3_600_000;
+
+const unknownWrite = (offer = ""): LocalReply =>
+  refusal(
+    "IDEMPOTENCY_SEQ_STALE",
+    `this idempotency key is older than the leader's receipts, or than a restore, load or recovery${offer}${protocolTexts.unknownEnding}`,
+  );
 
 /** For a request that a follower begins. If it turns out to write, it must pass `AutomaticKeys`, even if this node leads by then. */
 export const onlyReading = (work: NodeWork): NodeWork => ({
@@ -41,13 +49,14 @@ export const onlyReading = (work: NodeWork): NodeWork => ({
  * A client reuses a few random keys, and numbers their writes. A write with a known key is new if its number is higher than the receipt's.
  * To judge an unknown key, the leader needs to know when the write began. So the key ends with a *ticket*, which the client has fetched
  * beforehand: the name of the cluster's history, and an index that was committed in it. The write is new if the leader has all of its
- * database's receipts after that index. Otherwise its outcome is unknown.
+ * database's receipts after that index. Otherwise the leader refuses it, and offers a new ticket for writes up to an age at which
+ * it would have their receipts. Only the client knows the write's age. If the write is older, its outcome is unknown.
  *
  * Clients of 0.3.0 have no tickets. Their numbers are their clocks, in microseconds, and they take a new key if the leader refuses one.
  */
 export class AutomaticKeys {
   /** Set once the node is fully constructed. Until all members have the ability, the keys are stored like explicit ones. */
-  members: MemberSupport = { states: { receipts: "all" }, asking: null };
+  members: MemberSupport = { states: { receipts: "all", "ticket-renewal": "all" }, asking: null };
   readonly #host: RequestContext;
   readonly #clock: Clock;
   /** The keys with a write in progress, whose receipt may be missing yet. */
@@ -70,7 +79,8 @@ export class AutomaticKeys {
     const key = BigInt.asUintN(64, (BigInt(`0x${hex}`) | 1n) + 2n * BigInt(tries)) ^ scope;
     const host = this.#host;
     if (host.cluster.role !== "leader") return void start(onlyReading(work), ended);
-    if (since !== undefined && hex === ticketRequest) return void ended(this.#ticket());
+    const canRenew = idempotencyKey.key.startsWith(renewalMark, markOffset);
+    if (since !== undefined && hex === ticketRequest) return void ended(this.#ticketReply(canRenew));
     const { receipts } = host.recent;
     const state = this.members.states.receipts;
     const wait = this.#running.get(key) ?? (state === "unknown" && receipts.isEmpty ? this.members.asking : null);
@@ -87,11 +97,15 @@ export class AutomaticKeys {
     } else {
       const index = Number.parseInt(since, 16);
       // The application may repeat a call in another database, to which a load has brought the write. A load may also have undone it.
-      if (resumed === "1" && index < receipts.lastLoad(scope)) return void ended(unknownWrite);
+      if (resumed === "1" && index < receipts.lastLoad(scope)) return void ended(unknownWrite());
       const isOurs = history === host.historyAt(term) && index <= host.node.lastIndex;
-      const isNew = isOurs && !receipts.hasRun(key, seq) && index >= forgottenIndex;
       const isTooHigh = seq > this.#clock.nowMs() * 1000 + ticketAheadUsMax;
-      if (!isRepeated && (!isNew || isTooHigh)) return void ended(unknownWrite);
+      if (!isRepeated && (receipts.hasRun(key, seq) || isTooHigh)) return void ended(unknownWrite());
+      if (!isRepeated && !(isOurs && index >= forgottenIndex)) {
+        const ageMs = Math.min(receipts.completeMs(forgottenIndex) + (isOurs ? 0 : restoreMsMin), completeMsMax);
+        const offer = ` (ticket ${this.#ticket()} is for writes younger than ${Math.floor(ageMs)} ms)`;
+        return void ended(unknownWrite(canRenew && isLogged && resumed === "0" ? offer : ""));
+      }
     }
     const judged = {
       ...idempotencyKey,
@@ -114,11 +128,15 @@ export class AutomaticKeys {
     });
   }
 
-  /** `seq` is for a leader of 0.3.0 that takes over, which expects the time. */
-  #ticket(): LocalReply {
+  #ticket(): string {
     const host = this.#host;
-    const ticket = `${host.historyAt(host.cluster.term)}${host.node.commitIndex.toString(16).padStart(14, "0")}0`;
-    const body = JSON.stringify({ seq: Math.floor(this.#clock.nowMs() * 1000), ticket });
+    return `${host.historyAt(host.cluster.term)}${host.node.commitIndex.toString(16).padStart(14, "0")}0`;
+  }
+
+  /** `seq` is for a leader of 0.3.0 that takes over, which expects the time. A ticket `lasts` if any later leader would renew it. */
+  #ticketReply(canRenew: boolean): LocalReply {
+    const lasts = (canRenew && this.members.states["ticket-renewal"] === "all") || undefined;
+    const body = JSON.stringify({ seq: Math.floor(this.#clock.nowMs() * 1000), ticket: this.#ticket(), lasts });
     return { type: "json", body: new TextEncoder().encode(body), failure: null };
   }
 

@@ -80,6 +80,9 @@ export class ReceiptCache {
   readonly #trimmed = new Map<number, LogIndex>();
   /** The receipts up to this entry are lost, or were restored. */
   #gapEnd = logIndex(0);
+  /** Monotonic times: when the newest evicted or trimmed receipt was added. A gap or load hides all writes before it, like an eviction. */
+  #evictedMs = Number.NEGATIVE_INFINITY;
+  #trimmedMs = Number.NEGATIVE_INFINITY;
   #bytes = 0;
   #addedCount = 0;
 
@@ -128,6 +131,12 @@ export class ReceiptCache {
     return { receipt: undefined, forgottenIndex: Math.max(trimmedIndex, this.forgottenIndex) };
   }
 
+  /** Returns the age up to which every write in this node's data still has its receipt. `forgottenIndex` is that of the write's `Lookup`. */
+  completeMs(forgottenIndex: number): number {
+    const isTrimmed = forgottenIndex > this.forgottenIndex;
+    return this.#clock.monotonicMs() - Math.max(this.#evictedMs, isTrimmed ? this.#trimmedMs : this.#evictedMs);
+  }
+
   /** Returns whether a write has run in any database that ever had the name for which `key` is scoped. */
   hasRun(key: bigint, seq: number): boolean {
     return this.#byKey.get(key)?.some(({ receipt }) => receipt.seq >= seq) ?? false;
@@ -146,15 +155,17 @@ export class ReceiptCache {
   }
 
   logged(key: bigint, index: LogIndex, bytes: Uint8Array): void {
+    if (index <= this.#gapEnd) return;
+    const [decoded, addedMs] = [decodeReceipt(bytes), this.#clock.monotonicMs()];
+    const isLoad = isLink(key) && decoded.failed;
+    if (isLoad) this.#evictedMs = addedMs;
     // A link affects only earlier receipts, and must not count as a sign that all members know receipts.
-    if (index <= this.#gapEnd || (isLink(key) && this.isEmpty && this.#trimmed.size === 0)) return;
-    const decoded = decodeReceipt(bytes);
+    if (isLink(key) && this.isEmpty && this.#trimmed.size === 0) return;
     // A load mark is numbered by its entry, so that `find` returns the newest.
-    const receipt = isLink(key) && decoded.failed ? { ...decoded, seq: index } : decoded;
+    const receipt = isLoad ? { ...decoded, seq: index } : decoded;
     const last = this.#byKey.get(key)?.at(-1);
     // A number that isn't higher comes from a database that has reused the name. The earlier database may still need its receipt.
     if (last !== undefined && !isLink(key) && receipt.seq > last.receipt.seq) this.#drop(last);
-    const addedMs = this.#clock.monotonicMs();
     this.#add({ key, owner: ownerIn(bytes), position: ++this.#addedCount, addedMs, index, receipt });
     // A scan from the start of a Set has to skip its deleted slots, so evict in batches.
     if (this.#bytes <= this.#bytesMax && this.#addedCount % 1024 !== 0) return;
@@ -207,6 +218,8 @@ export class ReceiptCache {
   restore(saved: SavedReceipts | null, base: LogIndex, last: LogIndex): void {
     this.#evict(Number.POSITIVE_INFINITY);
     this.#trimmed.clear();
+    // Nothing tells when the writes without a receipt ran, and a load into an empty cache has left no mark.
+    if (base > 0) this.#evictedMs = this.#clock.monotonicMs();
     if (saved === null || saved.index < base || saved.index > last) {
       this.#gapEnd = this.forgottenIndex = base;
       if (base > 0) this.forgottenSeq = Math.max(this.forgottenSeq, Math.ceil(this.#clock.nowMs() * 1000) + aheadUsMax);
@@ -246,6 +259,7 @@ export class ReceiptCache {
       if (item.owner === 0 || ownedBytes <= keptBytes) continue;
       owned.set(item.owner, ownedBytes - bytesOf(item));
       this.#trimmed.set(item.owner, logIndex(Math.max(this.#trimmed.get(item.owner) ?? 0, item.index)));
+      this.#trimmedMs = Math.max(this.#trimmedMs, item.addedMs);
       this.forgottenSeq = Math.max(this.forgottenSeq, Math.ceil(item.receipt.seq));
       this.#drop(item);
     }
@@ -259,6 +273,7 @@ export class ReceiptCache {
       // Without a link, a lookup no longer learns that the former name has lost receipts.
       const lostIndex = isLink(item.key) ? Math.min(item.index, trimmedIndex) : item.index;
       this.forgottenIndex = logIndex(Math.max(this.forgottenIndex, lostIndex));
+      this.#evictedMs = Math.max(this.#evictedMs, item.addedMs);
       if (!isLink(item.key)) this.forgottenSeq = Math.max(this.forgottenSeq, Math.ceil(item.receipt.seq));
       this.#drop(item);
     }

@@ -236,8 +236,9 @@ test("concurrent writes share one request for the log position in their idempote
 });
 
 test("the client sends no write, and fails with UNAVAILABLE, if no leader supplies the log position for its idempotency key", async () => {
-  const { db, seen, tickets, outcome } = await client("http://a");
+  const { db, time, seen, tickets, outcome } = await client("http://a");
   tickets.faults.set("a", "no leader");
+  await time.pass(250);
   expect([await outcome(db.execute("DELETE FROM foo")), seen]).toEqual(["UNAVAILABLE", []]);
 });
 

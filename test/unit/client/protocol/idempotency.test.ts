@@ -5,7 +5,10 @@ import { KeySlots, sendIdempotent } from "../../../../src/core/client/protocol/m
 const ticket = "a".repeat(23);
 
 /** Sends SQL whose first response is lost. Returns the key of each copy, or null for a copy without one. */
-async function keysOf(sql: string, slots = new KeySlots(() => "b".repeat(32), Date.now)) {
+async function keysOf(
+  sql: string,
+  slots = new KeySlots(() => "b".repeat(32), { nowMs: Date.now, monotonicMs: Date.now }),
+) {
   const keys: (string | null)[] = [];
   const attempts = {
     async post(body: string) {
@@ -38,10 +41,7 @@ test.each(["SELECT 1;", "PRAGMA foreign_keys=ON", "PRAGMA table_info(t)", "EXPLA
 
 test("the client switches to a new idempotency key if the leader's clock falls behind the key's sequence number", async () => {
   let [made, nowMs] = [0, 0];
-  const slots = new KeySlots(
-    () => String(made++).padStart(32, "0"),
-    () => nowMs,
-  );
+  const slots = new KeySlots(() => String(made++).padStart(32, "0"), { nowMs: () => nowMs, monotonicMs: () => nowMs });
   const takeAt = async (seq: number) => {
     nowMs += 1_000;
     await slots.refresh(async () => JSON.stringify({ seq, ticket }));

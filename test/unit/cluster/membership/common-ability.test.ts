@@ -41,7 +41,7 @@ test("the leader enables a feature only while every member reports that it suppo
   expect(await change("abc")).toEqual([false]);
   expect([asked, common.states]).toEqual([
     ["b", "c", "c"],
-    { "log-differences": "all", receipts: "not-all", "vector-indexes": "not-all" },
+    { "log-differences": "all", receipts: "not-all", "ticket-renewal": "not-all", "vector-indexes": "not-all" },
   ]);
   old.clear();
   expect(await change("abc")).toEqual([true]);

@@ -24,11 +24,11 @@ function leader(state: MemberSupport["states"]["receipts"]) {
   const host = {
     recent,
     cluster: { role: "leader", term: 1 },
-    node: { lastIndex: 20 },
+    node: { lastIndex: 20, commitIndex: 20 },
     historyAt: () => "0000000a",
   } as unknown as RequestContext;
   const keys = new AutomaticKeys(host, clock);
-  keys.members = { states: { receipts: state }, asking: null };
+  keys.members = { states: { receipts: state, "ticket-renewal": state }, asking: null };
   /** Returns where the write's key goes, or that it is refused. */
   function send(seq = nowMs * 1000, ticket = ""): string {
     let outcome = "refused";
