@@ -164,6 +164,7 @@ export const sometimes: readonly string[] = [
   "broken image refused",
   "request resent by the proxy",
   "call settled with error.key",
+  "new ticket offered to a write",
   "disaster: restore",
   "disaster: second node",
   "recovery interrupted after an election",

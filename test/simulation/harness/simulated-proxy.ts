@@ -80,6 +80,8 @@ export class SimulatedProxy {
     for (let tried = 0; tried < names.length && reply.type === "refused"; tried++)
       reply = await this.#backends.request(names[(first + tried) % names.length] ?? "", request);
     this.inFlight--;
+    if (reply.type === "answer" && new TextDecoder().decode(reply.body).includes("is for writes younger than"))
+      this.#sim.coverage.hit("new ticket offered to a write");
     return reply;
   }
 }

@@ -55,7 +55,7 @@ async function drain(values: AsyncIterable<unknown>): Promise<void> {
 }
 
 /** A client of mock nodes that record each statement. Those in `faults` fail: always, or with one statement as in `a COMMIT`. */
-async function client(url: string, members: readonly string[] = []) {
+async function client(url: string, members: readonly string[] = [], lasts?: true) {
   const time = new VirtualTime();
   const faults = new Map<string, Fault>();
   const seen: string[] = [];
@@ -73,7 +73,7 @@ async function client(url: string, members: readonly string[] = []) {
       const fault = tickets.faults.get(hostname);
       tickets.asked.push(hostname);
       if (fault !== undefined) return faultyAnswer(fault, signal);
-      return Response.json({ seq: time.nowMs() * 1000, ticket: tickets.current });
+      return Response.json({ seq: time.nowMs() * 1000, ticket: tickets.current, lasts });
     }
     if (sent.once !== undefined) keys.push(sent.once);
     const message = "stmt or batch is missing";
@@ -365,4 +365,26 @@ test("a write that waits too long for the writer says so, even if the last node 
   const write = db.execute("DELETE FROM foo");
   expect(await outcome(write)).toBe("UNAVAILABLE");
   await expect(write).rejects.toThrow(/^the write waited too long for other writes, and was not applied: http:..a: /);
+});
+
+test("a write after a pause needs no request for a lasting ticket, until that is a minute old", async () => {
+  const { db, time, tickets } = await client("http://a", [], true);
+  const askedAfter = async (pauseMs: number) => {
+    await time.pass(pauseMs);
+    tickets.asked.length = 0;
+    await db.execute("DELETE FROM foo");
+    return tickets.asked.length;
+  };
+  expect([await askedAfter(5_000), await askedAfter(4_000), await askedAfter(60_000)]).toEqual([0, 0, 1]);
+});
+
+test.for([
+  ["PRAGMA table_info(foo)", 0],
+  ["PRAGMA user_version", 0],
+  ["PRAGMA user_version = 2", 1],
+  ["PRAGMA incremental_vacuum", 1],
+] as const)("`%s` is sent with %i idempotency keys", async ([sql, count]) => {
+  const { db, keys } = await client("http://a");
+  await db.execute(sql);
+  expect(keys.length).toBe(count);
 });

@@ -55,3 +55,24 @@ test("the client switches to a new idempotency key if the leader's clock falls b
     [2, 5],
   ]);
 });
+
+test.each([
+  [400, 200, ["a", "c"]],
+  [500, undefined, ["a"]],
+])(
+  "a write that is refused after %i ms takes the offered ticket only if it is young enough",
+  async (tripMs, status, ends) => {
+    let nowMs = 0;
+    const slots = new KeySlots(() => "b".repeat(32), { nowMs: () => 0, monotonicMs: () => nowMs });
+    const offer = `this idempotency key is old (ticket ${"c".repeat(23)} is for writes younger than 500 ms)`;
+    const keys: [string, number][] = [];
+    async function post(body: string) {
+      if (!body.includes("DELETE")) return { status: 200, text: JSON.stringify({ seq: 7, ticket, lasts: true }) };
+      nowMs += tripMs;
+      return keys.push(JSON.parse(body).once) === 1 ? { status: 409, text: offer } : { status: 200, text: "{}" };
+    }
+    const response = await sendIdempotent(slots, '["DELETE FROM t"]', { post, prepareRetry: async () => true });
+    expect([response?.status, keys.map(([key]) => key.at(-1))]).toEqual([status, ends]);
+    expect(new Set(keys.map(([key, seq]) => key.slice(0, 43) + seq)).size).toBe(1);
+  },
+);

@@ -1,0 +1,122 @@
+/** What may happen while a client pauses, and so outdates the ticket in the key of its next write. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { ask, later, numberOf, startCluster, write } from "../../support/cluster-fixture.ts";
+import type { MemberProcess } from "../../support/cluster-process.ts";
+import { open } from "../../support/packaged-library.ts";
+
+const schema = "CREATE TABLE IF NOT EXISTS t(a)";
+const insert = "INSERT INTO t VALUES(1)";
+const headers = { "content-type": "application/json" };
+const count = "SELECT count(*) FROM t";
+
+/** Returns a client that has written one row and paused, and the bodies of its later requests. */
+async function pausedClient({ url }: MemberProcess, database?: string) {
+  const link = { bodies: [] as string[], breaksOnce: false };
+  const root = await open({
+    url,
+    fetch(address, init) {
+      link.bodies.push(String(init?.body));
+      if (!link.breaksOnce) return fetch(address, init);
+      link.breaksOnce = false;
+      return Promise.reject(new Error("socket hang up"));
+    },
+  });
+  onTestFinished(() => root.close());
+  const db = database === undefined ? root : root.database(database);
+  await db.exec(`${schema}; ${insert}`);
+  await later(300);
+  link.bodies.length = 0;
+  return { db, link };
+}
+
+const backupOf = async ({ url }: MemberProcess, query = "") =>
+  new Uint8Array(await (await fetch(`${url}/db/backup${query}`)).arrayBuffer());
+
+const writePeers = ({ dir, id, raftAddress }: MemberProcess) =>
+  writeFileSync(join(dir, "raft/peers.json"), JSON.stringify([{ id, address: raftAddress }]));
+
+/** Each takes a node down, and returns the flags with which it comes back. */
+const outages: Record<string, (node: MemberProcess) => Promise<string[]>> = {
+  restarted: (node) => node.stop().then(() => []),
+  killed: (node) => node.kill().then(() => []),
+  async recovered(node) {
+    await node.kill();
+    writePeers(node);
+    return [];
+  },
+  async restored(node) {
+    const [dir, plan] = [join(node.dir, ".."), join(node.dir, "../plan.json")];
+    writeFileSync(join(dir, "backup"), await backupOf(node));
+    writeFileSync(plan, JSON.stringify({ type: "file", sub: { dir, name: "backup" } }));
+    await node.kill();
+    node.wipe();
+    return ["-auto-restore", plan];
+  },
+};
+
+test.each(Object.entries(outages))("a paused client's write runs once on a node that was %s", async (_, takeDown) => {
+  const node = (await startCluster(["bun"])).node(1);
+  const [early, late, broken] = [await pausedClient(node), await pausedClient(node), await pausedClient(node)];
+  const flags = await takeDown(node);
+  await later(50);
+  const waiting = early.db.execute(insert);
+  await node.start(flags);
+  broken.link.breaksOnce = true;
+  await Promise.all([waiting, late.db.execute(insert), broken.db.execute(insert)]);
+  expect(await numberOf(node, count)).toBe(6);
+});
+
+test("a late copy of a write doesn't run after the write has renewed its ticket on a wiped node", async () => {
+  const node = (await startCluster(["bun"])).node(1);
+  const { db, link } = await pausedClient(node);
+  await node.kill();
+  node.wipe();
+  await node.start();
+  await db.exec(`${schema}; ${insert}`);
+  const copies = link.bodies.filter((body) => body.includes(insert));
+  for (const body of copies) await ask(node, "/v3/pipeline", { method: "POST", headers, body });
+  expect([new Set(copies).size, await numberOf(node, count)]).toEqual([2, 1]);
+});
+
+test("through a follower, a write after a pause takes one request, and runs once after any change to its database", async () => {
+  const cluster = await startCluster(["bun", "bun"]);
+  const node = await cluster.follower();
+  await ask(node, "/databases/acme", { method: "POST" });
+  const { db, link } = await pausedClient(node, "acme");
+  const requestsOf = async (sql: string) => {
+    link.bodies.length = 0;
+    await db.exec(sql);
+    return link.bodies.length;
+  };
+  await later(1_100);
+  expect(await requestsOf(insert)).toBe(1);
+  await ask(node, "/db/load?db=acme", { method: "POST", body: await backupOf(node, "?db=acme") });
+  expect(await requestsOf(insert)).toBe(1);
+  await ask(node, "/databases/acme", { method: "PATCH", body: '{"name":"moved"}' });
+  await ask(node, "/databases/acme", { method: "POST" });
+  expect(await requestsOf(`${schema}; ${insert}`)).toBe(1);
+  expect([await numberOf(node, count, "?db=acme"), await numberOf(node, count, "?db=moved")]).toEqual([1, 3]);
+});
+
+test("through a follower, a write renews its ticket after other clients have evicted its receipts", async () => {
+  const node = await (await startCluster(["bun", "bun"])).follower();
+  const { db, link } = await pausedClient(node);
+  await write(node, "CREATE TABLE other(a)");
+  const request = ["INSERT INTO other VALUES(1) RETURNING hex(zeroblob(1800))"];
+  const flood = async () => {
+    for (let sent = 0; sent < 80; sent++) {
+      const once = [`quolite-at-${crypto.randomUUID().replaceAll("-", "")}`, Date.now() * 1000];
+      const { text } = await ask(node, "/db/execute", {
+        method: "POST",
+        headers,
+        body: JSON.stringify({ once, request }),
+      });
+      expect(text).toContain("0".repeat(3600));
+    }
+  };
+  await Promise.all(Array.from({ length: 32 }, flood));
+  await db.execute(insert);
+  expect([link.bodies.filter((body) => body.includes(insert)).length, await numberOf(node, count)]).toEqual([2, 2]);
+});
