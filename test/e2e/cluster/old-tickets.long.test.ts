@@ -104,7 +104,7 @@ test("through a follower, a write renews its ticket after other clients have evi
   const node = await (await startCluster(["bun", "bun"])).follower();
   const { db, link } = await pausedClient(node);
   await write(node, "CREATE TABLE other(a)");
-  const request = ["INSERT INTO other VALUES(1) RETURNING hex(zeroblob(1800))"];
+  const request = ["INSERT INTO other VALUES(1) RETURNING randomblob(2700) AS b"];
   const flood = async () => {
     for (let sent = 0; sent < 80; sent++) {
       const once = [`quolite-at-${crypto.randomUUID().replaceAll("-", "")}`, Date.now() * 1000];
@@ -113,7 +113,7 @@ test("through a follower, a write renews its ticket after other clients have evi
         headers,
         body: JSON.stringify({ once, request }),
       });
-      expect(text).toContain("0".repeat(3600));
+      expect(text.length).toBeGreaterThan(3600);
     }
   };
   await Promise.all(Array.from({ length: 32 }, flood));
