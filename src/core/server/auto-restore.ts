@@ -171,9 +171,12 @@ function restoredNode(
       const checked = await local.check(body, caller);
       if (checked.type !== "held") return failed(faultOf(checked) ?? "");
       const load = async (): Promise<string | null> => {
+        const isFirst = host.store.history.isEmpty;
         if (checked.hasDatabases) await allowDatabases();
         checked.isContinuation = isContinuation;
-        return faultOf(await local.install(checked));
+        const fault = faultOf(await local.install(checked));
+        if (isFirst && fault === null) host.backdateWrites();
+        return fault;
       };
       const file: CheckedFile = { load, drop: () => checked.drop() };
       return done(file);

@@ -142,6 +142,7 @@ export class NodeServer {
   #directReads: DirectReads | null = null;
   #dir: DataDir | null = null;
   #host: NodeHost | null = null;
+  readonly #startedMonotonicMs: number;
   #services: NodeServices | null = null;
   /** Null until the flags are checked. */
   #joinAddresses: JoinAddresses | null = null;
@@ -150,6 +151,7 @@ export class NodeServer {
 
   constructor({ ports: runtime, config, log, sizes = null, closedPorts = [], threads }: NodeServerOptions) {
     const startedMs = runtime.clock.nowMs();
+    this.#startedMonotonicMs = runtime.clock.monotonicMs();
     const { process: system } = runtime;
     this.#threads = threads ?? (system.mayLackFiles === true ? "atStart" : "soon");
     this.#owned = new OwnedPorts(
@@ -174,7 +176,7 @@ export class NodeServer {
       process: ports.process,
       clock: ports.clock,
       startedMs,
-      startedMonotonicMs: runtime.clock.monotonicMs(),
+      startedMonotonicMs: this.#startedMonotonicMs,
       monitoring: this.#monitoring,
       profiles: this.#profiles,
       backups: this.#backups,
@@ -400,6 +402,7 @@ export class NodeServer {
     const sizes = this.#sizes ?? (this.#threads === "onDemand" ? { ...usualSizes, leaseAfterWrites: 4 } : usualSizes);
     const host = new NodeHost(identity, {
       ...code,
+      startedMonotonicMs: this.#startedMonotonicMs,
       threads: this.#threads,
       network,
       peersForced: (index) => settlePeers(ports.files, config, identity, index),

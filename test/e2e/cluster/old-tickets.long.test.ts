@@ -58,14 +58,19 @@ const outages: Record<string, (node: MemberProcess) => Promise<string[]>> = {
 
 test.each(Object.entries(outages))("a paused client's write runs once on a node that was %s", async (_, takeDown) => {
   const node = (await startCluster(["bun"])).node(1);
-  const [early, late, broken] = [await pausedClient(node), await pausedClient(node), await pausedClient(node)];
+  const [early, starting, late, broken] = await Promise.all([1, 2, 3, 4].map(() => pausedClient(node)));
+  if (!early || !starting || !late || !broken) throw new Error("four clients");
   const flags = await takeDown(node);
   await later(50);
   const waiting = early.db.execute(insert);
-  await node.start(flags);
+  const started = node.start(flags);
+  // The node listens before it is ready.
+  while (!(await fetch(`${node.url}/v3`).catch(() => null))) await later(5);
+  const held = starting.db.execute(insert);
+  await started;
   broken.link.breaksOnce = true;
-  await Promise.all([waiting, late.db.execute(insert), broken.db.execute(insert)]);
-  expect(await numberOf(node, count)).toBe(6);
+  await Promise.all([waiting, held, late.db.execute(insert), broken.db.execute(insert)]);
+  expect(await numberOf(node, count)).toBe(8);
 });
 
 test("a late copy of a write doesn't run after the write has renewed its ticket on a wiped node", async () => {

@@ -58,6 +58,7 @@ import { uploadHandlers } from "./upload-messages.ts";
 export type NodeThreads = "atStart" | "soon" | "onDemand" | "callerThread";
 
 export interface NodeHostOptions extends LifeCycleEvents {
+  readonly startedMonotonicMs: number;
   readonly ports: Pick<RuntimePorts, "clock" | "timers" | "entropy" | "files" | "workers" | "process">;
   readonly config: Config;
   readonly sizes: NodeSizes;
@@ -338,6 +339,11 @@ export class NodeHost implements RequestContext {
     return this.cluster.term > 0 && hasSurvivorCopy(this.#ports.files, this.#options.config.dataDir);
   }
 
+  /** Declares that the data is older than this process, so that a write that has waited for the start can't be in it. */
+  backdateWrites(): void {
+    this.recent.receipts.backdate(this.#options.startedMonotonicMs);
+  }
+
   historyAt(term: Term): string {
     const cluster = Number.parseInt(present(this.clusterId, "a log belongs to a cluster").slice(0, 8), 16);
     return ((cluster ^ eraOf(term)) >>> 0).toString(16).padStart(8, "0");
@@ -541,6 +547,7 @@ export class NodeHost implements RequestContext {
       failed: (reason) => this.#lifeCycle.fail(reason),
     });
     this.#store = store;
+    this.backdateWrites();
     this.#replication.opened(recovered.lastIndex);
     if (config.memoryPlan.runsInline && threads !== "callerThread")
       this.#threads.enableInlineWrites(this.#ports, this, sizes.leaseAfterWrites);

@@ -137,6 +137,11 @@ export class ReceiptCache {
     return this.#clock.monotonicMs() - Math.max(this.#evictedMs, isTrimmed ? this.#trimmedMs : this.#evictedMs);
   }
 
+  /** Declares that all writes so far ran before a monotonic time. */
+  backdate(beforeMs: number): void {
+    this.#evictedMs = Math.min(this.#evictedMs, beforeMs);
+  }
+
   /** Returns whether a write has run in any database that ever had the name for which `key` is scoped. */
   hasRun(key: bigint, seq: number): boolean {
     return this.#byKey.get(key)?.some(({ receipt }) => receipt.seq >= seq) ?? false;
