@@ -1,5 +1,4 @@
 import { answerLost, outcomeUnknown, renewalMark } from "../../base/protocol/mod.ts";
-import type { Clock } from "../../ports/mod.ts";
 
 /** An idempotency key, with a sequence number if the client reuses it. */
 export type IdempotencyKey = readonly [key: string, seq?: number];
@@ -25,6 +24,7 @@ const ticketOffer = /ticket (\w+) is for writes younger than (\d+)/;
 export const ticketMs = 250;
 /** For one that can. After a longer pause, a request for a ticket finds an outage before a write gets lost in it. */
 export const lastingTicketMs = 60_000;
+type Clock = Readonly<Record<"nowMs" | "monotonicMs", () => number>>;
 /** The length of a key without its ticket. */
 const slotLength = 43;
 

@@ -1,5 +1,4 @@
 import { protocolTexts } from "../../base/mod.ts";
-import { renewalMark } from "../../base/protocol/mod.ts";
 import type { Clock, ConnectionInfo } from "../../ports/mod.ts";
 import { refusal } from "../../sql/results/mod.ts";
 import { ownerOf, scopeOf } from "../../storage/log/mod.ts";
@@ -20,7 +19,7 @@ type Start = (work: NodeWork, ended: Ended) => void;
 
 /** The random part, then a ticket's history and index and 1 for a resumed call. The number after the line break is the try of a lease's grant. */
 const automaticKey = /^0:quolite-at-([\da-f]{16})(?:[\da-f]{16}([\da-f]{8})([\da-f]{14})([01])|[\da-f]*)(?:\n(\d+))?$/;
-const markOffset = "0:quolite-at-".length + 32 - renewalMark.length;
+const markOffset = "0:quolite-at-".length + 24;
 /** The random part of the key with which a client asks for a ticket. */
 const ticketRequest = "0".repeat(16);
 /** A ticket's number decides nothing, but it becomes `forgottenSeq` one day, which clients of 0.3.0 then have to exceed. */
@@ -79,7 +78,7 @@ export class AutomaticKeys {
     const key = BigInt.asUintN(64, (BigInt(`0x${hex}`) | 1n) + 2n * BigInt(tries)) ^ scope;
     const host = this.#host;
     if (host.cluster.role !== "leader") return void start(onlyReading(work), ended);
-    const canRenew = idempotencyKey.key.startsWith(renewalMark, markOffset);
+    const canRenew = idempotencyKey.key.startsWith(protocolTexts.renewalMark, markOffset);
     if (since !== undefined && hex === ticketRequest) return void ended(this.#ticketReply(canRenew));
     const { receipts } = host.recent;
     const state = this.members.states.receipts;
