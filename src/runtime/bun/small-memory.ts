@@ -10,6 +10,10 @@ export const isCompiled: boolean = /^(?:\/\$bunfs|[A-Z]:[\\/]~BUN)[\\/]/.test(Bu
 const ampleSettings = {
   // Each thread collects after a fixed number of bytes, because its heap would otherwise grow in proportion to SQLite's memory.
   BUN_JSC_gcMaxHeapSize: String(8 * 1024 * 1024),
+  // A heap that may grow by the factor f gets a full collection when its old garbage reaches 2f - 3 times its size, which includes SQLite's
+  // memory. With 1.6 that is a fifth, instead of up to three times. The first setting is f - 1, and applies from 16 GiB of RAM.
+  BUN_JSC_heapGrowthMaxIncrease: "0.6",
+  BUN_JSC_smallHeapGrowthFactor: "1.6",
   // By default only eight WASM memories do without bounds checks, and every thread has two or three.
   BUN_JSC_maxNumWasmFastMemories: "48",
 };
