@@ -8,8 +8,8 @@ interface IdleMemoryPorts {
 
 interface IdleMemoryOptions {
   readonly intervalMs: number;
-  /** True inside an application, whose compiled code must stay. */
-  readonly isEmbedded: boolean;
+  /** Discarding the compiled code saves about 20 MB, but the next thousands of requests take up to three times as long. */
+  readonly keepsCode: boolean;
   readonly stopping: AbortSignal;
   dropCaches(): void;
 }
@@ -68,12 +68,12 @@ export class IdleMemory {
   }
 
   #release(): void {
-    const { intervalMs, isEmbedded, dropCaches } = this.#options;
+    const { intervalMs, keepsCode, dropCaches } = this.#options;
     dropCaches();
     // Collect after a delay, so that the threads have time to replace their SQLite instances.
     const collect = (): void => {
-      garbage.collect(isEmbedded ? "all" : "everything");
-      if (isEmbedded) garbage.collect("other threads");
+      garbage.collect(keepsCode ? "all" : "everything");
+      if (keepsCode) garbage.collect("other threads");
     };
     this.#timers.after(intervalMs / 10, collect, "background");
   }

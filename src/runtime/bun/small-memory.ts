@@ -7,7 +7,7 @@ import { memoryLimitBytes } from "../shared/mod.ts";
 /** The compiled executable keeps its files in a virtual file system. */
 export const isCompiled: boolean = /^(?:\/\$bunfs|[A-Z]:[\\/]~BUN)[\\/]/.test(Bun.main);
 
-const ampleSettings = {
+const commonSettings = {
   // Each thread collects after a fixed number of bytes, because its heap would otherwise grow in proportion to SQLite's memory.
   BUN_JSC_gcMaxHeapSize: String(8 * 1024 * 1024),
   // A heap that may grow by the factor f gets a full collection when its old garbage reaches 2f - 3 times its size, which includes SQLite's
@@ -18,11 +18,28 @@ const ampleSettings = {
   BUN_JSC_maxNumWasmFastMemories: "48",
 };
 /**
+ * By default, a node with a few requests a second stays in the interpreters for minutes, and Bun discards its compiled code after
+ * each pause. Compiling ten times as early costs about 15 MB.
+ */
+const ampleSettings = {
+  ...commonSettings,
+  BUN_IDLE_GC_SECONDS: "0",
+  BUN_JSC_thresholdForJITSoon: "10",
+  BUN_JSC_thresholdForJITAfterWarmUp: "50",
+  BUN_JSC_thresholdForOptimizeSoon: "100",
+  BUN_JSC_thresholdForOptimizeAfterWarmUp: "100",
+  BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "100",
+  BUN_JSC_thresholdForBBQOptimizeSoon: "5",
+  BUN_JSC_thresholdForBBQOptimizeAfterWarmUp: "10",
+  // See `endStartupLater`.
+  BUN_JSC_startupJITDeferralScale: "10",
+};
+/**
  * JavaScriptCore counts the executable's 60 MB as used memory, so in a small cgroup it always sees more than 80 % in use and makes
  * every collection a full one. A threshold of 1 turns that off.
  */
 const smallSettings = {
-  ...ampleSettings,
+  ...commonSettings,
   BUN_JSC_criticalGCMemoryThreshold: "1",
   BUN_JSC_gcMaxHeapSize: String(6 * 1024 * 1024),
 };
@@ -81,7 +98,7 @@ function execKeepingDescriptors(path: string, args: string[], env: NodeJS.Proces
 
 /**
  * Restarts the compiled executable in the same process with settings that are only read from the environment. Returns if the user
- * has set one of them.
+ * has set one of those for small nodes.
  */
 export function restartWithLeanJsc(): void {
   const { argv, argv0, env, execPath } = process;
@@ -90,7 +107,7 @@ export function restartWithLeanJsc(): void {
   const { jscSettings } = planMemory(memoryLimitBytes());
   const fitting = { tiny: tinySettings, lean: leanSettings, small: smallSettings, ample: ampleSettings }[jscSettings];
   try {
-    execKeepingDescriptors(execPath, [argv0, ...argv.slice(2)], { ...env, ...fitting });
+    execKeepingDescriptors(execPath, [argv0, ...argv.slice(2)], { ...fitting, ...env });
   } catch {
     // Without the restart, the node is only slower or needs more memory.
   }

@@ -13,6 +13,15 @@ const endMsMax = 250;
 export const collect: Collector = (which) =>
   which === "young" ? edenGC() : which === "all" ? Bun.gc(true) : Bun.shrink();
 
+/** How long a thread keeps the usual thresholds. Compiling the code of its start would take a quarter more CPU time and 10 MB. */
+const startupMs = 150;
+
+/** Every thread of the executable calls this as it starts. */
+export function endStartupLater(): void {
+  if (process.env.BUN_JSC_startupJITDeferralScale !== undefined)
+    setTimeout(() => Bun.unsafe.setJITPolicy(1), startupMs).unref();
+}
+
 /** Returns a function that starts threads from the URL of a module, or from its source. */
 export function threadsOf(source: URL | string): StartThread {
   const url = moduleUrlOf(source);
@@ -41,6 +50,7 @@ export function runInScope(worker: WorkerMain): void {
   const end = (error: unknown): never => {
     throw (error instanceof Error && error.stack) || String(error);
   };
+  endStartupLater();
   process.on("uncaughtException", end);
   process.on("unhandledRejection", end);
   const inbox = new Inbox(worker, (message, transfer = []) => self.postMessage(message, { transfer: [...transfer] }));

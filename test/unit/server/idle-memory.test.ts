@@ -3,7 +3,7 @@ import { IdleMemory } from "../../../src/core/server/idle-memory.ts";
 import { watchCollections } from "../../support/collected.ts";
 import { VirtualTime } from "../cdc/virtual-time.ts";
 
-function started(isEmbedded = false) {
+function started(keepsCode = false) {
   const time = new VirtualTime();
   const stopping = new AbortController();
   const node = { cpuMs: 0, megabytes: 100, drops: 0, time, stopping };
@@ -15,7 +15,7 @@ function started(isEmbedded = false) {
     node.drops++;
     node.megabytes = 110;
   };
-  new IdleMemory({ timers: time, process }, { intervalMs: 10_000, isEmbedded, stopping: stopping.signal, dropCaches });
+  new IdleMemory({ timers: time, process }, { intervalMs: 10_000, keepsCode, stopping: stopping.signal, dropCaches });
   /** Lets intervals pass, in each of which the node uses this much CPU time. */
   const pass = async (intervals: number, cpuMs: number): Promise<void> => {
     for (let passed = 0; passed < intervals; passed++) {
@@ -30,10 +30,10 @@ test.each([
   [false, ["everything"]],
   [true, ["all", "other threads"]],
 ])(
-  "a node whose memory use has grown drops its caches after half a minute of idling (embedded: %s)",
-  async (isEmbedded, collected) => {
+  "a node whose memory use has grown drops its caches after half a minute of idling (keeps its code: %s)",
+  async (keepsCode, collected) => {
     const collect = watchCollections().mockImplementation(() => undefined);
-    const node = started(isEmbedded);
+    const node = started(keepsCode);
     node.megabytes = 300;
     await node.pass(10, 1_000);
     await node.pass(2, 100);

@@ -1,7 +1,7 @@
 import type { LogIndex } from "../../base/mod.ts";
 import { DirectRunner } from "../../sql/executor/mod.ts";
 import { parseBody } from "../../sql/request/mod.ts";
-import { type DirectRow, type JsonReply, type Move, move } from "../../sql/results/mod.ts";
+import { type DirectRow, type JsonReply, type Move, move, plainOptions } from "../../sql/results/mod.ts";
 import type { Sqlite } from "../../sql/sqlite/mod.ts";
 import { type ShownDatabase, UnusableDatabase } from "../databases/mod.ts";
 import { PageVersions, SnapshotPages } from "../files/mod.ts";
@@ -26,6 +26,14 @@ export interface DirectRead {
 }
 
 export type InlineResult = JsonReply | Move<"thread">;
+
+/** A read that every database can answer, and that takes the same path as a client's. */
+const warmUpRead: InlineRequest = {
+  endpoint: "query",
+  format: "json",
+  body: new TextEncoder().encode('[["SELECT * FROM sqlite_schema WHERE rowid > ? ORDER BY rowid LIMIT 20",0]]'),
+  options: plainOptions,
+};
 
 /**
  * Runs short reads in the thread that received the request. It only attempts reads that are expected to be short, stops
@@ -91,7 +99,16 @@ export class InlineReader extends ReaderView {
   }
 
   /** Reads the snapshot `at` within `inlineRead.limitMs`. If it throws, this reader is unusable but the node continues. */
-  read(at: LogIndex, { endpoint, format, body, options }: InlineRequest): InlineResult {
+  read(at: LogIndex, request: InlineRequest): InlineResult {
+    return this.#read(at, request, this.#counter);
+  }
+
+  /** Opens the connection and parses the schema, by a read that is not counted. Throws like `read`. */
+  warmUp(at: LogIndex): void {
+    this.#read(at, warmUpRead, null);
+  }
+
+  #read(at: LogIndex, { endpoint, format, body, options }: InlineRequest, counter: RunCounter | null): InlineResult {
     const parsed = parseBody(format, body);
     if (!parsed.ok || (endpoint !== "query" && endpoint !== "request")) return move("thread");
     const { statements } = parsed.value;
@@ -112,7 +129,7 @@ export class InlineReader extends ReaderView {
         run.close();
         const isSuccess = first.type === "json" && first.failure === null && faults === 0;
         if (isSuccess && !this.#limit.hasStopped && clock.monotonicMs() - beganMs < slowMs) {
-          this.#counter.add(endpoint, options.transaction, statements.length);
+          counter?.add(endpoint, options.transaction, statements.length);
           return { ...first, statements: statements.length };
         }
       }

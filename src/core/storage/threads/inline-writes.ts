@@ -105,7 +105,7 @@ export class InlineWrites {
   /** Number of running background jobs that keep the disk busy. */
   #heavyWork = 0;
 
-  /** `writesBefore`: consecutive short writes before the first lease is requested. */
+  /** `writesBefore`: consecutive short writes before a lease is requested, if the last one was worth it. */
   constructor(
     { clock, timers }: InlineWritesPorts,
     history: FrameHistory,
@@ -119,7 +119,7 @@ export class InlineWrites {
     this.#load = load;
     this.#events = events;
     this.#writesBeforeMin = writesBefore;
-    this.#writesBefore = writesBefore;
+    this.#writesBefore = Math.min(writesBefore, inlineWrite.writesBeforeFirst);
   }
 
   /** Runs the group inline if it is short. Returns false, without any effect, if the engine thread has to run it. */
@@ -224,7 +224,12 @@ export class InlineWrites {
 
   /** Called after a message was posted to the engine thread. Requests a lease once there have been enough short writes. */
   posted({ type }: ToEngine): void {
-    if (type === "drop-caches" && this.#lease === "none") this.#worker?.dropCaches();
+    if (type === "drop-caches" && this.#lease === "none" && this.#worker !== null) {
+      const { hasSqlite } = this.#worker;
+      this.#worker.dropCaches();
+      // Otherwise the next write would have to wait while the new instance loads.
+      if (hasSqlite && !this.#isLoading) this.#loadNext().catch(() => undefined);
+    }
     if (type !== "run-group" && type !== "append-entries") return;
     const nowMs = this.#clock.monotonicMs();
     const isReady = this.#worker !== null && (type === "append-entries" || this.#worker.hasSqlite);
@@ -298,7 +303,7 @@ export class InlineWrites {
     const wasWorthIt = this.#writesInLease >= this.#writesBefore * 4;
     this.#writesBefore = wasWorthIt
       ? this.#writesBeforeMin
-      : Math.min(this.#writesBefore * 2, inlineWrite.writesBeforeMax);
+      : Math.min(Math.max(this.#writesBefore, this.#writesBeforeMin) * 2, inlineWrite.writesBeforeMax);
     if (!wasWorthIt) this.#shortWrites = 0;
     this.#events.left();
     this.#deliverMessages();
@@ -357,7 +362,7 @@ export class InlineWrites {
   #loadMore(needsSqlite: boolean): void {
     const isLoaded = this.#worker !== null && (!needsSqlite || this.#worker.hasSqlite);
     // If loading fails, the engine thread keeps doing all the work.
-    if (!isLoaded && !this.#isLoading && this.#shortWrites >= this.#writesBeforeMin)
+    if (!isLoaded && !this.#isLoading && this.#shortWrites >= this.#writesBefore)
       this.#loadNext().catch(() => undefined);
   }
 

@@ -9,7 +9,7 @@ import type { FrameHistory } from "./frame-history.ts";
 /** The part of `InlineReader` that this file uses. */
 export type InlineReadWorker = Pick<
   InlineReader,
-  "add" | "restart" | "dropThrough" | "read" | "query" | "sessions" | "hasSessions" | "close"
+  "add" | "restart" | "dropThrough" | "read" | "warmUp" | "query" | "sessions" | "hasSessions" | "close"
 >;
 
 export interface ShortReadsParts {
@@ -140,7 +140,8 @@ export class ShortReads {
 
   #wantReader(): InlineReadWorker | null {
     if (this.#parts.isForNodeOnly) return null;
-    if (this.#state === "unused" && ++this.#readsBefore >= this.#readsNeeded) this.#start();
+    if (this.#state === "unused" && ++this.#readsBefore === this.#readsNeeded)
+      this.#ports.timers.after(inlineRead.loadDelayMs, () => void this.load(), "background");
     return this.#reader;
   }
 
@@ -265,6 +266,13 @@ export class ShortReads {
     this.#reader = start(history.base);
     this.#isCold = true;
     this.#framesThrough = history.base.index;
+    this.#warmUp(this.#reader);
+  }
+
+  /** Prepares a new reader now, so that no client has to wait for that. */
+  #warmUp(reader: InlineReadWorker): void {
+    if (this.#parts.isForNodeOnly) return;
+    this.attempt(() => this.#addFrames(reader) && reader.warmUp(this.#framesThrough));
   }
 
   close(): void {
@@ -284,6 +292,7 @@ export class ShortReads {
         this.#reader = start(base);
         this.#framesThrough = base.index;
         this.#parts.joined(base.index);
+        this.#warmUp(this.#reader);
       },
       // If loading fails, the reader threads handle all reads.
       () => this.close(),

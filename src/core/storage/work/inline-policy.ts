@@ -12,6 +12,12 @@ export const inline = {
   checksMin: 20,
   /** A longer time between two deadline checks is a pause. */
   pauseMs: 0.2,
+  /**
+   * Work of up to this many checks takes under a millisecond on a busy node, but several times as long with cold code and processor
+   * caches, so it gets `coldMs` more. Otherwise a quiet node would attempt every such statement in vain, and never get warm.
+   */
+  coldChecksMax: 100,
+  coldMs: 5,
 };
 
 export const inlineRead = {
@@ -24,8 +30,10 @@ export const inlineRead = {
   refusedMsMin: 100,
   /** Time limit of `ShortReads.urgentQuery`, which may have to read a large schema first. */
   urgentMs: 1_000,
-  /** The reader is loaded only after this many reads, because it costs about 40 ms and 5 to 10 MB, which a quiet node can save. */
-  readsBeforeLoad: 8,
+  /** The reader is loaded only after this many reads, because it costs about 40 ms and 5 to 10 MB, which a follower can often save. */
+  readsBeforeLoad: 1,
+  /** Loading blocks the thread, so it leaves this much time for the response to the read that has caused it. */
+  loadDelayMs: 25,
   /** The number of reads needed grows by this factor after each crash. */
   readsFactor: 8,
   /** Maximum pages of new commits to index before one read, which takes 1 to 2 ms. */
@@ -47,6 +55,8 @@ export const inlineWrite = {
   /** After a group fails inline, groups of that size go to the engine thread for this long. */
   smallGroupsMs: 10_000,
   entryBytesMax: 64 * 1024,
+  /** The first lease needs only this many short writes, so that a quiet node warms up one path instead of two in a row. */
+  writesBeforeFirst: 2,
   /** Most consecutive short writes that may be required before a lease is requested. */
   writesBeforeMax: 1024,
   /**

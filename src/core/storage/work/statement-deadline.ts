@@ -54,7 +54,7 @@ export class StatementDeadline implements RunLimit {
     const sinceCheckMs = nowMs - this.#checkedMs;
     this.#checkedMs = nowMs;
     if (sinceCheckMs > inline.pauseMs && this.#pausesLeft-- > 0) this.#dueMs += sinceCheckMs;
-    return nowMs >= this.#dueMs;
+    return nowMs >= this.#dueMs + (this.#checks <= inline.coldChecksMax ? inline.coldMs : 0);
   }
 
   /** See `ConnectionOptions`. Throws DeadlineExceeded. */

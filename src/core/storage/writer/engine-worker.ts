@@ -225,7 +225,11 @@ export class EngineWorker {
         writer.outdate(message.counters);
         storage.endLease(message);
       },
-      "drop-caches": () => this.#recycler.replace((sqlite) => writer.renew(sqlite)),
+      "drop-caches": () =>
+        this.#recycler.replace((sqlite) => {
+          writer.renew(sqlite);
+          writer.reopen();
+        }),
       ping: () => post({ type: "pong" }),
       stop: () => {
         storage.flush();

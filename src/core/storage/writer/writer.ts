@@ -120,6 +120,11 @@ export class Writer {
     this.#sqlite = sqlite;
   }
 
+  /** Opens the connection and reads the schema, so that the next write need not. */
+  reopen(): void {
+    this.connection.run("SELECT 1 FROM sqlite_schema LIMIT 0");
+  }
+
   /** Replaces a crashed instance without closing its connection. `past` is as for `close`. */
   replace(sqlite: Sqlite, past: ChangeCounters): void {
     this.#opened = null;

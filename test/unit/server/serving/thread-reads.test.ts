@@ -66,14 +66,18 @@ async function write(value: number): Promise<void> {
 beforeAll(async () => {
   node = await SmallNode.startInMemory();
   await node.execute({ sql: ["CREATE TABLE t(x)", "INSERT INTO t VALUES(0)"] });
-  const timers = { after: () => () => undefined, soon: (run: () => void) => void soon.push(run) };
+  const after = (_: number, run: () => void) => {
+    soon.push(run);
+    return () => undefined;
+  };
+  const timers = { after, soon: (run: () => void) => void soon.push(run) };
   const link = {
     notify: (_: string, known: unknown) => void Object.assign(main, { isAsked: true }, known),
   };
   reads = new ThreadReads({ clock, timers, entropy, files: node.files }, { versions, ring, wasm }, link, {
     ...noResults.counts,
   });
-  // The reader loads after some reads.
+  // The reader loads after the first read.
   while (read()[0] !== 0) await new Promise((resolve) => setTimeout(resolve, 10));
 });
 

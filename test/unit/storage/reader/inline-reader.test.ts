@@ -232,6 +232,18 @@ describe("the main-thread reader", () => {
     expect(quickly("SELECT count(*) FROM t WHERE size > 3")).toContain("[[1976]]");
   });
 
+  test("a read of a few dozen pages stays on the main thread although cold code makes it take several milliseconds", () => {
+    const read = (firstId: number): string =>
+      quickly(`SELECT sum(length(data)) FROM big WHERE rowid BETWEEN ${firstId} AND ${firstId + 239}`);
+    quickly("SELECT 1");
+    clock.pollMs = 0.1;
+    const beganMs = clock.passedMs;
+    expect(read(1_000)).toContain("[[120000]]");
+    expect(clock.passedMs - beganMs).toBeGreaterThan(3);
+    clock.pollMs = 0.19;
+    expect(read(1_500)).toBe("wasted");
+  });
+
   test("the main thread backs off exponentially from running a query that was too slow for it", () => {
     clock.pollMs = 0.01;
     const attempts = Array.from({ length: 30 }, () => {

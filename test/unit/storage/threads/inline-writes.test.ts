@@ -173,7 +173,7 @@ beforeEach(async () => {
     3,
   );
   // The worker is loaded once there are writes for it, and SQLite after that.
-  for (let written = 0; written < 4; written++) {
+  for (let written = 0; written < 3; written++) {
     write();
     await new Promise((resolve) => setImmediate(resolve));
   }
@@ -408,6 +408,14 @@ describe("writes on the main thread", () => {
     history.dropThrough({ ...base, index: logIndex(10) });
     write();
     expect(take()).toEqual(["run-group", "request-write-lease"]);
+  });
+
+  test("after dropping its caches, the main thread loads SQLite again without waiting for a write", async () => {
+    lent();
+    ask({ type: "drop-caches" });
+    expect(hasSqlite).toBe(false);
+    await new Promise((resolve) => setImmediate(resolve));
+    expect(hasSqlite).toBe(true);
   });
 
   test("if the main thread is denied the log's write lease, it asks again at the next write", () => {

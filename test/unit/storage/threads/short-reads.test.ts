@@ -24,6 +24,9 @@ class Simulation implements InlineReadWorker {
   readonly events: string[] = [];
   readonly history = new FrameHistory(baseAt(0), 0n, []);
   readonly #soon: (() => void)[] = [];
+  readonly later: (() => void)[] = [];
+  /** The snapshots on which a reader was warmed up. */
+  readonly warmUps: number[] = [];
   end: "answered" | "passed" | "wasted" | Error = "answered";
   nowMs = 0;
   tookMs = 0;
@@ -37,7 +40,13 @@ class Simulation implements InlineReadWorker {
     this.reads = new ShortReads(
       {
         clock: { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs },
-        timers: { after: () => () => undefined, soon: (run) => this.#soon.push(run) },
+        timers: {
+          after: (_, run) => {
+            this.later.push(run);
+            return () => undefined;
+          },
+          soon: (run) => this.#soon.push(run),
+        },
       },
       {
         history: this.history,
@@ -56,11 +65,13 @@ class Simulation implements InlineReadWorker {
 
   static async loaded(): Promise<Simulation> {
     const harness = new Simulation();
-    for (let reads = 0; reads < 8; reads++) {
-      expect([harness.turn(), harness.events]).toEqual([0, []]);
-      await Promise.resolve();
-    }
-    expect(harness.events).toEqual(["joined at 0"]);
+    expect(harness.turn()).toBe(0);
+    await Promise.resolve();
+    // Loading waits until that read has been answered.
+    expect(harness.events).toEqual([]);
+    harness.later.shift()?.();
+    await Promise.resolve();
+    expect([harness.events, harness.warmUps]).toEqual([["joined at 0"], [0]]);
     return harness;
   }
 
@@ -97,6 +108,9 @@ class Simulation implements InlineReadWorker {
     if (this.end instanceof Error) throw this.end;
     if (this.end !== "answered") return { type: "move", to: "thread", touched: this.end === "wasted" };
     return { type: "json", body: new Uint8Array(0), failure: null, statements: 1 };
+  }
+  warmUp(at: number): void {
+    this.warmUps.push(at);
   }
   query(at: number, { sql }: DirectRead): DirectRow[] {
     this.told.push(`${sql} at ${at}`);
@@ -174,6 +188,7 @@ describe("scheduling of main-thread reads", () => {
       expect(harness.turn()).toBe(1);
     }
     expect(harness.told).toEqual(["frames 1", "read at 1", "read at 1", "closed", "frames 1", "read at 1"]);
+    expect(harness.warmUps).toEqual([0, 1]);
     expect(harness.events).toEqual(["joined at 0"]);
   });
 
@@ -260,6 +275,7 @@ describe("scheduling of main-thread reads", () => {
     let answered = 0;
     for (let reads = 0; reads < 100; reads++) {
       answered += harness.turn();
+      harness.later.shift()?.();
       await Promise.resolve();
     }
     expect(answered).toBeGreaterThan(30);
