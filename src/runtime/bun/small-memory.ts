@@ -19,16 +19,16 @@ const commonSettings = {
 };
 /**
  * By default, a node with a few requests a second stays in the interpreters for minutes, and Bun discards its compiled code after
- * each pause. Compiling ten times as early costs about 15 MB.
+ * each pause. Compiling earlier costs about 10 MB. With still lower thresholds, the compilers delay the first requests.
  */
 const ampleSettings = {
   ...commonSettings,
   BUN_IDLE_GC_SECONDS: "0",
   BUN_JSC_thresholdForJITSoon: "10",
   BUN_JSC_thresholdForJITAfterWarmUp: "50",
-  BUN_JSC_thresholdForOptimizeSoon: "100",
-  BUN_JSC_thresholdForOptimizeAfterWarmUp: "100",
-  BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "100",
+  BUN_JSC_thresholdForOptimizeSoon: "250",
+  BUN_JSC_thresholdForOptimizeAfterWarmUp: "250",
+  BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "250",
   BUN_JSC_thresholdForBBQOptimizeSoon: "5",
   BUN_JSC_thresholdForBBQOptimizeAfterWarmUp: "10",
   // See `endStartupLater`.

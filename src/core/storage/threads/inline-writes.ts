@@ -14,6 +14,7 @@ export type InlineWriteWorker = Pick<
   | "isShared"
   | "isFull"
   | "begin"
+  | "warmUp"
   | "run"
   | "runDirect"
   | "append"
@@ -87,6 +88,7 @@ export class InlineWrites {
    */
   readonly #waiting: DirectGroup[] = [];
   #isPosting = false;
+  #lastPosted: ToEngine["type"] | null = null;
   /** Consecutive writes that were short enough to run inline. */
   #shortWrites = 0;
   #writesInLease = 0;
@@ -224,15 +226,24 @@ export class InlineWrites {
 
   /** Called after a message was posted to the engine thread. Requests a lease once there have been enough short writes. */
   posted({ type }: ToEngine): void {
-    if (type === "drop-caches" && this.#lease === "none" && this.#worker !== null) {
-      const { hasSqlite } = this.#worker;
-      this.#worker.dropCaches();
-      // Otherwise the next write would have to wait while the new instance loads.
-      if (hasSqlite && !this.#isLoading) this.#loadNext().catch(() => undefined);
-    }
-    if (type !== "run-group" && type !== "append-entries") return;
+    this.#lastPosted = type;
+    if (type === "drop-caches") this.#replaceSqlite().catch(() => undefined);
+    if (type === "run-group" || type === "append-entries") this.#requestLease(type === "run-group");
+  }
+
+  /** Also takes the lease again, because the next write would otherwise run in the engine thread, whose code is cold. */
+  async #replaceSqlite(): Promise<void> {
+    if (this.#lease !== "none" || this.#worker === null) return;
+    const { hasSqlite } = this.#worker;
+    this.#worker.dropCaches();
+    if (!hasSqlite || this.#isLoading) return;
+    await this.#loadNext();
+    if (this.#lastPosted === "drop-caches") this.#requestLease(true);
+  }
+
+  #requestLease(needsSqlite: boolean): void {
     const nowMs = this.#clock.monotonicMs();
-    const isReady = this.#worker !== null && (type === "append-entries" || this.#worker.hasSqlite);
+    const isReady = this.#worker !== null && (!needsSqlite || this.#worker.hasSqlite);
     const isDiskFast = !this.#isDiskSlow(nowMs) && this.#heavyWork === 0;
     if (!isReady || !isDiskFast || this.#shortWrites < this.#writesBefore || this.#budget.isExceeded(nowMs)) return;
     if (this.#history.pageVersions > inlineWrite.indexedPagesMax) return;
@@ -263,6 +274,7 @@ export class InlineWrites {
     if (lease !== null && this.#worker !== null) {
       const { base, all } = this.#history;
       this.#worker.begin(lease, base, all);
+      if (this.#lastPosted === "drop-caches") this.#worker.warmUp();
       this.#lease = "held";
       this.#writesInLease = 0;
       this.#events.joined(base.index);

@@ -228,7 +228,7 @@ export class EngineWorker {
       "drop-caches": () =>
         this.#recycler.replace((sqlite) => {
           writer.renew(sqlite);
-          writer.reopen();
+          writer.warmUp();
         }),
       ping: () => post({ type: "pong" }),
       stop: () => {

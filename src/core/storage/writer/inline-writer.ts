@@ -158,6 +158,11 @@ export class InlineWriter {
     this.#state = { lease, log, known, appender, tail, writer: null, counters: lease.counters };
   }
 
+  /** Opens the connection of the current lease, so that its first write need not. */
+  warmUp(): void {
+    this.#try(inline.openingMs, [], (writer) => writer.warmUp());
+  }
+
   /**
    * Runs requests as one group within `limitMs`, or returns false. If entries are replicated, posts `logged`
    * immediately. `sync` posts `executed`.

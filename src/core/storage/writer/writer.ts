@@ -120,9 +120,9 @@ export class Writer {
     this.#sqlite = sqlite;
   }
 
-  /** Opens the connection and reads the schema, so that the next write need not. */
-  reopen(): void {
-    this.connection.run("SELECT 1 FROM sqlite_schema LIMIT 0");
+  /** Opens the connection and reads the schema, so that the next write need not. Returns whether that has succeeded. */
+  warmUp(): boolean {
+    return this.connection.run("SELECT 1 FROM sqlite_schema LIMIT 0").ok;
   }
 
   /** Replaces a crashed instance without closing its connection. `past` is as for `close`. */

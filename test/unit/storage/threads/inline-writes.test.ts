@@ -72,6 +72,7 @@ const program: InlineWriteWorker = {
     hasSqlite = false;
   },
   begin: () => told.push("begin"),
+  warmUp: () => told.push("warm up"),
   run: () => {
     nowMs += 1;
     if (isRun) told.push("run");
@@ -410,12 +411,15 @@ describe("writes on the main thread", () => {
     expect(take()).toEqual(["run-group", "request-write-lease"]);
   });
 
-  test("after dropping its caches, the main thread loads SQLite again without waiting for a write", async () => {
+  test("after dropping its caches, the main thread gets SQLite and the write lease again without waiting for a write", async () => {
     lent();
+    for (let written = 0; written < 20; written++) write();
     ask({ type: "drop-caches" });
     expect(hasSqlite).toBe(false);
     await new Promise((resolve) => setImmediate(resolve));
-    expect(hasSqlite).toBe(true);
+    expect([hasSqlite, take().slice(-2)]).toEqual([true, ["drop-caches", "request-write-lease"]]);
+    lent();
+    expect(take()).toEqual(["begin", "warm up", "joined at 3"]);
   });
 
   test("if the main thread is denied the log's write lease, it asks again at the next write", () => {
