@@ -138,7 +138,10 @@ describe("the client's automatic idempotency keys", () => {
   );
 
   test("client-generated idempotency keys survive an election and a full restart, even for writes that changed nothing", async () => {
-    const { cluster } = shared;
+    // In the shared cluster, the erasure of a dropped database would remove the stored responses.
+    const cluster = await startCluster(["node", "bun", "deno"]);
+    const count = async () => numberOf(await cluster.leader(), "SELECT n FROM counter");
+    await write(await cluster.leader(), "CREATE TABLE counter AS SELECT 0 AS n");
     const [changed, unchanged] = [newKey(), newKey()];
     const late = `UPDATE counter SET n = -1 WHERE n = ${(await count()) + 2}`;
     const node = await cluster.follower();
@@ -260,6 +263,17 @@ describe("duplicate delivery of a client's write", () => {
     expect((await ask(node, "/db/execute", { method: "POST", headers, body: JSON.stringify([bump]) })).status).toBe(
       422,
     );
+    expect(await db.query(bump, { key })).toEqual([{ n: 1 }]);
+    expect(await numberOf(node, "SELECT n FROM counter")).toBe(1);
+  });
+
+  test("a retry with the failed call's idempotency key gets the write's response if a load came just before the write", async () => {
+    const node = (await startCluster(["node"])).node(1);
+    const { db, proxy } = await interrupted(node);
+    await db.exec("CREATE TABLE counter AS SELECT 0 AS n");
+    await ask(node, "/db/load", { method: "POST", body: await backupOf(node) });
+    Object.assign(proxy, { isLost: true, between: async () => undefined });
+    const { key } = await db.query(bump).catch((reason) => reason);
     expect(await db.query(bump, { key })).toEqual([{ n: 1 }]);
     expect(await numberOf(node, "SELECT n FROM counter")).toBe(1);
   });

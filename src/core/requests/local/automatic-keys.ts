@@ -96,7 +96,8 @@ export class AutomaticKeys {
     } else {
       const index = Number.parseInt(since, 16);
       // The application may repeat a call in another database, to which a load has brought the write. A load may also have undone it.
-      if (resumed === "1" && index < receipts.lastLoad(scope)) return void ended(unknownWrite());
+      const loadIndex = resumed === "1" ? receipts.lastLoad(scope) : 0;
+      if (index < loadIndex && !receipts.hasRun(key, seq, loadIndex)) return void ended(unknownWrite());
       const isOurs = history === host.historyAt(term) && index <= host.node.lastIndex;
       const isTooHigh = seq > this.#clock.nowMs() * 1000 + ticketAheadUsMax;
       if (!isRepeated && (receipts.hasRun(key, seq) || isTooHigh)) return void ended(unknownWrite());

@@ -142,9 +142,9 @@ export class ReceiptCache {
     this.#evictedMs = Math.min(this.#evictedMs, beforeMs);
   }
 
-  /** Returns whether a write has run in any database that ever had the name for which `key` is scoped. */
-  hasRun(key: bigint, seq: number): boolean {
-    return this.#byKey.get(key)?.some(({ receipt }) => receipt.seq >= seq) ?? false;
+  /** Returns whether a write has run after an entry, in any database that ever had the name for which `key` is scoped. */
+  hasRun(key: bigint, seq: number, afterIndex = -1): boolean {
+    return this.#byKey.get(key)?.some(({ receipt, index }) => receipt.seq >= seq && index > afterIndex) ?? false;
   }
 
   /** Returns the index of the last load into the database with this scope or into all databases, or 0. */

@@ -225,11 +225,7 @@ export class EngineWorker {
         writer.outdate(message.counters);
         storage.endLease(message);
       },
-      "drop-caches": () =>
-        this.#recycler.replace((sqlite) => {
-          writer.renew(sqlite);
-          writer.warmUp();
-        }),
+      "drop-caches": () => this.#recycler.replace((sqlite) => writer.renewWarm(sqlite)),
       ping: () => post({ type: "pong" }),
       stop: () => {
         storage.flush();

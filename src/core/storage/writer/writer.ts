@@ -120,6 +120,13 @@ export class Writer {
     this.#sqlite = sqlite;
   }
 
+  /** Like `renew`, and warms up unless the connection was closed: a follower doesn't need it, and after a stop the files are closed. */
+  renewWarm(sqlite: Sqlite): void {
+    const wasOpen = this.#opened !== null;
+    this.renew(sqlite);
+    if (wasOpen) this.warmUp();
+  }
+
   /** Opens the connection and reads the schema, so that the next write need not. Returns whether that has succeeded. */
   warmUp(): boolean {
     return this.connection.run("SELECT 1 FROM sqlite_schema LIMIT 0").ok;
