@@ -1,5 +1,5 @@
 /** The keys that quolite's own clients add to their writes. `idempotency-keys.test.ts` is about those of applications. */
-import { rmSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { ask, handOver, later, numberOf, sharedCluster, startCluster, write } from "../../support/cluster-fixture.ts";
@@ -178,6 +178,26 @@ describe("the client's automatic idempotency keys", () => {
     await db.execute(bump);
     expect(await count()).toBe(before + 1);
   });
+});
+
+test("opening a client as a user who may only read causes no failed statement", async () => {
+  const node = (await startCluster(["bun"])).node(1);
+  const users = join(node.dir, "../users.json");
+  writeFileSync(users, JSON.stringify([{ username: "*", perms: ["query", "status", "ready"] }]));
+  await node.stop();
+  await node.start(["-auth", users]);
+  const statuses = new Set<number>();
+  const db = await open({
+    url: node.url,
+    async fetch(url, init) {
+      const response = await fetch(url, init);
+      statuses.add(response.status);
+      return response;
+    },
+  });
+  onTestFinished(() => db.close());
+  expect([...statuses]).toEqual([200]);
+  await expect(db.execute("CREATE TABLE t(a)")).rejects.toMatchObject({ code: "SQLITE_AUTH" });
 });
 
 /** Returns a client whose next `bump` is sent twice by a proxy, with `between` in between. With `isLost`, the client gets no response to it. */

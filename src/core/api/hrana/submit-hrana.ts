@@ -123,6 +123,9 @@ export async function submitBody(
   { service, config, caller }: HranaContext,
   protobufRows = false,
 ): Promise<ApiResponse> {
+  // Every client asks for a ticket when it opens. One that may only read gets none, but must not show up as a failed request.
+  if (endpoint === "query" && idempotencyKey?.key.includes(protocolTexts.ticketSlot))
+    return { status: 200, headers: jsonHeaders, body: new Uint8Array(0) };
   const { query } = parameters.requestOptions;
   // A stored answer must suit a retry through any node, and only the leader's own clients can get rows in protobuf.
   const options = protobufRows && idempotencyKey === undefined ? { ...query.options, protobufRows } : query.options;

@@ -2,6 +2,8 @@
 export const outcomeUnknown = "carried out is unknown";
 /** Ends the random part of an automatic key whose client can renew a ticket. Other clients get the responses of 0.4.0. */
 export const renewalMark = "7e4e3ab1";
+/** Begins the key with which such a client asks for a ticket. */
+export const ticketSlot: string = `quolite-at-${renewalMark.padStart(32, "0")}`;
 export const unknownEnding = "; whether this request was carried out is unknown";
 export const answerLost = "its answer is lost";
 export const answerTooLong = "this request was carried out, but its answer is lost: it was too long to be kept";

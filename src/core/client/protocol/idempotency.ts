@@ -1,4 +1,4 @@
-import { answerLost, outcomeUnknown, renewalMark } from "../../base/protocol/mod.ts";
+import { answerLost, outcomeUnknown, renewalMark, ticketSlot } from "../../base/protocol/mod.ts";
 
 /** An idempotency key, with a sequence number if the client reuses it. */
 export type IdempotencyKey = readonly [key: string, seq?: number];
@@ -12,10 +12,7 @@ export const keyParameter = (idempotencyKey: IdempotencyKey): string =>
   `once=${encodeURIComponent(JSON.stringify(idempotencyKey))}`;
 
 /** Asks for a ticket. Releases that have none refuse the number and name a better one, or fail to parse the statement. */
-const ticketKey: IdempotencyKey = [
-  `quolite-at-${renewalMark.padStart(32, "0").padEnd(55, "0")}`,
-  Number.MAX_SAFE_INTEGER,
-];
+const ticketKey: IdempotencyKey = [ticketSlot + "0".repeat(23), Number.MAX_SAFE_INTEGER];
 export const ticketSql = "INSERT";
 export const ticketBody = '["INSERT"]';
 const ticketAnswer = /(?:"seq":|close to )(\d+)(?:,"ticket":"(\w+)(","lasts)?)?/;
@@ -55,7 +52,7 @@ export class KeySlots {
     this.#asking ??= ask(ticketKey)
       .then((text) => {
         const [, seq, ticket = "", lasts] = ticketAnswer.exec(text) ?? [];
-        // A 401 has no text. The user may still have the permission for another route or database.
+        // A user who can't write gets no text. That user may still have the permission for another route or database.
         if (text !== "") this.#ticketSinceMs = this.#clock.nowMs();
         this.isLasting = lasts !== undefined;
         if (seq === undefined) return;
