@@ -22,25 +22,25 @@ const features = "what features cost";
 /** The tables of the page for users. */
 export const userTables: readonly { readonly head: readonly string[]; readonly choices: readonly Choice[] }[] = [
   {
-    head: ["one node, eight requests a second", "quolite", "rqlite"],
+    head: ["eight requests a second", "quolite", "rqlite"],
     choices: [
       quietReads,
       quietUpdates,
-      [quiet, "reads 1–20 after a start"],
+      ["three quiet nodes", "updates 21–100", "one update on three nodes"],
+      [quiet, "updates 1–20 after a start"],
       firstRead,
-      [quiet, "reads 2–21 after 45 s idle"],
     ],
   },
   {
-    head: ["under load", "quolite", "rqlite"],
+    head: ["load, scans and restarts", "quolite", "rqlite"],
     choices: [
       inserts,
       clusterInserts,
-      pointReads,
+      ["a large table", "point reads, 64 clients", "point reads in 200 MB, 64 clients"],
       scan,
       ["one node", "restart after SIGKILL"],
       ["three nodes", "time without writes after the leader is killed"],
-      peakMemory,
+      ["a large table", "peak resident memory", "peak memory under load on 200 MB"],
     ],
   },
   {
@@ -48,7 +48,11 @@ export const userTables: readonly { readonly head: readonly string[]; readonly c
     choices: [
       [features, "inserts into a named database, against the default one"],
       [features, "inserts with a change stream, against none"],
-      [features, "interactive transactions of five requests, against one batch"],
+      [
+        features,
+        "interactive transactions of five requests, against one batch",
+        "one client's transactions in five requests, against one batch",
+      ],
       [features, "nearest 10 of 100,000 vectors by an index, against a scan"],
     ],
   },

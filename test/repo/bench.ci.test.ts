@@ -86,7 +86,7 @@ describe("figures", () => {
 
     test("gives users the measured rows only, with every commit that they come from", () => {
       expect(selectionOf(merged(old, partial)).split("\n")).toEqual([
-        "| under load (new; old) | quolite | rqlite |",
+        "| load, scans and restarts (new; old) | quolite | rqlite |",
         "|---|---:|---:|",
         "| inserts, 64 clients | 3/s | 1/s |",
         "| full scan with a filter | 5 ms | 4 ms |",
