@@ -4,7 +4,7 @@ import { done, failed, type Outcome } from "../base/mod.ts";
 import type { NodeHost } from "../cluster/host/mod.ts";
 import { type Config, readNamedFile } from "../config/mod.ts";
 import type { Metrics } from "../metrics/mod.ts";
-import { delay, type FileHandle, type Logger, type RuntimePorts, type Timers } from "../ports/mod.ts";
+import { delay, type FileHandle, type Logger, type RuntimePorts } from "../ports/mod.ts";
 import { type LocalOperations, refusalReply, type UploadOutcome } from "../requests/local/mod.ts";
 import { openNameless } from "../storage/work/mod.ts";
 import { storeSources } from "./store-sources.ts";
@@ -92,6 +92,7 @@ export class AutoRestore {
     const identity = new IdentityFile(files, "-backup-identity", this.#identityPaths);
     const ports = { identity, clock, timers, log: this.#log, metrics: this.#metrics, signal };
     const node = restoredNode(host, local, this.#isContinuation, ports);
+    local.automaticKeys.isRestoredAtStart = node.isEmpty();
     this.#receiver = { identity, check: node.check, received: () => undefined };
     this.#restore = new Restore(this.#source, node, ports);
     const prepared = await this.#restore.prepare();
@@ -151,7 +152,12 @@ function restoredNode(
   host: NodeHost,
   local: LocalOperations,
   isContinuation: boolean,
-  { timers, log, signal }: { readonly timers: Timers; readonly log: Logger; readonly signal: AbortSignal },
+  {
+    clock,
+    timers,
+    log,
+    signal,
+  }: Pick<RuntimePorts, "clock" | "timers"> & { readonly log: Logger; readonly signal: AbortSignal },
 ): RestoredNode {
   /** Retries while a member is unreachable, because a brief outage must not make the cluster start empty. */
   const allowDatabases = async (): Promise<void> => {
@@ -168,6 +174,8 @@ function restoredNode(
     isLeader: () => host.isOpen && host.cluster.role === "leader",
     hasLeader: () => host.cluster.leader !== null,
     async check(body) {
+      // The cluster that made the backup may still be running, so the backup can have any write from before this time.
+      const chosenMs = clock.monotonicMs();
       const checked = await local.check(body, caller);
       if (checked.type !== "held") return failed(faultOf(checked) ?? "");
       const load = async (): Promise<string | null> => {
@@ -175,7 +183,7 @@ function restoredNode(
         if (checked.hasDatabases) await allowDatabases();
         checked.isContinuation = isContinuation;
         const fault = faultOf(await local.install(checked));
-        if (isFirst && fault === null) host.backdateWrites();
+        if (isFirst && fault === null) host.recent.receipts.backdate(chosenMs);
         return fault;
       };
       const file: CheckedFile = { load, drop: () => checked.drop() };

@@ -13,11 +13,12 @@ const count = "SELECT count(*) FROM t";
 
 /** Returns a client that has written one row and paused, and the bodies of its later requests. */
 async function pausedClient({ url }: MemberProcess, database?: string) {
-  const link = { bodies: [] as string[], breaksOnce: false };
+  const link = { bodies: [] as string[], breaksOnce: false, isProxied: false };
   const root = await open({
     url,
     fetch(address, init) {
       link.bodies.push(String(init?.body));
+      if (link.isProxied) return fetch(address, init).catch(() => new Response("Bad Gateway", { status: 502 }));
       if (!link.breaksOnce) return fetch(address, init);
       link.breaksOnce = false;
       return Promise.reject(new Error("socket hang up"));
@@ -66,11 +67,25 @@ test.each(Object.entries(outages))("a paused client's write runs once on a node 
   const started = node.start(flags);
   // The node listens before it is ready.
   while (!(await fetch(`${node.url}/v3`).catch(() => null))) await later(5);
-  const held = starting.db.execute(insert);
+  // A write from before a backup was downloaded may be in that backup.
+  const held = (flags.length > 0 ? started : Promise.resolve()).then(() => starting.db.execute(insert));
   await started;
   broken.link.breaksOnce = true;
   await Promise.all([waiting, held, late.db.execute(insert), broken.db.execute(insert)]);
   expect(await numberOf(node, count)).toBe(8);
+});
+
+test("behind a proxy, a write waits out the restart of a node that restores its data at each start", async () => {
+  const node = (await startCluster(["bun"])).node(1);
+  await node.start(await outages.restored?.(node));
+  const { db, link } = await pausedClient(node);
+  link.isProxied = true;
+  const flags = await outages.restored?.(node);
+  const waiting = db.execute(insert);
+  await later(500);
+  await node.start(flags);
+  await waiting;
+  expect(await numberOf(node, count)).toBe(2);
 });
 
 test("a late copy of a write doesn't run after the write has renewed its ticket on a wiped node", async () => {

@@ -339,11 +339,6 @@ export class NodeHost implements RequestContext {
     return this.cluster.term > 0 && hasSurvivorCopy(this.#ports.files, this.#options.config.dataDir);
   }
 
-  /** Declares that the data is older than this process, so that a write that has waited for the start can't be in it. */
-  backdateWrites(): void {
-    this.recent.receipts.backdate(this.#options.startedMonotonicMs);
-  }
-
   historyAt(term: Term): string {
     const cluster = Number.parseInt(present(this.clusterId, "a log belongs to a cluster").slice(0, 8), 16);
     return ((cluster ^ eraOf(term)) >>> 0).toString(16).padStart(8, "0");
@@ -547,7 +542,8 @@ export class NodeHost implements RequestContext {
       failed: (reason) => this.#lifeCycle.fail(reason),
     });
     this.#store = store;
-    this.backdateWrites();
+    // The data is older than this process, so a write that has waited for the start can't be in it.
+    store.recent.receipts.backdate(this.#options.startedMonotonicMs);
     this.#replication.opened(recovered.lastIndex);
     if (config.memoryPlan.runsInline && threads !== "callerThread")
       this.#threads.enableInlineWrites(this.#ports, this, sizes.leaseAfterWrites);
