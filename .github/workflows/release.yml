@@ -1,5 +1,5 @@
 # Builds a release from a tag such as v1.2.3: executables, the npm package, the container image (CONTRIBUTING.md).
-# On npmjs.com, the package must name this repository and this file as its trusted publisher.
+# On npmjs.com, the package must name this repository and this file as its trusted publisher, with `--allow-publish`.
 name: Release
 on:
   push:
