@@ -2,7 +2,7 @@ import { get } from "node:https";
 import { expect, test } from "vitest";
 import { eventually } from "../../support/cluster-fixture.ts";
 import { workspace } from "../../support/node-fixture.ts";
-import { commandsOf, PageShell } from "../../support/page-shell.ts";
+import { adminFunction, commandsOf, PageShell } from "../../support/page-shell.ts";
 import { commandFor } from "../../support/server-process.ts";
 
 const isReady = (port: number): Promise<boolean> =>
@@ -40,6 +40,7 @@ test("the first commands of docs/security.md secure three nodes, and create, use
   await expect.poll(() => shell.output).toContain("the shell also needs a token in QUOLITE_TOKEN");
   expect(shell.output).not.toMatch(/ql[kan]_/);
 
+  await shell.run(adminFunction);
   const [tokens = ""] = under("Tokens");
   expect(await shell.run(local(tokens))).toMatch(/"values":\[\[1\]\].*"name":"acme-app","perms"/s);
 });

@@ -13,11 +13,12 @@ const root = join(import.meta.dirname, "../../..");
 const docs = readdirSync(join(root, "docs"), { recursive: true, encoding: "utf8" });
 const pages = ["README.md", ...docs.map((name) => `docs/${name}`)].filter((path) => path.endsWith(".md"));
 
-/** Blocks and inline commands that download or restore a backup into a file, each after its page's shell functions. */
+const textOf = (page: string): string => readFileSync(join(root, page), "utf8");
+const functions = pages.flatMap((page) => textOf(page).match(/^\w+\(\) \{.*\}$/gm) ?? []);
+
+/** Blocks and inline commands that download or restore a backup into a file, each after the manual's shell functions. */
 const commands = pages.flatMap((page) => {
-  const text = readFileSync(join(root, page), "utf8");
-  const functions = text.match(/^\w+\(\) \{.*\}$/gm) ?? [];
-  const snippets = text.match(/(?<=^```sh\n).*?(?=^```$)|(?<=[^`]`)curl [^`]*/gms) ?? [];
+  const snippets = textOf(page).match(/(?<=^```sh\n).*?(?=^```$)|(?<=[^`]`)curl [^`]*/gms) ?? [];
   return snippets
     .filter((snippet) => /\/db\/backup.* (-o|>)|quolite restore.* -o [\s\S]*\/db\/load/.test(snippet))
     .map((snippet) => ({ page, script: ["quolite() { false; }", ...functions, snippet].join("\n") }));
