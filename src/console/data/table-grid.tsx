@@ -30,7 +30,6 @@ interface Props {
   readonly openRow: () => void;
 }
 
-/** The open editor of a cell. */
 interface Draft {
   readonly place: Place;
   readonly key: string;
@@ -39,7 +38,14 @@ interface Draft {
   readonly isChanged: boolean;
 }
 
+type CellEditor = readonly [
+  openEditor: (place: Place, typed: string | null) => void,
+  editorAt: (rowIndex: number, column: number) => VNode | null,
+  holdBriefly: () => void,
+];
+
 const doubleClickMs = 600;
+const stay: Place = { row: 0, column: 0 };
 
 export const isEditable = ({ type }: Table): boolean => type !== "view" && may("execute");
 
@@ -52,15 +58,14 @@ const columnsOf = (table: Table, rows: readonly Row[]): readonly GridColumn[] =>
     return layOut(name, values, reference && values.map((key) => `${labelText(reference, key)}  ${lineOf(key, 60)}`));
   });
 
-/** The rows of a table, with cells that can be edited. */
-export function TableGrid({ window, cursor, box, sorting, openRow }: Props): VNode {
+/**
+ * Edits one cell at a time. A value is a draft while the editor is open, then a pending edit (`edits.ts`), and is stored only on "Save".
+ * The window holds its rows still while there is a draft, so that the draft's `place` keeps pointing at its `row`.
+ */
+function useCellEditor({ window, cursor, box, openRow }: Props, columnCount: number): CellEditor {
   const { table } = window;
   const draft = useSignal<Draft | null>(null);
-  const release = useRef<number | undefined>(undefined);
-  const rows = window.rows.value;
-  const newest = useMemo(() => [...rows.values()].slice(-200), [rows]);
-  const edited = useMemo(() => editedValues(table), [table, edits.value]);
-  const columns = useColumns(window, newest, () => columnsOf(table, newest), edited);
+  const releaseTimer = useRef<number | undefined>(undefined);
 
   useLayoutEffect(() => {
     const input = box.current?.querySelector("input");
@@ -71,40 +76,38 @@ export function TableGrid({ window, cursor, box, sorting, openRow }: Props): VNo
   /** Keeps rows from moving away between the two clicks of a double click. */
   function holdBriefly(): void {
     window.hold(true);
-    clearTimeout(release.current);
-    release.current = setTimeout(() => window.hold(draft.peek() !== null), doubleClickMs);
+    clearTimeout(releaseTimer.current);
+    releaseTimer.current = setTimeout(() => window.hold(draft.peek() !== null), doubleClickMs);
   }
 
-  function begin(place: Place, typed: string | null): void {
-    const [row, key] = [window.rows.peek().get(place.row), window.keyAt(place.row)];
+  function openEditor(place: Place, typed: string | null): void {
+    const [row, rowKey] = [window.rows.peek().get(place.row), window.keyAt(place.row)];
     if (row === undefined) return;
-    const value = shownValue(editOf(table, key), row, place.column);
-    const isFixed = key === null || !isEditable(table) || table.columns[place.column]?.isGenerated;
-    if (isFixed || needsPanel(value)) openRow();
+    const value = shownValue(editOf(table, rowKey), row, place.column);
+    const isReadOnly = rowKey === null || !isEditable(table) || table.columns[place.column]?.isGenerated;
+    if (isReadOnly || needsPanel(value)) openRow();
     else {
       window.hold(true);
       cursor.moveTo(place);
-      draft.value = { place, key, row, text: typed ?? textOf(value), isChanged: typed !== null };
+      draft.value = { place, key: rowKey, row, text: typed ?? textOf(value), isChanged: typed !== null };
     }
   }
 
-  function end(isKept: boolean, step?: Place): void {
-    const ended = draft.peek();
-    if (ended === null) return;
-    const { place, key, row, text, isChanged } = ended;
+  function closeEditor(isKept: boolean, cursorStep?: Place): void {
+    const closing = draft.peek();
+    if (closing === null) return;
+    const { place, key: rowKey, row, text, isChanged } = closing;
     draft.value = null;
     if (isKept && isChanged) {
       const value = typedValue(text, table.columns[place.column]?.type ?? "", row[place.column] ?? null);
-      setValue(table, key, row, place.column, value);
+      setValue(table, rowKey, row, place.column, value);
       void loadLabels(table, [row.map((_, at) => (at === place.column ? value : null))]);
     }
-    if (step !== undefined) {
+    if (cursorStep !== undefined) {
       box.current?.focus({ preventScroll: true });
       const within = (index: number, count: number): number => Math.max(0, Math.min(count - 1, index));
-      cursor.moveTo({
-        row: within(place.row + step.row, window.height),
-        column: within(place.column + step.column, columns.length),
-      });
+      const column = within(place.column + cursorStep.column, columnCount);
+      cursor.moveTo({ row: within(place.row + cursorStep.row, window.height), column });
       cursor.steps.value++;
     }
     window.hold(false);
@@ -113,20 +116,52 @@ export function TableGrid({ window, cursor, box, sorting, openRow }: Props): VNo
   function onEditorKey(event: KeyboardEvent): void {
     const step = event.shiftKey ? -1 : 1;
     // The page's own handler saves after this one.
-    if (isShortcut(event, "S")) end(true, { row: 0, column: 0 });
-    if (event.key === "Escape") end(false, { row: 0, column: 0 });
-    else if (event.key === "Enter") end(true, { row: step, column: 0 });
-    else if (event.key === "Tab") end(true, { row: 0, column: step });
+    if (isShortcut(event, "S")) closeEditor(true, stay);
+    if (event.key === "Escape") closeEditor(false, stay);
+    else if (event.key === "Enter") closeEditor(true, { row: step, column: 0 });
+    else if (event.key === "Tab") closeEditor(true, { row: 0, column: step });
     else return;
     event.preventDefault();
     event.stopPropagation();
   }
 
-  function setNull(): void {
-    for (const place of isEditable(table) ? cursor.rows : []) {
-      const [row, key] = [window.rows.peek().get(place), window.keyAt(place)];
-      if (row !== undefined && key !== null)
-        for (const column of cursor.columns) setValue(table, key, row, column, null);
+  function editorAt(rowIndex: number, columnIndex: number): VNode | null {
+    const open = draft.value;
+    if (open?.place.row !== rowIndex || open.place.column !== columnIndex) return null;
+    const column = table.columns[columnIndex];
+    return (
+      <ValueInput
+        text={open.text}
+        reference={column?.reference ?? null}
+        attributes={{ class: "cell-editor", "aria-label": column?.name }}
+        onText={(typed) => {
+          const old = draft.peek();
+          draft.value = old && { ...old, text: typed, isChanged: true };
+        }}
+        onKey={onEditorKey}
+        onPick={() => closeEditor(true, stay)}
+        onLeave={() => draft.peek()?.place === open.place && closeEditor(true)}
+      />
+    );
+  }
+
+  return [openEditor, editorAt, holdBriefly];
+}
+
+/** The rows of a table, with cells that can be edited. */
+export function TableGrid(props: Props): VNode {
+  const { window, cursor, box, sorting, openRow } = props;
+  const [table, rows] = [window.table, window.rows.value];
+  const newest = useMemo(() => [...rows.values()].slice(-200), [rows]);
+  const edited = useMemo(() => editedValues(table), [table, edits.value]);
+  const columns = useColumns(window, newest, () => columnsOf(table, newest), edited);
+  const [openEditor, editorAt, holdBriefly] = useCellEditor(props, columns.length);
+
+  function setSelectionToNull(): void {
+    for (const rowIndex of isEditable(table) ? cursor.rows : []) {
+      const [row, rowKey] = [window.rows.peek().get(rowIndex), window.keyAt(rowIndex)];
+      if (row !== undefined && rowKey !== null)
+        for (const column of cursor.columns) setValue(table, rowKey, row, column, null);
     }
   }
 
@@ -137,50 +172,25 @@ export function TableGrid({ window, cursor, box, sorting, openRow }: Props): VNo
       const value = window.rows.peek().get(place.row)?.[place.column] ?? null;
       if (key !== "Enter" || reference === null || value === null) return false;
       go(rowsLink(reference, value));
-    } else if (key === "Enter" || key === "F2") begin(place, null);
-    else if (key === "Delete" || key === "Backspace") setNull();
-    else if ([...key].length === 1 && key !== "/" && isEditable(table)) begin(place, key);
+    } else if (key === "Enter" || key === "F2") openEditor(place, null);
+    else if (key === "Delete" || key === "Backspace") setSelectionToNull();
+    else if ([...key].length === 1 && key !== "/" && isEditable(table)) openEditor(place, key);
     else return false;
     return true;
   }
 
-  function editor({ text, place }: Draft): VNode {
-    const column = table.columns[place.column];
-    return (
-      <ValueInput
-        text={text}
-        reference={column?.reference ?? null}
-        attributes={{ class: "cell-editor", "aria-label": column?.name }}
-        onText={(typed) => {
-          const old = draft.peek();
-          draft.value = old && { ...old, text: typed, isChanged: true };
-        }}
-        onKey={onEditorKey}
-        onPick={() => end(true, { row: 0, column: 0 })}
-        onLeave={() => draft.peek()?.place === place && end(true)}
-      />
-    );
-  }
-
-  const keys = new Map<Row, string | null>();
-  function cellOf(row: Row, { row: place, column }: Place): Cell {
-    const open = draft.value;
-    if (open?.place.row === place && open.place.column === column) return { content: editor(open), class: "editing" };
-    if (!keys.has(row)) keys.set(row, keyOf(table, row));
-    const key = keys.get(row) ?? null;
-    const edit = editOf(table, key);
+  const rowKeys = new Map<Row, string | null>();
+  function cellOf(row: Row, { row: rowIndex, column }: Place): Cell {
+    const editor = editorAt(rowIndex, column);
+    if (editor !== null) return { content: editor, class: "editing" };
+    if (!rowKeys.has(row)) rowKeys.set(row, keyOf(table, row));
+    const rowKey = rowKeys.get(row) ?? null;
+    const edit = editOf(table, rowKey);
     const value = shownValue(edit, row, column);
-    const reference = table.columns[column]?.reference ?? null;
-    const pending = edit?.kind === "delete" ? "deleted" : edit?.values.has(column) ? "pending" : null;
-    return {
-      content:
-        reference === null ? (
-          <CellValue value={value} decimals={columns[column]?.decimals ?? 0} />
-        ) : (
-          <ReferenceValue reference={reference} value={value} />
-        ),
-      class: pending ?? window.marks.classOf(key ?? String(place), column),
-    };
+    const [reference, decimals] = [table.columns[column]?.reference, columns[column]?.decimals ?? 0];
+    const content = reference ? <ReferenceValue {...{ reference, value }} /> : <CellValue {...{ value, decimals }} />;
+    const editClass = edit?.kind === "delete" ? "deleted" : edit?.values.has(column) ? "pending" : null;
+    return { content, class: editClass ?? window.marks.classOf(rowKey ?? String(rowIndex), column) };
   }
 
   return (
@@ -188,11 +198,11 @@ export function TableGrid({ window, cursor, box, sorting, openRow }: Props): VNo
       label={`Rows of ${table.name}`}
       {...{ box, columns, cursor, sorting, cellOf, onKey }}
       count={window.height}
-      rowAt={(place) => rows.get(place)}
+      rowAt={(rowIndex) => rows.get(rowIndex)}
       onRows={window.show}
       onPaste={(cells) => isEditable(table) && paste(window, cursor, cells).catch(complain)}
       onTouch={holdBriefly}
-      onDoubleClick={(place) => begin(place, null)}
+      onDoubleClick={(place) => openEditor(place, null)}
       onOpen={openRow}
     />
   );

@@ -12,6 +12,10 @@ export interface WebhookBatch {
   readonly events: number;
 }
 
+type Ports = { readonly clock: Clock; readonly timers: Timers };
+/** Called if the changes before entry `oldest` are missing. */
+type OnLost = (oldest: LogIndex) => void;
+
 /** A larger commit becomes several items, and a larger batch several requests. */
 const bytesMax = 1024 * 1024;
 const partLimits = { rowsMax: Number.POSITIVE_INFINITY, bytesMax };
@@ -21,64 +25,54 @@ const encoder = new TextEncoder();
 const comma = encoder.encode(",");
 const tail = encoder.encode("]}");
 
-/** Collects committed changes into batches, starting at a given position. */
+/**
+ * Collects committed changes into batches. Three positions advance, always with `confirmedIndex <= batchedIndex <= readPosition.index`:
+ * - `confirmedIndex`: all changes through this entry are acknowledged or skipped. It is saved, so that the next leader resumes after it.
+ * - `batchedIndex`: all changes through this entry are in a batch or skipped. It becomes `confirmedIndex` when the batch is acknowledged.
+ * - `readPosition`: where reading continues, possibly inside a commit. Only this one passes trailing entries that changed no rows.
+ */
 export class WebhookBatches {
   readonly #rows: RowChanges;
-  readonly #ports: { readonly clock: Clock; readonly timers: Timers };
+  readonly #ports: Ports;
   readonly #plan: WebhookPlan;
   readonly #selection: ChangeSelection;
   readonly #writer = new CommitWriter();
   readonly #head: Uint8Array;
-  /** Called if changes are missing. */
-  readonly #lost: (oldest: LogIndex) => void;
-  #place: { readonly index: LogIndex; readonly row: number; readonly isBegun: boolean };
+  readonly #onLost: OnLost;
+  #readPosition: { readonly index: LogIndex; readonly row: number; readonly isBegun: boolean };
   /** The reader of a partly written piece. */
   #reader: ChangeReader | null = null;
-  /** The last entry read so far that changed rows. */
-  #throughIndex: LogIndex;
+  #batchedIndex: LogIndex;
   #confirmedIndex: LogIndex;
 
   /** `nodeId` identifies the leader that sends the batches. */
-  constructor(
-    plan: WebhookPlan,
-    nodeId: string,
-    after: LogIndex,
-    rows: RowChanges,
-    ports: { readonly clock: Clock; readonly timers: Timers },
-    lost: (oldest: LogIndex) => void,
-  ) {
+  constructor(plan: WebhookPlan, nodeId: string, after: LogIndex, rows: RowChanges, ports: Ports, onLost: OnLost) {
     const { tables, rowIdsOnly, serviceId } = plan;
     this.#rows = rows;
     this.#ports = ports;
     this.#plan = plan;
-    this.#selection = {
-      hasDatabase: () => true,
-      hasTable: ({ name, isInternal }: ChangedTable) => (tables === null ? !isInternal : tables.test(name)),
-      hasSchema: false,
-      rowIdsOnly,
-      exact: false,
-    };
+    const hasTable = ({ name, isInternal }: ChangedTable): boolean => tables?.test(name) ?? !isInternal;
+    this.#selection = { hasDatabase: () => true, hasTable, hasSchema: false, rowIdsOnly, exact: false };
     const service = serviceId === "" ? "" : `"service_id":${JSON.stringify(serviceId)},`;
     this.#head = encoder.encode(`{${service}"node_id":${JSON.stringify(nodeId)},"payload":[`);
-    this.#lost = lost;
-    this.#place = { index: after, row: 0, isBegun: false };
-    this.#throughIndex = after;
+    this.#onLost = onLost;
+    this.#readPosition = { index: after, row: 0, isBegun: false };
+    this.#batchedIndex = after;
     this.#confirmedIndex = after;
   }
 
-  /** Like `confirmedIndex`, but also advances past entries that changed no rows. */
+  /** The entry from which lag is measured. Unlike `confirmedIndex`, it doesn't count entries that changed no rows as lag. */
   get doneIndex(): LogIndex {
-    return this.#confirmedIndex === this.#throughIndex ? this.#place.index : this.#confirmedIndex;
+    return this.#confirmedIndex === this.#batchedIndex ? this.#readPosition.index : this.#confirmedIndex;
   }
 
-  /** Everything up to this entry has been acknowledged or filtered out. */
   get confirmedIndex(): LogIndex {
     return this.#confirmedIndex;
   }
 
   /** Called when the receiver has acknowledged the last batch. */
   confirm(): void {
-    this.#confirmedIndex = this.#throughIndex;
+    this.#confirmedIndex = this.#batchedIndex;
   }
 
   /** Resolves once a batch is full or its first change has waited long enough, or to null if the signal aborts. */
@@ -94,12 +88,12 @@ export class WebhookBatches {
       let [commits, sizeBytes, endMs] = [0, 0, Number.POSITIVE_INFINITY];
       while (commits < batchCommitsMax && sizeBytes < bytesMax && !signal.aborted) {
         if (idle.signal.aborted) idle = new AbortController();
-        const item = await this.#item();
+        const item = await this.#readItem();
         if (item === "end") {
           const waitMs = Math.min(idleMsMax, endMs - clock.monotonicMs());
           if (waitMs <= 0) break;
           await delay(timers, waitMs, idle.signal);
-        } else if (item === null) {
+        } else if (item === "skipped") {
           if (items.length === 0) this.confirm();
           // Yield to other work while skipping filtered-out changes.
           await endOfTurn(timers);
@@ -107,50 +101,46 @@ export class WebhookBatches {
           if (items.length === 0) endMs = clock.monotonicMs() + batchDelayMs;
           items.push(item);
           sizeBytes += item.length;
-          if (!this.#place.isBegun) commits++;
+          if (!this.#readPosition.isBegun) commits++;
         }
       }
-      return signal.aborted ? null : { body: this.#bodyOf(items), events: items.length };
+      const separated = items.flatMap((item, nth) => (nth === 0 ? [item] : [comma, item]));
+      return signal.aborted ? null : { body: joinBytes([this.#head, ...separated, tail]), events: items.length };
     } finally {
       unsubscribe();
       signal.removeEventListener("abort", wake);
     }
   }
 
-  /** Returns the next item, null if the next changes are filtered out, or "end" if there are no more. */
-  async #item(): Promise<Uint8Array | "end" | null> {
-    const read = this.#reader ?? (await this.#rows.read(this.#place));
+  /** Returns the next item, "skipped" if the next changes are filtered out or gone, or "end" if there are no more. */
+  async #readItem(): Promise<Uint8Array | "skipped" | "end"> {
+    const read = this.#reader ?? (await this.#rows.read(this.#readPosition));
     this.#reader = null;
     switch (read.type) {
       case "rows": {
-        const reader = read instanceof ChangeReader ? read : new ChangeReader(read, this.#place.row);
-        const { json, next, hasMore } = this.#writer.write(reader, this.#selection, partLimits, this.#place.isBegun);
+        const reader = read instanceof ChangeReader ? read : new ChangeReader(read, this.#readPosition.row);
+        const { isBegun } = this.#readPosition;
+        const { json, next, hasMore } = this.#writer.write(reader, this.#selection, partLimits, isBegun);
         if (!reader.isAtEnd) this.#reader = reader;
-        this.#place = { ...next, isBegun: hasMore && (this.#place.isBegun || json !== null) };
-        this.#throughIndex = next.index;
-        return json;
+        this.#readPosition = { ...next, isBegun: hasMore && (isBegun || json !== null) };
+        this.#batchedIndex = next.index;
+        return json ?? "skipped";
       }
       case "loaded":
-        this.#skipTo(read.index);
-        return null;
+        return this.#skipTo(read.index);
       case "missing":
-        this.#lost(read.oldest);
-        this.#skipTo(logIndex(read.oldest - 1));
-        return null;
+        this.#onLost(read.oldest);
+        return this.#skipTo(logIndex(read.oldest - 1));
       case "end":
-        if (read.index > this.#place.index && this.#place.row === 0)
-          this.#place = { ...this.#place, index: read.index };
+        if (read.index > this.#readPosition.index && this.#readPosition.row === 0)
+          this.#readPosition = { ...this.#readPosition, index: read.index };
         return "end";
     }
   }
 
-  #skipTo(index: LogIndex): void {
-    this.#place = { index, row: 0, isBegun: false };
-    this.#throughIndex = index;
-  }
-
-  #bodyOf(items: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
-    const separated = items.flatMap((item, nth) => (nth === 0 ? [item] : [comma, item]));
-    return joinBytes([this.#head, ...separated, tail]);
+  #skipTo(index: LogIndex): "skipped" {
+    this.#readPosition = { index, row: 0, isBegun: false };
+    this.#batchedIndex = index;
+    return "skipped";
   }
 }
