@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
-import { keyParameter, ticketBody, withKey } from "../../core/client/protocol/mod.ts";
+import { keyParameter, ticketRequest } from "../../core/client/protocol/mod.ts";
 import {
   type Choices,
   creationOf,
@@ -116,10 +116,8 @@ async function store(file: File, source: Source, table: string, choices: Choices
   const given = { table, decimal, header, lossless, sheet, columns: JSON.stringify(columns), ...others };
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(given)) if (value !== undefined) query.set(name, String(value));
-  await slots.refresh((idempotencyKey) =>
-    send("db/execute", { body: JSON.parse(withKey(idempotencyKey, ticketBody)) }, (answer) => answer.text()).catch(
-      String,
-    ),
+  await slots.refresh(() =>
+    send("db/execute", { body: JSON.parse(ticketRequest()) }, (answer) => answer.text()).catch(String),
   );
   const { rows } = await sendOnce<{ rows: number }>(`db/import?${query}&${keyParameter(slots.take())}`, {
     body: file,

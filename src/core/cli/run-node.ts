@@ -1,7 +1,7 @@
 import { build } from "../base/mod.ts";
 import { readAheadWarning, shownCommand } from "../config/mod.ts";
 import type { RuntimePorts } from "../ports/mod.ts";
-import { type NodeExit, NodeServer, type NodeSizes, supersededReason } from "../server/mod.ts";
+import { type NodeExit, NodeServer, type NodeSizes } from "../server/mod.ts";
 import { LineLog } from "./line-log.ts";
 import { readNodeConfig, stopSignal } from "./node-config.ts";
 
@@ -37,7 +37,7 @@ export async function runNode(ports: RuntimePorts, args: readonly string[], size
     stopping.addEventListener("abort", () => node.stop());
     node.start();
     end = await node.ended;
-  } while (!end.ok && end.error.message === supersededReason && !stopping.aborted);
+  } while (!end.ok && end.error.type === "superseded" && !stopping.aborted);
   if (end.ok) log.log(main, `${main} server stopped`);
   return end.ok ? 0 : 1;
 }

@@ -1,6 +1,5 @@
 /** server: assembles one node from the other modules, and starts and stops it. */
 export type { NodeSizes } from "../cluster/host/mod.ts";
-export { supersededReason } from "../cluster/host/mod.ts";
 export { type NodeExit, NodeServer } from "./node-server.ts";
 export { repairNode } from "./repair.ts";
 export { storeSources } from "./store-sources.ts";

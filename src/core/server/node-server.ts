@@ -90,9 +90,10 @@ interface NodeServerOptions {
  * - `data-folder`: the data directory is locked, corrupt or not accessible.
  * - `cluster`: the node could not join or leave its cluster.
  * - `internal`: a thread, the disk or an invariant failed while the node ran.
+ * - `superseded`: the node has to discard its data after a recovery, and should be started again at once.
  * - `stopped`: `stop` was called during `start`.
  */
-type NodeFailureType = "configuration" | "address" | "data-folder" | "cluster" | "internal" | "stopped";
+type NodeFailureType = "configuration" | "address" | "data-folder" | "cluster" | "internal" | "superseded" | "stopped";
 
 /** Reason why a node did not start, or stopped on its own. */
 interface NodeFailure {
@@ -418,12 +419,8 @@ export class NodeServer {
           recordRecovery(ports.files, config.dataDir, recovery, host.store.recovered.log.memberships);
         this.#form().catch((error) => this.#breakOff(error));
       },
-      failed: (reason, inOpening) =>
-        this.#fail(
-          inOpening
-            ? { type: "data-folder", message: `failed to open store: ${reason}` }
-            : { type: "internal", message: reason },
-        ),
+      failed: (reason, type) =>
+        this.#fail({ type, message: type === "data-folder" ? `failed to open store: ${reason}` : reason }),
     });
     this.#host = host;
     this.#services = new NodeServices({

@@ -1,5 +1,5 @@
 import type { ImportResult } from "../../client/mod.ts";
-import { keyParameter, ticketBody, withKey } from "../../client/protocol/mod.ts";
+import { keyParameter, ticketRequest } from "../../client/protocol/mod.ts";
 import { tableNameOf } from "../../tabular/writing/mod.ts";
 import { type Command, needed, wordsOf } from "./command.ts";
 import { CommandError, type Session, upload } from "./session.ts";
@@ -37,8 +37,8 @@ async function importFile(session: Session, argument: string): Promise<void> {
   const { separator } = session.style;
   // The first value of a parameter counts.
   if (separator !== null) parameters.push(`separator=${encodeURIComponent(separator)}`);
-  await session.client.slots.refresh(async (idempotencyKey) => {
-    const body = new TextEncoder().encode(withKey(idempotencyKey, ticketBody));
+  await session.client.slots.refresh(async () => {
+    const body = new TextEncoder().encode(ticketRequest());
     return (await session.ask({ method: "POST", path: "db/execute", type: "application/json", body })).text;
   });
   const path = `db/import?${[`table=${encodeURIComponent(table)}`, ...parameters, keyParameter(session.client.slots.take())].join("&")}`;

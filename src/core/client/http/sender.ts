@@ -16,6 +16,7 @@ import {
   lastingTicketMs,
   retryMs,
   ticketMs,
+  ticketRequest,
   ticketSql,
   withDatabase,
   withKey,
@@ -108,8 +109,8 @@ export class Sender {
 
   /** Makes a single attempt, because the user may not be allowed to write. */
   prefetchTicket(): Promise<void> {
-    return this.#slots.refresh(async (idempotencyKey) => {
-      const attempt = await this.#attempt(this.#nodes.current, this.#ticketExchange(idempotencyKey));
+    return this.#slots.refresh(async () => {
+      const attempt = await this.#attempt(this.#nodes.current, this.#ticketExchange());
       this.#acceptsKeys = attempt.type === "done";
       return attempt.type === "done" ? attempt.value : "";
     });
@@ -117,8 +118,8 @@ export class Sender {
 
   async #refreshTicket(signal: AbortSignal | null, database: string | undefined, canRenew: boolean): Promise<void> {
     const slots = this.#slots;
-    const ask = (idempotencyKey: IdempotencyKey): Promise<string> =>
-      this.#retry(this.#ticketExchange(idempotencyKey, database), null).catch((error) => {
+    const ask = (): Promise<string> =>
+      this.#retry(this.#ticketExchange(database), null).catch((error) => {
         if (error.code === "UNAVAILABLE") throw error;
         return error.code === "UNAUTHORIZED" ? "" : messageOf(error);
       });
@@ -129,8 +130,8 @@ export class Sender {
     slots.refresh(ask, dueMs).catch(() => undefined);
   }
 
-  #ticketExchange(idempotencyKey: IdempotencyKey, database: string | null = null): Exchange<string> {
-    const body = withKey(idempotencyKey, `{"stmt":{"sql":"${ticketSql}"}}`);
+  #ticketExchange(database: string | null = null): Exchange<string> {
+    const body = ticketRequest(`{"stmt":{"sql":"${ticketSql}"}}`);
     const init = { method: "POST", headers: { "content-type": "application/json" }, body };
     const { clock } = this.#ports;
     const askedMs = clock.monotonicMs();

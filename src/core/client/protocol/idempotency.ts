@@ -14,7 +14,9 @@ export const keyParameter = (idempotencyKey: IdempotencyKey): string =>
 /** Asks for a ticket. Releases that have none refuse the number and name a better one, or fail to parse the statement. */
 const ticketKey: IdempotencyKey = [ticketSlot + "0".repeat(23), Number.MAX_SAFE_INTEGER];
 export const ticketSql = "INSERT";
-export const ticketBody = '["INSERT"]';
+const ticketBody = '["INSERT"]';
+/** Returns the body that asks for a ticket. `request` has `ticketSql` in the route's format, by default that of `/db/execute`. */
+export const ticketRequest = (request = ticketBody): string => withKey(ticketKey, request);
 const ticketAnswer = /(?:"seq":|close to )(\d+)(?:,"ticket":"(\w+)(","lasts)?)?/;
 const ticketOffer = /ticket (\w+) is for writes younger than (\d+)/;
 /** For a ticket that can't be renewed. Shorter than any restore or recovery, because one makes the write's outcome unknown. */
@@ -46,10 +48,10 @@ export class KeySlots {
     this.#clock = clock;
   }
 
-  /** Fetches a ticket unless the last one is recent. `ask` sends `ticketSql` with a key, and returns the text of the response. */
-  async refresh(ask: (idempotencyKey: IdempotencyKey) => Promise<string>, ageMsMax = ticketMs): Promise<void> {
+  /** Fetches a ticket unless the last one is recent. `ask` sends a `ticketRequest`, and returns the text of the response. */
+  async refresh(ask: () => Promise<string>, ageMsMax = ticketMs): Promise<void> {
     if (Math.abs(this.#clock.nowMs() - this.#ticketSinceMs) < ageMsMax) return;
-    this.#asking ??= ask(ticketKey)
+    this.#asking ??= ask()
       .then((text) => {
         const [, seq, ticket = "", lasts] = ticketAnswer.exec(text) ?? [];
         // A user who can't write gets no text. That user may still have the permission for another route or database.
@@ -124,13 +126,11 @@ export async function sendIdempotent<R extends TextResponse>(
 ): Promise<R | null> {
   if (isRead) return repeat(body, null, attempts);
   let asked: R | null | undefined;
-  await slots.refresh(
-    async (idempotencyKey) => {
-      asked = await repeat(ticketBody, idempotencyKey, attempts);
-      return asked?.text ?? "";
-    },
-    slots.isLasting ? lastingTicketMs : ticketMs,
-  );
+  const ask = async (): Promise<string> => {
+    asked = await repeat(ticketBody, ticketKey, attempts);
+    return asked?.text ?? "";
+  };
+  await slots.refresh(ask, slots.isLasting ? lastingTicketMs : ticketMs);
   if (asked === null || asked?.status === 503) return asked;
   const [idempotencyKey, renew] = [slots.take(), slots.beginWrite()];
   const renewed = (refusal: string): IdempotencyKey | null =>

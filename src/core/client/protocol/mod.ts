@@ -8,8 +8,8 @@ export {
   keyParameter,
   lastingTicketMs,
   sendIdempotent,
-  ticketBody,
   ticketMs,
+  ticketRequest,
   ticketSql,
   withKey,
 } from "./idempotency.ts";

@@ -32,8 +32,8 @@ interface LifeCycleParts {
 export interface LifeCycleEvents {
   /** The node accepts requests. */
   opened(): void;
-  /** The node cannot continue, and must not be used afterwards. `inOpening` is true if it never accepted requests. */
-  failed(reason: string, inOpening: boolean): void;
+  /** The node cannot continue, and must not be used afterwards. The type is `data-folder` if it never accepted requests. */
+  failed(reason: string, type: "data-folder" | "internal" | "superseded"): void;
 }
 
 /** Opens, stops and fails a node. */
@@ -115,7 +115,7 @@ export class LifeCycle {
     this.#stopped?.();
   }
 
-  fail(reason: string): void {
+  fail(reason: string, type: "internal" | "superseded" = "internal"): void {
     if (this.isOver) return;
     const inOpening = this.#state === "opening";
     this.#state = "failed";
@@ -123,7 +123,7 @@ export class LifeCycle {
     const [headline = ""] = reason.split("\n");
     this.#parts.requests.failAll(headline);
     this.#parts.snapshots.close();
-    this.#events.failed(reason, inOpening);
+    this.#events.failed(reason, inOpening ? "data-folder" : type);
     this.#stopped?.();
   }
 

@@ -16,4 +16,3 @@ export { type NodeSizes, nodeSizes } from "./node-limits.ts";
 export type { OtherReaders } from "./open-store.ts";
 export { type RaftSettings, raftSettings } from "./raft-settings.ts";
 export { readRecovery, recordRecovery } from "./recovery-record.ts";
-export { supersededReason } from "./survivor-copy.ts";

@@ -408,7 +408,7 @@ export class NodeHost implements RequestContext {
 
   #discardData(): void {
     markSuperseded(this.#ports.files, this.#options.config.dataDir);
-    this.#lifeCycle.fail(supersededReason);
+    this.#lifeCycle.fail(supersededReason, "superseded");
   }
 
   async #receiveAfterCopy(message: Message): Promise<void> {

@@ -1,9 +1,9 @@
 import { present } from "../../base/mod.ts";
 import { type Files, replaceText } from "../../ports/mod.ts";
+import { changesDir, dataFiles, logDir } from "../../storage/files/mod.ts";
 import type { SnapshotServer } from "../replication/mod.ts";
 
 const chunkBytes = 1024 * 1024;
-const dataFiles = /^(?:db\.sqlite|db\.sums|checkpoint|snapshot|truncation|receipts)$/;
 
 /** Durably saves the database of a survivor that is about to get the recovered cluster's. Resolves to the path of the SQLite file. */
 export async function saveSurvivorCopy(snapshots: SnapshotServer, files: Files, dataDir: string): Promise<string> {
@@ -34,7 +34,6 @@ export async function saveSurvivorCopy(snapshots: SnapshotServer, files: Files, 
 export const hasSurvivorCopy = (files: Files, dataDir: string): boolean =>
   files.list(dataDir).some((name) => name.startsWith("before-recovery-"));
 
-/** The reason for which a node stops, and should be started again at once. */
 export const supersededReason =
   "the recovered cluster lacks entries of this node, so this node has to start again and copy the leader's database";
 
@@ -50,8 +49,8 @@ export function markSuperseded(files: Files, dataDir: string): void {
 /** Deletes the log and the database if they are marked. The node keeps its ID, term and vote. Throws FileError. */
 export function discardSuperseded(files: Files, dataDir: string): void {
   if (!isSuperseded(files, dataDir)) return;
-  for (const dir of [`${dataDir}/log`, `${dataDir}/changes`, dataDir].filter((path) => files.exists(path))) {
-    const isData = (name: string): boolean => dir !== dataDir || dataFiles.test(name);
+  for (const dir of [logDir(dataDir), changesDir(dataDir), dataDir].filter((path) => files.exists(path))) {
+    const isData = (name: string): boolean => dir !== dataDir || dataFiles.includes(name);
     for (const name of files.list(dir).filter(isData)) files.remove(`${dir}/${name}`);
     files.syncDir(dir);
   }

@@ -1,7 +1,7 @@
 import { protocolTexts } from "../../base/mod.ts";
 import type { Clock, ConnectionInfo } from "../../ports/mod.ts";
 import { refusal } from "../../sql/results/mod.ts";
-import { ownerOf, scopeOf } from "../../storage/log/mod.ts";
+import { isOfWrite, ownerOf, rankOf, scopeOf } from "../../storage/log/mod.ts";
 import { aheadUsMax } from "./receipt-cache.ts";
 import { canceled, type LocalReply } from "./refusal-reply.ts";
 import { leadsIn, type RequestContext } from "./request-context.ts";
@@ -89,11 +89,11 @@ export class AutomaticKeys {
       return void wait.then(() => (caller.isClosed() ? ended(canceled) : this.run(work, caller, start, ended)));
     // A member that does not answer had the ability if any leader has written a receipt.
     const isLogged = state === "all" || (state === "unknown" && !receipts.isEmpty);
-    const [{ receipt, forgottenIndex }, seq] = [receipts.lookUp(key, scope), idempotencyKey.seq];
-    const isRepeated = receipt !== undefined && receipt.seq >= seq;
+    const [{ record, forgottenIndex }, seq] = [receipts.lookUp(key, scope), idempotencyKey.seq];
+    const isRepeated = record !== undefined && isOfWrite(record) && rankOf(record) >= seq;
     const { term } = host.cluster;
     if (since === undefined) {
-      const refusal = isRepeated ? null : this.#refusalOf(seq, receipt === undefined || forgottenIndex > 0);
+      const refusal = isRepeated ? null : this.#refusalOf(seq, record === undefined || forgottenIndex > 0);
       if (refusal !== null) return void ended(refusal);
     } else {
       const index = Number.parseInt(since, 16);
@@ -112,7 +112,7 @@ export class AutomaticKeys {
     const judged = {
       ...idempotencyKey,
       key: resumed === "1" ? idempotencyKey.key.replace(/1$/, "0") : idempotencyKey.key,
-      receipt: isRepeated ? receipt : undefined,
+      receipt: isRepeated ? record : undefined,
       owner: ownerOf(scope),
     };
     const keyed: NodeWork = {

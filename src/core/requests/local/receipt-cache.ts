@@ -2,18 +2,21 @@ import { type LogIndex, logIndex, partitionPoint, present } from "../../base/mod
 import type { Clock } from "../../ports/mod.ts";
 import type { SavedReceipts } from "../../storage/files/mod.ts";
 import {
-  decodeReceipt,
+  decodeKeyRecord,
   decodeReplies,
-  encodeReceipt,
+  encodeKeyRecord,
   encodeReplies,
+  isOfWrite,
+  type KeyRecord,
   type LoggedReply,
   loadMark,
-  loadMarkKey,
+  loadMarkKeyOf,
+  noAnswer,
   ownerIn,
   ownerOf,
+  rankOf,
+  uncommitted,
 } from "../../storage/log/mod.ts";
-
-type Receipt = ReturnType<typeof decodeReceipt>;
 
 /** How far the clock of a client of 0.3.0 may be ahead of the leader's. */
 export const aheadUsMax = 5_000_000;
@@ -29,15 +32,7 @@ const overheadBytes = 400;
 const protectedShare = 1 / 16;
 /** The most links that a lookup follows. A cache full of renames would otherwise block the main thread for 14 ms per write. */
 const linksMax = 100;
-const noAnswer = new Uint8Array(0);
 
-/**
- * Replaces the receipt of a write that is not committed. Its number lies between that write's and all earlier ones, so the write can still
- * run, while delayed copies of the client's earlier writes are refused.
- */
-const before = (receipt: Receipt): Receipt => ({ ...receipt, seq: receipt.seq - 0.5, answer: noAnswer });
-
-/** A receipt, a link (see `encodeLink`) or a load mark in the cache. */
 interface Item {
   readonly key: bigint;
   /** See `ownerIn`. */
@@ -47,18 +42,16 @@ interface Item {
   /** Monotonic time. */
   readonly addedMs: number;
   index: LogIndex;
-  receipt: Receipt;
+  record: KeyRecord;
 }
 
 interface Lookup {
-  readonly receipt: Receipt | undefined;
-  /** A write that began after this entry has no newer receipt than `receipt`. That of an earlier write may have been evicted. */
+  readonly record: KeyRecord | undefined;
+  /** A write that began after this entry has no newer receipt than `record`. That of an earlier write may have been evicted. */
   readonly forgottenIndex: number;
 }
 
-const isLink = (key: bigint): boolean => (key & 1n) === 0n;
-
-const bytesOf = (item: Item): number => overheadBytes + item.receipt.answer.length;
+const bytesOf = ({ record }: Item): number => overheadBytes + (isOfWrite(record) ? record.answer.length : 0);
 
 /** Returns how many items of a list, which is oldest first, come before a position. */
 const countBefore = (items: readonly Item[], position: number): number =>
@@ -100,12 +93,8 @@ export class ReceiptCache {
     return Math.max(0, ...this.#trimmed.values());
   }
 
-  find(key: bigint, scope = 0n): Receipt | undefined {
-    return this.lookUp(key, scope).receipt;
-  }
-
   /**
-   * Finds a key's newest receipt in the database that now has this scope, including those from before a rename or copy. If that
+   * Finds a key's newest record in the database that now has this scope, including those from before a rename or copy. If that
    * takes more than `linksMax` links, forgets everything older.
    */
   lookUp(key: bigint, scope: bigint): Lookup {
@@ -114,21 +103,20 @@ export class ReceiptCache {
     for (let source = scope, end = Number.POSITIVE_INFINITY, links = 0; ; links++) {
       const [named, own] = [this.#byKey.get(source) ?? [], this.#byKey.get(key ^ scope ^ source) ?? []];
       const link = named[countBefore(named, end) - 1];
-      let newest: Receipt | undefined;
-      for (const { receipt } of own.slice(countBefore(own, link?.position ?? 0), countBefore(own, end)))
-        if (receipt.seq > (newest?.seq ?? 0)) newest = receipt;
+      let newest: KeyRecord | undefined;
+      for (const { record } of own.slice(countBefore(own, link?.position ?? 0), countBefore(own, end)))
+        if (rankOf(record) > (newest === undefined ? 0 : rankOf(newest))) newest = record;
       // An owner loses its oldest receipts first, so only the steps before this one can have had a newer receipt.
-      if (newest !== undefined) return { receipt: newest, forgottenIndex: trimmedIndex };
+      if (newest !== undefined) return { record: newest, forgottenIndex: trimmedIndex };
       trimmedIndex = Math.max(trimmedIndex, Math.min(endIndex, this.#trimmed.get(ownerOf(source)) ?? 0));
-      const origin = link === undefined ? source : BigInt.asUintN(64, link.receipt.digest);
-      if (link === undefined || origin === source) break;
+      if (link?.record.type !== "link" || link.record.source === source) break;
       if (links === linksMax) {
         this.#evict(Number.NEGATIVE_INFINITY, link.position);
         break;
       }
-      [source, end, endIndex] = [origin, link.position, link.index];
+      [source, end, endIndex] = [link.record.source, link.position, link.index];
     }
-    return { receipt: undefined, forgottenIndex: Math.max(trimmedIndex, this.forgottenIndex) };
+    return { record: undefined, forgottenIndex: Math.max(trimmedIndex, this.forgottenIndex) };
   }
 
   /** Returns the age up to which every write in this node's data still has its receipt. `forgottenIndex` is that of the write's `Lookup`. */
@@ -144,34 +132,32 @@ export class ReceiptCache {
 
   /** Returns whether a write has run after an entry, in any database that ever had the name for which `key` is scoped. */
   hasRun(key: bigint, seq: number, afterIndex = -1): boolean {
-    return this.#byKey.get(key)?.some(({ receipt, index }) => receipt.seq >= seq && index > afterIndex) ?? false;
+    return this.#byKey.get(key)?.some(({ record, index }) => rankOf(record) >= seq && index > afterIndex) ?? false;
   }
 
   /** Returns the index of the last load into the database with this scope or into all databases, or 0. */
   lastLoad(scope: bigint): number {
-    return Math.max(this.find(loadMarkKey)?.seq ?? 0, this.find(loadMarkKey ^ scope, scope)?.seq ?? 0);
+    const marks = [0n, scope].map((one) => this.lookUp(loadMarkKeyOf(one), one).record);
+    return Math.max(...marks.map((mark) => (mark?.type === "load-mark" ? mark.index : 0)));
   }
 
   /** Called for an entry that replaces all databases. The file may come from another cluster, and keys without a ticket don't tell. */
   replaced(index: LogIndex): void {
     if (index <= this.#gapEnd) return;
-    this.logged(loadMarkKey, index, loadMark);
+    this.logged(loadMarkKeyOf(0n), index, loadMark);
     this.forgottenSeq = Math.max(this.forgottenSeq, Math.ceil(this.#clock.nowMs() * 1000) - 1);
   }
 
   logged(key: bigint, index: LogIndex, bytes: Uint8Array): void {
     if (index <= this.#gapEnd) return;
-    const [decoded, addedMs] = [decodeReceipt(bytes), this.#clock.monotonicMs()];
-    const isLoad = isLink(key) && decoded.failed;
-    if (isLoad) this.#evictedMs = addedMs;
+    const [record, addedMs] = [decodeKeyRecord(key, index, bytes), this.#clock.monotonicMs()];
+    if (record.type === "load-mark") this.#evictedMs = addedMs;
     // A link affects only earlier receipts, and must not count as a sign that all members know receipts.
-    if (isLink(key) && this.isEmpty && this.#trimmed.size === 0) return;
-    // A load mark is numbered by its entry, so that `find` returns the newest.
-    const receipt = isLoad ? { ...decoded, seq: index } : decoded;
+    if (!isOfWrite(record) && this.isEmpty && this.#trimmed.size === 0) return;
     const last = this.#byKey.get(key)?.at(-1);
     // A number that isn't higher comes from a database that has reused the name. The earlier database may still need its receipt.
-    if (last !== undefined && !isLink(key) && receipt.seq > last.receipt.seq) this.#drop(last);
-    this.#add({ key, owner: ownerIn(bytes), position: ++this.#addedCount, addedMs, index, receipt });
+    if (last !== undefined && isOfWrite(record) && rankOf(record) > rankOf(last.record)) this.#drop(last);
+    this.#add({ key, owner: ownerIn(bytes), position: ++this.#addedCount, addedMs, index, record });
     // A scan from the start of a Set has to skip its deleted slots, so evict in batches.
     if (this.#bytes <= this.#bytesMax && this.#addedCount % 1024 !== 0) return;
     this.#trimLargest();
@@ -182,11 +168,10 @@ export class ReceiptCache {
   cut(from: LogIndex): void {
     for (const item of this.#items) {
       if (item.index < from) continue;
-      if (isLink(item.key)) this.#drop(item);
-      else {
-        this.#bytes -= item.receipt.answer.length;
-        [item.index, item.receipt] = [logIndex(from - 1), before(item.receipt)];
-      }
+      if (isOfWrite(item.record)) {
+        this.#bytes -= item.record.answer.length;
+        [item.index, item.record] = [logIndex(from - 1), uncommitted(item.record)];
+      } else this.#drop(item);
     }
   }
 
@@ -199,17 +184,19 @@ export class ReceiptCache {
    * 0 makes it skip an item that is not newer than all evicted ones, and the very last is its `forgottenIndex`.
    */
   save(index: LogIndex, erasure = 0): SavedReceipts {
-    const items = [...this.#items].filter((item) => item.index <= index || !isLink(item.key));
+    const items = [...this.#items].filter((item) => item.index <= index || isOfWrite(item.record));
     const numbered = (number: number): LoggedReply => ({ forwardId: BigInt(number), response: null });
     const trimmedIndex = this.#trimmedIndex;
     let { forgottenSeq } = this;
-    const replies = items.flatMap(({ key, owner, index: own, receipt }): LoggedReply[] => {
-      const kept = own > index ? before(receipt) : own <= erasure ? { ...receipt, answer: noAnswer } : receipt;
+    const replies = items.flatMap(({ key, owner, index: own, record }): LoggedReply[] => {
       const isSkipped = own <= trimmedIndex;
-      if (isSkipped && !isLink(key)) forgottenSeq = Math.max(forgottenSeq, Math.ceil(receipt.seq));
+      if (isOfWrite(record)) {
+        if (isSkipped) forgottenSeq = Math.max(forgottenSeq, record.seq);
+        record = own > index ? uncommitted(record) : own <= erasure ? { ...record, answer: noAnswer } : record;
+      }
       return [
         ...[Math.min(own, index), ...(isSkipped ? [0] : [])].map(numbered),
-        { forwardId: key, response: { kind: "json", bytes: encodeReceipt(kept, owner) } },
+        { forwardId: key, response: { kind: "json", bytes: encodeKeyRecord(record, owner) } },
       ];
     });
     const ending = [this.forgottenIndex, ...[...this.#trimmed].flat(), Math.max(this.forgottenIndex, trimmedIndex)];
@@ -265,8 +252,7 @@ export class ReceiptCache {
       owned.set(item.owner, ownedBytes - bytesOf(item));
       this.#trimmed.set(item.owner, logIndex(Math.max(this.#trimmed.get(item.owner) ?? 0, item.index)));
       this.#trimmedMs = Math.max(this.#trimmedMs, item.addedMs);
-      this.forgottenSeq = Math.max(this.forgottenSeq, Math.ceil(item.receipt.seq));
-      this.#drop(item);
+      this.#forget(item);
     }
   }
 
@@ -276,15 +262,19 @@ export class ReceiptCache {
     for (const item of this.#items) {
       if (item.addedMs > expiredMs && item.position > throughPosition && this.#bytes <= 0.9 * this.#bytesMax) break;
       // Without a link, a lookup no longer learns that the former name has lost receipts.
-      const lostIndex = isLink(item.key) ? Math.min(item.index, trimmedIndex) : item.index;
+      const lostIndex = isOfWrite(item.record) ? item.index : Math.min(item.index, trimmedIndex);
       this.forgottenIndex = logIndex(Math.max(this.forgottenIndex, lostIndex));
       this.#evictedMs = Math.max(this.#evictedMs, item.addedMs);
-      if (!isLink(item.key)) this.forgottenSeq = Math.max(this.forgottenSeq, Math.ceil(item.receipt.seq));
-      this.#drop(item);
+      this.#forget(item);
     }
     const oldestIndex = this.#items.values().next().value?.index ?? Number.POSITIVE_INFINITY;
     for (const [owner, index] of this.#trimmed)
       if (index <= this.forgottenIndex && index < oldestIndex) this.#trimmed.delete(owner);
+  }
+
+  #forget(item: Item): void {
+    if (isOfWrite(item.record)) this.forgottenSeq = Math.max(this.forgottenSeq, item.record.seq);
+    this.#drop(item);
   }
 
   #drop(item: Item): void {

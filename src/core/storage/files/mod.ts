@@ -12,6 +12,7 @@ export { PageVersions } from "./page-versions.ts";
 export {
   changesDir,
   databaseFile,
+  dataFiles,
   fetchFile,
   hardStateFile,
   inlinePendingFile,

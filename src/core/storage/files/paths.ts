@@ -9,6 +9,8 @@ export const truncationFile = "truncation";
 /** Records an installed snapshot, until a checkpoint record supersedes it. */
 export const snapshotFile = "snapshot";
 export const receiptsFile = "receipts";
+/** The files that hold data, beside those in `logDir` and `changesDir`. */
+export const dataFiles = [databaseFile, "db.sums", checkpointFile, snapshotFile, truncationFile, receiptsFile];
 /** Another node's database while it is being fetched. */
 export const fetchFile = "fetch.tmp";
 /** Placeholder that reserves disk space. It is deleted to free that space when the disk is full. */

@@ -39,15 +39,21 @@ export {
   recordedRows,
 } from "./pages-body.ts";
 export {
-  decodeReceipt,
+  decodeKeyRecord,
+  encodeKeyRecord,
   encodeLink,
   encodeReceipt,
+  isOfWrite,
   isReceipt,
+  type KeyRecord,
   loadMark,
-  loadMarkKey,
+  loadMarkKeyOf,
+  noAnswer,
   ownerIn,
   ownerOf,
+  rankOf,
   scopeOf,
+  uncommitted,
 } from "./receipts.ts";
 export { type LogEnd, LogRecovery, type RecoveredLog, repairAdvice } from "./recovery.ts";
 export { reservedSpaceBytes } from "./reserved-space.ts";

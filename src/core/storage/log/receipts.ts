@@ -1,7 +1,25 @@
-/** What the log remembers about the write of an automatic key. See `AutomaticKeys`. */
+/** The stored forms of what the log remembers for automatic keys. See `AutomaticKeys`. */
 
 import type { Receipt } from "../../sql/results/mod.ts";
 
+/**
+ * An `uncommitted` receipt stands for a write that can still run, while delayed copies of the client's earlier writes are refused. It has
+ * no answer, and is stored with half a number less.
+ */
+type WriteRecord = Receipt & { readonly type: "receipt" | "uncommitted"; readonly seq: number };
+
+/** All have the layout of a receipt. Links and load marks have even forward IDs, and a load mark is stored as a failed link. */
+export type KeyRecord =
+  | WriteRecord
+  /** A name now belongs to another database, which inherits the earlier receipts of the scope `source`, or none if that is its own. */
+  | { readonly type: "link"; readonly source: bigint }
+  /** A database has got data from elsewhere, so earlier receipts no longer tell which writes it contains. `index` is 0 in the log. */
+  | { readonly type: "load-mark"; readonly index: number };
+
+export const isOfWrite = (record: KeyRecord): record is WriteRecord =>
+  record.type === "receipt" || record.type === "uncommitted";
+
+export const noAnswer = new Uint8Array(0);
 const at = { failed: 1, owner: 2, size: 4, seq: 8, digest: 16, answer: 24 } as const;
 
 /** The length of a receipt without its answer. */
@@ -35,16 +53,45 @@ export function encodeReceipt({ seq, digest, failed, size, answer }: Receipt, ow
   return bytes;
 }
 
-/** The result shares no memory with `bytes`. */
-export function decodeReceipt(bytes: Uint8Array): Receipt & { readonly seq: number } {
+/** Returns the stored number, which orders the records of one key. */
+export function rankOf(record: KeyRecord): number {
+  switch (record.type) {
+    case "receipt":
+      return record.seq;
+    case "uncommitted":
+      return record.seq - 0.5;
+    case "link":
+      return 0;
+    case "load-mark":
+      return record.index;
+  }
+}
+
+const ranked = (receipt: Receipt, rank: number): WriteRecord => ({
+  ...receipt,
+  type: Number.isInteger(rank) ? "receipt" : "uncommitted",
+  seq: Math.ceil(rank),
+});
+
+/** Returns what replaces the receipt of a write that is not committed. */
+export const uncommitted = (record: WriteRecord): WriteRecord =>
+  ranked({ ...record, answer: noAnswer }, rankOf(record) - 0.5);
+
+export function encodeKeyRecord(record: KeyRecord, owner = 0): Uint8Array {
+  const seq = rankOf(record);
+  if (isOfWrite(record)) return encodeReceipt({ ...record, seq }, owner);
+  const digest = record.type === "link" ? record.source : 0n;
+  return encodeReceipt({ seq, digest, failed: record.type === "load-mark", size: 0, answer: noAnswer });
+}
+
+/** `index` is that of the record's entry. The result shares no memory with `bytes`. */
+export function decodeKeyRecord(forwardId: bigint, index: number, bytes: Uint8Array): KeyRecord {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  return {
-    seq: view.getFloat64(at.seq, true),
-    digest: view.getBigInt64(at.digest, true),
-    failed: bytes[at.failed] === 1,
-    size: view.getUint32(at.size, true),
-    answer: new Uint8Array(bytes.subarray(at.answer)),
-  };
+  const [digest, failed] = [view.getBigInt64(at.digest, true), bytes[at.failed] === 1];
+  if ((forwardId & 1n) === 0n)
+    return failed ? { type: "load-mark", index } : { type: "link", source: BigInt.asUintN(64, digest) };
+  const [seq, size] = [view.getFloat64(at.seq, true), view.getUint32(at.size, true)];
+  return ranked({ seq, digest, failed, size, answer: new Uint8Array(bytes.subarray(at.answer)) }, seq);
 }
 
 /**
@@ -57,15 +104,10 @@ export const scopeOf = (name: string): bigint =>
     0n,
   );
 
-/**
- * Encodes a link, which says that a name now belongs to another database. That database inherits the earlier receipts of `source`, or none
- * if `source` is the name itself. A link has the form of a receipt with the number 0, and its forward ID is the scope of the name.
- */
-export const encodeLink = (source: string): Uint8Array =>
-  encodeReceipt({ seq: 0, digest: scopeOf(source), failed: false, size: 0, answer: new Uint8Array(0) });
+/** The forward ID of a link is the scope of the name that it is for. */
+export const encodeLink = (source: string): Uint8Array => encodeKeyRecord({ type: "link", source: scopeOf(source) });
 
-/** The forward ID of a load mark is this number XOR the scope. It is even, so that 0.3.0 takes the mark for the link of a name that nobody has. */
-export const loadMarkKey = 2n;
+/** The forward ID of a load mark is even, so that 0.3.0 takes the mark for the link of a name that nobody has. */
+export const loadMarkKeyOf = (scope: bigint): bigint => 2n ^ scope;
 
-/** A load mark says that a database has got data from elsewhere, so that earlier receipts no longer tell which writes it contains. */
-export const loadMark = encodeReceipt({ seq: 0, digest: 0n, failed: true, size: 0, answer: new Uint8Array(0) });
+export const loadMark = encodeKeyRecord({ type: "load-mark", index: 0 });

@@ -228,7 +228,7 @@ function receiptOf({ seq, digest }: Fingerprint, reply: JsonReply, { outer }: Id
 function judge(receipt: Receipt, { seq, digest }: Fingerprint, request: StatementRequest): RunResult | null {
   if (seq !== null && receipt.seq !== null && seq !== receipt.seq) {
     if (seq > receipt.seq) return null;
-    const message = `expected a sequence number of at least ${Math.ceil(receipt.seq)} for this idempotency key, found ${seq}`;
+    const message = `expected a sequence number of at least ${receipt.seq} for this idempotency key, found ${seq}`;
     return refusal("IDEMPOTENCY_SEQ_STALE", message);
   }
   if (seq !== receipt.seq || receipt.digest !== digest) {

@@ -2,13 +2,15 @@ import { expect, test } from "vitest";
 import { logIndex, Prng, present } from "../../../../src/core/base/mod.ts";
 import { aheadUsMax, ReceiptCache } from "../../../../src/core/requests/local/receipt-cache.ts";
 import {
-  decodeReceipt,
+  decodeKeyRecord,
   decodeReplies,
+  encodeKeyRecord,
   encodeLink,
   encodeReceipt,
   encodeReplies,
+  isOfWrite,
   loadMark,
-  loadMarkKey,
+  loadMarkKeyOf,
   ownerOf,
   scopeOf,
 } from "../../../../src/core/storage/log/mod.ts";
@@ -17,6 +19,11 @@ const clock = { nowMs: () => 1000, monotonicMs: () => 0 };
 const answer = new TextEncoder().encode("answer");
 const log = (cache: ReceiptCache, key: number, index: number, seq: number) =>
   cache.logged(BigInt(key), logIndex(index), encodeReceipt({ seq, digest: -7n, failed: true, size: 6, answer }));
+
+function find(cache: ReceiptCache, key: bigint, scope = 0n) {
+  const { record } = cache.lookUp(key, scope);
+  return record && isOfWrite(record) ? record : undefined;
+}
 
 function restarted(saved: ReturnType<ReceiptCache["save"]> | null, base: number, last = base) {
   const cache = new ReceiptCache(clock);
@@ -29,20 +36,21 @@ test("the idempotency cache lets a write run again after its log entry is trunca
   log(cache, 1, 1, 10);
   log(cache, 1, 2, 20);
   cache.cut(logIndex(2));
-  expect(cache.find(1n)?.seq).toBe(19.5);
+  expect(find(cache, 1n)).toMatchObject({ type: "uncommitted", seq: 20 });
   log(cache, 1, 2, 20);
-  expect(cache.find(1n)).toEqual({ seq: 20, digest: -7n, failed: true, size: 6, answer });
+  expect(find(cache, 1n)).toEqual({ type: "receipt", seq: 20, digest: -7n, failed: true, size: 6, answer });
 });
 
 test("a checkpoint saves only committed idempotency records, and omits the responses from before a data erasure", () => {
   const cache = new ReceiptCache(clock);
   for (const at of [1, 2, 3]) log(cache, 2 * at - 1, at, at * 10);
   const again = restarted(cache.save(logIndex(2), 1), 2);
-  expect([1n, 3n, 5n].map((key) => [again.find(key)?.seq, again.find(key)?.answer.length])).toEqual([
+  expect([1n, 3n, 5n].map((key) => [find(again, key)?.seq, find(again, key)?.answer.length])).toEqual([
     [10, 0],
     [20, 6],
-    [29.5, 0],
+    [30, 0],
   ]);
+  expect(find(again, 5n)?.type).toBe("uncommitted");
   expect(again.forgottenSeq).toBe(0);
 });
 
@@ -62,7 +70,7 @@ test("the idempotency cache remembers the highest sequence number and log index 
   for (const cache of [new ReceiptCache(clock, 10_000), new ReceiptCache(aging)]) {
     const keys = Array.from({ length: 3000 }, (_, at) => 2 * at + 1);
     for (const key of keys) log(cache, key, key, key * 10);
-    const dropped = keys.filter((key) => cache.find(BigInt(key)) === undefined);
+    const dropped = keys.filter((key) => find(cache, BigInt(key)) === undefined);
     expect(dropped.length).toBeGreaterThan(1000);
     expect([cache.forgottenIndex, cache.forgottenSeq]).toEqual([Math.max(...dropped), Math.max(...dropped) * 10]);
     expect(restarted(cache.save(logIndex(6000)), 6000).forgottenIndex).toBe(cache.forgottenIndex);
@@ -73,14 +81,14 @@ test("one client's far-future sequence numbers evict no idempotency records of o
   const cache = new ReceiptCache(clock);
   log(cache, 1, 1, 10);
   for (let index = 2; index < 3000; index++) log(cache, 3, index, 2 ** 51 + index);
-  expect([cache.find(1n)?.seq, cache.forgottenIndex]).toEqual([10, 0]);
+  expect([find(cache, 1n)?.seq, cache.forgottenIndex]).toEqual([10, 0]);
 });
 
 test("an idempotency record file from 0.3.0 counts as incomplete up to its checkpoint if it had evictions", () => {
   const bytes = encodeReceipt({ seq: 10, digest: 0n, failed: false, size: 6, answer });
   const replies = encodeReplies([{ forwardId: 1n, response: { kind: "json", bytes } }]);
   const caches = [0, 5].map((forgottenSeq) => restarted({ index: logIndex(7), forgottenSeq, replies }, 7));
-  expect(caches.map((cache) => [cache.find(1n)?.seq, cache.forgottenIndex])).toEqual([
+  expect(caches.map((cache) => [find(cache, 1n)?.seq, cache.forgottenIndex])).toEqual([
     [10, 0],
     [10, 7],
   ]);
@@ -91,9 +99,9 @@ test("the idempotency cache remembers a database's last load across a rename and
   const [a, b, c] = [scopeOf("a"), scopeOf("b"), scopeOf("c")];
   log(cache, 1, 1, 10);
   cache.replaced(logIndex(2));
-  cache.logged(loadMarkKey ^ a, logIndex(3), loadMark);
+  cache.logged(loadMarkKeyOf(a), logIndex(3), loadMark);
   cache.logged(b, logIndex(4), encodeLink("a"));
-  cache.logged(loadMarkKey ^ b, logIndex(5), loadMark);
+  cache.logged(loadMarkKeyOf(b), logIndex(5), loadMark);
   expect(cache.lastLoad(b)).toBe(5);
   cache.cut(logIndex(5));
   for (const one of [cache, restarted(cache.save(logIndex(4)), 4)])
@@ -114,7 +122,7 @@ test("a database's idempotency records from before a committed rename follow it 
   const again = restarted(cache.save(logIndex(3)), 3);
   cache.cut(logIndex(4));
   for (const one of [cache, again]) {
-    const has = (scope: bigint) => [1n, 3n].map((key) => one.find(key ^ scope, scope) !== undefined);
+    const has = (scope: bigint) => [1n, 3n].map((key) => find(one, key ^ scope, scope) !== undefined);
     expect([a, b, c].map(has)).toEqual([
       [true, false],
       [true, false],
@@ -129,12 +137,12 @@ test("a database that reuses a name doesn't see that name's idempotency records,
   const receipt = encodeReceipt({ seq: 10, digest: 0n, failed: false, size: 6, answer });
   cache.logged(1n ^ a, logIndex(1), receipt);
   cache.logged(a, logIndex(2), encodeLink("a"));
-  expect(cache.find(1n ^ a, a)).toBeUndefined();
+  expect(find(cache, 1n ^ a, a)).toBeUndefined();
   cache.logged(1n ^ a, logIndex(3), receipt);
-  expect(restarted(cache.save(logIndex(2)), 2).find(1n ^ a, a)?.seq).toBe(9.5);
+  expect(find(restarted(cache.save(logIndex(2)), 2), 1n ^ a, a)).toMatchObject({ type: "uncommitted", seq: 10 });
   const again = restarted(cache.save(logIndex(1)), 1);
   cache.cut(logIndex(2));
-  for (const one of [cache, again]) expect(one.find(1n ^ a, a)).toMatchObject({ seq: 10, answer });
+  for (const one of [cache, again]) expect(find(one, 1n ^ a, a)).toMatchObject({ seq: 10, answer });
 });
 
 test("an idempotency record survives 100 renames of its database, and counts as evicted after more", () => {
@@ -147,9 +155,9 @@ test("an idempotency record survives 100 renames of its database, and counts as 
   rename(1);
   cache.logged(3n ^ b, logIndex(2), receipt(20));
   for (let nth = 2; nth <= 100; nth++) rename(nth);
-  expect([cache.find(1n ^ a, a)?.seq, cache.forgottenSeq]).toEqual([10, 0]);
+  expect([find(cache, 1n ^ a, a)?.seq, cache.forgottenSeq]).toEqual([10, 0]);
   rename(101);
-  expect([cache.find(1n ^ b, b), cache.forgottenSeq, cache.find(3n ^ b, b)?.seq]).toEqual([undefined, 10, 20]);
+  expect([find(cache, 1n ^ b, b), cache.forgottenSeq, find(cache, 3n ^ b, b)?.seq]).toEqual([undefined, 10, 20]);
 });
 
 /** A cache for about 250 receipts, with a log of one write or link per entry. */
@@ -181,7 +189,7 @@ class Tenants {
       .filter(({ response }, at, all) => response !== null || all[at + 1]?.response !== null)
       .map(({ forwardId, response }) => ({
         forwardId,
-        response: response && { ...response, bytes: encodeReceipt(decodeReceipt(response.bytes)) },
+        response: response && { ...response, bytes: encodeKeyRecord(decodeKeyRecord(forwardId, 0, response.bytes)) },
       }));
     const cache = new ReceiptCache(clock, 100_000);
     cache.restore(isOldRelease ? { ...saved, replies: encodeReplies(old) } : saved, saved.index, saved.index);
@@ -196,8 +204,8 @@ test.for([["a"], [""], ["a", "b", "c", "d", "e", "f"]])(
     tenants.write("quiet", 1);
     for (let round = 0; round < 20; round++) for (const name of floods) tenants.flood(name, 100);
     for (const cache of [tenants.cache, tenants.reloaded(false)]) {
-      expect(tenants.lookUp("quiet", 1, cache).receipt?.seq).toBe(1);
-      expect(tenants.lookUp("quiet", 2, cache)).toEqual({ receipt: undefined, forgottenIndex: 0 });
+      expect(tenants.lookUp("quiet", 1, cache).record).toMatchObject({ seq: 1 });
+      expect(tenants.lookUp("quiet", 2, cache)).toEqual({ record: undefined, forgottenIndex: 0 });
       for (const name of floods) expect(tenants.lookUp(name, 2, cache).forgottenIndex).toBeGreaterThan(1000);
     }
   },
@@ -207,7 +215,7 @@ test("a busy database keeps its recent idempotency records when many idle ones f
   const tenants = new Tenants();
   for (let at = 0; at < 240; at++) tenants.write(`idle-${at}`, 1);
   tenants.flood("busy", 12);
-  expect(tenants.lookUp("idle-0", 1).receipt).toBeUndefined();
+  expect(tenants.lookUp("idle-0", 1).record).toBeUndefined();
   expect(tenants.lookUp("busy", 1).forgottenIndex).toBeLessThan(50);
 });
 
@@ -238,12 +246,31 @@ test("no write that has run counts as new after evictions, renames, restarts and
       for (const cache of step % 10 === 0 ? [tenants.cache, tenants.reloaded(true)] : [tenants.cache]) {
         const forgotten = databases.flatMap(({ name, writes }) =>
           [...writes].filter(([key, index]) => {
-            const { receipt, forgottenIndex } = tenants.lookUp(name, key, cache);
-            return receipt?.seq !== index && (forgottenIndex < index || cache.forgottenSeq < index);
+            const { record, forgottenIndex } = tenants.lookUp(name, key, cache);
+            return (
+              !(record?.type === "receipt" && record.seq === index) &&
+              (forgottenIndex < index || cache.forgottenSeq < index)
+            );
           }),
         );
         expect(forgotten, `seed ${seed}, step ${step}`).toEqual([]);
       }
     }
   }
+});
+
+test.for([
+  [
+    1n,
+    "ff010000 06000000 0000000000002440 f9ffffffffffffff 61",
+    { type: "receipt", seq: 10, digest: -7n, failed: true },
+  ],
+  [1n, "ff000000 06000000 0000000000002340 0700000000000000", { type: "uncommitted", seq: 10 }],
+  [4n, "ff000000 00000000 0000000000000000 feffffffffffffff", { type: "link", source: 2n ** 64n - 2n }],
+  [2n, "ff010000 00000000 0000000000002440 0000000000000000", { type: "load-mark", index: 10 }],
+] as const)("a key's record keeps the stored form that earlier releases read (%#)", ([forwardId, hex, expected]) => {
+  const bytes = new Uint8Array(Buffer.from(hex.replaceAll(" ", ""), "hex"));
+  const record = decodeKeyRecord(forwardId, 10, bytes);
+  expect(record).toMatchObject(expected);
+  expect(encodeKeyRecord(record)).toEqual(bytes);
 });
