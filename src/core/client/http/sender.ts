@@ -90,12 +90,8 @@ export class Sender {
     const { keyed, signal } = exchange;
     if (keyed === undefined) return this.#retry(exchange, null);
     if (keyed.key !== undefined) return this.#retry(exchange, resumedKey(keyed.key) ?? [keyed.key]);
-    return this.withAutomaticKey(
-      (idempotencyKey) => this.#retry(exchange, idempotencyKey, database),
-      signal,
-      database,
-      true,
-    );
+    const write = (idempotencyKey: IdempotencyKey): Promise<T> => this.#retry(exchange, idempotencyKey, database);
+    return this.withAutomaticKey(write, signal, database, true);
   }
 
   /**

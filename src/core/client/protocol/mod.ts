@@ -1,17 +1,5 @@
 /** client/protocol: the parts of an HTTP client that the library, the shell and the console share. */
 export { noLeader, waitingPrefix } from "../../base/protocol/mod.ts";
-export {
-  type Attempts,
-  type IdempotencyKey,
-  isUndecided,
-  KeySlots,
-  keyParameter,
-  lastingTicketMs,
-  sendIdempotent,
-  ticketMs,
-  ticketRequest,
-  ticketSql,
-  withKey,
-} from "./idempotency.ts";
+export * from "./idempotency.ts";
 export { linesOf } from "./lines.ts";
 export { backoffMs, isHarmlessPragma, nextNode, retryMs, withDatabase } from "./routing.ts";

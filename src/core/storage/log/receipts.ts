@@ -67,11 +67,9 @@ export function rankOf(record: KeyRecord): number {
   }
 }
 
-const ranked = (receipt: Receipt, rank: number): WriteRecord => ({
-  ...receipt,
-  type: Number.isInteger(rank) ? "receipt" : "uncommitted",
-  seq: Math.ceil(rank),
-});
+function ranked(receipt: Receipt, rank: number): WriteRecord {
+  return { ...receipt, type: Number.isInteger(rank) ? "receipt" : "uncommitted", seq: Math.ceil(rank) };
+}
 
 /** Returns what replaces the receipt of a write that is not committed. */
 export const uncommitted = (record: WriteRecord): WriteRecord =>
