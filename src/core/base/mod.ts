@@ -21,6 +21,7 @@ export { build } from "./build-info.ts";
 export { equalBytes, hexOf, joinBytes, sameSecret } from "./bytes.ts";
 export { cgroupMemoryLimit } from "./cgroups.ts";
 export { createHasher, type Hasher } from "./checksum.ts";
+export * as dataPaths from "./data-paths.ts";
 export { type DatabaseIdentity, databaseIdentity, databaseNameError } from "./database-name.ts";
 export {
   AssertionError,

@@ -1,8 +1,7 @@
-import { done, failed, fileNameError, goDuration, type Hasher, type Outcome } from "../base/mod.ts";
+import { dataPaths, done, failed, fileNameError, goDuration, type Hasher, type Outcome } from "../base/mod.ts";
 import { foreignDirError, type Identity, openIdentity } from "../cluster/host/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { FileError, type Logger, type RuntimePorts } from "../ports/mod.ts";
-import { databaseFile, hardStateFile } from "../storage/files/mod.ts";
 import { dirError, lockError } from "./error-hints.ts";
 
 /** Warn if the clock is this far behind the directory's last use. The margin allows for rounded file times. */
@@ -42,7 +41,9 @@ export function openDataDir(
     const state = isNew ? "no node state, so this node is new" : "state of a node";
     log.log(system.program, `${dataDir} has ${state}`);
     for (const notice of notices) log.log("store", notice);
-    const usedMs = Math.max(...[databaseFile, hardStateFile].map((name) => files.modifiedMs(`${dataDir}/${name}`)));
+    const usedMs = Math.max(
+      ...[dataPaths.databaseFile, dataPaths.hardStateFile].map((name) => files.modifiedMs(`${dataDir}/${name}`)),
+    );
     const behindMs = usedMs - clock.nowMs();
     if (behindMs > behindMsMin) log.log("store", behindText(behindMs));
     return done({ identity: identity.value, unlock });

@@ -3,6 +3,7 @@ import { noFilesError, ReplicaReader, RestoreProgress, type RestoreTarget } from
 import { openStoreUrl } from "../../backup/objects/mod.ts";
 import {
   createHasher,
+  dataPaths,
   done,
   failed,
   fileNameError,
@@ -15,7 +16,6 @@ import { flagsText, parseFlags } from "../../config/mod.ts";
 import { blockingFiles, type FileHandle, type Files, type RuntimePorts, tryNodeLock } from "../../ports/mod.ts";
 import { storeSources } from "../../server/mod.ts";
 import { importFileChecks, type VerifiedFile } from "../../storage/background/mod.ts";
-import { databaseFile } from "../../storage/files/mod.ts";
 import { txidText } from "../../storage/ltx/mod.ts";
 import { type RestoreCommand, restoreCommand, restoreOptions } from "./restore-options.ts";
 import { isOnlyForLibsql, verifyBackup } from "./verify-backup.ts";
@@ -94,7 +94,7 @@ function takenBy(files: Files, path: string): string | null {
 
 /** Returns an error if the file is a running node's database, or null. */
 function usedByNode({ files, process: system }: RuntimePorts, path: string): string | null {
-  if (!path.endsWith(`/${databaseFile}`)) return null;
+  if (!path.endsWith(`/${dataPaths.databaseFile}`)) return null;
   const unlock = tryNodeLock(files, system, `${parentOf(path)}/lock`);
   if (unlock === null) return `${path} belongs to a running node; restore to another file, and send that to /db/load`;
   unlock();

@@ -1,6 +1,5 @@
-import { present } from "../../base/mod.ts";
+import { dataPaths, present } from "../../base/mod.ts";
 import { type Files, replaceText } from "../../ports/mod.ts";
-import { changesDir, dataFiles, logDir } from "../../storage/files/mod.ts";
 import type { SnapshotServer } from "../replication/mod.ts";
 
 const chunkBytes = 1024 * 1024;
@@ -49,8 +48,10 @@ export function markSuperseded(files: Files, dataDir: string): void {
 /** Deletes the log and the database if they are marked. The node keeps its ID, term and vote. Throws FileError. */
 export function discardSuperseded(files: Files, dataDir: string): void {
   if (!isSuperseded(files, dataDir)) return;
-  for (const dir of [logDir(dataDir), changesDir(dataDir), dataDir].filter((path) => files.exists(path))) {
-    const isData = (name: string): boolean => dir !== dataDir || dataFiles.includes(name);
+  for (const dir of [dataPaths.logDir(dataDir), dataPaths.changesDir(dataDir), dataDir].filter((path) =>
+    files.exists(path),
+  )) {
+    const isData = (name: string): boolean => dir !== dataDir || dataPaths.dataFiles.includes(name);
     for (const name of files.list(dir).filter(isData)) files.remove(`${dir}/${name}`);
     files.syncDir(dir);
   }

@@ -1,5 +1,5 @@
+import { dataPaths } from "../../base/mod.ts";
 import type { DiskSpace, Files } from "../../ports/mod.ts";
-import { hardStateFile } from "../../storage/files/mod.ts";
 import { reservedSpaceBytes } from "../../storage/log/mod.ts";
 
 /** A disk access that takes this long makes a node unready, and may cost it the leadership. */
@@ -36,7 +36,7 @@ export class NodeDisk {
   /** Returns why the disk is unusable, or null. `waitMs` is how long the engine has been waiting for it. */
   fault(waitMs: number): string | null {
     if (waitMs >= diskStallMs) return `disk stalled: an access has not finished for ${Math.floor(waitMs / 1000)}s`;
-    return this.#files.exists(`${this.#dir}/${hardStateFile}`) ? null : "data directory is missing";
+    return this.#files.exists(`${this.#dir}/${dataPaths.hardStateFile}`) ? null : "data directory is missing";
   }
 
   #keptBytes({ totalBytes }: DiskSpace): number {

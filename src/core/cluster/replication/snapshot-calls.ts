@@ -27,12 +27,8 @@ export const snapshotCalls = (
     const { forgottenSeq, replies } = receiptsAt(index);
     return { type: "answered", value: { forgottenSeq }, body: replies, isOwned: true };
   },
-  "snapshot-ask": async ({ args: { index, ask } }) => {
-    return answerOf(await snapshots.pages(index, ask), compressed);
-  },
-  "image-ask": async ({ args: { file, ask } }) => {
-    return answerOf(await snapshots.imagePages(file, ask), compressed);
-  },
+  "snapshot-ask": async ({ args: { index, ask } }) => answerOf(await snapshots.pages(index, ask), compressed),
+  "image-ask": async ({ args: { file, ask } }) => answerOf(await snapshots.imagePages(file, ask), compressed),
 });
 
 async function answerOf(chunk: Chunk, compressed: boolean): Promise<OutgoingReply<"snapshot-ask" | "image-ask">> {

@@ -1,9 +1,8 @@
-import { friendlySize, goDuration, goTime } from "../../base/mod.ts";
+import { dataPaths, friendlySize, goDuration, goTime } from "../../base/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { RoleName } from "../../consensus/raft/mod.ts";
 import type { PlainObject, PlainStruct } from "../../service/mod.ts";
-import { databaseFile } from "../../storage/files/mod.ts";
 import type { DirSizes } from "../../storage/work/mod.ts";
 
 /** Returns the section `store` of `/status` for an open store. It names a leader only if the node `hasBegun`. */
@@ -120,7 +119,7 @@ function sqliteReport(config: Config, host: NodeHost, sizes: DirSizes): PlainObj
   const { pageSize, pageCount } = host.store.history.shape;
   // `db_size` is the logical size, while `size` is the file's size as of the last checkpoint.
   const databaseBytes = pageSize * pageCount;
-  const path = `${config.dataDir}/${databaseFile}`;
+  const path = `${config.dataDir}/${dataPaths.databaseFile}`;
   const { foreignKeys } = config;
   const pragmas = {
     busy_timeout: "5000",

@@ -12,7 +12,6 @@ export { PageVersions } from "./page-versions.ts";
 export {
   changesDir,
   databaseFile,
-  dataFiles,
   fetchFile,
   hardStateFile,
   inlinePendingFile,

@@ -1,16 +1,7 @@
-import { type LogIndex, logIndex, type SegmentId, segmentId } from "../../base/mod.ts";
+import { dataPaths, type LogIndex, logIndex, type SegmentId, segmentId } from "../../base/mod.ts";
 
-/** The database at the last checkpoint. */
-export const databaseFile = "db.sqlite";
-export const checkpointFile = "checkpoint";
-export const hardStateFile = "hard-state";
-/** Records a truncation of the log in progress. */
-export const truncationFile = "truncation";
-/** Records an installed snapshot, until a checkpoint record supersedes it. */
-export const snapshotFile = "snapshot";
-export const receiptsFile = "receipts";
-/** The files that hold data, beside those in `logDir` and `changesDir`. */
-export const dataFiles = [databaseFile, "db.sums", checkpointFile, snapshotFile, truncationFile, receiptsFile];
+export const { databaseFile, checkpointFile, hardStateFile, truncationFile, snapshotFile, receiptsFile } = dataPaths;
+export const { logDir, changesDir } = dataPaths;
 /** Another node's database while it is being fetched. */
 export const fetchFile = "fetch.tmp";
 /** Placeholder that reserves disk space. It is deleted to free that space when the disk is full. */
@@ -21,8 +12,6 @@ export const spentReserveFile = "reserve-spent";
 export const pendingFile = "pending.tmp";
 /** The inline writer's spill file. */
 export const inlinePendingFile = "pending-quick.tmp";
-
-export const logDir = (dir: string): string => `${dir}/log`;
 
 export const segmentPath = (dir: string, id: SegmentId): string => `${logDir(dir)}/${String(id).padStart(16, "0")}.log`;
 
@@ -35,9 +24,6 @@ export const sparePath = (dir: string, number: number): string => `${logDir(dir)
 /** Extracts the numbers of the spare segments from a directory listing. */
 export const spareNumbersOf = (names: readonly string[]): number[] =>
   names.filter((name) => /^spare-\d+$/.test(name)).map((name) => Number(name.slice("spare-".length)));
-
-/** Directory of the archived row changes (`RowArchive`). Missing or empty while change capture is off. */
-export const changesDir = (dir: string): string => `${dir}/changes`;
 
 /** `first`: all changes from this entry on are in this file or in later ones. */
 export const rowFilePath = (dir: string, first: LogIndex): string =>

@@ -1,0 +1,17 @@
+/** The lasting parts of a data directory. They are here because the main thread needs their names without loading `storage/files`. */
+
+/** The database at the last checkpoint. */
+export const databaseFile = "db.sqlite";
+export const checkpointFile = "checkpoint";
+export const hardStateFile = "hard-state";
+/** Records a truncation of the log in progress. */
+export const truncationFile = "truncation";
+/** Records an installed snapshot, until a checkpoint record supersedes it. */
+export const snapshotFile = "snapshot";
+export const receiptsFile = "receipts";
+/** The files that hold data, beside those in `logDir` and `changesDir`. */
+export const dataFiles = [databaseFile, "db.sums", checkpointFile, snapshotFile, truncationFile, receiptsFile];
+export const logDir = (dir: string): string => `${dir}/log`;
+
+/** Directory of the archived row changes (`RowArchive`). Missing or empty while change capture is off. */
+export const changesDir = (dir: string): string => `${dir}/changes`;
