@@ -72,8 +72,7 @@ function ranked(receipt: Receipt, rank: number): WriteRecord {
 }
 
 /** Returns what replaces the receipt of a write that is not committed. */
-export const uncommitted = (record: WriteRecord): WriteRecord =>
-  ranked({ ...record, answer: noAnswer }, rankOf(record) - 0.5);
+export const uncommitted = (record: WriteRecord): WriteRecord => ({ ...record, type: "uncommitted", answer: noAnswer });
 
 export function encodeKeyRecord(record: KeyRecord, owner = 0): Uint8Array {
   const seq = rankOf(record);

@@ -41,6 +41,14 @@ test("the idempotency cache lets a write run again after its log entry is trunca
   expect(find(cache, 1n)).toEqual({ type: "receipt", seq: 20, digest: -7n, failed: true, size: 6, answer });
 });
 
+test("repeated truncations and checkpoints don't lower the number of an uncommitted write", () => {
+  const cache = new ReceiptCache(clock);
+  log(cache, 1, 5, 20);
+  for (const from of [5, 4, 3]) cache.cut(logIndex(from));
+  for (const one of [cache, restarted(cache.save(logIndex(1)), 1)])
+    expect(find(one, 1n)).toMatchObject({ type: "uncommitted", seq: 20 });
+});
+
 test("a checkpoint saves only committed idempotency records, and omits the responses from before a data erasure", () => {
   const cache = new ReceiptCache(clock);
   for (const at of [1, 2, 3]) log(cache, 2 * at - 1, at, at * 10);
