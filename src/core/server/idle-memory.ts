@@ -8,8 +8,9 @@ interface IdleMemoryPorts {
 
 interface IdleMemoryOptions {
   readonly intervalMs: number;
-  /** Discarding the compiled code saves about 20 MB, but the next thousands of requests take up to three times as long. */
-  readonly keepsCode: boolean;
+  /** True inside an application, whose compiled code must stay. */
+  readonly isEmbedded: boolean;
+  readonly isMemorySmall: boolean;
   readonly stopping: AbortSignal;
   dropCaches(): void;
 }
@@ -42,7 +43,7 @@ export class IdleMemory {
     this.#options = options;
     this.#cpuMs = system.cpuMs();
     this.#leastBytes = system.memory().residentBytes;
-    const release = (): void => this.#release();
+    const release = (): void => this.#release(true);
     if (!options.stopping.aborted) cacheOwners.add(release);
     options.stopping.addEventListener("abort", () => cacheOwners.delete(release));
     this.#checkLater();
@@ -64,11 +65,13 @@ export class IdleMemory {
     const isDue = this.#idleIntervals % lightIntervalsMin === idleIntervalsMin;
     if (!isDue || residentBytes - this.#leastBytes < grownBytesMin) return;
     this.#leastBytes = residentBytes;
-    this.#release();
+    this.#release(this.#options.isMemorySmall);
   }
 
-  #release(): void {
-    const { intervalMs, keepsCode, dropCaches } = this.#options;
+  /** Discarding the compiled code saves about 20 MB, but the next thousands of requests take up to three times as long. */
+  #release(isMemoryShort: boolean): void {
+    const { intervalMs, isEmbedded, dropCaches } = this.#options;
+    const keepsCode = isEmbedded || !isMemoryShort;
     dropCaches();
     // Collect after a delay, so that the threads have time to replace their SQLite instances.
     const collect = (): void => {

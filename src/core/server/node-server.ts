@@ -446,8 +446,8 @@ export class NodeServer {
     if (this.#threads === "callerThread") return;
     new IdleMemory(ports, {
       intervalMs: sizes.idleCheckMs,
-      // An embedding application has code of its own.
-      keepsCode: this.#threads === "onDemand" || !config.memoryPlan.sizes.isSmall,
+      isEmbedded: this.#threads === "onDemand",
+      isMemorySmall: config.memoryPlan.sizes.isSmall,
       stopping: this.#stopping.signal,
       dropCaches: () => host.dropCaches(),
     });

@@ -1,9 +1,10 @@
 import { expect, test } from "vitest";
+import { hugeBodyBytes, makeRoomFor } from "../../../src/core/base/mod.ts";
 import { IdleMemory } from "../../../src/core/server/idle-memory.ts";
 import { watchCollections } from "../../support/collected.ts";
 import { VirtualTime } from "../cdc/virtual-time.ts";
 
-function started(keepsCode = false) {
+function started(kind = { isEmbedded: false, isMemorySmall: false }) {
   const time = new VirtualTime();
   const stopping = new AbortController();
   const node = { cpuMs: 0, megabytes: 100, drops: 0, time, stopping };
@@ -15,7 +16,7 @@ function started(keepsCode = false) {
     node.drops++;
     node.megabytes = 110;
   };
-  new IdleMemory({ timers: time, process }, { intervalMs: 10_000, keepsCode, stopping: stopping.signal, dropCaches });
+  new IdleMemory({ timers: time, process }, { intervalMs: 10_000, ...kind, stopping: stopping.signal, dropCaches });
   /** Lets intervals pass, in each of which the node uses this much CPU time. */
   const pass = async (intervals: number, cpuMs: number): Promise<void> => {
     for (let passed = 0; passed < intervals; passed++) {
@@ -27,21 +28,27 @@ function started(keepsCode = false) {
 }
 
 test.each([
-  [false, ["everything"]],
-  [true, ["all", "other threads"]],
-])(
-  "a node whose memory use has grown drops its caches after half a minute of idling (keeps its code: %s)",
-  async (keepsCode, collected) => {
-    const collect = watchCollections().mockImplementation(() => undefined);
-    const node = started(keepsCode);
-    node.megabytes = 300;
-    await node.pass(10, 1_000);
-    await node.pass(2, 100);
-    expect(node.drops).toBe(0);
-    await node.pass(100, 100);
-    expect([node.drops, collect.mock.calls.flat()]).toEqual([1, collected]);
-  },
-);
+  [{ isEmbedded: false, isMemorySmall: true }, ["everything"]],
+  [{ isEmbedded: false, isMemorySmall: false }, ["all", "other threads"]],
+  [{ isEmbedded: true, isMemorySmall: true }, ["all", "other threads"]],
+])("a node whose memory use has grown drops its caches after half a minute of idling (%j)", async (kind, collected) => {
+  const collect = watchCollections().mockImplementation(() => undefined);
+  const node = started(kind);
+  node.megabytes = 300;
+  await node.pass(10, 1_000);
+  await node.pass(2, 100);
+  expect(node.drops).toBe(0);
+  await node.pass(100, 100);
+  expect([node.drops, collect.mock.calls.flat()]).toEqual([1, collected]);
+});
+
+test("a huge body makes a node discard its compiled code, however much memory it has", async () => {
+  const collect = watchCollections().mockImplementation(() => undefined);
+  const node = started();
+  makeRoomFor(hugeBodyBytes, 1);
+  await node.pass(1, 0);
+  expect([node.drops, collect.mock.calls.flat().at(-1)]).toEqual([1, "everything"]);
+});
 
 test("a lightly loaded node drops its caches at most every ten minutes, and a stopped node never does", async () => {
   watchCollections().mockImplementation(() => undefined);
