@@ -25,7 +25,7 @@ async function startWith(runtime: RuntimeName, memoryMb: number): Promise<Starte
   onTestFinished(async () => void (await server.end("SIGKILL")));
   const { os }: { os: { pid: number } } = JSON.parse(await (await fetch(`${server.url}/status`)).text());
   const read = (name: string): string => readFileSync(`/proc/${os.pid}/${name}`, "utf8");
-  return { environment: read("environ"), line: read("cmdline").split("\0") };
+  return { environment: `\0${read("environ")}`, line: read("cmdline").split("\0") };
 }
 
 /** An option of the user, which comes last and wins. */
