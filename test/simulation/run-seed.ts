@@ -439,6 +439,7 @@ class Run {
     await this.#until("followers have copied the database", convergeMsMax, () =>
       followers.every((follower) => follower.hasCopied),
     );
+    for (const follower of followers) follower.isFinishing = false;
     await this.#until("all row changes can be read", convergeMsMax, () => this.#rowsReader.hasRead(commitIndex));
     const checksum = followers[0]?.checksum ?? 0n;
     await this.#until(

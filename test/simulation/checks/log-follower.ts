@@ -34,6 +34,8 @@ const retryMs = 50;
  * changed page.
  */
 export class LogFollower {
+  /** While set, every entry refreshes the copy, because a node may still commit one of its own, such as for `PRAGMA optimize`. */
+  isFinishing = false;
   readonly #sim: Simulation;
   readonly #safety: RaftSafety;
   readonly #name: string;
@@ -91,6 +93,7 @@ export class LogFollower {
 
   /** Brings the copy up to date if no entry comes any more. */
   finish(): void {
+    this.isFinishing = true;
     this.#process?.thread.at(this.#sim.nowMs, () => this.#refresh());
   }
 
@@ -99,7 +102,7 @@ export class LogFollower {
     this.#index = entry.index;
     this.#copy.note(entry);
     if (this.#rng.chance(slowChance)) await this.#sleep(this.#rng.random() * slowMsMax);
-    if (this.#rng.chance(refreshChance)) await this.#refresh();
+    if (this.#rng.chance(refreshChance) || this.isFinishing) await this.#refresh();
   }
 
   #check(entry: CommittedEntry): void {
