@@ -122,7 +122,7 @@ export class ReceiptCache {
   /** Returns the age up to which every write in this node's data still has its receipt. `forgottenIndex` is that of the write's `Lookup`. */
   completeMs(forgottenIndex: number): number {
     const isTrimmed = forgottenIndex > this.forgottenIndex;
-    return this.#clock.monotonicMs() - Math.max(this.#evictedMs, isTrimmed ? this.#trimmedMs : this.#evictedMs);
+    return this.#clock.monotonicMs() - (isTrimmed ? Math.max(this.#evictedMs, this.#trimmedMs) : this.#evictedMs);
   }
 
   /** Declares that all writes so far ran before a monotonic time. */

@@ -67,10 +67,6 @@ export function rankOf(record: KeyRecord): number {
   }
 }
 
-function ranked(receipt: Receipt, rank: number): WriteRecord {
-  return { ...receipt, type: Number.isInteger(rank) ? "receipt" : "uncommitted", seq: Math.ceil(rank) };
-}
-
 /** Returns what replaces the receipt of a write that is not committed. */
 export const uncommitted = (record: WriteRecord): WriteRecord => ({ ...record, type: "uncommitted", answer: noAnswer });
 
@@ -87,8 +83,9 @@ export function decodeKeyRecord(forwardId: bigint, index: number, bytes: Uint8Ar
   const [digest, failed] = [view.getBigInt64(at.digest, true), bytes[at.failed] === 1];
   if ((forwardId & 1n) === 0n)
     return failed ? { type: "load-mark", index } : { type: "link", source: BigInt.asUintN(64, digest) };
-  const [seq, size] = [view.getFloat64(at.seq, true), view.getUint32(at.size, true)];
-  return ranked({ seq, digest, failed, size, answer: new Uint8Array(bytes.subarray(at.answer)) }, seq);
+  const [rank, size] = [view.getFloat64(at.seq, true), view.getUint32(at.size, true)];
+  const type = Number.isInteger(rank) ? "receipt" : "uncommitted";
+  return { type, seq: Math.ceil(rank), digest, failed, size, answer: new Uint8Array(bytes.subarray(at.answer)) };
 }
 
 /**
