@@ -41,9 +41,8 @@ export function openDataDir(
     const state = isNew ? "no node state, so this node is new" : "state of a node";
     log.log(system.program, `${dataDir} has ${state}`);
     for (const notice of notices) log.log("store", notice);
-    const usedMs = Math.max(
-      ...[dataPaths.databaseFile, dataPaths.hardStateFile].map((name) => files.modifiedMs(`${dataDir}/${name}`)),
-    );
+    const modifiedMs = (name: string): number => files.modifiedMs(`${dataDir}/${name}`);
+    const usedMs = Math.max(modifiedMs(dataPaths.databaseFile), modifiedMs(dataPaths.hardStateFile));
     const behindMs = usedMs - clock.nowMs();
     if (behindMs > behindMsMin) log.log("store", behindText(behindMs));
     return done({ identity: identity.value, unlock });

@@ -6,6 +6,7 @@ import {
   isHarmlessPragma,
   KeySlots,
   nextNode,
+  retryMs,
   sendIdempotent,
   withDatabase,
 } from "../../client/protocol/mod.ts";
@@ -26,8 +27,6 @@ import { firstWord, readStatement, statementRanges } from "../../sql/words/mod.t
 import type { ShellSettings } from "./shell-options.ts";
 
 const redirectsMax = 21;
-/** How long statements are retried after their first failure. */
-const retryMs = 10_000;
 const { unknownEnding } = protocolTexts;
 
 /** Returns whether a text changes no data. After a semicolon it may go on with a write. */

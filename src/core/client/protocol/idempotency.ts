@@ -19,9 +19,9 @@ const ticketBody = '["INSERT"]';
 export const ticketRequest = (request = ticketBody): string => withKey(ticketKey, request);
 const ticketAnswer = /(?:"seq":|close to )(\d+)(?:,"ticket":"(\w+)(","lasts)?)?/;
 const ticketOffer = /ticket (\w+) is for writes younger than (\d+)/;
-/** For a ticket that can't be renewed. Shorter than any restore or recovery, because one makes the write's outcome unknown. */
+/** How long a ticket is reused if it can't be renewed. A restore or recovery, which would make the write's outcome unknown, takes longer. */
 export const ticketMs = 250;
-/** For one that can. After a longer pause, a request for a ticket finds an outage before a write gets lost in it. */
+/** How long a renewable ticket is reused. After that a write first asks for a new one, so that an outage hits that harmless request instead. */
 export const lastingTicketMs = 60_000;
 type Clock = Readonly<Record<"nowMs" | "monotonicMs", () => number>>;
 /** The length of a key without its ticket. */

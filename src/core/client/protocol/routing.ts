@@ -14,6 +14,6 @@ export const withDatabase = (address: string, name: string | null): string =>
     ? address
     : address.replace(/\?|(?=#)|$/, (mark) => `?db=${encodeURIComponent(name)}${mark === "" ? "" : "&"}`);
 
-/** Returns whether a PRAGMA leaves the database as it is, so that it needs no idempotency key. */
+/** Returns whether a PRAGMA needs no idempotency key. `optimize` may write statistics, but repeating that does no harm. */
 export const isHarmlessPragma = ({ name, argument }: { readonly name: string; readonly argument: unknown }): boolean =>
   name !== "incremental_vacuum" && (argument === null || (name !== "user_version" && name !== "application_id"));

@@ -48,9 +48,8 @@ export function markSuperseded(files: Files, dataDir: string): void {
 /** Deletes the log and the database if they are marked. The node keeps its ID, term and vote. Throws FileError. */
 export function discardSuperseded(files: Files, dataDir: string): void {
   if (!isSuperseded(files, dataDir)) return;
-  for (const dir of [dataPaths.logDir(dataDir), dataPaths.changesDir(dataDir), dataDir].filter((path) =>
-    files.exists(path),
-  )) {
+  const dirs = [dataPaths.logDir(dataDir), dataPaths.changesDir(dataDir), dataDir];
+  for (const dir of dirs.filter((path) => files.exists(path))) {
     const isData = (name: string): boolean => dir !== dataDir || dataPaths.dataFiles.includes(name);
     for (const name of files.list(dir).filter(isData)) files.remove(`${dir}/${name}`);
     files.syncDir(dir);

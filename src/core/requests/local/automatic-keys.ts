@@ -25,7 +25,10 @@ const ticketRequest = "0".repeat(16);
 /** A ticket's number decides nothing, but it becomes `forgottenSeq` one day, which clients of 0.3.0 then have to exceed. */
 const ticketAheadUsMax = 7 * 86_400_000_000;
 
-/** A write can't run in one history and reach another through a backup in less time. This covers the refusal's way to a far client. */
+/**
+ * The least time in which a write can run in one history and reach another through a backup. The leader adds it to the age up to which it
+ * renews a ticket of another history, so that a write is still young enough when the offer reaches a far client.
+ */
 const restoreMsMin = 100;
 /** Longer than any client retries a write. */
 const completeMsMax = 3_600_000;

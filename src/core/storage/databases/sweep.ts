@@ -32,7 +32,7 @@ interface Marked {
   readonly base: number;
 }
 
-/** The mark that a hidden copy leaves. It counts as pruned, because pruning makes all nodes erase their logs, and nothing was dropped. */
+/** A `pgno` past the last page, so that sweeps skip `prune`. Hidden copies use it, as they drop no data, and pruning makes all nodes erase logs. */
 export const mergeOnly: number = pgnoMax;
 
 /** Marks an entry for sweeping, unless `id` is 0. `cause` is the mark that led here: `mergeOnly` is passed on, and replaces no other. */
