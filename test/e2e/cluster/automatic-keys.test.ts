@@ -163,11 +163,12 @@ describe("the client's automatic idempotency keys", () => {
   });
 
   test("a leader that has lost its file of idempotency records rejects a retried write with 409 instead of rerunning it", async () => {
-    const { cluster } = shared;
+    // In the shared cluster, the erasure of a dropped database may make the node fetch a snapshot, which brings the records back.
+    const cluster = await startCluster(["node", "bun", "deno"]);
+    await write(await cluster.leader(), "CREATE TABLE counter AS SELECT 0 AS n");
     const [once, node] = [newKey(), await cluster.follower()];
     await send(node, once);
-    const before = await count();
-    await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?level=none")).toBe(before);
+    await expect.poll(() => numberOf(node, "SELECT n FROM counter", "?level=none")).toBe(1);
     await ask(node, "/snapshot", { method: "POST" });
     await node.kill();
     rmSync(join(node.dir, "receipts"));
@@ -175,8 +176,8 @@ describe("the client's automatic idempotency keys", () => {
     await handOver(cluster, node);
     expect(await send(node, once)).toMatchObject({ status: 409 });
     const db = await behindProxy(node);
-    await db.execute(bump);
-    expect(await count()).toBe(before + 1);
+    expect(await db.query(bump)).toEqual([{ n: 2 }]);
+    expect(await numberOf(node, "SELECT n FROM counter")).toBe(2);
   });
 });
 
