@@ -50,6 +50,7 @@ export function backupWriter(
     },
     isLeader: () => host.isOpen && host.cluster.role === "leader",
     isOnlyVoter: () => host.cluster.configuration.members.every(({ id, voter }) => voter === (id === host.cluster.id)),
+    term: () => host.cluster.term,
     clientWrites: () => host.clientWrites,
     readClocks: async () => {
       const others = host.cluster.configuration.members.filter(({ id }) => id !== host.cluster.id);

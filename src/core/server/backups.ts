@@ -63,7 +63,7 @@ class AutoBackup {
       dataDir,
     });
     const lineage = new Lineage(writer, historyBytesMax, this.#ports);
-    const time = new BackupClock(clock, writer.readClocks, (text) => this.#log.log("uploader", text));
+    const time = new BackupClock(clock, writer, (text) => this.#log.log("uploader", text));
     const node = {
       service,
       isRestored,

@@ -102,9 +102,11 @@ export class ReplicaCheck {
         if (!files.some((file) => file.level === 2 && file.first <= missing && file.last >= missing))
           fail(`TXID ${missing} is missing between ${before.last} and ${last}`);
       const [older, newer] = [this.#headerOf(before.key), this.#headerOf(key)];
-      // Times go back only after one that was clearly wrong, so that the error doesn't spread.
-      const isOutOfOrder =
-        newer.timeMs <= older.timeMs && (hasRightClocks || older.timeMs - newer.timeMs < clockToleranceMs);
+      // Times go back only after one that was clearly wrong, so that the error doesn't spread. A node that was suspended may have
+      // a wrong clock in any run, but it has to record the doubt.
+      const isDoubted = [older, newer].some(({ timeMs, secondOpinionMs }) => (secondOpinionMs ?? timeMs) !== timeMs);
+      const mayGoBack = (!hasRightClocks || isDoubted) && older.timeMs - newer.timeMs >= clockToleranceMs;
+      const isOutOfOrder = newer.timeMs <= older.timeMs && !mayGoBack;
       if ((newer.entry?.index ?? 0) <= (older.entry?.index ?? 0) || isOutOfOrder)
         fail(
           `TXID ${last} of entry ${newer.entry?.index} (${newer.timeMs}) follows entry ${older.entry?.index} (${older.timeMs})`,

@@ -19,6 +19,13 @@ export interface ClockReading {
   readonly mayBeOwn: boolean;
 }
 
+export interface ClockPeers {
+  /** The Raft term. Suspending a machine stops both of its clocks, so the election that follows may be the only sign of it. */
+  term(): number;
+  /** Never rejects, and omits the clocks that don't answer promptly. */
+  readClocks(): Promise<readonly ClockReading[]>;
+}
+
 /** What is known about the time of a change. */
 export interface ChangeTime {
   /** Unix time on the leader, or null if unknown. */
@@ -44,22 +51,21 @@ function ranked(ownMs: number, others: readonly number[]): readonly number[] {
 /** Dates backups by the first of the `ranked` clocks, and records the next as a second opinion. If only one clock is wrong, either is right. */
 export class BackupClock {
   readonly #clock: Clock;
-  readonly #readOthers: () => Promise<readonly ClockReading[]>;
+  readonly #peers: ClockPeers;
   readonly #say: (text: string) => void;
   /** Like all offsets here, a Unix time minus the monotonic time. Null before the first comparison. */
   #offsetMs: number | null = null;
   /** How far the second opinion is ahead: 0 if it agrees, and null if there is no second clock. */
   #secondAheadMs: number | null = null;
-  /** The monotonic time of the last comparison, this node's offset then, and the monotonic time at which that last jumped. */
-  #compared = { atMs: Number.NEGATIVE_INFINITY, ownMs: 0, jumpedMs: 0 };
+  /** The monotonic time and term of the last comparison, this node's offset then, and the monotonic time at which that last jumped. */
+  #compared = { atMs: Number.NEGATIVE_INFINITY, term: 0, ownMs: 0, jumpedMs: 0 };
   #worst = { doubtMs: 0, untilMs: 0 };
   /** What is wrong with the clocks, or null. */
   warning: string | null = null;
 
-  /** `readOthers` never rejects, and omits the clocks that don't answer promptly. */
-  constructor(clock: Clock, readOthers: () => Promise<readonly ClockReading[]>, say: (text: string) => void) {
+  constructor(clock: Clock, peers: ClockPeers, say: (text: string) => void) {
     this.#clock = clock;
-    this.#readOthers = readOthers;
+    this.#peers = peers;
     this.#say = say;
   }
 
@@ -94,14 +100,14 @@ export class BackupClock {
     return { timeMs, secondOpinionMs: isLate && this.#secondAheadMs === 0 ? null : this.secondOpinionMs(timeMs) };
   }
 
-  /** Compares the clocks if that is due, or if this node's has jumped. Call it before dating anything. */
+  /** Compares the clocks if that is due, after an election, or if this node's has jumped. Call it before dating anything. */
   async compare(): Promise<void> {
-    const atMs = this.#clock.monotonicMs();
+    const [atMs, term] = [this.#clock.monotonicMs(), this.#peers.term()];
     const hasJumped = (): boolean => !clocksAgree(this.#compared.ownMs, this.#ownOffsetMs());
-    if (atMs - this.#compared.atMs < compareEveryMs && !hasJumped()) return;
-    const readings = await this.#readOthers();
+    if (atMs - this.#compared.atMs < compareEveryMs && term === this.#compared.term && !hasJumped()) return;
+    const readings = await this.#peers.readClocks();
     const ownMs = this.#ownOffsetMs();
-    this.#compared = { atMs, ownMs, jumpedMs: hasJumped() ? atMs : this.#compared.jumpedMs };
+    this.#compared = { atMs, term, ownMs, jumpedMs: hasJumped() ? atMs : this.#compared.jumpedMs };
     const counts = ({ offsetMs, mayBeOwn }: ClockReading): boolean => !mayBeOwn || !clocksAgree(offsetMs, ownMs);
     const others = readings.filter(counts).map(({ offsetMs }) => offsetMs);
     // This node votes with its time from before a jump if that is nearer to another clock, or for a while if there is none.

@@ -2,7 +2,7 @@ import { goDuration, goTime } from "../../base/mod.ts";
 import { type Clock, delay, type Logger, type Timers, unlessAborted, withTimeLimit } from "../../ports/mod.ts";
 import type { CommittedEntry, PlainObject } from "../../service/mod.ts";
 import { ArchivePlan } from "./archive-plan.ts";
-import { BackupClock, type ClockReading } from "./backup-clock.ts";
+import { BackupClock, type ClockPeers, type ClockReading } from "./backup-clock.ts";
 import type { FilePacker } from "./file-body.ts";
 import { Lineage, type LineageNode } from "./lineage.ts";
 import { allPages } from "./page-set.ts";
@@ -13,7 +13,7 @@ import { ShippingSession } from "./shipping-session.ts";
 import { type Recovery, runningPace, Succession } from "./succession.ts";
 import { type OwnedReplica, type Restored, Takeover } from "./takeover.ts";
 
-export interface ShippedNode extends LineageNode {
+export interface ShippedNode extends LineageNode, ClockPeers {
   readonly packer: FilePacker;
   /** Read this only on the leader, because a node that has just joined still has to learn the ID from the log. */
   readonly clusterId: string;
@@ -23,8 +23,6 @@ export interface ShippedNode extends LineageNode {
   isOnlyVoter(): boolean;
   /** Counts the writes that clients have begun on this node. */
   clientWrites(): number;
-  /** Reads the clocks of the other members that answer promptly. */
-  readClocks(): Promise<readonly ClockReading[]>;
 }
 
 export interface ShippingOptions {
@@ -114,7 +112,7 @@ export class LogShipper {
     this.#succession = new Succession(replica, ports.clock, this.#closing.signal);
     const say = (text: string): void => this.#report.say(text);
     const readClocks = async () => (await Promise.all([node.readClocks(), this.#readStoreClock()])).flat();
-    this.#time = new BackupClock(ports.clock, readClocks, say);
+    this.#time = new BackupClock(ports.clock, { term: () => node.term(), readClocks }, say);
     const state = node.snapshots.open();
     state?.release();
     this.#lineage = new Lineage(node, options.historyBytesMax, ports, {

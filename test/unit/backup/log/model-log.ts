@@ -110,6 +110,7 @@ export class ModelNode implements ShippedNode {
   readonly conflict = { isKnown: false };
   recovery: ShippedNode["recovery"] = null;
   isLeading = false;
+  term = (): number => 1;
   /** Snapshots that are open. */
   opened = 0;
   readonly #log: ModelLog;

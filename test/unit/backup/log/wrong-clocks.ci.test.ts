@@ -19,7 +19,12 @@ class Cluster {
   readonly log = new ModelLog();
   /** The true time of each change. */
   readonly changedMs: number[] = [];
-  readonly #clock = { ...time.clock, nowMs: () => time.nowMs + this.errorsMs.node };
+  /** The time that both of the node's clocks have missed, and the moment at which they stand still. */
+  readonly #suspension = { lostMs: 0, atMs: Number.POSITIVE_INFINITY };
+  readonly #clock = {
+    monotonicMs: () => Math.min(time.nowMs, this.#suspension.atMs) - this.#suspension.lostMs,
+    nowMs: (): number => this.#clock.monotonicMs() + this.errorsMs.node,
+  };
   readonly #others: Others;
   readonly #retentionMs: number;
   snapshotIntervalMs = minuteMs;
@@ -39,8 +44,8 @@ class Cluster {
     await time.pass(downtimeMs);
     this.node = leaderOf(this.log, this.log.frames.length - this.replayed);
     this.node.catchUp();
-    const member = { offsetMs: 0, mayBeOwn: false };
-    if (this.#others === "two members") this.node.readClocks = async () => [member, member];
+    const member = () => ({ offsetMs: this.#suspension.lostMs, mayBeOwn: false });
+    if (this.#others === "two members") this.node.readClocks = async () => [member(), member()];
     const options = {
       intervalMs: stepMs / 2,
       snapshotIntervalMs: this.snapshotIntervalMs,
@@ -52,6 +57,14 @@ class Cluster {
 
   async stop(): Promise<void> {
     await this.shipping?.shipper.finish(5_000);
+  }
+
+  /** Stops both of the node's clocks, as suspending a virtual machine does. Afterwards the node is elected again. */
+  async suspend(durationMs: number): Promise<void> {
+    this.#suspension.atMs = time.nowMs;
+    await time.pass(durationMs);
+    Object.assign(this.#suspension, { lostMs: durationMs, atMs: Number.POSITIVE_INFINITY });
+    this.node.term = () => 3;
   }
 
   async run(steps: number): Promise<void> {
@@ -85,6 +98,16 @@ class Cluster {
     return time.nowMs - (this.changedMs[oldest - 1] ?? 0);
   }
 }
+
+test("a node that was suspended, and is elected again, dates restore points by the clocks of the other members", async () => {
+  const cluster = await new Cluster("two members").restart();
+  await cluster.run(2);
+  await cluster.suspend(2 * minuteMs);
+  await cluster.run(4);
+  expect(await cluster.restores()).toEqual(Array(6).fill("right"));
+  expect(cluster.shipping?.lines).toContainEqual(expect.stringContaining("this node's clock is 2m0s behind"));
+  await cluster.stop();
+});
 
 const errors = [
   ["ahead", 4 * dayMs],
