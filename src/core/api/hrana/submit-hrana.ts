@@ -102,17 +102,17 @@ export function accessOf(context: HranaContext): Admission | Promise<Admission> 
 function admissionOf(
   entry: Awaited<ReturnType<typeof admit>>,
   endpoint: Access["endpoint"],
-  context: HranaContext,
+  { caller, config }: HranaContext,
 ): Admission {
   if (entry.ok) return done({ endpoint, parameters: entry.value });
   const decision = entry.error;
   if (typeof decision === "object") return failed(errorResponse(401, boundText(decision)));
   if (isUnchecked(decision)) return failed(errorResponse(503, uncheckedTexts[decision]));
   if (decision !== "deny") return failed(errorResponse(401, tokenErrors[decision], tokenCode(decision)));
-  const message =
-    deniedTokenText(context.caller, "query") ??
-    "unauthorized: the token must be name:password of a user with the permission query";
-  return failed(errorResponse(401, message, refusalCode(context.caller.authorization)));
+  const usual = config.takesTokens
+    ? "unauthorized: send a token with the permission query; a user of -auth sends name:password as the token"
+    : "unauthorized: the token must be name:password of a user with the permission query";
+  return failed(errorResponse(401, deniedTokenText(caller, "query") ?? usual, refusalCode(caller.authorization)));
 }
 
 /** Runs the requests in a JSON body. */
