@@ -108,15 +108,12 @@ export class LongWrites {
 
   /** Tells the writer whether several databases want it. Returns whether it has run a write that can step aside since the last call. */
   check(isContended: boolean): boolean {
-    const {
-      cancelTokens: { flags },
-      pool,
-    } = this.#host;
+    const { cancelTokens, pool } = this.#host;
     if (pool.longWritesMax === 0) return false;
     // A write that is slow only because the machine is busy should not have to wait for a thread.
     const yieldAfterMs = this.sizes.yieldAfterMs * (this.#running < pool.longWritesMax ? 1 : 2);
-    Atomics.store(flags, WriterCell.yieldAfterMs, isContended ? yieldAfterMs : 0);
-    return Atomics.exchange(flags, WriterCell.mayYield, 0) === 1;
+    Atomics.store(cancelTokens.flags, WriterCell.yieldAfterMs, isContended ? yieldAfterMs : 0);
+    return Atomics.exchange(cancelTokens.flags, WriterCell.mayYield, 0) === 1;
   }
 
   /**
