@@ -32,6 +32,8 @@ export class Faults {
   isFrozen = false;
   /** Set once a thread has waited for a hung disk. */
   #hasHung = false;
+  /** The longest time for which pauses have piled up in the engine thread. */
+  #engineBusyMostMs = 0;
   #isOver = false;
   #stopsAtCommit = false;
   /** The remaining steps of the current targeted fault. */
@@ -90,6 +92,8 @@ export class Faults {
       const threads = node.process?.threads ?? [];
       const thread = threads[rng.below(threads.length)];
       thread?.pause(this.#pauseOf([5, 200, 3_000]));
+      if (thread?.name.includes("/engine") === true)
+        this.#engineBusyMostMs = Math.max(this.#engineBusyMostMs, thread.busyMs);
       this.#hit("thread paused");
       if (thread?.name.includes("serving") !== true || thread.isDead || rng.chance(0.5)) return;
       thread.at(this.#sim.nowMs, () => {
@@ -159,7 +163,7 @@ export class Faults {
 
   /** Whether a hang or a pause may have kept the engine from answering in time when the node stopped. */
   get mayHaveStalled(): boolean {
-    return this.#hasHung || this.pauseMostMs >= 5_000;
+    return this.#hasHung || Math.max(this.pauseMostMs, this.#engineBusyMostMs) >= 5_000;
   }
 
   /** Whether a sync that begins now would hang. */

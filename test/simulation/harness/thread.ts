@@ -59,6 +59,11 @@ export class Thread {
     this.#localMs += ms;
   }
 
+  /** Time until the thread is free again. Pauses that overlap add up. */
+  get busyMs(): number {
+    return Math.max(0, this.#busyUntilMs - this.#sim.nowMs);
+  }
+
   /** Pauses the thread. */
   pause(ms: number): void {
     this.#busyUntilMs = Math.max(this.#busyUntilMs, this.#sim.nowMs) + ms;
