@@ -59,6 +59,8 @@ export class BackupClock {
   #secondAheadMs: number | null = null;
   /** The monotonic time and term of the last comparison, this node's offset then, and the monotonic time at which that last jumped. */
   #compared = { atMs: Number.NEGATIVE_INFINITY, term: 0, ownMs: 0, jumpedMs: 0 };
+  /** This node's vote in the last comparison, or the result if two clocks agreed on it. No clock may confirm a mere copy of itself. */
+  #earlierMs: number | null = null;
   #worst = { doubtMs: 0, untilMs: 0 };
   /** What is wrong with the clocks, or null. */
   warning: string | null = null;
@@ -111,7 +113,7 @@ export class BackupClock {
     const counts = ({ offsetMs, mayBeOwn }: ClockReading): boolean => !mayBeOwn || !clocksAgree(offsetMs, ownMs);
     const others = readings.filter(counts).map(({ offsetMs }) => offsetMs);
     // This node votes with its time from before a jump if that is nearer to another clock, or for a while if there is none.
-    const earlierMs = this.#offsetMs ?? ownMs;
+    const earlierMs = this.#earlierMs ?? ownMs;
     const distanceMs = (offsetMs: number): number => Math.min(...others.map((other) => Math.abs(other - offsetMs)));
     const isRecent = atMs < this.#compared.jumpedMs + holdMs;
     const isHeld = others.length === 0 ? isRecent : distanceMs(earlierMs) < distanceMs(ownMs);
@@ -119,6 +121,7 @@ export class BackupClock {
     const [bestMs = voteMs, secondMs = voteMs === ownMs ? null : ownMs] = ranked(voteMs, others);
     this.#offsetMs = clocksAgree(bestMs, ownMs) ? ownMs : bestMs;
     this.#secondAheadMs = secondMs === null ? null : clocksAgree(secondMs, bestMs) ? 0 : secondMs - this.#offsetMs;
+    this.#earlierMs = this.#secondAheadMs === 0 ? this.#offsetMs : voteMs;
     const rival = others.length === 0 ? "its own earlier time" : "the others, whose time backups get";
     if (this.#offsetMs !== ownMs) this.#warn(ownMs - bestMs, rival);
     else this.#warn(-(this.#secondAheadMs ?? 0), "that of the store or of a member, and either may be wrong");
