@@ -93,6 +93,7 @@ function apiSettings({ config, keys }: HttpApiOptions): ApiSettings {
         }
       : null,
     takesTokens: (keys ?? config.authTokenKeyFile ?? config.authJwks) !== null,
+    takesPasswords: config.authFile !== null,
     bodyBytesMax: config.httpBodyBytesMax,
     bodiesBytesMax: memoryShare(config.memoryBytesMax, bodiesMax, 1) * config.httpBodyBytesMax,
     readTimeoutMs: config.httpRequestTimeoutMs,

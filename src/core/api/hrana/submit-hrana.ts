@@ -109,9 +109,8 @@ function admissionOf(
   if (typeof decision === "object") return failed(errorResponse(401, boundText(decision)));
   if (isUnchecked(decision)) return failed(errorResponse(503, uncheckedTexts[decision]));
   if (decision !== "deny") return failed(errorResponse(401, tokenErrors[decision], tokenCode(decision)));
-  const usual = config.takesTokens
-    ? "unauthorized: send a token with the permission query; a user of -auth sends name:password as the token"
-    : "unauthorized: the token must be name:password of a user with the permission query";
+  const advice = config.takesPasswords ? "the token must be name:password of a user" : "send a token";
+  const usual = `unauthorized: ${advice} with the permission query`;
   return failed(errorResponse(401, deniedTokenText(caller, "query") ?? usual, refusalCode(caller.authorization)));
 }
 

@@ -19,6 +19,7 @@ export type ApiSettings = Pick<
   | "servedBy"
   | "loopback"
   | "takesTokens"
+  | "takesPasswords"
   | "bodyBytesMax"
   | "bodiesBytesMax"
   | "readTimeoutMs"

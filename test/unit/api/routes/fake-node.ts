@@ -103,6 +103,7 @@ export class FakeNode {
       revocations: new Revocations(() => false, { after: () => () => undefined, soon: () => undefined }),
       userOf: () => null,
       takesTokens: false,
+      takesPasswords: true,
       entropy: { fill: (bytes) => void crypto.getRandomValues(bytes) },
       bodyBytesMax: 1_000_000,
       bodiesBytesMax: 4_000_000,

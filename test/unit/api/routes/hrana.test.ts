@@ -40,11 +40,11 @@ test("libSQL clients can probe the protocol version without credentials", async 
   for (const path of ["/v2", "/v3", "/v3-protobuf"]) expect((await node.get(path)).status).toBe(200);
 });
 
-test("a libSQL client without credentials is asked for a token if the node takes tokens, and otherwise for a password", async () => {
-  const refusalOf = async (takesTokens: boolean) =>
-    (await new FakeNode({}, { authorizer: () => "deny", takesTokens }).post("/v2/pipeline", json)).text();
-  expect(await refusalOf(true)).toContain("send a token with the permission query");
-  expect(await refusalOf(false)).toContain("the token must be name:password of a user");
+test("a libSQL client without credentials is asked for a password only if the node has users", async () => {
+  const refusalOf = async (takesPasswords: boolean) =>
+    (await new FakeNode({}, { authorizer: () => "deny", takesPasswords }).post("/v2/pipeline", json)).text();
+  expect(await refusalOf(false)).toContain("send a token with the permission query");
+  expect(await refusalOf(true)).toContain("the token must be name:password of a user");
 });
 
 test("/v2/pipeline requires the query permission, and is read-only without the execute permission", async () => {
