@@ -22,8 +22,15 @@ sqlite.config.warn = () => undefined;
 export class PlainSqlite {
   readonly db = new sqlite.oo1.DB();
 
-  constructor(hasForeignKeys: boolean) {
-    this.db.exec(`PRAGMA page_size=4096; PRAGMA foreign_keys=${hasForeignKeys}`);
+  constructor(isNamed: boolean) {
+    this.db.exec(`PRAGMA page_size=4096; PRAGMA foreign_keys=${isNamed}`);
+    if (!isNamed) return;
+    // A named database reserves the end of each page, so its pages split earlier.
+    const { capi, wasm } = sqlite;
+    const reservedBytes = wasm.alloc(4);
+    wasm.poke32(reservedBytes, 48);
+    this.db.checkRc(capi.sqlite3_file_control(this.db, "main", capi.SQLITE_FCNTL_RESERVE_BYTES, reservedBytes));
+    wasm.dealloc(reservedBytes);
   }
 
   run(sql: string): Answer {
