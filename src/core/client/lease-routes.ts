@@ -2,12 +2,7 @@
 import { type LeaseId, leaseId, protocolTexts } from "../base/mod.ts";
 import type { LeaseRequest } from "../sql/request/mod.ts";
 import { failure, refusalCode } from "./failure.ts";
-import { type IdempotencyKey, withKey } from "./protocol/mod.ts";
-
-interface Answer {
-  readonly status: number;
-  readonly text: string;
-}
+import { type IdempotencyKey, type TextResponse, withKey } from "./protocol/mod.ts";
 
 /** Each of these requests is as safe to retry as a read, a grant because of its idempotency key. */
 export function leaseRoute(
@@ -23,7 +18,7 @@ export function leaseRoute(
 }
 
 /** Throws if another node, or a later attempt, may succeed. */
-export async function leaseAnswer(response: Response): Promise<Answer> {
+export async function leaseAnswer(response: Response): Promise<TextResponse> {
   const { status } = response;
   const text = (await response.text()).trim();
   if (status === 404 && text === "") throw new Error("its version of quolite has no leases: upgrade it first");
@@ -32,7 +27,7 @@ export async function leaseAnswer(response: Response): Promise<Answer> {
 }
 
 /** Returns null if the name is taken or the lease has ended, and throws for any other refusal. */
-export function leaseIdOf({ status, text }: Answer): LeaseId | null {
+export function leaseIdOf({ status, text }: TextResponse): LeaseId | null {
   if (status < 300) return leaseId(JSON.parse(text).id);
   if (text.startsWith(status === 409 ? "{" : protocolTexts.noSuchLease)) return null;
   throw failure(status === 401 || status === 403 ? "UNAUTHORIZED" : refusalCode(status, text), text);

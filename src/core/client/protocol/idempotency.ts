@@ -97,7 +97,7 @@ export class KeySlots {
   }
 }
 
-interface TextResponse {
+export interface TextResponse {
   readonly status: number;
   readonly text: string;
 }

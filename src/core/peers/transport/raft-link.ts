@@ -26,11 +26,12 @@ export interface EntryPayload {
   readonly images: readonly ImageEntry[];
 }
 
-interface LinkPorts {
+export interface LinkPorts {
   readonly clock: Clock;
   readonly timers: Timers;
   /** Returns an error message if the address is invalid. */
   dial(to: NodeAddress, events: ConnectionEvents): PeerConnection | string;
+  /** A message was dropped. */
   dropped(): void;
   /** A connection to the node's address was refused. `wasThere` is true for the first refusal after an open connection. */
   gone(id: NodeId, wasThere: boolean): void;

@@ -1,23 +1,15 @@
 import type { NodeId } from "../../base/mod.ts";
 import { isOtherDataDir, type Message } from "../../consensus/raft/mod.ts";
-import type { Clock, Timers } from "../../ports/mod.ts";
 import type { NodeAddress } from "../wire/mod.ts";
 import type { LocalNode } from "./handshake.ts";
-import type { ConnectionEvents, PeerConnection } from "./peer-connection.ts";
-import { type EntryPayload, RaftLink } from "./raft-link.ts";
+import type { ConnectionEvents } from "./peer-connection.ts";
+import { type EntryPayload, type LinkPorts, RaftLink } from "./raft-link.ts";
 
-interface RaftLinksPorts {
-  readonly clock: Clock;
-  readonly timers: Timers;
-  /** Returns an error message if the address is invalid. */
-  dial(to: NodeAddress, events: ConnectionEvents): PeerConnection | string;
+interface RaftLinksPorts extends Omit<LinkPorts, "gone" | "idle"> {
   /** Returns the address that a peer gave when it opened a link to this node. */
   addressOf(id: NodeId): NodeAddress | undefined;
-  /** A message was dropped. */
-  dropped(): void;
   /** A connection to this member's address was refused. */
   gone(id: NodeId): void;
-  log(text: string): void;
 }
 
 /** A member whose actual address differs from the configured one. */
