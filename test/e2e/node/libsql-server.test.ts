@@ -235,6 +235,14 @@ test("without its flag, a host name selects nothing and is logged once, and with
   expect(await statements(node, ["SELECT a FROM t"])).toMatchObject([{ results: { rows: [[1], [2]] } }]);
 });
 
+test("a node with a cluster key and no users asks a libSQL client for a token", async () => {
+  const node = await startNode("bun", undefined, ["-cluster-key", keyFile]);
+  expect(await send(node, "/v2/pipeline", { requests: [] })).toMatchObject({
+    status: 401,
+    text: expect.stringContaining("send a token with the permission query"),
+  });
+});
+
 test("POST / runs in a token's database with the token's permissions", async () => {
   const node = await startNode("bun", undefined, ["-cluster-key", keyFile, "-auth", users]);
   const admin = { authorization: `Bearer ${adminSecret}` };

@@ -34,6 +34,7 @@ export interface HttpConfig {
   readonly revocations: Revocations;
   /** Whether the node has a cluster key, or a key for JSON Web Tokens. */
   readonly takesTokens: boolean;
+  /** Whether the node has a file of users (`-auth`). */
   readonly takesPasswords: boolean;
   /** Finds a client's address if another Hono app has mounted this one: the runtime's own `getConnInfo`. */
   readonly getConnInfo?: GetConnInfo;
