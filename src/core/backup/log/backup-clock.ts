@@ -59,7 +59,10 @@ export class BackupClock {
   #secondAheadMs: number | null = null;
   /** The monotonic time and term of the last comparison, this node's offset then, and the monotonic time at which that last jumped. */
   #compared = { atMs: Number.NEGATIVE_INFINITY, term: 0, ownMs: 0, jumpedMs: 0 };
-  /** This node's vote in the last comparison, or the result if two clocks agreed on it. No clock may confirm a mere copy of itself. */
+  /**
+   * The offset that this node falls back on if its clock jumps: the last comparison's result if two clocks agreed on it, and otherwise its
+   * own vote. An unconfirmed result may come from a single peer, whose clock would then count twice in the next comparison.
+   */
   #earlierMs: number | null = null;
   #worst = { doubtMs: 0, untilMs: 0 };
   /** What is wrong with the clocks, or null. */
