@@ -28,6 +28,8 @@ export class Faults {
   readonly #rng: Rng;
   /** The longest pause of a thread so far. */
   pauseMostMs = 0;
+  /** For how long the clocks of this machine have stood still in total. */
+  suspendedMs = 0;
   /** Set when the main thread waits for a hung disk, which pauses the whole node. */
   isFrozen = false;
   /** Set once a thread has waited for a hung disk. */
@@ -141,7 +143,10 @@ export class Faults {
     if (this.#isOver || !this.#node.isUp) return false;
     this.pauseMostMs = Math.max(this.pauseMostMs, ms);
     this.#node.pause(ms);
-    if (clocks === "frozen") this.#node.process?.freezeClocks(ms);
+    if (clocks === "frozen") {
+      this.#node.process?.freezeClocks(ms);
+      this.suspendedMs += ms;
+    }
     return true;
   }
 

@@ -225,6 +225,7 @@ class Run {
       const thread = present(sim.running, "a node starts in a thread");
       const name = thread.name.replace("/main", "");
       this.#followers.get(name)?.follow(server, thread);
+      this.#replica?.watchLog(sim, server.committedLog);
       this.#captureRequests.started(server.settings, thread);
       processes.set(name, { name, thread, rowChanges: server.rowChanges, settings: server.settings });
     });
@@ -310,7 +311,7 @@ class Run {
     this.#streamClients.judge(this.#received);
     const lostBefore = Math.max(...this.#machines.map(({ node }) => node.changesLostBefore));
     this.#webhook.judge(this.#streamClients.commits, lostBefore);
-    await this.#replica?.judge(this.#sim, this.#options);
+    await this.#judgeReplica();
     this.#judgeBounds();
     await (this.#options.restartsDaily ? this.#restartDaily() : this.#sufferDisasters());
   }
@@ -333,9 +334,14 @@ class Run {
       await this.#settle();
       await pass(idleMs);
     }
-    await this.#replica?.judge(this.#sim, this.#options);
+    await this.#judgeReplica();
     this.#replica?.judgeDailySize();
     this.#sim.coverage.hit("replica bounded after daily restarts");
+  }
+
+  async #judgeReplica(): Promise<void> {
+    const suspendedMs = Math.max(...this.#machines.map(({ faults }) => faults.suspendedMs));
+    await this.#replica?.judge(this.#sim, this.#options, suspendedMs);
   }
 
   async #sufferDisasters(): Promise<void> {

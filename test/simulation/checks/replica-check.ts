@@ -7,6 +7,7 @@ import {
   snapshotLevel,
 } from "../../../src/core/backup/log/replica-files.ts";
 import type { Hasher } from "../../../src/core/base/mod.ts";
+import type { CommittedLog } from "../../../src/core/service/mod.ts";
 import { type LtxHeader, parseLtxHeader } from "../../../src/core/storage/ltx/mod.ts";
 import { pageHash } from "../../../src/core/storage/pages/mod.ts";
 import { replicaFile, restoreDatabase } from "../../support/restored-database.ts";
@@ -21,11 +22,20 @@ export class ReplicaCheck {
   readonly #store: SimulatedStore;
   readonly #hasher: Hasher;
   readonly #received: ReceivedEntries;
+  /** When a node first took the state after an entry from a checkpoint or a snapshot, neither of which records a time. */
+  readonly #undatedSinceMs = new Map<number, number>();
 
   constructor(store: SimulatedStore, hasher: Hasher, received: ReceivedEntries) {
     this.#store = store;
     this.#hasher = hasher;
     this.#received = received;
+  }
+
+  /** Notes the state that a new process starts from, and those of the snapshots that it installs. */
+  watchLog(sim: Simulation, log: CommittedLog): void {
+    const { index } = log.start;
+    if (!this.#undatedSinceMs.has(index)) this.#undatedSinceMs.set(index, sim.nowMs);
+    log.follow(index, { committed: () => undefined, compacted: () => this.watchLog(sim, log) });
   }
 
   /** Whether the newest file leads to the database with this checksum, or to a state after the entry `index`. */
@@ -37,12 +47,12 @@ export class ReplicaCheck {
   }
 
   /** Checks the replica's states, its retention, and unless several clocks may have been wrong, the restores by time. */
-  async judge(sim: Simulation, options: SwarmOptions): Promise<void> {
+  async judge(sim: Simulation, options: SwarmOptions, suspendedMs: number): Promise<void> {
     const { faults, hasOneWrongClock, steadySkewMs, nodes } = options;
     const hasJumps = faults.clockMs !== null;
     const hasDrift = nodes.some(({ clockRate }) => clockRate !== 1);
     this.#judgeStates(!hasJumps && steadySkewMs === 0);
-    if (!hasJumps && !hasDrift && steadySkewMs === 0) this.#judgeDates();
+    if (!hasJumps && !hasDrift && steadySkewMs === 0) this.#judgeDates(suspendedMs);
     const points = new RestorePoints(this.#store, steadySkewMs);
     points.judgeRetention(options, hasJumps && !hasOneWrongClock);
     if (hasJumps && !hasOneWrongClock) return;
@@ -62,15 +72,21 @@ export class ReplicaCheck {
       throw new Violation("the replica's size is bounded", `it has files of the levels ${levels.sort().join(" ")}`);
   }
 
-  /** No state is dated later than its last commit, unless the state before it has no time in the log, as a load has none. */
-  #judgeDates(): void {
+  /**
+   * No state is dated later than its last commit, unless it or the state before it had no time in the log, as with a load or a checkpoint.
+   * The log's own times are early by up to `suspendedMs`, the longest that any machine's clock has stood still.
+   */
+  #judgeDates(suspendedMs: number): void {
     const changes = this.#files
       .filter(({ level }) => level === changesLevel)
       .sort((left, right) => left.last - right.last);
     let beforeMs = Number.POSITIVE_INFINITY;
-    for (const { last, timeMs, entry } of changes.map(({ key }) => this.#headerOf(key))) {
+    for (const { key } of changes) {
+      const { last, timeMs, entry } = this.#headerOf(key);
+      const undatedSinceMs = (entry && this.#undatedSinceMs.get(entry.index)) ?? Number.POSITIVE_INFINITY;
+      const wasInLog = (this.#store.uploadedMs.get(key) ?? 0) < undatedSinceMs;
       const loggedMs = (entry && this.#received.get(entry.index))?.timeMs ?? timeMs;
-      if (loggedMs > beforeMs && timeMs > loggedMs + clockToleranceMs)
+      if (wasInLog && loggedMs > beforeMs && timeMs > loggedMs + suspendedMs + clockToleranceMs)
         throw new Violation("a write is dated by its commit", `TXID ${last} is dated ${timeMs - loggedMs} ms later`);
       beforeMs = timeMs;
     }
