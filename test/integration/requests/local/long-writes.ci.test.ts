@@ -24,6 +24,8 @@ async function opened(options = {}): Promise<Database> {
     ...options,
   });
   onTestFinished(() => db.close());
+  // The first `fetch` imports the HTTP API, so later calls of the library would overtake it.
+  await (await ask(db, "GET", "/databases")).text();
   return db;
 }
 
