@@ -214,7 +214,7 @@ class Run {
         this.#machines.find((machine) => machine.name === name)?.faults.committed();
     });
     const received = this.#received;
-    this.#replica = options.isShipping ? new ReplicaCheck(this.#store, inspector.hasher, received) : null;
+    this.#replica = options.isShipping ? new ReplicaCheck(this.#store, inspector.hasher, received, this.#safety) : null;
     this.#followers = new Map(
       this.#machines.map(({ name }) => [name, new LogFollower(sim, inspector.hasher, this.#safety, name, received)]),
     );
@@ -225,7 +225,7 @@ class Run {
       const thread = present(sim.running, "a node starts in a thread");
       const name = thread.name.replace("/main", "");
       this.#followers.get(name)?.follow(server, thread);
-      this.#replica?.watchLog(sim, server.committedLog);
+      this.#replica?.watchLog(sim, name, server.committedLog);
       this.#captureRequests.started(server.settings, thread);
       processes.set(name, { name, thread, rowChanges: server.rowChanges, settings: server.settings });
     });

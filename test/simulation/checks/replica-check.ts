@@ -11,10 +11,12 @@ import type { CommittedLog } from "../../../src/core/service/mod.ts";
 import { type LtxHeader, parseLtxHeader } from "../../../src/core/storage/ltx/mod.ts";
 import { pageHash } from "../../../src/core/storage/pages/mod.ts";
 import { replicaFile, restoreDatabase } from "../../support/restored-database.ts";
+import { wallStartMs } from "../harness/simulated-node.ts";
 import type { SimulatedStore } from "../harness/simulated-store.ts";
 import { type Simulation, Violation } from "../harness/simulation.ts";
 import type { SwarmOptions } from "../swarm.ts";
 import type { ReceivedEntries } from "./log-follower.ts";
+import type { RaftSafety } from "./raft-safety.ts";
 import { RestorePoints } from "./restore-points.ts";
 
 /** The replica of the cluster, compared with its committed log. */
@@ -22,20 +24,28 @@ export class ReplicaCheck {
   readonly #store: SimulatedStore;
   readonly #hasher: Hasher;
   readonly #received: ReceivedEntries;
-  /** When a node first took the state after an entry from a checkpoint or a snapshot, neither of which records a time. */
-  readonly #undatedSinceMs = new Map<number, number>();
+  readonly #safety: RaftSafety;
+  /** The states that nodes took from a checkpoint or a snapshot, neither of which records a time. */
+  readonly #undated: { readonly name: string; readonly index: number; readonly sinceMs: number }[] = [];
+  /** The true Unix time of each entry's commit, by index. */
+  readonly #committedMs = new Map<number, number>();
 
-  constructor(store: SimulatedStore, hasher: Hasher, received: ReceivedEntries) {
+  constructor(store: SimulatedStore, hasher: Hasher, received: ReceivedEntries, safety: RaftSafety) {
     this.#store = store;
     this.#hasher = hasher;
     this.#received = received;
+    this.#safety = safety;
   }
 
-  /** Notes the state that a new process starts from, and those of the snapshots that it installs. */
-  watchLog(sim: Simulation, log: CommittedLog): void {
-    const { index } = log.start;
-    if (!this.#undatedSinceMs.has(index)) this.#undatedSinceMs.set(index, sim.nowMs);
-    log.follow(index, { committed: () => undefined, compacted: () => this.watchLog(sim, log) });
+  /** Notes the state that a new process starts from, the snapshots that it installs, and the entries that it commits. */
+  watchLog(sim: Simulation, name: string, log: CommittedLog): void {
+    this.#undated.push({ name, index: log.start.index, sinceMs: sim.nowMs });
+    log.follow(log.start.index, {
+      committed: ({ index }) => {
+        if (!this.#committedMs.has(index)) this.#committedMs.set(index, wallStartMs + sim.nowMs);
+      },
+      compacted: () => this.watchLog(sim, name, log),
+    });
   }
 
   /** Whether the newest file leads to the database with this checksum, or to a state after the entry `index`. */
@@ -74,7 +84,7 @@ export class ReplicaCheck {
 
   /**
    * No state is dated later than its last commit, unless it or the state before it had no time in the log, as with a load or a checkpoint.
-   * The log's own times are early by up to `suspendedMs`, the longest that any machine's clock has stood still.
+   * A leader that was suspended logs too early a time, so that is moved toward the true commit, by at most `suspendedMs`.
    */
   #judgeDates(suspendedMs: number): void {
     const changes = this.#files
@@ -83,13 +93,23 @@ export class ReplicaCheck {
     let beforeMs = Number.POSITIVE_INFINITY;
     for (const { key } of changes) {
       const { last, timeMs, entry } = this.#headerOf(key);
-      const undatedSinceMs = (entry && this.#undatedSinceMs.get(entry.index)) ?? Number.POSITIVE_INFINITY;
-      const wasInLog = (this.#store.uploadedMs.get(key) ?? 0) < undatedSinceMs;
       const loggedMs = (entry && this.#received.get(entry.index))?.timeMs ?? timeMs;
-      if (wasInLog && loggedMs > beforeMs && timeMs > loggedMs + suspendedMs + clockToleranceMs)
-        throw new Violation("a write is dated by its commit", `TXID ${last} is dated ${timeMs - loggedMs} ms later`);
+      const committedMs = (entry && this.#committedMs.get(entry.index)) ?? loggedMs;
+      const dueMs = Math.min(Math.max(loggedMs, committedMs), loggedMs + suspendedMs);
+      if (loggedMs > beforeMs && timeMs > dueMs + clockToleranceMs && !this.#wasUndated(key))
+        throw new Violation("a write is dated by its commit", `TXID ${last} is dated ${timeMs - dueMs} ms later`);
       beforeMs = timeMs;
     }
+  }
+
+  /** Whether a node took a file's state from a checkpoint or a snapshot, and was the leader between then and the upload. */
+  #wasUndated(key: string): boolean {
+    const { entry } = this.#headerOf(key);
+    const uploadedMs = this.#store.uploadedMs.get(key) ?? 0;
+    const elections = this.#safety.elections.filter(({ timeMs }) => timeMs <= uploadedMs);
+    const hasLed = (name: string, sinceMs: number): boolean =>
+      elections.some((won, at) => won.name === name && (elections[at + 1]?.timeMs ?? uploadedMs) >= sinceMs);
+    return this.#undated.some(({ name, index, sinceMs }) => index === entry?.index && hasLed(name, sinceMs));
   }
 
   /** Every state of the replica can be restored, was committed, and none is missing. */
