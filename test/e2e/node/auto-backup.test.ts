@@ -102,9 +102,11 @@ test("a stale copy of a data directory overwrites no backup until it is recovere
   writeFileSync(join(copy, "raft/peers.json"), JSON.stringify([{ id: "a", address: "localhost:4002" }]));
   const { url } = await startNode("bun", copy, flags);
   await eventually(async () => expect((await varsOf(url)).num_uploads_ok).toBe(1));
-  expect(await statusOf(url, "replication")).toMatchObject({
-    error: expect.stringContaining("this recovered cluster continues it"),
-  });
+  await eventually(async () =>
+    expect(await statusOf(url, "replication")).toMatchObject({
+      error: expect.stringContaining("this recovered cluster continues it"),
+    }),
+  );
 });
 
 test("-auto-backup reports failures and the last success as metrics, and replaces a deleted backup", async () => {
