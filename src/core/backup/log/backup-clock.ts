@@ -61,7 +61,7 @@ export class BackupClock {
   #compared = { atMs: Number.NEGATIVE_INFINITY, term: 0, ownMs: 0, jumpedMs: 0 };
   /**
    * The offset that this node falls back on if its clock jumps: the last comparison's result if two clocks agreed on it, and otherwise its
-   * own vote. An unconfirmed result may come from a single peer, whose clock would then count twice in the next comparison.
+   * own vote. An unconfirmed result may come from a single peer, so falling back on it would count that peer's clock twice.
    */
   #earlierMs: number | null = null;
   #worst = { doubtMs: 0, untilMs: 0 };
