@@ -131,8 +131,10 @@ export class BackupClock {
   /** Dates a change by its commit. `beforeMs` is the time of the previous restore point. */
   date(change: ChangeTime, beforeMs = 0): LtxTimes {
     const { changedMs, secondAheadMs } = this.#commitTime(change, beforeMs);
+    // The clock may have been set back a little since the commit.
+    const latestMs = Math.max(this.timeMs(), changedMs);
     // Times increase, except after one that is clearly wrong, because hiding that would spread its error.
-    const timeMs = beforeMs < this.timeMs() + clockToleranceMs ? Math.max(changedMs, beforeMs + 1) : changedMs;
+    const timeMs = beforeMs < latestMs + clockToleranceMs ? Math.max(changedMs, beforeMs + 1) : changedMs;
     const doubtMs = Math.max(Math.abs(secondAheadMs ?? 0), beforeMs - timeMs);
     if (doubtMs >= this.doubtMs) this.#worst = { doubtMs, untilMs: this.#clock.monotonicMs() + pastDoubtMs };
     return { timeMs, secondOpinionMs: shifted(timeMs, secondAheadMs) };

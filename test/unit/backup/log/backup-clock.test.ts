@@ -90,3 +90,17 @@ test.each([3_000, 40_500])("a steady skew of %i ms is logged once, although its 
   await node.compare(ahead(0));
   expect(node.lines).toEqual([expect.stringContaining("behind"), "backups are dated by this node's clock again"]);
 });
+
+test.each([
+  { committedAheadMs: 0, beforeAheadMs: 1_500, datedAheadMs: 1_501 },
+  { committedAheadMs: 2_000, beforeAheadMs: 3_500, datedAheadMs: 3_501 },
+  { committedAheadMs: 2_000, beforeAheadMs: 5_000, datedAheadMs: 2_000 },
+])(
+  "restore points keep their order unless the last one is clearly wrong, also if the clock is set back after a commit: %o",
+  ({ committedAheadMs, beforeAheadMs, datedAheadMs }) => {
+    const own = { monotonicMs: () => 0, nowMs: () => trueMs };
+    const clock = new BackupClock(own, { readClocks: () => [] }, () => undefined);
+    const change = { timeMs: trueMs + committedAheadMs, receivedMs: 0, isLive: true };
+    expect(clock.date(change, trueMs + beforeAheadMs).timeMs - trueMs).toBe(datedAheadMs);
+  },
+);
