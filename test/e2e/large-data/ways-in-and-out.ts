@@ -16,10 +16,14 @@ export function describeWaysInAndOut(database: string | null, runtimes: Runtimes
   describeSizes(database, runtimes, (sweep) => {
     fileLoads(sweep);
     for (const role of roles) downloads(sweep, role);
-    restores(sweep);
-    snapshotTransfer(sweep);
+    backups(sweep);
+    // These move the whole file, whichever database has the table, so CI runs them only once.
+    if (database === null || isFullTier) {
+      clusterRestores(sweep);
+      snapshotTransfer(sweep);
+    }
     if (database !== null) copyAndErasure(sweep);
-    textLoads(sweep);
+    textLoads(sweep, database === null ? "leader" : "follower");
   });
 }
 
@@ -57,16 +61,16 @@ function downloads(sweep: Sweep, role: (typeof roles)[number]): void {
     });
 }
 
-function restores(sweep: Sweep): void {
-  const replica = (): string => `file://${sweep.path("replica")}`;
-  const plan = (): string => sweep.path("backup.json");
+const replicaOf = (sweep: Sweep): string => `file://${sweep.path("replica")}`;
+const planOf = (sweep: Sweep): string => sweep.path("backup.json");
 
+function backups(sweep: Sweep): void {
   test("a large database is uploaded as a scheduled backup and as a replica", async () => {
     const { cluster, peaks } = sweep;
     const sub = { dir: sweep.path("scheduled"), name: "db.gz" };
-    writeFileSync(plan(), JSON.stringify({ version: 1, type: "file", interval: "1s", timeout: "30m", sub }));
+    writeFileSync(planOf(sweep), JSON.stringify({ version: 1, type: "file", interval: "1s", timeout: "30m", sub }));
     await cluster.processes.end();
-    await cluster.start(["-auto-backup", plan(), "-replicate", replica()]);
+    await cluster.start(["-auto-backup", planOf(sweep), "-replicate", replicaOf(sweep)]);
     const hasSnapshot = (): boolean => readdirSync(sweep.path("replica/ltx/9")).some((name) => name.endsWith(".ltx"));
     await eventually(
       () => expect([existsSync(join(sub.dir, sub.name)), hasSnapshot()]).toEqual([true, true]),
@@ -82,18 +86,20 @@ function restores(sweep: Sweep): void {
     const path = sweep.path("restored.sqlite");
     onTestFinished(() => rmSync(path, { force: true }));
     const flags = [...(database === null ? [] : ["-d", database]), "-o", path];
-    sweep.peaks.check("restore", await sweep.command("restore", ...flags, replica()));
+    sweep.peaks.check("restore", await sweep.command("restore", ...flags, replicaOf(sweep)));
     sweep.table.expectInFile(path);
   });
+}
 
-  for (const [flag, source] of [
-    ["-auto-restore", plan],
-    ["-restore-from", replica],
+function clusterRestores(sweep: Sweep): void {
+  for (const [flag, sourceOf] of [
+    ["-auto-restore", planOf],
+    ["-restore-from", replicaOf],
   ] as const)
     test(`${flag} starts a new cluster from a large backup`, async () => {
       const restored = await LargeCluster.create(sweep.runtimes.slice(0, 2), sweep.cluster.database);
       onTestFinished(() => restored.end());
-      await restored.start([flag, source()]);
+      await restored.start([flag, sourceOf(sweep)]);
       await restored.expectEverywhere(sweep.table);
       for (const role of roles) sweep.peaks.check(`${flag}, ${role}`, restored[role].server.usage().peakResidentBytes);
     });
@@ -156,12 +162,17 @@ function copyAndErasure(sweep: Sweep): void {
     });
 }
 
-/** These come last, because they need more memory than streams, and a process keeps it for a while. */
-function textLoads(sweep: Sweep): void {
-  for (const [role, format] of [
-    ["leader", "ndjson"],
-    ["follower", "csv"],
-  ] as const)
+const imports = [
+  { role: "leader", format: "ndjson" },
+  { role: "follower", format: "csv" },
+] as const;
+
+/**
+ * These come last, because they need more memory than streams, and a process keeps it for a while.
+ * CI divides the imports between the two databases, and runs only the one through `importerInCi`.
+ */
+function textLoads(sweep: Sweep, importerInCi: (typeof roles)[number]): void {
+  for (const { role, format } of imports.filter(({ role }) => isFullTier || role === importerInCi))
     test(`a ${format} file is imported through the ${role}, and both nodes stream its rows as changes`, async () => {
       const { cluster, table, peaks } = sweep;
       await cluster.clear(...schema);
