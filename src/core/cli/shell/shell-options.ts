@@ -53,6 +53,12 @@ const options = {
     placeholder: "DURATION",
     sentence: "Limit for a request, such as 10s; 0 = none.",
   },
+  url: {
+    short: "",
+    initial: "",
+    placeholder: "URL,…",
+    sentence: "Nodes, with USER:PASSWORD@ if needed; also as -url. Other options override its parts.",
+  },
   mode: {
     short: "m",
     initial: "",
@@ -82,7 +88,7 @@ type OptionName = keyof typeof options;
 
 const table: readonly (readonly [OptionName, ShellOption])[] = Object.entries(options) as [OptionName, ShellOption][];
 
-const ownNames: readonly OptionName[] = ["mode", "separator", "bail", "database"];
+const ownNames: readonly OptionName[] = ["url", "mode", "separator", "bail", "database"];
 const rqliteTable = table.filter(([name]) => !ownNames.includes(name));
 const withoutCert = table.filter(([name]) => name !== "client-cert");
 type Table = typeof table;
@@ -150,7 +156,7 @@ export function readShellOptions(
     }
     const long = allModes.some((mode) => mode === word)
       ? `--mode=${word}`
-      : /^(?:bail$|separator(?:=|$))/.test(word)
+      : /^(?:bail$|separator(?:=|$))/.test(word) || isUrlOption(word, args[at + 1])
         ? `--${word}`
         : token;
     const found = long.startsWith("--")
@@ -166,6 +172,9 @@ export function readShellOptions(
   const isOn = (name: OptionName): boolean => /^(?:true|yes|y|1)$/i.test(given.get(name) ?? "");
   if (isOn("help")) return done({ type: "help" });
   if (isOn("version")) return done({ type: "version" });
+  const implied = readUrls(given.get("url"));
+  if (!implied.ok) return implied;
+  for (const [name, text] of implied.value) given.set(name, given.get(name) ?? text);
   const isPlaced = given.has("host") || given.has("port") || given.has("scheme");
   const variable = isPlaced || hostVariable === undefined ? null : readHostVariable(hostVariable);
   if (variable !== null && !variable.ok) return variable;
@@ -239,6 +248,32 @@ function readShort(token: string, table: Table): Outcome<readonly Given[]> {
     found.push({ name, value: null });
   }
   return done(found);
+}
+
+/** Before SQL, a command or another option, `-url` is `-u` with the user `rl`. */
+const isUrlOption = (word: string, next: string | undefined): boolean =>
+  word.startsWith("url=") || (word === "url" && next !== undefined && /^\w+:\/\/|^(?![-.])[^\s;]*$/.test(next));
+
+/** Returns the options that the value of `--url` stands for. */
+function readUrls(text: string | undefined): Outcome<readonly (readonly [OptionName, string])[]> {
+  if (text === undefined) return done([]);
+  const parse = (address: string): URL => new URL(address.includes("://") ? address : `http://${address.trim()}`);
+  const portOf = ({ port, protocol }: URL): string => port || (protocol === "https:" ? "443" : "80");
+  const [first = "", ...others] = text.split(",");
+  try {
+    const url = parse(first);
+    const alternatives = others.map(parse).map((other) => joinHostPort(other.hostname, portOf(other)));
+    return done([
+      ["scheme", url.protocol.slice(0, -1)],
+      ["host", url.hostname],
+      ["port", portOf(url)],
+      ["prefix", url.pathname],
+      ["user", url.username && decodeURIComponent(`${url.username}:${url.password}`)],
+      ["alternatives", alternatives.join()],
+    ]);
+  } catch {
+    return failed("ERR! --url must be an address such as http://localhost:4001, or several with commas between them");
+  }
 }
 
 interface Place {

@@ -66,3 +66,22 @@ test.each([
     value: { work: { database }, settings: { certFile } },
   });
 });
+
+test.each<[string[], Partial<ShellSettings>]>([
+  [["-url", "http://db:4005"], { hosts: ["db:4005"], scheme: "http", user: "" }],
+  [["-url=https://ada:p%40ss@db/api"], { hosts: ["db:443"], scheme: "https", user: "ada:p@ss", prefix: "/api/" }],
+  [["--url", "[::1]:80,http://other:4006"], { hosts: ["[::1]:80", "other:4006"] }],
+  [["-p", "4007", "-url=http://db:4005"], { hosts: ["db:4007"] }],
+  [["-url:secret"], { hosts: ["127.0.0.1:4001"], user: "rl:secret" }],
+  [["-url"], { hosts: ["127.0.0.1:4001"], user: "rl" }],
+])("quolite sql %j tells an address from the user rl", (args, settings) => {
+  expect(readShellOptions([...args, "SELECT 1"], undefined, false)).toMatchObject({
+    value: { settings, work: { lines: ["SELECT 1"] } },
+  });
+});
+
+test.each(["", "http://", "http://db:port", "http://a:%@db"])("the address %j is refused", (address) => {
+  expect(readShellOptions(["-url", address], undefined, false)).toMatchObject({
+    error: expect.stringContaining("--url must be"),
+  });
+});
