@@ -3,6 +3,7 @@
  * still run there, even if they count from 1 again. A name or a timestamp in the tool's journal identifies a file, but a small number or
  * a position does not, so in that case the schema decides: steps that have run have left their tables and columns.
  */
+import { codeOf } from "../sql/words/mod.ts";
 import { type Journal, type JournalEntry, readJournals } from "./migration-journals.ts";
 import { type MigrationTarget, readRows } from "./migration-target.ts";
 import { readTraces } from "./migration-traces.ts";
@@ -24,6 +25,7 @@ export async function otherToolRefusal(
   steps: readonly Step[],
   version: number,
   baseline: number | undefined,
+  warn: (text: string) => void,
 ): Promise<string | null> {
   const rows = await readRows<{ name: string }>(target, "SELECT name FROM sqlite_schema WHERE type = 'table'");
   const tables = rows.map(({ name }) => name);
@@ -44,7 +46,7 @@ export async function otherToolRefusal(
       return `user_version is ${version}, but ${table} records ${steps[certainCount - 1]?.name}: pass -repair ${certainCount} to adopt the database`;
     }
     const refusal = refusalOf(comparison, steps, baseline);
-    if (refusal !== null && (await concernsSteps(target, comparison, steps, baseline))) return refusal;
+    if (refusal !== null && (await concernsSteps(target, comparison, steps, baseline, warn))) return refusal;
   }
   return null;
 }
@@ -134,9 +136,10 @@ function stateOf(key: FileKey, entries: readonly Entry[], unclaimed: readonly En
 /** Returns whether the journal is about these steps, rather than about earlier files with the same numbers. */
 async function concernsSteps(
   target: MigrationTarget,
-  { states, matchedBy, certainCount, isComplete }: Comparison,
+  { table, states, matchedBy, certainCount, isComplete }: Comparison,
   steps: readonly Step[],
   baseline: number | undefined,
+  warn: (text: string) => void,
 ): Promise<boolean> {
   if (certainCount > (baseline ?? 0) || certainCount >= states.length) return true;
   // After a squash, the journal has more entries than there are steps, and only the caller knows the baseline.
@@ -147,7 +150,13 @@ async function concernsSteps(
   // The same number with another description is another file, unless everything else says that it was renamed.
   if (matchedBy === "number despite name") return traces === "found" && isComplete && baseline === undefined;
   if (traces !== "unknown") return traces === "found";
-  return isComplete && (matchedBy === "number" || baseline !== undefined);
+  if (baseline !== undefined) return true;
+  // A history begins by creating something, so these steps are new, unless its beginning is gone. That guess must not delete data.
+  const lacksBeginning = Number.parseInt(keyOf(steps[0]?.name ?? "").version, 10) > 1;
+  const deletes = scripts.some((sql) => /\b(?:delete from|drop table)\b/.test(codeOf(sql)));
+  if (isComplete && matchedBy === "number" && (lacksBeginning || deletes)) return true;
+  warn(`${table} records the same numbers, but these steps run as new ones`);
+  return false;
 }
 
 /** Returns what contradicts the baseline, assuming that the journal is about these steps. */

@@ -107,7 +107,8 @@ export class Migration {
     const plan = planMigration(state, this.steps, this.options);
     const isForeign = state.hasTables && state.record.length === 0;
     const mayRepeatSteps = isForeign && repair === undefined && state.version < this.steps.length;
-    const message = mayRepeatSteps ? await otherToolRefusal(target, this.steps, state.version, baseline) : null;
+    const warn = (text: string): void => this.#warn(target, [text]);
+    const message = mayRepeatSteps ? await otherToolRefusal(target, this.steps, state.version, baseline, warn) : null;
     return message === null ? plan : { ...plan, type: "conflict", message };
   }
 

@@ -126,9 +126,22 @@ test("a pending file before one of Flyway's repeatable files is no gap", async (
   await expect(db.migrate(steps.toSpliced(2, 1))).rejects.toThrow("-baseline 3 ");
 });
 
+test("steps that count from 1 again and create nothing run with a warning", async () => {
+  const db = await migratedBy(golang("(1, 0)"));
+  const warnings: string[] = [];
+  await db.migrate(named(fresh, ["UPDATE guest SET cents = cents + 1"]), { onWarning: (text) => warnings.push(text) });
+  expect(await db.query("SELECT cents FROM guest")).toEqual([{ cents: 501 }]);
+  expect(warnings).toEqual([expect.stringMatching(/^schema_migrations .* run as new/)]);
+});
+
+test("the other tool's later files are not repeated when its first ones are gone", async () => {
+  const db = await migratedBy(golang("(2, 0)"));
+  await expect(db.migrate(named(plain).slice(1))).rejects.toThrow("pass -baseline 1 ");
+});
+
 test("a baseline of 0 declares steps new if only their numbers are recorded, but not if their names are", async () => {
   const db = await migratedBy(golang("(1, 0)"));
-  const steps = named(fresh, ["UPDATE guest SET cents = cents + 1"]);
+  const steps = named(fresh, ["DELETE FROM guest WHERE cents = 0; UPDATE guest SET cents = cents + 1"]);
   await expect(db.migrate(steps)).rejects.toThrow("if these steps are all new, pass -baseline 0");
   await db.migrate(steps, { baseline: 0 });
   expect(await db.query("SELECT cents FROM guest")).toEqual([{ cents: 501 }]);

@@ -51,10 +51,10 @@ export function undoFiles(names: readonly string[]): ReadonlySet<string> {
   return new Set(names.filter(isUndo));
 }
 
-/** Returns a step that this file seems to undo, as `2_rollback.sql` does `2_notes.sql`. */
-export function seeminglyUndone(name: string, names: readonly string[]): string | undefined {
+/** Returns the steps that this file seems to undo by its name, as `2_rollback.sql` does `2_notes.sql`. */
+export function seeminglyUndone(name: string, names: readonly string[]): readonly string[] {
   if (!/^(?:\d+[-_]down\.sql$|(?:rollback|undo|down)[-_]\d)|[-_](?:rollback|undo)\.sql$/.test(name.toLowerCase()))
-    return undefined;
+    return [];
   const numberOf = (text: string): string | undefined => /\d+(?:[-_.]\d+)*/.exec(text)?.[0];
-  return names.find((other) => other !== name && numberOf(other) !== undefined && numberOf(other) === numberOf(name));
+  return names.filter((other) => other !== name && numberOf(other) !== undefined && numberOf(other) === numberOf(name));
 }

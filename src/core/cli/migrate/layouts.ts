@@ -59,6 +59,8 @@ function nestedLayout(files: Reader, dir: string, strays: readonly string[]): La
   const telling = strays.length === 0 ? all : all.filter(isNumbered);
   const file = [prisma.nestedFile, diesel.nestedFile].find((file) => telling.some((name) => has(name, file)));
   if (file === undefined) return null;
+  // 0.5.0 didn't know Diesel's layout, and took numbered files beside it for the steps.
+  if (file === diesel.nestedFile && strays.some(isNumbered)) return null;
   // A numbered directory without its file is a step that got lost.
   const steps = all.filter((name) => isNumbered(name) || has(name, file));
   // The tools that generate such directories ignore stray files. In a home-made one, a numbered file is probably a step.

@@ -1,11 +1,13 @@
 /**
  * Tells `-- Up` and `-- Down` from ordinary comments. Either mistake loses data: undo SQL would run, or half of a step would not. So a
- * comment is judged by its words and by the SQL around it, and a file that leaves doubt is refused.
+ * comment is judged by its words and by the SQL around it, and a file is refused if its undo SQL might run.
  */
-import { codeOf, nameOf, statementRanges, type Token, tokenAt, tokensOf, wordOf } from "../../sql/words/mod.ts";
+import { codeOf, statementRanges, type Token, tokenAt, wordOf } from "../../sql/words/mod.ts";
 import { plainWords } from "./conventions.ts";
+import { mayUndo } from "./undoing.ts";
 
-export type Marker = "up" | "down" | "doubtful";
+/** A `doubtful` comment stops the step. A `lookalike` only reads like a marker, so the SQL after it runs with a warning. */
+export type Marker = "up" | "down" | "doubtful" | "lookalike";
 
 interface Context {
   /** Where the file has its first `-- Up`. */
@@ -16,14 +18,12 @@ interface Context {
   readonly precedesRemoval: boolean;
   /** Whether another comment with words follows, which may be undo SQL that is commented out. */
   readonly precedesRemark: boolean;
-  /** Whether the SQL before and after the comment changes the same table, index, view or trigger. */
-  readonly sharesTarget: boolean;
+  /** Whether the SQL after the comment may undo the SQL before it. */
+  readonly undoes: boolean;
 }
 
 const verb =
   /^(?:alter|analyze|begin|commit|create|delete|drop|insert|pragma|reindex|replace|savepoint|select|update|vacuum|with|;)$/;
-const beforeTarget = /^(?:table|index|view|trigger|into|update|delete|to)$/;
-const modifier = /^(?:if|not|exists|from|or|abort|fail|ignore|replace|rollback)$/;
 const removal = /^(?:(?:pragma|begin)[^;]*; )*(?:drop|delete|alter [^;]* drop)\b/;
 
 /** Returns the meaning of those comments that are markers. */
@@ -49,52 +49,47 @@ export function plainMarkers(sql: string, comments: readonly Token[]): ReadonlyM
     }
     if (marker === null) continue;
     markers.set(comment, marker);
-    isDown = marker !== "up";
+    isDown = marker === "down" || marker === "doubtful";
   }
   return markers;
 }
 
 function contextOf(sql: string, comment: Token, firstUp: Token | undefined, hasClearDown: boolean): Context {
-  const earlierTargets = new Set(targetsOf(sql.slice(0, comment.start)));
   return {
     up: firstUp === undefined ? "nowhere" : firstUp.start < comment.start ? "before" : "after",
     hasClearDown,
     followsSql: tokenAt(sql.slice(0, comment.start), 0) !== null,
     precedesRemoval: removal.test(codeOf(sql.slice(comment.end))),
     precedesRemark: /\w/.test(sql.slice(comment.end, tokenAt(sql, comment.end)?.start)),
-    sharesTarget: targetsOf(sql.slice(comment.end)).some((name) => earlierTargets.has(name)),
+    undoes: mayUndo(sql.slice(comment.end), sql.slice(0, comment.start)),
   };
 }
 
-/** Returns the names of the objects that the SQL changes, and possibly a few others. */
-function targetsOf(sql: string): readonly string[] {
-  const tokens = tokensOf(sql).filter(
-    (token, at, all) => !modifier.test(wordOf(token)) && token.text !== "." && all[at + 1]?.text !== ".",
-  );
-  return tokens.flatMap((token, at) => (beforeTarget.test(wordOf(token)) ? nameOf(tokens[at + 1]) : []));
-}
-
 function downMarker(comment: string, context: Context): Marker | null {
-  const { up, hasClearDown, followsSql, precedesRemoval } = context;
-  const ifRemoval = precedesRemoval ? "doubtful" : null;
-  const downIfRemoval = precedesRemoval ? "down" : "doubtful";
+  const { up, hasClearDown, followsSql, precedesRemoval, undoes } = context;
+  const isClear = plainWords.down.test(comment);
   // Many files describe their undoing in a header.
   const isInHeader = !followsSql && up !== "after";
-  if (plainWords.down.test(comment)) {
-    if (up === "nowhere") return isInHeader ? ifRemoval : downIfRemoval;
-    return isInHeader ? downIfRemoval : "down";
-  }
-  if (hasClearDown || isInHeader) return null;
-  if (up === "nowhere") return mayBeginUndo(comment, context) ? "doubtful" : null;
-  if (plainWords.rollback.test(comment.toLowerCase())) return context.sharesTarget ? downIfRemoval : "doubtful";
-  return plainWords.likelyDown.test(comment) ? downIfRemoval : ifRemoval;
+  if (!isClear && (hasClearDown || isInHeader)) return null;
+  if (up === "nowhere") return markerWithoutUp(comment, context);
+  const downIfRemoval = precedesRemoval ? "down" : "doubtful";
+  if (isClear) return isInHeader ? downIfRemoval : "down";
+  if (plainWords.rollback.test(comment.toLowerCase())) return undoes ? downIfRemoval : "doubtful";
+  if (plainWords.likelyDown.test(comment)) return downIfRemoval;
+  if (!precedesRemoval) return null;
+  return undoes || up === "after" ? "doubtful" : "lookalike";
 }
 
-/** Judges a comment in a file without sections. A step may well roll back an earlier one, but then it changes other objects. */
-function mayBeginUndo(comment: string, { sharesTarget, precedesRemoval, precedesRemark }: Context): boolean {
-  if (!sharesTarget) return false;
-  if (plainWords.rollback.test(comment.toLowerCase())) return precedesRemoval || !precedesRemark;
-  return precedesRemoval && plainWords.likelyDown.test(comment);
+/** Judges a comment in a file without `-- Up`. A step may well roll back an earlier one, but then it doesn't undo itself. */
+function markerWithoutUp(
+  comment: string,
+  { followsSql, undoes, precedesRemoval, precedesRemark }: Context,
+): Marker | null {
+  if (!followsSql) return precedesRemoval ? "doubtful" : null;
+  const suspect = undoes ? "doubtful" : "lookalike";
+  if (plainWords.down.test(comment)) return undoes && precedesRemoval ? "down" : suspect;
+  if (plainWords.rollback.test(comment.toLowerCase())) return precedesRemoval || !precedesRemark ? suspect : null;
+  return precedesRemoval && plainWords.likelyDown.test(comment) ? suspect : null;
 }
 
 /** Returns whether a comment begins a line outside of any statement. The last statement of a section may lack its semicolon. */

@@ -8,6 +8,7 @@ export interface UpSection {
   readonly sql: string;
   /** Why the step can't run. */
   readonly refusal: string | null;
+  readonly warnings: readonly string[];
   /** The convention whose markers the file has. */
   readonly convention: Convention | undefined;
   readonly hasDown: boolean;
@@ -18,10 +19,11 @@ export function upSection(file: string): UpSection {
   // Play doubles the semicolons that don't end a statement, even in strings.
   const text = convention === conventions.play ? file.replaceAll(";;", ";") : file;
   const markers = markersOf(text, commentsIn(text));
-  if (markers.size === 0) return { sql: file, refusal: null, convention, hasDown: false };
+  if (markers.size === 0) return { sql: file, refusal: null, warnings: [], convention, hasDown: false };
   const sql = withoutDown(text, markers, convention);
   const refusal = markerRefusal(text, markers, convention) ?? (convention ? directiveRefusal(sql, convention) : null);
-  return { sql, refusal, convention, hasDown: [...markers.values()].includes("down") };
+  const warnings = markerWarnings(text, markers, convention);
+  return { sql, refusal, warnings, convention, hasDown: [...markers.values()].includes("down") };
 }
 
 function withoutDown(text: string, markers: ReadonlyMap<Token, Marker>, convention: Convention | undefined): string {
@@ -32,7 +34,7 @@ function withoutDown(text: string, markers: ReadonlyMap<Token, Marker>, conventi
   let isInStatement = false;
   for (const token of tokensIn(text)) {
     const marker = markerAt.get(token.start);
-    if (marker !== undefined) isUp = marker === "up";
+    if (marker !== undefined && marker !== "lookalike") isUp = marker === "up";
     sql += text.slice(copied, token.start);
     copied = token.end;
     if (isInStatement && (marker === "up" || convention?.statementEnd?.test(token.text))) {
@@ -85,6 +87,23 @@ function markersOf(text: string, comments: readonly Token[]): ReadonlyMap<Token,
 
 const lineOf = (text: string, { start }: Token): string => `line ${text.slice(0, start).split("\n").length}`;
 
+const markerCure = 'mark the sections with "-- migrate:up" and "-- migrate:down", or reword the comment';
+
+/** Reports the comments whose meaning was inferred from the SQL around them. */
+function markerWarnings(
+  text: string,
+  markers: ReadonlyMap<Token, Marker>,
+  convention: Convention | undefined,
+): readonly string[] {
+  const hasSections = convention !== undefined || [...markers.values()].includes("up");
+  return [...markers].flatMap(([token, marker]) => {
+    const found = `${lineOf(text, token)} has "${token.text}"`;
+    if (marker === "lookalike")
+      return `${found}, but the SQL after it doesn't seem to undo the step, and runs: ${markerCure}`;
+    return marker === "down" && !hasSections ? `${found}, so the SQL after it is skipped: ${markerCure}` : [];
+  });
+}
+
 function markerRefusal(
   text: string,
   markers: ReadonlyMap<Token, Marker>,
@@ -94,8 +113,7 @@ function markerRefusal(
   for (const [token, marker] of markers) {
     const found = `${lineOf(text, token)} has "${token.text}"`;
     if (lacksUp) return `${found}, but the marker of the up section is missing: add it`;
-    const cure = 'mark the sections with "-- migrate:up" and "-- migrate:down", or reword the comment';
-    if (marker === "doubtful") return `${found}, so the SQL after it may undo the step: ${cure}`;
+    if (marker === "doubtful") return `${found}, so the SQL after it may undo the step: ${markerCure}`;
   }
   return null;
 }

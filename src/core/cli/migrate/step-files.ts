@@ -3,6 +3,7 @@ import { type Convention, conventions } from "./conventions.ts";
 import { isFlyway, isSqlFile, seeminglyUndone } from "./file-names.ts";
 import { type Layout, layoutOf, type Reader, sqlFilesBelow } from "./layouts.ts";
 import { type UpSection, upSection } from "./sections.ts";
+import { mayUndo } from "./undoing.ts";
 
 export interface DirectoryStep {
   /** The file's path, relative to the directory. */
@@ -30,17 +31,19 @@ export function readDirectory(files: Reader, dir: string): Directory {
     throw new Error(
       [`expected NAME.sql, NAME/migration.sql or NAME/up.sql in ${dir}, found none`, ...skipped].join("; "),
     );
-  const read = layout.names.map((name) => readStepFile(files, dir, name, layout.names));
+  const read = layout.names
+    .map((name) => readStepFile(files, dir, name))
+    .map((file, _, all) => withNameChecked(file, all));
   const usesFlyway = isFlyway(layout.names);
   const skipReasons = skipReasonsOf(read, usesFlyway);
   const steps: DirectoryStep[] = [];
   const warnings: string[] = [];
-  for (const { name, sql, refusal, warning } of read) {
+  for (const { name, sql, refusal, warnings: ownWarnings = [] } of read) {
     if (skipReasons.has(name)) {
       warnings.push(`${name} is skipped, because ${skipReasons.get(name)}`);
       continue;
     }
-    if (warning) warnings.push(`${name}: ${warning}`);
+    for (const warning of ownWarnings) warnings.push(`${name}: ${warning}`);
     // Flyway's substitution can be turned off, so the text may be meant as it is.
     const placeholder = usesFlyway ? /\$\{[\w:.-]+\}/.exec(sql) : null;
     if (placeholder) warnings.push(`${name}: Flyway's placeholder ${placeholder[0]} is not substituted`);
@@ -62,20 +65,30 @@ const formerlyRefused = new Set<Convention | undefined>([
 interface StepFile extends Partial<UpSection> {
   readonly name: string;
   readonly sql: string;
-  readonly warning?: string | null;
 }
 
-function readStepFile(files: Reader, dir: string, name: string, names: readonly string[]): StepFile {
+function readStepFile(files: Reader, dir: string, name: string): StepFile {
   if (!isSqlFile(name)) return { name, sql: "", refusal: "this step is a program: replace it with a SQL file" };
   const script = readScript(files, `${dir}/${name}`);
   if (script === null) throw new Error(`${dir}/${name} is missing`);
   // SQLite doesn't end a comment at a lone CR.
   const section = upSection(script.text.includes("\n") ? script.text : withLineFeeds(script.text));
   if (script.isDamaged) return { ...section, name, refusal: script.problem };
-  const undone = seeminglyUndone(name, names);
-  const doubt =
-    undone && `this file seems to undo ${undone}: end its name with .down.sql, or give it a number of its own`;
-  return { ...section, name, refusal: doubt ?? section.refusal, warning: script.problem };
+  return { ...section, name, warnings: section.warnings.concat(script.problem ?? []) };
+}
+
+/** Refuses a file if both its name and its SQL suggest that it undoes another, and warns if only its name does. */
+function withNameChecked(file: StepFile, all: readonly StepFile[]): StepFile {
+  const suspects = seeminglyUndone(
+    file.name,
+    all.map(({ name }) => name),
+  );
+  if (suspects.length === 0) return file;
+  const cure = "end its name with .down.sql, or give it a number of its own";
+  const undone = all.find(({ name, sql }) => suspects.includes(name) && mayUndo(file.sql, sql));
+  if (undone) return { ...file, refusal: `this file seems to undo ${undone.name}: ${cure}` };
+  const warning = `this file runs as a step, although its name suggests that it undoes ${suspects[0]}: ${cure}`;
+  return { ...file, warnings: [...(file.warnings ?? []), warning] };
 }
 
 /** Returns why hooks and snapshots are no steps, by their names. A snapshot only runs if the steps that it sums up are gone. */

@@ -58,8 +58,6 @@ test("a file without markers stays as it is", () => {
 });
 
 test.each([
-  ["SELECT 1\n-- Down\nDROP TABLE a", "select 1"],
-  ["SELECT 1;\n-- Down\nPRAGMA foreign_keys=OFF; ALTER TABLE a DROP x", "select 1 ;"],
   ["-- Up: notes\nSELECT 1;\n-- Down: notes\nDROP TABLE a", "select 1 ;"],
   ["-- Up: adds a\n-- Down: drops a\nSELECT 1", "select 1"],
   ["DROP TABLE a;\n-- Rollback\nDROP TABLE b", "drop table a ; drop table b"],
@@ -87,15 +85,41 @@ test.each([
   ["SELECT {{.x}};\n---- create above / drop below ----", "{{.x}}, which only tern"],
   [`SELECT \${x};\n-- //@UNDO`, "which only MyBatis"],
   ["-- atlas:txtar\n-- checks.sql --\nSELECT 0;\n-- migration.sql --\nDROP TABLE a", "line 2"],
-  ["SELECT 1;\n-- down\nINSERT INTO a VALUES(1)", "may undo"],
+  ["DELETE FROM a;\n-- down\nINSERT INTO a VALUES(1)", "may undo"],
+  ["-- Down\nDROP TABLE a", "may undo"],
+  ["DROP INDEX i;\n-- Rollback\nCREATE UNIQUE INDEX i ON a(x)", "may undo"],
+  ["ALTER TABLE a RENAME x TO y;\n-- Rollback\nALTER TABLE a RENAME COLUMN y TO x", "may undo"],
+  ["ALTER TABLE a ADD x;\n-- Rollback\nCREATE TABLE b(y); DROP TABLE a; ALTER TABLE b RENAME TO a", "may undo"],
+  ["REPLACE INTO a VALUES(1, 2);\n-- Rollback\nREPLACE INTO a VALUES(1, 1)", "may undo"],
   ["CREATE TABLE a(x);\n-- Rollback\nDROP TABLE IF EXISTS main.[A]", "may undo"],
   ["CREATE TABLE a(x);\n/* Rollback script */\nDROP TABLE b; DROP TABLE a", "may undo"],
   ["INSERT INTO a VALUES(1);\n-- Revert\nDELETE FROM a", "may undo"],
   ["UPDATE OR IGNORE a SET x = x * 100;\n-- Rollback\nUPDATE a SET x = x / 100", "may undo"],
   ["ALTER TABLE a RENAME TO b;\n-----\n-- Undo\n-----\nALTER TABLE b RENAME TO a", "may undo"],
-  ["-- Up\nSELECT 1;\n-- Down we go\nDROP TABLE a", "may undo"],
+  ["-- Up\nCREATE TABLE a(x);\n-- Down we go\nDROP TABLE a", "may undo"],
   ["-- Up\nCREATE TABLE a(x);\n-- Rollback\nDROP TABLE b", "may undo"],
   ["-- Up\nSELECT 1;\n-- Down\nSELECT 2;\n-- up: had added a\nDROP TABLE a", "may undo"],
 ])("%j is refused", (file, reason) => {
   expect(upSection(file).refusal).toContain(reason);
+});
+
+test.each([
+  "ALTER TABLE a ADD x;\n-- Rollback\nALTER TABLE a ADD y",
+  "ALTER TABLE a ADD COLUMN x;\n-- Rollback\nALTER TABLE a DROP COLUMN y",
+  "ALTER TABLE a ADD x;\n-- Revert\nUPDATE a SET x = 1",
+  "UPDATE a SET x = 1;\n-- Undo\nUPDATE a SET y = 1",
+  "CREATE TABLE a(x);\n-- Rollback\nINSERT INTO a VALUES('rollback')",
+  "INSERT INTO a VALUES('up');\n-- down\nINSERT INTO a VALUES('down')",
+  "CREATE TABLE a AS SELECT * FROM b;\n-- Down\nDROP TABLE b",
+  "/* Up */ CREATE TABLE a(x);\n-- down payments are gone\nDROP TABLE b",
+])("%j undoes nothing, and runs whole with a warning", (sql) => {
+  expect(upSection(sql)).toMatchObject({ sql, refusal: null, warnings: [expect.stringMatching(/^line 2 .* runs/)] });
+});
+
+test.each([
+  ["CREATE TABLE a(x)", "DROP TABLE a"],
+  ["ALTER TABLE a ADD x;", "PRAGMA foreign_keys=OFF; ALTER TABLE a DROP x"],
+])("without an up marker, what undoes %j is left out with a warning", (up, down) => {
+  const { sql, refusal, warnings } = upSection(`${up}\n-- Down\n${down}`);
+  expect([sql.trim(), refusal, warnings]).toEqual([up, null, [expect.stringMatching(/^line 2 .* is skipped/)]]);
 });

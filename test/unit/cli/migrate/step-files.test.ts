@@ -44,6 +44,7 @@ const journal = { "meta/_journal.json": '\ufeff{"entries":[{"tag":"1_b"},{"tag":
 test.each<[string, string, Texts]>([
   ["1_b.sql 1_a.sql", "stray.sql", journal],
   ["20250101000000_a/migration.sql", "0000_old.sql 20250101000000_a/extra.sql", {}],
+  ["1.sql", "2/up.sql 20170101000000_a/up.sql", {}],
   ["1_a/up.sql", "schema.sql", {}],
   ["1.sql", "2024/01/2.sql old/up.sql", {}],
   ["V1__a.sql V2__b.sql afterMigrate.sql", "B2__all.sql afterMigrateError.sql beforeClean__a.sql", {}],
@@ -78,10 +79,18 @@ test.each([
   ["1.do.sql 2.do.js 2.undo.js 3.do.sql", "is a program"],
   ["1.sql 2.py 3.sql 4.py", "is a program"],
   ["V1__a.sql V1_1__b.java V2__c.sql", "is a program"],
-  ["1_notes.sql 1_rollback.sql 2.sql", "seems to undo 1_notes.sql"],
 ])("of %s, only the second step is refused", (names, reason) => {
   const { steps } = read(names, { "2.py": "from yoyo import step", "2_b.go": "goose.AddMigration(up, down)" });
   expect(steps.map(({ refusal }) => refusal)).toEqual([undefined, expect.stringContaining(reason), undefined]);
+});
+
+test("a file that is named like the undoing of another is refused only if its SQL agrees", () => {
+  const readWith = (sql: string): Directory =>
+    read("1_a.sql 1_notes.sql 1_undo.sql", { "1_notes.sql": "CREATE TABLE notes(x)", "1_undo.sql": sql });
+  expect(readWith("DROP TABLE notes").steps[2]?.refusal).toContain("seems to undo 1_notes.sql");
+  const { steps, warnings } = readWith("CREATE TABLE undo(x)");
+  expect(steps[2]).toEqual({ name: "1_undo.sql", sql: "CREATE TABLE undo(x)" });
+  expect(warnings).toEqual([expect.stringContaining("1_undo.sql: this file runs as a step")]);
 });
 
 test("a directory whose steps are unclear is refused", () => {
