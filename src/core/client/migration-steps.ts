@@ -1,7 +1,15 @@
 /** Splits a step of a migration into the statements that run in its transaction. */
-import { beginsWith, isOn, readStatement, replaceTokens, statementRanges, tokenAt } from "../sql/words/mod.ts";
+import {
+  beginsWith,
+  type Change,
+  changesOf,
+  isOn,
+  readStatement,
+  replaceTokens,
+  statementRanges,
+  tokenAt,
+} from "../sql/words/mod.ts";
 import { failure } from "./failure.ts";
-import { type Change, changesOf } from "./migration-changes.ts";
 
 export interface StepStatement {
   readonly sql: string;

@@ -18,7 +18,6 @@ export { HeldLeases } from "./held-leases.ts";
 export { pragmasParameter } from "./kept-pragmas.ts";
 export { leaseAnswer, leaseIdOf, leaseRoute } from "./lease-routes.ts";
 export type { RunnerOptions } from "./migration.ts";
-export { changesOf, isWrite } from "./migration-changes.ts";
 export type { Plan } from "./migration-plan.ts";
 export { sql } from "./sql-template.ts";
 export { tokenFailure } from "./tokens.ts";

@@ -1,6 +1,5 @@
 /** Tells whether some SQL may undo other SQL, from what their statements add and remove. */
-import { changesOf, isWrite } from "../../client/mod.ts";
-import { nameOf, statementRanges, tokensOf, wordOf } from "../../sql/words/mod.ts";
+import { changesOf, isWrite, nameOf, statementRanges, tokensOf, wordOf } from "../../sql/words/mod.ts";
 
 interface Effect {
   readonly type: "add" | "remove" | "overwrite";

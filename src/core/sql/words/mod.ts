@@ -11,6 +11,7 @@ export {
   terminated,
   wholeSchema,
 } from "./sql-text.ts";
+export { type Change, changesOf, isWrite, type Write } from "./statement-changes.ts";
 export { type StatementKind, statementKind } from "./statement-kind.ts";
 export {
   insertsRows,

@@ -1,8 +1,8 @@
 /**
- * Reads from a statement's tokens what it changes, as far as that matters to foreign keys. Names are in lower case and
+ * Reads from a statement's tokens what it changes, as far as that matters to migrations. Names are in lower case and
  * have no schema. The result for invalid SQL is arbitrary, because SQLite will refuse the statement.
  */
-import { nameOf, type Token, tokensOf, wordOf } from "../sql/words/mod.ts";
+import { nameOf, type Token, tokensOf, wordOf } from "./tokens.ts";
 
 export interface Write {
   readonly type: "insert" | "update" | "delete";
