@@ -95,9 +95,14 @@ export class SlowLink {
     this.#isOffline = false;
   }
 
+  /** Closes the open connections at both ends. */
+  disconnect(): void {
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
   close(): void {
     for (const server of this.#servers) server.close();
-    for (const socket of this.#sockets) socket.destroy();
+    this.disconnect();
   }
 
   #carry(near: Socket, targetPort: number, side: Side): void {

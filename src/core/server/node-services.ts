@@ -55,7 +55,7 @@ interface NodeServicesOptions {
   readonly service: Service;
   readonly credentials: NodeCredentials;
   readonly joinAddresses: JoinAddresses;
-  readonly ports: Pick<RuntimePorts, "clock" | "timers" | "entropy" | "peers" | "files" | "process">;
+  readonly ports: Pick<RuntimePorts, "clock" | "compression" | "timers" | "entropy" | "peers" | "files" | "process">;
   readonly hasher: Hasher;
   readonly log: Logger;
   readDirectly(sql: string): Promise<readonly object[] | null>;
@@ -206,7 +206,7 @@ export class NodeServices {
     });
     host.requestsChecked = () => activity.check();
     transactions.timedOut = (tracked) => void activity.log("a transaction took too long and was rolled back", tracked);
-    this.workload = new ClusterWorkload(host, activity, ports.timers);
+    this.workload = new ClusterWorkload(host, activity, ports);
     this.peers = new PeerService({
       host,
       dataDirId: identity.nonce,

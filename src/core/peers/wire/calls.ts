@@ -109,7 +109,7 @@ export interface CallArguments {
   readonly "database-room": Nothing;
   /** Asks for the node's wall clock. Nodes of 0.2.0 reply `unsupported`. */
   readonly clock: Nothing;
-  /** The reply's body is JSON (`ClusterWorkload`). Nodes up to 0.5.0 reply `unsupported`. */
+  /** The reply's body is JSON, which may be gzipped (`ClusterWorkload`). Nodes up to 0.5.0 reply `unsupported`. */
   readonly workload: { readonly to: NodeId; readonly question: WorkloadQuestion };
   /** Asks the leader to record row changes for another hour at least. */
   readonly "keep-capturing": Nothing;

@@ -2,12 +2,24 @@
  * Serves `/activity` and `/statements` for the whole cluster. Each node knows only its own work, so the node that gets the request asks
  * the members directly, which needs no leader. It passes the client's credentials on, and each member checks them itself. A member that
  * doesn't answer is named in the response, so that it is never mistaken for an idle one.
+ *
+ * The timeouts measure silence, so a member behind a slow link takes as long as its answer needs. Before its first reply, such a member
+ * can't be told from an absent one. An absent member therefore gets the full wait once, and a short one until it replies again.
  */
 import { isOutboundAddress, protocolTexts, unreachable } from "../../base/mod.ts";
+import { beginsAsGzip } from "../../base/streams/mod.ts";
 import type { NodeHost } from "../../cluster/host/mod.ts";
-import { type CallResult, jsonBody, type OutgoingReply, readJsonBody } from "../../peers/transport/mod.ts";
-import type { CallArguments, NodeAddress, WorkloadQuestion } from "../../peers/wire/mod.ts";
-import { delay, type Timers } from "../../ports/mod.ts";
+import {
+  type CallBody,
+  type CallResult,
+  type IncomingCall,
+  isShort,
+  jsonBody,
+  type OutgoingReply,
+  readJsonBody,
+} from "../../peers/transport/mod.ts";
+import type { NodeAddress, WorkloadQuestion } from "../../peers/wire/mod.ts";
+import { delay, type RuntimePorts } from "../../ports/mod.ts";
 import {
   type Caller,
   type EndOutcome,
@@ -26,10 +38,14 @@ import {
   type StatementRow,
 } from "../../sql/statistics/mod.ts";
 
-/** A member that has not replied within this time counts as unreachable. */
-const askMsMax = 900;
+/** A member that is silent for this long counts as unreachable. A new connection takes four round trips, of 600 ms each by satellite. */
+const silenceMsMax = 3_000;
+/** The same for a member that didn't reply to the previous question. */
+const absentMsMax = 900;
 /** Longer than `LocalActivity.end` takes. */
 const endMsMax = 4_000;
+/** More than a full table of the longest statements takes. */
+const answerBytesMax = 64 * 1024 * 1024;
 
 const auditOutcomes = { ended: "ok", "not-found": "refused", conflict: "refused", unknown: "error" } as const;
 
@@ -50,13 +66,17 @@ interface Silence {
 
 type Asked<Answer> = { readonly id: string } & ({ readonly status: "ok"; readonly answer: Answer } | Silence);
 
+type WorkloadPorts = Pick<RuntimePorts, "compression" | "timers">;
+
 export class ClusterWorkload {
   readonly #host: Pick<NodeHost, "cluster" | "network" | "statements">;
   readonly #activity: LocalActivity;
-  readonly #timers: Timers;
+  readonly #ports: WorkloadPorts;
+  /** The IDs of the members that didn't reply to their latest question. */
+  readonly #absent = new Set<string>();
 
-  constructor(host: NodeHost, activity: LocalActivity, timers: Timers) {
-    this.#timers = timers;
+  constructor(host: NodeHost, activity: LocalActivity, ports: WorkloadPorts) {
+    this.#ports = ports;
     this.#host = host;
     this.#activity = activity;
   }
@@ -78,13 +98,16 @@ export class ClusterWorkload {
 
   /** Serves the call `workload` of another member. `outcome` is for the audit log. */
   async answer(
-    { to, question }: CallArguments["workload"],
+    call: IncomingCall<"workload">,
     caller: Caller,
   ): Promise<OutgoingReply<"workload"> & { readonly outcome?: string }> {
+    const { to, question } = call.args;
     const { id } = this.#host.cluster;
     if (to !== id) return { type: "failed", error: { type: "refused", message: `node ${id} has taken its address` } };
+    call.extend(silenceMsMax);
     const answer = await this.#answerHere(question, caller);
-    const body = jsonBody(answer);
+    const json = jsonBody(answer);
+    const body = isShort(json) ? json : ((await this.#ports.compression.compress(json)) ?? json);
     return {
       type: "answered",
       value: {},
@@ -159,25 +182,37 @@ export class ClusterWorkload {
       return { id, status: "ok", answer: (await this.#answerHere(question, caller)) as Answers[Q["type"]] };
     // Its link may be metered, and a device in the field should not see an administrator's credentials.
     if (isOutboundAddress(address)) return { id, status: "skipped", error: "ask an outbound-only replica directly" };
+    const askMsMax = this.#absent.has(id) ? absentMsMax : silenceMsMax;
     const timeoutMs = question.type === "end" ? endMsMax : askMsMax;
     const result = await network.call(
       address,
       "workload",
       { to: id, question },
-      { timeoutMs, authorization: caller.authorization },
+      { timeoutMs, isTransfer: true, authorization: caller.authorization },
     );
+    if (result.type === "unsent" || result.type === "unanswered") this.#absent.add(id);
+    else this.#absent.delete(id);
     if (result.type !== "answered") return { id, ...silenceOf(result) };
     try {
-      return { id, status: "ok", answer: await readJsonBody<Answers[Q["type"]]>(result.body) };
+      return {
+        id,
+        status: "ok",
+        answer: await readJsonBody<Answers[Q["type"]]>(await this.#decompressed(result.body)),
+      };
     } catch {
       return { id, status: "unreachable", error: "its reply is not valid JSON", mayHaveArrived: true };
     }
   }
 
+  async #decompressed(body: CallBody | null): Promise<CallBody | null> {
+    const isCompressed = body instanceof Uint8Array && beginsAsGzip(body);
+    return isCompressed ? this.#ports.compression.decompress(body, answerBytesMax) : body;
+  }
+
   async #answerHere(question: WorkloadQuestion, caller: Caller): Promise<Answers[keyof Answers]> {
     const { statements } = this.#host;
     // The threads still hold their latest runs, and a busy one could not be asked for them.
-    if (question.type === "statements" || question.type === "reset") await delay(this.#timers, reportedWithinMs);
+    if (question.type === "statements" || question.type === "reset") await delay(this.#ports.timers, reportedWithinMs);
     switch (question.type) {
       case "activity":
         return this.#activity.list();

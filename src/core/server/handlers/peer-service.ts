@@ -216,7 +216,7 @@ export class PeerService {
       },
       "node-state": async ({ from, args }) => answered(options.clusterWatch.answer(from.id, args.apiUrl)),
       clock: async () => answered({ nowMs: options.clusterWatch.nowMs }),
-      workload: (call) => options.workload.answer(call.args, callerOf(call)),
+      workload: (call) => options.workload.answer(call, callerOf(call)),
       abilities: async () => answered({ names: abilities }),
       heartbeat: (call) => this.#heartbeat(call),
       "disk-room": async () => answered({ roomBytes: options.host.roomBytes }),
