@@ -16,6 +16,12 @@ export class LockQueue {
   #isWritesTurn = false;
   /** The transaction that was next in line when the last holder was preempted. */
   #successor: LockRequest | null = null;
+  readonly #onChange: (() => void) | undefined;
+
+  /** `onChange` is called whenever the lock may cease to be wanted. It must not use the queue synchronously. */
+  constructor(onChange?: () => void) {
+    this.#onChange = onChange;
+  }
 
   /** Whether a write or a transaction waits for the lock. */
   get isWanted(): boolean {
@@ -82,6 +88,7 @@ export class LockQueue {
   };
 
   #advance(): void {
+    this.#onChange?.();
     if (this.#isTaken || !this.isWanted) return;
     if (this.#isWritesTurn || this.#transactions.length === 0) {
       this.#isWritesTurn = false;

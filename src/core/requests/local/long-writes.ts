@@ -41,6 +41,12 @@ export interface PieceWriter {
   write(piece: NamedPiece): Promise<boolean>;
 }
 
+/** A catalog command or a load that waits for earlier writes. */
+interface Waiter {
+  readonly turn: LockRequest;
+  mustWait(): boolean;
+}
+
 /** A transaction of at most this many pieces is committed at once. */
 const piecesAtOnceMax = 4;
 /**
@@ -54,7 +60,6 @@ const piecesTimeFactor = 2;
 const neighbourMs = 60_000;
 /** A drop waits only for this share of its timeout, because it is the only way to end another client's endless write. */
 const dropWaitShare = 2 / 3;
-const pollMs = 10;
 
 /**
  * Keeps a named database's long writes from stopping the others. The writer gives such a write up when others wait. It then runs in a
@@ -70,6 +75,9 @@ export class LongWrites {
   #running = 0;
   /** The databases with a commit in pieces, which has no task between two of them. */
   readonly #committing = new Set<string>();
+  /** The callers of `after` that have not begun, oldest first. */
+  readonly #waiters = new Set<Waiter>();
+  #isWakeScheduled = false;
   readonly #tasks: () => readonly Task[];
   readonly #timers: Timers;
 
@@ -78,25 +86,53 @@ export class LongWrites {
     this.#timers = timers;
     this.#host = host;
     this.sizes = sizes;
+    host.writeLock.onDefaultChange = () => this.wake();
   }
 
   /**
    * Calls `begin`, perhaps synchronously, after the writes that are now under way in a named database, or in all of them. Any of these may
-   * step aside, and would then be overtaken. This takes no lock, and does not wait for an open transaction in that database.
+   * step aside, and would then be overtaken. This takes no lock, and does not wait for an open transaction in that database. After
+   * `limitMs`, it calls `begin` anyway.
    */
   after(name: string | undefined, begin: () => void, limitMs = Number.POSITIVE_INFINITY): LockRequest {
-    const [{ writeLock }, timers] = [this.#host, this.#timers];
+    const { writeLock } = this.#host;
     const isMeant = (other?: string): boolean => other !== undefined && other === (name ?? other);
     const writes = this.#tasks().filter((task) => isMeant(task.namedDatabase) && task.writeStage !== null);
     const committing = [...this.#committing].filter(isMeant);
     const mustWait = (): boolean =>
       committing.some((other) => this.#committing.has(other)) ||
       writes.some(({ writeStage }) => (writeStage === "locked-out" ? writeLock.isWantedIn([]) : writeStage !== null));
-    const turn = new LockRequest(begin, () => {});
-    const poll = (leftMs: number): unknown =>
-      turn.isWaiting && leftMs > 0 && mustWait() ? timers.after(pollMs, () => poll(leftMs - pollMs)) : turn.start();
-    poll(limitMs);
+    return this.#waitWhile(mustWait, begin, limitMs);
+  }
+
+  #waitWhile(mustWait: () => boolean, begin: () => void, limitMs: number): LockRequest {
+    let cancelTimer: (() => void) | null = null;
+    const forget = (): void => {
+      this.#waiters.delete(waiter);
+      cancelTimer?.();
+    };
+    const turn = new LockRequest(() => {
+      forget();
+      begin();
+    }, forget);
+    const waiter: Waiter = { turn, mustWait };
+    this.#waiters.add(waiter);
+    if (limitMs <= 0 || !mustWait()) turn.start();
+    else if (Number.isFinite(limitMs)) cancelTimer = this.#timers.after(limitMs, () => turn.start());
     return turn;
+  }
+
+  /**
+   * Called on each event that may end a wait in `after`: a write has ended or restarted, a commit in pieces has ended, or the queue for
+   * the default database's lock has changed. The check is deferred, because the caller is still in the middle of that change.
+   */
+  wake(): void {
+    if (this.#waiters.size === 0 || this.#isWakeScheduled) return;
+    this.#isWakeScheduled = true;
+    this.#timers.soon(() => {
+      this.#isWakeScheduled = false;
+      for (const { turn, mustWait } of this.#waiters) if (!mustWait()) turn.start();
+    });
   }
 
   /** Like `after`, for a catalog command. A copy does not wait, and takes the state before a running write. */
@@ -182,7 +218,10 @@ export class LongWrites {
         if (signal.aborted || !(await writer.write(pieces.at(place, key)))) return commit(whole);
       return commit(pieces.at(pieces.count, key));
     });
-    return committed.finally(() => this.#committing.delete(changes.name));
+    return committed.finally(() => {
+      this.#committing.delete(changes.name);
+      this.wake();
+    });
   }
 
   /** Calls `granted` when the write may have a thread. */

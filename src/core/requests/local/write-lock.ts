@@ -13,7 +13,9 @@ const noNames: readonly string[] = [];
  * blocks all writes, because they all allocate pages from the same file. An empty `names` means the default database.
  */
 export class WriteLock {
-  readonly #first = new LockQueue();
+  /** Called whenever the default database's lock may cease to be wanted. */
+  onDefaultChange: (() => void) | null = null;
+  readonly #first = new LockQueue(() => this.onDefaultChange?.());
   /** Idle queues are removed. */
   readonly #named = new Map<string, LockQueue>();
 

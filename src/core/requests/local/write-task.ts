@@ -247,6 +247,7 @@ export class WriteTask {
     this.#owner.cancelToken = this.#host.cancelTokens.renew(this.#owner.cancelToken);
     if (target === "aside") void this.#stepAside();
     else this.submit();
+    this.#host.longWrites.wake();
   }
 
   /** Runs the write beside the writer. If that has no effect, for whatever reason, the write goes back to the writer. */
@@ -312,5 +313,6 @@ export class WriteTask {
   leave(): void {
     this.#lockRequest?.leave();
     this.#share?.leave();
+    this.#host.longWrites.wake();
   }
 }

@@ -56,11 +56,12 @@ export class HostDouble implements RequestContext {
   isFull = false;
   #last = 0;
   readonly growthBytesMax = 0;
+  readonly time = new VirtualTime();
   readonly longWrites: LongWrites = new LongWrites(
     this,
     { yieldAfterMs: 100, pieceBytes: 4096 },
-    () => [],
-    new VirtualTime(),
+    () => [...this.tasks.values()],
+    this.time,
   );
   readonly pool: RequestContext["pool"] & Pick<ReaderPool, "runLongWrite"> = {
     add: () => {},
