@@ -13,7 +13,8 @@ export interface Module {
 /** Allowed imports of each module. Add a new module here first, with as few imports as possible. */
 export const table: Readonly<Record<string, Module>> = {
   "base/protocol": { modules: [] },
-  base: { modules: ["base/protocol"], packages: ["xxhash-wasm"] },
+  "base/names": { modules: [] },
+  base: { modules: ["base/names", "base/protocol"], packages: ["xxhash-wasm"] },
   "base/schema": { modules: ["base"], packages: ["zod"] },
   "base/streams": { modules: ["base"] },
   ports: { modules: ["base"] },
@@ -47,7 +48,7 @@ export const table: Readonly<Record<string, Module>> = {
     types: ["config"],
     packages: ["@noble/hashes", "msgpackr", "re2js"],
   },
-  "sql/words": { modules: [] },
+  "sql/words": { modules: ["base/names"] },
   "sql/vectors": { modules: ["base", "sql/words", "sql/sqlite"] },
   "sql/results": { modules: ["base", "sql/sqlite"], types: ["ports"] },
   "sql/request": { modules: ["base", "sql/words", "sql/sqlite", "sql/results"], types: ["ports"] },
@@ -297,7 +298,7 @@ export const table: Readonly<Record<string, Module>> = {
     ],
   },
   "backup/age": { modules: ["base", "base/streams", "config"], types: ["ports"], packages: ["age-encryption"] },
-  "backup/objects": { modules: ["base", "ports"] },
+  "backup/objects": { modules: ["base", "ports"], packages: ["saxen"] },
   "backup/log": {
     modules: ["base", "ports", "storage/ltx", "backup/age"],
     types: ["service", "backup/objects", "backup/scheduled"],

@@ -4,7 +4,7 @@
  */
 import type { Brand } from "./brand.ts";
 import { done, failed, type Outcome } from "./errors.ts";
-import { foldCase } from "./fold-case.ts";
+import { foldCase } from "./names/mod.ts";
 import { isJsonObject } from "./parse-json.ts";
 
 export const tableActions = ["read", "insert", "update", "delete"] as const;

@@ -1,5 +1,6 @@
 /** sql/words: tokenizes SQL and classifies statements by their keywords, without SQLite. */
 
+export { foldCase } from "../../base/names/mod.ts";
 export { type BodyStatement, withExplainArguments } from "./explain-arguments.ts";
 export { type InsertColumns, insertedTable, withRowIds } from "./insert-values.ts";
 export { failFunction, RebuildGuard } from "./rebuild-guard.ts";
@@ -41,4 +42,4 @@ export {
 } from "./tokens.ts";
 export { builtInModules, contentOf, innerEndings, isBuiltIn, isDerived, moduleOf } from "./virtual-table.ts";
 export { IndexedLiterals, indexBytesMax, type ParameterizedSql, parameterize } from "./where-literals.ts";
-export { foldCase, isBlankFrom, isSpace, WordReader } from "./word-reader.ts";
+export { isBlankFrom, isSpace, WordReader } from "./word-reader.ts";

@@ -1,5 +1,6 @@
 /** Splits SQL in a string into tokens, as SQLite's tokenize.c does. The engine reads UTF-8 with `WordReader`, which allocates nothing. */
-import { foldCase, isDigit, isParameterSign, isQuote, isSpace, isWordByte } from "./word-reader.ts";
+import { foldCase } from "../../base/names/mod.ts";
+import { isDigit, isParameterSign, isQuote, isSpace, isWordByte } from "./word-reader.ts";
 
 export interface Token {
   /** A `word` is a keyword or a bare name, and a `name` is quoted. A blob is a `string`. A `sign` is any other single character. */

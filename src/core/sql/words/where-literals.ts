@@ -1,4 +1,5 @@
-import { foldCase, isBlankFrom, WordReader } from "./word-reader.ts";
+import { foldCase } from "../../base/names/mod.ts";
+import { isBlankFrom, WordReader } from "./word-reader.ts";
 
 /** A `SELECT` with parameters in place of its literals. */
 export interface ParameterizedSql {

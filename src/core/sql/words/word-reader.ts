@@ -1,3 +1,5 @@
+import { foldCase } from "../../base/names/mod.ts";
+
 // White space, byte order marks and comments, as SQLite's tokenizer defines them.
 
 /** Returns the position of the first byte at or after `from` that is not in white space or a comment. */
@@ -49,9 +51,6 @@ export const isWordByte = (byte: number): boolean =>
   byte >= 0x80;
 
 export const isQuote = (byte: number): boolean => byte === 0x27 || byte === 0x22 || byte === 0x60 || byte === 0x5b;
-
-/** Puts ASCII letters in lower case, as SQLite does when it compares names. */
-export const foldCase = (name: string): string => name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
 
 /** Reader of one statement's tokens, in UTF-8. It creates no strings for keywords. */
 export class WordReader {
