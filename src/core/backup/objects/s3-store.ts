@@ -26,7 +26,7 @@ import {
 } from "./object-store.ts";
 import { PartReader } from "./part-reader.ts";
 import { type S3Call, S3Uploader } from "./s3-upload.ts";
-import { xmlElements, xmlText } from "./xml-text.ts";
+import { readListing, xmlText } from "./xml-text.ts";
 
 interface S3Options {
   readonly bucket: string;
@@ -182,18 +182,19 @@ export class S3Store implements ObjectStore {
       const { text } = await this.#send({ method: "GET", key: "", query: { ...common, ...place } }, signal);
       if (!/ListBucket|IsTruncated|<Contents/.test(text))
         throw new Error(`expected a list of ${this.#options.bucket}/${prefix}, found other data: check the endpoint`);
-      const isEncoded = xmlText(text, "EncodingType") === "url";
-      for (const item of xmlElements(text, "Contents")) {
-        const key = xmlText(item, "Key") ?? "";
+      const { texts, items } = readListing(text, `${this.#options.bucket}/${prefix}`);
+      const isEncoded = texts.get("EncodingType") === "url";
+      for (const item of items) {
+        const key = item.get("Key") ?? "";
         lastKey = isEncoded ? decodeURIComponent(key.replaceAll("+", " ")) : key;
         yield {
           key: lastKey,
-          sizeBytes: Number(xmlText(item, "Size") ?? 0),
-          modifiedMs: Date.parse(xmlText(item, "LastModified") ?? "") || 0,
+          sizeBytes: Number(item.get("Size") ?? 0),
+          modifiedMs: Date.parse(item.get("LastModified") ?? "") || 0,
         };
       }
-      const token = xmlText(text, "NextContinuationToken") ?? "";
-      const isTruncated = xmlText(text, "IsTruncated") ?? String(token !== "");
+      const token = texts.get("NextContinuationToken") ?? "";
+      const isTruncated = texts.get("IsTruncated") ?? String(token !== "");
       if (isTruncated.trim().toLowerCase() !== "true") return;
       const next: Readonly<Record<string, string>> =
         token === "" ? { "start-after": lastKey } : { "continuation-token": token };
@@ -208,7 +209,7 @@ export class S3Store implements ObjectStore {
   async hasDir(dir: string, signal: AbortSignal): Promise<boolean> {
     const query = { "list-type": "2", "max-keys": "1", prefix: `${dir}/` };
     const { text } = await this.#send({ method: "GET", key: "", query }, signal);
-    return xmlElements(text, "Contents").length > 0;
+    return readListing(text, `${this.#options.bucket}/${query.prefix}`).items.length > 0;
   }
 
   remove(keys: readonly string[], signal: AbortSignal): Promise<void> {
@@ -223,9 +224,9 @@ export class S3Store implements ObjectStore {
     return withRetries(this.#ports, signal, async () => {
       for (;;) {
         const response = await this.#sendOnce(call, signal);
-        const code = xmlText(response.text, "Code") ?? "";
         // CompleteMultipartUpload can fail with status 200.
         if (response.status < 300 && !response.text.includes("<Error>")) return response;
+        const code = xmlText(response.text, "Code") ?? "";
         if (corrections < correctionsMax && this.#correct(response, code)) {
           corrections++;
           continue;

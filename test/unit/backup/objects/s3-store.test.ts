@@ -292,6 +292,44 @@ describe("an S3 listing", () => {
     },
   );
 
+  test("an S3 listing may have attributes, comments, CDATA and self-closing elements", async () => {
+    const body = `<?xml version="1.0"?>
+      <R xmlns="x"><Contents/><!-- <Contents><Key>no</Key></Contents> -->
+      <Contents id="1"><Key> &#x1F600;<![CDATA[<&amp;]]></Key></Contents></R>`;
+    expect(await keysIn(storeWith([{ body }]).store)).toEqual([" \u{1F600}<&amp;"]);
+  });
+
+  const listing = (beforeKey = ""): string =>
+    `<ListBucketResult xmlns="x"><Contents>${beforeKey}<Key>a&b &lt;&nbsp;</Key></Contents></ListBucketResult>`;
+
+  test.each([
+    `\uFEFF \n<?xml version="1.0"?>\n${listing()}\n\0`,
+    `<?xml version="1.0">${listing()}`,
+    `<br><b>Warning</b>${listing()}</p>`,
+    listing().replaceAll("ListBucketResult", "s3:ListBucketResult"),
+    listing("<Owner>O'Neil <o@example.com> &#99999999; 1 < 2 <!-- </Owner>"),
+    listing("<Metadata><größe>1</größe><2nd/></Metadata>"),
+  ])("a complete S3 listing is read despite flaws: %j", async (body) => {
+    expect(await keysIn(storeWith([{ body }]).store)).toEqual(["a&b <&nbsp;"]);
+  });
+
+  test("an S3 listing that breaks off anywhere is not taken for complete", async () => {
+    for (let length = "<ListBucket".length; length < listing().length; length++) {
+      const answer = { body: listing().slice(0, length) };
+      const { store } = storeWith([answer, answer]);
+      await expect(keysIn(store)).rejects.toThrow("the list of b/ is cut off");
+      await expect(store.hasDir("d", never)).rejects.toThrow("the list of b/d/ is cut off");
+    }
+  });
+
+  test.each([
+    ["<!DOCTYPE html><html><body><h1>Forbidden</h1><hr></body></html>", "status 403"],
+    ["<html><head><meta></head><Code>No</Code><Message>a & b</Message></html>", "a & b (No, status 403)"],
+    ["<Error><Resource>a<b</Resource><Code>No</Code><Message><![CDATA[<a>]]></Message>", "<a> (No, status 403)"],
+  ])("the refusal of an S3 listing need not be well-formed: %s", async (body, message) => {
+    await expect(keysIn(storeWith([{ status: 403, body }]).store)).rejects.toThrow(message);
+  });
+
   test("a truncated S3 listing without a continuation token resumes after its last key", async () => {
     const { harness, store } = storeWith([page("a", true, ""), page("b", false, "")]);
     expect(await keysIn(store)).toEqual(["a", "b"]);
