@@ -33,3 +33,16 @@ test("a request's own db_timeout overrides -db-timeout, and a load is exempt", a
   expect(await post(url, "/db/execute?db_timeout=1m", [slow("a")])).not.toContain("error");
   expect(await (await fetch(`${url}/db/load`, { method: "POST", body: slow("b") })).text()).not.toContain("error");
 });
+
+test("a timeout has the same message inside and outside a tenant's libSQL transaction", async () => {
+  const { url } = await startNode("node");
+  const root = await open({ url });
+  onTestFinished(() => root.close());
+  await root.databases.create("acme", { limits: { timeoutMs: 300 } });
+  for (const statements of [[endless], ["BEGIN IMMEDIATE", endless]]) {
+    const requests = statements.map((sql) => ({ type: "execute", stmt: { sql } }));
+    const body = JSON.stringify({ requests });
+    const response = await fetch(`${url}/v2/pipeline?db=acme&db_timeout=1m`, { method: "POST", body });
+    expect(await response.text()).toContain("the request's time or the database's timeout_ms has passed");
+  }
+});

@@ -12,7 +12,7 @@ export { cleanedPages } from "./cleaned-pages.ts";
 export { DatabasePages, pagesOf } from "./database-pages.ts";
 export { DatabaseRows, orUnusable, pgnoMax, UnusableDatabase } from "./database-rows.ts";
 export { beginHiddenCopy, continueHiddenCopy, finishHiddenCopy } from "./hidden-copy.ts";
-export { attachedPages, NamedConnection, openOrUnusable, type ShownDatabase, timeoutMsOf } from "./named-connection.ts";
+export { attachedPages, NamedConnection, openOrUnusable, type ShownDatabase } from "./named-connection.ts";
 export { SchemaCache } from "./schema-cache.ts";
 export { StoredSchema } from "./stored-schema.ts";
 export { keepPace } from "./sweep.ts";

@@ -1,7 +1,6 @@
 import { type DatabaseIdentity, messageOf, present } from "../../base/mod.ts";
 import type { StatementRunner } from "../../sql/executor/mod.ts";
 import { type DatabaseLimits, noSuchDatabase } from "../../sql/request/mod.ts";
-import { liftedTimeoutMs, type StatementOptions } from "../../sql/results/mod.ts";
 import { type ConnectionOptions, noCounters, type SqlConnection } from "../../sql/sqlite/mod.ts";
 import { DatabasePages, pagesOf } from "./database-pages.ts";
 import { type DatabaseRows, type StoredDatabase, unusable } from "./database-rows.ts";
@@ -181,15 +180,4 @@ export function attachedPages(
   if (isConfined) return "ATTACH is not allowed: this user may reach one database only";
   if (name === main) return `database ${name} is the main one of this request`;
   return pagesOf(rows, name) ?? noSuchDatabase(name).message;
-}
-
-/** Default timeout for a user who is bound to a database without its own timeout. A session may hold the lock equally long. */
-const confinedTimeoutMs = 5000;
-
-/** Returns a request's timeout in a named database, or 0 for none. `holdsWriter` means that other databases wait for it. */
-export function timeoutMsOf(options: StatementOptions, limits: DatabaseLimits, holdsWriter: boolean): number {
-  const ownMs = limits.timeoutMs ?? (holdsWriter && options.isConfined === true ? confinedTimeoutMs : 0);
-  const dbTimeoutMs = options.defaultTimeoutMs ?? options.dbTimeoutMs;
-  if (dbTimeoutMs === liftedTimeoutMs && options.isConfined !== true) return 0;
-  return ownMs === 0 || dbTimeoutMs === 0 ? ownMs + dbTimeoutMs : Math.min(ownMs, dbTimeoutMs);
 }

@@ -3,7 +3,7 @@ import { StatementRunner } from "../../sql/executor/mod.ts";
 import { parseBody } from "../../sql/request/mod.ts";
 import type { RunLimit } from "../../sql/results/mod.ts";
 import { NoMemoryError, type SqlConnection, type Sqlite, SqliteCrash, StatementAborted } from "../../sql/sqlite/mod.ts";
-import { attachedPages, DatabaseRows, pagesOf, timeoutMsOf } from "../databases/mod.ts";
+import { attachedPages, DatabaseRows, pagesOf } from "../databases/mod.ts";
 import { type PageVersions, PendingPages, PendingRows, SnapshotPages } from "../files/mod.ts";
 import {
   beginCancelToken,
@@ -13,6 +13,7 @@ import {
   type NamedTransaction,
   RequestLimit,
   type ThreadData,
+  timeoutMsOf,
   transactionName,
   withDefaultTimeout,
 } from "../work/mod.ts";
@@ -90,7 +91,7 @@ export class LongWrite {
     const { request } = this.#order;
     const parsed = parseBody(request.format, request.body, this.#parts.bounds);
     if (!parsed.ok || !beginCancelToken(this.#parts.cells, request.cancelToken)) return null;
-    const job = createJob(withDefaultTimeout(request, this.#parts), parsed.value);
+    const job = createJob(withDefaultTimeout(request, this.#parts, "writer"), parsed.value);
     let attempt: Attempt = "undone";
     // A request with an idempotency key runs once more, to store its failure.
     while (attempt === "undone" && !job.final)
@@ -169,7 +170,7 @@ export class LongWrite {
     connection.settings.identity = pages.identity;
     connection.setForeignKeys(foreignKeysIn(job));
     const runner = new StatementRunner(connection, parts.clock, bounds.resultBytesMax, parts.collector);
-    const timeoutMs = timeoutMsOf(options, pages.limits, true);
+    const timeoutMs = timeoutMsOf(options, pages.limits, "writer");
     const timed = new RequestLimit(parts, cancelToken, timeoutMs);
     job.limit = pages.limit = timed;
     const limit: RunLimit = {

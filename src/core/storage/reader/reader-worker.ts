@@ -3,7 +3,6 @@ import { analyse } from "../../sql/executor/mod.ts";
 import { disallowedPragma, noSuchDatabase, parseBody, refusedBody } from "../../sql/request/mod.ts";
 import { noMemoryForResponse, plainFailure, type ReadStep, type RunLimit, refusal } from "../../sql/results/mod.ts";
 import { type Sqlite, SqliteCrash } from "../../sql/sqlite/mod.ts";
-import { timeoutMsOf } from "../databases/mod.ts";
 import { RecordedPages, SnapshotPages } from "../files/mod.ts";
 import { encodePageChunk, type PageList } from "../pages/mod.ts";
 import {
@@ -22,6 +21,7 @@ import {
   type ThreadPorts,
   type ThreadResult,
   type ToReader,
+  timeoutMsOf,
   unpackRequests,
   withDefaultTimeout,
 } from "../work/mod.ts";
@@ -181,7 +181,7 @@ export class ReaderWorker {
   }
 
   #start(request: StatementRequest, snapshot: SnapshotConnection): ThreadResult {
-    const { id, endpoint, options, cancelToken } = withDefaultTimeout(request, this.#parts);
+    const { id, endpoint, options, cancelToken } = withDefaultTimeout(request, this.#parts, "reader");
     assert(endpoint !== "execute" && endpoint !== "load", "what writes does not go to a reader");
     assert(endpoint !== "watch", "live queries have a connection of their own");
     const parsed = parseBody(request.format, request.body, this.#parts.bounds);
@@ -193,7 +193,7 @@ export class ReaderWorker {
       const failure = parsed.value.disallowedPragma ? plainFailure(disallowedPragma) : null;
       return { type: "json", body: new Uint8Array(0), failure, statements };
     }
-    const limit = new RequestLimit(this.#parts, cancelToken, timeoutMsOf(options, shown.limits, false));
+    const limit = new RequestLimit(this.#parts, cancelToken, timeoutMsOf(options, shown.limits, "reader"));
     if (endpoint === "analyse") {
       const body = analyse(shown.connection, this.#parts.clock, parsed.value, options, this.#flushingLimit(limit));
       if (limit.stopReason() === "stopped") return stopped;

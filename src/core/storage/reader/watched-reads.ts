@@ -2,9 +2,14 @@ import { freeBytes, type Hasher, type LogIndex } from "../../base/mod.ts";
 import type { Clock } from "../../ports/mod.ts";
 import { noSuchDatabase, parseBody } from "../../sql/request/mod.ts";
 import { type JsonReply, type RunLimit, refusal } from "../../sql/results/mod.ts";
-import { timeoutMsOf } from "../databases/mod.ts";
 import { type RecordedPages, sizeFieldOffsets } from "../files/mod.ts";
-import type { MemoryShare, StatementRequest, ThreadResult, WatchedResult } from "../work/mod.ts";
+import {
+  type MemoryShare,
+  type StatementRequest,
+  type ThreadResult,
+  timeoutMsOf,
+  type WatchedResult,
+} from "../work/mod.ts";
 import { orDamage, type SnapshotConnection, type SnapshotConnections, showDatabase } from "./snapshot-connections.ts";
 
 /** Maximum result size of one live query. */
@@ -53,7 +58,7 @@ export function runWatched(
       const shown = showDatabase(snapshot, options);
       if (shown === null) return refuse(noSuchDatabase(options.database ?? "").message);
       const { runner, limits } = shown;
-      const limit = createLimit(timeoutMsOf(options, limits, false));
+      const limit = createLimit(timeoutMsOf(options, limits, "reader"));
       if (!parsed.ok) return refuse(parsed.error);
       const read = runner.startRead("request", parsed.value, options, limit);
       const isRefused = "to" in read;

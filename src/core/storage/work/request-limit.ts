@@ -1,5 +1,5 @@
 import type { Clock } from "../../ports/mod.ts";
-import type { RunLimit, StatementOptions, StopReason } from "../../sql/results/mod.ts";
+import type { RunLimit, StopReason } from "../../sql/results/mod.ts";
 import { type CancelToken, isStopped } from "./cancel-tokens.ts";
 
 export interface LimitParts {
@@ -8,16 +8,6 @@ export interface LimitParts {
   readonly clock: Clock;
   /** A cell in which the running request counts its checks, so that the main thread can tell how much work it has done. */
   readonly progress?: Int32Array;
-}
-
-/** Gives `-db-timeout` to a request without a `db_timeout`. A load is exempt, so that the limit can't get in the way of a restore. */
-export function withDefaultTimeout<Request extends { readonly endpoint?: string; readonly options: StatementOptions }>(
-  request: Request,
-  { defaultTimeoutMs = 0 }: { readonly defaultTimeoutMs?: number },
-): Request {
-  const { endpoint, options } = request;
-  if (defaultTimeoutMs === 0 || options.dbTimeoutMs > 0 || endpoint === "load") return request;
-  return { ...request, options: { ...options, defaultTimeoutMs } };
 }
 
 /** Tells a running request to stop when the main thread cancels it or its `db_timeout` expires. */

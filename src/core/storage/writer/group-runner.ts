@@ -184,7 +184,9 @@ export class GroupRunner {
   /** Parses a request into a job. The `groupSize` requests of the group share the memory limit for parsing. */
   #admit(request: WorkRequest, groupSize: number): Job {
     const { format, body } = request;
-    const job = createJob(format === null || format === "batch" ? request : withDefaultTimeout(request, this.#parts));
+    const job = createJob(
+      format === null || format === "batch" ? request : withDefaultTimeout(request, this.#parts, "writer"),
+    );
     if (format === null) return job;
     const parsed = parseBody(format, body, this.#parts.bounds, groupSize);
     if (parsed.ok) job.body = parsed.value;
