@@ -33,9 +33,9 @@ interface XmlContent {
 
 /** Escapes the tags of all elements but those whose names match one of the patterns in `names`. */
 function keepingOnly(xml: string, names: readonly string[]): string {
-  const cdataOrComment = String.raw`<!\[CDATA\[.*?\]\]>|<!--.*?-->`;
+  const cdataOrComment = String.raw`<!\[CDATA\[[\s\S]*?\]\]>|<!--[\s\S]*?-->`;
   const otherTag = String.raw`<(?!/?(?:${names.join("|")})(?:[\s/>]|$))`;
-  return xml.replace(new RegExp(`${cdataOrComment}|${otherTag}`, "gs"), (found) => (found === "<" ? "&lt;" : found));
+  return xml.replace(new RegExp(`${cdataOrComment}|${otherTag}`, "g"), (found) => (found === "<" ? "&lt;" : found));
 }
 
 /** Reads the elements in `names`. Those named `itemName` must not be nested. */
